@@ -30,13 +30,13 @@ const TURN_TIME_MAX: Duration = Duration::from_micros(200);
 pub(super) fn start(link: &Arc<Link>, receiver: Box<dyn Receiver>, rest: BytesMut, bulk_streams: usize) {
     let incoming = |bytes| Incoming { open: true, bytes, waits: false, has_more: false };
     let bulk = (0..bulk_streams).map(|_| incoming(BytesMut::new())).collect();
-    let streams = ByteStreams { receiver, main: incoming(rest), bulk, turn: 0 };
+    let streams = Inputs { receiver, main: incoming(rest), bulk, turn: 0 };
     let task = link.inner.serve(Box::pin(read(LinkGuard::new(link, LinkTask::Reader), streams)));
     link.set_reader(task.abort_handle());
 }
 
 /// The streams of a connection.
-struct ByteStreams {
+struct Inputs {
     receiver: Box<dyn Receiver>,
     main: Incoming,
     /// The streams for large messages.
@@ -59,7 +59,7 @@ struct Incoming {
 /// The first stream (`None`), or the number of a stream for large messages.
 type Stream = Option<usize>;
 
-impl ByteStreams {
+impl Inputs {
     fn get(&mut self, stream: Stream) -> &mut Incoming {
         stream.and_then(|stream| self.bulk.get_mut(stream)).unwrap_or(&mut self.main)
     }
@@ -70,10 +70,11 @@ impl ByteStreams {
             self.turn = if self.turn == self.bulk.len() { 0 } else { self.turn + 1 };
             let polled = match stream {
                 None if self.main.open => self.receiver.poll_receive(cx, &mut self.main.bytes),
-                Some(number) if let Some(bulk) = self.bulk.get_mut(number).filter(|bulk| bulk.open && !bulk.waits) => {
-                    self.receiver.poll_receive_bulk(cx, number, &mut bulk.bytes)
-                }
-                _ => Poll::Pending,
+                None => Poll::Pending,
+                Some(number) => match self.bulk.get_mut(number).filter(|bulk| bulk.open && !bulk.waits) {
+                    Some(bulk) => self.receiver.poll_receive_bulk(cx, number, &mut bulk.bytes),
+                    None => Poll::Pending,
+                },
             };
             if let Poll::Ready(received) = polled {
                 return Poll::Ready((stream, received));
@@ -83,7 +84,7 @@ impl ByteStreams {
     }
 }
 
-async fn read(guard: LinkGuard, mut streams: ByteStreams) {
+async fn read(guard: LinkGuard, mut streams: Inputs) {
     let link = &guard.link;
     let mut serving = Serving::new(link.clone());
     let mut news = Notifications::default();
@@ -161,7 +162,7 @@ async fn read(guard: LinkGuard, mut streams: ByteStreams) {
             Err(error) => CloseReason::TransportError(error.to_string().into()),
         };
         let goodbye = link.peek(|session| session.goodbye_heard().cloned());
-        // ByteStreams that are still open may have more data.
+        // Streams that are still open may have more data.
         if why == CloseReason::EndOfStream {
             streams.get(stream).open = false;
             if streams.main.open || (goodbye.is_some() && streams.bulk.iter().any(|bulk| bulk.open)) {

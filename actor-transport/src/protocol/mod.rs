@@ -15,7 +15,7 @@
 #![deny(clippy::unwrap_used, clippy::expect_used, clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
 mod assembly;
-mod bulk_stream;
+mod byte_stream;
 mod close;
 mod counted;
 mod credit;

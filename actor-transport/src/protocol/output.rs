@@ -99,11 +99,6 @@ impl Output {
         self.unbounded = 0;
     }
 
-    /// Adopts the epoch of another output, so that all outputs of a session count alike.
-    pub(crate) fn keep_pace(&mut self, epoch: u64) {
-        self.epoch = epoch;
-    }
-
     #[inline]
     pub(crate) fn epoch(&self) -> u64 {
         self.epoch

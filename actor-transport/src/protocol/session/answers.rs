@@ -49,8 +49,8 @@ impl Session {
             && payload.len() <= self.agreed.chunk_length_max as usize
             && self.replies_out.take(self.replies_out.cost(length))
         {
-            self.output.frame(&Frame::Reply { id, thrown, total: None, payload });
-            self.inbound.release(id, self.output.epoch());
+            self.wire.main.output.frame(&Frame::Reply { id, thrown, total: None, payload });
+            self.inbound.release(id, self.wire.main.output.epoch());
             return;
         }
         self.answer(instance, What::Reply { id, thrown }, body);
@@ -99,7 +99,7 @@ impl Session {
 
     /// Answers with an error a call that never ran. The error need not wait for other replies.
     pub(super) fn refuse(&mut self, id: CallId, error: &SystemError) {
-        self.output.frame(&Frame::Error { id, error: &errors::encode(error) });
+        self.wire.main.output.frame(&Frame::Error { id, error: &errors::encode(error) });
     }
 
     fn answer(&mut self, instance: u64, what: What, body: EncodeBuffer) {
@@ -126,14 +126,16 @@ impl Session {
         let pieces = body.into_segments();
         match what {
             What::Reply { id, thrown } => {
-                self.output.frame_of_pieces(&Frame::Reply { id, thrown, total: None, payload: &[] }, &pieces);
-                self.inbound.release(id, self.output.epoch());
+                self.wire.main.output.frame_of_pieces(&Frame::Reply { id, thrown, total: None, payload: &[] }, &pieces);
+                self.inbound.release(id, self.wire.main.output.epoch());
             }
             What::Error { id } => {
-                self.output.frame_of_pieces(&Frame::Error { id, error: &[] }, &pieces);
-                self.inbound.release(id, self.output.epoch());
+                self.wire.main.output.frame_of_pieces(&Frame::Error { id, error: &[] }, &pieces);
+                self.inbound.release(id, self.wire.main.output.epoch());
             }
-            What::Terminated { instance, how } => self.output.unbounded_frame(&Frame::Terminated { instance, how }),
+            What::Terminated { instance, how } => {
+                self.wire.main.output.unbounded_frame(&Frame::Terminated { instance, how })
+            }
             What::Call { .. } | What::Cast { .. } | What::Items { .. } | What::ItemsEnd { .. } => {}
         }
     }

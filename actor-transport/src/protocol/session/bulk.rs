@@ -10,7 +10,7 @@
 //! call that used such a stream is reused only when the data has arrived. Each stream has its own method table and its
 //! own slots for casts.
 
-use std::{mem::swap, time::Instant};
+use std::time::Instant;
 
 use bytes::BytesMut;
 
@@ -45,8 +45,8 @@ impl Session {
             None => self.main_arrived = self.main_arrived.saturating_add(bytes as u64),
             Some(stream) => {
                 self.window_in.arrive(bytes);
-                if let Some(bulk) = self.bulk.get_mut(stream) {
-                    bulk.untold = bulk.untold.saturating_add(bytes as u64);
+                if let Some(bulk) = self.wire.bulk.get_mut(stream) {
+                    bulk.unreported = bulk.unreported.saturating_add(bytes as u64);
                 }
             }
         }
@@ -60,7 +60,7 @@ impl Session {
         input: &[u8],
         is_enough: &mut impl FnMut(&[u8]) -> bool,
     ) -> (usize, Option<CloseReason>) {
-        let Some(bulk) = self.bulk.get_mut(stream) else { return (0, None) };
+        let Some(bulk) = self.wire.bulk.get_mut(stream) else { return (0, None) };
         let (arrived, mut waits) = (self.main_arrived, false);
         let whole = self.framing.whole_until(input, |body| {
             waits = matches!(Frame::parse(body), Ok(Frame::Behind { bytes }) if bytes > arrived);
@@ -74,13 +74,13 @@ impl Session {
     /// stream.
     #[must_use]
     pub fn bulk_waits(&self, stream: usize) -> bool {
-        self.bulk.get(stream).is_some_and(|bulk| bulk.waits)
+        self.wire.bulk.get(stream).is_some_and(|bulk| bulk.waits)
     }
 
     /// Makes the next frames on this stream wait for everything that was sent on the first stream.
     pub(super) fn stay_behind(&mut self, stream: usize) {
-        let handed = self.output.handed();
-        if let Some(bulk) = self.bulk.get_mut(stream)
+        let handed = self.wire.main.output.handed();
+        if let Some(bulk) = self.wire.bulk.get_mut(stream)
             && bulk.behind < handed
         {
             bulk.behind = handed;
@@ -88,42 +88,16 @@ impl Session {
         }
     }
 
-    pub(super) fn swap_in(&mut self, stream: usize) {
-        if let Some(bulk) = self.bulk.get_mut(stream) {
-            swap(&mut self.methods_in, &mut bulk.methods_in);
-            swap(&mut self.partial_casts, &mut bulk.partial_casts);
-        }
-    }
-
     /// Returns `true` if one of these streams has frames for [`transmit_all`](Self::transmit_all), apart from those in
     /// lanes.
     pub(super) fn wants_bulk(&self) -> bool {
-        self.bulk.iter().any(|bulk| !bulk.output.is_empty())
-    }
-
-    /// Runs `write`. Its frames go over this stream for large messages, if it exists.
-    pub(super) fn over_bulk<R>(&mut self, stream: usize, write: impl FnOnce(&mut Self) -> R) -> R {
-        let pace = self.output.epoch();
-        self.swap_out(stream);
-        self.output.keep_pace(pace);
-        let result = write(self);
-        self.swap_out(stream);
-        result
-    }
-
-    fn swap_out(&mut self, stream: usize) {
-        if let Some(bulk) = self.bulk.get_mut(stream) {
-            swap(&mut self.output, &mut bulk.output);
-            swap(&mut self.methods_out, &mut bulk.methods_out);
-            swap(&mut self.cast_slots, &mut bulk.cast_slots);
-            swap(&mut self.cast_slots_used, &mut bulk.cast_slots_used);
-        }
+        self.wire.bulk.iter().any(|bulk| !bulk.output.is_empty())
     }
 
     /// Counts bytes that are sent on this stream. Returns the stream's position after them.
     pub(super) fn send_bulk(&mut self, now: Instant, stream: usize, bytes: usize) -> u64 {
         self.window_out.send(now, bytes);
-        let Some(bulk) = self.bulk.get_mut(stream) else { return 0 };
+        let Some(bulk) = self.wire.bulk.get_mut(stream) else { return 0 };
         bulk.sent = bulk.sent.saturating_add(bytes as u64);
         bulk.sent
     }
@@ -131,17 +105,18 @@ impl Session {
     /// Releases the slot of a call that has ended. The slot becomes free when everything sent for the call has arrived.
     #[inline]
     pub(super) fn release_flight(&mut self, slot: u16) {
-        let bulk = &self.bulk;
+        let bulk = &self.wire.bulk;
         self.flights.release(slot, |stream| bulk.get(stream).map_or(0, |bulk| bulk.arrived));
     }
 
     /// Tells the peer that a call was cancelled. This is sent on the same stream as the call, after it.
     pub(super) fn tell_cancelled(&mut self, id: CallId) {
         let Some((stream, _)) = self.flights.get_mut(id.slot).and_then(|flight| flight.bulk_end) else {
-            return self.output.frame(&Frame::Cancel { id });
+            return self.wire.main.output.frame(&Frame::Cancel { id });
         };
-        self.over_bulk(stream, |session| session.output.frame(&Frame::Cancel { id }));
-        let end = self.bulk.get(stream).map_or(0, |bulk| bulk.end_after(bulk.output.len()));
+        let bulk = self.wire.get_mut(Some(stream));
+        bulk.output.frame(&Frame::Cancel { id });
+        let end = bulk.end_after(bulk.output.len());
         if let Some(flight) = self.flights.get_mut(id.slot) {
             flight.bulk_end = Some((stream, end));
         }
@@ -150,7 +125,7 @@ impl Session {
     /// Handles the peer's report that more of this stream has arrived. Lanes and slots that waited for this are
     /// released. Returns `false` if that many bytes were not sent.
     pub(super) fn bulk_arrived(&mut self, stream: usize, bytes: u64) -> bool {
-        let Some(bulk) = self.bulk.get_mut(stream) else { return false };
+        let Some(bulk) = self.wire.bulk.get_mut(stream) else { return false };
         if bytes > bulk.sent.saturating_sub(bulk.arrived) {
             return false;
         }
@@ -164,13 +139,13 @@ impl Session {
     /// Reports to the peer how many bytes of chunked messages have arrived.
     pub(super) fn tell_arrival(&mut self) {
         let bytes = self.window_in.take();
-        if self.bulk.is_empty() {
-            return self.output.frame(&Frame::Arrived { stream: 0, bytes });
+        if self.wire.bulk.is_empty() {
+            return self.wire.main.output.frame(&Frame::Arrived { stream: 0, bytes });
         }
-        for (bulk, stream) in self.bulk.iter_mut().zip(1..) {
-            let bytes = std::mem::take(&mut bulk.untold);
+        for (bulk, stream) in self.wire.bulk.iter_mut().zip(1..) {
+            let bytes = std::mem::take(&mut bulk.unreported);
             if bytes > 0 {
-                self.output.frame(&Frame::Arrived { stream, bytes });
+                self.wire.main.output.frame(&Frame::Arrived { stream, bytes });
             }
         }
     }
@@ -180,7 +155,7 @@ impl Session {
         let goodbye = Goodbye::from_wire(code & !ALL_ANSWERED, text);
         let (_, streams) = self.goodbyes.get_or_insert((goodbye, 0));
         *streams = streams.saturating_add(1);
-        if *streams > self.bulk.len()
+        if *streams > self.wire.bulk.len()
             && let Some((goodbye, _)) = self.goodbyes.take()
         {
             self.has_peer_answered = code & ALL_ANSWERED != 0;

@@ -57,9 +57,9 @@ impl Session {
             && self.requests_out.take(self.requests_out.cost(cost_length(call, payload)))
         {
             self.casts_out.take(1);
-            let method = self.method_index(call.method);
+            let method = self.method_index(None, call.method);
             let request = Request { method, ..request_of(now, deadline, call, payload) };
-            self.output.frame(&Frame::Cast { slot: 0, request });
+            self.wire.main.output.frame(&Frame::Cast { slot: 0, request });
             return Ok(CastKey(None));
         }
         if let Some(deadline) = deadline {
@@ -214,9 +214,9 @@ impl Session {
             if let Some(entry) = self.calls.get_mut(key) {
                 entry.state = CallState::Begun { slot: id.slot };
             }
-            let method = self.method_index(call.method);
+            let method = self.method_index(None, call.method);
             let request = Request { method, ..request_of(now, Some(deadline), call, payload) };
-            self.output.frame(&Frame::Call { id, request });
+            self.wire.main.output.frame(&Frame::Call { id, request });
         }
         key
     }

@@ -4,7 +4,7 @@ use actor_core::{NetworkError, NodeId, SystemError, Terminated};
 
 use super::Session;
 use crate::protocol::{
-    bulk_stream::BulkStream,
+    byte_stream::ByteStream,
     close::{ALL_ANSWERED, CloseReason},
     event::Event,
     frame::Frame,
@@ -69,10 +69,7 @@ impl Session {
             let (code, text) = goodbye.to_wire();
             let is_idle = matches!(reason, CloseReason::OwnGoodbye(_)) && self.inbound.busy() == 0;
             let code = if is_idle { code | ALL_ANSWERED } else { code };
-            self.output.seal(&Frame::Goodbye { code, text });
-            for bulk in &mut self.bulk {
-                bulk.output.seal(&Frame::Goodbye { code, text });
-            }
+            self.wire.iter_mut().for_each(|stream| stream.output.seal(&Frame::Goodbye { code, text }));
         }
         self.failed = Some(reason.clone());
         Err(reason)
@@ -86,14 +83,11 @@ impl Session {
         self.waiting.clear();
         self.waiting_stale = 0;
         self.waiting_bytes = 0;
-        self.partial_casts = Vec::new();
-        self.bulk.iter_mut().for_each(BulkStream::let_go);
+        self.wire.iter_mut().for_each(ByteStream::let_go);
         self.requests_in.end(0);
         self.casts_in.end(0);
         self.inbound = Default::default();
         self.flights = Default::default();
-        self.methods_in = Default::default();
-        self.methods_out = Default::default();
         self.early = Vec::new();
         self.deadline_next = None;
         self.expiry_next = None;

@@ -69,7 +69,7 @@ impl Session {
             return Err(SystemError::MessageTooLarge { length, limit });
         }
         let early = self.early.iter().map(|control| if let Control::System(bytes) = control { bytes.len() } else { 0 });
-        let waiting = early.fold(self.output.unbounded_len(), usize::saturating_add);
+        let waiting = early.fold(self.wire.main.output.unbounded_len(), usize::saturating_add);
         if waiting.saturating_add(payload.len()) > SYSTEM_BYTES_MAX || self.early.len() > self.limits.watches_max {
             return Err(SystemError::Overloaded { what: "too many system messages wait for the connection".into() });
         }
@@ -90,7 +90,7 @@ impl Session {
             self.schema_asked = Some(now);
             self.note_expiry(later(now, self.limits.message_stall_max));
         }
-        self.output.unbounded_frame(&Frame::Schema { structure, is_answer, schema });
+        self.wire.main.output.unbounded_frame(&Frame::Schema { structure, is_answer, schema });
     }
 
     /// Sends the last frame. Nothing is sent after it, and what arrives is refused with [`CloseReason::OwnGoodbye`].
@@ -125,11 +125,13 @@ impl Session {
         match &control {
             Control::Introduce { node, addresses } => {
                 let addresses = addresses.iter().map(String::as_str).collect();
-                self.output.unbounded_frame(&Frame::Introduce { node: *node, addresses });
+                self.wire.main.output.unbounded_frame(&Frame::Introduce { node: *node, addresses });
             }
-            Control::Watch { instance } => self.output.unbounded_frame(&Frame::Watch { instance: *instance }),
-            Control::Unwatch { instance } => self.output.unbounded_frame(&Frame::Unwatch { instance: *instance }),
-            Control::System(payload) => self.output.unbounded_frame(&Frame::System(payload)),
+            Control::Watch { instance } => self.wire.main.output.unbounded_frame(&Frame::Watch { instance: *instance }),
+            Control::Unwatch { instance } => {
+                self.wire.main.output.unbounded_frame(&Frame::Unwatch { instance: *instance })
+            }
+            Control::System(payload) => self.wire.main.output.unbounded_frame(&Frame::System(payload)),
         }
     }
 }

@@ -11,6 +11,7 @@ use bytes::Bytes;
 use super::{METHODS_LENGTH_MAX, STREAMS_BYTES_MAX, Session};
 use crate::protocol::{
     assembly::Assembly,
+    byte_stream::ByteStreamId,
     close::CloseReason,
     errors,
     event::{Event, InboundCall, InboundCastKey, InboundKey, ReplyBody},
@@ -30,18 +31,19 @@ impl Session {
     pub(super) fn receive_call(
         &mut self,
         now: Instant,
+        on: ByteStreamId,
         id: CallId,
         request: &Request<'_>,
         batch: &Bytes,
     ) -> Result<(), CloseReason> {
-        let method = self.method(request.method)?;
+        let method = self.method(on, request.method)?;
         let length = request.total.unwrap_or(request.payload.len() as u64);
         let limit = self.agreed.message_length_max;
         self.note_part(request.total, request.payload);
-        let slot = self.inbound.begin(id, self.output.epoch())?;
+        let slot = self.inbound.begin(id, self.wire.main.output.epoch())?;
         if length > limit {
             slot.state = InboundState::Refused { left: length };
-            slot.epoch = self.output.epoch();
+            slot.epoch = self.wire.main.output.epoch();
             self.refuse(id, &SystemError::MessageTooLarge { length, limit });
             return self.drop_chunk(id, request.payload);
         }
@@ -80,11 +82,12 @@ impl Session {
     pub(super) fn receive_cast(
         &mut self,
         now: Instant,
+        on: ByteStreamId,
         slot: u16,
         request: &Request<'_>,
         batch: &Bytes,
     ) -> Result<(), CloseReason> {
-        let method = self.method(request.method)?;
+        let method = self.method(on, request.method)?;
         let length = request.total.unwrap_or(request.payload.len() as u64);
         self.check_length(length)?;
         self.note_part(request.total, request.payload);
@@ -110,11 +113,11 @@ impl Session {
         }
         let assembly = Assembly::begin(now, total, request.payload, self.agreed.chunk_length_max, &self.buffered)?;
         self.note_expiry(later(now, self.limits.message_stall_max));
-        let position = usize::from(slot);
-        while self.partial_casts.len() <= position {
-            self.partial_casts.push(None);
+        let (position, casts) = (usize::from(slot), &mut self.wire.get_mut(on).partial_casts);
+        while casts.len() <= position {
+            casts.push(None);
         }
-        match self.partial_casts.get_mut(position) {
+        match casts.get_mut(position) {
             Some(free @ None) => {
                 let call = partial_call(request, method, remaining);
                 *free = Some(Box::new(PartialCast { call, assembly, cost }));
@@ -199,18 +202,18 @@ impl Session {
     pub(super) fn receive_chunk(
         &mut self,
         now: Instant,
+        on: ByteStreamId,
         of: ChunkOf,
         payload: &[u8],
-        is_bulk: bool,
     ) -> Result<(), CloseReason> {
         self.is_partial = true;
-        if !is_bulk {
+        if on.is_none() {
             self.window_in.arrive(payload.len());
         }
         match of {
             ChunkOf::Call(id) => self.receive_chunk_of_call(now, id, payload),
             ChunkOf::Reply(id) => self.receive_chunk_of_reply(now, id, payload),
-            ChunkOf::Cast(slot) => self.receive_chunk_of_cast(now, slot, payload),
+            ChunkOf::Cast(slot) => self.receive_chunk_of_cast(now, on, slot, payload),
             ChunkOf::Items(stream) => self.receive_chunk_of_items(now, stream, payload),
         }
     }
@@ -223,7 +226,7 @@ impl Session {
                 let cost = slot.cost;
                 self.requests_in.consume(cost);
                 self.refuse(id, &SystemError::Cancelled);
-                self.inbound.release(id, self.output.epoch());
+                self.inbound.release(id, self.wire.main.output.epoch());
             }
             InboundState::Refused { .. } => {
                 let epoch = slot.epoch;
@@ -296,8 +299,14 @@ impl Session {
         Ok(())
     }
 
-    fn receive_chunk_of_cast(&mut self, now: Instant, slot: u16, payload: &[u8]) -> Result<(), CloseReason> {
-        let partial = self.partial_casts.get_mut(usize::from(slot));
+    fn receive_chunk_of_cast(
+        &mut self,
+        now: Instant,
+        on: ByteStreamId,
+        slot: u16,
+        payload: &[u8],
+    ) -> Result<(), CloseReason> {
+        let partial = self.wire.get_mut(on).partial_casts.get_mut(usize::from(slot));
         let Some(partial) = partial else { return self.anomaly("a chunk of an unknown cast") };
         let Some(cast) = partial else { return self.anomaly("a chunk of an unknown cast") };
         if cast.assembly.push(now, payload)?
@@ -331,9 +340,8 @@ impl Session {
         for id in calls {
             self.refuse_rest(id, &error);
         }
-        let of_bulk = self.bulk.iter_mut().flat_map(|bulk| &mut bulk.partial_casts);
-        for cast in self.partial_casts.iter_mut().chain(of_bulk).flatten().filter(|cast| !cast.assembly.is_discarded())
-        {
+        let casts = self.wire.iter_mut().flat_map(|stream| &mut stream.partial_casts);
+        for cast in casts.flatten().filter(|cast| !cast.assembly.is_discarded()) {
             cast.assembly.discard();
             self.requests_in.consume(std::mem::take(&mut cast.cost));
             let (instance, method) = (cast.call.instance, cast.call.method.clone());
@@ -349,13 +357,13 @@ impl Session {
             self.finish(call, Err(error), 0);
         }
         self.refuse_items(&error);
-        let is_small = self.methods_in.bytes() <= METHODS_LENGTH_MAX && self.streams_bytes() <= STREAMS_BYTES_MAX;
+        let is_small = self.wire.methods_bytes() <= METHODS_LENGTH_MAX && self.streams_bytes() <= STREAMS_BYTES_MAX;
         if is_small { Ok(()) } else { self.fail(CloseReason::NoMemory) }
     }
 
     /// Answers an incomplete call with an error. Its remaining chunks are dropped when they arrive.
     pub(super) fn refuse_rest(&mut self, id: CallId, error: &SystemError) {
-        let epoch = self.output.epoch();
+        let epoch = self.wire.main.output.epoch();
         let Some(slot) = self.inbound.latest(id) else { return };
         let InboundState::Receiving(receiving) = &slot.state else { return };
         let (left, cost) = (receiving.left, slot.cost);
@@ -368,8 +376,8 @@ impl Session {
     /// Returns the time at which the first of the peer's incomplete messages will have waited for too long for its next
     /// chunk, or the schema that this node has asked for.
     pub(super) fn stalls_at(&self) -> Option<Instant> {
-        let of_bulk = self.bulk.iter().flat_map(|bulk| &bulk.partial_casts);
-        let casts = self.partial_casts.iter().chain(of_bulk).flatten().map(|cast| cast.assembly.latest());
+        let casts =
+            self.wire.iter().flat_map(|stream| &stream.partial_casts).flatten().map(|cast| cast.assembly.latest());
         let calls = self.inbound.incomplete().map(|(_, receiving)| receiving.assembly.latest());
         calls.chain(casts).chain(self.schema_asked).min().map(|latest| later(latest, self.limits.message_stall_max))
     }
@@ -387,16 +395,16 @@ impl Session {
         if total.is_some() {
             self.is_partial = true;
             // On streams for large messages all bytes are counted, not only these.
-            if self.bulk.is_empty() {
+            if self.wire.bulk.is_empty() {
                 self.window_in.arrive(payload.len());
             }
         }
     }
 
     #[inline]
-    fn method(&mut self, index: u32) -> Result<Arc<RemoteMethod>, CloseReason> {
+    fn method(&mut self, on: ByteStreamId, index: u32) -> Result<Arc<RemoteMethod>, CloseReason> {
         self.unused_methods = self.unused_methods.saturating_sub(1);
-        self.methods_in.get(index).cloned().ok_or(CloseReason::UndefinedMethod { index })
+        self.wire.get_mut(on).methods_in.get(index).cloned().ok_or(CloseReason::UndefinedMethod { index })
     }
 
     #[inline]

@@ -138,7 +138,7 @@ impl Session {
             return Err(SystemError::BadArguments { method: "a stream".into(), why });
         }
         if self.closed.is_none() && receiving.is_open() {
-            self.output.frame(&Frame::ItemsCredit { stream, count: 0, bytes: 0 });
+            self.wire.main.output.frame(&Frame::ItemsCredit { stream, count: 0, bytes: 0 });
         }
         Ok(())
     }
@@ -179,7 +179,7 @@ impl Session {
         let is_due = receiving.count.is_due() || receiving.bytes.is_due();
         if is_due && receiving.is_open() && !receiving.has_end_arrived && self.failed.is_none() {
             let count = u32::try_from(receiving.count.take()).unwrap_or(u32::MAX);
-            self.output.frame(&Frame::ItemsCredit { stream, count, bytes: receiving.bytes.take() });
+            self.wire.main.output.frame(&Frame::ItemsCredit { stream, count, bytes: receiving.bytes.take() });
         }
         if let Some((items, _)) = next {
             return Poll::Ready(Some(Ok(items)));
@@ -205,7 +205,7 @@ impl Session {
             self.streams.forget(stream, &self.agreed);
         }
         if !is_told && self.closed.is_none() {
-            self.output.frame(&Frame::ItemsClose { stream });
+            self.wire.main.output.frame(&Frame::ItemsClose { stream });
         }
     }
 
@@ -239,7 +239,7 @@ impl Session {
             return Err(CloseReason::MessageLength { length, limit });
         }
         self.note_part(total, payload);
-        if total.is_none() && self.bulk.is_empty() {
+        if total.is_none() && self.wire.bulk.is_empty() {
             self.window_in.arrive(payload.len());
         }
         self.find_stream(now, stream)?;
@@ -463,7 +463,7 @@ impl Session {
         receiving.end = Some(Err(error));
         self.wakers.extend(receiving.waker.take());
         if !std::mem::replace(&mut receiving.is_close_sent, true) {
-            self.output.frame(&Frame::ItemsClose { stream });
+            self.wire.main.output.frame(&Frame::ItemsClose { stream });
         }
     }
 

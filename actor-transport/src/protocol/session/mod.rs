@@ -23,7 +23,7 @@ use actor_core::{EncodeBuffer, NodeId, SystemError, later};
 use bytes::Bytes;
 
 use super::{
-    bulk_stream::BulkStream,
+    byte_stream::ByteStreams,
     close::{CloseReason, Goodbye},
     counted::{ByteCount, Counted},
     credit::{CreditIn, CreditOut},
@@ -32,14 +32,13 @@ use super::{
     frame::{CHAIN_LENGTH_MAX, FRAME_OVERHEAD_MAX},
     handshake::Agreed,
     hello::{Announced, PeerHello},
-    inbound::{Inbound, PartialCast},
+    inbound::Inbound,
     input::Framing,
     items::Streams,
     keepalive::{Keepalive, Rate},
     lanes::{Lanes, What},
     links::Links,
-    methods::{MethodsIn, MethodsOut, RemoteMethod},
-    output::Output,
+    methods::RemoteMethod,
     request::Calls,
     window::{WindowIn, WindowOut},
 };
@@ -85,10 +84,8 @@ pub struct Session {
     /// Set when the session is closed: the error with which new calls fail.
     closed: Option<Box<SystemError>>,
     framing: Framing,
-    output: Output,
+    wire: ByteStreams,
     lanes: Lanes,
-    /// The streams for large messages, if the connection has any. All lanes then use them.
-    bulk: Vec<BulkStream>,
     bytes_out: u64,
     bytes_in: u64,
     /// Bytes received on the first stream.
@@ -122,12 +119,8 @@ pub struct Session {
     /// Bytes of messages that have begun, and of replies that have not been sent.
     unsent: ByteCount,
     flights: Flights,
-    methods_out: MethodsOut,
     requests_out: CreditOut,
     casts_out: CreditOut,
-    /// Free slots for casts that are sent in chunks.
-    cast_slots: VecDeque<u16>,
-    cast_slots_used: u16,
     replies_in: CreditIn,
     /// No call to the peer has a deadline before this.
     deadline_next: Option<Instant>,
@@ -144,7 +137,6 @@ pub struct Session {
 
     // Calls and casts of the peer.
     inbound: Inbound,
-    methods_in: MethodsIn,
     /// Number of methods that the peer has defined, minus the number of requests it has sent since.
     unused_methods: u32,
     /// How many schemas the peer may send: it may ask once for each method that this node has defined, and answers once.
@@ -155,8 +147,6 @@ pub struct Session {
     casts_in: CreditIn,
     /// Received bytes of all incomplete messages: calls, casts and replies.
     buffered: ByteCount,
-    /// Incomplete casts of the peer, by slot.
-    partial_casts: Vec<Option<Box<PartialCast>>>,
     /// Replies that wait for credit, in order.
     answers: VecDeque<Answer>,
     answers_bytes: u64,
@@ -233,9 +223,8 @@ impl Session {
             failed: None,
             closed: None,
             framing: Framing { checksum: false, length_max: 0 },
-            output: Output::default(),
+            wire: ByteStreams::default(),
             lanes: Lanes::default(),
-            bulk: Vec::new(),
             bytes_out: 0,
             bytes_in: 0,
             main_arrived: 0,
@@ -257,11 +246,8 @@ impl Session {
             method_waiting: None,
             unsent: ByteCount::default(),
             flights: Flights::default(),
-            methods_out: MethodsOut::default(),
             requests_out: CreditOut::default(),
             casts_out: CreditOut::default(),
-            cast_slots: VecDeque::new(),
-            cast_slots_used: 0,
             replies_in: CreditIn::default(),
             deadline_next: None,
             answered: 0,
@@ -270,14 +256,12 @@ impl Session {
             is_partial: false,
             timeout_moved: false,
             inbound: Inbound::default(),
-            methods_in: MethodsIn::default(),
             unused_methods: 0,
             schemas_due: 0,
             schema_asked: None,
             requests_in: CreditIn::default(),
             casts_in: CreditIn::default(),
             buffered: ByteCount::default(),
-            partial_casts: Vec::new(),
             answers: VecDeque::new(),
             answers_bytes: 0,
             answers_wait_since: None,
@@ -310,8 +294,7 @@ impl Session {
         let window = limits.inbound_bytes_max / 2;
         let largest = limits.message_length_max.saturating_add(CHAIN_LENGTH_MAX as u64);
         self.framing = Framing { checksum, length_max: limits.chunk_length_max.saturating_add(FRAME_OVERHEAD_MAX) };
-        self.output.attach(checksum);
-        self.bulk = (0..bulk_streams).map(|_| BulkStream::new(checksum, limits.methods_max)).collect();
+        self.wire.attach(bulk_streams, checksum, limits.methods_max);
         self.lanes = Lanes::with_streams(bulk_streams);
         self.window_out = WindowOut::new(limits.chunk_length_max, window);
         self.window_in = WindowIn::new(limits.chunk_length_max);
@@ -319,8 +302,6 @@ impl Session {
         self.hearsay = Some(Rate::new(now));
         self.flights = Flights::new(limits.calls_in_flight_max);
         self.inbound = Inbound::new(limits.calls_in_flight_max);
-        self.methods_out = MethodsOut::new(limits.methods_max);
-        self.methods_in = MethodsIn::new(limits.methods_max);
         self.requests_out = CreditOut::new(window);
         self.replies_out = CreditOut::new(window);
         self.requests_in = CreditIn::new(window, largest);
@@ -361,7 +342,7 @@ impl Session {
     #[must_use]
     #[inline]
     pub fn unsent_bytes(&self) -> u64 {
-        self.unsent.bytes().saturating_add(self.waiting_bytes).saturating_add(self.output.len() as u64)
+        self.unsent.bytes().saturating_add(self.waiting_bytes).saturating_add(self.wire.main.output.len() as u64)
     }
 
     /// Returns `true` if the session was attached to a connection.
@@ -390,7 +371,7 @@ impl Session {
             && self.flights.in_flight() == 0
             && self.inbound.busy() == 0
             && self.lanes.is_empty()
-            && self.output.is_empty()
+            && self.wire.main.output.is_empty()
             && !self.wants_bulk()
     }
 
@@ -403,7 +384,7 @@ impl Session {
     #[inline]
     pub fn buffered_bytes(&self) -> u64 {
         let messages = (self.inbound.busy() as u64).saturating_add(self.casts_in.held());
-        let tables = (self.methods_in.bytes() as u64).saturating_add(self.streams_bytes());
+        let tables = (self.wire.methods_bytes() as u64).saturating_add(self.streams_bytes());
         let bytes = self.buffered.bytes().saturating_add(self.answered_bytes).saturating_add(tables);
         bytes.saturating_add(messages.saturating_mul(MESSAGE_OVERHEAD))
     }
@@ -430,7 +411,7 @@ impl Session {
             waiting_bytes: self.waiting_bytes,
             inbound_bytes: self.requests_in.held().saturating_add(self.replies_in.held()),
             answers_bytes: self.answers_bytes,
-            output_bytes: self.output.len(),
+            output_bytes: self.wire.main.output.len(),
             streams: self.streams.open(),
             anomalies: self.anomalies,
             bytes_out: self.bytes_out,

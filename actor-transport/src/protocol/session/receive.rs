@@ -7,6 +7,7 @@ use bytes::{Bytes, BytesMut};
 
 use super::Session;
 use crate::protocol::{
+    byte_stream::ByteStreamId,
     close::CloseReason,
     event::Event,
     frame::{Frame, FrameError},
@@ -52,17 +53,6 @@ impl Session {
         bulk: Option<usize>,
         input: &mut BytesMut,
     ) -> Result<bool, CloseReason> {
-        if let Some(stream) = bulk {
-            self.swap_in(stream);
-        }
-        let received = self.receive_from(now, input, bulk);
-        if let Some(stream) = bulk {
-            self.swap_in(stream);
-        }
-        received
-    }
-
-    fn receive_from(&mut self, now: Instant, input: &mut BytesMut, bulk: Option<usize>) -> Result<bool, CloseReason> {
         if let Some(reason) = &self.failed {
             input.clear();
             return Err(reason.clone());
@@ -91,8 +81,8 @@ impl Session {
         if self.is_unread(now) {
             return self.fail(CloseReason::Unread);
         }
-        let of_bulk = self.bulk.iter().map(|bulk| bulk.output.unbounded_len());
-        if of_bulk.fold(self.output.unbounded_len(), usize::saturating_add) > UNBOUNDED_BYTES_MAX {
+        let unbounded = self.wire.iter().map(|stream| stream.output.unbounded_len());
+        if unbounded.fold(0, usize::saturating_add) > UNBOUNDED_BYTES_MAX {
             return self.fail(CloseReason::Unread);
         }
         match wrong {
@@ -108,13 +98,13 @@ impl Session {
         while let Some(body) = self.framing.next(&mut rest)? {
             self.is_partial = false;
             match Frame::parse(body)? {
-                Frame::Call { id, request } => self.receive_call(now, id, &request, batch)?,
+                Frame::Call { id, request } => self.receive_call(now, bulk, id, &request, batch)?,
                 Frame::Reply { id, thrown, total, payload } => {
                     self.receive_reply(now, id, thrown, total, payload, batch)?;
                 }
-                Frame::Cast { slot, request } => self.receive_cast(now, slot, &request, batch)?,
+                Frame::Cast { slot, request } => self.receive_cast(now, bulk, slot, &request, batch)?,
                 Frame::Error { id, error } => self.receive_error(id, error)?,
-                Frame::Chunk { of, payload } => self.receive_chunk(now, of, payload, is_bulk)?,
+                Frame::Chunk { of, payload } => self.receive_chunk(now, bulk, of, payload)?,
                 Frame::Items { stream, count, needs_credit, total, payload } => {
                     self.receive_items(now, stream, ItemsHead { count, needs_credit, total }, payload)?;
                 }
@@ -123,7 +113,7 @@ impl Session {
                 Frame::Arrived { stream, bytes } => self.receive_arrival(now, stream, bytes)?,
                 // It was already handled by `whole_of_bulk`.
                 Frame::Behind { .. } if is_bulk => self.is_partial = true,
-                rare => self.receive_rare(now, rare, batch)?,
+                rare => self.receive_rare(now, bulk, rare, batch)?,
             }
             // Frames that must stay behind a message wait for its end, so report that at once.
             if is_bulk && !self.is_partial {
@@ -158,13 +148,19 @@ impl Session {
         }
         let mut was_sent = self.window_out.arrive(now, bytes);
         match stream.checked_sub(1) {
-            None => was_sent &= self.bulk.is_empty(),
+            None => was_sent &= self.wire.bulk.is_empty(),
             Some(stream) => was_sent &= self.bulk_arrived(stream as usize, bytes),
         }
         if was_sent { Ok(()) } else { Err(CloseReason::CreditOverflow { of: "bytes of chunks" }) }
     }
 
-    fn receive_rare(&mut self, now: Instant, frame: Frame<'_>, batch: &Bytes) -> Result<(), CloseReason> {
+    fn receive_rare(
+        &mut self,
+        now: Instant,
+        on: ByteStreamId,
+        frame: Frame<'_>,
+        batch: &Bytes,
+    ) -> Result<(), CloseReason> {
         match frame {
             Frame::Ping => {
                 if self.keepalive.as_mut().is_some_and(|keepalive| !keepalive.receive_ping(now, &self.limits)) {
@@ -177,12 +173,12 @@ impl Session {
                 }
             }
             Frame::DefineMethod { index, hash, name, signature, structure } => {
-                if !self.methods_in.define(index, MethodKey { hash, name, signature, structure }) {
+                if !self.wire.get_mut(on).methods_in.define(index, MethodKey { hash, name, signature, structure }) {
                     return Err(CloseReason::UndefinedMethod { index });
                 }
                 self.unused_methods = self.unused_methods.saturating_add(1);
                 // Each stream has a table of its own.
-                let tables = (self.bulk.len() as u64).saturating_add(1);
+                let tables = (self.wire.bulk.len() as u64).saturating_add(1);
                 if u64::from(self.unused_methods) > u64::from(self.agreed.methods_max).saturating_mul(tables) {
                     return self.anomaly("a method that it never calls");
                 }

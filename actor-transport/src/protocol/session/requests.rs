@@ -7,6 +7,7 @@ use bytes::Bytes;
 
 use super::{Session, calls::remaining_ms};
 use crate::protocol::{
+    byte_stream::ByteStreamId,
     event::{CallKey, Delivery, ReplyBody},
     flights::FlightStage,
     frame::{CallId, Frame, Request},
@@ -102,23 +103,24 @@ impl Session {
     }
 
     fn write_whole(&mut self, now: Instant, id: Option<CallId>, pending: &Pending, body: EncodeBuffer) {
-        let method = self.method_index(pending.method.key());
+        let method = self.method_index(None, pending.method.key());
         let request = pending.request(now, method, None);
         let frame = match id {
             Some(id) => Frame::Call { id, request },
             None => Frame::Cast { slot: 0, request },
         };
-        self.output.frame_of_pieces(&frame, &body.into_segments());
+        self.wire.main.output.frame_of_pieces(&frame, &body.into_segments());
     }
 
     /// Returns the method's index. A new method is first defined at the peer.
     #[inline]
-    pub(super) fn method_index(&mut self, method: MethodKey<'_>) -> u32 {
-        match self.methods_out.index(method.id()) {
+    pub(super) fn method_index(&mut self, on: ByteStreamId, method: MethodKey<'_>) -> u32 {
+        let stream = self.wire.get_mut(on);
+        match stream.methods_out.index(method.id()) {
             Index::Defined(index) => index,
             Index::New(index) => {
                 let MethodKey { hash, name, signature, structure } = method;
-                self.output.frame(&Frame::DefineMethod { index, hash, name, signature, structure });
+                stream.output.frame(&Frame::DefineMethod { index, hash, name, signature, structure });
                 self.schemas_due = self.schemas_due.saturating_add(1);
                 index
             }

@@ -59,7 +59,7 @@ impl Session {
             }
         }
         match self.keepalive.as_mut().map(|keepalive| keepalive.handle_timeout(now, &self.limits)) {
-            Some(Ok(true)) => self.output.frame(&Frame::Ping),
+            Some(Ok(true)) => self.wire.main.output.frame(&Frame::Ping),
             Some(Err(reason)) => return self.fail(reason),
             Some(Ok(false)) | None => {}
         }

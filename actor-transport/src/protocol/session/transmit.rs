@@ -7,6 +7,7 @@ use bytes::Bytes;
 
 use super::Session;
 use crate::protocol::{
+    byte_stream::ByteStreamId,
     flights::FlightStage,
     frame::{CallId, ChunkOf, Frame},
     keepalive::Keepalive,
@@ -51,19 +52,19 @@ impl Session {
         }
         // Messages that begin streams have no reason to overtake their items.
         let begin_streams = std::mem::take(&mut self.streams.opened_lately);
-        if self.output.messages() > begin_streams && !self.lanes.is_empty() {
+        if self.wire.main.output.messages() > begin_streams && !self.lanes.is_empty() {
             self.window_out.share(now);
         }
         self.write_what_is_due();
-        let mut moved = self.output.take(out);
-        if self.bulk.is_empty() {
+        let mut moved = self.wire.main.output.take(out);
+        if self.wire.bulk.is_empty() {
             moved = self.transmit_lanes(now, budget, moved, out);
         }
         moved = moved.saturating_add(self.transmit_bulk(now, budget, bulk));
         self.bytes_out = self.bytes_out.saturating_add(moved as u64);
         self.note_stall();
         if moved > 0 {
-            self.output.next_epoch();
+            self.wire.main.output.next_epoch();
         }
         moved > 0
     }
@@ -87,14 +88,12 @@ impl Session {
         // One bit for each stream, set if the transport has taken all its bytes.
         let mut takes = 0_u64;
         let mut moved = 0_usize;
-        for (stream, out) in bulk.iter_mut().enumerate().take(self.bulk.len()) {
+        for (stream, out) in bulk.iter_mut().enumerate().take(self.wire.bulk.len()) {
             if out.is_empty() {
                 takes |= 1 << stream;
-                let bytes = self.over_bulk(stream, |session| {
-                    let bytes = session.output.take(out);
-                    session.output.next_epoch();
-                    bytes
-                });
+                let output = &mut self.wire.get_mut(Some(stream)).output;
+                let bytes = output.take(out);
+                output.next_epoch();
                 if bytes > 0 {
                     self.send_bulk(now, stream, bytes);
                 }
@@ -108,8 +107,7 @@ impl Session {
             && let Some(out) = bulk.get_mut(stream)
         {
             self.stay_behind(stream);
-            moved = moved
-                .saturating_add(self.over_bulk(stream, |session| session.send_turn(now, key, lane, out, Some(stream))));
+            moved = moved.saturating_add(self.send_turn(now, key, lane, out, Some(stream)));
             has_turn = moved < budget;
         }
         moved
@@ -120,7 +118,7 @@ impl Session {
     #[must_use]
     pub fn wants_transmit(&self) -> bool {
         self.timeout_moved
-            || !self.output.is_empty()
+            || !self.wire.main.output.is_empty()
             || self.wants_bulk()
             || (self.failed.is_none()
                 && (self.may_send_chunk() || self.is_credit_due() || self.is_pong_due() || self.is_arrival_due()))
@@ -165,7 +163,7 @@ impl Session {
     #[inline]
     pub fn has_enough(&self) -> bool {
         let half = Self::half(self.flights.in_flight());
-        half.is_some_and(|half| self.output.messages() >= half) || self.output.len() >= SEND_LENGTH
+        half.is_some_and(|half| self.wire.main.output.messages() >= half) || self.wire.main.output.len() >= SEND_LENGTH
     }
 
     /// Returns the number of callers that have not taken their replies yet.
@@ -232,10 +230,10 @@ impl Session {
         if self.is_credit_due() {
             let casts = u32::try_from(self.casts_in.take()).unwrap_or(u32::MAX);
             let (requests, replies) = (self.requests_in.take(), self.replies_in.take());
-            self.output.frame(&Frame::Credit { requests, replies, casts });
+            self.wire.main.output.frame(&Frame::Credit { requests, replies, casts });
         }
         if self.keepalive.as_mut().is_some_and(Keepalive::take_pong) {
-            self.output.frame(&Frame::Pong);
+            self.wire.main.output.frame(&Frame::Pong);
         }
         if self.window_in.is_due() {
             self.tell_arrival();
@@ -265,9 +263,9 @@ impl Session {
             if is_chunk && bulk.is_none() {
                 self.window_out.send(now, pieces.iter().map(Bytes::len).sum());
             }
-            self.write_from_lane(now, message, &pieces, is_large, is_done);
+            self.write_from_lane(now, bulk, message, &pieces, is_large, is_done);
             message.begun = true;
-            moved = moved.saturating_add(self.output.take(out));
+            moved = moved.saturating_add(self.wire.get_mut(bulk).output.take(out));
             for piece in pieces {
                 moved = moved.saturating_add(piece.len());
                 out.push_back(piece);
@@ -275,7 +273,7 @@ impl Session {
             if let (Some(stream), What::Call { slot, .. }) = (bulk, &message.what)
                 && let Some(flight) = self.flights.get_mut(*slot)
             {
-                let end = self.bulk.get(stream).map_or(0, |bulk| bulk.end_after(moved));
+                let end = self.wire.bulk.get(stream).map_or(0, |bulk| bulk.end_after(moved));
                 flight.bulk_end = Some((stream, end));
             }
             if is_done {
@@ -287,87 +285,59 @@ impl Session {
         moved
     }
 
+    /// Writes the head of a message's next frame, which ends with `pieces`.
     fn write_from_lane(
         &mut self,
         now: Instant,
+        on: ByteStreamId,
         message: &mut Message,
         pieces: &[Bytes],
         is_large: bool,
         is_done: bool,
     ) {
         let total = is_large.then_some(message.total);
-        match &mut message.what {
+        let chunk = |of| Frame::Chunk { of, payload: &[] };
+        let frame = match &mut message.what {
             What::Call { slot, request } => {
-                let slot = *slot;
-                let Some(flight) = self.flights.get_mut(slot) else { return };
+                let Some(flight) = self.flights.get_mut(*slot) else { return };
                 flight.stage = if is_done { FlightStage::Sent } else { FlightStage::Partly };
-                let id = CallId { slot, generation: flight.generation };
+                let id = CallId { slot: *slot, generation: flight.generation };
                 if message.begun {
-                    self.output.open(&Frame::Chunk { of: ChunkOf::Call(id), payload: &[] }, pieces);
+                    chunk(ChunkOf::Call(id))
                 } else {
-                    let method = self.method_index(request.method.key());
-                    self.output.open(&Frame::Call { id, request: request.request(now, method, total) }, pieces);
+                    let method = self.method_index(on, request.method.key());
+                    Frame::Call { id, request: request.request(now, method, total) }
                 }
             }
+            What::Cast { slot, .. } if message.begun => chunk(ChunkOf::Cast(*slot)),
             What::Cast { slot, request } => {
-                if message.begun {
-                    self.output.open(&Frame::Chunk { of: ChunkOf::Cast(*slot), payload: &[] }, pieces);
-                } else {
-                    if is_large {
-                        *slot = self.take_cast_slot();
-                    }
-                    let method = self.method_index(request.method.key());
-                    self.output
-                        .open(&Frame::Cast { slot: *slot, request: request.request(now, method, total) }, pieces);
+                if is_large {
+                    *slot = self.wire.get_mut(on).take_cast_slot();
                 }
-                if is_large && is_done {
-                    self.cast_slots.push_back(*slot);
-                }
+                let method = self.method_index(on, request.method.key());
+                Frame::Cast { slot: *slot, request: request.request(now, method, total) }
             }
-            What::Reply { id, thrown } => {
-                let (id, thrown) = (*id, *thrown);
-                if message.begun {
-                    self.output.open(&Frame::Chunk { of: ChunkOf::Reply(id), payload: &[] }, pieces);
-                } else {
-                    self.output.open(&Frame::Reply { id, thrown, total, payload: &[] }, pieces);
-                }
-                if is_done {
-                    self.inbound.release(id, self.output.epoch());
-                }
+            What::Reply { id, .. } if message.begun => chunk(ChunkOf::Reply(*id)),
+            &mut What::Reply { id, thrown } => Frame::Reply { id, thrown, total, payload: &[] },
+            &mut What::Error { id } => Frame::Error { id, error: &[] },
+            What::Items { stream, .. } if message.begun => chunk(ChunkOf::Items(*stream)),
+            &mut What::Items { stream, count, needs_credit } => {
+                Frame::Items { stream, count, needs_credit, total, payload: &[] }
             }
-            What::Error { id } => {
-                self.output.open(&Frame::Error { id: *id, error: &[] }, pieces);
-                self.inbound.release(*id, self.output.epoch());
-            }
-            What::Items { stream, count, needs_credit } => {
-                let (stream, count, needs_credit) = (*stream, *count, *needs_credit);
-                if message.begun {
-                    self.output.open(&Frame::Chunk { of: ChunkOf::Items(stream), payload: &[] }, pieces);
-                } else {
-                    self.output.open(&Frame::Items { stream, count, needs_credit, total, payload: &[] }, pieces);
-                }
-                if is_done {
-                    self.items_sent(message.total);
-                }
-            }
-            What::ItemsEnd { stream } => {
-                let stream = *stream;
-                self.output.open(&Frame::ItemsEnd { stream, error: &[] }, pieces);
-                self.items_end_sent(stream);
-            }
+            &mut What::ItemsEnd { stream } => Frame::ItemsEnd { stream, error: &[] },
             What::Terminated { instance, how } => {
                 let frame = Frame::Terminated { instance: *instance, how: how.clone() };
-                self.output.unbounded_frame(&frame);
+                return self.wire.get_mut(on).output.unbounded_frame(&frame);
             }
+        };
+        self.wire.get_mut(on).output.open(&frame, pieces);
+        match message.what {
+            _ if !is_done => {}
+            What::Cast { slot, .. } if is_large => self.wire.get_mut(on).cast_slots.push_back(slot),
+            What::Reply { id, .. } | What::Error { id } => self.inbound.release(id, self.wire.main.output.epoch()),
+            What::Items { .. } => self.items_sent(message.total),
+            What::ItemsEnd { stream } => self.items_end_sent(stream),
+            What::Call { .. } | What::Cast { .. } | What::Terminated { .. } => {}
         }
-    }
-
-    /// Takes a free slot for a cast in chunks. There are never more such slots than casts in flight.
-    fn take_cast_slot(&mut self) -> u16 {
-        self.cast_slots.pop_front().unwrap_or_else(|| {
-            let slot = self.cast_slots_used;
-            self.cast_slots_used = slot.saturating_add(1);
-            slot
-        })
     }
 }
