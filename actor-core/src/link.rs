@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Exit, ExitReason, Terminated};
 
-/// A signal that an actor sends to a linked actor on another node: see
+/// A signal that an actor sends to a linked actor. To another node, it travels through
 /// [`ActorSystem::remote_link`](crate::ActorSystem::remote_link).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
@@ -49,11 +49,6 @@ impl LinkKind {
             client: self.client && !other.client,
             server: self.server && !other.server,
         }
-    }
-
-    /// Returns the link kind as the other actor sees it.
-    pub(crate) fn reversed(self) -> Self {
-        Self { linked: self.linked, client: self.server, server: self.client }
     }
 }
 

@@ -20,7 +20,7 @@ use crate::{
     ending::Ended,
     enqueue::{EnqueueMode, Stop, Tried, WhenFull},
     lend::{Lend, Lent},
-    link::{ActorEnd, LinkKind},
+    link::LinkKind,
     scope::Named,
 };
 
@@ -426,17 +426,11 @@ pub(crate) trait Linkable<S: ActorSystem>: Named {
     /// Keeps the actor running when linked actors end.
     fn trap(&self);
     /// Adds a link from this actor to another one. `local` is set if that lives on this system.
-    fn link_to(&self, id: S::ActorId, local: Option<AnyLocal<S>>, kind: LinkKind);
-    /// Adds a link that another actor on this system has requested. Fails if this actor has ended.
-    fn accept_link(&self, from: S::ActorId, peer: WeakAnyLocal<S>, kind: LinkKind) -> Result<(), ActorEnd>;
+    fn link_to(&self, id: S::ActorId, local: Option<WeakAnyLocal<S>>, kind: LinkKind);
     /// Removes the links that this actor has requested.
     fn unlink_from(&self, id: &S::ActorId);
-    /// Removes link kinds that the other actor has given up.
-    fn link_removed(&self, from: &S::ActorId, kind: LinkKind);
-    /// Handles a link signal from an actor on another node.
-    fn link_signal(&self, from: S::ActorId, signal: LinkSignal);
-    /// Handles the end of an actor that this one may be linked to.
-    fn linked_has_ended(&self, from: &S::ActorId, end: &ActorEnd);
+    /// Handles a link signal. `local` is set if its sender lives on this system.
+    fn link_signal(&self, from: S::ActorId, local: Option<WeakAnyLocal<S>>, signal: LinkSignal);
 }
 
 /// An actor in this process, for code that does not know its type. `ActorCell` implements it.

@@ -47,23 +47,44 @@ pub(super) struct LinkEntry<S: ActorSystem> {
     pub(super) kind: LinkKind,
 }
 
-/// A client's id, and a reference to it if it lives on this system.
-pub(super) type Client<S> = (<S as ActorSystem>::ActorId, Option<WeakAnyLocal<S>>);
-
 /// Where a linked actor lives.
+#[derive(Clone)]
 pub(super) enum LinkedActor<S: ActorSystem> {
     Here(WeakAnyLocal<S>),
     /// On another node, with the token of the task that waits for its end.
     Elsewhere(CancelToken),
 }
 
+impl<S: ActorSystem> LinkedActor<S> {
+    pub(super) fn new(local: Option<WeakAnyLocal<S>>) -> Self {
+        local.map_or_else(|| Self::Elsewhere(CancelToken::new()), Self::Here)
+    }
+
+    /// Sends a signal to this actor, whose id is `to`. `sender` is needed for signals that add a link.
+    pub(super) fn signal(
+        &self,
+        system: &S,
+        to: &S::ActorId,
+        from: &S::ActorId,
+        sender: Option<WeakAnyLocal<S>>,
+        signal: LinkSignal,
+    ) {
+        match self {
+            Self::Here(local) => {
+                if let Some(local) = local.upgrade() {
+                    local.0.link_signal(from.clone(), sender, signal);
+                }
+            }
+            Self::Elsewhere(_) => system.remote_link(to, from, signal),
+        }
+    }
+}
+
 /// The result of adding a link.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Added {
-    /// The link existed already.
+    /// The actors had a link already.
     Known,
-    /// The actors had a link of another kind already.
-    More,
     First,
     /// The actor has as many links as it may have.
     Full,
@@ -103,11 +124,10 @@ impl<S: ActorSystem> EndListeners<S> {
         Ok(link_state.links.add(from, peer, kind, limit))
     }
 
-    /// Removes the given link kinds on this side. Returns `None` if there was no link, else the other actor if it is
-    /// local.
-    pub(super) fn take_back(&self, id: &S::ActorId, kind: LinkKind) -> Option<Option<WeakAnyLocal<S>>> {
+    /// Removes the given link kinds on this side. Returns the other actor, if there was a link.
+    pub(super) fn take_back(&self, id: &S::ActorId, kind: LinkKind) -> Option<LinkedActor<S>> {
         let mut link_state = self.link_state();
-        let peer = link_state.links.peer(id)?;
+        let peer = link_state.links.entries.get(id)?.peer.clone();
         let parted = link_state.links.part(id, kind);
         let drained = link_state.links.drained();
         drop(link_state);
@@ -142,9 +162,8 @@ impl<S: ActorSystem> LinkState<S> {
 impl<S: ActorSystem> Links<S> {
     pub(super) fn add(&mut self, id: S::ActorId, peer: LinkedActor<S>, kind: LinkKind, limit: u32) -> Added {
         if let Some(known) = self.entries.get_mut(&id) {
-            let before = known.kind;
-            known.kind = before.and(kind);
-            return if known.kind == before { Added::Known } else { Added::More };
+            known.kind = known.kind.and(kind);
+            return Added::Known;
         }
         if self.entries.len() >= usize::try_from(limit).unwrap_or(usize::MAX) {
             return Added::Full;
@@ -167,14 +186,6 @@ impl<S: ActorSystem> Links<S> {
         if entry.kind == LinkKind::default() { self.entries.remove(id) } else { None }
     }
 
-    /// Returns where a linked actor lives: `Some(None)` for another node, `None` if there is no link.
-    fn peer(&self, id: &S::ActorId) -> Option<Option<WeakAnyLocal<S>>> {
-        Some(match &self.entries.get(id)?.peer {
-            LinkedActor::Here(local) => Some(local.clone()),
-            LinkedActor::Elsewhere(_) => None,
-        })
-    }
-
     pub(super) fn remove(&mut self, id: &S::ActorId) -> Option<LinkEntry<S>> {
         self.entries.remove(id)
     }
@@ -186,14 +197,9 @@ impl<S: ActorSystem> Links<S> {
 
     /// Returns the clients that have to stop first, or `None` if there are none. The list is empty if they have been
     /// asked before.
-    pub(super) fn clients_to_ask(&mut self) -> Option<Vec<Client<S>>> {
+    pub(super) fn clients_to_ask(&mut self) -> Option<Vec<(S::ActorId, LinkedActor<S>)>> {
         let clients = self.entries.iter().filter(|(_, entry)| entry.kind.client);
-        let clients: Vec<_> = clients
-            .map(|(id, entry)| match &entry.peer {
-                LinkedActor::Here(local) => (id.clone(), Some(local.clone())),
-                LinkedActor::Elsewhere(_) => (id.clone(), None),
-            })
-            .collect();
+        let clients: Vec<_> = clients.map(|(id, entry)| (id.clone(), entry.peer.clone())).collect();
         if clients.is_empty() {
             return None;
         }
@@ -204,17 +210,8 @@ impl<S: ActorSystem> Links<S> {
     /// Notifies all linked actors of this actor's end.
     pub(super) fn tell(self, system: &S, from: &S::ActorId, end: &ActorEnd) {
         for (id, entry) in self.entries {
-            match entry.peer {
-                LinkedActor::Here(peer) => {
-                    if let Some(peer) = peer.upgrade() {
-                        peer.0.linked_has_ended(from, end);
-                    }
-                }
-                LinkedActor::Elsewhere(token) => {
-                    token.cancel();
-                    system.remote_link(&id, from, LinkSignal::Ended(end.reason.clone()));
-                }
-            }
+            entry.cancel();
+            entry.peer.signal(system, &id, from, None, LinkSignal::Ended(end.reason.clone()));
         }
     }
 }

@@ -1,4 +1,6 @@
 //! Links between actors, and what happens to linked actors when one of them ends.
+//!
+//! Linked actors exchange [`LinkSignal`]s, within a node and between nodes.
 
 use std::{future::poll_fn, sync::Weak, task::Poll};
 
@@ -8,13 +10,13 @@ use super::{
     hooks::unattended,
 };
 use crate::{
-    ActorRef, ActorSystem, AnyLocal, Callable, CancelToken, Context, DistributedActor, Exit, ExitReason, IdOf,
-    LinkSignal, Local, Terminated, TerminationHandler, WeakAnyLocal,
+    ActorRef, ActorSystem, AnyLocal, Callable, Context, DistributedActor, Exit, ExitReason, IdOf, LinkSignal,
+    Terminated, TerminationHandler, WeakAnyLocal,
     clock::after,
     enqueue::Stop,
     future::wake,
     link::{ActorEnd, LinkKind},
-    system::{AnyLocalActor, Linkable, LocalActor},
+    system::{Linkable, LocalActor},
 };
 
 impl<A: ?Sized + Callable> Context<A> {
@@ -55,7 +57,7 @@ impl<A: ?Sized + Callable> Context<A> {
 
     fn link_to<B: Callable<System = A::System> + ?Sized>(&self, other: &ActorRef<B>, kind: LinkKind) {
         if let Some(me) = self.me().upgrade() {
-            let local = ActorRef::local(other).map(Local::erase);
+            let local = ActorRef::local(other).map(|local| local.erase().downgrade());
             me.0.link_to(other.id().clone(), local, kind);
         }
     }
@@ -76,7 +78,7 @@ impl<A: DistributedActor + TerminationHandler> Context<A> {
 impl<S: ActorSystem> AnyLocal<S> {
     /// Delivers a link signal from an actor on another node. For authors of actor systems.
     pub fn link_signal(&self, from: S::ActorId, signal: LinkSignal) {
-        self.0.link_signal(from, signal);
+        self.0.link_signal(from, None, signal);
     }
 }
 
@@ -85,75 +87,52 @@ impl<A: DistributedActor> Linkable<A::System> for ActorCell<A> {
         self.listeners().link_state().links.traps = true;
     }
 
-    fn link_to(&self, id: IdOf<A>, local: Option<AnyLocal<A::System>>, kind: LinkKind) {
+    fn link_to(&self, id: IdOf<A>, local: Option<WeakAnyLocal<A::System>>, kind: LinkKind) {
         if id == self.id {
             return;
         }
-        let token = CancelToken::new();
-        let peer = match &local {
-            Some(local) => LinkedActor::Here(local.downgrade()),
-            None => LinkedActor::Elsewhere(token.clone()),
-        };
-        let limit = self.system.settings().links_max;
-        let added = self.listeners().link_state().links.add(id.clone(), peer, kind, limit);
-        let refused = match (added, local) {
-            (Added::Known, Some(_)) => None,
-            (Added::Full, _) => return self.has_no_room_for(&id, kind),
-            (_, Some(local)) => {
-                let me: Weak<dyn AnyLocalActor<A::System>> = self.me();
-                local.0.accept_link(self.id.clone(), WeakAnyLocal(me), kind.reversed()).err()
-            }
-            // Sent even if the link is known here: the peer may have removed it meanwhile.
-            (_, None) => {
-                if added == Added::First {
-                    self.watch_elsewhere(id.clone(), token, false);
-                }
-                let signal = if kind.linked { LinkSignal::Link } else { LinkSignal::Depend };
-                self.system.remote_link(&id, &self.id, signal);
-                None
-            }
-        };
-        if let Some(end) = refused {
-            self.linked_has_ended(&id, &end);
+        let (peer, limit) = (LinkedActor::new(local), self.system.settings().links_max);
+        let added = self.listeners().link_state().links.add(id.clone(), peer.clone(), kind, limit);
+        match added {
+            Added::Full => return self.has_no_room_for(&id, kind),
+            Added::First => self.watch_if_elsewhere(id.clone(), peer.clone(), false),
+            // The signal is sent all the same: the peer may have removed the link meanwhile.
+            Added::Known => {}
         }
-    }
-
-    fn accept_link(&self, from: IdOf<A>, peer: WeakAnyLocal<A::System>, kind: LinkKind) -> Result<(), ActorEnd> {
-        self.admit(from, LinkedActor::Here(peer), kind).map(drop)
+        self.signal(&id, &peer, if kind.linked { LinkSignal::Link } else { LinkSignal::Depend });
     }
 
     fn unlink_from(&self, id: &IdOf<A>) {
-        let kind = LinkKind::LINKED.and(LinkKind::TO_SERVER);
-        match self.listeners.get().and_then(|listeners| listeners.take_back(id, kind)) {
-            Some(Some(local)) => {
-                if let Some(local) = local.upgrade() {
-                    local.0.link_removed(&self.id, kind.reversed());
-                }
-            }
-            Some(None) => self.system.remote_link(id, &self.id, LinkSignal::Unlink),
-            None => {}
+        if let Some(peer) = self.take_back(id, LinkKind::TO_SERVER) {
+            self.signal(id, &peer, LinkSignal::Unlink);
         }
     }
 
-    fn link_removed(&self, from: &IdOf<A>, kind: LinkKind) {
-        if let Some(listeners) = self.listeners.get() {
-            listeners.take_back(from, kind);
-        }
-    }
-
-    fn link_signal(&self, from: IdOf<A>, signal: LinkSignal) {
+    fn link_signal(&self, from: IdOf<A>, local: Option<WeakAnyLocal<A::System>>, signal: LinkSignal) {
         let kind = match signal {
             LinkSignal::Link => LinkKind::LINKED,
             LinkSignal::Depend => LinkKind::TO_CLIENT,
-            LinkSignal::Unlink => return self.link_removed(&from, LinkKind::LINKED.and(LinkKind::TO_CLIENT)),
+            LinkSignal::Unlink => return drop(self.take_back(&from, LinkKind::TO_CLIENT)),
             LinkSignal::Ended(reason) => return self.linked_has_ended(&from, &ActorEnd::from(reason)),
         };
-        let token = CancelToken::new();
-        match self.admit(from.clone(), LinkedActor::Elsewhere(token.clone()), kind) {
-            Ok(Added::First) => self.watch_elsewhere(from, token, true),
-            Ok(_) => {}
-            Err(end) => self.system.remote_link(&from, &self.id, LinkSignal::Ended(end.reason)),
+        let peer = LinkedActor::new(local);
+        match self.listeners().admit(from.clone(), peer.clone(), kind, self.system.settings().links_max) {
+            Ok(Added::First) => self.watch_if_elsewhere(from, peer, true),
+            Ok(Added::Known) => {}
+            Ok(Added::Full) => self.signal(&from, &peer, LinkSignal::Ended(self.too_many())),
+            Err(end) => self.signal(&from, &peer, LinkSignal::Ended(end.reason)),
         }
+    }
+}
+
+impl<A: DistributedActor> ActorCell<A> {
+    fn signal(&self, to: &IdOf<A>, peer: &LinkedActor<A::System>, signal: LinkSignal) {
+        peer.signal(&self.system, to, &self.id, Some(WeakAnyLocal(self.me())), signal);
+    }
+
+    /// Removes the link to another actor on this side, and the dependency of the given kind.
+    fn take_back(&self, id: &IdOf<A>, dependency: LinkKind) -> Option<LinkedActor<A::System>> {
+        self.listeners.get()?.take_back(id, LinkKind::LINKED.and(dependency))
     }
 
     fn linked_has_ended(&self, from: &IdOf<A>, end: &ActorEnd) {
@@ -181,18 +160,10 @@ impl<A: DistributedActor> Linkable<A::System> for ActorCell<A> {
             self.stop_idle(state);
         }
     }
-}
-
-impl<A: DistributedActor> ActorCell<A> {
-    fn admit(&self, from: IdOf<A>, peer: LinkedActor<A::System>, kind: LinkKind) -> Result<Added, ActorEnd> {
-        match self.listeners().admit(from, peer, kind, self.system.settings().links_max)? {
-            Added::Full => Err(ActorEnd::from(self.too_many())),
-            added => Ok(added),
-        }
-    }
 
     /// Waits for the end of an actor on another node. `asked_for_it` is `true` if that actor has requested the link.
-    fn watch_elsewhere(&self, id: IdOf<A>, token: CancelToken, asked_for_it: bool) {
+    fn watch_if_elsewhere(&self, id: IdOf<A>, peer: LinkedActor<A::System>, asked_for_it: bool) {
+        let LinkedActor::Elsewhere(token) = peer else { return };
         let (system, me) = (self.system.clone(), self.me());
         let mut ended = system.remote_terminated(&id);
         let watch = async move {
@@ -256,14 +227,14 @@ impl<A: DistributedActor> ActorCell<A> {
         if self.system.execute(Box::pin(stop)).is_err() {
             return false;
         }
-        for (id, local) in clients {
-            match local {
-                Some(local) => {
+        for (id, client) in clients {
+            match client {
+                LinkedActor::Here(local) => {
                     if let Some(local) = local.upgrade() {
                         local.0.stop(Stop::AfterCurrent);
                     }
                 }
-                None => self.system.remote_stop(&id),
+                LinkedActor::Elsewhere(_) => self.system.remote_stop(&id),
             }
         }
         true
