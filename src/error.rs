@@ -1,5 +1,3 @@
-#[allow(deprecated)]
-#[doc(hidden)]
 pub use actor_core::ConnectionLost;
 pub use actor_core::{
     CallError, Cause, CodecError, Exit, ExitReason, NetworkError, Never, Outcome, ParseIdError, ParseTraceParentError,

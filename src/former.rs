@@ -1,6 +1,5 @@
 //! Programs that use these paths and names continue to compile. New names do not belong here.
 
-#[allow(deprecated)]
 pub use actor_core::ConnectionLost;
 use actor_core::TerminationHandler;
 pub use actor_core::{

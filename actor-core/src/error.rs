@@ -439,8 +439,7 @@ impl Display for NetworkError {
 
 impl std::error::Error for NetworkError {}
 
-/// The former name of [`NetworkError`].
-#[deprecated(note = "use `NetworkError`")]
+/// An alias of [`NetworkError`].
 pub type ConnectionLost = NetworkError;
 
 /// Converts a system's own error to a [`SystemError`].
@@ -543,8 +542,7 @@ mod tests {
     }
 
     #[test]
-    #[allow(deprecated)]
-    fn the_former_name_of_the_network_error_still_works() {
+    fn connection_lost_is_an_alias_of_the_network_error() {
         let lost: ConnectionLost = NetworkError::new(NodeId::from_bits(1), "reset");
         assert_eq!(lost.node(), NodeId::from_bits(1));
     }

@@ -83,7 +83,6 @@ pub use bytes::Bytes;
 
 #[cfg(feature = "protobuf")]
 pub use self::codec::Protobuf;
-#[allow(deprecated)]
 pub use self::error::ConnectionLost;
 pub use self::{
     actor_state::{ActorState, RunningCall, WaitingJob},
