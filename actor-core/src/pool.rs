@@ -65,6 +65,7 @@ impl Pool {
         true
     }
 
+    #[inline]
     pub(crate) fn lock(&self) -> MutexGuard<'_, PoolState> {
         lock(&self.shared)
     }

@@ -129,6 +129,12 @@ impl<S: ActorSystem> fmt::Debug for AnyLocal<S> {
 }
 
 impl<S: ActorSystem> WeakAnyLocal<S> {
+    /// Returns `true` if the last reference to the actor was dropped.
+    #[must_use]
+    pub fn is_gone(&self) -> bool {
+        self.0.strong_count() == 0
+    }
+
     /// Returns the actor, unless it is gone.
     #[must_use]
     pub fn upgrade(&self) -> Option<AnyLocal<S>> {

@@ -68,7 +68,7 @@ impl<A: ?Sized + Callable> WeakLocal<A> {
     /// Returns a weak reference without the actor's type, or `None` if the actor is gone.
     #[must_use]
     pub fn erase(&self) -> Option<WeakAnyLocal<A::System>> {
-        Some(self.upgrade()?.erase().downgrade())
+        Some(WeakAnyLocal(self.0.clone())).filter(|actor| !actor.is_gone())
     }
 }
 

@@ -10,6 +10,7 @@
 //! start others end before the next ones begin. After a few microseconds, it is the next waiting actor's turn.
 
 use std::{
+    borrow::Cow,
     cell::{Cell, RefCell},
     collections::VecDeque,
     hint::spin_loop,
@@ -36,10 +37,10 @@ pub(super) const STRETCH: u32 = 50_000;
 const OVERHEAD: u32 = 40;
 /// How long a round may keep its thread from timers, sockets and other tasks.
 const ROUND_MAX: Duration = Duration::from_micros(200);
-/// How long a round waits before it takes work that another thread keeps adding, in turns of a short loop: about 1 us.
-/// With more to take at once, the two threads wait less for each other's memory. Actors are then started 1.2 times as
-/// fast.
+/// A pause of about 1 us, in turns of a short loop.
 const PAUSE: u32 = 64;
+/// How much work a round lets another thread add before it takes it.
+const BATCH: u32 = 96;
 /// The longest round, in stretches. Needed where time is virtual, because none passes while actors run.
 const STRETCHES_MAX: u32 = 8;
 /// How long the newest actors go first before the one that has waited longest, in nanoseconds.
@@ -184,7 +185,7 @@ pub(crate) fn step_aside<S: ActorSystem>(system: &S, apart: bool) -> Option<Away
     // While the method runs, the round does not look after any queue.
     let pool = POOL.with_borrow(Clone::clone);
     let (mut ready, is_round) = (with_ready(mem::take), usize::from(pool.is_some()));
-    pool.clone().unwrap_or_else(|| pool_of(system)).add(system, |shared| {
+    pool.as_ref().map_or_else(|| pool_of(system), Cow::Borrowed).add(system, |shared| {
         shared.rounds -= is_round;
         join(&mut shared.ready, &mut ready);
     });
@@ -218,21 +219,38 @@ fn key<S: ActorSystem>(system: &S) -> usize {
 }
 
 /// Returns the system's own pool, or else the pool that this thread used last, or a new one.
-fn pool_of<S: ActorSystem>(system: &S) -> Arc<Pool> {
+fn pool_of<S: ActorSystem>(system: &S) -> Cow<'_, Arc<Pool>> {
     if let Some(pool) = &system.settings().pool {
-        return pool.clone();
+        return Cow::Borrowed(pool);
     }
     let key = key(system);
     // A thread that is ending may have lost this value.
     let last = LAST.try_with(|last| last.borrow().as_ref().filter(|(of, _)| *of == key)?.1.upgrade());
-    last.ok().flatten().unwrap_or_else(|| {
+    Cow::Owned(last.ok().flatten().unwrap_or_else(|| {
         let pool = Arc::new(Pool::default());
         let _ = LAST.try_with(|last| last.replace(Some((key, Arc::downgrade(&pool)))));
         pool
-    })
+    }))
 }
 
 impl Pool {
+    /// Waits while another thread adds work at least once a microsecond, until there is a batch of it. The two threads
+    /// then wait less for each other's memory. Returns about how many nanoseconds it has waited.
+    fn gather(&self) -> u32 {
+        let (mut known, mut micros) = (0, 0);
+        loop {
+            // Each look disturbs the other thread, so the pauses grow.
+            let pause = 1 + known / 4;
+            (0..PAUSE * pause).for_each(|_| spin_loop());
+            micros += pause;
+            let waiting = u32::try_from(self.lock().ready.len()).unwrap_or(BATCH);
+            if waiting < known + pause || waiting >= BATCH {
+                return micros * 1000;
+            }
+            known = waiting;
+        }
+    }
+
     /// Lets `add` append to the queue, and makes sure that a round looks there.
     fn add<S: ActorSystem>(self: &Arc<Self>, system: &S, add: impl FnOnce(&mut PoolState)) {
         let (is_coming, waiting) = {
@@ -310,6 +328,7 @@ impl<S: ActorSystem> Round<S> {
     fn run(&self) -> bool {
         let began = now();
         let (mut spent, mut turns, mut stretches) = (0_u32, 0_u32, 0);
+        let mut paused = 0;
         // When it is the turn of the actor that has waited longest, whatever is new.
         let mut in_order_at = 0;
         // `true` if another thread has added several pieces of work one after the other.
@@ -321,7 +340,7 @@ impl<S: ActorSystem> Round<S> {
             }
             let Some(ready) = next(in_order) else {
                 if is_fed && workers() > 1 {
-                    (0..PAUSE).for_each(|_| spin_loop());
+                    paused += self.pool.gather();
                 }
                 let Some(mut queue) = self.pool.take() else { return true };
                 is_fed = queue.len() > 1;
@@ -330,7 +349,7 @@ impl<S: ActorSystem> Round<S> {
             };
             spent = spent.saturating_add(ready.run()).saturating_add(OVERHEAD);
             turns += 1;
-            if spent < STRETCH {
+            if spent.saturating_add(paused) < STRETCH {
                 continue;
             }
             let waiting = u32::try_from(with_ready(|queue| queue.len())).unwrap_or(u32::MAX);
@@ -338,7 +357,7 @@ impl<S: ActorSystem> Round<S> {
             if backlog > BACKLOG_MAX || self.pool.waiting.load(Relaxed) {
                 self.balance(backlog > BACKLOG_MAX && waiting > 1);
             }
-            (spent, turns, stretches, in_order_at) = (0, 0, stretches + 1, 0);
+            (spent, paused, turns, stretches, in_order_at) = (0, 0, 0, stretches + 1, 0);
             if stretches < STRETCHES_MAX && coop::has_budget_remaining() && now() - began < ROUND_MAX {
                 continue;
             }

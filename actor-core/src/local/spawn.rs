@@ -94,11 +94,10 @@ impl<A: DistributedActor> UnstartedActor<A> {
             context.set_me(WeakLocal(me.clone()));
             ActorCell::new(me.clone(), id, system, CellState::new(actor, context), options, restart_state)
         });
-        let local = Local(cell.clone() as Arc<dyn LocalActor<A>>);
         if starts_itself {
-            local.0.notify(hooks::start());
+            cell.notify(hooks::start::<A>());
         }
-        cell.system.actor_ready::<A>(&cell.id, local.downgrade());
+        cell.system.actor_ready::<A>(&cell.id, WeakLocal(cell.me()));
         cell
     }
 

@@ -47,7 +47,8 @@ pub(crate) struct Actors<S: ActorSystem> {
 #[repr(align(64))]
 struct ThreadNumber(AtomicU64);
 
-/// A part of the table.
+/// A part of the table. It shares no cache line with its neighbours, in which other threads work.
+#[repr(align(64))]
 struct Part<S: ActorSystem> {
     actors: Shard<S>,
     /// By type, how many actors were added so far. The latest type comes first.
@@ -120,18 +121,17 @@ impl<S: ActorSystem> Actors<S> {
     }
 
     pub(crate) fn remove(&self, instance: u64) {
-        let (removed, is_empty) = {
-            let mut part = self.part(instance);
-            let removed = part.actors.remove(&instance);
-            if part.ended.len() < ENDED_MAX {
-                part.ended.extend(removed.clone());
-            }
-            (removed, part.actors.is_empty())
-        };
-        if removed.as_ref().is_some_and(|actor| actor.upgrade().is_none()) {
+        let mut part = self.part(instance);
+        let Some(removed) = part.actors.remove(&instance) else { return };
+        let (is_unreferenced, is_empty) = (removed.is_gone(), part.actors.is_empty());
+        if part.ended.len() < ENDED_MAX {
+            part.ended.push_back(removed);
+        }
+        drop(part);
+        if is_unreferenced {
             self.note_unreferenced(instance);
         }
-        if removed.is_some() && is_empty {
+        if is_empty {
             self.emptied.notify_waiters();
         }
     }
