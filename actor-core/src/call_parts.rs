@@ -46,6 +46,7 @@ impl RemoteCall {
     /// The timeout of a one-way message without a deadline: a century.
     pub const UNLIMITED: Duration = FOR_EVER;
 
+    #[inline]
     pub(crate) fn of(opened: Opened, types: MethodTypes) -> Self {
         let Opened { deadline, timeout, parent, trace } = opened;
         Self {
@@ -107,6 +108,7 @@ impl IncomingCall {
 
     /// Creates a root call that arrived at `at`, had `timeout` left then, and does not run inline.
     #[must_use]
+    #[inline]
     pub fn arrived(at: Instant, timeout: Duration) -> Self {
         let deadline = (timeout < FOR_EVER).then(|| later(at, timeout));
         Self { timeout, deadline, parent: None, trace: None, inline: false, once: None }

@@ -117,6 +117,7 @@ impl EncodeBuffer {
 
     /// Returns the length of the message, in bytes.
     #[must_use]
+    #[inline]
     pub fn len(&self) -> usize {
         self.bytes.len().saturating_add(self.chained_length)
     }
@@ -129,6 +130,7 @@ impl EncodeBuffer {
 
     /// Returns the message as one slice, or `None` if long byte strings were added without a copy.
     #[must_use]
+    #[inline]
     pub fn as_slice(&self) -> Option<&[u8]> {
         self.chained.is_empty().then_some(&self.bytes)
     }
@@ -168,6 +170,7 @@ impl EncodeBuffer {
 pub type Segments = Vec<Bytes>;
 
 impl Default for EncodeBuffer {
+    #[inline]
     fn default() -> Self {
         Self::new()
     }

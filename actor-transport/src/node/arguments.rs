@@ -11,7 +11,7 @@ use bytes::Bytes;
 use super::{
     Link,
     encoded::{EncodedItems, WrittenArguments},
-    passing::{Passed, noting, noting_more},
+    passing::{Passed, noting, noting_into},
     state::memory::Share,
     streams::is_list,
 };
@@ -34,9 +34,7 @@ impl InvocationEncoder for NodeEncoder {
     where
         Postcard: Codec<T>,
     {
-        let before = mem::take(&mut self.references);
-        let (encoded, references) = noting_more(before, || Postcard::encode(value, &mut self.body));
-        self.references = references;
+        let encoded = noting_into(&mut self.references, || Postcard::encode(value, &mut self.body));
         if let Err(error) = encoded {
             self.failed.get_or_insert_with(|| error.to_string().into());
         }
@@ -79,6 +77,7 @@ impl NodeDecoder {
     }
 
     /// Decodes the arguments of a peer's call. They count towards the peer's share of the node's memory.
+    #[inline]
     pub(super) fn of_peer(body: Bytes, link: Arc<Link>) -> Self {
         Self { body, source: ArgumentSource::Peer(link), written: None, read: 0, held: 0 }
     }
@@ -91,6 +90,7 @@ impl NodeDecoder {
     }
 
     /// Sets how the caller writes the arguments from here on, if it has another version of the method.
+    #[inline]
     pub(super) fn set_written(&mut self, written: Option<WrittenArguments>) {
         (self.written, self.read) = (written, 0);
     }
@@ -175,7 +175,7 @@ impl InvocationDecoder for NodeDecoder {
         let bytes = mem::take(&mut self.held);
         match &self.source {
             ArgumentSource::Peer(link) if bytes > 0 => {
-                Some(Box::new(ArgumentMemory { share: link.inbound.clone(), bytes }))
+                Some(Box::new(ArgumentMemory { share: link.session.inbound.clone(), bytes }))
             }
             _ => None,
         }
@@ -188,7 +188,7 @@ impl Drop for NodeDecoder {
         if let ArgumentSource::Peer(link) = &self.source
             && self.held > 0
         {
-            link.inbound.give_back(self.held);
+            link.session.inbound.give_back(self.held);
         }
     }
 }

@@ -21,6 +21,7 @@ use super::{
     Link, Node,
     arguments::NodeEncoder,
     reply_cell::{CellContent, ReplyCell},
+    shared_session::SentBy,
     streams::{end_with_call, is_list},
 };
 use crate::{
@@ -74,11 +75,13 @@ pub(super) fn decode<T>(
 }
 
 /// Returns the key of a method. `types` are those of a call over this link.
+#[inline]
 pub(super) fn key_of(method: &'static MethodInfo, types: Option<(MethodTypes, &Link)>) -> MethodKey<'static> {
     let structure = types.map_or(0, |(types, link)| types.structure(&link.context));
     MethodKey { hash: method.hash(), name: method.name(), signature: method.signature(), structure }
 }
 
+#[inline]
 pub(super) fn outgoing<'a>(
     instance: u64,
     method: MethodKey<'a>,
@@ -95,10 +98,12 @@ pub(super) fn outgoing<'a>(
     }
 }
 
+#[inline]
 pub(super) fn encode_chain(call: &RemoteCall) -> Vec<u8> {
-    if call.parent.is_none() && call.once.is_none() {
-        return Vec::new();
-    }
+    if call.parent.is_none() && call.once.is_none() { Vec::new() } else { encode_links(call) }
+}
+
+fn encode_links(call: &RemoteCall) -> Vec<u8> {
     let mut links = call.parent.as_ref().map(CallScope::to_links).unwrap_or_default();
     links.extend(call.once.map(OnceId::to_link));
     // A chain consists of strings and numbers, so encoding it cannot fail.
@@ -190,7 +195,7 @@ impl<'a, R: Reply<Postcard>> Calling<'a, R> {
         let key = key_of(self.method, call.types.map(|types| (types, &*link)));
         self.structure = key.structure;
         let outgoing = outgoing(self.target.instance(), key, &call, &chain);
-        match PendingReply::begin(link, &outgoing, invocation.body, cx) {
+        match PendingReply::begin(link, self.begun, &outgoing, invocation.body, cx) {
             Ok(pending) => {
                 self.reply = Some(pending);
                 Poll::Pending
@@ -305,7 +310,7 @@ pub(super) async fn begin(
 ) -> Result<PendingReply<'static>, Result<ReplyBody, SystemError>> {
     let mut begin = Some((link, body));
     poll_fn(|cx| match begin.take() {
-        Some((link, body)) => Poll::Ready(PendingReply::begin(ToLink::Found(link), call, body, cx)),
+        Some((link, body)) => Poll::Ready(PendingReply::begin(ToLink::Found(link), now(), call, body, cx)),
         None => Poll::Ready(Err(Err(SystemError::Cancelled))),
     })
     .await
@@ -322,18 +327,18 @@ impl<'a> PendingReply<'a> {
     /// Sends the call. If the call ends at once, returns its result as the error.
     pub(super) fn begin(
         link: ToLink<'a>,
+        begun: Instant,
         call: &OutgoingCall<'_>,
         body: EncodeBuffer,
         cx: &mut Context<'_>,
     ) -> Result<Self, Result<ReplyBody, SystemError>> {
         let cell = Arc::new(ReplyCell::new(cx.waker().clone()));
-        // Computed, because reading the clock takes longer.
-        let begun = call.deadline.checked_sub(call.timeout).unwrap_or_else(now);
-        let (key, polled) =
-            link.submit(|session| match link.admit(body.len()).and_then(|()| session.call(begun, call, body)) {
+        let (key, polled) = link.session.update(SentBy::LastCaller, |session| {
+            match link.admit(body.len()).and_then(|()| session.call(begun, call, body)) {
                 Ok(key) => (Some(key), session.deliver_to(key, &cell)),
                 Err(error) => (None, Poll::Ready(Err(error))),
-            });
+            }
+        });
         match polled {
             Poll::Pending => Ok(Self { link, key, cell }),
             Poll::Ready(reply) => Err(reply),
@@ -344,10 +349,10 @@ impl<'a> PendingReply<'a> {
         let Some(key) = self.key else { return Poll::Ready(Err(SystemError::Cancelled)) };
         let reply = match ready!(self.cell.poll(cx.waker())) {
             CellContent::Reply(reply) => {
-                self.link.taken();
+                self.link.session.reply_taken();
                 Ok(reply)
             }
-            CellContent::Ended => ready!(self.link.exchange(|session| session.poll_reply(key, cx.waker()))),
+            CellContent::Ended => ready!(self.link.with(|session| session.poll_reply(key, cx.waker()))),
         };
         self.key = None;
         Poll::Ready(reply)
@@ -358,7 +363,7 @@ impl Drop for PendingReply<'_> {
     fn drop(&mut self) {
         if let Some(key) = self.key.take() {
             if self.cell.abandon() {
-                self.link.taken();
+                self.link.session.reply_taken();
                 self.link.inner.statistics.late_reply();
             }
             self.link.with(|session| session.cancel(now(), key));
@@ -383,7 +388,7 @@ impl Future for PendingCast<'_> {
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
         let Some(key) = self.key else { return Poll::Ready(Err(SystemError::Cancelled)) };
-        let polled = self.link.peek(|session| session.poll_cast(key, cx.waker()));
+        let polled = self.link.session.update(SentBy::NextOperation, |session| session.poll_cast(key, cx.waker()));
         if polled.is_ready() {
             self.key = None;
         }

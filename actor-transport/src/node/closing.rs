@@ -1,13 +1,10 @@
 //! The end of a link: goodbyes, failures, and what depends on the peer.
 
-use std::{
-    sync::{Arc, atomic::Ordering},
-    task::{Context, Poll, Waker},
-};
+use std::sync::{Arc, atomic::Ordering};
 
 use actor_core::{SystemError, Terminated};
 
-use super::{Link, Outbox};
+use super::{Link, outbox::Outbox};
 use crate::{
     lock::lock,
     protocol::{CloseReason, Goodbye},
@@ -29,9 +26,7 @@ impl Link {
         if self.is_attached() {
             self.with(|session| session.goodbye(goodbye.clone()));
             // Try to send the goodbye here: if the node is being dropped, its tasks may not run any more.
-            if let Ok(mut outbox) = self.outbox.try_lock() {
-                self.flush(&mut outbox, &mut Context::from_waker(Waker::noop()));
-            }
+            self.session.flush_now();
         }
         self.close(&CloseReason::OwnGoodbye(goodbye));
     }
@@ -83,7 +78,7 @@ impl Link {
         self.inner.references_lost(self.peer, self.identity.get().is_some(), has_ended);
         self.inner.membership_queue.connection(self.peer, self.failure());
         self.changed.notify_waiters();
-        self.work.notify_one();
+        self.session.writer.notify_one();
         if let Some(reader) = lock(&self.reader).take() {
             reader.abort();
         }
@@ -91,7 +86,7 @@ impl Link {
 
     /// Records that the writer has ended.
     pub(super) fn writer_ended(&self) {
-        *lock(&self.outbox) = Outbox::default();
+        *self.session.outbox() = Outbox::default();
         self.ended.store(true, Ordering::Release);
         self.gone.notify_waiters();
     }
@@ -112,12 +107,5 @@ impl Link {
             writer.abort();
         }
         self.writer_ended();
-    }
-
-    pub(super) fn poll_close_sender(&self, cx: &mut Context<'_>) -> Poll<()> {
-        match &mut lock(&self.outbox).sender {
-            Some(sender) => sender.poll_close(cx).map(drop),
-            None => Poll::Ready(()),
-        }
     }
 }

@@ -25,6 +25,7 @@ impl Node {
         Self { inner, guard, link: OnceLock::new() }
     }
 
+    #[inline]
     pub(super) fn without_guard(inner: Arc<Inner>) -> Self {
         Self { inner, guard: None, link: OnceLock::new() }
     }

@@ -25,15 +25,17 @@ mod link;
 mod reader;
 mod reply;
 mod serve;
+pub(crate) mod shared_session;
 mod writer;
 
 // What is used on this way.
 mod arguments;
 mod authorize;
 mod error_policy;
+pub(crate) mod outbox;
 mod passing;
 mod references;
-mod reply_cell;
+pub(crate) mod reply_cell;
 mod streams;
 mod versions;
 
@@ -56,11 +58,11 @@ mod start;
 #[cfg(feature = "entities")]
 mod entities;
 mod inner;
-mod state;
+pub(crate) mod state;
 mod system;
 
 use std::{
-    collections::{HashMap, VecDeque},
+    collections::HashMap,
     net::IpAddr,
     sync::{
         Arc, Mutex, OnceLock, Weak,
@@ -70,7 +72,6 @@ use std::{
 };
 
 use actor_core::{CallScope, DeadLetter, DecodeContext, NodeId, OnceNumbers, Settings, Statistics};
-use bytes::Bytes;
 use tokio::{
     runtime::Handle,
     sync::{Notify, Semaphore},
@@ -82,6 +83,7 @@ use self::state::entities::{Entities, Introduced};
 use self::{
     connections::{identity::Authorize, refused::OnRefused, transports::Transports},
     own_runtime::OwnRuntime,
+    shared_session::SharedSession,
     state::{
         actors::Actors,
         callee_versions::CalleeVersions,
@@ -89,7 +91,7 @@ use self::{
         foreign_actors::ForeignActors,
         held::HeldActors,
         lent::LentActors,
-        memory::{Memory, Share},
+        memory::Memory,
         peers::{KnownAddresses, Peers},
         retained::RetainedActors,
         running::Running,
@@ -103,8 +105,6 @@ use crate::{
     Address, Limits,
     cluster::{Board, Discovery, MembershipQueue},
     message_buffer::KeepsBuffers,
-    protocol::Session,
-    transport::Sender,
 };
 
 pub use self::{
@@ -149,6 +149,9 @@ struct Guard {
 }
 
 /// The state that all handles of a node share.
+///
+/// Aligned, so that no field shares a cache line with the reference count, which changes for each actor.
+#[repr(align(64))]
 pub(crate) struct Inner {
     pub(crate) id: NodeId,
     name: String,
@@ -165,9 +168,8 @@ pub(crate) struct Inner {
     pub(crate) io: Handle,
     /// Keeps that runtime alive, if it is the node's own.
     own_runtime: Option<OwnRuntime>,
-    /// `true` if a session's reader may run methods itself. Never on a runtime with one worker, where a method would
-    /// delay the pings.
-    inline: bool,
+    /// `true` if the runtime that serves connections has several threads.
+    has_workers: bool,
     actors: Actors<Node>,
     retained: RetainedActors<Node>,
     foreign: Arc<ForeignActors<Node>>,
@@ -237,9 +239,7 @@ pub(crate) struct Link {
     context: DecodeContext,
     /// The context for references in the peer's calls. Their arguments count towards the node's memory.
     context_of_arguments: DecodeContext,
-    session: Mutex<Session>,
-    /// Notified when there is something to send, or a deadline has moved.
-    work: Notify,
+    session: SharedSession,
     /// Notified when the link is attached or closed.
     changed: Notify,
     /// Notified when the writer has ended.
@@ -247,19 +247,7 @@ pub(crate) struct Link {
     ended: AtomicBool,
     /// `true` once the session is closed. Can be read without the session's lock.
     closed: AtomicBool,
-    /// `true` while the reader serves the calls that it has read. It sends the answers itself when it has finished.
-    serving: AtomicBool,
-    /// `true` while the callers run that the reader has woken. If none of them flushes, the reader wakes the writer
-    /// afterwards.
-    attending: AtomicBool,
-    /// Number of replies that lie in the cells of their callers.
-    delivered: AtomicUsize,
-    /// `true` if the last of these replies was taken, and nothing was sent since.
-    all_taken: AtomicBool,
-    outbox: Mutex<Outbox>,
-    /// When the link was created.
-    begun: Instant,
-    /// When the latest data has arrived, in nanoseconds after `begun`.
+    /// When the latest data has arrived, in nanoseconds after the session has begun.
     arrived: AtomicU64,
     /// The incoming calls that are queued or running.
     running: Mutex<Running>,
@@ -268,12 +256,6 @@ pub(crate) struct Link {
     running_count: AtomicUsize,
     /// Number of the peer's casts that are queued or running.
     casts: AtomicUsize,
-    /// The link's share of the node's memory for received data.
-    inbound: Arc<Share>,
-    /// The link's share of the node's memory for data that waits to be sent.
-    outbound: Arc<Share>,
-    /// Number of bytes that the transport was given and has not taken yet.
-    stalled_bytes: AtomicU64,
     watches: Watches,
     callee_versions: CalleeVersions,
     #[cfg(feature = "entities")]
@@ -283,15 +265,4 @@ pub(crate) struct Link {
     reader: Mutex<Option<AbortHandle>>,
     writer: Mutex<Option<AbortHandle>>,
     _buffers: KeepsBuffers,
-}
-
-/// The sending half of the connection, and the data that it has not taken yet.
-#[derive(Default)]
-struct Outbox {
-    sender: Option<Box<dyn Sender>>,
-    batch: VecDeque<Bytes>,
-    /// A batch for each stream for large messages.
-    bulk: Vec<VecDeque<Bytes>>,
-    /// Counts how often the sender has taken data, for each stream.
-    taken: Vec<u64>,
 }

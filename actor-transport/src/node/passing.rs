@@ -1,7 +1,7 @@
 //! Collects the references and streams in a message while it is encoded or decoded.
 
 use std::{
-    cell::RefCell,
+    cell::{Cell, RefCell},
     mem::{self, ManuallyDrop},
     sync::{Arc, Mutex, OnceLock, atomic::AtomicBool},
     task::{Context, Poll},
@@ -23,9 +23,19 @@ pub(super) const BATCH_TIME_MAX: Duration = Duration::from_micros(200);
 const SHORT: usize = 64;
 
 thread_local! {
-    /// `None` outside of messages, because users may also serialize references for their own purposes. So it is `None`
-    /// when the thread ends, and needs no destructor. Without one, access takes a fraction of the time.
-    static NOTED: RefCell<Option<ManuallyDrop<Vec<Passed>>>> = const { RefCell::new(None) };
+    static NOTING: Cell<Noting> = const { Cell::new(Noting::Off) };
+    /// A list for each message that this thread works on and that refers to something, the innermost last. It has
+    /// no destructor, because those of other thread-locals may send messages.
+    static LISTS: RefCell<ManuallyDrop<Vec<Vec<Passed>>>> = const { RefCell::new(ManuallyDrop::new(Vec::new())) };
+}
+
+/// What was noted for the innermost message. Most messages refer to nothing, and touch only this flag.
+#[derive(Clone, Copy, PartialEq)]
+enum Noting {
+    /// There is no message. Users may also serialize references for their own purposes.
+    Off,
+    Nothing,
+    Some,
 }
 
 /// What a message refers to.
@@ -176,43 +186,75 @@ pub(super) enum Feed {
 }
 
 /// Runs `run`, and returns the references and streams that it encodes or decodes.
+#[inline]
 pub(super) fn noting<R>(run: impl FnOnce() -> R) -> (R, Vec<Passed>) {
-    noting_more(Vec::new(), run)
+    let mut noted = Vec::new();
+    (noting_into(&mut noted, run), noted)
 }
 
-/// Runs `run` like [`noting`], and adds to the references of a part that was encoded before.
-pub(super) fn noting_more<R>(before: Vec<Passed>, run: impl FnOnce() -> R) -> (R, Vec<Passed>) {
-    /// Restores the previous value, even if `run` panics.
-    struct Restore(Option<ManuallyDrop<Vec<Passed>>>);
-    impl Drop for Restore {
+/// Runs `run`, and adds the references and streams that it encodes or decodes to those of the message's earlier parts.
+#[inline]
+pub(super) fn noting_into<R>(noted: &mut Vec<Passed>, run: impl FnOnce() -> R) -> R {
+    /// Ends the message, even if `run` panics.
+    struct Restore<'a>(&'a mut Vec<Passed>, Noting);
+    impl Drop for Restore<'_> {
+        #[inline]
         fn drop(&mut self) {
-            drop(NOTED.replace(self.0.take()).map(ManuallyDrop::into_inner));
+            if NOTING.replace(self.1) == Noting::Some {
+                end_list(self.0);
+            }
         }
     }
-    let restore = Restore(NOTED.replace(Some(ManuallyDrop::new(before))));
-    let result = run();
-    let noted = NOTED.take().map(ManuallyDrop::into_inner).unwrap_or_default();
-    drop(restore);
-    (result, noted)
+    let outer = NOTING.replace(Noting::Nothing);
+    if !noted.is_empty() {
+        continue_list(noted);
+    }
+    let _restore = Restore(noted, outer);
+    run()
+}
+
+/// Calls `change` with the list of the innermost message.
+#[cold]
+fn with_list<R>(change: impl FnOnce(&mut Vec<Passed>) -> R) -> R {
+    LISTS.with_borrow_mut(|lists| {
+        let has_list = NOTING.replace(Noting::Some) == Noting::Some;
+        let mut list = lists.pop_if(|_| has_list).unwrap_or_default();
+        let result = change(&mut list);
+        lists.push(list);
+        result
+    })
+}
+
+#[cold]
+fn continue_list(earlier: &mut Vec<Passed>) {
+    with_list(|list| mem::swap(list, earlier));
+}
+
+#[cold]
+fn end_list(into: &mut Vec<Passed>) {
+    LISTS.with_borrow_mut(|lists| {
+        *into = lists.pop().unwrap_or_default();
+        lists.shrink_to_fit();
+    });
 }
 
 pub(super) fn is_noting() -> bool {
-    NOTED.with_borrow(Option::is_some)
+    NOTING.get() != Noting::Off
 }
 
 pub(super) fn note(passed: Passed) {
-    NOTED.with_borrow_mut(|noted| {
-        if let Some(noted) = noted {
-            noted.push(passed);
-        }
-    });
+    if is_noting() {
+        with_list(|noted| noted.push(passed));
+    }
 }
 
 /// Adds a stream to the message that is being encoded. Returns its position among the message's streams, or the stream
 /// if there is no message.
 pub(super) fn note_departing(stream: Departing) -> Result<usize, Departing> {
-    NOTED.with_borrow_mut(|noted| {
-        let Some(noted) = noted else { return Err(stream) };
+    if !is_noting() {
+        return Err(stream);
+    }
+    with_list(|noted| {
         let position = noted.iter().filter(|passed| matches!(passed, Passed::Departing(_))).count();
         noted.push(Passed::Departing(Box::new(stream)));
         Ok(position)

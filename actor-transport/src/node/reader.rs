@@ -2,7 +2,6 @@
 
 use std::{
     future::poll_fn,
-    pin::pin,
     sync::Arc,
     task::{Context, Poll, Waker},
     time::{Duration, Instant},
@@ -13,13 +12,14 @@ use bytes::BytesMut;
 
 use super::{
     Link,
-    link::Notifications,
+    link::Carries,
     link_guard::{LinkGuard, LinkTask},
     serve::{Budget, Serving},
+    shared_session::{Notifications, ReaderStage},
 };
 use crate::{
     clock::now,
-    protocol::CloseReason,
+    protocol::{CloseReason, Session},
     transport::{Receiver, TransportError},
 };
 
@@ -27,11 +27,11 @@ use crate::{
 /// including new ones, wait for it.
 const TURN_TIME_MAX: Duration = Duration::from_micros(200);
 
-pub(super) fn start(link: &Arc<Link>, receiver: Box<dyn Receiver>, rest: BytesMut, bulk_streams: usize) {
+pub(super) fn start(link: &Arc<Link>, receiver: Box<dyn Receiver>, rest: BytesMut, carries: Carries) {
     let incoming = |bytes| Incoming { open: true, bytes, waits: false, has_more: false };
-    let bulk = (0..bulk_streams).map(|_| incoming(BytesMut::new())).collect();
+    let bulk = (0..carries.bulk_streams).map(|_| incoming(BytesMut::new())).collect();
     let streams = Inputs { receiver, main: incoming(rest), bulk, turn: 0 };
-    let task = link.inner.serve(Box::pin(read(LinkGuard::new(link, LinkTask::Reader), streams)));
+    let task = link.inner.serve(Box::pin(read(LinkGuard::new(link, LinkTask::Reader), streams, carries)));
     link.set_reader(task.abort_handle());
 }
 
@@ -84,9 +84,9 @@ impl Inputs {
     }
 }
 
-async fn read(guard: LinkGuard, mut streams: Inputs) {
+async fn read(guard: LinkGuard, mut streams: Inputs, carries: Carries) {
     let link = &guard.link;
-    let mut serving = Serving::new(link.clone());
+    let mut serving = Serving::new(link.clone(), carries.has_costly_writes);
     let mut news = Notifications::default();
     let mut has_woken = false;
     let mut turn = TimeSlice::begin();
@@ -104,10 +104,10 @@ async fn read(guard: LinkGuard, mut streams: Inputs) {
             if !news.is_empty() {
                 // The reader of a stream can wait until all was read. Yielding to it would wake another thread.
                 if news.has_replies() {
-                    link.send_chunks(&mut news);
+                    link.session.send_chunks(&mut news);
                     has_woken = true;
                 }
-                wake(link, link.deliver(&mut news)).await;
+                wake(link, link.session.deliver(&mut news, || link.inner.statistics.late_reply())).await;
             }
             while taken.is_ok() && !serving.has_nothing() {
                 yield_now().await;
@@ -118,7 +118,7 @@ async fn read(guard: LinkGuard, mut streams: Inputs) {
                 return link.end(&why);
             }
             if streams.get(stream).has_more || turn.is_over() {
-                link.send_chunks(&mut news);
+                link.session.send_chunks(&mut news);
                 yield_now().await;
                 turn = TimeSlice::begin();
             }
@@ -139,7 +139,7 @@ async fn read(guard: LinkGuard, mut streams: Inputs) {
         let received = poll_fn(|cx| {
             let received = streams.poll_receive(cx);
             if received.is_pending() {
-                link.send_chunks(&mut news);
+                link.session.send_chunks(&mut news);
                 waits = true;
             }
             received
@@ -161,7 +161,7 @@ async fn read(guard: LinkGuard, mut streams: Inputs) {
             Ok(_) => continue,
             Err(error) => CloseReason::TransportError(error.to_string().into()),
         };
-        let goodbye = link.peek(|session| session.goodbye_heard().cloned());
+        let goodbye = link.session.peek(|session| session.goodbye_heard().cloned());
         // Streams that are still open may have more data.
         if why == CloseReason::EndOfStream {
             streams.get(stream).open = false;
@@ -175,7 +175,7 @@ async fn read(guard: LinkGuard, mut streams: Inputs) {
 
 /// Processes what was read, and sends the answers to the peer's calls in one write.
 ///
-/// Callers whose replies have arrived run afterwards, and send their next calls themselves: see [`Link::submit`].
+/// Callers whose replies have arrived run afterwards, and send their next calls themselves: see `SentBy::LastCaller`.
 fn take(
     link: &Arc<Link>,
     serving: &mut Serving,
@@ -185,10 +185,10 @@ fn take(
     budget: &mut Budget,
 ) -> Result<(), CloseReason> {
     link.has_arrived(budget.arrived);
-    let received = link.receive(news, |session| {
+    let received = link.session.receive(news, |session| {
         let received = session.receive_some(budget.arrived, stream, &mut incoming.bytes);
         incoming.has_more = received == Ok(true);
-        let received = received.and_then(|_| link.keep_to_share(session));
+        let received = received.and_then(|_| keep_to_share(link, session));
         incoming.waits = stream.is_some_and(|stream| session.bulk_waits(stream));
         serving.take_events(session);
         received
@@ -197,18 +197,24 @@ fn take(
     serving.learn();
     if serving.has_nothing() {
         if news.has_chunks_late {
-            link.send_chunks(news);
+            link.session.send_chunks(news);
         }
         return received;
     }
     received.and_then(|()| serve(link, serving, budget))
 }
 
+/// Discards incomplete messages if the peer holds more of the node's memory than it may. Fails if that is not enough.
+fn keep_to_share(link: &Link, session: &mut Session) -> Result<(), CloseReason> {
+    link.session.inbound.report(session.buffered_bytes());
+    if link.session.inbound.is_exceeded() { session.refuse_incomplete() } else { Ok(()) }
+}
+
 /// Serves what was read, or as much of it as fits into one turn.
 fn serve(link: &Link, serving: &mut Serving, budget: &mut Budget) -> Result<(), CloseReason> {
-    link.begin_serving();
+    link.session.set_reader(ReaderStage::Serving);
     let served = serving.serve(budget);
-    link.end_serving();
+    link.session.set_reader(ReaderStage::Reading);
     served
 }
 
@@ -219,20 +225,28 @@ fn serve(link: &Link, serving: &mut Serving, budget: &mut Budget) -> Result<(), 
 /// task, finds no more, and sleeps again: with 1,024 calls in flight, once for every 23 of them. Tasks that yield are
 /// instead woken together, in reverse order, once the worker has run what was ready before. So this function wakes the
 /// callers as if each of them had yielded. The reader yields before all of them, and therefore runs last.
+///
+/// With one thread, they are simply woken in order. That saves the system call which tokio makes for tasks that yield.
 async fn wake(link: &Link, callers: &mut Vec<Waker>) {
     if let [caller] = &mut callers[..] {
         caller.wake_by_ref();
         return callers.clear();
     }
-    let mut yielded = pin!(yield_now());
-    link.begin_attending();
+    link.session.set_reader(ReaderStage::Waking);
     poll_fn(|cx| {
-        let polled = yielded.as_mut().poll(cx);
-        wake_later(callers.drain(..).rev());
-        polled
+        if callers.is_empty() {
+            return Poll::Ready(());
+        }
+        callers.push(cx.waker().clone());
+        if link.inner.has_workers {
+            wake_later(callers.drain(..).rev());
+        } else {
+            callers.drain(..).for_each(Waker::wake);
+        }
+        Poll::Pending
     })
     .await;
-    link.end_attending();
+    link.session.set_reader(ReaderStage::Reading);
 }
 
 /// The time since a reader last let other tasks run.

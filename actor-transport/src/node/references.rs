@@ -171,10 +171,12 @@ impl Link {
     /// # Errors
     /// Fails if the peer, or all peers together, would have references to more actors than allowed, or if too many
     /// streams are open.
-    pub(super) fn pass(&self, mut references: Vec<Passed>, body: &mut EncodeBuffer) -> Result<(), Box<str>> {
-        if references.is_empty() {
-            return Ok(());
-        }
+    #[inline]
+    pub(super) fn pass(&self, references: Vec<Passed>, body: &mut EncodeBuffer) -> Result<(), Box<str>> {
+        if references.is_empty() { Ok(()) } else { self.pass_some(references, body) }
+    }
+
+    fn pass_some(&self, mut references: Vec<Passed>, body: &mut EncodeBuffer) -> Result<(), Box<str>> {
         let streams = references.extract_if(.., |passed| !matches!(passed, Passed::Actor { .. })).collect();
         self.send_streams(streams, body)?;
         self.lend(references)
@@ -219,8 +221,16 @@ impl Link {
     }
 
     /// Decodes data from the peer, counts the references in it, and begins to read its streams.
+    #[inline]
     pub(super) fn decode<R>(&self, body: &mut Bytes, decode: impl FnOnce(&mut Bytes) -> R) -> R {
         let (decoded, references) = noting(|| decode(body));
+        if !references.is_empty() {
+            self.accept(references, body);
+        }
+        decoded
+    }
+
+    fn accept(&self, references: Vec<Passed>, body: &Bytes) {
         for passed in references {
             match passed {
                 Passed::Actor { keep: Some(KeepAlive::Held(held)), .. } => held.arrived_from(self.peer()),
@@ -228,7 +238,6 @@ impl Link {
                 Passed::Actor { .. } | Passed::Departing(_) => {}
             }
         }
-        decoded
     }
 
     // The peer's messages about references. Only `hold` needs permission: the others concern references that this node

@@ -31,6 +31,7 @@ pub struct NodeReply {
 }
 
 impl NodeReply {
+    #[inline]
     pub(super) fn new(link: Arc<Link>, origin: Origin, instance: u64, method: Arc<RemoteMethod>) -> Self {
         if matches!(origin, Origin::Cast(_)) {
             link.cast_begun();
@@ -149,14 +150,13 @@ impl NodeReply {
         if let Origin::Call(key) = self.origin {
             self.link.no_longer_running(key);
             let is_result = !matches!(reply, Reply::System(_));
-            let is_taken = self.link.exchange(|session| {
-                let reply = match &reply {
-                    Reply::Value(body) | Reply::Thrown(body) => {
-                        let limit = self.link.room_for_reply(session, body.len());
-                        within(limit, reply)
+            let is_taken = self.link.with(|session| {
+                if let Reply::Value(body) | Reply::Thrown(body) = &reply {
+                    let (length, limit) = (body.len() as u64, self.link.room_for_reply(session, body.len()));
+                    if length > limit {
+                        return session.reply(key, Reply::System(SystemError::ReplyTooLarge { length, limit }));
                     }
-                    Reply::System(_) => reply,
-                };
+                }
                 session.reply(key, reply)
             });
             if is_result && !is_taken {
@@ -216,15 +216,5 @@ impl Drop for NodeReply {
             };
             self.failed(error);
         }
-    }
-}
-
-/// Returns the reply, or an error if the reply is longer than a message may be.
-fn within(limit: u64, reply: Reply) -> Reply {
-    match &reply {
-        Reply::Value(body) | Reply::Thrown(body) if body.len() as u64 > limit => {
-            Reply::System(SystemError::ReplyTooLarge { length: body.len() as u64, limit })
-        }
-        _ => reply,
     }
 }

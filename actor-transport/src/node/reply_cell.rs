@@ -40,11 +40,13 @@ pub(crate) enum CellContent {
 
 impl ReplyCell {
     /// Creates an empty cell. `waker` wakes the caller.
+    #[inline]
     pub(crate) fn new(waker: Waker) -> Self {
         Self { state: Mutex::new(CellState::Waiting(waker)) }
     }
 
     /// Returns the content of the cell. If it is empty, `waker` is woken when it is filled.
+    #[inline]
     pub(crate) fn poll(&self, waker: &Waker) -> Poll<CellContent> {
         let mut state = self.lock();
         match mem::replace(&mut *state, CellState::Taken) {
@@ -64,6 +66,7 @@ impl ReplyCell {
         matches!(state, CellState::Filled(_))
     }
 
+    #[inline]
     fn lock(&self) -> MutexGuard<'_, CellState> {
         self.state.lock().unwrap_or_else(|poisoned| poisoned.into_inner())
     }

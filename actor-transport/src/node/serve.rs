@@ -52,6 +52,7 @@ pub(super) struct Serving {
     learned: usize,
     /// The part of the node's memory that waiting requests take up, in bytes.
     held_back: u64,
+    has_costly_writes: bool,
 }
 
 /// A method that the peer has in the same version, or in one that this node can read.
@@ -73,7 +74,7 @@ struct Arrived {
 const CHECKED_MAX: usize = 64;
 
 impl Serving {
-    pub(super) fn new(link: Arc<Link>) -> Self {
+    pub(super) fn new(link: Arc<Link>, has_costly_writes: bool) -> Self {
         Self {
             inner: link.inner.clone(),
             link,
@@ -85,6 +86,7 @@ impl Serving {
             waiting: None,
             learned: 0,
             held_back: 0,
+            has_costly_writes,
         }
     }
 
@@ -146,7 +148,7 @@ impl Serving {
 
     fn has_room_for(&mut self, call: &InboundCall) -> bool {
         let length = call.body.len() as u64;
-        let has_room = self.link.inbound.take(length);
+        let has_room = self.link.session.inbound.take(length);
         self.held_back += if has_room { length } else { 0 };
         has_room
     }
@@ -170,13 +172,13 @@ impl Serving {
                 self.run(call);
             }
         }
-        let half = Session::half(events.len());
+        let half = Session::half(events.len()).filter(|_| !self.has_costly_writes);
         let mut served = 0;
         while self.waiting.is_none()
             && let Some(event) = events.pop_front()
         {
             if Some(served) == half {
-                self.link.flush_now();
+                self.link.session.flush_now();
             }
             served += 1;
             match event {
@@ -211,7 +213,7 @@ impl Serving {
         }
         self.events = events;
         if self.waiting.is_none() && self.held_back > 0 {
-            self.link.inbound.give_back(std::mem::take(&mut self.held_back));
+            self.link.session.inbound.give_back(std::mem::take(&mut self.held_back));
         }
         // `last` would keep the actor alive.
         self.last = None;
@@ -224,7 +226,7 @@ impl Serving {
         if self.inner.stage() != NodeStage::Running {
             return reply.fail(SystemError::ShuttingDown);
         }
-        if self.link.inbound.is_exceeded() {
+        if self.link.session.inbound.is_exceeded() {
             let what = "the node is low on memory, and this peer uses more than others";
             return reply.fail(SystemError::Overloaded { what: what.into() });
         }
@@ -240,7 +242,7 @@ impl Serving {
         let mut incoming = IncomingCall::arrived(budget.arrived, remaining);
         incoming.parent = parent;
         incoming.trace = trace.as_ref().and_then(TraceParent::from_bytes);
-        incoming.inline = self.inner.inline && budget.allows_inline();
+        incoming.inline = budget.allows_inline();
         let reply = match once {
             Some(id) if instance != NODE_INSTANCE => {
                 let (reply, once) = reply.recorded(id);
@@ -280,7 +282,7 @@ impl Serving {
         reply.found(info);
         let key = reply.key();
         // While long arguments are decoded, another thread runs the other tasks of this one.
-        let hands_over = body.len() >= LONG_ARGUMENTS && self.inner.inline;
+        let hands_over = body.len() >= LONG_ARGUMENTS && self.inner.has_workers;
         let mut decoder = NodeDecoder::of_peer(body, self.link.clone());
         decoder.set_written(written);
         let Some((_, actor)) = &self.last else { return };
@@ -322,7 +324,7 @@ impl Serving {
         });
         let Some(((constructor, written), call)) = self.unless_waiting(call, compared) else { return };
         let Arrived { body, reply, incoming, .. } = call;
-        let hands_over = body.len() >= LONG_ARGUMENTS && inner.inline;
+        let hands_over = body.len() >= LONG_ARGUMENTS && inner.has_workers;
         let decoder = NodeDecoder::of_peer(body, self.link.clone());
         let construct = || construct(&inner, &self.link, constructor, written, decoder, reply, incoming);
         if hands_over { block_in_place(construct) } else { construct() }

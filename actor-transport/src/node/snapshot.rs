@@ -224,7 +224,7 @@ impl Inner {
 
     fn connections(&self) -> Vec<ConnectionSnapshot> {
         let describe = |link: Arc<Link>| {
-            let stats = link.peek(|session| session.stats());
+            let stats = link.session.peek(|session| session.stats());
             ConnectionSnapshot {
                 peer: link.peer().to_string(),
                 name: link.identity.get().map(|peer| peer.claimed_name().to_owned()).unwrap_or_default(),

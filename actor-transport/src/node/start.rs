@@ -136,7 +136,7 @@ impl NodeBuilder {
     ) -> Arc<Inner> {
         let runtime = Handle::current();
         let io = own_runtime.as_ref().map_or(&runtime, OwnRuntime::handle).clone();
-        let inline = io.runtime_flavor() == RuntimeFlavor::MultiThread && io.metrics().num_workers() > 1;
+        let has_workers = io.runtime_flavor() == RuntimeFlavor::MultiThread && io.metrics().num_workers() > 1;
         let mut settings = self.settings.on_one_runtime();
         settings.call_timeout = self.limits.call_deadline;
         settings.call_timeout_max = self.limits.call_deadline_max;
@@ -168,7 +168,7 @@ impl NodeBuilder {
             errors: self.errors,
             transports,
             runtime,
-            inline,
+            has_workers,
             actors: Actors::new(),
             retained: RetainedActors::new(),
             foreign: ForeignActors::new(),

@@ -20,6 +20,7 @@ use super::{
         Arriving, BATCH_TIME_MAX, Departing, Feed, ItemBatch, ItemSource, Passed, SentStream, is_noting, note,
         note_departing, noting,
     },
+    shared_session::SentBy,
 };
 use crate::{
     clock::now,
@@ -145,7 +146,7 @@ impl Future for ItemSender {
         loop {
             let queued = self.poll_queue(cx, began);
             // On this task, because waking the writer for each batch takes longer than to send it.
-            self.link.send_here(|_| ());
+            self.link.session.update(SentBy::ThisTask, |_| ());
             match queued {
                 Poll::Ready(true) if now().saturating_duration_since(began) < BATCH_TIME_MAX => {}
                 Poll::Ready(true) => {
@@ -164,7 +165,10 @@ impl ItemSender {
     fn poll_queue(&mut self, cx: &mut Context<'_>, began: Instant) -> Poll<bool> {
         for _ in 0..TOGETHER {
             let (now, number, items) = (now(), self.number, &mut self.items);
-            let sent = self.link.queue(|session| session.poll_send_items(now, number, items, cx.waker()));
+            let sent = self
+                .link
+                .session
+                .update(SentBy::NextOperation, |session| session.poll_send_items(now, number, items, cx.waker()));
             let Some(room) = ready!(sent) else {
                 self.is_over = true;
                 return Poll::Ready(false);
@@ -279,7 +283,8 @@ impl Reading {
         if self.items.as_ref().is_none_or(|items| items.count == 0) {
             // A reader that always finds items must let other tasks run.
             ready!(tokio::task::coop::poll_proceed(cx)).made_progress();
-            match ready!(link.send_here(|session| session.poll_items(now(), number, cx.waker()))) {
+            match ready!(link.session.update(SentBy::ThisTask, |session| session.poll_items(now(), number, cx.waker())))
+            {
                 Some(Ok(items)) => self.items = Some(items),
                 end => {
                     self.is_over = true;

@@ -68,6 +68,7 @@ impl ActorSystem for Node {
         local.downcast().ok_or_else(wrong).map(Some)
     }
 
+    #[inline]
     fn make_invocation_encoder(&self) -> NodeEncoder {
         NodeEncoder::default()
     }
@@ -136,6 +137,7 @@ impl ActorSystem for Node {
         }
     }
 
+    #[inline]
     fn settings(&self) -> &Settings {
         &self.inner.settings
     }
@@ -171,6 +173,7 @@ impl ActorSystem for Node {
         Some(&self.inner.statistics)
     }
 
+    #[inline]
     fn unguarded(&self) -> Self {
         Self::without_guard(self.inner.clone())
     }

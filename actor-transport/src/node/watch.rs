@@ -138,7 +138,7 @@ impl Wake for EndWaker {
     fn wake(self: Arc<Self>) {
         let Some(link) = self.link.upgrade() else { return };
         if link.watches.wake(self.instance) {
-            link.report_ends();
+            link.session.writer.notify_one();
         }
     }
 }

@@ -13,8 +13,8 @@ use tokio::time::timeout;
 
 use super::{
     Link,
-    link::Flushed,
     link_guard::{LinkGuard, LinkTask},
+    outbox::Flushed,
 };
 use crate::{clock::now, message_buffer, protocol::CloseReason};
 
@@ -39,7 +39,7 @@ async fn write(guard: LinkGuard) {
         // link with 64 calls in flight managed a third of the calls per second.
         for _ in 0..YIELDS_MAX {
             yield_now().await;
-            if !link.expects_callers() {
+            if !link.session.expects_callers() {
                 break;
             }
         }
@@ -53,7 +53,7 @@ async fn write(guard: LinkGuard) {
         // Checked before the flush, so that the flush includes everything up to the goodbye. If another task was
         // sending when the goodbye was added, it may have missed it.
         let is_closed = link.is_closed();
-        let flushed = poll_fn(|cx| Poll::Ready(link.poll_flush(cx))).await;
+        let flushed = poll_fn(|cx| Poll::Ready(link.session.poll_flush(cx))).await;
         match flushed {
             Flushed::Done => stalled = None,
             // A slow transport that takes some bytes now and then is not stalled, even if there are always more. Once
@@ -83,7 +83,7 @@ async fn write(guard: LinkGuard) {
         wait(link, wake_at, stalled.is_some()).await;
     }
     poll_fn(|cx| {
-        let _ = link.poll_close_sender(cx);
+        link.session.outbox().close(cx);
         Poll::Ready(())
     })
     .await;
@@ -94,7 +94,7 @@ async fn write(guard: LinkGuard) {
 
 /// Waits for work, for `wake_at` or, while stalled, for any wake-up.
 async fn wait(link: &Link, wake_at: Option<Instant>, stalled: bool) {
-    let work = link.work();
+    let work = link.session.writer.notified();
     tokio::pin!(work);
     let mut sleep = wake_at.map(|at| Box::pin(tokio::time::sleep_until(at.into())));
     let mut polled = false;

@@ -41,7 +41,11 @@ impl Framing {
 
     /// Takes the body of the first frame from the front of `whole`. Returns `None` if nothing is left.
     #[inline]
-    pub(crate) fn next<'a>(self, whole: &mut &'a [u8]) -> Result<Option<&'a [u8]>, CloseReason> {
+    pub(crate) fn next<'a>(
+        self,
+        whole: &mut &'a [u8],
+        mut hasher: crc32fast::Hasher,
+    ) -> Result<Option<&'a [u8]>, CloseReason> {
         let Some((length, rest)) = whole.split_first_chunk::<LENGTH>() else { return Ok(None) };
         let (checksum, rest) = match rest.split_first_chunk::<CHECKSUM>() {
             Some((checksum, rest)) if self.checksum => (Some(u32::from_le_bytes(*checksum)), rest),
@@ -49,10 +53,11 @@ impl Framing {
         };
         let (body, rest) = rest.split_at_checked(u32::from_le_bytes(*length) as usize).ok_or(CloseReason::Truncated)?;
         *whole = rest;
-        match checksum {
-            Some(checksum) if crc32fast::hash(body) != checksum => Err(CloseReason::ChecksumMismatch),
-            _ => Ok(Some(body)),
-        }
+        let is_intact = checksum.is_none_or(|checksum| {
+            hasher.update(body);
+            hasher.finalize() == checksum
+        });
+        if is_intact { Ok(Some(body)) } else { Err(CloseReason::ChecksumMismatch) }
     }
 
     fn prefix_length(self) -> usize {

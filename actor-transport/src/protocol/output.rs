@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 
 use bytes::{Bytes, BytesMut};
+use crc32fast::Hasher;
 
 use super::{frame::Frame, wire::Head};
 
@@ -13,7 +14,8 @@ const CAPACITY: usize = 16 * 1024;
 #[derive(Debug, Default)]
 pub(crate) struct Output {
     bytes: BytesMut,
-    checksum: bool,
+    /// Set if frames carry a checksum. A new hasher would ask for the features of the processor each time.
+    checksum: Option<Hasher>,
     /// `true` after the last frame was written. Later frames are dropped.
     sealed: bool,
     /// Counts how often the transport has taken the buffer. This shows whether a frame has left.
@@ -28,20 +30,27 @@ pub(crate) struct Output {
 
 impl Output {
     pub(crate) fn attach(&mut self, checksum: bool) {
-        self.checksum = checksum;
+        self.checksum = checksum.then(Hasher::new);
         // Epoch 0 means before the first frame.
         self.epoch = 1;
         self.bytes.reserve(CAPACITY);
     }
 
+    /// Writes a whole call, cast or reply. Inlined, so that only the code for that kind of frame remains.
+    #[inline(always)]
+    pub(crate) fn message(&mut self, frame: &Frame<'_>) {
+        self.messages = self.messages.saturating_add(1);
+        let ((chain, payload), mut head) = (frame.tail(), Head::new());
+        frame.put_fields(&mut head);
+        self.write(head.as_slice(), chain, payload, &[]);
+    }
+
     /// Writes a whole frame.
-    #[inline]
     pub(crate) fn frame(&mut self, frame: &Frame<'_>) {
         self.frame_of_pieces(frame, &[]);
     }
 
     /// Writes a whole frame that ends with `pieces`.
-    #[inline]
     pub(crate) fn frame_of_pieces(&mut self, frame: &Frame<'_>, pieces: &[Bytes]) {
         let is_message =
             matches!(frame, Frame::Call { .. } | Frame::Cast { .. } | Frame::Reply { .. } | Frame::Error { .. });
@@ -55,7 +64,6 @@ impl Output {
     }
 
     /// Writes a frame except for its end, `pieces`. The caller sends those after it, without copying them.
-    #[inline]
     pub(crate) fn open(&mut self, frame: &Frame<'_>, pieces: &[Bytes]) {
         let (chain, payload) = frame.tail();
         if frame.fits_head() {
@@ -135,23 +143,24 @@ impl Output {
         let length = pieces.iter().fold(here, |length, piece| length.saturating_add(piece.len()));
         self.bytes.reserve(here.saturating_add(8));
         // All parts are bounded far below 4 GiB. The checksum is filled in below.
-        let prefix = u64::from(u32::try_from(length).unwrap_or(u32::MAX)).to_le_bytes();
-        self.bytes.extend_from_slice(if self.checksum { &prefix } else { prefix.split_at(4).0 });
+        let prefix = u32::try_from(length).unwrap_or(u32::MAX).to_le_bytes();
+        self.bytes.extend_from_slice(&prefix);
+        if self.checksum.is_some() {
+            self.bytes.extend_from_slice(&[0; 4]);
+        }
         let start = self.bytes.len();
         self.bytes.extend_from_slice(fields);
         if !chain.is_empty() {
             self.bytes.extend_from_slice(chain);
         }
         self.bytes.extend_from_slice(payload);
-        if self.checksum {
-            self.write_checksum(start, pieces);
-        }
+        self.write_checksum(start, pieces);
     }
 
     /// Fills in the checksum. One pass over everything that was copied costs less than one for each part.
     #[inline]
     fn write_checksum(&mut self, start: usize, pieces: &[Bytes]) {
-        let mut checksum = crc32fast::Hasher::new();
+        let Some(mut checksum) = self.checksum.clone() else { return };
         checksum.update(self.bytes.get(start..).unwrap_or_default());
         pieces.iter().for_each(|piece| checksum.update(piece));
         let checksum = checksum.finalize();

@@ -136,6 +136,13 @@ pub trait Connection: Send + 'static {
         0
     }
 
+    /// Returns `true` if each write costs much more than one to a socket, for example because it passes a broker.
+    ///
+    /// The node then answers calls that have arrived together in one write. Otherwise it sends the first half early.
+    fn has_costly_writes(&self) -> bool {
+        false
+    }
+
     /// Splits the connection into its two halves, for two tasks.
     fn split(self: Box<Self>) -> (Box<dyn Receiver>, Box<dyn Sender>);
 }

@@ -87,6 +87,10 @@ impl Connection for NatsConnection {
         !matches!(self.security, Security::None)
     }
 
+    fn has_costly_writes(&self) -> bool {
+        true
+    }
+
     async fn establish(&mut self) -> Result<(), TransportError> {
         self.state = match std::mem::replace(&mut self.state, State::Failed) {
             State::Asked(link, opening) => {

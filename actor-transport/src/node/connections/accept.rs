@@ -238,7 +238,7 @@ async fn shake_hands(
         return None;
     }
     link.set_sender(sender, carries.bulk_streams);
-    reader::start(&link, receiver, input, carries.bulk_streams);
+    reader::start(&link, receiver, input, carries);
     Some(link)
 }
 

@@ -149,7 +149,7 @@ impl Connected {
     pub(crate) fn begin(self, link: &Arc<Link>) {
         if link.attach(self.agreed, self.proof, self.remote, self.carries) {
             link.set_sender(self.sender, self.carries.bulk_streams);
-            reader::start(link, self.receiver, self.rest, self.carries.bulk_streams);
+            reader::start(link, self.receiver, self.rest, self.carries);
         }
     }
 }

@@ -40,6 +40,7 @@ impl Memory {
     }
 
     /// Returns `true` if a connection may hold `held` bytes while all connections together hold `used`.
+    #[inline]
     fn allows(&self, held: u64, used: u64) -> bool {
         let part = || self.limit / 8 / self.holders.load(Ordering::Relaxed).max(1);
         held <= SMALL || used <= self.limit / 2 || (used <= self.limit && held <= part())
@@ -74,6 +75,7 @@ impl Share {
 
     /// Records how many bytes the session holds now, even if the connection may not hold that many. Only one task at a
     /// time may report, which the session's lock ensures.
+    #[inline]
     pub(crate) fn report(&self, bytes: u64) {
         let reported = self.reported.load(Ordering::Relaxed);
         // Small changes are not worth a write to memory that all connections share.
@@ -84,6 +86,7 @@ impl Share {
     }
 
     /// Returns `true` if the connection holds more than it may.
+    #[inline]
     pub(crate) fn is_exceeded(&self) -> bool {
         !self.memory.allows(self.held.load(Ordering::Relaxed), self.memory.used.load(Ordering::Relaxed))
     }

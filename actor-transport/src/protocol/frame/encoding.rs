@@ -44,7 +44,7 @@ impl<'a> Frame<'a> {
     ///
     /// # Errors
     /// Fails unless the body, to its last byte, is exactly one frame of this version.
-    #[inline]
+    #[inline(always)]
     pub fn parse(body: &'a [u8]) -> Result<Self, FrameError> {
         let mut reader = Reader::new(body);
         let kind = reader.u8("kind").map_err(|Malformed(field)| FrameError::Malformed { kind: 0, field })?;
@@ -65,7 +65,7 @@ impl<'a> Frame<'a> {
         matches!(*kind, DEFINE_METHOD | SCHEMA | INTRODUCE | WATCH | UNWATCH | TERMINATED | SYSTEM | BEHIND)
     }
 
-    #[inline]
+    #[inline(always)]
     fn fields(kind: u8, reader: &mut Reader<'a>) -> Result<Option<Self>, Malformed> {
         Ok(Some(match kind {
             CALL => Self::Call { id: CallId::read(reader)?, request: Request::read(reader)? },
@@ -181,7 +181,7 @@ impl<'a> Frame<'a> {
     }
 
     /// Writes everything except the [tail](Self::tail).
-    #[inline]
+    #[inline(always)]
     pub(crate) fn put_fields(&self, out: &mut impl Put) {
         match self {
             Self::Call { id, request } => {
@@ -322,7 +322,7 @@ impl<'a> Frame<'a> {
     }
 
     /// Returns the parts that follow the other fields: the call chain and the payload.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn tail(&self) -> (&'a [u8], &'a [u8]) {
         match self {
             Self::Call { request, .. } | Self::Cast { request, .. } => (request.chain, request.payload),
@@ -374,7 +374,7 @@ impl<'a> Request<'a> {
         Ok((Self::read_after_flags(reader, flags)?, slot))
     }
 
-    #[inline]
+    #[inline(always)]
     fn read_after_flags(reader: &mut Reader<'a>, flags: u8) -> Result<Self, Malformed> {
         let method = reader.varint_u32("method")?;
         let instance = reader.varint("instance")?;

@@ -49,7 +49,7 @@ impl Session {
             && payload.len() <= self.agreed.chunk_length_max as usize
             && self.replies_out.take(self.replies_out.cost(length))
         {
-            self.wire.main.output.frame(&Frame::Reply { id, thrown, total: None, payload });
+            self.wire.main.output.message(&Frame::Reply { id, thrown, total: None, payload });
             self.inbound.release(id, self.wire.main.output.epoch());
             return;
         }

@@ -3,7 +3,7 @@
 use std::{
     sync::Arc,
     task::{Poll, Waker},
-    time::Instant,
+    time::{Duration, Instant},
 };
 
 use actor_core::{EncodeBuffer, RemoteCall, SystemError};
@@ -33,12 +33,15 @@ impl Session {
     #[inline]
     pub fn call(&mut self, now: Instant, call: &OutgoingCall<'_>, body: EncodeBuffer) -> Result<CallKey, SystemError> {
         self.admit(call, body.len())?;
-        let deadline = call.deadline.min(self.latest_deadline(now));
+        let (deadline, remaining) = match call.deadline.saturating_duration_since(now) {
+            remaining if remaining <= self.limits.call_deadline_max => (call.deadline, remaining),
+            _ => (self.latest_deadline(now), self.limits.call_deadline_max),
+        };
         self.note_deadline(deadline);
         if let Some(payload) = self.small(call.instance, &body) {
             let cost = self.requests_out.cost(cost_length(call, payload));
             if self.flights.has_room() && self.requests_out.take(cost) {
-                return Ok(self.call_at_once(now, deadline, call, payload, cost));
+                return Ok(self.call_at_once(remaining, deadline, call, payload, cost));
             }
         }
         Ok(self.wait(now, false, Some(deadline), call, body))
@@ -58,8 +61,8 @@ impl Session {
         {
             self.casts_out.take(1);
             let method = self.method_index(None, call.method);
-            let request = Request { method, ..request_of(now, deadline, call, payload) };
-            self.wire.main.output.frame(&Frame::Cast { slot: 0, request });
+            let request = request_of(method, remaining_ms(now, deadline), call, payload);
+            self.wire.main.output.message(&Frame::Cast { slot: 0, request });
             return Ok(CastKey(None));
         }
         if let Some(deadline) = deadline {
@@ -203,7 +206,7 @@ impl Session {
     #[inline]
     fn call_at_once(
         &mut self,
-        now: Instant,
+        remaining: Duration,
         deadline: Instant,
         call: &OutgoingCall<'_>,
         payload: &[u8],
@@ -215,8 +218,8 @@ impl Session {
                 entry.state = CallState::Begun { slot: id.slot };
             }
             let method = self.method_index(None, call.method);
-            let request = Request { method, ..request_of(now, Some(deadline), call, payload) };
-            self.wire.main.output.frame(&Frame::Call { id, request });
+            let request = request_of(method, millis(remaining), call, payload);
+            self.wire.main.output.message(&Frame::Call { id, request });
         }
         key
     }
@@ -256,11 +259,11 @@ fn cost_length(call: &OutgoingCall<'_>, payload: &[u8]) -> u64 {
 }
 
 #[inline]
-fn request_of<'a>(now: Instant, deadline: Option<Instant>, call: &OutgoingCall<'a>, payload: &'a [u8]) -> Request<'a> {
+fn request_of<'a>(method: u32, remaining_ms: u64, call: &OutgoingCall<'a>, payload: &'a [u8]) -> Request<'a> {
     Request {
         instance: call.instance,
-        method: 0,
-        remaining_ms: remaining_ms(now, deadline),
+        method,
+        remaining_ms,
         trace: call.trace,
         chain: call.chain,
         total: None,
@@ -268,12 +271,15 @@ fn request_of<'a>(now: Instant, deadline: Option<Instant>, call: &OutgoingCall<'
     }
 }
 
-/// Returns the remaining time in milliseconds, or 0 for a cast without a deadline. It is rounded up, so that the callee
-/// does not give up before the caller.
+/// Returns the remaining time in milliseconds, or 0 for a cast without a deadline.
 #[inline]
 pub(super) fn remaining_ms(now: Instant, deadline: Option<Instant>) -> u64 {
-    let Some(deadline) = deadline else { return 0 };
-    let remaining = deadline.saturating_duration_since(now);
+    deadline.map_or(0, |deadline| millis(deadline.saturating_duration_since(now)))
+}
+
+/// Rounds up, so that the callee does not give up before the caller.
+#[inline]
+fn millis(remaining: Duration) -> u64 {
     let partial = u64::from(!remaining.subsec_nanos().is_multiple_of(1_000_000));
     remaining
         .as_secs()

@@ -428,7 +428,7 @@ fn inbound_call(request: &Request<'_>, method: Arc<RemoteMethod>, remaining: Dur
         method,
         remaining,
         trace: request.trace,
-        chain: batch.slice_ref(request.chain),
+        chain: if request.chain.is_empty() { Bytes::new() } else { batch.slice_ref(request.chain) },
         body: batch.slice_ref(request.payload),
         is_slice: true,
     }

@@ -327,6 +327,13 @@ impl Session {
         std::mem::swap(&mut self.events, into);
     }
 
+    /// Returns `true` if there are wakers or deliveries to take.
+    #[must_use]
+    #[inline]
+    pub fn has_notifications(&self) -> bool {
+        !self.wakers.is_empty() || !self.deliveries.is_empty()
+    }
+
     /// Moves the wakers of callers whose calls have made progress into `into`. Wake them after unlocking the session.
     pub fn take_wakers(&mut self, into: &mut Vec<Waker>) {
         hand_over(&mut self.wakers, into);

@@ -94,8 +94,8 @@ impl Session {
     fn receive_frames(&mut self, now: Instant, batch: &Bytes, bulk: Option<usize>) -> Result<(), CloseReason> {
         let is_bulk = bulk.is_some();
         self.note_arrival(bulk, batch.len());
-        let mut rest = &batch[..];
-        while let Some(body) = self.framing.next(&mut rest)? {
+        let (mut rest, hasher) = (&batch[..], crc32fast::Hasher::new());
+        while let Some(body) = self.framing.next(&mut rest, hasher.clone())? {
             self.is_partial = false;
             match Frame::parse(body)? {
                 Frame::Call { id, request } => self.receive_call(now, bulk, id, &request, batch)?,

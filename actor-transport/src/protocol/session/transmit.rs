@@ -158,11 +158,11 @@ impl Session {
         Some(messages.div_ceil(2)).filter(|half| *half >= HALF_MIN)
     }
 
-    /// Returns `true` if there is enough for a write, even if more callers are expected.
+    /// Returns `true` if there is enough for a write, even if `expected` more callers are about to call.
     #[must_use]
     #[inline]
-    pub fn has_enough(&self) -> bool {
-        let half = Self::half(self.flights.in_flight());
+    pub fn has_enough(&self, expected: usize) -> bool {
+        let half = Self::half(self.flights.in_flight().saturating_add(expected));
         half.is_some_and(|half| self.wire.main.output.messages() >= half) || self.wire.main.output.len() >= SEND_LENGTH
     }
 

@@ -69,7 +69,7 @@ fn half_of_the_calls_in_flight_are_enough_for_a_write() {
     for (in_flight, enough) in [(64, 32), (100, 50), (32, 16), (31, 16)] {
         let keys: Vec<_> = (0..in_flight).map(|_| pair.call(1, 10)).collect();
         pair.settle();
-        assert!(!pair.client.session.has_enough());
+        assert!(!pair.client.session.has_enough(0));
         while let Some((inbound, _)) = pair.received() {
             pair.reply(inbound, 10);
         }
@@ -77,9 +77,9 @@ fn half_of_the_calls_in_flight_are_enough_for_a_write() {
         keys.iter().for_each(|key| drop(pair.value(*key)));
         let unanswered: Vec<_> = (0..in_flight - enough).map(|_| pair.call(1, 10)).collect();
         pair.settle();
-        let again: Vec<_> = (0..enough).map(|_| (pair.client.session.has_enough(), pair.call(1, 10)).0).collect();
+        let again: Vec<_> = (0..enough).map(|_| (pair.client.session.has_enough(0), pair.call(1, 10)).0).collect();
         assert!(!again.contains(&true), "{enough} of {in_flight}");
-        assert!(pair.client.session.has_enough(), "{enough} of {in_flight}");
+        assert!(pair.client.session.has_enough(0), "{enough} of {in_flight}");
         unanswered.iter().for_each(|key| pair.client.session.cancel(pair.now, *key));
         pair.settle();
         while let Some(event) = pair.server.events.pop_front() {
@@ -96,20 +96,20 @@ fn a_few_calls_are_sent_together() {
     let mut pair = Pair::new();
     for _ in 0..30 {
         pair.call(1, 10);
-        assert!(!pair.client.session.has_enough());
+        assert!(!pair.client.session.has_enough(0));
     }
     pair.call(1, 10);
-    assert!(pair.client.session.has_enough());
+    assert!(pair.client.session.has_enough(0));
 }
 
 #[test]
 fn many_bytes_are_enough_for_a_write() {
     let mut pair = Pair::new();
     for _ in 0..8 {
-        assert!(!pair.client.session.has_enough());
+        assert!(!pair.client.session.has_enough(0));
         pair.call(1, 1024);
     }
-    assert!(pair.client.session.has_enough());
+    assert!(pair.client.session.has_enough(0));
 }
 
 #[test]

@@ -1,22 +1,17 @@
 //! Explores every interleaving of the tasks that send on a link: callers, reader and writer. Run with `RUSTFLAGS="--cfg
 //! loom" cargo test -p actor-transport --lib --release loom_`.
-//!
-//! The link itself needs tokio, which loom does not support. This copies the part that decides which task sends, step
-//! by step as in `node/link.rs`, around a real session. Keep the two in sync.
 
 use std::{
     collections::VecDeque,
-    sync::atomic::Ordering,
+    pin::pin,
+    task::{Context, Poll, Waker},
     time::{Duration, Instant},
 };
 
 use bytes::{Bytes, BytesMut};
 use loom::{
     model::Builder,
-    sync::{
-        Arc, Mutex,
-        atomic::{AtomicBool, AtomicUsize},
-    },
+    sync::{Arc, Mutex},
     thread,
 };
 
@@ -25,24 +20,35 @@ use super::{
     raw::{enclose, id},
 };
 use crate::{
-    Limits,
+    Limits, Sender, TransportError,
+    node::{
+        outbox::Outbox,
+        reply_cell::ReplyCell,
+        shared_session::{Notifications, ReaderStage, SentBy, SharedSession},
+        state::memory::Memory,
+    },
     protocol::{Frame, OutgoingCall, Session},
 };
 
+/// A real shared session, and the steps of the tasks around it.
 struct Link {
     now: Instant,
-    session: Mutex<Session>,
-    /// The bytes that were sent. The sending task holds the lock.
-    outbox: Mutex<VecDeque<Bytes>>,
-    serving: AtomicBool,
-    attending: AtomicBool,
-    /// Number of replies that wait in the cells of their callers.
-    delivered: AtomicUsize,
-    all_taken: AtomicBool,
-    /// The permit that `Notify::notify_one` leaves for the writer.
-    work: AtomicBool,
+    session: SharedSession,
     /// The time until which the writer sleeps.
     sleeps: Mutex<Option<Instant>>,
+}
+
+struct Sink;
+
+impl Sender for Sink {
+    fn poll_send(&mut self, _: &mut Context<'_>, batch: &mut VecDeque<Bytes>) -> Poll<Result<(), TransportError>> {
+        batch.clear();
+        Poll::Ready(Ok(()))
+    }
+
+    fn poll_close(&mut self, _: &mut Context<'_>) -> Poll<Result<(), TransportError>> {
+        Poll::Ready(Ok(()))
+    }
 }
 
 impl Link {
@@ -54,142 +60,62 @@ impl Link {
         session.attach(now, agree(&limits, &limits).1, false);
         let key = session.call(now, &lasting(now, LONG / 2), body(1)).unwrap();
         receive(&mut session, now, &Frame::Reply { id: id(0, 0), thrown: false, total: None, payload: b"" });
-        let _ = session.poll_reply(key, std::task::Waker::noop());
+        let _ = session.poll_reply(key, Waker::noop());
         session.transmit(now, usize::MAX, &mut VecDeque::new());
-        let sleeps = session.next_timeout();
-        Arc::new(Self {
-            now,
-            session: Mutex::new(session),
-            outbox: Mutex::default(),
-            serving: AtomicBool::new(false),
-            attending: AtomicBool::new(false),
-            delivered: AtomicUsize::new(0),
-            all_taken: AtomicBool::new(false),
-            work: AtomicBool::new(false),
-            sleeps: Mutex::new(sleeps),
-        })
+        let (sleeps, memory) = (Mutex::new(session.next_timeout()), Memory::new(u64::MAX));
+        let session = SharedSession::new(session, memory.share(), memory.share());
+        *session.outbox() = Outbox::new(Box::new(Sink), 0);
+        Arc::new(Self { now, session, sleeps })
     }
 
     fn submit(&self, timeout: Duration) {
-        let (sends, wants) = {
-            let mut session = self.session.lock().unwrap();
-            session.call(self.now, &lasting(self.now, timeout), body(1)).unwrap();
-            let is_last = self.delivered.load(Ordering::Acquire) == 0
-                && session.is_last_caller(self.all_taken.load(Ordering::Acquire));
-            (!session.timeout_moved() && (session.has_enough() || is_last), session.wants_transmit())
-        };
-        if sends && !self.serving.load(Ordering::Relaxed) {
-            self.flush_now();
-        } else if wants {
-            self.notify_writer();
-        }
+        self.session.update(SentBy::LastCaller, |session| {
+            let key = session.call(self.now, &lasting(self.now, timeout), body(1)).unwrap();
+            assert!(session.deliver_to(key, &ReplyCell::new(Waker::noop().clone()).into()).is_pending());
+        });
     }
 
-    /// Takes a reply from its cell, as a caller does.
-    fn take(&self) {
-        if self.delivered.fetch_sub(1, Ordering::AcqRel) == 1 {
-            self.all_taken.store(true, Ordering::Release);
-        }
-    }
-
-    fn end_attending(&self) {
-        self.attending.store(false, Ordering::Relaxed);
-        if self.session.lock().unwrap().wants_transmit() {
-            self.notify();
-        }
+    /// Reads a frame. Returns the number of callers to wake.
+    fn read(&self, frame: &Frame<'_>) -> usize {
+        let mut news = Notifications::default();
+        self.session.receive(&mut news, |session| receive(session, self.now, frame));
+        self.session.deliver(&mut news, || ()).len()
     }
 
     /// Runs one round of the reader, for a frame that asks for an answer.
     fn serve(&self, frame: &Frame<'_>) {
-        let wants = {
-            let mut session = self.session.lock().unwrap();
-            receive(&mut session, self.now, frame);
-            session.wants_transmit()
-        };
-        if wants {
-            self.notify_writer();
-        }
-        self.serving.store(true, Ordering::Relaxed);
-        // The reader answers what it has read. One half is sent before the other half is made.
-        self.answer();
-        self.flush_now();
-        self.answer();
-        self.serving.store(false, Ordering::Relaxed);
-        let (wants, timeout_moved) = {
-            let session = self.session.lock().unwrap();
-            (session.wants_transmit(), session.timeout_moved())
-        };
-        if timeout_moved {
-            self.notify();
-        } else if wants {
-            self.flush_now();
-        }
-    }
-
-    fn answer(&self) {
-        let wants = {
-            let mut session = self.session.lock().unwrap();
-            session.system(Bytes::from_static(b"answer")).unwrap();
-            session.wants_transmit()
-        };
-        if wants {
-            self.notify_writer();
-        }
-    }
-
-    fn notify_writer(&self) {
-        if !self.serving.load(Ordering::Relaxed) && !self.attending.load(Ordering::Relaxed) {
-            self.notify();
-        }
-    }
-
-    fn flush_now(&self) {
-        match self.outbox.try_lock() {
-            Ok(mut outbox) => self.flush(&mut outbox),
-            Err(_) => self.notify(),
-        }
-    }
-
-    fn flush(&self, outbox: &mut VecDeque<Bytes>) {
-        let mut more = true;
-        while more {
-            outbox.clear();
-            let mut session = self.session.lock().unwrap();
-            if !session.wants_transmit() {
-                return;
-            }
-            if session.timeout_moved() {
-                self.notify();
-            }
-            self.all_taken.store(false, Ordering::Relaxed);
-            session.transmit(self.now, usize::MAX, outbox);
-            more = session.wants_transmit() && !outbox.is_empty();
-        }
+        let answer = || self.session.update(SentBy::Writer, |session| session.system("answer".into()).unwrap());
+        self.read(frame);
+        self.session.set_reader(ReaderStage::Serving);
+        // One half of the answers is sent before the other half is made.
+        answer();
+        self.session.flush_now();
+        answer();
+        self.session.set_reader(ReaderStage::Reading);
     }
 
     /// Runs one round of the writer.
     fn write(&self) {
-        if self.work.swap(false, Ordering::AcqRel) {
-            self.flush(&mut self.outbox.lock().unwrap());
-            let next = self.session.lock().unwrap().next_timeout();
+        if self.take_notification() {
+            self.session.poll_flush(&mut Context::from_waker(Waker::noop()));
+            let next = self.session.peek(Session::next_timeout);
             *self.sleeps.lock().unwrap() = next;
         }
     }
 
-    fn notify(&self) {
-        self.work.store(true, Ordering::Release);
+    fn take_notification(&self) -> bool {
+        pin!(self.session.writer.notified()).poll(&mut Context::from_waker(Waker::noop())).is_ready()
     }
 
     /// Asserts that nothing waits to be sent, and that the writer sleeps no longer than until the first deadline. If
     /// the writer is about to run, there is nothing to check.
-    fn assert_nobody_is_forgotten(&self) {
-        if self.work.load(Ordering::Acquire) {
+    fn assert_nothing_is_forgotten(&self) {
+        if self.take_notification() {
             return;
         }
-        let session = self.session.lock().unwrap();
-        assert!(!session.wants_transmit(), "there is data to send, and no task was notified");
+        assert!(!self.session.peek(Session::wants_transmit), "there is data to send, and no task was notified");
         let sleeps = *self.sleeps.lock().unwrap();
-        assert!(sleeps <= session.next_timeout(), "the writer sleeps beyond a deadline");
+        assert!(sleeps <= self.session.peek(Session::next_timeout), "the writer sleeps beyond a deadline");
     }
 }
 
@@ -214,7 +140,7 @@ fn explore(run: fn(&Arc<Link>) -> Vec<thread::JoinHandle<()>>) {
         for thread in run(&link) {
             thread.join().unwrap();
         }
-        link.assert_nobody_is_forgotten();
+        link.assert_nothing_is_forgotten();
     });
 }
 
@@ -246,7 +172,7 @@ fn loom_an_earlier_deadline_wakes_the_writer_despite_concurrent_sends() {
 #[test]
 fn loom_the_writer_leaves_nothing_that_was_appended_while_it_wrote() {
     explore(|link| {
-        link.notify();
+        link.session.writer.notify_one();
         let writer = spawn(link, Link::write);
         let caller = spawn(link, |link| link.submit(SHORT));
         link.submit(LONG);
@@ -257,14 +183,20 @@ fn loom_the_writer_leaves_nothing_that_was_appended_while_it_wrote() {
 #[test]
 fn loom_of_callers_that_were_woken_together_one_sends_or_the_reader_or_the_writer_does() {
     explore(|link| {
-        link.delivered.store(2, Ordering::Relaxed);
-        link.attending.store(true, Ordering::Relaxed);
+        link.submit(LONG);
+        link.submit(LONG);
+        link.write();
+        for id in [id(0, 1), id(1, 0)] {
+            assert_eq!(link.read(&Frame::Reply { id, thrown: false, total: None, payload: b"" }), 1);
+        }
+        assert!(!link.take_notification());
+        link.session.set_reader(ReaderStage::Waking);
         let again = spawn(link, |link| {
-            link.take();
+            link.session.reply_taken();
             link.submit(LONG);
         });
-        let no_more = spawn(link, Link::take);
-        link.end_attending();
+        let no_more = spawn(link, |link| link.session.reply_taken());
+        link.session.set_reader(ReaderStage::Reading);
         vec![again, no_more]
     });
 }
