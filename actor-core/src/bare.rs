@@ -64,7 +64,13 @@ pub struct ProtocolImpl<const NUMBER: usize>;
 #[derive(Debug)]
 pub struct Marked<A, Which>(PhantomData<(A, Which)>);
 
-impl<A: Mark<Which>, Which> Marked<A, Which> {
+// With one impl for all marks, Rust 1.88 looks at those of protocols to read the actor's own, and reports a cycle.
+impl<A: Mark<OwnImpl>> Marked<A, OwnImpl> {
+    /// `A` has the mark.
+    pub const IS_SET: bool = true;
+}
+
+impl<A: Mark<ProtocolImpl<NUMBER>>, const NUMBER: usize> Marked<A, ProtocolImpl<NUMBER>> {
     /// `A` has the mark.
     pub const IS_SET: bool = true;
 }

@@ -182,7 +182,7 @@ impl Catalog {
                     && self.access.allows(client, &service.name, info)
             });
             return Err(refused.map_or_else(unknown, |(_, why)| {
-                let why = format_args!("other languages cannot call `{method}`: {why}");
+                let why = format!("other languages cannot call `{method}`: {why}");
                 Failure::new(Code::Unimplemented, why)
             }));
         };

@@ -40,7 +40,7 @@ impl Failure {
 
     /// Creates the error of a method that ran, but whose result cannot be shown.
     pub(crate) fn bad_result(error: &Invalid) -> Self {
-        let message = format_args!("the result could not be translated: {error}");
+        let message = format!("the result could not be translated: {error}");
         Self { outcome: Outcome::Executed, ..Self::new(Code::Internal, message) }
     }
 

@@ -26,7 +26,7 @@ macro_rules! count_heap {
 pub type CountingAllocator = &'static stats_alloc::StatsAlloc<std::alloc::System>;
 
 /// The allocator that [`count_heap!`](crate::count_heap) installs.
-pub const COUNTING_ALLOCATOR: CountingAllocator = &INSTRUMENTED_SYSTEM;
+pub static COUNTING_ALLOCATOR: CountingAllocator = &INSTRUMENTED_SYSTEM;
 
 /// A measurement of the heap, for all threads together.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
