@@ -1,13 +1,16 @@
 //! Calls a method for a client, whatever protocol the client speaks.
 
-use std::{task::Poll, time::Duration};
+use std::{pin::Pin, task::Poll, time::Duration};
 
-use actor_core::{ActorSystem, CallError, CallScope, IncomingCall, Outcome, SystemError};
+use actor_core::{ActorSystem, CallScope, IncomingCall, Outcome, SystemError};
 use actor_transport::{Encoded, EncodedItems, Node};
-use axum::http::HeaderMap;
+use axum::http::{HeaderMap, HeaderName};
 use tokio::time::error::Elapsed;
 
 use crate::{Client, Invalid, catalog::Target, failure::Failure, method::Parameter, postcard::put_varint};
+
+static GRPC_TIMEOUT: HeaderName = HeaderName::from_static("grpc-timeout");
+static TRACEPARENT: HeaderName = HeaderName::from_static("traceparent");
 
 /// The time and the trace of a call.
 pub(crate) struct Options {
@@ -21,8 +24,8 @@ impl Options {
     ///
     /// `passed` are the names of the headers that the method can read.
     pub(crate) fn read(client: &Client, headers: &HeaderMap, passed: &[Box<str>]) -> Result<Self, Failure> {
-        let text = |name: &str| headers.get(name).and_then(|value| value.to_str().ok());
-        let timeout = match text("grpc-timeout") {
+        let text = |name: &HeaderName| headers.get(name).and_then(|value| value.to_str().ok());
+        let timeout = match text(&GRPC_TIMEOUT) {
             None => None,
             Some(text) => Some(timeout(text).ok_or_else(|| {
                 Failure::new(tonic::Code::InvalidArgument, format_args!("`{text}` is not a `grpc-timeout`"))
@@ -30,12 +33,12 @@ impl Options {
         };
         let mut scope = client.scope();
         for name in passed {
-            if let Some(value) = text(name) {
+            if let Some(value) = headers.get(&**name).and_then(|value| value.to_str().ok()) {
                 let longer = scope.and_metadata(name, value);
                 scope = longer.map_err(|error| Failure::new(tonic::Code::InvalidArgument, error))?;
             }
         }
-        Ok(Self { scope, timeout, trace: text("traceparent").and_then(|text| text.parse().ok()) })
+        Ok(Self { scope, timeout, trace: text(&TRACEPARENT).and_then(|text| text.parse().ok()) })
     }
 }
 
@@ -58,12 +61,11 @@ fn timeout(text: &str) -> Option<Duration> {
 }
 
 /// Waits for a future, but not longer than `time`. A future that never waits needs no timer, and most calls are one.
-pub(crate) async fn within<F: Future>(time: Duration, future: F) -> Result<F::Output, Elapsed> {
-    let mut future = std::pin::pin!(future);
-    let first = std::future::poll_fn(|cx| Poll::Ready(future.as_mut().poll(cx)));
+pub(crate) async fn within<F: Future + Unpin>(time: Duration, mut future: F) -> Result<F::Output, Elapsed> {
+    let first = std::future::poll_fn(|cx| Poll::Ready(Pin::new(&mut future).poll(cx)));
     match first.await {
         Poll::Ready(output) => Ok(output),
-        Poll::Pending => tokio::time::timeout(time, future).await,
+        Poll::Pending => Box::pin(tokio::time::timeout(time, future)).await,
     }
 }
 
@@ -102,8 +104,8 @@ impl Target {
         call.parent = Some(options.scope);
         let arguments = Encoded::new(arguments.into(), stream.into_iter().collect());
         let called = self.actor.call(self.method.info, arguments, self.method.written.clone(), call);
-        let passed = SystemError::Deadline { after: timeout, outcome: Outcome::Unknown };
-        let result = within(timeout, called).await.unwrap_or(Err(CallError::System(passed)));
+        let late = |_| Err(SystemError::Deadline { after: timeout, outcome: Outcome::Unknown }.into());
+        let result = within(timeout, called).await.unwrap_or_else(late);
         let error_name = || format!("{}.{}Error", self.service.package, self.method.rpc);
         result.map_err(|error| Failure::of_call(error, &self.method, &error_name()))
     }

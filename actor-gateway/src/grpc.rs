@@ -1,12 +1,12 @@
 //! Serves gRPC.
 
 use std::{
-    pin::Pin,
+    pin::{Pin, pin},
     sync::Arc,
     task::{Context, Poll, ready},
 };
 
-use actor_core::{ActorSystem, BoxFuture, SystemError};
+use actor_core::{BoxFuture, SystemError};
 use actor_transport::EncodedItems;
 use axum::http::{Request, Response};
 use bytes::{Buf, BufMut, Bytes};
@@ -16,8 +16,8 @@ use tokio::sync::OwnedSemaphorePermit;
 use tonic::{
     Status, Streaming,
     body::Body,
-    codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder},
-    server::{Grpc, StreamingService, UnaryService},
+    codec::{BufferSettings, Codec, DecodeBuf, Decoder, EncodeBuf, Encoder},
+    server::{Grpc, StreamingService},
 };
 
 use crate::{
@@ -39,15 +39,7 @@ type Answers = Pin<Box<dyn Stream<Item = Result<Bytes, Status>> + Send>>;
 pub(crate) async fn serve(shared: Arc<Shared>, client: Client, request: Request<Incoming>) -> Response<Body> {
     match begin(&shared, &client, &request) {
         Ok(GrpcRequest::Call(call)) => {
-            let mut grpc = Grpc::new(Plain).max_decoding_message_size(shared.settings.body_max);
-            if call.target.method.is_streaming() {
-                grpc.streaming(call, request).await
-            } else {
-                // The call has a deadline of its own. This one is for its message, which may never arrive.
-                let time = BODY_TIME_MAX + shared.node.settings().call_timeout_max;
-                let late = |_| Status::deadline_exceeded("the message has not arrived in time").into_http();
-                within(time, grpc.unary(call, request)).await.unwrap_or_else(late)
-            }
+            Grpc::new(Plain).max_decoding_message_size(shared.settings.body_max).streaming(call, request).await
         }
         Ok(GrpcRequest::Reflection) => Grpc::new(Plain).streaming(Reflection { shared, client }, request).await,
         Err(failure) => failure.to_status().into_http(),
@@ -64,39 +56,20 @@ fn begin(shared: &Arc<Shared>, client: &Client, request: &Request<Incoming>) -> 
     if path.rsplit_once('/').is_some_and(|(service, _)| reflection::is_service(service)) {
         return Ok(GrpcRequest::Reflection);
     }
-    let target = Arc::new(shared.catalog.target(client, path, true)?);
+    let target = shared.catalog.target(client, path, true)?;
     let options = Options::read(client, request.headers(), &shared.settings.passed)?;
     let permit = shared.admit()?;
-    Ok(GrpcRequest::Call(Call { shared: shared.clone(), target, begin: Some((options, permit)) }))
+    Ok(GrpcRequest::Call(Call(Some(Box::new(Admitted { shared: shared.clone(), target, options, permit })))))
 }
 
-/// A call that waits for its arguments.
-struct Call {
+/// A call that waits for its arguments. On the wire, a unary call is a stream of one message in each direction.
+struct Call(Option<Box<Admitted>>);
+
+struct Admitted {
     shared: Arc<Shared>,
-    target: Arc<Target>,
-    begin: Option<(Options, OwnedSemaphorePermit)>,
-}
-
-fn called_twice() -> Status {
-    Status::internal("the call has begun already")
-}
-
-impl UnaryService<Bytes> for Call {
-    type Response = Bytes;
-    type Future = BoxFuture<'static, Result<tonic::Response<Bytes>, Status>>;
-
-    fn call(&mut self, request: tonic::Request<Bytes>) -> Self::Future {
-        let (shared, target, begin) = (self.shared.clone(), self.target.clone(), self.begin.take());
-        Box::pin(async move {
-            let (options, _permit) = begin.ok_or_else(called_twice)?;
-            let answer = async {
-                let arguments = arguments(&target, request.get_ref())?;
-                let result = target.call(&shared.node, arguments, None, options).await?;
-                message(&target.method, 0, &result.body)
-            };
-            answer.await.map(tonic::Response::new).map_err(|failure| failure.to_status())
-        })
-    }
+    target: Target,
+    options: Options,
+    permit: OwnedSemaphorePermit,
 }
 
 impl StreamingService<Bytes> for Call {
@@ -105,15 +78,13 @@ impl StreamingService<Bytes> for Call {
     type Future = BoxFuture<'static, Result<tonic::Response<Answers>, Status>>;
 
     fn call(&mut self, request: tonic::Request<Streaming<Bytes>>) -> Self::Future {
-        let (shared, target, begin) = (self.shared.clone(), self.target.clone(), self.begin.take());
+        let (call, mut messages) = (self.0.take(), Box::new(request.into_inner()));
         Box::pin(async move {
-            let (options, permit) = begin.ok_or_else(called_twice)?;
-            let mut messages = request.into_inner();
-            // The first message has the parameters. If there are none but the stream, the client may wait for the answer.
-            let mut first = Bytes::new();
-            if target.method.stream.is_none() || target.method.parameters.len() > 1 {
-                first = messages.message().await?.ok_or_else(|| Status::invalid_argument("there is no message"))?;
-            }
+            let Admitted { shared, target, options, permit } =
+                *call.ok_or_else(|| Status::internal("the call has begun already"))?;
+            let late = |_| Status::deadline_exceeded("the message has not arrived in time");
+            let first =
+                within(BODY_TIME_MAX, pin!(parameters(&target.method, &mut messages))).await.map_err(late)??;
             let arguments = arguments(&target, &first).map_err(|failure| failure.to_status())?;
             let method = target.method.clone();
             let stream = method.stream.map(|position| {
@@ -137,6 +108,20 @@ impl StreamingService<Bytes> for Call {
     }
 }
 
+/// Waits for the first message, which has the parameters.
+async fn parameters(method: &Method, messages: &mut Streaming<Bytes>) -> Result<Bytes, Status> {
+    // If there are none but the stream, the client may wait for the answer before it sends anything.
+    if method.stream.is_some() && method.parameters.len() == 1 {
+        return Ok(Bytes::new());
+    }
+    let first = messages.message().await?.ok_or_else(|| Status::invalid_argument("there is no message"))?;
+    if !method.is_streaming() {
+        // An answer before the end of the request would reset the stream.
+        messages.trailers().await?;
+    }
+    Ok(first)
+}
+
 /// Encodes the arguments that are in a request's message.
 fn arguments(target: &Target, message: &[u8]) -> Result<Vec<u8>, Failure> {
     let fields = Fields::read(message).map_err(|error| Failure::invalid(&error))?;
@@ -155,7 +140,7 @@ fn message(method: &Method, at: u32, value: &[u8]) -> Result<Bytes, Failure> {
 
 /// The items that a client sends.
 struct RequestItems {
-    messages: Streaming<Bytes>,
+    messages: Box<Streaming<Bytes>>,
     method: Arc<Method>,
     /// The position of the parameter that is the stream.
     position: usize,
@@ -217,7 +202,7 @@ impl Stream for Results {
     }
 }
 
-/// The only answer to a stream.
+/// The answer of a method that returns no stream.
 struct Once(Option<Result<Bytes, Status>>);
 
 impl Stream for Once {
@@ -250,6 +235,10 @@ impl Encoder for Plain {
     type Item = Bytes;
     type Error = Status;
 
+    fn buffer_settings(&self) -> BufferSettings {
+        small_buffer()
+    }
+
     fn encode(&mut self, message: Bytes, out: &mut EncodeBuf<'_>) -> Result<(), Status> {
         out.put(message);
         Ok(())
@@ -260,7 +249,16 @@ impl Decoder for Plain {
     type Item = Bytes;
     type Error = Status;
 
+    fn buffer_settings(&self) -> BufferSettings {
+        small_buffer()
+    }
+
     fn decode(&mut self, message: &mut DecodeBuf<'_>) -> Result<Option<Bytes>, Status> {
         Ok(Some(message.copy_to_bytes(message.remaining())))
     }
+}
+
+/// tonic's default allocates 8 KiB twice for each call. Buffers grow when a message needs it.
+fn small_buffer() -> BufferSettings {
+    BufferSettings::new(256, 32 * 1024)
 }

@@ -2,7 +2,7 @@
 
 use std::{
     convert::Infallible,
-    pin::Pin,
+    pin::{Pin, pin},
     sync::Arc,
     task::{Context, Poll, ready},
 };
@@ -10,7 +10,7 @@ use std::{
 use actor_transport::EncodedItems;
 use axum::{
     body::{Body, to_bytes},
-    http::{HeaderValue, Method as Verb, Request, Response, header},
+    http::{HeaderMap, HeaderValue, Method as Verb, Request, Response, header},
     response::{
         IntoResponse,
         sse::{Event, KeepAlive, Sse},
@@ -36,14 +36,12 @@ const JSON: &str = "application/json";
 
 /// Answers one request.
 pub(crate) async fn serve(shared: &Shared, client: &Client, request: Request<Incoming>) -> Response<Body> {
-    let mut path = request.uri().path().to_owned();
-    if path.contains('%') {
-        path = percent_encoding::percent_decode_str(&path).decode_utf8_lossy().into_owned();
-    }
+    let (head, body) = request.into_parts();
+    let path = percent_encoding::percent_decode_str(head.uri.path()).decode_utf8_lossy();
     let path = path.strip_prefix('/').unwrap_or(&path);
-    let answer = match *request.method() {
+    let answer = match head.method {
         Verb::GET => describe(shared, client, path),
-        Verb::POST => call(shared, client, path, request).await,
+        Verb::POST => call(shared, client, path, &head.headers, body).await,
         // Web pages can make a browser send other requests without asking the gateway first.
         _ => Err(Failure::new(Code::Unimplemented, "methods are called with POST")),
     };
@@ -67,13 +65,14 @@ async fn call(
     shared: &Shared,
     client: &Client,
     path: &str,
-    request: Request<Incoming>,
+    headers: &HeaderMap,
+    body: Incoming,
 ) -> Result<Response<Body>, Failure> {
     let target = shared.catalog.target(client, path, false)?;
-    let options = Options::read(client, request.headers(), &shared.settings.passed)?;
+    let options = Options::read(client, headers, &shared.settings.passed)?;
     let permit = shared.admit()?;
-    let body = within(BODY_TIME_MAX, to_bytes(Body::new(request.into_body()), shared.settings.body_max));
-    let body = match body.await {
+    let body = within(BODY_TIME_MAX, pin!(to_bytes(Body::new(body), shared.settings.body_max))).await;
+    let body = match body {
         Ok(Ok(body)) => body,
         Ok(Err(_)) => {
             let limit = shared.settings.body_max;

@@ -1,10 +1,18 @@
 //! Accepts connections, and passes their requests on.
 
-use std::{convert::Infallible, net::SocketAddr, sync::Arc, time::Duration};
+use std::{
+    convert::Infallible,
+    net::SocketAddr,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+    time::Duration,
+};
 
 use axum::{
     body::Body,
-    http::{HeaderValue, Method as Verb, Request, Response, StatusCode, header},
+    http::{HeaderValue, Method as Verb, Request, Response, StatusCode, Version, header},
 };
 use hyper::{body::Incoming, service::service_fn};
 use hyper_util::{
@@ -19,7 +27,7 @@ use tokio::{
 
 use crate::{Client, grpc, http, shared::Shared, tls::Tls};
 
-/// The headers of the next request have to arrive within this time.
+/// The time between two checks for idle connections. The headers of a request have at least so long to arrive.
 const HEADER_TIME_MAX: Duration = Duration::from_secs(60);
 
 /// Requests in flight may take this long after the gateway was stopped.
@@ -30,8 +38,8 @@ const CONNECTIONS_MAX: usize = 10_000;
 /// Serves connections until the gateway is stopped, or its node is closed.
 pub(crate) async fn serve(listener: TcpListener, tls: Tls, shared: Arc<Shared>, mut stop: watch::Receiver<bool>) {
     let connections = Arc::new(Semaphore::new(CONNECTIONS_MAX));
-    // Connections end when its sender is dropped.
-    let (open, ending) = watch::channel(());
+    // Connections check whether they are idle when it changes, and end when its sender is dropped.
+    let open = watch::Sender::new(());
     let accept = async {
         // The semaphore is never closed.
         while let Ok(permit) = connections.clone().acquire_owned().await {
@@ -39,9 +47,9 @@ pub(crate) async fn serve(listener: TcpListener, tls: Tls, shared: Arc<Shared>, 
                 Ok((stream, address)) => {
                     let requests =
                         RequestHandler { shared: shared.clone(), client: Client::new(shared.node.id(), address) };
-                    let (tls, ending) = (tls.clone(), ending.clone());
+                    let (tls, checks) = (tls.clone(), open.subscribe());
                     tokio::spawn(async move {
-                        connection(stream, address, &tls, requests, ending).await;
+                        connection(stream, address, &tls, requests, checks).await;
                         drop(permit);
                     });
                 }
@@ -53,8 +61,15 @@ pub(crate) async fn serve(listener: TcpListener, tls: Tls, shared: Arc<Shared>, 
             }
         }
     };
+    let check = async {
+        loop {
+            tokio::time::sleep(HEADER_TIME_MAX).await;
+            open.send_replace(());
+        }
+    };
     tokio::select! {
         () = accept => {}
+        () = check => {}
         () = shared.node.closed() => {}
         // Without its handle, the gateway ends with the node.
         Ok(_) = stop.wait_for(|stop| *stop) => {}
@@ -68,15 +83,15 @@ async fn connection(
     address: SocketAddr,
     tls: &Tls,
     requests: RequestHandler,
-    ending: watch::Receiver<()>,
+    checks: watch::Receiver<()>,
 ) {
     // Answers are short, and should not wait for more.
     let _ = stream.set_nodelay(true);
     let ended = match tls {
-        Tls::Off => http_connection(stream, requests, ending).await,
+        Tls::Off => http_connection(stream, requests, checks).await,
         #[cfg(feature = "tls")]
         Tls::On(acceptor) => match tokio::time::timeout(HEADER_TIME_MAX, acceptor.accept(stream)).await {
-            Ok(Ok(stream)) => http_connection(stream, requests, ending).await,
+            Ok(Ok(stream)) => http_connection(stream, requests, checks).await,
             Ok(Err(error)) => Err(error.into()),
             Err(_) => Err("the TLS handshake has taken too long".into()),
         },
@@ -86,23 +101,42 @@ async fn connection(
     }
 }
 
+/// Serves a connection until it ends or is idle.
+///
+/// hyper's own limit for headers would set a timer for each request, and begins only when the first bytes have shown
+/// which version of HTTP the client speaks.
 async fn http_connection(
     stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
     requests: RequestHandler,
-    mut ending: watch::Receiver<()>,
+    mut checks: watch::Receiver<()>,
 ) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
     let mut builder = Builder::new(TokioExecutor::new());
-    builder.http1().timer(TokioTimer::new()).header_read_timeout(HEADER_TIME_MAX);
     builder.http2().timer(TokioTimer::new()).keep_alive_interval(Duration::from_secs(60));
-    let service = service_fn(move |request| requests.clone().answer(request));
+    let (http1_requests, http2_requests) = (AtomicU64::new(0), AtomicU64::new(0));
+    let service = service_fn(|request: Request<Incoming>| {
+        let count = if request.version() == Version::HTTP_2 { &http2_requests } else { &http1_requests };
+        count.fetch_add(1, Ordering::Relaxed);
+        requests.clone().answer(request)
+    });
     let mut connection = std::pin::pin!(builder.serve_connection(TokioIo::new(stream), service));
-    tokio::select! {
-        ended = connection.as_mut() => ended,
-        _ = ending.changed() => {
+    let mut at_last_check = None;
+    loop {
+        tokio::select! {
+            ended = connection.as_mut() => return ended,
+            check = checks.changed() => if check.is_err() { break },
+        }
+        let count = http1_requests.load(Ordering::Relaxed);
+        // HTTP/2 has pings for this.
+        if at_last_check.replace(count) == Some(count) && http2_requests.load(Ordering::Relaxed) == 0 {
+            if count == 0 {
+                break;
+            }
+            // A response in progress, such as a stream of events, goes on to its end.
             connection.as_mut().graceful_shutdown();
-            tokio::time::timeout(DRAIN_TIME_MAX, connection).await.unwrap_or(Ok(()))
         }
     }
+    connection.as_mut().graceful_shutdown();
+    tokio::time::timeout(DRAIN_TIME_MAX, connection).await.unwrap_or(Ok(()))
 }
 
 /// Answers the requests of one connection.
@@ -130,7 +164,8 @@ impl RequestHandler {
             let content = request.headers().get(header::CONTENT_TYPE);
             let is_grpc = content.is_some_and(|content| content.as_bytes().starts_with(b"application/grpc"));
             match access.authenticate(&client) {
-                Ok(()) if is_grpc => grpc::serve(shared, client, request).await.map(Body::new),
+                // Boxed, because it is large, and hyper moves the future of each request several times.
+                Ok(()) if is_grpc => Box::pin(grpc::serve(shared, client, request)).await.map(Body::new),
                 Ok(()) => http::serve(&shared, &client, request).await,
                 Err(failure) if is_grpc => failure.to_status().into_http(),
                 Err(failure) => failure.to_response(),

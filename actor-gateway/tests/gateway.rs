@@ -2,14 +2,24 @@
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
-use std::{net::SocketAddr, sync::Arc, time::Duration};
+use std::{
+    convert::Infallible,
+    net::SocketAddr,
+    pin::Pin,
+    sync::Arc,
+    task::{self, Poll},
+    time::Duration,
+};
 
 use actor_cluster::{Gossip, Registry};
 use actor_core::{ActorRef, Bytes, Context, SpawnOptions, distributed_actor};
 use actor_gateway::{Gateway, GatewayError, GrpcService};
 use actor_transport::{Node, Streaming};
 use http_body_util::{BodyExt, Full};
-use hyper::{HeaderMap, Request, Response, StatusCode, body::Incoming};
+use hyper::{
+    HeaderMap, Request, Response, StatusCode,
+    body::{Frame, Incoming},
+};
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -523,4 +533,76 @@ async fn a_gateway_ends_when_it_is_stopped_and_with_its_node() {
     drop(node);
     // The gateway closes the connection.
     connection.read_to_end(&mut Vec::new()).await.unwrap();
+}
+
+/// Waits in steps of 10 ms. Otherwise, virtual time could jump ahead while data is in a socket.
+async fn in_small_steps<T>(time_max: Duration, future: impl Future<Output = T>) -> T {
+    let steps = async {
+        for _ in 0..time_max.as_millis() / 10 {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    };
+    tokio::select! {
+        output = future => output,
+        () = steps => panic!("still waiting after {time_max:?}"),
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_connection_whose_next_request_never_arrives_is_closed() {
+    let node = node().await;
+    let address = serve(Gateway::new(&node)).await;
+    let (whole, half) = ("GET /livez HTTP/1.1\r\n\r\n", "GET /livez HTTP/1.1\r\nHo");
+    let mut streams = Vec::new();
+    // `PRI *` is the beginning of HTTP/2.
+    for sent in ["", "PRI *", half, whole, &format!("{whole}{half}")] {
+        let mut stream = TcpStream::connect(address).await.unwrap();
+        stream.write_all(sent.as_bytes()).await.unwrap();
+        streams.push((stream, sent.starts_with(whole)));
+    }
+    for (mut stream, is_answered) in streams {
+        let mut answer = String::new();
+        in_small_steps(Duration::from_secs(600), stream.read_to_string(&mut answer)).await.unwrap();
+        assert_eq!(answer.ends_with("alive"), is_answered, "{answer}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_connection_with_a_slow_call_is_not_idle() {
+    let node = node().await;
+    let address = serve(Gateway::new(&node)).await;
+    let request = Request::post("/shop/wait").header("grpc-timeout", "4M").body(Full::default()).unwrap();
+    let response = in_small_steps(Duration::from_secs(600), send(address, request)).await;
+    assert_eq!(response.status(), StatusCode::GATEWAY_TIMEOUT);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_grpc_call_whose_message_never_arrives_fails() {
+    let node = node().await;
+    let address = serve(Gateway::new(&node)).await;
+    for method in ["Hello", "Count", "Sum"] {
+        let call = async {
+            let stream = TokioIo::new(TcpStream::connect(address).await.unwrap());
+            stream.inner().set_nodelay(true).unwrap();
+            let (mut sender, connection) =
+                hyper::client::conn::http2::handshake(TokioExecutor::new(), stream).await.unwrap();
+            tokio::spawn(connection);
+            let request = Request::post(format!("http://{address}/shop.Shop/{method}"));
+            sender.send_request(request.header("content-type", "application/grpc").body(Silence).unwrap()).await
+        };
+        let response = in_small_steps(Duration::from_secs(600), call).await.unwrap();
+        assert_eq!(response.headers()["grpc-status"], "4", "{method}");
+    }
+}
+
+/// A body that never begins.
+struct Silence;
+
+impl hyper::body::Body for Silence {
+    type Data = Bytes;
+    type Error = Infallible;
+
+    fn poll_frame(self: Pin<&mut Self>, _: &mut task::Context<'_>) -> Poll<Option<Result<Frame<Bytes>, Infallible>>> {
+        Poll::Pending
+    }
 }

@@ -135,9 +135,13 @@ impl EncodeBuffer {
         self.chained.is_empty().then_some(&self.bytes)
     }
 
-    /// Returns the message in one piece. Copies only if it consists of several pieces.
+    /// Returns the message in one piece. Copies only if it is short, or consists of several pieces.
     #[must_use]
     pub fn into_bytes(self) -> Bytes {
+        // The memory of a short message returns to the pool.
+        if self.len() < CHAIN_FROM {
+            return Bytes::copy_from_slice(&self.bytes);
+        }
         let mut segments = self.into_segments();
         if segments.len() == 1 {
             return segments.pop().unwrap_or_default();
