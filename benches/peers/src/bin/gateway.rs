@@ -3,7 +3,7 @@
 //!     cargo run --release --no-default-features --features gateway --bin gateway -- grpc http nats
 //!
 //! Each case greets a caller by name. Both sides of a row have the same client, and take turns. A server that may use one
-//! thread is measured, so that the client does not decide the result.
+//! thread is measured, so that the client does not decide the result. NATS is also measured with two workers on each side.
 
 use std::{
     env,
@@ -20,14 +20,17 @@ use std::{
 use distributed_actor::{ActorRef, Gateway, Node, distributed_actor};
 use http_body_util::{BodyExt, Full};
 use hyper_util::rt::TokioIo;
-use tokio::{net::TcpListener, runtime::Builder};
+use tokio::{
+    net::TcpListener,
+    runtime::{Builder, Runtime},
+};
 use tonic::{
     Request, Response, Status,
     transport::{Channel, Endpoint, Server, server::TcpIncoming},
 };
 
 const IN_FLIGHT: usize = 64;
-const ROUNDS: usize = 7;
+const ROUNDS: usize = 11;
 const ROUND: Duration = Duration::from_millis(700);
 
 mod generated {
@@ -71,33 +74,45 @@ struct Name {
     name: String,
 }
 
+fn runtime_with(threads: usize) -> Runtime {
+    let mut builder = if threads == 1 { Builder::new_current_thread() } else { Builder::new_multi_thread() };
+    builder.worker_threads(threads).enable_all().build().unwrap()
+}
+
+/// Runs a task on a runtime of its own.
+fn run_apart(threads: usize, task: impl Future<Output = ()> + Send + 'static) {
+    let runtime = runtime_with(threads);
+    std::thread::spawn(move || runtime.block_on(runtime.spawn(task)));
+}
+
 /// Runs a server on a thread of its own until the program ends.
 fn server<F: Future<Output = ()>>(serve: impl FnOnce(std::net::TcpListener) -> F + Send + 'static) -> SocketAddr {
     let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     listener.set_nonblocking(true).unwrap();
     let address = listener.local_addr().unwrap();
-    std::thread::spawn(move || Builder::new_current_thread().enable_all().build().unwrap().block_on(serve(listener)));
+    std::thread::spawn(move || runtime_with(1).block_on(serve(listener)));
     address
 }
 
 fn gateway() -> SocketAddr {
-    server(|listener| async move {
-        let address = listener.local_addr().unwrap();
-        drop(listener);
+    let (started, address) = std::sync::mpsc::channel();
+    run_apart(1, async move {
         let node = Node::builder().start().await.unwrap();
         node.register("greeter", &node.spawn(Greeter)).unwrap();
-        Gateway::new(&node).serve(address).await.unwrap();
+        started.send(Gateway::new(&node).serve("127.0.0.1:0").await.unwrap().address()).unwrap();
         std::future::pending::<()>().await;
-    })
+    });
+    address.recv().unwrap()
 }
 
-/// Makes calls for one round, `IN_FLIGHT` at a time. Returns the calls per second.
+/// Makes calls for one round, `in_flight` at a time. Returns the calls per second.
 async fn load<F: Future<Output = ()> + Send + 'static>(
+    in_flight: usize,
     mut call: impl FnMut(usize) -> Box<dyn FnMut() -> F + Send>,
 ) -> f64 {
     let (over, calls) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicU64::new(0)));
     let begun = Instant::now();
-    let callers: Vec<_> = (0..IN_FLIGHT)
+    let callers: Vec<_> = (0..in_flight)
         .map(|caller| {
             let (over, calls, mut call) = (over.clone(), calls.clone(), call(caller));
             tokio::spawn(async move {
@@ -118,16 +133,11 @@ async fn load<F: Future<Output = ()> + Send + 'static>(
 
 async fn grpc(address: SocketAddr) -> Channel {
     let endpoint = Endpoint::from_shared(format!("http://{address}")).unwrap().tcp_nodelay(true);
-    loop {
-        match endpoint.connect().await {
-            Ok(channel) => return channel,
-            Err(_) => tokio::time::sleep(Duration::from_millis(10)).await,
-        }
-    }
+    endpoint.connect().await.unwrap()
 }
 
 async fn grpc_round(channel: &Channel) -> f64 {
-    load(|_| {
+    load(IN_FLIGHT, |_| {
         let client = generated::greeter_client::GreeterClient::new(channel.clone());
         Box::new(move || {
             let mut client = client.clone();
@@ -145,10 +155,7 @@ type Sender = hyper::client::conn::http1::SendRequest<Full<hyper::body::Bytes>>;
 async fn http(address: SocketAddr) -> Vec<Arc<tokio::sync::Mutex<Sender>>> {
     let mut senders = Vec::new();
     while senders.len() < IN_FLIGHT {
-        let Ok(stream) = tokio::net::TcpStream::connect(address).await else {
-            tokio::time::sleep(Duration::from_millis(10)).await;
-            continue;
-        };
+        let stream = tokio::net::TcpStream::connect(address).await.unwrap();
         stream.set_nodelay(true).unwrap();
         let (sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await.unwrap();
         tokio::spawn(connection);
@@ -158,7 +165,7 @@ async fn http(address: SocketAddr) -> Vec<Arc<tokio::sync::Mutex<Sender>>> {
 }
 
 async fn http_round(senders: &[Arc<tokio::sync::Mutex<Sender>>]) -> f64 {
-    load(|caller| {
+    load(IN_FLIGHT, |caller| {
         let sender = senders[caller].clone();
         Box::new(move || {
             let sender = sender.clone();
@@ -200,7 +207,7 @@ fn main() {
         std::thread::sleep(Duration::from_secs(600));
         return;
     }
-    let runtime = Builder::new_current_thread().enable_all().build().unwrap();
+    let runtime = runtime_with(1);
     if is_wanted("grpc") {
         runtime.block_on(async {
             let (ours, peer) = (grpc(gateway()).await, grpc(plain_grpc()).await);
@@ -228,7 +235,10 @@ fn main() {
         });
     }
     if is_wanted("nats") {
-        runtime.block_on(nats());
+        for threads in [1, 2] {
+            let runtime = runtime_with(threads);
+            runtime.block_on(runtime.spawn(nats(threads))).unwrap();
+        }
     }
 }
 
@@ -258,7 +268,7 @@ impl Drop for NatsServer {
     }
 }
 
-async fn nats() {
+async fn nats(threads: usize) {
     let port = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
     let mut command = Command::new("nats-server");
     command.args(["-a", "127.0.0.1", "-p", &port.to_string()]).stdout(Stdio::null()).stderr(Stdio::null());
@@ -271,17 +281,15 @@ async fn nats() {
 
     // By hand: a task that answers, and callers that wait for their answers.
     let subject = address.clone();
-    std::thread::spawn(move || {
-        Builder::new_current_thread().enable_all().build().unwrap().block_on(async move {
-            use futures::StreamExt;
-            let client = async_nats::connect(&subject).await.unwrap();
-            let mut requests = client.subscribe("greeter.hello").await.unwrap();
-            while let Some(request) = requests.next().await {
-                let name: Name = serde_json::from_slice(&request.payload).unwrap();
-                let answer = serde_json::to_vec(&format!("Hello, {}!", name.name)).unwrap();
-                client.publish(request.reply.unwrap(), answer.into()).await.unwrap();
-            }
-        });
+    run_apart(threads, async move {
+        use futures::StreamExt;
+        let client = async_nats::connect(&subject).await.unwrap();
+        let mut requests = client.subscribe("greeter.hello").await.unwrap();
+        while let Some(request) = requests.next().await {
+            let name: Name = serde_json::from_slice(&request.payload).unwrap();
+            let answer = serde_json::to_vec(&format!("Hello, {}!", name.name)).unwrap();
+            client.publish(request.reply.unwrap(), answer.into()).await.unwrap();
+        }
     });
     let peer = async_nats::connect(&address).await.unwrap();
     while peer.request("greeter.hello", r#"{"name": "world"}"#.into()).await.is_err() {
@@ -290,13 +298,11 @@ async fn nats() {
 
     let (told, here) = std::sync::mpsc::channel();
     let listens = format!("nats://{address}/greeter");
-    std::thread::spawn(move || {
-        Builder::new_current_thread().enable_all().build().unwrap().block_on(async move {
-            let node = Node::builder().listen(&*listens).start().await.unwrap();
-            node.register("greeter", &node.spawn(Greeter)).unwrap();
-            told.send(node.address().clone()).unwrap();
-            std::future::pending::<()>().await;
-        });
+    run_apart(threads, async move {
+        let node = Node::builder().listen(&*listens).start().await.unwrap();
+        node.register("greeter", &node.spawn(Greeter)).unwrap();
+        told.send(node.address().clone()).unwrap();
+        std::future::pending::<()>().await;
     });
     let address = here.recv().unwrap();
     let node = Node::builder().start().await.unwrap();
@@ -304,7 +310,7 @@ async fn nats() {
 
     let ours_round = || {
         let greeter = greeter.clone();
-        load(move |_| {
+        load(IN_FLIGHT, move |_| {
             let greeter = greeter.clone();
             Box::new(move || {
                 let greeter = greeter.clone();
@@ -312,9 +318,9 @@ async fn nats() {
             })
         })
     };
-    let peer_round = || {
+    let peer_round = |in_flight| {
         let peer = peer.clone();
-        load(move |_| {
+        load(in_flight, move |_| {
             let peer = peer.clone();
             Box::new(move || {
                 let peer = peer.clone();
@@ -325,12 +331,14 @@ async fn nats() {
             })
         })
     };
-    let (mut a, mut b) = (Vec::new(), Vec::new());
+    let (mut a, mut b, mut free) = (Vec::new(), Vec::new(), Vec::new());
     ours_round().await;
-    peer_round().await;
+    peer_round(IN_FLIGHT).await;
     for _ in 0..ROUNDS {
         a.push(ours_round().await);
-        b.push(peer_round().await);
+        b.push(peer_round(IN_FLIGHT).await);
+        free.push(peer_round(1).await * IN_FLIGHT as f64);
     }
-    row("NATS beside async-nats", a, b, 3.0);
+    row(&format!("NATS beside async-nats, threads on each side: {threads}"), a, b.clone(), 3.0);
+    row("  if all calls in flight took as long as one request alone", free, b, 3.0);
 }
