@@ -61,8 +61,10 @@ fn workspace() -> PathBuf {
 
 /// Starts `examples/console.rs`, and returns the address of its console. The example ends when its input does.
 async fn start_shop() -> (Child, SocketAddr) {
-    let mut shop = Command::new(env!("CARGO"));
-    shop.args(["run", "--quiet", "--all-features", "--example", "console"]).current_dir(workspace());
+    // With these options, cargo uses what it has built for the tests.
+    let build = ["build", "--quiet", "--profile", "test", "--workspace", "--example", "console"];
+    assert!(Command::new(env!("CARGO")).args(build).current_dir(workspace()).status().await.unwrap().success());
+    let mut shop = Command::new(std::env::current_exe().unwrap().with_file_name("../examples/console"));
     shop.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::piped());
     let mut shop = shop.kill_on_drop(true).spawn().unwrap();
     let mut lines = BufReader::new(shop.stderr.take().unwrap()).lines();

@@ -1,4 +1,4 @@
-//! Checks the error messages for invalid impls. `tests/ui` shows the positions of the errors.
+//! Checks the error messages for invalid impls. `tests/macro-errors` shows the positions of the errors.
 
 use syn::Item;
 

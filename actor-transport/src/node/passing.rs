@@ -260,3 +260,36 @@ pub(super) fn note_departing(stream: Departing) -> Result<usize, Departing> {
         Ok(position)
     })
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn refer_to(position: usize) {
+        note(Passed::Arriving(Arc::new(Arriving { position, from: OnceLock::new() })));
+    }
+
+    fn positions(noted: &[Passed]) -> Vec<usize> {
+        let position = |passed: &_| if let Passed::Arriving(stream) = passed { Some(stream.position) } else { None };
+        noted.iter().filter_map(position).collect()
+    }
+
+    #[test]
+    fn a_message_keeps_its_references_apart_from_those_of_nested_messages() {
+        refer_to(0);
+        let ((), mut outer) = noting(|| {
+            assert_eq!(positions(&noting(|| refer_to(1)).1), [1]);
+            refer_to(2);
+            assert!(noting(|| ()).1.is_empty());
+            let panics = || {
+                refer_to(3);
+                panic!("on purpose")
+            };
+            assert!(catch_panic(|| noting::<()>(panics)).is_err());
+            refer_to(4);
+        });
+        noting_into(&mut outer, || refer_to(5));
+        assert_eq!(positions(&outer), [2, 4, 5]);
+        assert!(!is_noting());
+    }
+}

@@ -311,3 +311,13 @@ fn a_message_ordered_behind_one_that_never_arrives_blocks_only_its_stream() {
     assert!(matches!(pair.poll(small), Poll::Ready(Ok(_))));
     pair.server.session.close(&CloseReason::EndOfStream, super::pair::node(1));
 }
+
+#[test]
+fn methods_that_are_defined_on_a_stream_for_large_messages_count_as_memory() {
+    let mut pair = pair();
+    pair.call(1, 2 * CHUNK);
+    pair.settle();
+    let (key, _) = pair.received().unwrap();
+    pair.reply(key, 0);
+    assert_eq!(pair.server.session.buffered_bytes(), (METHOD.name.len() + METHOD.signature.len()) as u64);
+}

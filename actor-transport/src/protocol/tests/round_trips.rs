@@ -440,3 +440,12 @@ fn a_message_that_only_the_peer_finds_too_long_fails_once_the_peer_is_known() {
     assert_eq!(pair.error(fits), SystemError::ReplyTooLarge { length: 1001, limit: 1000 });
     pair.assert_at_rest();
 }
+
+#[test]
+fn callers_that_are_expected_count_towards_the_half_that_is_sent_early() {
+    let mut pair = Pair::new();
+    for made in 1..=32 {
+        pair.call(1, 10);
+        assert_eq!(pair.client.session.has_enough(64 - made), made == 32, "{made} of 64");
+    }
+}

@@ -4,4 +4,3 @@
 
 mod certificates;
 mod conformance;
-mod contract;

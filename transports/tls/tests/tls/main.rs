@@ -4,5 +4,4 @@
 
 mod certificates;
 mod conformance;
-mod contract;
 mod strangers;

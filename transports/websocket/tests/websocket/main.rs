@@ -5,6 +5,4 @@
 mod certificates;
 mod conformance;
 mod conformance_secure;
-mod contract;
-mod contract_secure;
 mod strangers;

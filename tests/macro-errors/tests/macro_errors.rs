@@ -1,6 +1,6 @@
 //! The macro's error messages: `ui/` has one program for each misuse, with the expected text beside it.
 //!
-//! `TRYBUILD=overwrite cargo test -p actor-macros --test macro_errors` writes the texts anew.
+//! `TRYBUILD=overwrite cargo test -p macro-errors` writes the texts anew.
 
 #[test]
 fn each_misuse_is_an_error_that_says_what_to_write_instead() {
