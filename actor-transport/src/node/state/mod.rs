@@ -8,7 +8,7 @@ pub(super) mod entities;
 pub(super) mod foreign_actors;
 pub(super) mod held;
 pub(super) mod lent;
-pub(super) mod memory;
+pub(crate) mod memory;
 pub(super) mod peers;
 pub(super) mod retained;
 pub(super) mod running;
