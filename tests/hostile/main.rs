@@ -6,6 +6,7 @@
 mod calls;
 mod cuts;
 mod descriptors;
+mod memory;
 mod programs;
 mod scene;
 mod strangers;

@@ -15,7 +15,6 @@ mod holding;
 mod hooks;
 mod keeping;
 mod limits;
-mod memory;
 mod metadata;
 mod peer;
 mod references;

@@ -14,8 +14,6 @@ use distributed_actor::{
 use support::{Worker, system, until_in_time};
 use tokio::{sync::Semaphore, task::JoinSet};
 
-actor_testkit::count_heap!();
-
 const MIB: usize = 1 << 20;
 
 /// Holds what it is given until the test opens the gate.
@@ -178,6 +176,6 @@ fn replies_that_peers_do_not_read_are_bounded_for_the_node() {
 async fn connect(memory: &MemoryTransport, server: &Node, number: u128, method: &str) -> RawPeer {
     let mut peer = RawPeer::connect(memory, server.address()).await.unwrap();
     peer.dial(HelloConfig::new(NodeId::from_bits(number), Limits::default())).await.unwrap();
-    peer.define(0, MethodInfo::find(&format!("node::support::Worker::{method}")).unwrap()).await.unwrap();
+    peer.define(0, MethodInfo::find(&format!("hostile::support::Worker::{method}")).unwrap()).await.unwrap();
     peer
 }
