@@ -4,7 +4,7 @@ use std::{pin::Pin, task::Poll, time::Duration};
 
 use actor_core::{ActorSystem, CallScope, IncomingCall, Outcome, SystemError};
 use actor_transport::{Encoded, EncodedItems, Node};
-use axum::http::{HeaderMap, HeaderName};
+use axum::http::{HeaderMap, HeaderName, header::AsHeaderName};
 use tokio::time::error::Elapsed;
 
 use crate::{Client, Invalid, catalog::Target, failure::Failure, method::Parameter, postcard::put_varint};
@@ -24,8 +24,7 @@ impl Options {
     ///
     /// `passed` are the names of the headers that the method can read.
     pub(crate) fn read(client: &Client, headers: &HeaderMap, passed: &[Box<str>]) -> Result<Self, Failure> {
-        let text = |name: &HeaderName| headers.get(name).and_then(|value| value.to_str().ok());
-        let timeout = match text(&GRPC_TIMEOUT) {
+        let timeout = match header(headers, &GRPC_TIMEOUT) {
             None => None,
             Some(text) => Some(timeout(text).ok_or_else(|| {
                 Failure::new(tonic::Code::InvalidArgument, format_args!("`{text}` is not a `grpc-timeout`"))
@@ -33,13 +32,17 @@ impl Options {
         };
         let mut scope = client.scope();
         for name in passed {
-            if let Some(value) = headers.get(&**name).and_then(|value| value.to_str().ok()) {
+            if let Some(value) = header(headers, &**name) {
                 let longer = scope.and_metadata(name, value);
                 scope = longer.map_err(|error| Failure::new(tonic::Code::InvalidArgument, error))?;
             }
         }
-        Ok(Self { scope, timeout, trace: text(&TRACEPARENT).and_then(|text| text.parse().ok()) })
+        Ok(Self { scope, timeout, trace: header(headers, &TRACEPARENT).and_then(|text| text.parse().ok()) })
     }
+}
+
+fn header(headers: &HeaderMap, name: impl AsHeaderName) -> Option<&str> {
+    headers.get(name)?.to_str().ok()
 }
 
 /// Parses a time such as `100m`.

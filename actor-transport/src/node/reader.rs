@@ -19,7 +19,7 @@ use super::{
 };
 use crate::{
     clock::now,
-    protocol::{CloseReason, Session},
+    protocol::{ByteStreamId, CloseReason, Session},
     transport::{Receiver, TransportError},
 };
 
@@ -56,15 +56,12 @@ struct Incoming {
     has_more: bool,
 }
 
-/// The first stream (`None`), or the number of a stream for large messages.
-type Stream = Option<usize>;
-
 impl Inputs {
-    fn get(&mut self, stream: Stream) -> &mut Incoming {
+    fn get(&mut self, stream: ByteStreamId) -> &mut Incoming {
         stream.and_then(|stream| self.bulk.get_mut(stream)).unwrap_or(&mut self.main)
     }
 
-    fn poll_receive(&mut self, cx: &mut Context<'_>) -> Poll<(Stream, Result<usize, TransportError>)> {
+    fn poll_receive(&mut self, cx: &mut Context<'_>) -> Poll<(ByteStreamId, Result<usize, TransportError>)> {
         for _ in 0..=self.bulk.len() {
             let stream = self.turn.checked_sub(1);
             self.turn = if self.turn == self.bulk.len() { 0 } else { self.turn + 1 };
@@ -91,7 +88,7 @@ async fn read(guard: LinkGuard, mut streams: Inputs, carries: Carries) {
     let mut has_woken = false;
     let mut turn = TimeSlice::begin();
     link.session_order.comes().await;
-    let mut stream: Stream = None;
+    let mut stream: ByteStreamId = None;
     // Number of streams for large messages that were checked for waiting data since the first stream has last received
     // something.
     let mut looked = 0;
@@ -181,7 +178,7 @@ fn take(
     serving: &mut Serving,
     news: &mut Notifications,
     incoming: &mut Incoming,
-    stream: Stream,
+    stream: ByteStreamId,
     budget: &mut Budget,
 ) -> Result<(), CloseReason> {
     link.has_arrived(budget.arrived);

@@ -75,7 +75,7 @@ pub(crate) enum SentBy {
     /// The last of the callers whose replies have arrived together, since most of them call again. A caller sends
     /// earlier if there is enough for a write. So 64 calls in flight take two writes, and a lone caller never waits.
     LastCaller,
-    /// No task yet: the caller goes on with another operation, which decides.
+    /// No task yet: the operation adds no data, or its task goes on with another one, which decides.
     NextOperation,
 }
 

@@ -41,6 +41,7 @@ mod tests;
 mod window;
 mod wire;
 
+pub(crate) use self::byte_stream::ByteStreamId;
 pub use self::{
     close::{CloseReason, Fault, Goodbye},
     event::{
