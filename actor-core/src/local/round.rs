@@ -37,10 +37,10 @@ pub(super) const STRETCH: u32 = 50_000;
 const OVERHEAD: u32 = 40;
 /// How long a round may keep its thread from timers, sockets and other tasks.
 const ROUND_MAX: Duration = Duration::from_micros(200);
-/// How long a round waits before it takes work that another thread keeps adding, in turns of a short loop: about 1 us.
-/// With more to take at once, the two threads wait less for each other's memory. Actors are then started 1.2 times as
-/// fast.
+/// A pause of about 1 us, in turns of a short loop.
 const PAUSE: u32 = 64;
+/// How many actors a round lets another thread add before it takes them.
+const BATCH: u32 = 96;
 /// The longest round, in stretches. Needed where time is virtual, because none passes while actors run.
 const STRETCHES_MAX: u32 = 8;
 /// How long the newest actors go first before the one that has waited longest, in nanoseconds.
@@ -107,18 +107,20 @@ pub(crate) fn keep_order() {
 /// Takes the newest work that is ready on this thread. With `in_order`, or if none is new, takes what has waited longest.
 #[inline]
 fn next(in_order: bool) -> Option<Box<dyn Ready>> {
-    let old = if in_order { usize::MAX } else { IN_ORDER.get() };
-    if old != usize::MAX
+    let old = IN_ORDER.get();
+    if !in_order
+        && old != usize::MAX
         && let Some(newest) = NEWEST.take()
     {
         return Some(ManuallyDrop::into_inner(newest));
     }
     with_ready(|queue| {
-        if queue.len() > old {
+        if !in_order && queue.len() > old {
             return queue.pop_back();
         }
         let next = queue.pop_front();
-        IN_ORDER.set(queue.len());
+        // New actors stay new. Messages then collect at the few oldest ones, and most others are idle when one arrives.
+        IN_ORDER.set(queue.len().min(old.saturating_sub(1)));
         next
     })
 }
@@ -234,6 +236,23 @@ fn pool_of<S: ActorSystem>(system: &S) -> Cow<'_, Arc<Pool>> {
 }
 
 impl Pool {
+    /// Waits while another thread keeps adding work, until there is a batch of it. The two threads then wait less for
+    /// each other's memory. Returns about how many nanoseconds it has waited.
+    fn gather(&self) -> u32 {
+        let (mut known, mut micros) = (0, 0);
+        loop {
+            // Each look disturbs the other thread, so the pauses grow.
+            let pause = 1 + known / 4;
+            (0..PAUSE * pause).for_each(|_| spin_loop());
+            micros += pause;
+            let waiting = u32::try_from(self.lock().ready.len()).unwrap_or(u32::MAX);
+            if waiting < known + pause || waiting >= BATCH {
+                return micros * 1000;
+            }
+            known = waiting;
+        }
+    }
+
     /// Lets `add` append to the queue, and makes sure that a round looks there.
     fn add<S: ActorSystem>(self: &Arc<Self>, system: &S, add: impl FnOnce(&mut PoolState)) {
         let (is_coming, waiting) = {
@@ -309,9 +328,10 @@ impl<S: ActorSystem> Future for Round<S> {
 impl<S: ActorSystem> Round<S> {
     /// Runs ready work. Returns `true` if nothing is left for this round.
     fn run(&self) -> bool {
+        keep_order();
         let began = now();
         let mut looked = began;
-        let (mut spent, mut turns, mut stretches) = (0_u32, 0_u32, 0);
+        let (mut spent, mut paused, mut turns, mut stretches) = (0_u32, 0, 0_u32, 0);
         // When it is the turn of the actor that has waited longest, whatever is new.
         let mut in_order_at = 0;
         // `true` if another thread has added several pieces of work one after the other.
@@ -323,16 +343,17 @@ impl<S: ActorSystem> Round<S> {
             }
             let Some(ready) = next(in_order) else {
                 if is_fed && workers() > 1 {
-                    (0..PAUSE).for_each(|_| spin_loop());
+                    paused += self.pool.gather();
                 }
                 let Some(mut queue) = self.pool.take() else { return true };
                 is_fed = queue.len() > 1;
                 with_ready(|ready| join(ready, &mut queue));
+                keep_order();
                 continue;
             };
             spent = spent.saturating_add(ready.run()).saturating_add(OVERHEAD);
             turns += 1;
-            if spent < STRETCH {
+            if spent.saturating_add(paused) < STRETCH {
                 continue;
             }
             let waiting = u32::try_from(with_ready(|queue| queue.len())).unwrap_or(u32::MAX);
@@ -343,8 +364,9 @@ impl<S: ActorSystem> Round<S> {
             let backlog = (took / turns).saturating_mul(waiting);
             if backlog > BACKLOG_MAX || self.pool.waiting.load(Relaxed) {
                 self.balance(backlog > BACKLOG_MAX && waiting > 1);
+                keep_order();
             }
-            (spent, turns, stretches, in_order_at) = (0, 0, stretches + 1, 0);
+            (spent, paused, turns, stretches, in_order_at) = (0, 0, 0, stretches + 1, 0);
             if stretches < STRETCHES_MAX && coop::has_budget_remaining() && looked - began < ROUND_MAX {
                 continue;
             }
