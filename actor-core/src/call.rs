@@ -1,7 +1,7 @@
 //! Calls: futures that send nothing until they are awaited.
 
 use std::{
-    fmt, mem,
+    fmt,
     pin::Pin,
     sync::Arc,
     task::{Context as TaskContext, Poll, Waker, ready},
@@ -67,6 +67,8 @@ pub(crate) struct CallOptions {
 struct Extras {
     trace: Option<TraceParent>,
     metadata: Metadata,
+    /// The deadline of a remote call that starts again if its actor moves to this system.
+    retry_until: Option<Instant>,
 }
 
 impl<'a, M: Method<A>, A: ?Sized + Callable> Call<'a, M, A> {
@@ -240,8 +242,6 @@ pub(crate) enum CallStage {
     /// It was not polled yet.
     New,
     Begun,
-    /// It waits for another system.
-    Remote,
     /// The result is known, but the task yields before it returns it.
     Over,
 }
@@ -266,9 +266,10 @@ impl<M: Method<A>, A: ?Sized + Callable> Future for Call<'_, M, A> {
 
     #[inline]
     fn poll(mut self: Pin<&mut Self>, cx: &mut TaskContext<'_>) -> Poll<Self::Output> {
-        if mem::replace(&mut self.stage, CallStage::Begun) != CallStage::New {
+        if self.stage != CallStage::New {
             return self.poll_waiting(cx);
         }
+        self.stage = CallStage::Begun;
         if has_budget(cx) { self.start(cx) } else { self.start_and_yield(cx) }
     }
 }
@@ -351,6 +352,10 @@ impl<'a, M: Method<A>, A: ?Sized + Callable> Call<'a, M, A> {
             Ok(encoder) => encoder,
             Err(error) => return Poll::Ready(Err(CallError::System(error))),
         };
+        // A stream cannot be sent twice.
+        if self.target.may_move_here() && !M::INFO.takes_stream() {
+            self.options.extras.get_or_insert_default().retry_until = opened.deadline;
+        }
         let call = RemoteCall::of(opened, MethodTypes::of_method::<A, M>());
         let id = self.target.id();
         let replying = system.remote_call::<M::Reply>(id, M::INFO, encoder, call);
@@ -359,7 +364,6 @@ impl<'a, M: Method<A>, A: ?Sized + Callable> Call<'a, M, A> {
         } else {
             Box::pin(replying)
         };
-        self.stage = CallStage::Remote;
         self.reply = Some(match span {
             Some(span) => Box::pin(async move { replying.await.inspect_err(note_reply) }.instrument(span)),
             None => replying,
@@ -377,10 +381,11 @@ impl<'a, M: Method<A>, A: ?Sized + Callable> Call<'a, M, A> {
         span
     }
 
-    /// Returns `true` if the call was not executed elsewhere, because its actor has moved to this system.
-    fn has_moved_here(&self, result: &CallResult<M, A>) -> bool {
-        matches!(result, Err(CallError::System(error)) if error.outcome() == Outcome::NotExecuted)
-            && self.target.as_local().is_some()
+    /// Returns the time that a remote call has left, if its actor has moved to this system meanwhile.
+    fn time_left_here(&mut self) -> Option<Duration> {
+        let deadline = self.options.extras.as_mut()?.retry_until.take()?;
+        self.target.as_local()?;
+        deadline.checked_duration_since(now()).filter(|left| !left.is_zero())
     }
 
     /// Polls a call that has begun.
@@ -389,8 +394,10 @@ impl<'a, M: Method<A>, A: ?Sized + Callable> Call<'a, M, A> {
         let Some(reply) = &mut self.reply else { panic!("a call was polled after it had ended") };
         let result = ready!(reply.as_mut().poll(cx));
         self.reply = None;
-        if self.stage == CallStage::Remote && self.has_moved_here(&result) {
-            self.stage = CallStage::Begun;
+        if matches!(&result, Err(CallError::System(error)) if error.outcome() == Outcome::NotExecuted)
+            && let Some(left) = self.time_left_here()
+        {
+            self.options.timeout = Some(left);
             return self.start(cx);
         }
         self.args = None;

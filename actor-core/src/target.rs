@@ -39,6 +39,11 @@ impl<A: ?Sized + Callable> Target<A> {
         }
     }
 
+    /// Returns `true` for an entity that this system may have to run one day.
+    pub(crate) fn may_move_here(&self) -> bool {
+        matches!(&self.0, TargetPlace::Remote(remote) if remote.home.is_some())
+    }
+
     #[inline]
     pub(crate) fn as_local(&self) -> Option<&Local<A>> {
         match &self.0 {

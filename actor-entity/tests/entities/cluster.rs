@@ -163,6 +163,18 @@ async fn entities_of_a_crashed_member_are_served_by_others_within_seven_seconds(
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_waiting_call_runs_locally_when_its_entity_moves_to_the_callers_node() {
+    let (network, store) = (Network::seeded(1), MemoryStore::new());
+    let [a, b] = members(&network, &store).await;
+    network.crash(&b);
+    // The calls begin when the connection has ended, and before the member counts as lost.
+    sleep(Duration::from_millis(10)).await;
+    let counters = counters(&a, 20);
+    assert!(counters.iter().any(|counter| !counter.is_local()));
+    assert_eq!(join_all(counters.iter().map(|counter| counter.add(1))).await, vec![Ok(1); 20]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn changes_from_the_other_side_of_a_partition_are_seen_when_it_has_ended() {
     let (network, store) = (Network::seeded(1), MemoryStore::new());
     let [a, b, c] = members(&network, &store).await;
