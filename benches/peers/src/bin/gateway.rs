@@ -30,8 +30,9 @@ use tonic::{
 };
 
 const IN_FLIGHT: usize = 64;
-const ROUNDS: usize = 11;
-const ROUND: Duration = Duration::from_millis(700);
+/// Many short rounds: the speed of a shared machine changes from one second to the next.
+const ROUNDS: usize = 61;
+const ROUND: Duration = Duration::from_millis(100);
 
 mod generated {
     tonic::include_proto!("greeter.Greeter");
@@ -192,7 +193,8 @@ fn row(name: &str, mut ours: Vec<f64>, mut peer: Vec<f64>, goal: f64) {
         values[values.len() / 2]
     };
     let (ratio, ours, peer) = (median(&mut ratios), median(&mut ours), median(&mut peer));
-    println!("{name}: {ours:.0} calls/s, peer {peer:.0}, ratio {ratio:.2} (goal {goal})");
+    let (low, high) = (ratios[ROUNDS / 4], ratios[ROUNDS * 3 / 4]);
+    println!("{name}: {ours:.0} calls/s, peer {peer:.0}, ratio {ratio:.2}, quartiles {low:.2} and {high:.2} (goal {goal})");
 }
 
 fn main() {
