@@ -13,8 +13,6 @@ use super::{
 use crate::{Fault, Way, poll_then_drop};
 
 const SHORT: Duration = Duration::from_millis(60);
-/// Enough time for a call to begin on a busy machine.
-const LONGER: Duration = Duration::from_millis(700);
 /// Much longer than the short deadline. A call that ends within this time has not waited for another deadline.
 const SOON: Duration = Duration::from_secs(8);
 
@@ -22,46 +20,6 @@ fn controlled(ground: &Ground) -> (Worker, WorkerControl) {
     let worker = Worker::new(ground.ledger());
     let control = worker.control.clone();
     (worker, control)
-}
-
-pub async fn a_call_ends_at_its_deadline(ground: &Ground) {
-    let (server, client) = ground.pair().await;
-    let (worker, control) = controlled(ground);
-    let (_kept, remote) = place(&server, &client, worker);
-    remote.nothing().await.unwrap();
-    // On a busy machine the call may not have begun by then.
-    while control.begun() == 0 {
-        let began = Instant::now();
-        let error = failure(remote.wait(1).timeout(SHORT).await);
-        assert!((SHORT..SOON).contains(&began.elapsed()), "{:?}", began.elapsed());
-        assert_eq!(error, SystemError::Deadline { after: SHORT, outcome: Outcome::Unknown });
-    }
-    until(|| control.given_up() == control.begun()).await;
-}
-
-pub async fn the_remaining_deadline_is_passed_on_to_nested_remote_calls(ground: &Ground) {
-    let (server, client) = ground.pair().await;
-    let (_far, far) = ground.worker(&server, &client);
-    let (_near, near) = ground.worker(&client, &server);
-    let (left, _) = far.surroundings().timeout(SOON).await.unwrap();
-    assert!((1..=8000).contains(&left), "{left}");
-    // To the server and back: the remaining time never grows.
-    let (left, from_elsewhere) = far.surroundings_of(near).timeout(SOON).await.unwrap().unwrap();
-    assert!(from_elsewhere && (1..=8000).contains(&left), "{left}");
-}
-
-pub async fn a_call_that_is_dropped_is_cancelled_at_the_methods_next_await(ground: &Ground) {
-    let (server, client) = ground.pair().await;
-    let (worker, control) = controlled(ground);
-    let (_kept, remote) = place(&server, &client, worker);
-    let call = tokio::spawn({
-        let remote = remote.clone();
-        async move { remote.wait(1).await }
-    });
-    until(|| control.begun() == 1).await;
-    call.abort();
-    until(|| control.given_up() == 1).await;
-    assert_eq!(remote.seen().await.unwrap(), [0_u64; 0]);
 }
 
 pub async fn a_call_that_is_dropped_before_its_turn_does_not_run(ground: &Ground) {
@@ -77,19 +35,6 @@ pub async fn a_call_that_is_dropped_before_its_turn_does_not_run(ground: &Ground
     other.nothing().await.unwrap();
     control.open(1);
     assert_eq!(remote.seen().await.unwrap(), [1]);
-}
-
-pub async fn a_method_that_completes_runs_on_without_its_caller(ground: &Ground) {
-    let (server, client) = ground.pair().await;
-    let (worker, control) = controlled(ground);
-    let (_kept, remote) = place(&server, &client, worker);
-    // Connect first, so that the call has begun at its deadline even if connecting is slow.
-    remote.nothing().await.unwrap();
-    failure(remote.wait_in_any_case(4).timeout(LONGER).await);
-    until(|| control.begun() == 1).await;
-    control.open(1);
-    assert_eq!(remote.seen().await.unwrap(), [4]);
-    assert_eq!(control.given_up(), 0);
 }
 
 /// A partly sent call can be cancelled without affecting others.

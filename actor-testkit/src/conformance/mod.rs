@@ -52,5 +52,5 @@ pub use self::subject::TransportUnderTest;
 pub use self::{
     ground::{Case, Ground, run},
     subject::Plain,
-    worker::{Odd, Team, Worker, WorkerMethods},
+    worker::{Team, Worker, WorkerMethods},
 };

@@ -1,37 +1,11 @@
 //! References across any number of nodes.
 
-use std::time::Duration;
-
-use actor_core::{ActorRef, CallError, SystemError};
+use actor_core::{CallError, SystemError};
 
 use super::{
-    calls::failure,
     ground::{Ground, place, sessions, until},
     worker::{Team, Worker, pattern},
 };
-
-pub async fn a_reference_that_comes_home_is_local(ground: &Ground) {
-    let (server, client) = ground.pair().await;
-    let (_kept, remote) = ground.worker(&server, &client);
-    let (mine, _) = ground.worker(&client, &server);
-    let back = remote.same(mine.clone()).await.unwrap();
-    assert_eq!(back, mine);
-    assert!(back.is_local());
-    let there = remote.me().await.unwrap();
-    assert_eq!(there, remote);
-    assert!(!there.is_local());
-    there.nothing().await.unwrap();
-}
-
-pub async fn references_travel_in_lists_options_and_structures(ground: &Ground) {
-    let (server, client) = ground.pair().await;
-    let (_kept, remote) = ground.worker(&server, &client);
-    let mine: Vec<_> = (0..4).map(|_| client.spawn(Worker::new(ground.ledger()))).collect();
-    let team = Team { first: mine[0].clone(), others: mine[1..3].to_vec(), missing: Some(mine[3].clone()) };
-    let back = remote.mixed(team).await.unwrap();
-    assert_eq!(back, [mine[3].clone(), mine[1].clone(), mine[2].clone(), mine[0].clone()]);
-    assert!(back.iter().all(ActorRef::is_local));
-}
 
 /// A node that receives a reference learns the address of the actor's node.
 pub async fn a_received_reference_to_an_actor_on_a_third_node_can_be_called(ground: &Ground) {
@@ -44,40 +18,6 @@ pub async fn a_received_reference_to_an_actor_on_a_third_node_can_be_called(grou
     let (_, from_elsewhere) = remote.surroundings_of(there.clone()).await.unwrap().expect("it can be called");
     assert!(from_elsewhere);
     assert_eq!(remote.same(there.clone()).await.unwrap(), there);
-}
-
-pub async fn a_call_is_relayed_over_four_nodes(ground: &Ground) {
-    let (server, client) = ground.pair().await;
-    let (third, fourth) = (ground.node("third").await, ground.node("fourth").await);
-    let nodes = [&server, &third, &fourth];
-    let workers: Vec<_> =
-        nodes.iter().flat_map(|node| [ground.worker(node, &client), ground.worker(node, &client)]).collect();
-    // Goes round twice, to a different actor of each node, because no actor may wait for itself.
-    let hops: Vec<_> = [2, 4, 1, 3, 5].map(|at: usize| workers[at].1.clone()).into();
-    let ledger = ground.ledger();
-    let relayed =
-        ledger.call("client", Duration::from_secs(10), async |call| workers[0].1.relay(call, hops).await).await;
-    assert!(relayed.is_ok(), "{relayed:?}");
-    assert_eq!(workers[5].0.seen().await.unwrap(), [relayed.unwrap()]);
-}
-
-pub async fn a_reference_to_an_actor_that_has_ended_fails_on_its_first_call(ground: &Ground) {
-    let (server, client) = ground.pair().await;
-    let (local, remote) = ground.worker(&server, &client);
-    let (_kept, other) = ground.worker(&server, &client);
-    local.stop().await;
-    let back = other.same(remote.clone()).await.unwrap();
-    assert_eq!(back, remote);
-    assert!(matches!(failure(back.nothing().await), SystemError::UnknownActor { .. }));
-}
-
-pub async fn a_reference_that_was_made_from_an_id_keeps_nothing_alive(ground: &Ground) {
-    let (server, client) = ground.pair().await;
-    let (local, remote) = ground.worker(&server, &client);
-    remote.nothing().await.unwrap();
-    drop(local);
-    server.all_actors_ended().await;
-    assert!(matches!(failure(remote.nothing().await), SystemError::UnknownActor { .. }));
 }
 
 pub async fn a_stale_reference_never_reaches_a_new_actor(ground: &Ground) {

@@ -1,6 +1,8 @@
 //! The list of all tests, and the macros that generate them.
 
-/// Generates the tests that every transport must pass: about a hundred, in modules by theme.
+/// Generates the tests that every transport must pass: about eighty, in modules by theme.
+///
+/// What does not depend on the transport, such as the errors of methods, is in [`system_contract!`](crate::system_contract!).
 ///
 /// They need only the transport and the testkit. Put the macro into a test file of its own in the crate of the
 /// transport.
@@ -69,17 +71,10 @@ macro_rules! __conformance_cases {
             }
             calls {
                 a_call_returns_what_the_method_returns
-                a_methods_own_error_keeps_its_type
-                a_cast_arrives_and_waits_for_no_reply
                 a_cast_to_a_stopped_actor_is_a_dead_letter_on_the_actors_node
-                calling_an_actor_that_does_not_exist_fails_immediately
-                a_panic_is_answered_and_ends_its_actor_alone
                 an_actor_is_found_by_its_name
                 watchers_are_notified_when_an_actor_terminates
-                an_actor_can_be_stopped_from_elsewhere
-                each_reply_finds_its_own_call
                 calls_go_both_ways_at_once
-                a_call_that_would_wait_for_itself_is_refused
             }
             order {
                 calls_arrive_in_the_order_of_their_first_poll
@@ -90,22 +85,13 @@ macro_rules! __conformance_cases {
                 a_busy_actor_holds_up_its_own_calls_alone
             }
             deadlines {
-                a_call_ends_at_its_deadline
-                the_remaining_deadline_is_passed_on_to_nested_remote_calls
-                a_call_that_is_dropped_is_cancelled_at_the_methods_next_await
                 a_call_that_is_dropped_before_its_turn_does_not_run
-                a_method_that_completes_runs_on_without_its_caller
                 a_large_call_can_be_given_up_half_sent
                 a_call_to_a_node_that_does_not_answer_ends_at_its_deadline
                 a_call_whose_way_is_held_up_ends_at_its_deadline
             }
             references {
-                a_reference_that_comes_home_is_local
-                references_travel_in_lists_options_and_structures
                 a_received_reference_to_an_actor_on_a_third_node_can_be_called
-                a_call_is_relayed_over_four_nodes
-                a_reference_to_an_actor_that_has_ended_fails_on_its_first_call
-                a_reference_that_was_made_from_an_id_keeps_nothing_alive
                 a_stale_reference_never_reaches_a_new_actor
                 a_hundred_references_travel_in_one_message
             }

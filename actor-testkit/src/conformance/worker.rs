@@ -33,12 +33,6 @@ pub(super) struct WorkerControl {
     pub(super) given_up: Arc<AtomicUsize>,
 }
 
-/// A method's own error.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Odd {
-    pub(super) number: u64,
-}
-
 /// A struct that contains references.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
 pub struct Team {
@@ -137,11 +131,6 @@ impl Worker {
     }
 
     #[distributed]
-    pub fn halve(&self, number: u64) -> Result<u64, Odd> {
-        if number.is_multiple_of(2) { Ok(number / 2) } else { Err(Odd { number }) }
-    }
-
-    #[distributed]
     pub fn panic_on_purpose(&mut self) {
         std::panic::resume_unwind(Box::new("on purpose"));
     }
@@ -157,11 +146,6 @@ impl Worker {
         waiting.given_up = None;
         self.seen.push(number);
         number
-    }
-
-    #[distributed(complete)]
-    pub async fn wait_in_any_case(&mut self, number: u64) -> u64 {
-        self.wait(number).await
     }
 
     /// Returns the milliseconds left until the deadline, and `true` if the caller is on another node.
@@ -180,11 +164,6 @@ impl Worker {
     }
 
     #[distributed]
-    pub fn me(&self, #[ctx] ctx: &Context<Self>) -> ActorRef<Worker> {
-        ctx.actor_ref()
-    }
-
-    #[distributed]
     pub fn same(&self, other: ActorRef<Worker>) -> ActorRef<Worker> {
         other
     }
@@ -192,16 +171,6 @@ impl Worker {
     #[distributed]
     pub fn mixed(&self, team: Team) -> Vec<ActorRef<Worker>> {
         team.missing.into_iter().chain(team.others).chain([team.first]).collect()
-    }
-
-    /// Calls the first actor in `hops`, which calls the next one, and so on. The last one records the call.
-    #[distributed]
-    pub async fn relay(&mut self, call: u64, mut hops: Vec<ActorRef<Worker>>) -> Result<u64, String> {
-        if hops.is_empty() {
-            return Ok(self.note(call));
-        }
-        let next = hops.remove(0);
-        next.relay(call, hops).await.map_err(|error| error.to_string())
     }
 }
 

@@ -60,7 +60,7 @@ impl Faults {
 
     /// Breaks all existing connections.
     pub fn reset(&self) {
-        self.change(FaultState::reset);
+        self.change(|state| state.connections.values_mut().for_each(|connection| connection.is_broken = true));
     }
 
     /// Clears all faults. Stalled data is delivered; lost data stays lost.
@@ -71,13 +71,13 @@ impl Faults {
     /// Returns the number of open connections.
     #[must_use]
     pub fn open(&self) -> usize {
-        self.lock().open()
+        self.lock().connections.len()
     }
 
     /// Returns the number of connections made or accepted so far.
     #[must_use]
     pub fn made(&self) -> u64 {
-        self.lock().made()
+        self.lock().made
     }
 
     /// Returns the number of bytes in this direction so far, for all connections together.
@@ -120,8 +120,7 @@ impl Faults {
 
 impl fmt::Debug for Faults {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let state = self.lock();
-        f.debug_struct("Faults").field("open", &state.open()).field("made", &state.made()).finish_non_exhaustive()
+        f.debug_struct("Faults").field("open", &self.open()).field("made", &self.made()).finish_non_exhaustive()
     }
 }
 
@@ -161,7 +160,7 @@ struct Passed {
 
 /// The next step that one half of a connection may take.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Step {
+pub(crate) enum Step {
     /// Pass all data.
     Pass,
     /// Pass at most this many bytes.
@@ -175,20 +174,6 @@ impl FaultState {
         match way {
             Way::Out => &mut self.out,
             Way::In => &mut self.back,
-        }
-    }
-
-    fn open(&self) -> usize {
-        self.connections.len()
-    }
-
-    fn made(&self) -> u64 {
-        self.made
-    }
-
-    fn reset(&mut self) {
-        for connection in self.connections.values_mut() {
-            connection.is_broken = true;
         }
     }
 
@@ -218,13 +203,13 @@ impl OpenConnection {
 }
 
 /// A handle to one connection. The connection counts as open while it has handles.
-pub(super) struct Handle {
+pub(crate) struct Handle {
     faults: Faults,
     number: u64,
 }
 
 impl Handle {
-    pub(super) fn new(faults: &Faults) -> Self {
+    pub(crate) fn new(faults: &Faults) -> Self {
         let number = {
             let mut state = faults.lock();
             state.made += 1;
@@ -236,7 +221,7 @@ impl Handle {
     }
 
     /// Returns the next step in this direction. `cx` is woken when this changes.
-    pub(super) fn step(&self, way: Way, cx: &mut Context<'_>) -> Step {
+    pub(crate) fn step(&self, way: Way, cx: &mut Context<'_>) -> Step {
         let mut state = self.faults.lock();
         let (fault, fragment) = (state.way(way).fault, state.way(way).fragment);
         let Some(open) = state.connections.get_mut(&self.number) else { return Step::Do(Fault::Reset) };
@@ -256,7 +241,7 @@ impl Handle {
         }
     }
 
-    pub(super) fn passed(&self, way: Way, bytes: usize) {
+    pub(crate) fn passed(&self, way: Way, bytes: usize) {
         let mut state = self.faults.lock();
         state.way(way).passed += bytes as u64;
         if let Some(open) = state.connections.get_mut(&self.number) {

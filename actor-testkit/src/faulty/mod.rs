@@ -1,6 +1,6 @@
 //! A transport that simulates network failures.
 
-mod faults;
+pub(crate) mod faults;
 mod halves;
 
 use std::{fmt, sync::Arc};
@@ -141,6 +141,10 @@ impl Connection for FaultyConnection {
 
     fn channel_binding(&self) -> Option<[u8; 32]> {
         self.connection.channel_binding()
+    }
+
+    fn has_costly_writes(&self) -> bool {
+        self.connection.has_costly_writes()
     }
 
     fn bulk_streams(&self) -> usize {
