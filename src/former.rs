@@ -6,10 +6,10 @@ pub use actor_core::{
     ActorIdentity, ActorSystem, AnyLocal, Arguments, As, BoxFuture, CallResult, CallScope, Callable, Cause, ChainLink,
     Codec, CodecError, Constructed, Constructor, ConstructorEntry, Decide, DecodeContext, DecodeLimits, DecoderOf,
     DistributedActor, EncodeBuffer, Entry, FailureOf, HandlerOf, Hold, IdOf, InvocationDecoder, InvocationEncoder,
-    Keeper, LinkSignal, Local, Method, MethodInfo, Never, Orphan, Pace, Parameter, ParseIdError, ParseTraceParentError,
-    Peer, Postcard, Proxy, RemoteCall, Reply, RequirementOf, ResultHandler, Returned, Segments, Settings, Spawn,
-    SpawnSystem, Started, SystemFailure, Target, ThrownOf, ValueOf, WeakAnyLocal, WeakLocal,
-    execute_distributed_target, spawn, spawn_with, try_spawn_with,
+    LinkSignal, Local, Method, MethodInfo, Never, Orphan, Pace, Parameter, ParseIdError, ParseTraceParentError, Peer,
+    Postcard, Proxy, RemoteCall, Reply, RequirementOf, ResultHandler, Returned, Segments, Settings, Spawn, SpawnSystem,
+    Started, SystemFailure, Target, ThrownOf, ValueOf, WeakAnyLocal, WeakLocal, execute_distributed_target, spawn,
+    spawn_with, try_spawn_with,
 };
 pub use actor_transport::{
     Connection, ErrorPolicy, IntoAddress, LimitsError, Listener, PeerIdentity, PeerInfo, Proof, Receiver, Refusal,
@@ -32,6 +32,9 @@ pub use transport_websocket::WebSocketTransport;
 
 /// The former name of [`Dispatcher`](actor_core::Dispatcher).
 pub type Locality = actor_core::Dispatcher;
+
+/// The former name of [`RestartableActor`](actor_core::RestartableActor).
+pub type Keeper<A> = actor_core::RestartableActor<A>;
 
 /// The former name of [`TerminationHandler`].
 pub trait HearsOfEnds: TerminationHandler {}

@@ -4,8 +4,9 @@ pub use actor_core::{
     ActorIdentity, ActorSystem, AnyLocal, AnyRef, Arguments, As, BoxFuture, CallResult, CallScope, Callable, ChainLink,
     Codec, Constructed, Constructor, ConstructorEntry, Decide, DecodeContext, DecodeLimits, DecoderOf,
     DistributedActor, EncodeBuffer, Entry, FailureOf, Forward, HandlerOf, Hold, IdOf, InvocationDecoder,
-    InvocationEncoder, Keeper, LinkSignal, Local, Method, MethodInfo, MethodList, Orphan, Overflowed, Pace, Parameter,
-    Peer, Postcard, Protocol, ProtocolContext, Proxy, ReminderHandler, RemoteCall, Reply, RequirementOf, ResultHandler,
-    Returned, Segments, Settings, Spawn, SpawnSystem, Started, Target, TerminationHandler, ThrownOf, TraceParent,
-    Transform, ValueOf, WeakAnyLocal, WeakLocal, execute_distributed_target, spawn, spawn_with, try_spawn_with,
+    InvocationEncoder, LinkSignal, Local, Method, MethodInfo, MethodList, Orphan, Overflowed, Pace, Parameter, Peer,
+    Postcard, Protocol, ProtocolContext, Proxy, ReminderHandler, RemoteCall, Reply, RequirementOf, RestartableActor,
+    ResultHandler, Returned, Segments, Settings, Spawn, SpawnSystem, Started, Target, TerminationHandler, ThrownOf,
+    TraceParent, Transform, ValueOf, WeakAnyLocal, WeakLocal, execute_distributed_target, spawn, spawn_with,
+    try_spawn_with,
 };

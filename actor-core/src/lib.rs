@@ -109,8 +109,8 @@ pub use self::{
     invocation::{Arguments, InvocationDecoder, InvocationEncoder, Permit, ResultHandler},
     link::LinkSignal,
     local::{
-        ConstructorEntry, Decide, Dispatcher, HeldReply, Keeper, Monitor, Orphan, Overflow, Overflowed, Pace,
-        ReminderHandler, ReminderTime, Spawn, SpawnOptions, SpawnSystem, Started, Storage, TerminationHandler, Timer,
+        ConstructorEntry, Decide, Dispatcher, HeldReply, Monitor, Orphan, Overflow, Overflowed, Pace, ReminderHandler,
+        ReminderTime, RestartableActor, Spawn, SpawnOptions, SpawnSystem, Started, Storage, TerminationHandler, Timer,
         Transform, calendar_time, execute_distributed_target, spawn, spawn_stored, spawn_with, try_spawn_with,
     },
     metadata::ChainLink,

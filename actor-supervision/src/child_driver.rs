@@ -7,20 +7,31 @@ use std::{
     task::{Context, Poll},
 };
 
-use actor_core::{BoxFuture, CallError, DescribeSupervisor, Dispatcher, Exit, ExitReason, Terminated};
+use actor_core::{
+    ActorSystem, BoxFuture, CallError, DescribeSupervisor, Dispatcher, DistributedActor, Exit, ExitReason, IdOf,
+    RestartableActor, SpawnSystem, Terminated,
+};
 
 use crate::{policy::Shutdown, report::ChildInfo};
 
-/// A child that can be started again and again.
+/// A child of a supervisor, or a member of an actor group.
 pub(crate) trait ChildDriver<S>: Send {
     /// Starts the child, for the first time or again, and waits until it has started.
     fn start<'a>(&'a mut self, system: &'a S) -> BoxFuture<'a, Result<(), ExitReason>>;
+
+    /// Lets a member of an actor group take calls. Other children do so as soon as they have started.
+    fn open(&mut self) {}
 
     /// Returns the exit reason once the child has ended.
     fn poll_ended(&mut self, cx: &mut Context<'_>) -> Poll<ExitReason>;
 
     /// Asks the child to stop gracefully.
     fn stop(&mut self);
+
+    /// Asks the child to stop gracefully, with this exit reason if it can have one.
+    fn stop_because(&mut self, _reason: &ExitReason) {
+        self.stop();
+    }
 
     /// Kills the child.
     fn kill(&mut self);
@@ -42,16 +53,15 @@ pub(crate) trait ChildDriver<S>: Send {
         false
     }
 
-    /// Returns the id of the child's actor as text.
-    fn id(&self) -> Option<String>;
+    /// Returns the id of the child's actor.
+    fn id(&self) -> Option<S::ActorId>
+    where
+        S: ActorSystem;
 
     /// Sets the dispatcher on which the child runs from its next start on. Has no effect on a child on another node.
     fn bind(&mut self, dispatcher: &Dispatcher) {
         let _ = dispatcher;
     }
-
-    /// Returns the id of the child's actor, as the system's `ActorId` type.
-    fn actor_id(&self) -> Option<Box<dyn Any + Send>>;
 
     /// Returns whether the child wants to be restarted, or `None` if it did not say.
     fn wants_restart(&self) -> Option<bool> {
@@ -69,6 +79,48 @@ pub(crate) trait ChildDriver<S>: Send {
     }
 }
 
+/// An actor that exists before it starts, and is not restarted: a member of an actor group, or an engine's own actor.
+impl<A: DistributedActor<System: SpawnSystem>> ChildDriver<A::System> for RestartableActor<A> {
+    fn start<'a>(&'a mut self, _: &'a A::System) -> BoxFuture<'a, Result<(), ExitReason>> {
+        Box::pin(self.begin())
+    }
+
+    fn open(&mut self) {
+        Self::open(self);
+    }
+
+    fn poll_ended(&mut self, cx: &mut Context<'_>) -> Poll<ExitReason> {
+        self.poll_vacant(cx)
+    }
+
+    fn stop(&mut self) {
+        Self::stop(self);
+    }
+
+    fn stop_because(&mut self, reason: &ExitReason) {
+        if reason.is_normal() { Self::stop(self) } else { Self::stop_because(self, reason.clone()) }
+    }
+
+    fn kill(&mut self) {
+        Self::kill(self);
+    }
+
+    fn end(&mut self, reason: &ExitReason) {
+        Self::end(
+            self,
+            if reason.is_normal() { Terminated::Stopped } else { Terminated::Failed(Box::new(reason.clone())) },
+        );
+    }
+
+    fn actor(&self) -> Option<Box<dyn Any + Send + Sync>> {
+        Some(Box::new(self.actor_ref()))
+    }
+
+    fn id(&self) -> Option<IdOf<A>> {
+        Some(self.actor_ref().id().clone())
+    }
+}
+
 /// A supervisor, as the one above it sees it.
 pub(crate) trait NestedSupervisor: DescribeSupervisor {
     /// Returns all children, including the children of child supervisors.
@@ -79,11 +131,6 @@ pub(crate) trait NestedSupervisor: DescribeSupervisor {
 /// supervisor and all its children.
 pub(crate) fn catch_panic<T>(run: impl FnOnce() -> T) -> Result<T, String> {
     actor_core::catch_panic(run).map_err(|text| text.map_or_else(|| "no text".into(), String::from))
-}
-
-/// Converts the exit reason of an actor into the notification for the actors that watch it.
-pub(crate) fn told(reason: &ExitReason) -> Terminated {
-    if reason.is_normal() { Terminated::Stopped } else { Terminated::Failed(Box::new(reason.clone())) }
 }
 
 pub(crate) fn not_started<E: Display, F: Display>(error: &CallError<E, F>) -> ExitReason {

@@ -5,7 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use actor_core::{BoxFuture, ExitReason};
+use actor_core::{ActorSystem, BoxFuture, ExitReason};
 
 use crate::{
     child_driver::ChildDriver,
@@ -42,7 +42,7 @@ pub(crate) struct Past {
     pub(crate) retry: Option<BoxFuture<'static, ()>>,
 }
 
-impl<S> ChildEntry<S> {
+impl<S: ActorSystem> ChildEntry<S> {
     pub(crate) fn new(
         name: Option<Arc<str>>,
         spec: Arc<Spec>,
@@ -68,7 +68,7 @@ impl<S> ChildEntry<S> {
         let past = self.past.as_deref();
         ChildInfo {
             name: self.name(key),
-            actor: self.driver.id(),
+            actor: self.driver.id().map(|id| id.to_string()),
             is_supervisor: self.driver.below().is_some(),
             state: self.state,
             restarts: past.map_or(0, |past| past.restarts),

@@ -1,35 +1,51 @@
-//! The task that runs a supervisor. It handles one event after the other.
+//! The task that runs a supervisor or an actor group. It handles one event after the other.
 
 use std::{
     collections::{BTreeMap, HashMap},
     future::poll_fn,
-    ops::Bound,
+    ops::{Bound, RangeInclusive},
     sync::Arc,
     task::{Context, Poll, Waker},
     time::Duration,
 };
 
-use actor_core::{ChildReport, DescribeSupervisor, Dispatcher, Exit, ExitReason, Keeper, SpawnOptions, later};
+use actor_core::{ChildReport, Dispatcher, Exit, ExitReason, SpawnSystem, later};
 use tokio::sync::{mpsc, oneshot};
 
 use crate::{
     builder::SupervisorBuilder,
     child::Child,
-    child_driver::{ChildDriver, told},
+    child_driver::ChildDriver,
     child_entry::{ChildEntry, Key},
     error::{ChildError, StartError},
     factory::Factory,
     intensity::Intensity,
-    policy::{AfterEnd, AutoShutdown, EndedBy, Queued, Spec, Strategy},
+    policy::{AfterEnd, AutoShutdown, EndedBy, Queued, Shutdown, Spec, Strategy},
     ready_queue::ReadyQueue,
     report::{ChildInfo, ChildState},
     shared::{Command, Shared},
-    supervisor::{SupervisionSystem, Supervisor},
     time_limit::{after_kill, either, now},
-    tree::Tree,
 };
 
-pub(crate) struct Engine<S: SupervisionSystem> {
+/// How the children start and stop. This is all that tells an actor group from a supervisor.
+pub(crate) trait Plan<S>: Send + 'static {
+    /// `true` if the end of one child ends all of them.
+    const ENDS_TOGETHER: bool;
+
+    /// Returns the name in errors that no child has caused.
+    fn name(&self) -> &str;
+
+    /// Adds the first children to the engine, and starts them.
+    fn start(&mut self, engine: &mut Engine<S>) -> impl Future<Output = Result<(), StartError>> + Send;
+
+    /// Called once the start can no longer fail.
+    fn has_started(&mut self, _engine: &mut Engine<S>) {}
+
+    /// Stops and removes all children, also after a start that has failed.
+    fn stop(self, engine: &mut Engine<S>, reason: &ExitReason) -> impl Future<Output = ()> + Send;
+}
+
+pub(crate) struct Engine<S> {
     pub(crate) system: S,
     strategy: Strategy,
     auto_shutdown: AutoShutdown,
@@ -44,11 +60,14 @@ pub(crate) struct Engine<S: SupervisionSystem> {
     ready_queue: Arc<ReadyQueue>,
     pub(crate) shared: Arc<Shared<S>>,
     commands: mpsc::Receiver<Command<S>>,
-    keeper: Keeper<Supervisor<S>>,
+    /// The actor through which the node stops this engine. An actor group below another engine has none.
+    pub(crate) own_actor: Option<Box<dyn ChildDriver<S>>>,
+    /// `true` if another engine stops this one when the node shuts down.
+    is_below: bool,
     _guard: TaskGuard<S>,
 }
 
-/// Reports the end of the supervisor if its task is dropped together with the runtime.
+/// Reports the end of the engine if its task is dropped together with the runtime.
 struct TaskGuard<S>(Arc<Shared<S>>);
 
 impl<S> Drop for TaskGuard<S> {
@@ -63,103 +82,82 @@ enum Event<S> {
     Retry(Key),
 }
 
-impl<S: SupervisionSystem> SupervisorBuilder<S> {
-    /// Starts the supervisor and its children in order, and waits until all of them have started.
-    ///
-    /// # Errors
-    /// Returns the child that could not start and the reason, or the name that two children share. Children that had
-    /// already started are stopped. If the node is shutting down or has shut down, no child is started, and the reason
-    /// says so ([`SystemError::ShuttingDown`](actor_core::SystemError::ShuttingDown) in words).
-    ///
-    /// # Cancel safety
-    /// If the future is dropped early, no child keeps running.
-    pub async fn start(self, system: &S) -> Result<Tree<S>, StartError> {
+impl<S: SpawnSystem> Engine<S> {
+    /// Creates an engine with the settings of `builder`, and without children.
+    pub(crate) fn new(system: &S, builder: SupervisorBuilder<S>) -> Self {
         let (shared, commands) = Shared::new();
         let shared = Arc::new(shared);
-        let system = system.unguarded();
-        let options = SpawnOptions::new();
-        let options = if self.is_below { options.supervised() } else { options };
-        let options = if self.is_open_to_peers { options } else { options.local_only() };
-        let keeper = Keeper::of(&system, Supervisor::new(shared.clone()), options);
-        let tree = Tree { shared: shared.clone(), actor: keeper.actor_ref() };
-        shared.shown.is(tree.actor.id().to_string(), format!("{:?}", self.strategy));
-        if let Some(statistics) = system.statistics().filter(|_| !self.is_below) {
-            let described: Arc<dyn DescribeSupervisor> = shared.clone();
-            statistics.supervisors().add(Arc::downgrade(&described));
-        }
-        let mut engine = Engine {
-            system: system.clone(),
-            strategy: self.strategy,
-            auto_shutdown: self.auto_shutdown,
-            dispatcher: self.dispatcher,
-            intensity: Intensity::new(self.restarts_max, self.within),
+        Self {
+            system: system.unguarded(),
+            strategy: builder.strategy,
+            auto_shutdown: builder.auto_shutdown,
+            dispatcher: builder.dispatcher,
+            intensity: Intensity::new(builder.restarts_max, builder.within),
             entries: BTreeMap::new(),
             by_name: HashMap::new(),
-            factory: self.factory,
+            factory: builder.factory,
             next_key: 0,
             ready_queue: Arc::default(),
             _guard: TaskGuard(shared.clone()),
             shared,
             commands,
-            keeper,
-        };
-        let (told, started) = oneshot::channel();
-        // A separate task: if the caller no longer waits, it stops everything that it has started.
-        let run = async move {
-            let begun = engine.begin(self.children, self.is_below).await;
-            let is_sound = begun.is_ok();
-            if told.send(begun).is_err() || !is_sound {
-                return engine.finish(ExitReason::new(Exit::StartFailed, "it could not start")).await;
-            }
-            let reason = engine.run().await;
-            engine.finish(reason).await;
-        };
-        drop(system.execute(Box::pin(run)));
-        match started.await {
-            Ok(Ok(())) => Ok(tree),
-            Ok(Err(error)) => {
-                tree.ended().await;
-                Err(error)
-            }
-            Err(_) => Err(StartError::new("", ExitReason::new(Exit::Shutdown, "there is no runtime to run it"))),
+            own_actor: None,
+            is_below: builder.is_below,
         }
     }
-}
 
-impl<S: SupervisionSystem> Engine<S> {
-    async fn begin(&mut self, children: Vec<Child<S>>, is_below: bool) -> Result<(), StartError> {
-        // The supervisor's actor exists by now. If the node starts to shut down after this check, it finds the actor
-        // and stops it. A supervisor below another one is stopped by that one instead.
-        if !is_below && self.system.is_shutting_down() {
-            return Err(StartError::shutting_down(""));
-        }
-        for child in children {
-            let name = child.name.clone();
-            if self.shared.lifecycle.asked_to_stop().is_some() {
-                return Err(StartError::new(&name, ExitReason::new(Exit::Shutdown, "it was stopped")));
+    /// Runs the engine, and waits until its children have started, or until it has ended instead.
+    pub(crate) async fn launch<P: Plan<S>>(mut self, mut plan: P) -> Result<(), StartError> {
+        let system = self.system.clone();
+        let (report, started) = oneshot::channel();
+        // A separate task: if the caller no longer waits, it stops everything that it has started.
+        drop(system.execute(Box::pin(async move {
+            if let Err(error) = self.begin(&mut plan).await {
+                let reason = ExitReason::new(Exit::StartFailed, "it could not start").caused_by(error.reason());
+                self.finish(plan, reason).await;
+                return drop(report.send(Err(error)));
             }
-            let twice = |_| StartError::new(&name, ExitReason::new(Exit::StartFailed, "two children have this name"));
-            let key = self.insert(child).map_err(twice)?;
-            self.start_child(key).await.map_err(|reason| StartError::new(&name, reason))?;
+            let reason = match report.send(Ok(())) {
+                Ok(()) => self.run(P::ENDS_TOGETHER).await,
+                Err(_) => ExitReason::new(Exit::Shutdown, "its start was cancelled"),
+            };
+            self.finish(plan, reason).await;
+        })));
+        let no_runtime = |_| StartError::new("", ExitReason::new(Exit::Shutdown, "there is no runtime to run it"));
+        started.await.map_err(no_runtime)?
+    }
+
+    async fn begin(&mut self, plan: &mut impl Plan<S>) -> Result<(), StartError> {
+        // The engine's actor exists by now. If the node starts to shut down after this check, it finds the actor and
+        // stops it.
+        if !self.is_below && self.system.is_shutting_down() {
+            return Err(StartError::shutting_down(plan.name()));
         }
-        // The node may have closed meanwhile. That kills the actor without notifying this task.
-        if self.keeper.poll_vacant(&mut Context::from_waker(Waker::noop())).is_ready() {
-            return Err(StartError::shutting_down(""));
+        plan.start(self).await?;
+        if self.has_node_closed(&mut Context::from_waker(Waker::noop())) {
+            return Err(StartError::shutting_down(plan.name()));
         }
+        plan.has_started(self);
         Ok(())
     }
 
-    /// Runs until the supervisor is asked to stop, or has to. Returns the reason.
-    async fn run(&mut self) -> ExitReason {
-        loop {
-            if self.shared.lifecycle.asked_to_stop().is_some() {
-                return ExitReason::new(Exit::Shutdown, "it was stopped");
-            }
+    /// Returns `true` if the engine's actor was killed. A node that closes gives no other notice.
+    fn has_node_closed(&mut self, cx: &mut Context<'_>) -> bool {
+        self.own_actor.as_mut().is_some_and(|actor| actor.poll_ended(cx).is_ready())
+    }
+
+    /// Runs until the engine is asked to stop, or has to. Returns the reason.
+    async fn run(&mut self, ends_together: bool) -> ExitReason {
+        while self.shared.lifecycle.asked_to_stop().is_none() {
             let ends = match self.next().await {
                 Event::Command(command) => {
-                    self.obey(command).await;
+                    self.handle(command).await;
                     None
                 }
+                Event::Ended(key, reason) if ends_together => self.entries.get(&key).map(|entry| {
+                    let why = format!("member `{}` has ended", entry.name(key));
+                    ExitReason::new(reason.exit(), why).caused_by(&reason)
+                }),
                 Event::Ended(key, reason) => self.ended(key, reason),
                 Event::Retry(key) => self.restart(key).await,
             };
@@ -167,42 +165,46 @@ impl<S: SupervisionSystem> Engine<S> {
                 return reason;
             }
         }
+        ExitReason::new(Exit::Shutdown, "it was stopped")
     }
 
-    /// Stops all children in reverse order, and then the supervisor itself.
-    async fn finish(mut self, reason: ExitReason) {
-        // Queued and new commands fail at once. The supervisor's own actor stops last, and would otherwise wait for
-        // their replies.
+    /// Stops all children, and then the engine's own actor.
+    async fn finish(mut self, plan: impl Plan<S>, reason: ExitReason) {
+        // Queued and new commands fail at once. The engine's actor stops last, and would otherwise wait for their
+        // replies.
         self.commands.close();
         while self.commands.recv().await.is_some() {}
-        if self.factory.is_some() {
-            self.stop_together().await;
+        plan.stop(&mut self, &reason).await;
+        self.shared.has_stopped();
+        if let Some(mut actor) = self.own_actor.take() {
+            actor.stop_because(&reason);
+            poll_fn(|cx| actor.poll_ended(cx)).await;
+            actor.end(&reason);
+        }
+        self.shared.lifecycle.end(reason);
+    }
+
+    /// Stops and removes all children, in reverse order. Those of a dynamic supervisor have no order, and stop at the
+    /// same time.
+    pub(crate) async fn remove_all(&mut self, reason: &ExitReason) {
+        if let Some(factory) = &self.factory {
+            self.stop_children(Key::MIN..=Key::MAX, factory.spec.shutdown).await;
         }
         while let Some(key) = self.entries.last_key_value().map(|(key, _)| *key) {
             self.stop_child(key).await;
-            self.remove(key, &ExitReason::new(Exit::Shutdown, "its supervisor has ended"));
+            self.remove(key, reason);
         }
-        self.shared.has_stopped();
-        if reason.is_normal() {
-            self.keeper.stop();
-        } else {
-            self.keeper.stop_because(reason.clone());
-        }
-        self.keeper.vacant().await;
-        self.keeper.end(told(&reason));
-        self.shared.lifecycle.end(reason);
     }
 
     async fn next(&mut self) -> Event<S> {
         poll_fn(|cx| {
-            if self.keeper.poll_vacant(cx).is_ready() {
-                // The node is closing, and has killed the supervisor's actor.
+            if self.has_node_closed(cx) {
                 self.shared.ask_to_stop(true);
                 return Poll::Ready(Event::Command(Command::End));
             }
             // Handle ended children before commands, so that replies show the current state.
             while let Some(key) = self.ready_queue.next(cx.waker()) {
-                if let Some(event) = self.ask(key) {
+                if let Some(event) = self.poll_child(key) {
                     return Poll::Ready(event);
                 }
             }
@@ -216,7 +218,7 @@ impl<S: SupervisionSystem> Engine<S> {
     }
 
     /// Polls a child that has woken the supervisor.
-    fn ask(&mut self, key: Key) -> Option<Event<S>> {
+    fn poll_child(&mut self, key: Key) -> Option<Event<S>> {
         let entry = self.entries.get_mut(&key)?;
         let waker = entry.waker.waker();
         let cx = &mut Context::from_waker(&waker);
@@ -368,49 +370,30 @@ impl<S: SupervisionSystem> Engine<S> {
     /// Stops a running child within its time limit.
     pub(crate) async fn stop_child(&mut self, key: Key) {
         let Some(entry) = self.entries.get_mut(&key).filter(|entry| entry.state == ChildState::Running) else { return };
-        let limit = entry.spec.shutdown.unwrap_or_else(|| entry.driver.shutdown()).limit();
-        let lifecycle = &self.shared.lifecycle;
-        let mut has_ended = false;
-        if limit != Some(Duration::ZERO) && lifecycle.asked_to_stop() != Some(true) {
-            entry.driver.stop();
-            let ended = poll_fn(|cx| entry.driver.poll_ended(cx));
-            has_ended = lifecycle.ends_in_time(&self.system, limit, ended).await;
-        }
-        if !has_ended {
-            entry.driver.kill();
-            after_kill(&self.system, poll_fn(|cx| entry.driver.poll_ended(cx))).await;
-            entry.past().last_exit = Some(ExitReason::new(Exit::Killed, "it did not stop in time"));
-        }
-        entry.state = ChildState::Stopped;
+        let shutdown = entry.spec.shutdown;
+        self.stop_children(key..=key, shutdown).await;
         self.show(key);
     }
 
-    /// Stops the children of a dynamic supervisor at the same time, within the time limit of one child. They have no
-    /// order.
-    async fn stop_together(&mut self) {
-        let Some(factory) = &self.factory else { return };
-        let Some(first) = self.entries.values().next() else { return };
-        let limit = factory.spec.shutdown.unwrap_or_else(|| first.driver.shutdown()).limit();
-        let (system, shared) = (self.system.clone(), self.shared.clone());
-        if limit != Some(Duration::ZERO) && shared.lifecycle.asked_to_stop() != Some(true) {
-            self.running().for_each(|entry| entry.driver.stop());
-            shared.lifecycle.ends_in_time(&system, limit, self.all_ended()).await;
+    /// Asks children to stop at the same time, and kills those that exceed the time limit.
+    async fn stop_children(&mut self, keys: RangeInclusive<Key>, shutdown: Option<Shutdown>) {
+        let (system, lifecycle) = (&self.system, &self.shared.lifecycle);
+        let entries = self.entries.range_mut(keys).map(|(_, entry)| entry);
+        let mut running: Vec<_> = entries.filter(|entry| entry.state == ChildState::Running).collect();
+        let Some(first) = running.first() else { return };
+        let limit = shutdown.unwrap_or_else(|| first.driver.shutdown()).limit();
+        running.iter_mut().for_each(|entry| entry.state = ChildState::Stopped);
+        if limit != Some(Duration::ZERO) && lifecycle.asked_to_stop() != Some(true) {
+            running.iter_mut().for_each(|entry| entry.driver.stop());
+            if lifecycle.ends_in_time(system, limit, all_ended(&mut running)).await {
+                return;
+            }
         }
-        self.running().for_each(|entry| entry.driver.kill());
-        after_kill(&system, self.all_ended()).await;
-        self.running().for_each(|entry| entry.state = ChildState::Stopped);
-    }
-
-    /// Waits until no child is running.
-    async fn all_ended(&mut self) {
-        for entry in self.running() {
-            poll_fn(|cx| entry.driver.poll_ended(cx)).await;
-            entry.state = ChildState::Stopped;
+        for entry in &mut running {
+            entry.driver.kill();
+            entry.past().last_exit = Some(ExitReason::new(Exit::Killed, "it did not stop in time"));
         }
-    }
-
-    fn running(&mut self) -> impl Iterator<Item = &mut ChildEntry<S>> {
-        self.entries.values_mut().filter(|entry| entry.state == ChildState::Running)
+        after_kill(system, all_ended(&mut running)).await;
     }
 
     pub(crate) fn insert(&mut self, child: Child<S>) -> Result<Key, ChildError> {
@@ -472,6 +455,14 @@ impl<S: SupervisionSystem> Engine<S> {
         let mixed = self.system.mint_call_id().wrapping_mul(0x9e37_79b9_7f4a_7c15);
         let mixed = (mixed ^ (mixed >> 29)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
         (mixed >> 11) as f64 / (1_u64 << 53) as f64
+    }
+}
+
+/// Waits until these children have ended, and takes each one off the list then.
+async fn all_ended<S>(children: &mut Vec<&mut ChildEntry<S>>) {
+    while let Some(child) = children.last_mut() {
+        poll_fn(|cx| child.driver.poll_ended(cx)).await;
+        children.pop();
     }
 }
 

@@ -43,9 +43,9 @@ pub(crate) struct NewChild {
 }
 
 impl NewChild {
-    pub(crate) fn of<S>(name: String, driver: &dyn ChildDriver<S>) -> Result<Self, ChildError> {
+    pub(crate) fn of<S: ActorSystem>(name: String, driver: &dyn ChildDriver<S>) -> Result<Self, ChildError> {
         match driver.actor() {
-            Some(actor) => Ok(Self { name, actor, id: driver.actor_id() }),
+            Some(actor) => Ok(Self { name, actor, id: driver.id().map(|id| Box::new(id) as _) }),
             None => Err(ChildError::Unknown { name }),
         }
     }

@@ -9,18 +9,19 @@ use std::{
 };
 
 use actor_core::{
-    ActorSystem, BoxFuture, Dispatcher, DistributedActor, Exit, ExitReason, Keeper, SpawnOptions, SpawnSystem, later,
+    ActorSystem, BoxFuture, Dispatcher, DistributedActor, Exit, ExitReason, IdOf, RestartableActor, SpawnOptions,
+    SpawnSystem, later,
 };
 
 use crate::{
-    child_driver::{ChildDriver, not_started, told},
+    child_driver::{ChildDriver, not_started},
     recipe::Recipe,
     time_limit::now,
 };
 
 pub(crate) struct Local<A: DistributedActor, E> {
     recipe: Recipe<A, E>,
-    keeper: Option<Keeper<A>>,
+    restartable: Option<RestartableActor<A>>,
     dispatcher: Option<Dispatcher>,
     /// `true` if the last wait for the former state to end was in vain.
     is_stuck: bool,
@@ -28,7 +29,7 @@ pub(crate) struct Local<A: DistributedActor, E> {
 
 impl<A: DistributedActor, E> Local<A, E> {
     pub(crate) fn new(recipe: Recipe<A, E>) -> Self {
-        Self { recipe, keeper: None, dispatcher: None, is_stuck: false }
+        Self { recipe, restartable: None, dispatcher: None, is_stuck: false }
     }
 }
 
@@ -40,12 +41,12 @@ where
 {
     fn start<'a>(&'a mut self, system: &'a A::System) -> BoxFuture<'a, Result<(), ExitReason>> {
         Box::pin(async move {
-            match &mut self.keeper {
-                Some(keeper) if !has_ended(keeper, &mut self.is_stuck, system).await => Err(ExitReason::new(
+            match &mut self.restartable {
+                Some(restartable) if !has_ended(restartable, &mut self.is_stuck, system).await => Err(ExitReason::new(
                     Exit::StartFailed,
                     "its previous state has not ended, because it blocks its thread",
                 )),
-                Some(keeper) => self.recipe.restart(keeper).await.map_err(|error| not_started(&error)),
+                Some(restartable) => self.recipe.restart(restartable).await.map_err(|error| not_started(&error)),
                 none => {
                     let options =
                         self.dispatcher.iter().fold(SpawnOptions::new().supervised(), SpawnOptions::dispatcher);
@@ -58,46 +59,42 @@ where
     }
 
     fn poll_ended(&mut self, cx: &mut Context<'_>) -> Poll<ExitReason> {
-        self.keeper.as_ref().map_or(Poll::Pending, |keeper| keeper.poll_vacant(cx))
+        self.restartable.as_ref().map_or(Poll::Pending, |restartable| restartable.poll_vacant(cx))
     }
 
     fn refuse_calls(&mut self) {
-        self.keeper.iter().for_each(Keeper::refuse_calls);
+        self.restartable.iter().for_each(RestartableActor::refuse_calls);
     }
 
     fn stop(&mut self) {
-        self.keeper.iter().for_each(Keeper::stop);
+        self.restartable.iter().for_each(RestartableActor::stop);
     }
 
     fn kill(&mut self) {
-        self.keeper.iter().for_each(Keeper::kill);
+        self.restartable.iter().for_each(RestartableActor::kill);
     }
 
     fn end(&mut self, reason: &ExitReason) {
         self.is_stuck = false;
-        if let Some(keeper) = self.keeper.take() {
-            keeper.end(told(reason));
+        if let Some(mut restartable) = self.restartable.take() {
+            ChildDriver::end(&mut restartable, reason);
         }
     }
 
     fn actor(&self) -> Option<Box<dyn Any + Send + Sync>> {
-        Some(Box::new(self.keeper.as_ref()?.actor_ref()))
+        self.restartable.as_ref()?.actor()
     }
 
     fn bind(&mut self, dispatcher: &Dispatcher) {
         self.dispatcher = Some(dispatcher.clone());
     }
 
-    fn id(&self) -> Option<String> {
-        Some(self.keeper.as_ref()?.actor_ref().id().to_string())
-    }
-
-    fn actor_id(&self) -> Option<Box<dyn Any + Send>> {
-        Some(Box::new(self.keeper.as_ref()?.actor_ref().id().clone()))
+    fn id(&self) -> Option<IdOf<A>> {
+        self.restartable.as_ref()?.id()
     }
 
     fn wants_restart(&self) -> Option<bool> {
-        self.keeper.as_ref()?.wants_restart()
+        self.restartable.as_ref()?.wants_restart()
     }
 }
 
@@ -105,14 +102,18 @@ where
 ///
 /// A killed state ends at its next await, or when its time for a graceful stop is over. A state that blocks its thread
 /// may never end. Only the first attempt waits for that. Later attempts just check.
-async fn has_ended<A: DistributedActor>(keeper: &Keeper<A>, is_stuck: &mut bool, system: &A::System) -> bool
+async fn has_ended<A: DistributedActor>(
+    restartable: &RestartableActor<A>,
+    is_stuck: &mut bool,
+    system: &A::System,
+) -> bool
 where
     A::System: SpawnSystem,
 {
     let time = if *is_stuck { Duration::ZERO } else { system.settings().hook_time_max };
     let mut late = None;
     *is_stuck = poll_fn(|cx| {
-        if keeper.poll_vacant(cx).is_ready() {
+        if restartable.poll_vacant(cx).is_ready() {
             return Poll::Ready(false);
         }
         let late = late.get_or_insert_with(|| system.sleep_until(later(now(), time)));

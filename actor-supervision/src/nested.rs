@@ -1,4 +1,4 @@
-//! A child that is itself a supervisor.
+//! A child that has an engine of its own: a supervisor or an actor group. It restarts as a whole.
 
 use std::{
     any::Any,
@@ -14,52 +14,56 @@ use crate::{
     child_driver::{ChildDriver, NestedSupervisor},
     error::what,
     policy::Shutdown,
+    shared::Shared,
     supervisor::SupervisionSystem,
     tree::Tree,
 };
 
-pub(crate) struct Nested<S: SupervisionSystem> {
-    builder: SupervisorBuilder<S>,
-    running: Option<(Tree<S>, BoxFuture<'static, ExitReason>)>,
+/// The builder of a supervisor or of an actor group.
+pub(crate) trait Nestable<S>: Clone + Send + Sync + 'static {
+    type Handle: Any + Clone + Send + Sync;
+
+    fn start_below(self, system: &S) -> impl Future<Output = Result<Self::Handle, ExitReason>> + Send;
+    fn dispatcher_mut(&mut self) -> &mut Option<Dispatcher>;
+    fn shared(handle: &Self::Handle) -> &Shared<S>;
 }
 
-impl<S: SupervisionSystem> Nested<S> {
-    pub(crate) fn new(builder: SupervisorBuilder<S>) -> Self {
-        Self { builder: SupervisorBuilder { is_below: true, ..builder }, running: None }
+pub(crate) struct Nested<S, B: Nestable<S>> {
+    builder: B,
+    running: Option<(B::Handle, BoxFuture<'static, ExitReason>)>,
+}
+
+impl<S: SupervisionSystem, B: Nestable<S>> Nested<S, B> {
+    pub(crate) fn maker(builder: B) -> Maker<S> {
+        Maker(Arc::new(move || Box::new(Self { builder: builder.clone(), running: None })))
+    }
+
+    /// Returns the child if it is a supervisor.
+    fn tree(&self) -> Option<&Tree<S>> {
+        <dyn Any>::downcast_ref(&self.running.as_ref()?.0)
     }
 }
 
-impl<S: SupervisionSystem> ChildDriver<S> for Nested<S> {
+impl<S: SupervisionSystem, B: Nestable<S>> ChildDriver<S> for Nested<S, B> {
     fn start<'a>(&'a mut self, system: &'a S) -> BoxFuture<'a, Result<(), ExitReason>> {
         Box::pin(async move {
-            let tree = self.builder.clone().start(system).await;
-            let tree = tree.map_err(|error| {
-                ExitReason::new(Exit::StartFailed, format_args!("{} could not start", what(error.child())))
-                    .caused_by(error.reason())
-            })?;
-            let ended = Box::pin(tree.ended());
-            self.running = Some((tree, ended));
+            let handle = self.builder.clone().start_below(system).await?;
+            let ended = Box::pin(B::shared(&handle).lifecycle.ended());
+            self.running = Some((handle, ended));
             Ok(())
         })
     }
 
     fn poll_ended(&mut self, cx: &mut Context<'_>) -> Poll<ExitReason> {
-        match &mut self.running {
-            Some((_, ended)) => ended.as_mut().poll(cx),
-            None => Poll::Pending,
-        }
+        self.running.as_mut().map_or(Poll::Pending, |(_, ended)| ended.as_mut().poll(cx))
     }
 
     fn stop(&mut self) {
-        if let Some((tree, _)) = &self.running {
-            tree.ask_to_stop(false);
-        }
+        self.running.iter().for_each(|(handle, _)| B::shared(handle).ask_to_stop(false));
     }
 
     fn kill(&mut self) {
-        if let Some((tree, _)) = &self.running {
-            tree.ask_to_stop(true);
-        }
+        self.running.iter().for_each(|(handle, _)| B::shared(handle).ask_to_stop(true));
     }
 
     fn end(&mut self, _: &ExitReason) {
@@ -75,16 +79,12 @@ impl<S: SupervisionSystem> ChildDriver<S> for Nested<S> {
         true
     }
 
-    fn id(&self) -> Option<String> {
-        Some(self.running.as_ref()?.0.actor().id().to_string())
+    fn id(&self) -> Option<S::ActorId> {
+        Some(self.tree()?.actor().id().clone())
     }
 
     fn bind(&mut self, dispatcher: &Dispatcher) {
-        self.builder.dispatcher.get_or_insert_with(|| dispatcher.clone());
-    }
-
-    fn actor_id(&self) -> Option<Box<dyn Any + Send>> {
-        Some(Box::new(self.running.as_ref()?.0.actor().id().clone()))
+        self.builder.dispatcher_mut().get_or_insert_with(|| dispatcher.clone());
     }
 
     fn shutdown(&self) -> Shutdown {
@@ -92,12 +92,31 @@ impl<S: SupervisionSystem> ChildDriver<S> for Nested<S> {
     }
 
     fn below(&self) -> Option<Arc<dyn NestedSupervisor>> {
-        Some(self.running.as_ref()?.0.shared.clone())
+        Some(self.tree()?.shared.clone())
+    }
+}
+
+impl<S: SupervisionSystem> Nestable<S> for SupervisorBuilder<S> {
+    type Handle = Tree<S>;
+
+    async fn start_below(self, system: &S) -> Result<Tree<S>, ExitReason> {
+        Self { is_below: true, ..self }.start(system).await.map_err(|error| {
+            ExitReason::new(Exit::StartFailed, format_args!("{} could not start", what(error.child())))
+                .caused_by(error.reason())
+        })
+    }
+
+    fn dispatcher_mut(&mut self) -> &mut Option<Dispatcher> {
+        &mut self.dispatcher
+    }
+
+    fn shared(tree: &Tree<S>) -> &Shared<S> {
+        &tree.shared
     }
 }
 
 impl<S: SupervisionSystem> IntoChild<S> for SupervisorBuilder<S> {
     fn into_make(self) -> Maker<S> {
-        Maker(Arc::new(move || Box::new(Nested::new(self.clone()))))
+        Nested::maker(self)
     }
 }

@@ -2,7 +2,9 @@
 
 use std::{fmt::Display, sync::Arc};
 
-use actor_core::{BoxFuture, CallError, DistributedActor, FailureOf, Keeper, Never, Spawn, SpawnOptions, SpawnSystem};
+use actor_core::{
+    BoxFuture, CallError, DistributedActor, FailureOf, Never, RestartableActor, Spawn, SpawnOptions, SpawnSystem,
+};
 
 /// Makes a new state of a child for each start.
 pub(crate) enum Recipe<A: DistributedActor, E> {
@@ -40,17 +42,20 @@ where
         &self,
         system: &A::System,
         options: SpawnOptions<A>,
-    ) -> Result<Keeper<A>, CallError<E, FailureOf<A>>> {
+    ) -> Result<RestartableActor<A>, CallError<E, FailureOf<A>>> {
         match self {
-            Self::Constructor(spawn) => Keeper::start(system, spawn, options).await,
-            Self::Function { name, make } => Keeper::start_with(system, name, make(), options).await,
+            Self::Constructor(spawn) => RestartableActor::start(system, spawn, options).await,
+            Self::Function { name, make } => RestartableActor::start_with(system, name, make(), options).await,
         }
     }
 
-    pub(crate) async fn restart(&self, keeper: &mut Keeper<A>) -> Result<(), CallError<E, FailureOf<A>>> {
+    pub(crate) async fn restart(
+        &self,
+        restartable: &mut RestartableActor<A>,
+    ) -> Result<(), CallError<E, FailureOf<A>>> {
         match self {
-            Self::Constructor(spawn) => keeper.restart(spawn).await,
-            Self::Function { name, make } => keeper.restart_with(name, make()).await,
+            Self::Constructor(spawn) => restartable.restart(spawn).await,
+            Self::Function { name, make } => restartable.restart_with(name, make()).await,
         }
     }
 }

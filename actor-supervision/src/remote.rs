@@ -8,7 +8,7 @@ use std::{
     task::{Context, Poll},
 };
 
-use actor_core::{ActorRef, BoxFuture, DistributedActor, Exit, ExitReason, Spawn, SpawnSystem, Termination};
+use actor_core::{ActorRef, BoxFuture, DistributedActor, Exit, ExitReason, IdOf, Spawn, SpawnSystem, Termination};
 
 use crate::child_driver::{ChildDriver, catch_panic, not_started};
 
@@ -80,11 +80,7 @@ where
         Some(Box::new(self.running.as_ref()?.0.clone()))
     }
 
-    fn id(&self) -> Option<String> {
-        Some(self.running.as_ref()?.0.id().to_string())
-    }
-
-    fn actor_id(&self) -> Option<Box<dyn Any + Send>> {
-        Some(Box::new(self.running.as_ref()?.0.id().clone()))
+    fn id(&self) -> Option<IdOf<A>> {
+        Some(self.running.as_ref()?.0.id().clone())
     }
 }

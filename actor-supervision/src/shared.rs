@@ -1,4 +1,4 @@
-//! The state that all handles of one supervisor share.
+//! The state that all handles of one supervisor or actor group share.
 
 use std::{
     any::Any,
@@ -99,6 +99,18 @@ impl<S> Shared<S> {
     pub(crate) fn is_gone(&self) {
         self.actors().clear();
         self.lifecycle.is_gone();
+    }
+
+    /// Returns `true` once the engine has begun to stop its children.
+    pub(crate) fn is_ending(&self) -> bool {
+        self.commands.is_closed()
+    }
+
+    /// Returns the reference or the handle of the child with this name.
+    pub(crate) fn named<T: Clone + 'static>(&self, name: &str) -> Result<T, ChildError> {
+        let actors = self.actors();
+        let known = actors.get(name).ok_or_else(|| ChildError::Unknown { name: name.into() })?;
+        known.downcast_ref::<T>().cloned().ok_or_else(|| ChildError::WrongType { name: name.into() })
     }
 
     pub(crate) fn actors(&self) -> MutexGuard<'_, HashMap<Arc<str>, Box<dyn Any + Send + Sync>>> {

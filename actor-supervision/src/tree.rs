@@ -40,13 +40,7 @@ impl<S: SupervisionSystem> Tree<S> {
     /// [`ChildError::Unknown`] if there is no such child, or it has no actor at the moment; [`ChildError::WrongType`]
     /// if it is not an `A`.
     pub fn child<A: Callable<System = S> + 'static>(&self, name: &str) -> Result<ActorRef<A>, ChildError> {
-        self.named(name)
-    }
-
-    pub(crate) fn named<T: Clone + 'static>(&self, name: &str) -> Result<T, ChildError> {
-        let actors = self.shared.actors();
-        let known = actors.get(name).ok_or_else(|| ChildError::Unknown { name: name.into() })?;
-        known.downcast_ref::<T>().cloned().ok_or_else(|| ChildError::WrongType { name: name.into() })
+        self.shared.named(name)
     }
 
     /// Returns the tree of a child that is a supervisor. After a restart of the child, this is a new tree.
@@ -56,7 +50,7 @@ impl<S: SupervisionSystem> Tree<S> {
     /// # Errors
     /// As [`child`](Self::child).
     pub fn supervisor(&self, name: &str) -> Result<Self, ChildError> {
-        self.named(name)
+        self.shared.named(name)
     }
 
     /// Returns all children, including the children of child supervisors.
@@ -192,7 +186,7 @@ impl<S: SupervisionSystem> Tree<S> {
     /// # Cancel safety
     /// Once the future has been polled, the supervisor stops even if the future is dropped.
     pub async fn stop(&self) -> ExitReason {
-        self.ask_to_stop(false);
+        self.shared.ask_to_stop(false);
         self.ended().await
     }
 
@@ -200,10 +194,6 @@ impl<S: SupervisionSystem> Tree<S> {
     /// do next.
     pub fn ended(&self) -> impl Future<Output = ExitReason> + Send + use<S> {
         self.shared.lifecycle.ended()
-    }
-
-    pub(crate) fn ask_to_stop(&self, at_once: bool) {
-        self.shared.ask_to_stop(at_once);
     }
 }
 

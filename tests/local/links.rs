@@ -9,7 +9,8 @@ use std::{
 
 use actor_testkit::Network;
 use distributed_actor::{
-    ActorId, ActorRef, Context, Exit, ExitReason, Keeper, Limits, Node, SpawnOptions, Terminated, distributed_actor,
+    ActorId, ActorRef, Context, Exit, ExitReason, Limits, Node, SpawnOptions, Terminated, distributed_actor,
+    system::RestartableActor,
 };
 use tokio::time::{Instant, sleep, timeout};
 
@@ -268,13 +269,13 @@ async fn losing_a_node_terminates_the_actors_linked_to_actors_on_it() {
 #[tokio::test(start_paused = true)]
 async fn an_actor_that_crashes_and_restarts_terminates_its_linked_actors() {
     for (a, b) in places().await {
-        let mut keeper = Keeper::start(&a, &Peer::spawn_create(), SpawnOptions::new()).await.unwrap();
-        let kept = keeper.actor_ref();
+        let mut restartable = RestartableActor::start(&a, &Peer::spawn_create(), SpawnOptions::new()).await.unwrap();
+        let kept = restartable.actor_ref();
         let other = b.spawn(Peer::default());
         kept.link(a.resolve(other.id()).unwrap()).await.unwrap();
         settle().await;
         kept.panic().await.unwrap_err();
-        keeper.restart(&Peer::spawn_create()).await.unwrap();
+        restartable.restart(&Peer::spawn_create()).await.unwrap();
         settle().await;
         let reason = failure(&other).await.unwrap();
         assert_eq!(reason.root().why(), "`local::links::Peer::panic` panicked");
@@ -283,9 +284,9 @@ async fn an_actor_that_crashes_and_restarts_terminates_its_linked_actors() {
         kept.link(a.resolve(other.id()).unwrap()).await.unwrap();
         settle().await;
         other.fail("in turn".into()).await.unwrap();
-        let reason = keeper.vacant().await;
+        let reason = restartable.vacant().await;
         assert_eq!((reason.exit(), reason.root().why()), (Exit::Linked, "in turn"));
-        keeper.restart(&Peer::spawn_create()).await.unwrap();
+        restartable.restart(&Peer::spawn_create()).await.unwrap();
         kept.ping().await.unwrap();
     }
 }
@@ -468,8 +469,8 @@ async fn no_end_is_missed_that_races_with_the_link() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn the_end_of_a_linked_actor_never_stops_the_next_state() {
     let node = Node::builder().start().await.unwrap();
-    let mut keeper = Keeper::start(&node, &Peer::spawn_create(), SpawnOptions::new()).await.unwrap();
-    let kept = keeper.actor_ref();
+    let mut restartable = RestartableActor::start(&node, &Peer::spawn_create(), SpawnOptions::new()).await.unwrap();
+    let kept = restartable.actor_ref();
     for _ in 0..500 {
         let other = node.spawn(Peer::default());
         kept.link(other.clone()).await.unwrap();
@@ -480,15 +481,15 @@ async fn the_end_of_a_linked_actor_never_stops_the_next_state() {
             }),
             tokio::spawn(async move { drop(other.fail("elsewhere".into()).await) }),
         ];
-        let reason = keeper.vacant().await;
+        let reason = restartable.vacant().await;
         assert!(["of itself", "elsewhere"].contains(&reason.root().why()), "{reason}");
-        keeper.restart(&Peer::spawn_create()).await.unwrap();
+        restartable.restart(&Peer::spawn_create()).await.unwrap();
         for end in ends {
             end.await.unwrap();
         }
         let vacant = tokio::select! {
             biased;
-            reason = keeper.vacant() => Some(reason),
+            reason = restartable.vacant() => Some(reason),
             pinged = kept.ping() => {
                 pinged.unwrap();
                 None
@@ -497,7 +498,7 @@ async fn the_end_of_a_linked_actor_never_stops_the_next_state() {
         if let Some(reason) = vacant {
             // Its own failure reached the next state: the call had waited for it.
             assert_eq!(reason.root().why(), "of itself");
-            keeper.restart(&Peer::spawn_create()).await.unwrap();
+            restartable.restart(&Peer::spawn_create()).await.unwrap();
             kept.ping().await.unwrap();
         }
     }
@@ -507,13 +508,13 @@ async fn the_end_of_a_linked_actor_never_stops_the_next_state() {
 #[tokio::test(start_paused = true)]
 async fn a_state_that_ends_as_soon_as_it_has_started_has_started() {
     let [node] = Network::seeded(76).nodes().await;
-    let mut keeper = Keeper::start(&node, &Peer::spawn_create(), SpawnOptions::new()).await.unwrap();
-    let kept = keeper.actor_ref();
+    let mut restartable = RestartableActor::start(&node, &Peer::spawn_create(), SpawnOptions::new()).await.unwrap();
+    let kept = restartable.actor_ref();
     kept.panic().await.unwrap_err();
-    keeper.vacant().await;
+    restartable.vacant().await;
     let waiting = tokio::spawn(async move { kept.fail("at once".into()).await });
     settle().await;
-    keeper.restart(&Peer::spawn_create()).await.unwrap();
-    assert_eq!(keeper.vacant().await.why(), "at once");
+    restartable.restart(&Peer::spawn_create()).await.unwrap();
+    assert_eq!(restartable.vacant().await.why(), "at once");
     waiting.await.unwrap().unwrap();
 }

@@ -14,8 +14,8 @@ use std::{
 
 use actor_testkit::Network;
 use distributed_actor::{
-    ActorRef, CallError, Context, Exit, ExitReason, Keeper, Outcome, SpawnOptions, SystemError, Terminated,
-    distributed_actor,
+    ActorRef, CallError, Context, Exit, ExitReason, Outcome, SpawnOptions, SystemError, Terminated, distributed_actor,
+    system::RestartableActor,
 };
 use support::system;
 use tokio::time::{Instant, sleep};
@@ -89,8 +89,8 @@ impl Phoenix {
 async fn a_restarted_actor_keeps_its_references_and_its_mailbox() {
     let [a, b] = Network::seeded(61).nodes().await;
     let spawn = Phoenix::spawn_hatch("keeps".into());
-    let mut keeper = Keeper::start(&a, &spawn, SpawnOptions::new()).await.unwrap();
-    let local = keeper.actor_ref();
+    let mut restartable = RestartableActor::start(&a, &spawn, SpawnOptions::new()).await.unwrap();
+    let local = restartable.actor_ref();
     let remote: ActorRef<Phoenix> = b.resolve(local.id()).unwrap();
     a.register("phoenix", &local).unwrap();
     let watch = tokio::spawn(remote.terminated());
@@ -105,7 +105,7 @@ async fn a_restarted_actor_keeps_its_references_and_its_mailbox() {
         .map(|reference| tokio::spawn(async move { reference.see(2).await }))
         .collect();
     assert!(matches!(system(crash.await.unwrap()), SystemError::Panicked { .. }));
-    let reason = keeper.vacant().await;
+    let reason = restartable.vacant().await;
     assert_eq!((reason.exit(), a.actor_count()), (Exit::Panicked, 1));
     // Calls wait while there is no state.
     sleep(Duration::from_secs(2)).await;
@@ -113,7 +113,7 @@ async fn a_restarted_actor_keeps_its_references_and_its_mailbox() {
     assert!(matches!(system(late), SystemError::Deadline { outcome: Outcome::NotExecuted, .. }));
     assert!(waiting.iter().all(|call| !call.is_finished()));
     let began = Instant::now();
-    keeper.restart(&spawn).await.unwrap();
+    restartable.restart(&spawn).await.unwrap();
     assert_eq!(began.elapsed(), Duration::from_secs(1), "the start is waited for");
     let mut seen = Vec::new();
     for call in waiting {
@@ -124,7 +124,7 @@ async fn a_restarted_actor_keeps_its_references_and_its_mailbox() {
     assert_eq!(a.lookup::<Phoenix>(a.address(), "phoenix").await.unwrap(), local);
     assert!(!watch.is_finished(), "for those who watch, the actor has not ended");
     let reason = ExitReason::new(Exit::Escalated, "enough");
-    keeper.end(Terminated::Failed(Box::new(reason.clone())));
+    restartable.end(Terminated::Failed(Box::new(reason.clone())));
     // It had a state, which was given up.
     assert_eq!(watch.await.unwrap(), Terminated::Stopped);
     assert!(matches!(system(local.see(4).await), SystemError::UnknownActor { .. }));
@@ -135,15 +135,15 @@ async fn a_restarted_actor_keeps_its_references_and_its_mailbox() {
 async fn an_actor_that_is_not_restarted_ends_with_the_reason_and_answers_what_waits() {
     let [a] = Network::seeded(62).nodes().await;
     let spawn = Phoenix::spawn_hatch("ends".into());
-    let mut keeper = Keeper::start(&a, &spawn, SpawnOptions::new()).await.unwrap();
-    let actor = keeper.actor_ref();
+    let mut restartable = RestartableActor::start(&a, &spawn, SpawnOptions::new()).await.unwrap();
+    let actor = restartable.actor_ref();
     let watch = tokio::spawn(actor.terminated());
     for life in 1..=3 {
         assert_eq!(actor.see(7).await.unwrap(), (life, vec![7]));
         actor.fail().await.unwrap();
-        let reason = keeper.vacant().await;
+        let reason = restartable.vacant().await;
         assert_eq!((reason.exit(), reason.why()), (Exit::Failed, "burnt out"));
-        match (life, keeper.restart(&spawn).await) {
+        match (life, restartable.restart(&spawn).await) {
             (3, Err(CallError::Actor(error))) => assert_eq!(error, "no more lives"),
             (1 | 2, Ok(())) => {}
             other => panic!("{other:?}"),
@@ -154,8 +154,8 @@ async fn an_actor_that_is_not_restarted_ends_with_the_reason_and_answers_what_wa
         async move { actor.see(8).await }
     });
     tokio::task::yield_now().await;
-    let reason = keeper.vacant().await;
-    keeper.end(Terminated::Failed(Box::new(reason.clone())));
+    let reason = restartable.vacant().await;
+    restartable.end(Terminated::Failed(Box::new(reason.clone())));
     match system(waiting.await.unwrap()) {
         SystemError::ActorStopped { outcome } => assert_eq!(outcome, Outcome::NotExecuted),
         other => panic!("{other:?}"),
@@ -168,29 +168,29 @@ async fn an_actor_that_is_not_restarted_ends_with_the_reason_and_answers_what_wa
 async fn a_stop_ends_one_state_in_order_and_the_next_one_begins_afterwards() {
     let [a] = Network::seeded(63).nodes().await;
     let spawn = Phoenix::spawn_hatch("stops".into());
-    let mut keeper = Keeper::start(&a, &spawn, SpawnOptions::new()).await.unwrap();
-    let actor = keeper.actor_ref();
-    keeper.stop();
+    let mut restartable = RestartableActor::start(&a, &spawn, SpawnOptions::new()).await.unwrap();
+    let actor = restartable.actor_ref();
+    restartable.stop();
     let waiting = tokio::spawn({
         let actor = actor.clone();
         async move { actor.see(1).await }
     });
     let began = Instant::now();
-    assert!(keeper.vacant().await.is_normal());
+    assert!(restartable.vacant().await.is_normal());
     assert_eq!(began.elapsed(), Duration::from_secs(1), "it stops in order");
-    keeper.restart(&spawn).await.unwrap();
+    restartable.restart(&spawn).await.unwrap();
     assert_eq!(waiting.await.unwrap().unwrap(), (2, vec![1]));
     // Given up: without its own end.
     let began = Instant::now();
-    keeper.kill();
-    assert!(keeper.vacant().await.is_normal());
+    restartable.kill();
+    assert!(restartable.vacant().await.is_normal());
     assert_eq!(began.elapsed(), Duration::ZERO);
-    keeper.restart(&spawn).await.unwrap();
+    restartable.restart(&spawn).await.unwrap();
     assert_eq!(actor.see(2).await.unwrap(), (3, vec![2]));
-    drop(keeper);
+    drop(restartable);
     assert_eq!(actor.terminated().await, Terminated::Stopped);
     assert_eq!(a.actor_count(), 0);
-    let failed = Keeper::start(&a, &spawn, SpawnOptions::new()).await;
+    let failed = RestartableActor::start(&a, &spawn, SpawnOptions::new()).await;
     assert!(matches!(failed, Err(CallError::Actor(_))));
     assert_eq!(a.actor_count(), 0);
 }

@@ -148,10 +148,10 @@ impl Registry {
         let (offer, withdrawn) = Singleton::new();
         let name = name.into();
         let lease = Lease::new(self, store, &name);
-        let keeper = LeasedSingleton { registry: self.clone(), name, make, lease, withdrawn: Some(withdrawn) };
+        let singleton = LeasedSingleton { registry: self.clone(), name, make, lease, withdrawn: Some(withdrawn) };
         self.shared().change(|state| {
             state.leases += 1;
-            state.to_watch.push(Box::pin(keeper.run()));
+            state.to_watch.push(Box::pin(singleton.run()));
         });
         offer
     }

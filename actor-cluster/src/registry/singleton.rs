@@ -35,7 +35,7 @@ pub struct Singleton {
 }
 
 impl Singleton {
-    /// Creates an offer, and what tells its keeper that it was withdrawn.
+    /// Creates an offer, and what tells its singleton that it was withdrawn.
     pub(super) fn new() -> (Self, oneshot::Receiver<()>) {
         let (offer, withdrawn) = oneshot::channel();
         (Self { _offer: offer }, withdrawn)
@@ -87,7 +87,7 @@ impl Registry {
         make: impl Fn() -> A + Send + 'static,
     ) -> Singleton {
         let (offer, withdrawn) = Singleton::new();
-        let keeper = ElectedSingleton {
+        let singleton = ElectedSingleton {
             registry: self.clone(),
             name: name.into(),
             size,
@@ -97,7 +97,7 @@ impl Registry {
             pauses: 0,
         };
         // Runs on the node's own threads, so that application code cannot keep it from stopping the actor in time.
-        self.shared().change(|state| state.to_watch.push(Box::pin(keeper.run())));
+        self.shared().change(|state| state.to_watch.push(Box::pin(singleton.run())));
         offer
     }
 }

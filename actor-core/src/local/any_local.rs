@@ -89,8 +89,7 @@ impl<S: ActorSystem> AnyLocal<S> {
         self.0.has_on_stop()
     }
 
-    /// Returns `true` if system shutdown skips this actor, because its keeper stops it in its turn. A supervisor does
-    /// so with its children.
+    /// Returns `true` if system shutdown skips this actor, because its supervisor stops it in its turn.
     #[must_use]
     pub fn is_supervised(&self) -> bool {
         self.0.is_supervised()

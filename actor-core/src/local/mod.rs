@@ -43,7 +43,7 @@ mod stored;
 
 // Starts actors, and starts them again.
 mod construct;
-mod keeper;
+mod restartable;
 mod spare;
 mod spawn;
 mod start;
@@ -62,9 +62,9 @@ pub use self::{
     dispatcher::Dispatcher,
     hooks::{Monitor, ReminderHandler, StartOutcome, TerminationHandler},
     implementation::{Implementation, RegisteredImplementation},
-    keeper::Keeper,
     options::{Decide, Overflow, Overflowed, SpawnOptions, Transform},
     reminders::{ReminderTime, calendar_time},
+    restartable::RestartableActor,
     shared::lend,
     spawn::{spawn, spawn_with, try_spawn_with},
     start::{Orphan, Spawn, SpawnSystem},

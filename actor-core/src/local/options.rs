@@ -60,8 +60,8 @@ impl<A: ?Sized + Callable> SpawnOptions<A> {
         self.dispatcher(dispatcher)
     }
 
-    /// Makes system shutdown skip this actor, because its [keeper](crate::Keeper) stops it in its turn. Has no effect
-    /// without a keeper.
+    /// Makes system shutdown skip this actor, because its supervisor stops it in its turn. Only has an effect
+    /// on a [`RestartableActor`](crate::RestartableActor).
     #[must_use]
     pub fn supervised(mut self) -> Self {
         self.is_supervised = true;

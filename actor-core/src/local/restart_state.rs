@@ -11,7 +11,7 @@ use crate::{Exit, ExitReason, future::wake, lock::lock};
 /// Tracks whether a kept actor has a state, and whether it can get another one.
 pub(super) struct RestartState {
     inner: Mutex<Vacancy>,
-    /// `true` if the keeper stops the actor in its turn, so that system shutdown can skip it.
+    /// `true` if a supervisor stops the actor in its turn, so that system shutdown can skip it.
     pub(super) is_supervised: bool,
 }
 

@@ -78,7 +78,7 @@ impl<A: DistributedActor> UnstartedActor<A> {
         ActorRef::of_local(Local(self.spawn_cell(actor, options, None) as Arc<dyn LocalActor<A>>))
     }
 
-    /// Spawns the actor and returns its cell. With a `restart_state`, its state can be replaced, and its keeper has to
+    /// Spawns the actor and returns its cell. With a `restart_state`, its state can be replaced, and its supervisor has to
     /// start it.
     pub(super) fn spawn_cell(
         self,

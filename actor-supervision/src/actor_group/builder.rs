@@ -7,15 +7,19 @@ use std::{
 };
 
 use actor_core::{
-    BoxFuture, Dispatcher, DistributedActor, Exit, ExitReason, Keeper, Spawn, SpawnOptions, SpawnSystem, catch_panic,
+    BoxFuture, Dispatcher, DistributedActor, Exit, ExitReason, RestartableActor, Spawn, SpawnOptions, SpawnSystem,
+    catch_panic,
 };
 
 use super::{
     handle::ActorGroup,
-    member::{Member, Members},
+    member::Members,
     notice::{Listener, Notice},
 };
-use crate::{child_driver::not_started, policy::Shutdown};
+use crate::{
+    child_driver::{ChildDriver, not_started},
+    policy::Shutdown,
+};
 
 /// Configures an actor group.
 pub struct ActorGroupBuilder<S> {
@@ -28,8 +32,8 @@ pub struct ActorGroupBuilder<S> {
 }
 
 /// Makes a member without starting it.
-type MakeMember<S> = dyn for<'a> Fn(&'a S, &'a Members<S>, Option<&'a Dispatcher>) -> MadeMember<'a> + Send + Sync;
-type MadeMember<'a> = BoxFuture<'a, Result<Box<dyn Member>, ExitReason>>;
+type MakeMember<S> = dyn for<'a> Fn(&'a S, &'a Members<S>, Option<&'a Dispatcher>) -> MadeMember<'a, S> + Send + Sync;
+type MadeMember<'a, S> = BoxFuture<'a, Result<Box<dyn ChildDriver<S>>, ExitReason>>;
 type MakeResource = dyn Fn() -> Arc<dyn Any + Send + Sync> + Send + Sync;
 
 impl<S: SpawnSystem> ActorGroupBuilder<S> {
@@ -58,8 +62,8 @@ impl<S: SpawnSystem> ActorGroupBuilder<S> {
         self.add(name.as_ref(), move |system, _, dispatcher| {
             let spawn = spawn.clone();
             Box::pin(async move {
-                let made = Keeper::build(system, &spawn, options(dispatcher)).await;
-                Ok(Box::new(made.map_err(|error| not_started(&error))?) as Box<dyn Member>)
+                let made = RestartableActor::build(system, &spawn, options(dispatcher)).await;
+                Ok(Box::new(made.map_err(|error| not_started(&error))?) as Box<dyn ChildDriver<S>>)
             })
         })
     }
@@ -79,11 +83,13 @@ impl<S: SpawnSystem> ActorGroupBuilder<S> {
     {
         self.add(name.as_ref(), move |system, members, dispatcher| {
             // The panic hook has reported it.
-            let made = match catch_panic(|| make(members)) {
-                Ok(Ok(actor)) => Ok(Box::new(Keeper::build_of(system, actor, options(dispatcher))) as Box<dyn Member>),
-                Ok(Err(error)) => Err(ExitReason::new(Exit::StartFailed, error)),
-                Err(_) => Err(ExitReason::new(Exit::Panicked, "the function that makes it panicked")),
-            };
+            let made =
+                match catch_panic(|| make(members)) {
+                    Ok(Ok(actor)) => Ok(Box::new(RestartableActor::build_of(system, actor, options(dispatcher)))
+                        as Box<dyn ChildDriver<S>>),
+                    Ok(Err(error)) => Err(ExitReason::new(Exit::StartFailed, error)),
+                    Err(_) => Err(ExitReason::new(Exit::Panicked, "the function that makes it panicked")),
+                };
             Box::pin(std::future::ready(made))
         })
     }
@@ -91,7 +97,7 @@ impl<S: SpawnSystem> ActorGroupBuilder<S> {
     fn add(
         mut self,
         name: &str,
-        make: impl for<'a> Fn(&'a S, &'a Members<S>, Option<&'a Dispatcher>) -> MadeMember<'a> + Send + Sync + 'static,
+        make: impl for<'a> Fn(&'a S, &'a Members<S>, Option<&'a Dispatcher>) -> MadeMember<'a, S> + Send + Sync + 'static,
     ) -> Self {
         self.members.push((name.into(), Arc::new(make)));
         self

@@ -4,8 +4,8 @@ use std::{fmt, sync::Arc};
 
 use actor_core::{ActorRef, Callable, ExitReason, SpawnSystem};
 
-use super::state::GroupState;
-use crate::error::ChildError;
+use super::subgroups::Subgroups;
+use crate::{error::ChildError, shared::Shared};
 
 /// A group of actors that start together, or not at all, and end together. When one of them ends, for whatever reason,
 /// all others are stopped.
@@ -44,8 +44,11 @@ use crate::error::ChildError;
 ///
 /// All clones refer to the same actor group. Dropping them does not stop it. It ends when it is [stopped](Self::stop),
 /// when a member has ended, or with its node.
+#[derive(Clone)]
 pub struct ActorGroup<S> {
-    pub(super) shared: Arc<GroupState<S>>,
+    pub(super) name: Arc<str>,
+    pub(super) shared: Arc<Shared<S>>,
+    pub(super) subgroups: Arc<Subgroups<S>>,
     pub(super) system: S,
 }
 
@@ -53,7 +56,7 @@ impl<S: SpawnSystem> ActorGroup<S> {
     /// Returns the name of the actor group.
     #[must_use]
     pub fn name(&self) -> &str {
-        &self.shared.name
+        &self.name
     }
 
     /// Returns the member with that name.
@@ -62,7 +65,7 @@ impl<S: SpawnSystem> ActorGroup<S> {
     /// [`ChildError::Unknown`] if there is none; [`ChildError::WrongType`] if it is not an `A`; [`ChildError::Ended`]
     /// if the actor group has ended.
     pub fn member<A: Callable<System = S> + 'static>(&self, name: &str) -> Result<ActorRef<A>, ChildError> {
-        self.shared.members().as_ref().ok_or(ChildError::Ended)?.get(name)
+        self.shared.named(name).map_err(|error| if self.shared.is_ending() { ChildError::Ended } else { error })
     }
 
     /// Stops the actor groups below this one, then its members, in reverse order. Waits until it has ended, and returns
@@ -71,7 +74,7 @@ impl<S: SpawnSystem> ActorGroup<S> {
     /// # Cancel safety
     /// Once the future has been polled, the actor group stops even if the future is dropped.
     pub async fn stop(&self) -> ExitReason {
-        self.shared.lifecycle.ask_to_stop(false);
+        self.shared.ask_to_stop(false);
         self.ended().await
     }
 
@@ -81,14 +84,8 @@ impl<S: SpawnSystem> ActorGroup<S> {
     }
 }
 
-impl<S: Clone> Clone for ActorGroup<S> {
-    fn clone(&self) -> Self {
-        Self { shared: self.shared.clone(), system: self.system.clone() }
-    }
-}
-
 impl<S> fmt::Debug for ActorGroup<S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("ActorGroup").field("name", &self.shared.name).finish_non_exhaustive()
+        f.debug_struct("ActorGroup").field("name", &self.name).finish_non_exhaustive()
     }
 }

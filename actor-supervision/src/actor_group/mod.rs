@@ -1,12 +1,12 @@
 //! Actors that start together, or not at all, and end together.
 
 mod builder;
-mod engine;
 mod handle;
 mod member;
 mod node_hook;
 mod notice;
-mod state;
+mod start;
+mod subgroups;
 mod supervised;
 
 pub use self::{

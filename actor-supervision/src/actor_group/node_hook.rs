@@ -4,23 +4,15 @@ use std::sync::Arc;
 
 use actor_core::{SpawnSystem, distributed_actor};
 
-use super::state::GroupState;
+use crate::shared::Shared;
 
-pub(super) struct NodeHook<S> {
-    shared: Arc<GroupState<S>>,
-}
-
-impl<S> NodeHook<S> {
-    pub(super) fn new(shared: Arc<GroupState<S>>) -> Self {
-        Self { shared }
-    }
-}
+pub(super) struct NodeHook<S>(pub(super) Arc<Shared<S>>);
 
 #[distributed_actor(system = S, crate = actor_core, name = "actor_supervision::ActorGroup")]
 impl<S: SpawnSystem> NodeHook<S> {
     #[on_stop]
     async fn end(&mut self) {
-        self.shared.lifecycle.ask_to_stop(false);
-        self.shared.lifecycle.stopped().await;
+        self.0.ask_to_stop(false);
+        self.0.lifecycle.stopped().await;
     }
 }

@@ -2,7 +2,6 @@
 
 use std::{
     collections::VecDeque,
-    fmt,
     future::poll_fn,
     sync::{Arc, Mutex, MutexGuard},
     task::Poll,
@@ -55,11 +54,11 @@ mod name {
     }
 }
 
-type Told = dyn Fn(Notice) -> BoxFuture<'static, ()> + Send + Sync;
+type OnNotice = dyn Fn(Notice) -> BoxFuture<'static, ()> + Send + Sync;
 
 /// A listener and its pending notices.
 pub(super) struct Listener {
-    told: Box<Told>,
+    on_notice: Box<OnNotice>,
     inner: Mutex<PendingNotices>,
 }
 
@@ -67,48 +66,46 @@ pub(super) struct Listener {
 struct PendingNotices {
     waiting: VecDeque<Notice>,
     /// `true` while a task delivers the notices.
-    is_told: bool,
+    is_delivering: bool,
 }
 
 impl Listener {
-    pub(super) fn new<F>(told: impl Fn(Notice) -> F + Send + Sync + 'static) -> Arc<Self>
+    pub(super) fn new<F>(on_notice: impl Fn(Notice) -> F + Send + Sync + 'static) -> Arc<Self>
     where
         F: Future<Output = ()> + Send + 'static,
     {
-        Arc::new(Self { told: Box::new(move |notice| Box::pin(told(notice))), inner: Mutex::default() })
+        Arc::new(Self { on_notice: Box::new(move |notice| Box::pin(on_notice(notice))), inner: Mutex::default() })
     }
 
     /// Queues a notice, and starts a task that delivers it if there is none. Does not wait for the listener.
-    pub(super) fn tell<S: ActorSystem>(self: &Arc<Self>, system: &S, notice: Notice) {
+    pub(super) fn notify<S: ActorSystem>(self: &Arc<Self>, system: &S, notice: Notice) {
         {
             let mut inner = self.lock();
             if inner.waiting.len() >= WAITING_MAX {
                 inner.waiting.pop_front();
             }
             inner.waiting.push_back(notice);
-            if std::mem::replace(&mut inner.is_told, true) {
+            if std::mem::replace(&mut inner.is_delivering, true) {
                 return;
             }
         }
-        let forwarding = Forwarding { listener: self.clone() };
+        let mut delivery = Delivery { listener: self.clone(), is_done: false };
         drop(system.execute(Box::pin(async move {
-            while let Some(notice) = forwarding.listener.next() {
-                forwarding.listener.hear(notice).await;
-            }
+            delivery.run().await;
         })));
     }
 
     /// Delivers a notice. If the listener panics, it misses only this notice. The panic hook has reported the panic.
-    async fn hear(&self, notice: Notice) {
-        let Ok(mut hearing) = catch_panic(|| (self.told)(notice)) else { return };
-        poll_fn(|cx| catch_panic(|| hearing.as_mut().poll(cx)).unwrap_or(Poll::Ready(()))).await;
+    async fn deliver(&self, notice: Notice) {
+        let Ok(mut handling) = catch_panic(|| (self.on_notice)(notice)) else { return };
+        poll_fn(|cx| catch_panic(|| handling.as_mut().poll(cx)).unwrap_or(Poll::Ready(()))).await;
     }
 
     /// Returns the next notice. If there is none, the task that delivers them ends.
     fn next(&self) -> Option<Notice> {
         let mut inner = self.lock();
         let next = inner.waiting.pop_front();
-        inner.is_told = next.is_some();
+        inner.is_delivering = next.is_some();
         next
     }
 
@@ -117,23 +114,43 @@ impl Listener {
     }
 }
 
-impl fmt::Debug for Listener {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Listener")
+/// The task that delivers the notices of one listener.
+struct Delivery {
+    listener: Arc<Listener>,
+    /// `true` once no notice was left. Later ones belong to another task.
+    is_done: bool,
+}
+
+impl Delivery {
+    async fn run(&mut self) {
+        while let Some(notice) = self.listener.next() {
+            self.listener.deliver(notice).await;
+        }
+        self.is_done = true;
     }
 }
 
-/// The task that delivers the notices of one listener.
-struct Forwarding {
-    listener: Arc<Listener>,
+impl Drop for Delivery {
+    fn drop(&mut self) {
+        if !self.is_done {
+            // The runtime was shut down while notices were pending.
+            *self.listener.lock() = PendingNotices::default();
+        }
+    }
 }
 
-impl Drop for Forwarding {
-    fn drop(&mut self) {
-        let mut inner = self.listener.lock();
-        if inner.is_told {
-            // The runtime was shut down while notices were pending.
-            *inner = PendingNotices::default();
-        }
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_notice_that_arrives_while_the_previous_task_ends_is_kept() {
+        let listener = Listener::new(|_| async {});
+        let mut previous = Delivery { listener: listener.clone(), is_done: false };
+        previous.run().await;
+        let notice = Notice { cooperation: "group".into(), kind: NoticeKind::Registered };
+        *listener.lock() = PendingNotices { waiting: [notice.clone()].into(), is_delivering: true };
+        drop(previous);
+        assert_eq!(listener.next(), Some(notice));
     }
 }

@@ -1,98 +1,39 @@
 //! An actor group as the child of a supervisor. It restarts as a whole.
 
-use std::{
-    any::Any,
-    sync::Arc,
-    task::{Context, Poll},
-};
+use actor_core::{Dispatcher, Exit, ExitReason};
 
-use actor_core::{BoxFuture, Dispatcher, Exit, ExitReason};
-
-use super::{
-    builder::ActorGroupBuilder,
-    engine::{Above, start},
-    handle::ActorGroup,
-};
+use super::{builder::ActorGroupBuilder, handle::ActorGroup, start::Above};
 use crate::{
     child::{IntoChild, Maker},
-    child_driver::ChildDriver,
     error::ChildError,
-    policy::Shutdown,
+    nested::{Nestable, Nested},
+    shared::Shared,
     supervisor::SupervisionSystem,
     tree::Tree,
 };
 
-struct Supervised<S> {
-    builder: ActorGroupBuilder<S>,
-    running: Option<(ActorGroup<S>, BoxFuture<'static, ExitReason>)>,
-}
+impl<S: SupervisionSystem> Nestable<S> for ActorGroupBuilder<S> {
+    type Handle = ActorGroup<S>;
 
-impl<S: SupervisionSystem> ChildDriver<S> for Supervised<S> {
-    fn start<'a>(&'a mut self, system: &'a S) -> BoxFuture<'a, Result<(), ExitReason>> {
-        Box::pin(async move {
-            let started = start(self.builder.clone(), Above::Supervisor, system).await;
-            let group = started.map_err(|error| {
-                ExitReason::new(Exit::StartFailed, format_args!("member `{}` could not start", error.child()))
-                    .caused_by(error.reason())
-            })?;
-            let ended = Box::pin(group.ended());
-            self.running = Some((group, ended));
-            Ok(())
+    async fn start_below(self, system: &S) -> Result<ActorGroup<S>, ExitReason> {
+        self.launch(Above::Supervisor, system).await.map_err(|error| {
+            ExitReason::new(Exit::StartFailed, format_args!("member `{}` could not start", error.child()))
+                .caused_by(error.reason())
         })
     }
 
-    fn poll_ended(&mut self, cx: &mut Context<'_>) -> Poll<ExitReason> {
-        match &mut self.running {
-            Some((_, ended)) => ended.as_mut().poll(cx),
-            None => Poll::Pending,
-        }
+    fn dispatcher_mut(&mut self) -> &mut Option<Dispatcher> {
+        &mut self.dispatcher
     }
 
-    fn stop(&mut self) {
-        if let Some((group, _)) = &self.running {
-            group.shared.lifecycle.ask_to_stop(false);
-        }
-    }
-
-    fn kill(&mut self) {
-        if let Some((group, _)) = &self.running {
-            group.shared.lifecycle.ask_to_stop(true);
-        }
-    }
-
-    fn end(&mut self, _: &ExitReason) {
-        self.kill();
-        self.running = None;
-    }
-
-    fn actor(&self) -> Option<Box<dyn Any + Send + Sync>> {
-        Some(Box::new(self.running.as_ref()?.0.clone()))
-    }
-
-    fn has_handle(&self) -> bool {
-        true
-    }
-
-    fn id(&self) -> Option<String> {
-        None
-    }
-
-    fn actor_id(&self) -> Option<Box<dyn Any + Send>> {
-        None
-    }
-
-    fn bind(&mut self, dispatcher: &Dispatcher) {
-        self.builder.dispatcher.get_or_insert_with(|| dispatcher.clone());
-    }
-
-    fn shutdown(&self) -> Shutdown {
-        Shutdown::Unlimited
+    fn shared(group: &ActorGroup<S>) -> &Shared<S> {
+        &group.shared
     }
 }
 
 impl<S: SupervisionSystem> IntoChild<S> for ActorGroupBuilder<S> {
     fn into_make(self) -> Maker<S> {
-        Maker(Arc::new(move || Box::new(Supervised { builder: self.clone(), running: None })))
+        Nested::maker(self)
     }
 }
 
@@ -104,7 +45,7 @@ impl<S: SupervisionSystem> Tree<S> {
     /// # Errors
     /// As [`child`](Self::child).
     pub fn actor_group(&self, name: &str) -> Result<ActorGroup<S>, ChildError> {
-        self.named(name)
+        self.shared.named(name)
     }
 
     /// The old name of [`actor_group`](Self::actor_group).

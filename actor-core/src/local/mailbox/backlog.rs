@@ -216,6 +216,7 @@ impl<J> Backlog<J> {
     }
 
     /// Returns the waker of the job that has room now, after an accepted job has left.
+    #[inline]
     pub(super) fn admit(&mut self, room: usize) -> Option<Waker> {
         if self.admitted.is_empty() {
             return None;

@@ -1,6 +1,6 @@
 //! The commands that a running supervisor handles.
 
-use actor_core::{Exit, ExitReason};
+use actor_core::{Exit, ExitReason, SpawnSystem};
 
 use crate::{
     child::Child,
@@ -11,11 +11,10 @@ use crate::{
     policy::EndedBy,
     report::{ChildCount, ChildState},
     shared::{Command, Listed},
-    supervisor::SupervisionSystem,
 };
 
-impl<S: SupervisionSystem> Engine<S> {
-    pub(crate) async fn obey(&mut self, command: Command<S>) {
+impl<S: SpawnSystem> Engine<S> {
+    pub(crate) async fn handle(&mut self, command: Command<S>) {
         match command {
             Command::End => {}
             Command::List(to) => drop(to.send(self.list())),

@@ -1,4 +1,4 @@
-//! Keeps an actor whose state can be replaced. Supervisors hold their children this way.
+//! An actor whose state can be replaced. Supervisors hold their children this way.
 
 use std::{
     fmt,
@@ -26,11 +26,11 @@ use crate::{
     system::{AnyLocalActor, LocalActor},
 };
 
-/// Keeps an actor, and restarts it with a new state when the old one has ended.
+/// An actor that can be restarted with a new state when the old one has ended.
 ///
 /// References stay valid across a restart, and calls wait in the mailbox meanwhile. A call whose method panicked fails
-/// with `Panicked`. Dropping the keeper ends the actor at once.
-pub struct Keeper<A: DistributedActor> {
+/// with `Panicked`. Dropping this handle ends the actor at once.
+pub struct RestartableActor<A: DistributedActor> {
     cell: Arc<ActorCell<A>>,
     /// Filled when the current state has started.
     started: Option<Arc<StartCell>>,
@@ -38,7 +38,7 @@ pub struct Keeper<A: DistributedActor> {
     gate: Option<Arc<StartGate>>,
 }
 
-impl<A: DistributedActor> Keeper<A>
+impl<A: DistributedActor> RestartableActor<A>
 where
     A::System: SpawnSystem,
 {
@@ -87,11 +87,11 @@ where
         options: SpawnOptions<A>,
     ) -> Result<Self, CallError<E, FailureOf<A>>> {
         let restart_state = Arc::new(RestartState::new(options.is_supervised));
-        let mut keeper =
+        let mut this =
             Self { cell: unstarted.spawn_cell(actor, options, Some(restart_state)), started: None, gate: None };
-        keeper.start_job(None);
-        keeper.has_started().await.map_err(|reason| start_failed(&reason))?;
-        Ok(keeper)
+        this.start_job(None);
+        this.has_started().await.map_err(|reason| start_failed(&reason))?;
+        Ok(this)
     }
 
     /// Creates an actor on this system that does not start yet.
@@ -162,17 +162,17 @@ where
         self.has_started().await.map_err(|reason| start_failed(&reason))
     }
 
-    /// Turns the value `actor` into a kept actor, without a constructor. Does not wait until it has started.
+    /// Turns the value `actor` into a restartable actor, without a constructor. Does not wait until it has started.
     #[must_use]
     pub fn of(system: &A::System, actor: A, options: SpawnOptions<A>) -> Self {
         let restart_state = Arc::new(RestartState::new(options.is_supervised));
         let cell = UnstartedActor::<A>::new(system).spawn_cell(actor, options, Some(restart_state));
-        let mut keeper = Self { cell, started: None, gate: None };
-        keeper.start_job(None);
-        keeper
+        let mut this = Self { cell, started: None, gate: None };
+        this.start_job(None);
+        this
     }
 
-    /// Turns the value `actor` into a kept actor that does not start yet, as with [`build`](Self::build).
+    /// Turns the value `actor` into a restartable actor that does not start yet, as with [`build`](Self::build).
     #[must_use]
     pub fn build_of(system: &A::System, actor: A, options: SpawnOptions<A>) -> Self {
         Self::held(UnstartedActor::new(system), actor, options)
@@ -263,7 +263,7 @@ where
     }
 
     /// Ends the actor forever. Waiting calls fail, and watchers of the actor are notified.
-    pub fn end(self, how: Terminated) {
+    pub fn end(&self, how: Terminated) {
         self.cell.end_for_ever(how);
     }
 
@@ -372,14 +372,14 @@ fn start_failed<E, F: From<SystemError>>(reason: &ExitReason) -> CallError<E, F>
     CallError::System(SystemError::StartFailed { why: reason.to_string().into() }.into())
 }
 
-impl<A: DistributedActor> Drop for Keeper<A> {
+impl<A: DistributedActor> Drop for RestartableActor<A> {
     fn drop(&mut self) {
         self.cell.end_for_ever(Terminated::Stopped);
     }
 }
 
-impl<A: DistributedActor> fmt::Debug for Keeper<A> {
+impl<A: DistributedActor> fmt::Debug for RestartableActor<A> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Keeper({})", self.cell.id)
+        write!(f, "RestartableActor({})", self.cell.id)
     }
 }

@@ -1,0 +1,35 @@
+//! The actor groups below another one.
+
+use std::sync::{Arc, Mutex, PoisonError};
+
+use crate::{lifecycle::Lifecycle, shared::Shared, time_limit::either};
+
+/// The actor groups in the order in which they were added. `None` once no more are accepted.
+pub(super) struct Subgroups<S>(Mutex<Option<Vec<Arc<Shared<S>>>>>);
+
+impl<S> Subgroups<S> {
+    pub(super) fn new() -> Self {
+        Self(Mutex::new(Some(Vec::new())))
+    }
+
+    /// Adds an actor group. Returns `false` if the parent is already ending.
+    pub(super) fn add(&self, group: &Arc<Shared<S>>) -> bool {
+        let mut groups = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let Some(groups) = &mut *groups else { return false };
+        groups.retain(|group| !group.lifecycle.has_ended());
+        groups.push(group.clone());
+        true
+    }
+
+    /// Stops all of them at the same time, so that one that hangs does not use up the time of the others.
+    pub(super) async fn stop(&self, parent: &Lifecycle) {
+        let groups = self.0.lock().unwrap_or_else(PoisonError::into_inner).take().unwrap_or_default();
+        groups.iter().rev().for_each(|group| group.ask_to_stop(false));
+        for group in groups.into_iter().rev() {
+            if either(group.lifecycle.ended(), parent.until_asked_at_once()).await.is_err() {
+                group.ask_to_stop(true);
+                group.lifecycle.ended().await;
+            }
+        }
+    }
+}

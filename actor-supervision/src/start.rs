@@ -1,0 +1,71 @@
+//! Starts a supervisor.
+
+use std::{mem, sync::Arc};
+
+use actor_core::{DescribeSupervisor, Exit, ExitReason, RestartableActor, SpawnOptions};
+
+use crate::{
+    builder::SupervisorBuilder,
+    child::Child,
+    engine::{Engine, Plan},
+    error::StartError,
+    supervisor::{SupervisionSystem, Supervisor},
+    tree::Tree,
+};
+
+impl<S: SupervisionSystem> SupervisorBuilder<S> {
+    /// Starts the supervisor and its children in order, and waits until all of them have started.
+    ///
+    /// # Errors
+    /// Returns the child that could not start and the reason, or the name that two children share. Children that had
+    /// already started are stopped. If the node is shutting down or has shut down, no child is started, and the reason
+    /// says so ([`SystemError::ShuttingDown`](actor_core::SystemError::ShuttingDown) in words).
+    ///
+    /// # Cancel safety
+    /// If the future is dropped early, no child keeps running.
+    pub async fn start(mut self, system: &S) -> Result<Tree<S>, StartError> {
+        let Self { is_below, strategy, .. } = self;
+        let options = SpawnOptions::new();
+        let options = if is_below { options.supervised() } else { options };
+        let options = if self.is_open_to_peers { options } else { options.local_only() };
+        let children = mem::take(&mut self.children);
+        let mut engine = Engine::new(system, self);
+        let actor = RestartableActor::of(system, Supervisor::new(engine.shared.clone()), options);
+        let tree = Tree { shared: engine.shared.clone(), actor: actor.actor_ref() };
+        engine.own_actor = Some(Box::new(actor));
+        tree.shared.shown.is(tree.actor.id().to_string(), format!("{strategy:?}"));
+        if let Some(statistics) = system.statistics().filter(|_| !is_below) {
+            let described: Arc<dyn DescribeSupervisor> = tree.shared.clone();
+            statistics.supervisors().add(Arc::downgrade(&described));
+        }
+        engine.launch(OneByOne(children)).await.map(|()| tree)
+    }
+}
+
+/// Each child has started before the next one is made.
+struct OneByOne<S>(Vec<Child<S>>);
+
+impl<S: SupervisionSystem> Plan<S> for OneByOne<S> {
+    const ENDS_TOGETHER: bool = false;
+
+    fn name(&self) -> &str {
+        ""
+    }
+
+    async fn start(&mut self, engine: &mut Engine<S>) -> Result<(), StartError> {
+        for child in mem::take(&mut self.0) {
+            let name = child.name.clone();
+            if engine.shared.lifecycle.asked_to_stop().is_some() {
+                return Err(StartError::new(&name, ExitReason::new(Exit::Shutdown, "it was stopped")));
+            }
+            let twice = |_| StartError::new(&name, ExitReason::new(Exit::StartFailed, "two children have this name"));
+            let key = engine.insert(child).map_err(twice)?;
+            engine.start_child(key).await.map_err(|reason| StartError::new(&name, reason))?;
+        }
+        Ok(())
+    }
+
+    async fn stop(self, engine: &mut Engine<S>, _: &ExitReason) {
+        engine.remove_all(&ExitReason::new(Exit::Shutdown, "its supervisor has ended")).await;
+    }
+}
