@@ -124,7 +124,9 @@ fn parse(id: &str) -> Result<ActorId, Answer> {
 
 fn system_error(failed: &SystemError) -> Answer {
     let status = match failed {
-        SystemError::UnknownActor { .. } | SystemError::UnknownNode { .. } => StatusCode::NOT_FOUND,
+        SystemError::UnknownActor { .. } | SystemError::WrongNode { .. } | SystemError::UnknownNode { .. } => {
+            StatusCode::NOT_FOUND
+        }
         SystemError::Unauthorized { .. } => StatusCode::FORBIDDEN,
         _ => StatusCode::BAD_GATEWAY,
     };

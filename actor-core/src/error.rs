@@ -104,9 +104,12 @@ impl SystemFailure for SystemError {
 #[non_exhaustive]
 pub enum SystemError {
     /// The actor has ended, or never existed. Not executed.
-    #[error("no actor {actor}{}", unless_said(.actor))]
+    #[error(
+        "no actor {actor}: it has ended or never existed (an actor ends once the last reference to it was dropped, unless \
+         `retain` or `register` keeps it)"
+    )]
     UnknownActor {
-        /// The id that was called, as printed. If the reason is a different one, it follows after `: `.
+        /// The id that was called, as printed.
         actor: Box<str>,
     },
     /// The actor has no method of this name. Not executed.
@@ -321,6 +324,14 @@ pub enum SystemError {
         /// `Unknown`, unless the service tells whether the method ran.
         outcome: Outcome,
     },
+    /// The actor may exist, but it does not run on the node that was asked. Not executed.
+    #[error("no actor {actor} of this node: {why}")]
+    WrongNode {
+        /// The actor's id, as printed.
+        actor: Box<str>,
+        /// What the node knows of the actor's place.
+        why: Box<str>,
+    },
 }
 
 impl SystemError {
@@ -330,6 +341,7 @@ impl SystemError {
         matches!(
             self,
             Self::UnknownActor { .. }
+                | Self::WrongNode { .. }
                 | Self::ActorStopped { .. }
                 | Self::Connect { .. }
                 | Self::Network(_)
@@ -355,6 +367,7 @@ impl SystemError {
             | Self::StartFailed { .. } => Outcome::Executed,
             // No catch-all: a new variant has to state its outcome.
             Self::UnknownActor { .. }
+            | Self::WrongNode { .. }
             | Self::UnknownMethod { .. }
             | Self::SignatureMismatch { .. }
             | Self::BadArguments { .. }
@@ -389,11 +402,6 @@ impl SystemError {
         }
         if self.outcome() == Outcome::NotExecuted { Self::Opaque { text: self.to_string().into() } } else { self }
     }
-}
-
-/// Returns the usual reason for an unknown actor, unless `actor` already contains another one.
-fn unless_said(actor: &str) -> &'static str {
-    if actor.contains(": ") { "" } else { ": it has ended or never existed" }
 }
 
 fn bad_address(address: &str, why: &str) -> String {
@@ -492,6 +500,7 @@ mod tests {
             // These carry their outcome, too.
             ("Storage", NotExecuted),
             ("Service", NotExecuted),
+            ("WrongNode", NotExecuted),
         ];
         // A variant is encoded as its position and its fields, and zeros are valid fields of all types that occur.
         let variant = |position: usize| {
@@ -532,9 +541,10 @@ mod tests {
 
     #[test]
     fn what_an_error_says_of_an_actor_or_address_is_the_reason_it_was_given() {
-        let text = |actor: &str| SystemError::UnknownActor { actor: actor.into() }.to_string();
-        assert_eq!(text("1.2"), "no actor 1.2: it has ended or never existed");
-        assert_eq!(text("1.2 of this node: it is elsewhere"), "no actor 1.2 of this node: it is elsewhere");
+        let unknown = SystemError::UnknownActor { actor: "1.2".into() };
+        assert!(unknown.to_string().starts_with("no actor 1.2: it has ended or never existed"));
+        let elsewhere = SystemError::WrongNode { actor: "1.2".into(), why: "it is elsewhere".into() };
+        assert_eq!(elsewhere.to_string(), "no actor 1.2 of this node: it is elsewhere");
         let text =
             |address: &str| SystemError::BadAddress { address: address.into(), why: "too far".into() }.to_string();
         assert_eq!(text("moon://1"), "`moon://1` is not an address this node can use: too far");

@@ -489,7 +489,7 @@ where
 {
     async fn activate(self: Arc<Self>, actor: Local<A>) -> Result<A, SystemError> {
         let has_moved =
-            || SystemError::UnknownActor { actor: format!("{}: it has moved to another node", self.id).into() };
+            || SystemError::WrongNode { actor: self.id.to_string().into(), why: "it has moved to another node".into() };
         if !self.presence.is_here() {
             return Err(has_moved());
         }

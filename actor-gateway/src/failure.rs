@@ -73,7 +73,9 @@ impl Failure {
     pub(crate) fn of_system(error: &SystemError) -> Self {
         let outcome = error.outcome();
         let code = match error {
-            SystemError::UnknownActor { .. } | SystemError::UnknownName { .. } => Code::NotFound,
+            SystemError::UnknownActor { .. } | SystemError::WrongNode { .. } | SystemError::UnknownName { .. } => {
+                Code::NotFound
+            }
             SystemError::UnknownMethod { .. } => Code::Unimplemented,
             SystemError::BadArguments { .. } | SystemError::Unencodable { .. } => Code::InvalidArgument,
             SystemError::Unauthorized { .. } => Code::PermissionDenied,

@@ -295,10 +295,10 @@ async fn a_call_of_an_actor_that_ended_without_references_says_so() {
     let by_id: ActorRef<Session> = client.resolve(session.id()).unwrap();
     drop(session);
     let ended = system(by_id.user().await);
-    assert!(matches!(ended, SystemError::UnknownActor { .. }), "{ended:?}");
+    assert_eq!(ended, SystemError::UnknownActor { actor: by_id.id().to_string().into() });
     assert!(ended.to_string().contains("last reference to it was dropped"), "{ended}");
     let stopped = door.login("Ada".into()).await.unwrap();
     assert_eq!(stopped.stop().await, Terminated::Stopped);
     let ended = system(stopped.user().await);
-    assert!(ended.to_string().ends_with("it has ended or never existed"), "{ended}");
+    assert!(ended.to_string().contains("it has ended or never existed"), "{ended}");
 }

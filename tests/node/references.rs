@@ -282,7 +282,7 @@ async fn names_are_unique_on_a_node_until_their_actor_ends() {
     // An actor of another node cannot be registered here.
     let elsewhere = client.spawn(Worker::default());
     for error in [server.register("worker", &elsewhere).unwrap_err(), server.retain(&elsewhere).unwrap_err()] {
-        assert!(matches!(error, SystemError::UnknownActor { .. }), "{error:?}");
+        assert!(matches!(error, SystemError::WrongNode { .. }), "{error:?}");
         assert!(
             error.to_string().ends_with(&format!("of this node: it lives on node {}", elsewhere.id().node())),
             "{error}"

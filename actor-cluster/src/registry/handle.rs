@@ -74,7 +74,7 @@ impl Registry {
     /// Adds an actor of this node to a group. Joins are counted: call [`leave`](Self::leave) once for each.
     ///
     /// # Errors
-    /// [`SystemError::UnknownActor`] for an actor of another node, or one that has ended; [`SystemError::Overloaded`]
+    /// [`SystemError::WrongNode`] for an actor of another node; [`SystemError::UnknownActor`] if it has ended; [`SystemError::Overloaded`]
     /// beyond 65,536 entries of this node, and for keys above 255 bytes; [`SystemError::ShuttingDown`] after the node
     /// has left the cluster.
     pub fn join<A: Callable<System = Node> + ?Sized>(
@@ -258,8 +258,8 @@ impl Registry {
         let id = *actor.id();
         // If several nodes run in one process, a local actor may belong to another node.
         if !actor.is_local() || id.node() != self.node.id() {
-            let actor = format!("{id} of this node: it lives on node {}, and must be registered there", id.node());
-            return Err(SystemError::UnknownActor { actor: actor.into() });
+            let why = format!("it lives on node {}, and must be registered there", id.node());
+            return Err(SystemError::WrongNode { actor: id.to_string().into(), why: why.into() });
         }
         if key.len() > NAME_LENGTH_MAX {
             let what = format!("the key has {} bytes, and the limit is {NAME_LENGTH_MAX}", key.len());

@@ -93,7 +93,7 @@ async fn a_group_has_those_that_have_joined_as_often_as_they_have() {
     let remote: ActorRef<Listener> = nodes[0].resolve(second.id()).unwrap();
     for actor in [&remote, &second] {
         let error = a.join(&CROWD, actor).unwrap_err();
-        assert!(matches!(error, SystemError::UnknownActor { .. }), "{error:?}");
+        assert!(matches!(error, SystemError::WrongNode { .. }), "{error:?}");
         let (id, node) = (second.id(), nodes[1].id());
         let expected = format!("no actor {id} of this node: it lives on node {node}, and must be registered there");
         assert_eq!(error.to_string(), expected);

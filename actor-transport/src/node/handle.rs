@@ -111,7 +111,7 @@ impl Node {
     /// Keeps a local actor alive until it is stopped or [released](Self::release), or the node closes.
     ///
     /// # Errors
-    /// [`SystemError::UnknownActor`] if the actor does not run on this node, or has ended.
+    /// [`SystemError::WrongNode`] for an actor of another node; [`SystemError::UnknownActor`] if it has ended.
     ///
     #[cfg_attr(not(doctest), doc = include_str!("../examples/retain.md"))]
     pub fn retain<A: Callable<System = Self> + ?Sized>(&self, actor: &ActorRef<A>) -> Result<(), SystemError> {
@@ -131,7 +131,7 @@ impl Node {
     ///
     /// # Errors
     /// - [`SystemError::NameTaken`] if another actor has the name.
-    /// - [`SystemError::UnknownActor`] if the actor does not run on this node, or has ended.
+    /// - [`SystemError::WrongNode`] for an actor of another node; [`SystemError::UnknownActor`] if it has ended.
     ///
     #[cfg_attr(not(doctest), doc = include_str!("../examples/register.md"))]
     pub fn register<A: Callable<System = Self> + ?Sized>(
@@ -287,8 +287,8 @@ impl Inner {
 
     fn own(&self, id: &ActorId) -> Result<AnyLocal<Node>, SystemError> {
         if id.node() != self.id {
-            let actor = format!("{id} of this node: it lives on node {}", id.node());
-            return Err(SystemError::UnknownActor { actor: actor.into() });
+            let why = format!("it lives on node {}", id.node());
+            return Err(SystemError::WrongNode { actor: id.to_string().into(), why: why.into() });
         }
         self.local(id)
     }

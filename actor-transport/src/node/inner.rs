@@ -61,7 +61,7 @@ impl Inner {
     /// Returns the local actor with this id.
     pub(super) fn local(&self, id: &ActorId) -> Result<AnyLocal<Node>, SystemError> {
         let actor = if id.node() == self.id { self.actors.get(id.instance()) } else { None };
-        actor.ok_or_else(|| self.unknown_actor(id))
+        actor.ok_or_else(|| SystemError::UnknownActor { actor: id.to_string().into() })
     }
 
     /// Returns the actor for a new reference, or `None` if it is not a local one. `protocol` and `type_name` are the
@@ -79,12 +79,6 @@ impl Inner {
             return self.local(id).map(Some);
         }
         if self.peers.knows(id.node()) { Ok(None) } else { Err(SystemError::UnknownNode { node: id.node() }) }
-    }
-
-    pub(super) fn unknown_actor(&self, id: &ActorId) -> SystemError {
-        let why = if id.node() == self.id { self.actors.why_unknown(id.instance()) } else { None };
-        let actor = why.map_or_else(|| id.to_string(), |why| format!("{id}: {why}"));
-        SystemError::UnknownActor { actor: actor.into() }
     }
 
     /// Returns the context for references in data that this node decodes.

@@ -364,10 +364,8 @@ impl Serving {
         if let Some(actor) = self.actors.get(&instance).and_then(WeakAnyLocal::upgrade) {
             return Ok(actor);
         }
-        let Some(actor) = self.inner.actors.get(instance) else {
-            self.actors.remove(&instance);
-            return Err(self.inner.unknown_actor(&ActorId::new(self.inner.id, instance)));
-        };
+        self.actors.remove(&instance);
+        let actor = self.inner.local(&ActorId::new(self.inner.id, instance))?;
         if actor.is_local_only() {
             let why = format!("actor {} is closed to other nodes", ActorId::new(self.inner.id, instance)).into();
             return Err(SystemError::Unauthorized { why });

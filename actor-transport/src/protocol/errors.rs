@@ -46,6 +46,7 @@ fn clipped(mut error: SystemError) -> SystemError {
         }
         E::Connect { address: first, why: second }
         | E::WrongType { actor: first, expected: second }
+        | E::WrongNode { actor: first, why: second }
         | E::BadAddress { address: first, why: second }
         | E::UnknownConstructor { constructor: first, why: second, .. }
         | E::Storage { actor: first, why: second, .. }

@@ -27,7 +27,7 @@ pub(crate) fn is_name(name: &str) -> bool {
 /// Returns the error of a node that neither hosts an entity's type, nor knows a node that does.
 pub(crate) fn not_hosted(id: &EntityId) -> SystemError {
     let why = "no node that is known here hosts its type; call `NodeBuilder::entities` on one, and connect to it";
-    SystemError::UnknownActor { actor: format!("{id}: {why}").into() }
+    SystemError::WrongNode { actor: id.to_string().into(), why: why.into() }
 }
 
 /// Returns the entity with this name.

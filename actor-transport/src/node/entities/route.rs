@@ -57,7 +57,7 @@ impl Route {
             }
             node = found.node();
         }
-        Err(SystemError::UnknownActor { actor: format!("{}: it is moving to another node", self.id).into() })
+        Err(SystemError::WrongNode { actor: self.id.to_string().into(), why: "it is moving to another node".into() })
     }
 
     fn first_to_ask(&self, inner: &Inner) -> Result<NodeId, SystemError> {

@@ -5,7 +5,7 @@ use std::{
     collections::{BTreeMap, HashMap, VecDeque},
     hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hasher},
     sync::{
-        Mutex, MutexGuard, OnceLock,
+        Mutex, MutexGuard,
         atomic::{AtomicU64, Ordering},
     },
     thread,
@@ -25,8 +25,6 @@ const BLOCK: u64 = 64;
 const STEP: usize = 256;
 /// Number of actors in each part whose memory waits to be freed.
 const ENDED_MAX: usize = 64;
-/// Number of remembered actors that ended because their last reference was dropped.
-const UNREFERENCED: usize = 1024;
 
 /// Holds a weak reference to every actor that is ready.
 pub(crate) struct Actors<S: ActorSystem> {
@@ -37,9 +35,6 @@ pub(crate) struct Actors<S: ActorSystem> {
     next_block: AtomicU64,
     /// Notified when a part becomes empty, for tasks that wait until no actors are left.
     emptied: Notify,
-    /// The latest actors that ended because their last reference was dropped. An actor's position is its instance
-    /// number modulo the length.
-    unreferenced: OnceLock<Box<[AtomicU64]>>,
 }
 
 /// Alone on its cache line, because one thread writes to it.
@@ -69,7 +64,6 @@ impl<S: ActorSystem> Actors<S> {
             next: Default::default(),
             next_block: AtomicU64::new(0),
             emptied: Notify::new(),
-            unreferenced: OnceLock::new(),
         }
     }
 
@@ -123,31 +117,13 @@ impl<S: ActorSystem> Actors<S> {
     pub(crate) fn remove(&self, instance: u64) {
         let mut part = self.part(instance);
         let Some(removed) = part.actors.remove(&instance) else { return };
-        let (is_unreferenced, is_empty) = (removed.is_gone(), part.actors.is_empty());
+        let is_empty = part.actors.is_empty();
         if part.ended.len() < ENDED_MAX {
             part.ended.push_back(removed);
         }
         drop(part);
-        if is_unreferenced {
-            self.note_unreferenced(instance);
-        }
         if is_empty {
             self.emptied.notify_waiters();
-        }
-    }
-
-    /// Returns why there is no such actor, if that is known.
-    pub(crate) fn why_unknown(&self, instance: u64) -> Option<&'static str> {
-        let last = self.unreferenced.get()?.get(instance as usize % UNREFERENCED)?.load(Ordering::Relaxed);
-        (last == instance).then_some(
-            "it ended when the last reference to it was dropped; `retain` or `register` keeps an actor without references",
-        )
-    }
-
-    fn note_unreferenced(&self, instance: u64) {
-        let unreferenced = self.unreferenced.get_or_init(|| (0..UNREFERENCED).map(|_| AtomicU64::new(0)).collect());
-        if let Some(last) = unreferenced.get(instance as usize % UNREFERENCED) {
-            last.store(instance, Ordering::Relaxed);
         }
     }
 
