@@ -3,32 +3,29 @@
 use std::{
     fmt,
     pin::Pin,
-    sync::Arc,
-    task::{Context as TaskContext, Poll, Waker, ready},
+    task::{Context as TaskContext, Poll, ready},
     time::{Duration, Instant},
 };
 
 use tokio::task::coop;
-use tracing::{Instrument, Span};
+use tracing::Span;
 
 use crate::{
-    ActorSystem, Arguments, BoxFuture, CallError, CallResult, CallScope, CallSide, Callable, CancelToken, Delegated,
-    FailureOf, IdOf, InvocationEncoder, Local, Method, MethodInfo, MethodTypes, Outcome, RemoteCall, Reply,
-    RequirementOf, SystemError, SystemFailure, Target, ThrownOf, TraceParent, ValueOf,
-    call_parts::{CallParts, Opened},
+    ActorSystem, Arguments, BoxFuture, CallError, CallResult, CallScope, CallSide, Callable, Delegated, FailureOf,
+    IdOf, InvocationEncoder, Local, Method, MethodInfo, MethodTypes, Outcome, RemoteCall, Reply, RequirementOf,
+    Settings, SystemError, SystemFailure, Target, ThrownOf, TraceParent,
+    call_parts::Opened,
     clock::{FOR_EVER, now},
-    deadline::{Expiry, poll_expired},
     delegated::ReplySource,
     enqueue::{EnqueueMode, Tried},
     error::system_error,
     future::now_or_never,
     metadata::Metadata,
-    method::ReplyCellOf,
-    reply_cell::{ReplyReceiver, Waited},
+    queued_call::QueuedCall,
     result_to::Receiver,
-    spans::{caller_span, note_reply, note_returned},
+    spans::{caller_span, in_span, note_reply, note_returned},
     surroundings::{current_metadata, current_trace, has_metadata, has_own_budget, has_trace_or_metadata, may_go_on},
-    system::{Enqueued, Job, Ticket},
+    system::{Enqueued, Job},
     trace::spans_are_wanted,
     yielding::may_exceed_budget,
 };
@@ -168,15 +165,10 @@ impl CallOptions {
     }
 
     /// Opens a call that waits in a mailbox of this process.
-    fn open_queued<S: ActorSystem>(
-        &mut self,
-        system: &S,
-        method: &'static MethodInfo,
-        answer: Arc<dyn ReplyReceiver>,
-    ) -> Result<Box<CallParts>, SystemError> {
+    fn open_queued<S: ActorSystem>(&mut self, system: &S, method: &'static MethodInfo) -> Result<Opened, SystemError> {
         note_flow(system, method);
         self.allow_for_streams(system, method);
-        Ok(CallParts::of_call(answer, self.open(system)?))
+        self.open(system)
     }
 
     /// A method that takes a stream runs for as long as the stream does, so the default timeout is not for it.
@@ -219,6 +211,27 @@ impl CallOptions {
         has_metadata() || self.extras.is_some() && self.own_metadata().is_some()
     }
 
+    /// Begins the span of a call or message to another node. `None` if no subscriber wants it.
+    #[inline]
+    pub(crate) fn span(
+        &mut self,
+        settings: &Settings,
+        method: &'static MethodInfo,
+        actor: &dyn fmt::Display,
+    ) -> Option<Span> {
+        let mut trace = self.extras.as_ref().and_then(|extras| extras.trace);
+        let span = caller_span(settings, method, actor, &mut trace);
+        if span.is_some() {
+            self.extras.get_or_insert_default().trace = trace;
+        }
+        span
+    }
+
+    /// Returns the time that a remote call has left to start again locally.
+    fn time_to_retry(&mut self) -> Option<Duration> {
+        self.extras.as_mut()?.retry_until.take()?.checked_duration_since(now()).filter(|left| !left.is_zero())
+    }
+
     fn own_metadata(&self) -> Option<&Metadata> {
         self.extras.as_ref().map(|extras| &extras.metadata).filter(|metadata| !metadata.is_empty())
     }
@@ -244,18 +257,6 @@ pub(crate) enum CallStage {
     Begun,
     /// The result is known, but the task yields before it returns it.
     Over,
-}
-
-struct QueuedCall<'a, M: Method<A>, A: ?Sized + Callable> {
-    cell: Arc<ReplyCellOf<M, A>>,
-    target: &'a Target<A>,
-    /// `None` once the method runs.
-    ticket: Option<Ticket<A>>,
-    deadline: Option<Instant>,
-    timeout: Duration,
-    expiry: Expiry,
-    /// Ends what a method waits for that has delegated its reply. Other methods always complete.
-    cancel: Option<CancelToken>,
 }
 
 /// Nothing in it is structurally pinned.
@@ -317,31 +318,26 @@ impl<'a, M: Method<A>, A: ?Sized + Callable> Call<'a, M, A> {
         Poll::Pending
     }
 
-    fn queue(&mut self, local: &Local<A>, cx: &mut TaskContext<'_>) -> Poll<CallResult<M, A>> {
+    fn queue(&mut self, local: &'a Local<A>, cx: &mut TaskContext<'_>) -> Poll<CallResult<M, A>> {
         let Some(args) = self.args.take() else { return Poll::Pending };
-        let cell = Arc::new(ReplyCellOf::<M, A>::new());
-        let call = match self.options.open_queued(self.target.system(), M::INFO, cell.clone()) {
-            Ok(mut call) => {
-                call.cancel = if M::DELEGATES { Some(CancelToken::new()) } else { None };
-                call
-            }
+        let opened = match self.options.open_queued(self.target.system(), M::INFO) {
+            Ok(opened) => opened,
             Err(error) => return failed::<M, A>(self.target, error),
         };
-        let (deadline, timeout, cancel) = (call.deadline, call.timeout, call.cancel.clone());
-        let job = Job::invoke::<M>(args, Receiver::Caller(cell.clone()), Some(call));
-        let ticket = match local.0.enqueue(job.into(), EnqueueMode::INLINE) {
-            Ok(Enqueued::Started) => None,
-            Ok(Enqueued::Waiting(ticket)) => Some(ticket),
+        let (mut queued, call) = QueuedCall::new(&*local.0, opened, M::DELEGATES);
+        let job = Job::invoke::<M>(args, Receiver::Caller(queued.cell.clone()), Some(call));
+        match local.0.enqueue(job.into(), EnqueueMode::INLINE) {
+            Ok(Enqueued::Started) => {}
+            Ok(Enqueued::Waiting(ticket)) => queued.ticket = Some(ticket),
             Err(refused) => return failed::<M, A>(self.target, refused.error),
-        };
-        let queued = QueuedCall::<M, A> { cell, target: self.target, ticket, deadline, timeout, expiry: None, cancel };
-        self.reply = Some(Box::pin(queued));
+        }
+        self.reply = Some(queued.pinned());
         self.poll_waiting(cx)
     }
 
     fn remote(&mut self, cx: &mut TaskContext<'_>) -> Poll<CallResult<M, A>> {
         self.options.allow_for_streams(self.target.system(), M::INFO);
-        let span = self.span();
+        let span = self.options.span(self.target.system().settings(), M::INFO, self.target.id());
         let system = self.target.system();
         let Some(args) = &self.args else { return Poll::Pending };
         let opened = match self.options.open(system) {
@@ -365,27 +361,10 @@ impl<'a, M: Method<A>, A: ?Sized + Callable> Call<'a, M, A> {
             Box::pin(replying)
         };
         self.reply = Some(match span {
-            Some(span) => Box::pin(async move { replying.await.inspect_err(note_reply) }.instrument(span)),
+            Some(span) => in_span(replying, span, note_reply),
             None => replying,
         });
         self.poll_waiting(cx)
-    }
-
-    /// Begins the span of a call or message to another node. `None` if no subscriber wants it.
-    pub(crate) fn span(&mut self) -> Option<Span> {
-        let mut trace = self.options.extras.as_ref().and_then(|extras| extras.trace);
-        let span = caller_span(self.target.system().settings(), M::INFO, self.target.id(), &mut trace);
-        if span.is_some() {
-            self.options.extras.get_or_insert_default().trace = trace;
-        }
-        span
-    }
-
-    /// Returns the time that a remote call has left, if its actor has moved to this system meanwhile.
-    fn time_left_here(&mut self) -> Option<Duration> {
-        let deadline = self.options.extras.as_mut()?.retry_until.take()?;
-        self.target.as_local()?;
-        deadline.checked_duration_since(now()).filter(|left| !left.is_zero())
     }
 
     /// Polls a call that has begun.
@@ -395,7 +374,8 @@ impl<'a, M: Method<A>, A: ?Sized + Callable> Call<'a, M, A> {
         let result = ready!(reply.as_mut().poll(cx));
         self.reply = None;
         if matches!(&result, Err(CallError::System(error)) if error.outcome() == Outcome::NotExecuted)
-            && let Some(left) = self.time_left_here()
+            && self.target.as_local().is_some()
+            && let Some(left) = self.options.time_to_retry()
         {
             self.options.timeout = Some(left);
             return self.start(cx);
@@ -440,15 +420,23 @@ fn has_failed<M: Method<A>, A: ?Sized + Callable>(
     target: &Target<A>,
     error: CallError<ThrownOf<M, A>, FailureOf<A>>,
 ) -> Poll<CallResult<M, A>> {
-    if let Some(statistics) = target.system().statistics() {
-        let side = if target.as_local().is_some() { CallSide::Callee } else { CallSide::Caller };
-        let is_own = matches!(error, CallError::Actor(_));
-        statistics.failed(M::INFO, side, target.id(), is_own, &|| match &error {
-            CallError::Actor(_) => format!("an error of type {}", std::any::type_name::<ThrownOf<M, A>>()),
-            CallError::System(error) => error.to_string(),
-        });
-    }
+    count_failure(target.system(), target.id(), M::INFO, target.as_local().is_some(), &error);
     Poll::Ready(Err(error))
+}
+
+fn count_failure<S: ActorSystem, E>(
+    system: &S,
+    actor: &S::ActorId,
+    method: &'static MethodInfo,
+    is_local: bool,
+    error: &CallError<E, S::Error>,
+) {
+    let Some(statistics) = system.statistics() else { return };
+    let side = if is_local { CallSide::Callee } else { CallSide::Caller };
+    statistics.failed(method, side, actor, matches!(error, CallError::Actor(_)), &|| match error {
+        CallError::Actor(_) => format!("an error of type {}", std::any::type_name::<E>()),
+        CallError::System(error) => error.to_string(),
+    });
 }
 
 /// Returns `true` if this task may continue without yielding. A loop of calls that never wait must let other tasks of
@@ -475,63 +463,6 @@ pub fn has_budget(cx: &mut TaskContext<'_>) -> bool {
         }
         Poll::Pending => false,
     }
-}
-
-impl<M: Method<A>, A: ?Sized + Callable> Future for QueuedCall<'_, M, A> {
-    type Output = CallResult<M, A>;
-
-    fn poll(mut self: Pin<&mut Self>, cx: &mut TaskContext<'_>) -> Poll<CallResult<M, A>> {
-        if let Poll::Ready(result) = self.cell.poll(cx.waker()) {
-            return Poll::Ready(result);
-        }
-        let Some(deadline) = self.deadline else { return Poll::Pending };
-        // A no-op waker means that the calling method is polled for the first time. If it has to wait, it is polled
-        // again with a waker of its own.
-        if cx.waker().will_wake(Waker::noop()) {
-            return Poll::Pending;
-        }
-        let target = self.target;
-        ready!(poll_expired(&mut self.expiry, target.system(), deadline, cx));
-        let outcome = match self.abandon() {
-            Waited::NeverBegan => Outcome::NotExecuted,
-            Waited::Running => Outcome::Unknown,
-            Waited::Done(result) => return Poll::Ready(result),
-        };
-        Poll::Ready(Err(CallError::System(SystemError::Deadline { after: self.timeout, outcome }.into())))
-    }
-}
-
-impl<M: Method<A>, A: ?Sized + Callable> QueuedCall<'_, M, A> {
-    /// Gives up waiting. A call that has not begun is removed from the mailbox, and its arguments are dropped.
-    fn abandon(&mut self) -> Waited<ValueOf<M, A>, ThrownOf<M, A>, FailureOf<A>> {
-        let waited = self.cell.abandon(&|| late_reply(self.target.system()));
-        if let Some(cancel) = self.cancel.take() {
-            cancel.cancel();
-        }
-        if matches!(waited, Waited::NeverBegan)
-            && let (Some(ticket), Some(local)) = (self.ticket.take(), self.target.as_local())
-        {
-            ticket.withdraw(local);
-        }
-        waited
-    }
-}
-
-impl<M: Method<A>, A: ?Sized + Callable> Drop for QueuedCall<'_, M, A> {
-    fn drop(&mut self) {
-        self.abandon();
-    }
-}
-
-/// Returns a function that counts a reply which comes when its caller has gone.
-fn late_reply<S: ActorSystem>(system: &S) -> Option<Box<dyn FnOnce() + Send>> {
-    system.statistics()?;
-    let system = system.unguarded();
-    Some(Box::new(move || {
-        if let Some(statistics) = system.statistics() {
-            statistics.late_reply();
-        }
-    }))
 }
 
 /// Records an invocation in the order that [`InvocationEncoder`] specifies.

@@ -1,17 +1,18 @@
 //! One-way messages: calls without a reply.
 
 use std::{
+    borrow::Borrow,
     fmt, mem,
     pin::Pin,
     task::{Context as TaskContext, Poll, ready},
     time::{Duration, Instant},
 };
 
-use tracing::Instrument;
+use tracing::Span;
 
 use crate::{
-    ActorSystem, BoxFuture, Call, Callable, DeadLetter, FailureOf, Method, MethodTypes, Outcome, RemoteCall,
-    SystemError, Target,
+    ActorSystem, BoxFuture, Call, Callable, DeadLetter, FailureOf, Method, MethodInfo, MethodTypes, Outcome,
+    RemoteCall, SystemError, Target,
     call::{CallStage, has_budget, note_flow, record},
     call_parts::CallParts,
     deadline::{Expiry, poll_expired},
@@ -19,7 +20,7 @@ use crate::{
     error::system_error,
     future::now_or_never,
     result_to::Receiver,
-    spans::{note_failure, note_returned},
+    spans::{in_span, note_failure, note_returned},
     surroundings::in_method,
     system::{Enqueued, Envelope, Job, Ticket, report},
 };
@@ -54,7 +55,7 @@ enum CastStage<'a, A: ?Sized + Callable> {
 /// A message that waits for room in the mailbox.
 struct WaitingCast<'a, A: ?Sized + Callable> {
     target: &'a Target<A>,
-    ticket: Ticket<A>,
+    ticket: Ticket<A::System>,
     deadline: Option<Instant>,
     timeout: Duration,
     expiry: Expiry,
@@ -141,7 +142,7 @@ fn start<'a, M: Method<A>, A: ?Sized + Callable>(
         return if in_method {
             send(call).map(|()| None)
         } else {
-            Ok(Some(CastStage::Remote(Box::pin(remote::<M, A>(call)))))
+            Ok(RemoteMessage::of(call)?.map(|message| CastStage::Remote(message.cast(target.system(), target.id()))))
         };
     };
     if const { !M::INFO.is_async() } && !call.options.has_metadata() {
@@ -203,7 +204,11 @@ pub(crate) fn send<M: Method<A>, A: ?Sized + Callable>(call: Call<'_, M, A>) -> 
 /// Sends a message that needs a job of its own, or goes to another node.
 #[inline(never)]
 fn send_job<M: Method<A>, A: ?Sized + Callable>(mut call: Call<'_, M, A>) -> Result<(), FailureOf<A>> {
-    let Some(local) = call.target.as_local() else { return send_remote(call) };
+    let target = call.target;
+    let Some(local) = target.as_local() else {
+        let Some(message) = RemoteMessage::of(call)? else { return Ok(()) };
+        return message.send(target.system(), target.id());
+    };
     let Some(args) = call.args.take() else { return Ok(()) };
     let parts = if call.options.is_bare() {
         None
@@ -225,13 +230,13 @@ fn when_full() -> WhenFull {
 impl<A: ?Sized + Callable> WaitingCast<'_, A> {
     fn poll(&mut self, cx: &mut TaskContext<'_>) -> Poll<Result<(), SystemError>> {
         let Some(local) = self.target.as_local() else { return Poll::Ready(Ok(())) };
-        if self.ticket.poll_admitted(local, cx.waker()).is_ready() {
+        if self.ticket.poll_admitted(&*local.0, cx.waker()).is_ready() {
             self.admitted = true;
             return Poll::Ready(Ok(()));
         }
         let Some(deadline) = self.deadline else { return Poll::Pending };
         ready!(poll_expired(&mut self.expiry, self.target.system(), deadline, cx));
-        Poll::Ready(if self.ticket.withdraw(local) {
+        Poll::Ready(if self.ticket.withdraw(&*local.0) {
             Err(SystemError::Deadline { after: self.timeout, outcome: Outcome::NotExecuted })
         } else {
             self.admitted = true;
@@ -245,55 +250,57 @@ impl<A: ?Sized + Callable> Drop for WaitingCast<'_, A> {
         if !self.admitted
             && let Some(local) = self.target.as_local()
         {
-            self.ticket.withdraw(local);
+            self.ticket.withdraw(&*local.0);
         }
     }
 }
 
-/// Sends to a remote actor, and waits until the message is handed over.
-async fn remote<M: Method<A>, A: ?Sized + Callable>(mut call: Call<'_, M, A>) -> Result<(), FailureOf<A>> {
-    let span = call.span();
-    let Call { target, args, options, .. } = call;
-    let Some(args) = args else { return Ok(()) };
-    let system = target.system();
-    let remote = RemoteCall::of(options.open_one_way(system)?, MethodTypes::of_method::<A, M>());
-    let encoder = record::<M, A>(target, &args)?;
-    let sending = system.remote_call_void(target.id(), M::INFO, encoder, remote);
-    match span {
-        Some(span) => async { sending.await.inspect_err(note_failure) }.instrument(span).await,
-        None => sending.await,
-    }
+/// An encoded message to a remote actor.
+struct RemoteMessage<S: ActorSystem> {
+    method: &'static MethodInfo,
+    encoder: S::Encoder,
+    call: RemoteCall,
+    span: Option<Span>,
+    /// The arguments keep alive the actors that they refer to.
+    args: Option<Box<dyn Send>>,
 }
 
-/// Sends to a remote actor without waiting. A message that cannot leave at once waits in the system's own queue, which
-/// has a limit. If it fails there, it becomes a dead letter.
-fn send_remote<M: Method<A>, A: ?Sized + Callable>(mut call: Call<'_, M, A>) -> Result<(), FailureOf<A>> {
-    let span = call.span();
-    let Call { target, args, options, .. } = call;
-    let Some(args) = args else { return Ok(()) };
-    let system = target.system();
-    let remote = RemoteCall::of(options.open_one_way(system)?, MethodTypes::of_method::<A, M>());
-    let encoder = record::<M, A>(target, &args)?;
-    let (sender, id) = (system.unguarded(), target.id().clone());
-    let mut sending: BoxFuture<'static, _> = Box::pin(async move {
-        let sent = sender.remote_call_void(&id, M::INFO, encoder, remote).await;
-        // The arguments keep alive the actors that they refer to.
-        drop(args);
-        sent
-    });
-    if let Some(span) = span {
-        sending = Box::pin(async { sending.await.inspect_err(note_failure) }.instrument(span));
+impl<S: ActorSystem> RemoteMessage<S> {
+    fn of<M: Method<A>, A: ?Sized + Callable<System = S>>(call: Call<'_, M, A>) -> Result<Option<Self>, S::Error> {
+        let Call { target, args: Some(args), mut options, .. } = call else { return Ok(None) };
+        let span = options.span(target.system().settings(), M::INFO, target.id());
+        let call = RemoteCall::of(options.open_one_way(target.system())?, MethodTypes::of_method::<A, M>());
+        let encoder = record::<M, A>(target, &args)?;
+        let args = if mem::needs_drop::<M::Args>() { Some(Box::new(args) as _) } else { None };
+        Ok(Some(Self { method: M::INFO, encoder, call, span, args }))
     }
-    if let Some(sent) = now_or_never(sending.as_mut()) {
-        return sent;
+
+    /// Waits until the message is handed over.
+    fn cast<'a>(self, system: impl Borrow<S> + Send + 'a, id: &S::ActorId) -> BoxFuture<'a, Result<(), S::Error>> {
+        let (Self { method, encoder, call, span, args }, id) = (self, id.clone());
+        let sending = Box::pin(async move {
+            let _args = args;
+            system.borrow().remote_call_void(&id, method, encoder, call).await
+        });
+        if let Some(span) = span { in_span(sending, span, note_failure) } else { sending }
     }
-    let (sender, id) = (system.unguarded(), target.id().clone());
-    let waiting = async move {
-        if let Err(error) = sending.await {
-            report(&sender, DeadLetter::new(id.to_string(), M::INFO.name(), system_error(&error)));
+
+    /// Sends without waiting. A message that cannot leave at once waits in the system's own queue, which has a limit. If
+    /// it fails there, it becomes a dead letter.
+    fn send(self, system: &S, id: &S::ActorId) -> Result<(), S::Error> {
+        let method = self.method;
+        let mut sending = self.cast(system.unguarded(), id);
+        if let Some(sent) = now_or_never(sending.as_mut()) {
+            return sent;
         }
-    };
-    system.execute(Box::pin(waiting)).map_err(|_| SystemError::ShuttingDown.into())
+        let (sender, id) = (system.unguarded(), id.clone());
+        let waiting = async move {
+            if let Err(error) = sending.await {
+                report(&sender, DeadLetter::new(id.to_string(), method.name(), system_error(&error)));
+            }
+        };
+        system.execute(Box::pin(waiting)).map_err(|_| SystemError::ShuttingDown.into())
+    }
 }
 
 impl<M: Method<A>, A: ?Sized + Callable> fmt::Debug for Cast<'_, M, A> {

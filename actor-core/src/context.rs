@@ -70,16 +70,8 @@ impl<A: ?Sized + Callable> Context<A> {
     /// Records that a method has panicked. The panic's text is included only if the settings allow sending it.
     #[cold]
     pub(crate) fn panicked(&self, method: Option<&'static MethodInfo>, text: Option<&str>) {
-        let text = text.filter(|_| self.system.settings().send_panic_text);
-        let mut exit = lock(&self.shared.get_or_init(Arc::default).exit);
-        let why = match (method, &*exit) {
-            (Some(method), _) => format!("`{}` panicked", method.name()),
-            // The hook has already recorded the reason.
-            (None, Some(reason)) if reason.exit() == Exit::Panicked => reason.why().into(),
-            (None, _) => "its own work panicked".into(),
-        };
-        let why = text.map_or_else(|| why.clone(), |text| format!("{why}: {text}"));
-        *exit = Some(ExitReason::new(Exit::Panicked, why));
+        let text = if self.system.settings().send_panic_text { text } else { None };
+        self.shared.get_or_init(Arc::default).panicked(method, text);
     }
 
     /// Records that a hook panics. A hook is not called like a method, so `panicked` has no name to report afterwards.
@@ -242,6 +234,18 @@ impl<S: ActorSystem> Default for SharedContext<S> {
 }
 
 impl<S: ActorSystem> SharedContext<S> {
+    fn panicked(&self, method: Option<&'static MethodInfo>, text: Option<&str>) {
+        let mut exit = lock(&self.exit);
+        let why = match (method, &*exit) {
+            (Some(method), _) => format!("`{}` panicked", method.name()),
+            // The hook has already recorded the reason.
+            (None, Some(reason)) if reason.exit() == Exit::Panicked => reason.why().into(),
+            (None, _) => "its own work panicked".into(),
+        };
+        let why = text.map_or_else(|| why.clone(), |text| format!("{why}: {text}"));
+        *exit = Some(ExitReason::new(Exit::Panicked, why));
+    }
+
     fn cancel_tokens(&self) {
         let tokens = std::mem::take(&mut *lock(&self.tokens));
         tokens.iter().for_each(CancelToken::cancel);

@@ -65,6 +65,7 @@ mod call;
 mod cast;
 mod context;
 mod deadline;
+mod queued_call;
 mod reference;
 mod target;
 mod when_local;

@@ -7,7 +7,6 @@ use crate::{
     RequirementOf,
     codec::Described,
     future::now_or_never,
-    reply_cell::ReplyCell,
     result_to::{Receiver, ResultTo},
     system::{Message, SharedWork},
 };
@@ -100,8 +99,6 @@ pub type Returned<M, A> = Result<ValueOf<M, A>, ThrownOf<M, A>>;
 /// The result of a call through a reference.
 pub type CallResult<M, A> = Result<ValueOf<M, A>, CallError<ThrownOf<M, A>, FailureOf<A>>>;
 
-/// Holds the result of a call until its caller takes it.
-pub(crate) type ReplyCellOf<M, A> = ReplyCell<ValueOf<M, A>, ThrownOf<M, A>, FailureOf<A>>;
 /// Where the result of a method goes.
 #[doc(hidden)]
 pub type ResultToOf<M, A> = ResultTo<<M as Method<A>>::Reply, <A as Callable>::System>;

@@ -2,10 +2,10 @@
 
 use std::{any::type_name, fmt};
 
-use tracing::{Span, field::Empty};
+use tracing::{Instrument, Span, field::Empty};
 
 use crate::{
-    CallError, MethodInfo, Settings, SystemError, SystemFailure, TraceParent, error::system_error,
+    BoxFuture, CallError, MethodInfo, Settings, SystemError, SystemFailure, TraceParent, error::system_error,
     trace::spans_are_wanted,
 };
 
@@ -102,6 +102,15 @@ fn wanted_caller_span(
         *trace = span.in_scope(|| propagator.current());
     }
     Some(span)
+}
+
+/// Runs a call or message to another node in its span. `note` marks the span as failed.
+pub(crate) fn in_span<'a, T: 'a, E: 'a>(
+    sending: BoxFuture<'a, Result<T, E>>,
+    span: Span,
+    note: fn(&E),
+) -> BoxFuture<'a, Result<T, E>> {
+    Box::pin(async move { sending.await.inspect_err(note) }.instrument(span))
 }
 
 /// Marks the current span as failed if a method has returned an error.

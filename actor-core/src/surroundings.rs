@@ -9,7 +9,7 @@ use std::{
     sync::Arc,
 };
 
-use crate::{CallScope, MethodInfo, TraceParent, metadata::Metadata};
+use crate::{CallScope, MethodInfo, TraceParent, catch_panic, metadata::Metadata};
 
 thread_local! {
     static CURRENT: RefCell<Surroundings> = const { RefCell::new(Surroundings::None) };
@@ -193,6 +193,11 @@ pub(crate) fn within<R>(surroundings: &mut Surroundings, run: impl FnOnce() -> R
     swap.swap();
     MODE.set(Mode(IN_METHOD | facts));
     run()
+}
+
+/// Runs user code [`within`] these surroundings, and catches its panic. Not generic, so that it is compiled once.
+pub(crate) fn catch_within(surroundings: &mut Surroundings, run: &mut dyn FnMut()) -> Result<(), Option<Box<str>>> {
+    within(surroundings, || catch_panic(run))
 }
 
 #[cfg(test)]

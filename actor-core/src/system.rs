@@ -484,7 +484,7 @@ pub(crate) trait LocalActor<A: ?Sized + Callable, C: ?Sized = <A as Callable>::C
     fn try_run(&self, method: &'static MethodInfo, open: OpenCall<'_>, run: RunNow<'_, A>) -> Tried;
 
     /// Queues `job`, or starts it.
-    fn enqueue(&self, job: Envelope<A>, mode: EnqueueMode) -> Result<Enqueued<A>, Refused<A>>;
+    fn enqueue(&self, job: Envelope<A>, mode: EnqueueMode) -> Result<Enqueued<A::System>, Refused<A>>;
 
     /// Queues a one-way message. No method runs before this returns. An error says why the message was not accepted.
     fn send(&self, message: Envelope<A>, full: WhenFull) -> Option<Box<SystemError>>;
@@ -498,20 +498,20 @@ pub(crate) type OpenCall<'a> = &'a mut dyn FnMut() -> Result<Opened, SystemError
 pub(crate) type RunNow<'a, A> = &'a mut dyn FnMut(&mut A, &<A as Callable>::Context);
 
 /// The result of queueing a job.
-pub(crate) enum Enqueued<A: ?Sized + Callable> {
+pub(crate) enum Enqueued<S: ActorSystem> {
     /// The job runs, or has run.
     Started,
     /// The job waits.
-    Waiting(Ticket<A>),
+    Waiting(Ticket<S>),
 }
 
 /// Identifies a waiting job.
-pub(crate) struct Ticket<A: ?Sized + Callable> {
+pub(crate) struct Ticket<S: ActorSystem> {
     pub(crate) number: u64,
     /// `true` if there was room for it in the mailbox when it was queued.
     pub(crate) has_room: bool,
-    /// Set if another actor's mailbox took the job. Boxed: this is rare, and each call has room for a ticket.
-    pub(crate) redirected: Option<Box<Local<A>>>,
+    /// Set if another actor's mailbox took the job.
+    pub(crate) redirected: Option<AnyLocal<S>>,
 }
 
 /// A job that was not accepted, and the reason.

@@ -50,13 +50,13 @@ async fn when_local<A: ?Sized + Callable, R: Send + 'static>(
     /// Removes the job from the mailbox when the waiting future is dropped.
     struct Abandon<'a, A: ?Sized + Callable, R> {
         cell: Arc<ReplyCell<R, crate::Never, SystemError>>,
-        ticket: Option<Ticket<A>>,
+        ticket: Option<Ticket<A::System>>,
         local: &'a Local<A>,
     }
     impl<A: ?Sized + Callable, R> Drop for Abandon<'_, A, R> {
         fn drop(&mut self) {
             if let (Waited::NeverBegan, Some(ticket)) = (self.cell.abandon(&|| None), &self.ticket) {
-                ticket.withdraw(self.local);
+                ticket.withdraw(&*self.local.0);
             }
         }
     }

@@ -12,9 +12,10 @@ use tracing::Span;
 
 use super::{
     actor_cell::{ActorCell, CellState, StateParts},
+    counting::took,
     estimate::{Estimate, RunMode, is_sample},
     hooks,
-    interleaving::Interleaving,
+    interleaving::{Interleaving, has_interleaving},
     mailbox::{Batch, MailboxItem, Next},
     round::{collect, keep_order},
     running_job::{Interruption, JobEnd, RunningJob},
@@ -275,7 +276,7 @@ impl<A: DistributedActor> ActorCell<A> {
                 (mail, is_shared)
             }
         };
-        let mut method = if is_shared {
+        let mut method = if const { has_interleaving(A::METHODS) } && is_shared {
             self.clone().interleave(state, mail, inline, bounds)
         } else {
             let measured = match estimate.mode {
@@ -285,12 +286,8 @@ impl<A: DistributedActor> ActorCell<A> {
             };
             self.clone().begin(state, mail, measured)
         };
-        let mut poll = || method.as_mut().poll(&mut TaskContext::from_waker(Waker::noop()));
-        let polled = match estimate.mode {
-            RunMode::Schedule => self.run_long(estimate, poll),
-            _ => poll(),
-        };
-        match polled {
+        let _away = self.step_aside_if_long(estimate);
+        match method.as_mut().poll(&mut TaskContext::from_waker(Waker::noop())) {
             Poll::Ready(ended) => Ok(ended),
             Poll::Pending => Err(method),
         }
@@ -328,8 +325,16 @@ impl<A: DistributedActor> ActorCell<A> {
         is_short: bool,
         run: &mut dyn FnMut(),
     ) -> Result<(), Option<Box<str>>> {
-        let run = || catch_panic(run);
-        self.in_span(method, || None, || if is_short { run() } else { self.timed(Some(method), estimate, run) })
+        let span = callee_span(self.system.settings(), method, &self.id, Option::default);
+        let _entered = span.as_ref().map(Span::enter);
+        let mut ran = Ok(());
+        let run = &mut || ran = catch_panic(&mut *run);
+        if is_short {
+            run()
+        } else {
+            self.timed(Some(method), estimate, run)
+        }
+        ran
     }
 
     #[cold]
@@ -372,26 +377,21 @@ impl<A: DistributedActor> ActorCell<A> {
     }
 
     /// Runs a `fn` and measures it. A long one does not keep other actors waiting.
-    #[inline]
-    fn timed<R>(&self, method: Option<&'static MethodInfo>, estimate: Estimate, run: impl FnOnce() -> R) -> R {
-        match estimate.mode {
-            RunMode::Schedule => {
-                let measured = if estimate.is_of_others { Measured::Sample } else { Measured::Always };
-                self.run_long(estimate, || self.measure(method, measured, run))
-            }
-            RunMode::Inline | RunMode::InlineAndMeasure => self.measure(method, Measured::Sample, run),
-        }
-    }
-
-    fn measure<R>(&self, method: Option<&'static MethodInfo>, measured: Measured, run: impl FnOnce() -> R) -> R {
+    fn timed(&self, method: Option<&'static MethodInfo>, estimate: Estimate, run: &mut dyn FnMut()) {
+        let away = self.step_aside_if_long(estimate);
         let started = now();
-        let ran = run();
+        run();
+        let elapsed = now().saturating_duration_since(started);
+        drop(away);
         if let Some(method) = method {
-            let elapsed = now().saturating_duration_since(started);
             self.measured(method, elapsed);
-            self.took(method, elapsed, measured);
+            took(
+                &self.system,
+                method,
+                elapsed,
+                if estimate.may_be_long() { Measured::Always } else { Measured::Sample },
+            );
         }
-        ran
     }
 
     /// Runs a `fn` that has a waiting caller, a deadline or a trace.
@@ -400,10 +400,15 @@ impl<A: DistributedActor> ActorCell<A> {
             return JobEnd::Done;
         };
         let StateParts { actor, context, .. } = &mut **state;
-        enter(context, &turn);
+        enter(self, context, &turn);
         let method = turn.method();
-        let mut run = || turn.run(|| job.work.run(actor, context));
-        let ran = if self.is_known_short(method, estimate) { run() } else { self.timed(method, estimate, run) };
+        let mut ran = Ok(());
+        let run = &mut || ran = turn.run(&mut || job.work.run(actor, context));
+        if self.is_known_short(method, estimate) {
+            run()
+        } else {
+            self.timed(method, estimate, run)
+        }
         context.scope = None;
         note_panic(context, &turn, &ran);
         turn.end(ran)
@@ -420,9 +425,9 @@ impl<A: DistributedActor> ActorCell<A> {
             let Some((mut turn, mail)) = RunningJob::of(&self, mail, measured) else { return (state, JobEnd::Done) };
             let ran = {
                 let StateParts { actor, context, .. } = &mut **state;
-                enter(context, &turn);
+                enter(&self, context, &turn);
                 let mut future = mail.begin(actor, context);
-                let ran = poll_fn(|cx| turn.poll(&mut future, |waker| self.mailbox.poll_stop_now(waker), cx)).await;
+                let ran = poll_fn(|cx| turn.poll(&mut future, &|waker| self.mailbox.poll_stop_now(waker), cx)).await;
                 turn.drop_future(future, ran)
             };
             state.context.scope = None;
@@ -446,7 +451,7 @@ impl<A: DistributedActor> ActorCell<A> {
             };
             let Some(work) = mail.take_shared() else { return (state, JobEnd::Done) };
             let bounds = (handled / SHORT_TO_LONG, limit / SHORT_TO_LONG);
-            let end = Interleaving::new(&mut state, (turn, *work), inline, bounds).await;
+            let end = Interleaving::new(&self, &mut state, (turn, *work), inline, bounds).await;
             (state, end)
         })
     }
@@ -552,16 +557,20 @@ impl<A: DistributedActor> Drop for Suspended<A> {
 }
 
 /// Records which method has ended the actor by a panic.
-fn note_panic<A: DistributedActor>(context: &Context<A>, turn: &RunningJob<'_, A>, ran: &Result<(), Interruption>) {
+fn note_panic<A: DistributedActor>(
+    context: &Context<A>,
+    turn: &RunningJob<'_, A::System>,
+    ran: &Result<(), Interruption>,
+) {
     if let Err(Interruption::Panicked(text)) = ran {
         context.panicked(turn.method(), text.as_deref());
     }
 }
 
 /// Makes the call that runs known to the mailbox and to the method.
-fn enter<A: DistributedActor>(context: &mut Context<A>, turn: &RunningJob<'_, A>) {
+fn enter<A: DistributedActor>(cell: &ActorCell<A>, context: &mut Context<A>, turn: &RunningJob<'_, A::System>) {
     if let Some(scope) = turn.scope() {
-        turn.cell().mailbox.set_running(scope.call());
+        cell.mailbox.set_running(scope.call());
     }
     context.scope = turn.scope().cloned();
 }

@@ -7,8 +7,11 @@ use std::{
     time::Instant,
 };
 
+use tracing::Span;
+
 use super::{
-    end_listeners::{EndListeners, Links},
+    counting::took,
+    end_listeners::{EndListeners, Links, end_of_state},
     estimate::RunMode,
     hooks,
     mailbox::{Mailbox, Pushed, Sent},
@@ -28,8 +31,8 @@ use crate::{
     link::ActorEnd,
     panics::drop_safely,
     scope::Named,
-    spans::note_panic,
-    surroundings::{OpensScope, Surroundings, as_method, within},
+    spans::{callee_span, note_panic},
+    surroundings::{OpensScope, Surroundings, as_method, catch_within},
     system::{Enqueued, Envelope, Job, LocalActor, OpenCall, Refused, RunNow, Ticket, report},
 };
 
@@ -145,19 +148,13 @@ impl<A: DistributedActor> ActorCell<A> {
     /// Ends the actor: fails the waiting jobs, gives the id back, drops the state, and announces the end. If a
     /// supervisor can still restart the actor, only its state ends.
     pub(super) fn finish(&self, state: Option<Box<CellState<A>>>, how: Terminated) {
-        let links = self.listeners.get().map(|listeners| listeners.end(None));
-        let asked = || links.as_ref()?.asked.clone();
-        let reason = state.as_ref().and_then(|state| state.context.exit_reason()).or_else(asked);
-        let how = match (how, &reason) {
-            (Terminated::Stopped, Some(reason)) => Terminated::Failed(Box::new(reason.clone())),
-            (how, _) => how,
-        };
+        let own_reason = if let Some(state) = &state { state.context.exit_reason() } else { None };
+        let (end, links) = end_of_state(self.listeners.get(), how, own_reason);
         if let Some(restart_state) = self.restart_state()
             && !restart_state.is_over()
         {
             let wants_restart = state.as_ref().and_then(|state| state.context.wants_restart());
             CellState::end(state);
-            let end = ActorEnd::of(how, reason);
             // Before the actor can get another state, which may be linked again.
             if let Some(links) = links {
                 links.tell(&self.system, &self.id, &end);
@@ -171,7 +168,7 @@ impl<A: DistributedActor> ActorCell<A> {
             }
             return self.gone(None, &end, None);
         }
-        self.gone(state, &ActorEnd::of(how, reason), links);
+        self.gone(state, &end, links);
     }
 
     fn gone(&self, state: Option<Box<CellState<A>>>, end: &ActorEnd, links: Option<Links<A::System>>) {
@@ -180,11 +177,7 @@ impl<A: DistributedActor> ActorCell<A> {
         self.system.resign_id(&self.id);
         CellState::end(state);
         // Other tasks may begin to wait for the end at any time. From here on, they find listeners that know it.
-        let listeners = self.listeners();
-        for links in links.into_iter().chain([listeners.end(Some(end))]) {
-            links.tell(&self.system, &self.id, end);
-        }
-        listeners.ending.set(end.how.clone());
+        self.listeners().announce(&self.system, &self.id, end, links);
     }
 
     pub(super) fn listeners(&self) -> &Arc<EndListeners<A::System>> {
@@ -277,7 +270,7 @@ impl<A: DistributedActor> ActorCell<A> {
     }
 
     /// Applies `policy` to a job that found the mailbox full.
-    fn overflowed(&self, job: Envelope<A>, policy: &Overflow<A>) -> Result<Enqueued<A>, Refused<A>> {
+    fn overflowed(&self, job: Envelope<A>, policy: &Overflow<A>) -> Result<Enqueued<A::System>, Refused<A>> {
         let full = || SystemError::Overloaded { what: format!("the mailbox of actor {} is full", self.id).into() };
         match policy {
             Overflow::Wait => match self.mailbox.push(job, usize::MAX, None, descends) {
@@ -300,7 +293,7 @@ impl<A: DistributedActor> ActorCell<A> {
                     Ok(match local.0.enqueue(job, EnqueueMode::QUEUED)? {
                         Enqueued::Started => Enqueued::Started,
                         Enqueued::Waiting(ticket) => {
-                            let redirected = ticket.redirected.or_else(|| Some(Box::new(local.clone())));
+                            let redirected = ticket.redirected.or_else(|| Some(local.erase()));
                             Enqueued::Waiting(Ticket { redirected, ..ticket })
                         }
                     })
@@ -327,7 +320,7 @@ impl<A: DistributedActor> ActorCell<A> {
         job: Envelope<A>,
         decided: Option<Overflow<A>>,
         full: impl FnOnce() -> SystemError,
-    ) -> Result<Enqueued<A>, Refused<A>> {
+    ) -> Result<Enqueued<A::System>, Refused<A>> {
         match decided {
             // Only one decision is allowed: a function that returns functions could go on forever.
             Some(Overflow::Decide(_) | Overflow::Transform(_)) | None => Err(Refused { job, error: full() }),
@@ -335,7 +328,7 @@ impl<A: DistributedActor> ActorCell<A> {
         }
     }
 
-    fn pushed(&self, pushed: Pushed<Box<CellState<A>>, Envelope<A>>) -> Result<Enqueued<A>, Refused<A>> {
+    fn pushed(&self, pushed: Pushed<Box<CellState<A>>, Envelope<A>>) -> Result<Enqueued<A::System>, Refused<A>> {
         match pushed {
             Pushed::Start(state, job, mode) => {
                 self.start(state, job, mode);
@@ -349,12 +342,7 @@ impl<A: DistributedActor> ActorCell<A> {
                 let policy = self.rare.as_ref().map_or(&Overflow::Reject, |rare| &rare.overflow);
                 self.overflowed(job, policy)
             }
-            Pushed::Deadlock(job) => {
-                let mut chain = job.parent().map(CallScope::describe).unwrap_or_default();
-                let method = job.method().map_or("when_local", MethodInfo::name);
-                chain.push(format!("{method} of {}", self.id));
-                Err(Refused { job, error: SystemError::Deadlock { chain } })
-            }
+            Pushed::Deadlock(job) => Err(Refused { error: deadlock(job.parent(), job.method(), self), job }),
             Pushed::Ended(job) => Err(Refused { job, error: self.gone_for_now() }),
         }
     }
@@ -422,7 +410,11 @@ impl<A: DistributedActor> LocalActor<A, Context<A>> for ActorCell<A> {
         }
     }
 
-    fn enqueue(&self, job: Envelope<A>, EnqueueMode { inline, full }: EnqueueMode) -> Result<Enqueued<A>, Refused<A>> {
+    fn enqueue(
+        &self,
+        job: Envelope<A>,
+        EnqueueMode { inline, full }: EnqueueMode,
+    ) -> Result<Enqueued<A::System>, Refused<A>> {
         let excess = self.excess(full);
         let judged = match job.method() {
             Some(method) if inline => Some((method.place(), self.system.settings().inline_time_max)),
@@ -491,7 +483,7 @@ impl<A: DistributedActor> ActorCell<A> {
         if let Some(started) = started {
             let elapsed = now().saturating_duration_since(started);
             self.measured(method, elapsed);
-            self.took(method, elapsed, Measured::Sample);
+            took(&self.system, method, elapsed, Measured::Sample);
         }
         match ran {
             Ok(()) => {
@@ -527,8 +519,12 @@ impl<A: DistributedActor> ActorCell<A> {
         state.context.scope.clone_from(&scope);
         let mut scope = scope.into();
         let StateParts { actor, context, .. } = &mut **state;
-        let run = || within(&mut scope, || catch_panic(|| run(actor, context))).inspect_err(|_| note_panic(method));
-        let ran = self.in_span(method, || trace, run);
+        let span = callee_span(self.system.settings(), method, &self.id, || trace);
+        let _entered = span.as_ref().map(Span::enter);
+        let ran = catch_within(&mut scope, &mut || run(actor, context));
+        if ran.is_err() {
+            note_panic(method);
+        }
         context.scope = None;
         ran
     }
@@ -597,9 +593,7 @@ impl<A: DistributedActor> Drop for FinalState<A> {
     fn drop(&mut self) {
         CellState::end(self.state.take());
         if let Some(EndAnnouncement { listeners, system, id }) = self.ending.take() {
-            let end = ActorEnd::of(Terminated::Stopped, None);
-            listeners.end(Some(&end)).tell(&system, &id, &end);
-            listeners.ending.set(Terminated::Stopped);
+            listeners.announce(&system, &id, &ActorEnd::of(Terminated::Stopped, None), None);
         }
     }
 }
@@ -614,4 +608,10 @@ impl<A: DistributedActor> CellState<A> {
 /// Returns `true` if `job` descends from a running call.
 fn descends<A: DistributedActor>(job: &Envelope<A>, runs: &dyn Fn(u64) -> bool) -> bool {
     job.parent().is_some_and(|parent| parent.descends_from(runs))
+}
+
+fn deadlock(parent: Option<&CallScope>, method: Option<&'static MethodInfo>, actor: &dyn Named) -> SystemError {
+    let mut chain = parent.map(CallScope::describe).unwrap_or_default();
+    chain.push(format!("{} of {}", method.map_or("when_local", MethodInfo::name), actor.name()));
+    SystemError::Deadlock { chain }
 }

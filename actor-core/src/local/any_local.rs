@@ -227,7 +227,7 @@ impl<A: DistributedActor> AnyLocalActor<A::System> for ActorCell<A> {
     }
 
     fn stop(&self, stop: Stop) {
-        if stop == Stop::Now || !self.waits_for_clients() {
+        if stop == Stop::Now || !self.links().waits_for_clients() {
             ActorCell::stop_itself(self, stop);
         }
     }

@@ -14,7 +14,7 @@ impl<A: DistributedActor> ActorCell<A> {
     #[inline(always)]
     pub(super) fn count(&self, method: &'static MethodInfo) -> Option<Calling> {
         self.count_begun(method);
-        self.note_running(method)
+        note_running(&self.system, method)
     }
 
     /// Counts a method that begins. That is before its reply, so that its caller finds the call counted.
@@ -24,13 +24,6 @@ impl<A: DistributedActor> ActorCell<A> {
         if let Some(statistics) = self.system.statistics() {
             statistics.count(method, CallSide::Callee);
         }
-    }
-
-    /// Notes which method runs, if a tool records the calls between actors.
-    #[inline(always)]
-    pub(super) fn note_running(&self, method: &'static MethodInfo) -> Option<Calling> {
-        let is_wanted = self.system.statistics()?.records_flows();
-        is_wanted.then(|| Calling::from(CallOrigin::Method(method)))
     }
 
     /// Counts a call or message that this thread makes, if a tool records the calls between actors.
@@ -44,17 +37,24 @@ impl<A: DistributedActor> ActorCell<A> {
         }
     }
 
-    /// Records how long a whole method took.
-    pub(super) fn took(&self, method: &'static MethodInfo, elapsed: Duration, measured: Measured) {
-        if let Some(statistics) = self.system.statistics() {
-            statistics.took(method, CallSide::Callee, elapsed, measured);
-        }
-    }
-
     /// Records the end of the actor, or of one of its states.
     pub(super) fn note_end(&self, reason: &ExitReason) {
         if let Some(statistics) = self.system.statistics() {
             statistics.ended(&self.id, std::any::type_name::<A>(), reason);
         }
+    }
+}
+
+/// Notes which method runs, if a tool records the calls between actors.
+#[inline(always)]
+pub(super) fn note_running(system: &impl ActorSystem, method: &'static MethodInfo) -> Option<Calling> {
+    let is_wanted = system.statistics()?.records_flows();
+    is_wanted.then(|| Calling::from(CallOrigin::Method(method)))
+}
+
+/// Records how long a whole method took.
+pub(super) fn took(system: &impl ActorSystem, method: &'static MethodInfo, elapsed: Duration, measured: Measured) {
+    if let Some(statistics) = system.statistics() {
+        statistics.took(method, CallSide::Callee, elapsed, measured);
     }
 }

@@ -2,12 +2,12 @@
 
 use std::{
     collections::BTreeMap,
-    sync::{Mutex, MutexGuard},
+    sync::{Arc, Mutex, MutexGuard},
     task::{Poll, Waker},
 };
 
 use crate::{
-    ActorSystem, CancelToken, ExitReason, LinkSignal, WeakAnyLocal,
+    ActorSystem, CancelToken, ExitReason, LinkSignal, Terminated, WeakAnyLocal,
     ending::{Ending, HasEnding},
     future::wake,
     link::{ActorEnd, LinkKind},
@@ -90,7 +90,30 @@ pub(super) enum Added {
     Full,
 }
 
+/// Returns how a state of an actor has ended, and the links that it had. Its own reason goes before one from outside.
+pub(super) fn end_of_state<S: ActorSystem>(
+    listeners: Option<&Arc<EndListeners<S>>>,
+    how: Terminated,
+    own_reason: Option<ExitReason>,
+) -> (ActorEnd, Option<Links<S>>) {
+    let links = listeners.map(|listeners| listeners.end(None));
+    let reason = own_reason.or_else(|| links.as_ref()?.asked.clone());
+    let how = match (how, &reason) {
+        (Terminated::Stopped, Some(reason)) => Terminated::Failed(Box::new(reason.clone())),
+        (how, _) => how,
+    };
+    (ActorEnd::of(how, reason), links)
+}
+
 impl<S: ActorSystem> EndListeners<S> {
+    /// Notifies all listeners that the actor has ended forever. `links` are those that were removed already.
+    pub(super) fn announce(&self, system: &S, id: &S::ActorId, end: &ActorEnd, links: Option<Links<S>>) {
+        for links in links.into_iter().chain([self.end(Some(end))]) {
+            links.tell(system, id, end);
+        }
+        self.ending.set(end.how.clone());
+    }
+
     pub(super) fn link_state(&self) -> MutexGuard<'_, LinkState<S>> {
         lock(&self.link_state)
     }

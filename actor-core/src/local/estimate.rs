@@ -105,6 +105,12 @@ pub(crate) struct Estimate {
 
 impl Estimate {
     pub(crate) const UNKNOWN: Self = Self { mode: RunMode::Schedule, nanos: 0, is_of_others: false };
+
+    /// Returns `true` unless the method has proved short, in this actor or in others.
+    #[inline]
+    pub(crate) fn may_be_long(self) -> bool {
+        self.mode == RunMode::Schedule && !self.is_of_others
+    }
 }
 
 impl Estimates {

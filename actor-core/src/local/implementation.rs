@@ -11,7 +11,7 @@ use super::actor_cell::ActorCell;
 use crate::{
     BoxFuture, Callable, Context, DistributedActor, Entry, Local, MethodInfo, Protocol, ProtocolContext, SystemError,
     enqueue::{EnqueueMode, Tried, WhenFull},
-    system::{Change, Enqueued, Envelope, Job, LocalActor, OpenCall, Refused, RunNow, Ticket, Work},
+    system::{Change, Enqueued, Envelope, Job, LocalActor, OpenCall, Refused, RunNow, Work},
 };
 
 /// The implementation of one protocol by `A`.
@@ -127,13 +127,9 @@ impl<A: DistributedActor, P: ?Sized + Protocol<A>> LocalActor<P, ProtocolContext
         LocalActor::<A>::try_run(self, method, open, &mut |actor, context| run(P::of(actor), context))
     }
 
-    fn enqueue(&self, job: Envelope<P>, entry: EnqueueMode) -> Result<Enqueued<P>, Refused<P>> {
+    fn enqueue(&self, job: Envelope<P>, entry: EnqueueMode) -> Result<Enqueued<A::System>, Refused<P>> {
         match LocalActor::<A>::enqueue(self, of_actor(job), entry) {
-            Ok(Enqueued::Started) => Ok(Enqueued::Started),
-            Ok(Enqueued::Waiting(Ticket { number, has_room, redirected })) => {
-                let redirected = redirected.and_then(|taker| taker.through().map(Box::new));
-                Ok(Enqueued::Waiting(Ticket { number, has_room, redirected }))
-            }
+            Ok(enqueued) => Ok(enqueued),
             Err(Refused { mut job, error }) => {
                 Err(Refused { job: Job::without_work(job.method(), job.take_call()).into(), error })
             }

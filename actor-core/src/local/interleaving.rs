@@ -11,11 +11,22 @@ use super::{
     running_job::{Interruption, JobEnd, RunningJob},
 };
 use crate::{
-    BoxFuture, CallScope, Context, DistributedActor, Measured,
+    BoxFuture, CallScope, Context, DistributedActor, Entry, Measured,
     future_set::{FutureSet, Reserved},
     lend::Lent,
     system::SharedWork,
 };
+
+/// Returns `true` if any of these methods interleaves. For other actors, the code in this file is not compiled.
+pub(super) const fn has_interleaving<A: DistributedActor>(mut methods: &[Entry<A>]) -> bool {
+    while let [first, rest @ ..] = methods {
+        if first.interleaves {
+            return true;
+        }
+        methods = rest;
+    }
+    false
+}
 
 /// Runs a job that may interleave, and all that may run beside it, until none is left. The output says what this means
 /// for the actor.
@@ -38,14 +49,15 @@ pub(super) struct Interleaving<'a, A: DistributedActor> {
 impl<'a, A: DistributedActor> Interleaving<'a, A> {
     /// Begins with `work`, whose turn has come.
     pub(super) fn new(
+        cell: &'a ActorCell<A>,
         state: &'a mut CellState<A>,
-        (turn, work): (RunningJob<'a, A>, SharedWork<A>),
+        (turn, work): (RunningJob<'a, A::System>, SharedWork<A>),
         inline: bool,
         (handled, handled_max): (usize, usize),
     ) -> Self {
         let StateParts { actor, context, .. } = &**state;
-        let (cell, actor) = (turn.cell(), work.lend(actor));
-        let first = Some(InterleavedJob::new(turn, work, actor, context));
+        let actor = work.lend(actor);
+        let first = Some(InterleavedJob::new(cell, turn, work, actor, context));
         Self { cell, actor, context, first, inline, futures: FutureSet::new(), handled, handled_max }
     }
 
@@ -71,7 +83,7 @@ impl<'a, A: DistributedActor> Interleaving<'a, A> {
             self.handled += 1;
             let Some((turn, mut mail)) = RunningJob::of(self.cell, job, Some(Measured::Always)) else { continue };
             let Some(work) = mail.take_shared() else { continue };
-            if let Some(end) = self.begin(InterleavedJob::new(turn, *work, self.actor, self.context)) {
+            if let Some(end) = self.begin(InterleavedJob::new(self.cell, turn, *work, self.actor, self.context)) {
                 return Some(end);
             }
         }
@@ -137,14 +149,20 @@ impl<A: DistributedActor> Future for Interleaving<'_, A> {
 /// One job that has begun.
 struct InterleavedJob<'a, A: DistributedActor> {
     /// `None` once the job has ended.
-    parts: Option<(BoxFuture<'a, ()>, RunningJob<'a, A>)>,
+    parts: Option<(BoxFuture<'a, ()>, RunningJob<'a, A::System>)>,
     cell: &'a ActorCell<A>,
     call: Option<u64>,
 }
 
 impl<'a, A: DistributedActor> InterleavedJob<'a, A> {
-    fn new(turn: RunningJob<'a, A>, work: SharedWork<A>, actor: Lent<'a, A>, context: &'a Context<A>) -> Self {
-        let (cell, call) = (turn.cell(), turn.scope().map(CallScope::call));
+    fn new(
+        cell: &'a ActorCell<A>,
+        turn: RunningJob<'a, A::System>,
+        work: SharedWork<A>,
+        actor: Lent<'a, A>,
+        context: &'a Context<A>,
+    ) -> Self {
+        let call = turn.scope().map(CallScope::call);
         cell.mailbox.begin_shared(call);
         let future = work.run(actor, context.for_call(turn.scope().cloned()));
         Self { parts: Some((future, turn)), cell, call }
@@ -153,7 +171,7 @@ impl<'a, A: DistributedActor> InterleavedJob<'a, A> {
     fn poll(&mut self, cx: &mut TaskContext<'_>) -> Poll<Result<(), Interruption>> {
         match &mut self.parts {
             // Requests to stop the actor are checked once for all jobs, not for each of them.
-            Some((future, turn)) => turn.poll(future, |_| false, cx),
+            Some((future, turn)) => turn.poll(future, &|_| false, cx),
             None => Poll::Ready(Ok(())),
         }
     }

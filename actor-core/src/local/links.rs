@@ -2,11 +2,15 @@
 //!
 //! Linked actors exchange [`LinkSignal`]s, within a node and between nodes.
 
-use std::{future::poll_fn, sync::Weak, task::Poll};
+use std::{
+    future::poll_fn,
+    sync::{Arc, MutexGuard, OnceLock, Weak},
+    task::Poll,
+};
 
 use super::{
-    actor_cell::{ActorCell, CellState},
-    end_listeners::{Added, EndListeners, LinkedActor},
+    actor_cell::ActorCell,
+    end_listeners::{Added, EndListeners, LinkState, LinkedActor},
     hooks::unattended,
 };
 use crate::{
@@ -16,7 +20,7 @@ use crate::{
     enqueue::Stop,
     future::wake,
     link::{ActorEnd, LinkKind},
-    system::{Linkable, LocalActor},
+    system::{AnyLocalActor, Linkable, LocalActor},
 };
 
 impl<A: ?Sized + Callable> Context<A> {
@@ -82,16 +86,81 @@ impl<S: ActorSystem> AnyLocal<S> {
     }
 }
 
+/// What links need of an actor's cell. The rest does not depend on the actor's type, and is compiled once.
+pub(super) trait LinkedCell<S: ActorSystem>: AnyLocalActor<S> {
+    fn listeners_slot(&self) -> &OnceLock<Arc<EndListeners<S>>>;
+    fn weak(&self) -> Weak<dyn LinkedCell<S>>;
+    /// Queues a call of the method under `#[on_terminated]`.
+    fn tell_of_end(&self, who: S::ActorId, how: Terminated);
+    /// Stops the actor in order. The lock makes sure that it has not been restarted meanwhile.
+    fn stop_present_state(&self, locked: MutexGuard<'_, LinkState<S>>);
+}
+
+impl<A: DistributedActor> LinkedCell<A::System> for ActorCell<A> {
+    fn listeners_slot(&self) -> &OnceLock<Arc<EndListeners<A::System>>> {
+        &self.listeners
+    }
+
+    fn weak(&self) -> Weak<dyn LinkedCell<A::System>> {
+        self.me()
+    }
+
+    fn tell_of_end(&self, who: IdOf<A>, how: Terminated) {
+        self.notify(unattended(|actor: &mut A, context| {
+            Box::pin(async move { actor.__on_terminated(context, who, how).await })
+        }));
+    }
+
+    fn stop_present_state(&self, locked: MutexGuard<'_, LinkState<A::System>>) {
+        let Some(state) = self.mailbox.stop(Stop::AfterCurrent) else { return };
+        drop(locked);
+        // Not on this stack, because linked actors may end each other in a long chain.
+        self.schedule(state, None);
+    }
+}
+
 impl<A: DistributedActor> Linkable<A::System> for ActorCell<A> {
     fn trap(&self) {
         self.listeners().link_state().links.traps = true;
     }
 
     fn link_to(&self, id: IdOf<A>, local: Option<WeakAnyLocal<A::System>>, kind: LinkKind) {
-        if id == self.id {
+        self.links().add_link(id, local, kind);
+    }
+
+    fn unlink_from(&self, id: &IdOf<A>) {
+        self.links().remove_link(id);
+    }
+
+    fn link_signal(&self, from: IdOf<A>, local: Option<WeakAnyLocal<A::System>>, signal: LinkSignal) {
+        self.links().receive(from, local, signal);
+    }
+}
+
+impl<A: DistributedActor> ActorCell<A> {
+    pub(super) fn links(&self) -> &(dyn LinkedCell<A::System> + 'static) {
+        self
+    }
+
+    /// Makes the reason for which a linked actor has stopped this one its exit reason.
+    pub(super) fn note_linked_end(&self, context: &Context<A>) {
+        let asked = self.listeners.get().and_then(|listeners| listeners.link_state().links.asked.clone());
+        if let Some(asked) = asked {
+            context.note_exit(asked);
+        }
+    }
+}
+
+impl<S: ActorSystem> dyn LinkedCell<S> {
+    fn listeners(&self) -> &Arc<EndListeners<S>> {
+        self.listeners_slot().get_or_init(Arc::default)
+    }
+
+    fn add_link(&self, id: S::ActorId, local: Option<WeakAnyLocal<S>>, kind: LinkKind) {
+        if id == *self.id() {
             return;
         }
-        let (peer, limit) = (LinkedActor::new(local), self.system.settings().links_max);
+        let (peer, limit) = (LinkedActor::new(local), self.system().settings().links_max);
         let added = self.listeners().link_state().links.add(id.clone(), peer.clone(), kind, limit);
         match added {
             Added::Full => return self.has_no_room_for(&id, kind),
@@ -102,13 +171,13 @@ impl<A: DistributedActor> Linkable<A::System> for ActorCell<A> {
         self.signal(&id, &peer, if kind.linked { LinkSignal::Link } else { LinkSignal::Depend });
     }
 
-    fn unlink_from(&self, id: &IdOf<A>) {
+    fn remove_link(&self, id: &S::ActorId) {
         if let Some(peer) = self.take_back(id, LinkKind::TO_SERVER) {
             self.signal(id, &peer, LinkSignal::Unlink);
         }
     }
 
-    fn link_signal(&self, from: IdOf<A>, local: Option<WeakAnyLocal<A::System>>, signal: LinkSignal) {
+    fn receive(&self, from: S::ActorId, local: Option<WeakAnyLocal<S>>, signal: LinkSignal) {
         let kind = match signal {
             LinkSignal::Link => LinkKind::LINKED,
             LinkSignal::Depend => LinkKind::TO_CLIENT,
@@ -116,55 +185,48 @@ impl<A: DistributedActor> Linkable<A::System> for ActorCell<A> {
             LinkSignal::Ended(reason) => return self.linked_has_ended(&from, &ActorEnd::from(reason)),
         };
         let peer = LinkedActor::new(local);
-        match self.listeners().admit(from.clone(), peer.clone(), kind, self.system.settings().links_max) {
+        match self.listeners().admit(from.clone(), peer.clone(), kind, self.system().settings().links_max) {
             Ok(Added::First) => self.watch_if_elsewhere(from, peer, true),
             Ok(Added::Known) => {}
             Ok(Added::Full) => self.signal(&from, &peer, LinkSignal::Ended(self.too_many())),
             Err(end) => self.signal(&from, &peer, LinkSignal::Ended(end.reason)),
         }
     }
-}
 
-impl<A: DistributedActor> ActorCell<A> {
-    fn signal(&self, to: &IdOf<A>, peer: &LinkedActor<A::System>, signal: LinkSignal) {
-        peer.signal(&self.system, to, &self.id, Some(WeakAnyLocal(self.me())), signal);
+    fn signal(&self, to: &S::ActorId, peer: &LinkedActor<S>, signal: LinkSignal) {
+        peer.signal(self.system(), to, self.id(), Some(WeakAnyLocal(self.weak())), signal);
     }
 
     /// Removes the link to another actor on this side, and the dependency of the given kind.
-    fn take_back(&self, id: &IdOf<A>, dependency: LinkKind) -> Option<LinkedActor<A::System>> {
-        self.listeners.get()?.take_back(id, LinkKind::LINKED.and(dependency))
+    fn take_back(&self, id: &S::ActorId, dependency: LinkKind) -> Option<LinkedActor<S>> {
+        self.listeners_slot().get()?.take_back(id, LinkKind::LINKED.and(dependency))
     }
 
-    fn linked_has_ended(&self, from: &IdOf<A>, end: &ActorEnd) {
-        let Some(listeners) = self.listeners.get() else { return };
+    fn linked_has_ended(&self, from: &S::ActorId, end: &ActorEnd) {
+        let Some(listeners) = self.listeners_slot().get() else { return };
         let mut link_state = listeners.link_state();
         let Some(entry) = link_state.links.remove(from) else { return };
         let drained = link_state.links.drained();
         let (is_linked, traps) = (entry.kind.linked, link_state.links.traps);
-        // Under the lock, so that the present state stops, and not a later one.
-        let state = if is_linked && !traps && !end.reason.is_normal() {
+        if is_linked && !traps && !end.reason.is_normal() {
             link_state.links.asked.get_or_insert_with(|| {
                 ExitReason::new(Exit::Linked, format_args!("linked actor {from} has ended")).caused_by(&end.reason)
             });
-            self.mailbox.stop(Stop::AfterCurrent)
+            self.stop_present_state(link_state);
         } else {
-            None
-        };
-        drop(link_state);
+            drop(link_state);
+        }
         entry.cancel();
         wake(drained);
         if is_linked && traps {
             self.tell_of_end(from.clone(), end.how.clone());
         }
-        if let Some(state) = state {
-            self.stop_idle(state);
-        }
     }
 
     /// Waits for the end of an actor on another node. `asked_for_it` is `true` if that actor has requested the link.
-    fn watch_if_elsewhere(&self, id: IdOf<A>, peer: LinkedActor<A::System>, asked_for_it: bool) {
+    fn watch_if_elsewhere(&self, id: S::ActorId, peer: LinkedActor<S>, asked_for_it: bool) {
         let LinkedActor::Elsewhere(token) = peer else { return };
-        let (system, me) = (self.system.clone(), self.me());
+        let (system, me) = (self.system().clone(), self.weak());
         let mut ended = system.remote_terminated(&id);
         let watch = async move {
             let Some(how) = token.or_cancelled(ended.as_mut()).await else { return };
@@ -181,28 +243,12 @@ impl<A: DistributedActor> ActorCell<A> {
                 me.linked_has_ended(&id, &ActorEnd::of(how, None));
             }
         };
-        drop(self.system.execute(Box::pin(watch)));
-    }
-
-    fn tell_of_end(&self, who: IdOf<A>, how: Terminated) {
-        self.notify(unattended(|actor: &mut A, context| {
-            Box::pin(async move { actor.__on_terminated(context, who, how).await })
-        }));
-    }
-
-    /// Stops an idle actor in order. Runs on a task of its own, because linked actors may end each other in a long
-    /// chain.
-    fn stop_idle(&self, state: Box<CellState<A>>) {
-        if A::HAS_ON_STOP {
-            return self.schedule(state, None);
-        }
-        let Some(cell) = self.me().upgrade() else { return };
-        self.run_elsewhere(move || cell.finish(Some(state), Terminated::Stopped));
+        drop(self.system().execute(Box::pin(watch)));
     }
 
     /// Asks the clients to stop first. Returns `false` if there are none.
     pub(super) fn waits_for_clients(&self) -> bool {
-        let Some(listeners) = self.listeners.get() else { return false };
+        let Some(listeners) = self.listeners_slot().get() else { return false };
         let (clients, life) = {
             let mut link_state = listeners.link_state();
             let Some(clients) = link_state.links.clients_to_ask() else { return false };
@@ -212,19 +258,22 @@ impl<A: DistributedActor> ActorCell<A> {
         if clients.is_empty() {
             return true;
         }
-        let Some(me) = self.me().upgrade() else { return false };
+        let Some(me) = self.weak().upgrade() else { return false };
         let listeners = listeners.clone();
-        let mut expiry = self.system.sleep_until(after(self.system.settings().hook_time_max));
+        let mut expiry = self.system().sleep_until(after(self.system().settings().hook_time_max));
         let stop = async move {
             let drained = poll_fn(|cx| match listeners.poll_drained(life, cx.waker()) {
                 Poll::Pending => expiry.as_mut().poll(cx).map(Some),
                 drained => drained,
             });
             if drained.await.is_some() {
-                me.stop_in_life(&listeners, life);
+                let link_state = listeners.link_state();
+                if link_state.life == life {
+                    me.stop_present_state(link_state);
+                }
             }
         };
-        if self.system.execute(Box::pin(stop)).is_err() {
+        if self.system().execute(Box::pin(stop)).is_err() {
             return false;
         }
         for (id, client) in clients {
@@ -234,36 +283,19 @@ impl<A: DistributedActor> ActorCell<A> {
                         local.0.stop(Stop::AfterCurrent);
                     }
                 }
-                LinkedActor::Elsewhere(_) => self.system.remote_stop(&id),
+                LinkedActor::Elsewhere(_) => self.system().remote_stop(&id),
             }
         }
         true
     }
 
-    fn stop_in_life(&self, listeners: &EndListeners<A::System>, life: u64) {
-        let link_state = listeners.link_state();
-        let state = if link_state.life == life { self.mailbox.stop(Stop::AfterCurrent) } else { None };
-        drop(link_state);
-        if let Some(state) = state {
-            self.stop_idle(state);
-        }
-    }
-
     /// Stops in order, with an exit reason that comes from outside the actor.
     pub(super) fn stop_because(&self, reason: ExitReason) {
         self.listeners().link_state().links.asked.get_or_insert(reason);
-        self.stop_itself(Stop::AfterCurrent);
+        self.stop_itself();
     }
 
-    /// Makes the reason for which a linked actor has stopped this one its exit reason.
-    pub(super) fn note_linked_end(&self, context: &Context<A>) {
-        let asked = self.listeners.get().and_then(|listeners| listeners.link_state().links.asked.clone());
-        if let Some(asked) = asked {
-            context.note_exit(asked);
-        }
-    }
-
-    fn has_no_room_for(&self, id: &IdOf<A>, kind: LinkKind) {
+    fn has_no_room_for(&self, id: &S::ActorId, kind: LinkKind) {
         if !kind.linked {
             return;
         }
@@ -275,7 +307,7 @@ impl<A: DistributedActor> ActorCell<A> {
     }
 
     fn too_many(&self) -> ExitReason {
-        let limit = self.system.settings().links_max;
-        ExitReason::new(Exit::Linked, format_args!("actor {} has reached its limit of {limit} links", self.id))
+        let limit = self.system().settings().links_max;
+        ExitReason::new(Exit::Linked, format_args!("actor {} has reached its limit of {limit} links", self.id()))
     }
 }

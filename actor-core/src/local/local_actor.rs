@@ -6,21 +6,26 @@ use std::{
     task::{Poll, Waker},
 };
 
-use crate::{AnyLocal, Callable, Local, WeakAnyLocal, WeakLocal, ending::Ended, enqueue::Stop, system::Ticket};
+use crate::{
+    ActorSystem, AnyLocal, Callable, Local, WeakAnyLocal, WeakLocal,
+    ending::Ended,
+    enqueue::Stop,
+    system::{AnyLocalActor, Ticket},
+};
 
-impl<A: ?Sized + Callable> Ticket<A> {
+impl<S: ActorSystem> Ticket<S> {
     /// Waits until the job has room in the mailbox. `asked` is the actor that it was meant for.
-    pub(crate) fn poll_admitted(&self, asked: &Local<A>, waker: &Waker) -> Poll<()> {
-        self.taker(asked).0.poll_admitted(self.number, waker)
+    pub(crate) fn poll_admitted(&self, asked: &dyn AnyLocalActor<S>, waker: &Waker) -> Poll<()> {
+        self.taker(asked).poll_admitted(self.number, waker)
     }
 
     /// Removes the job if it has not begun. Returns `false` if it has.
-    pub(crate) fn withdraw(&self, asked: &Local<A>) -> bool {
-        self.taker(asked).0.withdraw(self.number)
+    pub(crate) fn withdraw(&self, asked: &dyn AnyLocalActor<S>) -> bool {
+        self.taker(asked).withdraw(self.number)
     }
 
-    fn taker<'a>(&'a self, asked: &'a Local<A>) -> &'a Local<A> {
-        self.redirected.as_deref().unwrap_or(asked)
+    fn taker<'a>(&'a self, asked: &'a dyn AnyLocalActor<S>) -> &'a dyn AnyLocalActor<S> {
+        self.redirected.as_ref().map_or(asked, |taker| &*taker.0)
     }
 }
 

@@ -17,7 +17,7 @@ use std::{
 mod backlog;
 mod look;
 
-use self::backlog::{Backlog, MailboxState, QueuedJob, Sharing};
+use self::backlog::{Backlog, MailboxState, QueuedJob, Sharing, find};
 pub(crate) use self::{
     backlog::{LongRun, MailboxItem, Pushed},
     look::Seen,
@@ -313,7 +313,7 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
                 }
                 None => {
                     let nested = &mut backlog.sharing.as_mut()?.nested;
-                    let index = nested.binary_search_by_key(&ticket, |waiting| waiting.ticket).ok()?;
+                    let index = find(nested, ticket).ok()?;
                     (nested.remove(index)?.job, None, None)
                 }
             }
@@ -410,8 +410,10 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         }
         let mut inner = self.lock();
         let backlog = inner.backlog();
-        for waiting in waiting.iter_mut().rev().filter_map(Option::take) {
-            backlog.queue.push_front(waiting);
+        for place in (0..MORE_MAX).rev() {
+            if let Some(waiting) = waiting[place].take() {
+                backlog.queue.push_front(waiting);
+            }
         }
         self.update(&inner);
     }

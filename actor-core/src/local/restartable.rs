@@ -254,7 +254,7 @@ where
 
     /// Asks the actor to stop in order, with `reason` as its exit reason. Linked actors receive this reason.
     pub fn stop_because(&self, reason: ExitReason) {
-        self.cell.stop_because(reason);
+        self.cell.links().stop_because(reason);
     }
 
     /// Cancels the running method at its next await, and drops the state without further calls.

@@ -7,10 +7,12 @@ use std::{
 
 use super::{
     actor_cell::ActorCell,
+    counting::{note_running, took},
     mailbox::{LongRun, MailboxItem},
 };
 use crate::{
-    ActorSystem, BoxFuture, CallScope, CancelToken, DistributedActor, Measured, MethodInfo, Outcome, SystemError,
+    ActorSystem, BoxFuture, CallScope, CancelToken, DeadLetter, DistributedActor, Measured, MethodInfo, Outcome,
+    SystemError,
     call_parts::CallParts,
     catch_panic,
     clock::now,
@@ -18,12 +20,13 @@ use crate::{
     panics::drop_safely,
     spans::{callee_span, note_failure},
     surroundings::{Surroundings, within},
-    system::Envelope,
+    system::{AnyLocalActor, Envelope, report},
 };
 
 /// A job that runs. If it is dropped before its end, its caller learns that the actor was stopped.
-pub(super) struct RunningJob<'a, A: DistributedActor> {
-    cell: &'a ActorCell<A>,
+pub(super) struct RunningJob<'a, S: ActorSystem> {
+    cell: &'a dyn JobCell<S>,
+    system: &'a S,
     /// `None` for the work of `when_local`.
     method: Option<&'static MethodInfo>,
     call: Option<Box<CallParts>>,
@@ -42,6 +45,27 @@ pub(super) struct RunningJob<'a, A: DistributedActor> {
     expiry: Expiry,
 }
 
+/// What a running job needs of an actor's cell. The rest does not depend on the actor's type, and is compiled once.
+trait JobCell<S: ActorSystem>: AnyLocalActor<S> {
+    fn record_time(&self, method: &'static MethodInfo, elapsed: Duration);
+    fn begin_long(&self, run: LongRun) -> u64;
+    fn end_long(&self, number: u64);
+}
+
+impl<A: DistributedActor> JobCell<A::System> for ActorCell<A> {
+    fn record_time(&self, method: &'static MethodInfo, elapsed: Duration) {
+        self.measured(method, elapsed);
+    }
+
+    fn begin_long(&self, run: LongRun) -> u64 {
+        self.mailbox.begin_long(run)
+    }
+
+    fn end_long(&self, number: u64) {
+        self.mailbox.end_long(number);
+    }
+}
+
 /// What is known of the time that a job takes.
 enum Time {
     Unknown,
@@ -56,17 +80,18 @@ pub(super) enum Interruption {
     StoppedNow,
 }
 
-impl<'a, A: DistributedActor> RunningJob<'a, A> {
+impl<'a, S: ActorSystem> RunningJob<'a, S> {
     /// Begins a job from the mailbox. Returns `None` if the call has expired or was cancelled.
-    pub(super) fn of(
+    pub(super) fn of<A: DistributedActor<System = S>>(
         cell: &'a ActorCell<A>,
         mut mail: Envelope<A>,
         measured: Option<Measured>,
     ) -> Option<(Self, Envelope<A>)> {
         let (method, mut call) = (mail.method(), mail.take_call());
-        let wanted = call.as_ref().map_or(Ok(()), |call| is_wanted(call));
+        let wanted = call.as_deref().map_or(Ok(()), is_wanted);
         let mut turn = Self {
             cell,
+            system: &cell.system,
             method,
             is_over: false,
             surroundings: Surroundings::None,
@@ -107,10 +132,6 @@ impl<'a, A: DistributedActor> RunningJob<'a, A> {
         Some((turn, mail))
     }
 
-    pub(super) fn cell(&self) -> &'a ActorCell<A> {
-        self.cell
-    }
-
     /// Returns the running method, or `None` for the work of `when_local`.
     pub(super) fn method(&self) -> Option<&'static MethodInfo> {
         self.method
@@ -122,7 +143,7 @@ impl<'a, A: DistributedActor> RunningJob<'a, A> {
     }
 
     /// Runs work that is not a future.
-    pub(super) fn run(&mut self, run: impl FnOnce()) -> Result<(), Interruption> {
+    pub(super) fn run(&mut self, run: &mut dyn FnMut()) -> Result<(), Interruption> {
         self.surround(run).map_err(Interruption::Panicked)
     }
 
@@ -130,11 +151,11 @@ impl<'a, A: DistributedActor> RunningJob<'a, A> {
     pub(super) fn poll(
         &mut self,
         future: &mut BoxFuture<'_, ()>,
-        stopped: impl Fn(&Waker) -> bool,
+        stopped: &dyn Fn(&Waker) -> bool,
         cx: &mut TaskContext<'_>,
     ) -> Poll<Result<(), Interruption>> {
         if self.begun
-            && let Some(cut) = self.cut(&stopped, cx)
+            && let Some(cut) = self.cut(stopped, cx)
         {
             return Poll::Ready(Err(cut));
         }
@@ -147,7 +168,7 @@ impl<'a, A: DistributedActor> RunningJob<'a, A> {
         }
         match polled {
             Ok(Poll::Ready(())) => Poll::Ready(Ok(())),
-            Ok(Poll::Pending) if first => match self.cut(&stopped, cx) {
+            Ok(Poll::Pending) if first => match self.cut(stopped, cx) {
                 Some(cut) => Poll::Ready(Err(cut)),
                 None => Poll::Pending,
             },
@@ -197,19 +218,16 @@ impl<'a, A: DistributedActor> RunningJob<'a, A> {
 
     /// Runs `run` as a part of the call.
     fn surround<R>(&mut self, run: impl FnOnce() -> R) -> Result<R, Option<Box<str>>> {
-        let _running = self.method.and_then(|method| self.cell.note_running(method));
-        let surroundings = &mut self.surroundings;
-        match &self.span {
-            Some(span) => span.in_scope(|| within(surroundings, || catch_panic(run))),
-            None => within(surroundings, || catch_panic(run)),
-        }
+        let _running = self.method.and_then(|method| note_running(self.system, method));
+        let _entered = self.span.as_deref().map(tracing::Span::enter);
+        within(&mut self.surroundings, || catch_panic(run))
     }
 
     /// Records the time that the method took to its end or its first await.
     fn measured(&self, started: Instant) -> Duration {
         let elapsed = now().saturating_duration_since(started);
         if let Some(method) = self.method {
-            self.cell.measured(method, elapsed);
+            self.cell.record_time(method, elapsed);
         }
         elapsed
     }
@@ -228,13 +246,13 @@ impl<'a, A: DistributedActor> RunningJob<'a, A> {
         };
         self.time = Time::Since(since);
         let run = LongRun { method: self.method, since: Some(since), scope: self.scope().cloned() };
-        self.long = Some(self.cell.mailbox.begin_long(run));
+        self.long = Some(self.cell.begin_long(run));
     }
 
     /// Records how long the call has taken.
     fn took(&mut self) {
         if let Some(number) = self.long.take() {
-            self.cell.mailbox.end_long(number);
+            self.cell.end_long(number);
         }
         let (Some(method), Some(measured)) = (self.method, self.measured) else { return };
         let elapsed = match self.time {
@@ -242,23 +260,24 @@ impl<'a, A: DistributedActor> RunningJob<'a, A> {
             Time::Since(since) => now().saturating_duration_since(since),
             Time::Took(elapsed) => elapsed,
         };
-        self.cell.took(method, elapsed, measured);
+        took(self.system, method, elapsed, measured);
     }
 
     /// Returns why a pending method has to end early, if it has to.
-    fn cut(&mut self, stopped: impl Fn(&Waker) -> bool, cx: &mut TaskContext<'_>) -> Option<Interruption> {
+    fn cut(&mut self, stopped: &dyn Fn(&Waker) -> bool, cx: &mut TaskContext<'_>) -> Option<Interruption> {
         if stopped(cx.waker()) {
             return Some(Interruption::StoppedNow);
         }
         // Only a call from another node can end early, and only if its method does not always run to completion.
         let call = self.call.as_ref()?;
-        let completes = |method: &MethodInfo| method.completes() || (method.is_exclusive() && self.cell.is_stored());
+        let completes =
+            |method: &MethodInfo| method.completes() || (method.is_exclusive() && self.cell.presence().is_some());
         let cancel = call.cancel.as_ref().filter(|_| !self.method.is_some_and(completes))?;
         if cancel.poll(cx.waker()) {
             return Some(Interruption::GivenUp(SystemError::Cancelled));
         }
         let (deadline, timeout) = (call.deadline?, call.timeout);
-        match poll_expired(&mut self.expiry, &self.cell.system, deadline, cx) {
+        match poll_expired(&mut self.expiry, self.system, deadline, cx) {
             Poll::Ready(()) => {
                 Some(Interruption::GivenUp(SystemError::Deadline { after: timeout, outcome: Outcome::Unknown }))
             }
@@ -275,12 +294,15 @@ impl<'a, A: DistributedActor> RunningJob<'a, A> {
         }
         match self.call.take().and_then(|call| call.answer) {
             Some(answer) => answer.fail(error),
-            None => self.cell.dead_letter(self.method, error),
+            None => report(
+                self.system,
+                DeadLetter::new(self.cell.name(), self.method.map_or("when_local", MethodInfo::name), error),
+            ),
         }
     }
 }
 
-impl<A: DistributedActor> Drop for RunningJob<'_, A> {
+impl<S: ActorSystem> Drop for RunningJob<'_, S> {
     fn drop(&mut self) {
         if !self.is_over {
             self.fail(SystemError::ActorStopped { outcome: Outcome::Unknown });

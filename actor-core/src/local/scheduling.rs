@@ -7,7 +7,7 @@ use super::{
     dispatcher::{Dispatcher, Entered},
     estimate::{Estimate, Estimates, RunMode, nanos_elsewhere, tell_others},
     options::{Overflow, RareOptions},
-    round::{step_aside, submit},
+    round::{Away, step_aside, submit},
 };
 use crate::{
     ActorSystem, BoxFuture, DistributedActor, MethodInfo,
@@ -67,12 +67,10 @@ impl<A: DistributedActor> ActorCell<A> {
         }
     }
 
-    /// Runs a part of a method that may be long, without keeping other actors waiting. A method that was short in other
-    /// actors just runs.
-    #[inline(never)]
-    pub(super) fn run_long<R>(&self, estimate: Estimate, run: impl FnOnce() -> R) -> R {
-        let _away = if estimate.is_of_others { None } else { step_aside(&self.system, estimate.nanos > 0) };
-        run()
+    /// Lets other threads run the waiting actors until the result is dropped, if a method may be long.
+    #[inline]
+    pub(super) fn step_aside_if_long(&self, estimate: Estimate) -> Option<Away> {
+        if estimate.may_be_long() { step_aside(&self.system, estimate.nanos > 0) } else { None }
     }
 
     /// Records how long the method took, for this actor and others.

@@ -45,10 +45,6 @@ impl<A: DistributedActor> ActorCell<A> {
         self.rare.as_ref()?.stored.as_ref()
     }
 
-    pub(super) fn is_stored(&self) -> bool {
-        self.stored().is_some()
-    }
-
     /// Returns `true` if the state that was taken may be read, because all changes to it are saved. No method can change
     /// it while it is taken.
     #[inline]

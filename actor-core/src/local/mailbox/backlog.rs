@@ -45,6 +45,34 @@ pub(crate) struct LongRun {
     pub(crate) scope: Option<CallScope>,
 }
 
+/// The methods of one actor that wait for something, by number.
+#[derive(Default)]
+pub(super) struct LongRuns {
+    runs: Vec<(u64, LongRun)>,
+    latest: u64,
+}
+
+impl LongRuns {
+    pub(super) fn add(&mut self, run: LongRun) -> u64 {
+        self.latest += 1;
+        self.runs.push((self.latest, run));
+        self.latest
+    }
+
+    pub(super) fn remove(&mut self, number: u64) -> Option<LongRun> {
+        let place = self.runs.iter().position(|(known, _)| *known == number)?;
+        Some(self.runs.swap_remove(place).1)
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.runs.is_empty()
+    }
+
+    pub(super) fn to_vec(&self) -> Vec<LongRun> {
+        self.runs.iter().map(|(_, run)| run.clone()).collect()
+    }
+}
+
 /// The first ticket of jobs that are not urgent.
 pub(super) const FIRST_TICKET: u64 = 1 << 63;
 
@@ -70,8 +98,7 @@ pub(super) struct Backlog<J> {
     /// The jobs that interleave, while there are any.
     pub(super) sharing: Option<Sharing<J>>,
     /// The running methods that wait for something.
-    pub(super) runs: Vec<(u64, LongRun)>,
-    pub(super) next_run: u64,
+    pub(super) runs: LongRuns,
     /// Woken when the running job has to learn of a stop, or when more jobs can interleave with the running ones.
     pub(super) activity: Option<Waker>,
 }
@@ -203,7 +230,8 @@ impl<J> Backlog<J> {
 
     /// Returns the number of urgent jobs that wait.
     pub(super) fn urgent(&self) -> usize {
-        self.queue.partition_point(|waiting| waiting.ticket < FIRST_TICKET)
+        let (Ok(place) | Err(place)) = find(&self.queue, FIRST_TICKET);
+        place
     }
 
     pub(super) fn has_nested(&self) -> bool {
@@ -212,7 +240,7 @@ impl<J> Backlog<J> {
 
     /// Returns the place in the queue of a job that still waits.
     pub(super) fn index(&self, ticket: u64) -> Option<usize> {
-        self.queue.binary_search_by_key(&ticket, |waiting| waiting.ticket).ok()
+        find(&self.queue, ticket).ok()
     }
 
     /// Returns the waker of the job that has room now, after an accepted job has left.
@@ -225,6 +253,11 @@ impl<J> Backlog<J> {
     }
 }
 
+/// Returns the place of the job with this ticket, or else the place where it would be.
+pub(super) fn find<J>(queue: &VecDeque<QueuedJob<J>>, ticket: u64) -> Result<usize, usize> {
+    queue.binary_search_by(|waiting| waiting.ticket.cmp(&ticket))
+}
+
 impl<J> Default for Backlog<J> {
     fn default() -> Self {
         Self {
@@ -234,8 +267,7 @@ impl<J> Default for Backlog<J> {
             next_urgent: 0,
             admitted: BTreeMap::new(),
             sharing: None,
-            runs: Vec::new(),
-            next_run: 0,
+            runs: LongRuns::default(),
             activity: None,
         }
     }

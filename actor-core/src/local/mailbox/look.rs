@@ -27,12 +27,7 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
 
     /// Adds a running method that waits for something. Returns its number.
     pub(crate) fn begin_long(&self, run: LongRun) -> u64 {
-        let mut inner = self.lock();
-        let backlog = inner.backlog();
-        let number = backlog.next_run;
-        backlog.next_run += 1;
-        backlog.runs.push((number, run));
-        number
+        self.lock().backlog().runs.add(run)
     }
 
     /// Removes the running method with this number.
@@ -40,8 +35,7 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         // Dropped after the lock.
         let _ended;
         if let Some(backlog) = &mut self.lock().backlog {
-            let place = backlog.runs.iter().position(|(known, _)| *known == number);
-            _ended = place.map(|place| backlog.runs.swap_remove(place));
+            _ended = backlog.runs.remove(number);
         }
     }
 
@@ -64,7 +58,7 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
                 seen.waiting.extend(job.map(J::describe));
             }
             seen.oldest = backlog.queue.front().map(|oldest| oldest.ticket);
-            seen.runs = backlog.runs.iter().map(|(_, run)| run.clone()).collect();
+            seen.runs = backlog.runs.to_vec();
         }
         seen
     }
