@@ -41,10 +41,11 @@ const ROUND_MAX: Duration = Duration::from_micros(200);
 const PAUSE: u32 = 64;
 /// How many actors a round lets another thread add before it takes them.
 const BATCH: u32 = 96;
-/// The longest round, in stretches. Needed where time is virtual, because none passes while actors run.
+/// The longest round in virtual time, where none passes while actors run. In stretches.
 const STRETCHES_MAX: u32 = 8;
-/// How long the newest actors go first before the one that has waited longest, in nanoseconds.
-const NEWEST_FIRST: u32 = 5_000;
+/// How long the newest actors go first before the one that has waited longest, in estimated nanoseconds. Short methods
+/// take less than half of their estimate, which includes reading the clock.
+const NEWEST_FIRST: u32 = 8_000;
 /// Waiting work that takes longer than this is worth another thread, in nanoseconds.
 const BACKLOG_MAX: u32 = 50_000;
 /// A round with less waiting work than this joins another one, in nanoseconds.
@@ -126,6 +127,7 @@ fn next(in_order: bool) -> Option<Box<dyn Ready>> {
 }
 
 /// Calls `run` with all work that is ready on this thread.
+#[inline]
 fn with_ready<R>(run: impl FnOnce(&mut Queue) -> R) -> R {
     READY.with_borrow_mut(|queue| {
         if let Some(newest) = NEWEST.take() {
@@ -367,7 +369,8 @@ impl<S: ActorSystem> Round<S> {
                 keep_order();
             }
             (spent, paused, turns, stretches, in_order_at) = (0, 0, 0, stretches + 1, 0);
-            if stretches < STRETCHES_MAX && coop::has_budget_remaining() && looked - began < ROUND_MAX {
+            let has_time = if looked == before { stretches < STRETCHES_MAX } else { looked - began < ROUND_MAX };
+            if has_time && coop::has_budget_remaining() {
                 continue;
             }
             return backlog < BACKLOG_MIN && with_ready(|queue| self.pool.merge(queue));
