@@ -12,7 +12,6 @@ use tracing::Span;
 
 use super::{
     actor_cell::{ActorCell, CellState, StateParts},
-    counting::took,
     estimate::{Estimate, RunMode, is_sample},
     hooks,
     interleaving::{Interleaving, has_interleaving},
@@ -384,13 +383,7 @@ impl<A: DistributedActor> ActorCell<A> {
         let elapsed = now().saturating_duration_since(started);
         drop(away);
         if let Some(method) = method {
-            self.measured(method, elapsed);
-            took(
-                &self.system,
-                method,
-                elapsed,
-                if estimate.may_be_long() { Measured::Always } else { Measured::Sample },
-            );
+            self.has_run_for(method, elapsed, if estimate.may_be_long() { Measured::Always } else { Measured::Sample });
         }
     }
 

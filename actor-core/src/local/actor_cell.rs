@@ -10,7 +10,6 @@ use std::{
 use tracing::Span;
 
 use super::{
-    counting::took,
     end_listeners::{EndListeners, Links, end_of_state},
     estimate::RunMode,
     hooks,
@@ -482,8 +481,7 @@ impl<A: DistributedActor> ActorCell<A> {
         };
         if let Some(started) = started {
             let elapsed = now().saturating_duration_since(started);
-            self.measured(method, elapsed);
-            took(&self.system, method, elapsed, Measured::Sample);
+            self.has_run_for(method, elapsed, Measured::Sample);
         }
         match ran {
             Ok(()) => {

@@ -37,6 +37,12 @@ impl<A: DistributedActor> ActorCell<A> {
         }
     }
 
+    /// Records how long a `fn` took, for its estimate and for the statistics.
+    pub(super) fn has_run_for(&self, method: &'static MethodInfo, elapsed: Duration, measured: Measured) {
+        self.measured(method, elapsed);
+        took(&self.system, method, elapsed, measured);
+    }
+
     /// Records the end of the actor, or of one of its states.
     pub(super) fn note_end(&self, reason: &ExitReason) {
         if let Some(statistics) = self.system.statistics() {
