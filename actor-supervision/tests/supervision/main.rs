@@ -2,7 +2,9 @@
 
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test that cannot go on has failed")]
 
+mod actor_group;
 mod children;
+mod dispatchers;
 mod dynamic;
 mod escalation;
 mod functions;

@@ -76,5 +76,5 @@ pub use self::{
     probe::{
         Bystander, BystanderCodec, BystanderMethods, Pack, ProbeActor, ProbeActorCodec, ProbeActorMethods, ProbeControl,
     },
-    run::{in_virtual_time, on_threads},
+    run::{case, in_virtual_time, on_threads},
 };

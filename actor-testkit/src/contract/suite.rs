@@ -104,7 +104,7 @@ macro_rules! __contract_tests {
             $($(
                 #[test]
                 fn $case() {
-                    $crate::contract::in_virtual_time($crate::contract::$theme::$case::<$subject>);
+                    $crate::contract::in_virtual_time($crate::contract::case($crate::contract::$theme::$case::<$subject>));
                 }
             )*)*
         }
@@ -115,7 +115,7 @@ macro_rules! __contract_tests {
             $($(
                 #[test]
                 fn $case() {
-                    $crate::contract::on_threads($crate::contract::$theme::$case::<$subject>);
+                    $crate::contract::on_threads($crate::contract::case($crate::contract::$theme::$case::<$subject>));
                 }
             )*)*
         }

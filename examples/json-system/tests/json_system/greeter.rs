@@ -160,8 +160,8 @@ async fn a_one_way_call_that_fails_is_counted() {
 
 #[tokio::test]
 async fn a_method_is_found_by_its_name() {
-    let info = MethodInfo::find("greeter::Greeter::hello").unwrap();
+    let info = MethodInfo::find("json_system::greeter::Greeter::hello").unwrap();
     assert_eq!((info.method(), info.result()), ("hello", "String"));
     assert_eq!(info.parameters().iter().map(|parameter| parameter.name).collect::<Vec<_>>(), ["name"]);
-    assert!(MethodInfo::find("greeter::Greeter::goodbye").is_none());
+    assert!(MethodInfo::find("json_system::greeter::Greeter::goodbye").is_none());
 }

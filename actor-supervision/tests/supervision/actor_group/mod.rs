@@ -1,8 +1,6 @@
 //! Actors that start together, in virtual time. Most cases come from SObjectizer's tests of its cooperations. Comments
 //! name the original tests.
 
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test that cannot go on has failed")]
-
 mod listeners;
 
 use std::{

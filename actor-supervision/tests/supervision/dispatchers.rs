@@ -1,7 +1,5 @@
 //! Where the children of supervisors run.
 
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test that cannot go on has failed")]
-
 use std::{thread, time::Duration};
 
 use distributed_actor::{

@@ -105,8 +105,8 @@ mod elsewhere {
         };
     }
     constructor!(Lacking, LACKING, "ping::PingWorker::create_from_number", "(u64) -> Self");
-    constructor!(Changed, CHANGED, "remote_spawn::worker::PingWorker::create", "(u64) -> Self");
-    constructor!(Broken, BROKEN, "remote_spawn::worker::PingWorker::create", "(String) -> Self");
+    constructor!(Changed, CHANGED, "node::remote_spawn::worker::PingWorker::create", "(u64) -> Self");
+    constructor!(Broken, BROKEN, "node::remote_spawn::worker::PingWorker::create", "(String) -> Self");
 
     pub(super) struct Twin;
 
@@ -169,14 +169,16 @@ async fn a_constructor_that_takes_something_else_there_is_not_run() {
     let [a, b, c] = Network::seeded(13).nodes().await;
     match system(a.spawn_on(b.id(), Spawn::<PingWorker>::of::<elsewhere::Changed>((7,))).await) {
         SystemError::SignatureMismatch { method, ours, theirs } => {
-            assert_eq!(&*method, "remote_spawn::worker::PingWorker::create");
+            assert_eq!(&*method, "node::remote_spawn::worker::PingWorker::create");
             assert_eq!((&*ours, &*theirs), ("(u64) -> Self", "(String) -> Self"));
         }
         other => panic!("{other:?}"),
     }
     // Equal signatures, but different types.
     match system(c.spawn_on(b.id(), Spawn::<PingWorker>::of::<elsewhere::Broken>((7,))).await) {
-        SystemError::BadArguments { method, .. } => assert_eq!(&*method, "remote_spawn::worker::PingWorker::create"),
+        SystemError::BadArguments { method, .. } => {
+            assert_eq!(&*method, "node::remote_spawn::worker::PingWorker::create")
+        }
         other => panic!("{other:?}"),
     }
     assert_eq!(b.actor_count(), 0);

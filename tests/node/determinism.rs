@@ -1,16 +1,12 @@
 //! A simulated run is reproducible: equal seeds give equal runs.
 
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test that cannot go on has failed")]
-
-mod support;
-
 use std::{collections::BTreeSet, time::Duration};
 
+use crate::support::{Worker, now, worker};
 use actor_testkit::Network;
 use bytes::Bytes;
 use distributed_actor::{ActorRef, Node, TraceParent};
 use futures::future::join_all;
-use support::{Worker, now, worker};
 use tokio::time::sleep;
 
 /// A run in a runtime of its own: the hash of all that arrived, and what the callers saw.

@@ -1,0 +1,6 @@
+//! The tests of the actor system with JSON.
+
+mod contract;
+mod elector;
+mod greeter;
+mod two_systems;
