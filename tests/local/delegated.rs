@@ -303,3 +303,20 @@ fn the_signature_is_that_of_the_reply() {
     assert_eq!(signature("work"), "(u32) -> Result<String, String>");
     assert_eq!(signature("half"), "(u32) -> u32");
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_method_that_panics_before_it_delegates_fails_with_panicked() {
+    struct Broken;
+
+    #[distributed_actor]
+    impl Broken {
+        #[distributed]
+        fn answer(&self) -> Delegated<u32> {
+            std::panic::resume_unwind(Box::new("expected"))
+        }
+    }
+
+    let node = Node::builder().start().await.unwrap();
+    let result = node.spawn(Broken).answer().await;
+    assert!(matches!(result, Err(CallError::System(SystemError::Panicked { .. }))), "{result:?}");
+}

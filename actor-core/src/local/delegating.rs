@@ -29,7 +29,7 @@ impl<M, Args, To> Delegating<M, Args, To> {
         let cancel = call.and_then(|call| call.cancel.clone());
         Self {
             parts: Some((args, result_to)),
-            waiting: Some(DelegatedCall { method, scope: None, answer, cancel, is_over: false }),
+            waiting: Some(DelegatedCall { method, scope: None, answer, cancel, owes_reply: false }),
             is_stored: call.is_some_and(|call| call.once.is_some()),
             method: PhantomData,
         }
@@ -44,12 +44,10 @@ impl<M: Method<A>, A: ?Sized + Callable> Work<A> for Delegating<M, M::Args, Resu
         let is_stored = self.is_stored;
         Box::pin(async move {
             let reply = match M::delegate(actor, context, args).await.0 {
-                ReplySource::Ready(reply) => {
-                    waiting.end();
-                    return result_to.send(M::Reply::split(reply));
-                }
+                ReplySource::Ready(reply) => return result_to.send(M::Reply::split(reply)),
                 ReplySource::Later(reply) => reply,
             };
+            waiting.owes_reply = true;
             let scope = CallScope::current();
             // The actor does not wait, so the other actor may call it without a deadlock.
             waiting.scope = if is_stored { scope.clone() } else { scope.as_ref().map(CallScope::beside) };
@@ -79,7 +77,8 @@ struct DelegatedCall {
     answer: Option<Arc<dyn ReplyReceiver>>,
     /// Cancelled when the caller gives up.
     cancel: Option<CancelToken>,
-    is_over: bool,
+    /// `true` once the method has returned without a reply. Until then, its job reports failures.
+    owes_reply: bool,
 }
 
 impl DelegatedCall {
@@ -88,7 +87,7 @@ impl DelegatedCall {
         drop_safely(reply);
         match result {
             Ok(reply) => {
-                self.end();
+                self.owes_reply = false;
                 done(reply);
             }
             Err(error) => self.fail(error),
@@ -112,13 +111,8 @@ impl DelegatedCall {
         .await
     }
 
-    /// Notes that the call gets its reply.
-    fn end(&mut self) {
-        self.is_over = true;
-    }
-
     fn fail(&mut self, error: SystemError) {
-        if std::mem::replace(&mut self.is_over, true) {
+        if !std::mem::take(&mut self.owes_reply) {
             return;
         }
         match (self.answer.take(), &self.scope) {
