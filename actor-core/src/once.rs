@@ -151,6 +151,9 @@ impl OnceReply {
         let structure = self.structure(context);
         if stored.starts_with(&structure) {
             self.set_result(stored.split_off(structure.len()));
+        } else if stored.is_empty() {
+            let why = "the call is over, and its result is no longer stored";
+            self.fail(SystemError::BadReply { method: method.into(), why: why.into() });
         } else {
             let why =
                 "the call took effect, but its result was stored by another version of the program, with other types";

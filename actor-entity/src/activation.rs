@@ -71,8 +71,8 @@ impl<S: ActorSystem> Activation<S> {
         (unsaved.latest.clone().filter(|_| has_changed), std::mem::take(&mut unsaved.replies))
     }
 
-    /// Sends the replies of a commit.
-    pub(crate) fn saved(&self, replies: Vec<HeldReply>) {
+    /// Sends replies for which nothing had to be written, or nothing could be.
+    pub(crate) fn reply_unwritten(&self, replies: Vec<HeldReply>) {
         let is_lost = self.lock().is_lost;
         for reply in replies {
             reply.finish(match is_lost {

@@ -136,7 +136,7 @@ impl<S: ActorSystem> Committer<S> {
         }
         // Their earlier changes were part of earlier batches.
         for (activation, replies) in unchanged {
-            activation.saved(replies);
+            activation.reply_unwritten(replies);
         }
         if changes.is_empty() {
             return;
@@ -147,7 +147,7 @@ impl<S: ActorSystem> Committer<S> {
                 self.alarm.set(&reminders);
                 for ((activation, replies), saved) in waiting.into_iter().zip(results) {
                     match saved {
-                        Saved::Written => activation.saved(replies),
+                        Saved::Written => replies.into_iter().for_each(|reply| reply.finish(Ok(()))),
                         Saved::Fenced => {
                             activation.lose(replies, "another node has taken the entity over", Outcome::NotExecuted);
                         }
@@ -220,7 +220,7 @@ struct Running<S: ActorSystem> {
 async fn run<S: ActorSystem>(mut running: Running<S>) {
     let committer = running.committer.clone();
     loop {
-        let (changed, released, claims) = {
+        let (batches, released, claims) = {
             let mut queue = committer.lock();
             let Queue { changed, released, claims, is_running } = &mut *queue;
             if changed.is_empty() && released.is_empty() && claims.is_empty() {
@@ -228,16 +228,17 @@ async fn run<S: ActorSystem>(mut running: Running<S>) {
                 running.is_over = true;
                 break;
             }
-            let batch: Vec<_> = changed.drain(..changed.len().min(BATCH_MAX)).collect();
-            // An entity is released and claimed after its changes, which may still be in the queue.
-            if changed.is_empty() {
-                let claims = claims.drain(..claims.len().min(BATCH_MAX)).collect();
-                (batch, mem::take(released), claims)
-            } else {
-                (batch, Vec::new(), Vec::new())
-            }
+            let claims = claims.drain(..claims.len().min(BATCH_MAX)).collect();
+            (changed.len().div_ceil(BATCH_MAX), mem::take(released), claims)
         };
-        committer.save_all(changed).await;
+        // Releases and claims wait for the changes that were queued before them, but not for later ones.
+        for _ in 0..batches {
+            let batch = {
+                let changed = &mut committer.lock().changed;
+                changed.drain(..changed.len().min(BATCH_MAX)).collect()
+            };
+            committer.save_all(batch).await;
+        }
         committer.release_all(released).await;
         committer.claim_all(claims).await;
     }

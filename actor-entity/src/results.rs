@@ -17,6 +17,9 @@ pub(crate) struct Results(Vec<Kept>);
 struct Kept {
     caller: u64,
     number: u64,
+    /// The caller's calls with lower numbers are over.
+    #[serde(default)]
+    oldest: u64,
     /// When the call took effect, in seconds since 1970.
     at: u64,
     result: Bytes,
@@ -27,9 +30,13 @@ impl Results {
         self.0.is_empty()
     }
 
+    /// Returns the result of a call. It is empty for a late attempt of a call that is over.
     pub(crate) fn get(&self, call: OnceId) -> Option<Bytes> {
-        let kept = self.0.iter().find(|kept| (kept.caller, kept.number) == (call.caller, call.number))?;
-        Some(kept.result.clone())
+        let of_caller = || self.0.iter().filter(|kept| kept.caller == call.caller);
+        match of_caller().find(|kept| kept.number == call.number) {
+            Some(kept) => Some(kept.result.clone()),
+            None => of_caller().any(|kept| call.number < kept.oldest).then(Bytes::new),
+        }
     }
 
     /// Adds a result, and removes those that are no longer needed. With each call, its caller tells which these are.
@@ -40,7 +47,7 @@ impl Results {
             is_recent && (kept.caller != call.caller || kept.number >= call.oldest)
         };
         self.0.retain(is_needed);
-        self.0.push(Kept { caller: call.caller, number: call.number, at: now, result });
+        self.0.push(Kept { caller: call.caller, number: call.number, oldest: call.oldest, at: now, result });
     }
 }
 
@@ -57,7 +64,9 @@ mod tests {
         results.add(call(2, 1, 1), "c".into());
         assert_eq!(results.get(call(1, 1, 1)), Some("a".into()));
         results.add(call(1, 3, 2), "d".into());
-        assert_eq!(results.get(call(1, 1, 1)), None);
+        assert_eq!(results.get(call(1, 1, 1)), Some(Bytes::new()), "a late attempt must not run");
+        assert_eq!(results.get(call(1, 4, 2)), None);
+        assert_eq!(results.get(call(3, 1, 1)), None);
         assert_eq!(results.get(call(1, 2, 2)), Some("b".into()));
         assert_eq!(results.get(call(2, 1, 1)), Some("c".into()));
     }

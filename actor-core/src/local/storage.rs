@@ -41,6 +41,9 @@ pub trait Storage<A: DistributedActor>: Send + Sync + 'static {
     fn unloaded(&self);
 
     /// Returns the stored result of an earlier attempt of a call, if it took effect.
+    ///
+    /// An attempt can arrive after its caller has reported the call as over: see [`OnceId::oldest`]. Return empty bytes
+    /// for it, so that the method does not run again.
     fn result_of(&self, call: OnceId) -> Option<Bytes>;
 
     /// Stores the result of a call together with the state that is saved next.

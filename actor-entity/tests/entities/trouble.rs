@@ -5,11 +5,11 @@ use std::{
         Arc, Mutex,
         atomic::{AtomicU64, Ordering},
     },
-    time::Duration,
+    time::{Duration, SystemTime},
 };
 
 use distributed_actor::{
-    BoxFuture, CallError, MemoryStore, NodeId, Outcome, SystemError, distributed_actor,
+    BoxFuture, CallError, MemoryStore, Node, NodeId, Outcome, SystemError, distributed_actor,
     entities::{Change, Claim, Claimed, Entities, EntityId, Epoch, Saved, StateStore, StoreError},
 };
 use serde::{Deserialize, Serialize};
@@ -235,4 +235,46 @@ async fn a_state_that_cannot_be_read_is_kept_and_the_error_names_its_version() {
     assert_eq!(anna(&migrating).deposit(1).await, Ok(501));
     migrating.shutdown().await;
     assert_eq!(anna(&node(Entities::new(store).version(2)).await).balance().await, Ok(501));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_change_that_was_written_succeeds_although_a_later_state_cannot_be_encoded() {
+    /// serde cannot write a time before 1970.
+    #[derive(Default, Serialize, Deserialize)]
+    struct Diary(Vec<SystemTime>);
+
+    #[distributed_actor]
+    impl Diary {
+        #[distributed]
+        fn add(&mut self, seconds_before_1970: u64) -> usize {
+            self.0.push(SystemTime::UNIX_EPOCH - Duration::from_secs(seconds_before_1970));
+            self.0.len()
+        }
+    }
+
+    let store = Troubled::new();
+    store.set(Trouble::Slow(Duration::from_secs(1)));
+    let node = Node::builder().entities::<Diary>(store).start().await.unwrap();
+    let diary = node.entity::<Diary>("anna");
+    let (written, refused) = tokio::join!(diary.add(0), async {
+        tokio::time::sleep(Duration::from_millis(500)).await;
+        diary.add(1).await
+    });
+    assert_eq!(diary.add(0).await, Ok(2));
+    assert_eq!(written, Ok(1));
+    assert!(matches!(refused, Err(CallError::System(error)) if error.outcome() == Outcome::NotExecuted));
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_entity_is_loaded_while_others_keep_several_batches_of_changes_queued() {
+    let store = Troubled::new();
+    let node = node(store.clone()).await;
+    let busy: Vec<_> = (0..9000).map(|key| node.entity::<Account>(key.to_string())).collect();
+    futures::future::try_join_all(busy.iter().map(|account| account.balance())).await.unwrap();
+    store.set(Trouble::Slow(Duration::from_secs(1)));
+    for account in busy {
+        tokio::spawn(async move { while account.deposit(1).await.is_ok() {} });
+    }
+    tokio::time::sleep(Duration::from_millis(1500)).await;
+    assert_eq!(anna(&node).balance().await, Ok(0));
 }
