@@ -40,7 +40,7 @@ pub struct Settings {
     pub links_max: u32,
     /// Limits the messages that an actor handles before other actors of its thread run. Default: 32.
     ///
-    /// For methods that have proved short, the limit is eight times as high.
+    /// For methods that have proved short, the limit is eight times as high. An actor also pauses after about 100 us.
     pub activity_length_max: u32,
     /// Set if spans are exported: see [`propagate_traces`](Self::propagate_traces).
     pub(crate) propagator: Option<Propagator>,

@@ -13,7 +13,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use distributed_actor::{ActorRef, Context, Node, Overflow, SpawnOptions, distributed_actor};
+use distributed_actor::{ActorRef, Context, Dispatcher, Node, Overflow, SpawnOptions, distributed_actor};
 use futures::{FutureExt, future::join_all};
 
 #[derive(Clone, Default)]
@@ -333,6 +333,11 @@ impl Echo {
         self.handled.fetch_add(1, Ordering::Relaxed);
         from.echo(ctx.actor_ref()).send().unwrap();
     }
+
+    #[distributed]
+    async fn nap(&self) {
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
 }
 
 async fn echo_forever(node: &Node) -> Arc<AtomicU32> {
@@ -362,6 +367,27 @@ async fn actors_that_message_each_other_forever_let_timers_sockets_and_others_of
     let before = handled.load(Ordering::Relaxed);
     tokio::time::sleep(Duration::from_millis(1)).await;
     assert!(handled.load(Ordering::Relaxed) > before, "they go on");
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_actor_with_a_backlog_keeps_another_one_waiting_for_less_than_a_millisecond() {
+    let node = node().await;
+    let [busy, other] = [0; 2].map(|_| node.spawn(Worker::default()));
+    let began = tokio::time::Instant::now();
+    for _ in 0..500 {
+        busy.takes(50).send().unwrap();
+    }
+    other.note(1).await.unwrap();
+    assert!(began.elapsed() < Duration::from_millis(1), "{:?}", began.elapsed());
+}
+
+#[tokio::test]
+async fn actors_that_message_each_other_forever_let_a_waiting_method_of_their_dispatcher_go_on() {
+    let (node, dispatcher) = (node().await, Dispatcher::new());
+    let [one, other, third] =
+        [0; 3].map(|_| node.spawn_with(Echo { handled: Arc::default() }, SpawnOptions::new().dispatcher(&dispatcher)));
+    one.echo(other).send().unwrap();
+    third.nap().await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

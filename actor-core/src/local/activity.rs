@@ -40,6 +40,9 @@ const SHORT_TO_LONG: usize = 8;
 /// How many messages an actor handles one by one before it checks how many there are.
 const MESSAGES_MAX: usize = 16;
 
+/// An actor pauses after this much estimated work, however few messages that were. In nanoseconds.
+const TURN_MAX: u32 = 100_000;
+
 /// How many actors may run on one stack, each called by the one before. One-way calls could otherwise go on from actor
 /// to actor forever.
 const INLINE_DEPTH_MAX: u32 = 16;
@@ -103,7 +106,7 @@ impl<A: DistributedActor> ActorCell<A> {
     #[inline]
     pub(super) fn work(self: &Arc<Self>, mut state: Box<CellState<A>>, inline: bool) -> Progress<A> {
         if self.stored().is_some() {
-            return self.work_on(state, inline);
+            return self.work_on(state, inline, 0);
         }
         let mut nanos = 0_u32;
         for _ in 0..MESSAGES_MAX {
@@ -130,12 +133,9 @@ impl<A: DistributedActor> ActorCell<A> {
                 Some(state) => state,
                 None => return Progress::Over(nanos),
             };
-            state.first = if inline { None } else { self.mailbox.next_plain() };
+            state.first = if inline || nanos >= TURN_MAX { None } else { self.mailbox.next_plain() };
         }
-        match self.work_on(state, inline) {
-            Progress::Over(more) => Progress::Over(nanos.saturating_add(more)),
-            waits => waits,
-        }
+        self.work_on(state, inline, nanos)
     }
 
     #[cold]
@@ -147,17 +147,17 @@ impl<A: DistributedActor> ActorCell<A> {
         Progress::Over(nanos)
     }
 
-    /// Runs jobs until none is left, or until other actors have to run.
-    fn work_on(self: &Arc<Self>, mut state: Box<CellState<A>>, inline: bool) -> Progress<A> {
+    /// Runs jobs until none is left, or until other actors have to run. The turn has taken `nanos` so far.
+    fn work_on(self: &Arc<Self>, mut state: Box<CellState<A>>, inline: bool, mut nanos: u32) -> Progress<A> {
         let limit = usize::try_from(self.system.settings().activity_length_max.max(1)).unwrap_or(usize::MAX);
         let limit = limit.saturating_mul(SHORT_TO_LONG);
-        let (mut handled, mut nanos) = (0, 0_u32);
+        let mut handled = 0;
         // Created when several messages wait.
         let mut more: Option<Batch<Envelope<A>>> = None;
         // `true` if a call may be known to the mailbox as running.
         let mut is_known = true;
         loop {
-            if self.mailbox.is_stopping() {
+            if self.mailbox.is_stopping() || nanos >= TURN_MAX {
                 self.mailbox.put_back(&mut more);
             }
             let mut mail = if A::HAS_CONDITIONS { self.take_ready(&state.actor) } else { None };
@@ -169,7 +169,7 @@ impl<A: DistributedActor> ActorCell<A> {
                         None => return Progress::Over(nanos),
                     };
                 }
-                match self.mailbox.next(state, inline || handled >= limit) {
+                match self.mailbox.next(state, inline || handled >= limit || nanos >= TURN_MAX) {
                     Next::Job(returned, next) => {
                         state = returned;
                         if next.is_plain() {

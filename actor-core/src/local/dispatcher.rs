@@ -14,6 +14,7 @@ use std::{
     sync::{Arc, Mutex, MutexGuard, TryLockError},
     task::{Context as TaskContext, Poll, Waker},
     thread,
+    time::Instant,
 };
 
 use tokio::{
@@ -21,15 +22,18 @@ use tokio::{
     task::{AbortHandle, coop::has_budget_remaining},
 };
 
+use super::round::{ROUND_MAX, STRETCH};
 use crate::{
     ActorSystem, BoxFuture, CancelToken, Never, SystemError,
     cancel::CancelOnDrop,
+    clock::now,
     future::wake,
     future_set::FutureSet,
     lock::lock,
     pool::Ready,
     reply_cell::{ReplyCell, ReplyReceiver},
     surroundings::as_method,
+    wake_later,
 };
 
 /// The number of activities that a strand polls before it yields to other tasks of its thread.
@@ -361,34 +365,43 @@ struct Strand {
     is_brief: bool,
     /// `true` once it has ended with nothing left.
     has_ended: bool,
+    /// `true` if a woken method goes before the next ready actor.
+    woken_first: bool,
+    /// When it last let timers and sockets have their turn.
+    yielded_at: Instant,
 }
 
 impl Strand {
     fn new(shared: Arc<DispatcherState>, is_brief: bool) -> Self {
-        Self { shared, activities: FutureSet::new(), is_brief, has_ended: false }
+        Self { shared, activities: FutureSet::new(), is_brief, has_ended: false, woken_first: false, yielded_at: now() }
     }
 
-    /// Polls the next activity that has something to do. Returns `false` if there is none.
-    fn poll_one(&mut self) -> bool {
-        let task = self.shared.lock().tasks.pop_front();
+    /// Polls the next activity that has something to do. Returns its estimated nanoseconds, or `None` if there is none.
+    fn poll_one(&mut self) -> Option<u32> {
+        let woken = if self.woken_first { self.activities.next_woken() } else { None };
+        let task = if woken.is_none() { self.shared.lock().tasks.pop_front() } else { None };
         let (mut task, place, waker) = match task {
-            Some(Task::Ready(ready)) => {
-                ready.run();
-                return true;
-            }
+            Some(Task::Ready(ready)) => return Some(ready.run()),
             Some(Task::Future(task)) => {
                 let (place, waker) = self.activities.reserve();
                 (task, place, waker)
             }
-            None => match self.activities.next_woken() {
-                Some(woken) => woken,
-                None => return false,
-            },
+            None => woken.or_else(|| self.activities.next_woken())?,
         };
         let is_over = task.as_mut().poll(&mut TaskContext::from_waker(&waker)).is_ready();
         // A finished activity is dropped here, as a part of its run.
         self.activities.settle(place, (!is_over).then_some(task));
-        true
+        Some(0)
+    }
+
+    /// Has the strand polled again. tokio looks for timers and sockets only at every 61st plain wake.
+    fn go_on_later(&mut self, waker: &Waker) {
+        let now = now();
+        if now.saturating_duration_since(self.yielded_at) < ROUND_MAX {
+            return waker.wake_by_ref();
+        }
+        self.yielded_at = now;
+        wake_later([waker.clone()]);
     }
 }
 
@@ -405,9 +418,14 @@ impl Future for Strand {
             return Poll::Pending;
         };
         let _current = Current::enter(shared.address());
-        let mut polls = 0;
-        while polls < POLLS_MAX && has_budget_remaining() && as_method(|| this.poll_one()) {
-            polls += 1;
+        // Messages between its own actors must not wake the strand: it decides below how to go on.
+        let _waker = shared.lock().waker.take();
+        let (mut polls, mut spent) = (0, 0_u32);
+        while polls < POLLS_MAX && spent < STRETCH && has_budget_remaining() {
+            // Woken methods and ready actors take turns, so that neither can keep the others waiting.
+            this.woken_first = !this.woken_first && this.activities.len() > 0;
+            let Some(nanos) = as_method(|| this.poll_one()) else { break };
+            (polls, spent) = (polls + 1, spent.saturating_add(nanos));
         }
         let is_woken = this.activities.listen(cx.waker()) > 0;
         let is_given = {
@@ -427,7 +445,7 @@ impl Future for Strand {
             !is_empty
         };
         if is_woken || is_given {
-            cx.waker().wake_by_ref();
+            this.go_on_later(cx.waker());
         }
         Poll::Pending
     }

@@ -36,7 +36,7 @@ pub(super) const STRETCH: u32 = 50_000;
 /// The cost of running an actor, beside its methods, in nanoseconds.
 const OVERHEAD: u32 = 40;
 /// How long a round may keep its thread from timers, sockets and other tasks.
-const ROUND_MAX: Duration = Duration::from_micros(200);
+pub(super) const ROUND_MAX: Duration = Duration::from_micros(200);
 /// A pause of about 1 us, in turns of a short loop.
 const PAUSE: u32 = 64;
 /// How many actors a round lets another thread add before it takes them.
