@@ -1,6 +1,6 @@
 //! What the gateway knows of a client, and what the client may do.
 
-use std::{net::SocketAddr, sync::Arc};
+use std::{fmt, net::SocketAddr, sync::Arc};
 
 use actor_core::{CallScope, MethodInfo, NodeId, Peer, catch_panic};
 use axum::http::{HeaderMap, header};
@@ -9,7 +9,7 @@ use tonic::Code;
 use crate::failure::Failure;
 
 /// A client that calls a method through a gateway: see [`Gateway::authorize`](crate::Gateway::authorize).
-#[derive(Debug, Clone)]
+#[derive(Clone)]
 pub struct Client {
     address: SocketAddr,
     token: Option<Box<str>>,
@@ -46,6 +46,13 @@ impl Client {
             .and_then(|header| header.split_once(' '))
             .and_then(|(scheme, token)| scheme.eq_ignore_ascii_case("bearer").then(|| token.trim().into()));
         self
+    }
+}
+
+impl fmt::Debug for Client {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        // Without the token.
+        f.debug_struct("Client").field("address", &self.address).finish_non_exhaustive()
     }
 }
 

@@ -159,12 +159,16 @@ impl Gateway {
     /// # Errors
     /// - [`GatewayError::Listen`] if the address cannot be used.
     /// - [`GatewayError::Certificate`] if the certificate or its key cannot be used.
+    /// - [`GatewayError::EmptyToken`] if a bearer token is empty.
     /// - [`GatewayError::NothingExposed`] if other machines can reach the address, and no name was
     ///   [exposed](Self::expose).
     ///
     /// # Panics
     /// Outside of a tokio runtime.
     pub async fn serve(self, address: impl ToSocketAddrs) -> Result<GatewayHandle, GatewayError> {
+        if self.settings.access.tokens.iter().any(|token| token.is_empty()) {
+            return Err(GatewayError::EmptyToken);
+        }
         #[cfg(feature = "tls")]
         let tls = match &self.certificate {
             Some((chain, key)) => Tls::new(chain, key).map_err(|why| GatewayError::Certificate { why })?,
@@ -228,6 +232,9 @@ pub enum GatewayError {
     /// The address is not one of this machine, or is in use.
     #[error("the gateway cannot listen: {0}")]
     Listen(#[source] io::Error),
+    /// A bearer token is empty, for example because a variable of the environment was not set.
+    #[error("a bearer token is empty, and would admit clients without a token")]
+    EmptyToken,
     /// The certificate or its key cannot be used.
     #[error("the gateway's certificate cannot be used: {why}")]
     Certificate {

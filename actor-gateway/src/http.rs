@@ -96,6 +96,8 @@ async fn call(
     let stream = target.method.stream.and_then(|position| target.method.parameters.get(position));
     let stream =
         stream.map(|parameter| items(parameter, &values)).transpose().map_err(|error| Failure::invalid(&error))?;
+    // Parsed JSON takes many times the length of its text, and the call may wait for long.
+    drop((values, body));
     let mut result = target.call(&shared.node, arguments, stream, options).await?;
     let method = target.method;
     if let Some(item) = method.value.item() {

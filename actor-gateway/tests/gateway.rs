@@ -284,6 +284,12 @@ async fn other_machines_reach_only_what_was_exposed_by_name() {
 }
 
 #[tokio::test]
+async fn a_gateway_with_an_empty_token_does_not_start() {
+    let error = Gateway::new(&node().await).bearer_token("").serve("127.0.0.1:0").await.unwrap_err();
+    assert!(error.to_string().contains("token is empty"), "{error}");
+}
+
+#[tokio::test]
 async fn web_pages_may_call_only_if_their_site_is_allowed() {
     let node = node().await;
     let address = serve(Gateway::new(&node).allow_origin("https://example.com").pass_header("x-tenant")).await;
