@@ -85,12 +85,10 @@ impl Inbox {
 
     /// Makes room after a message of this length has been taken.
     pub(crate) fn taken(&self, length: usize) {
-        let had_room = self.has_room();
-        self.held.fetch_sub(1, Relaxed);
-        if length > 0 {
-            self.length.fetch_sub(length, Relaxed);
-        }
-        if !had_room {
+        // Judged by the values that are replaced: the inbox may fill up between a look and the change.
+        let was_full = self.held.fetch_sub(1, Relaxed) >= self.held_max;
+        let was_too_long = length > 0 && self.length.fetch_sub(length, Relaxed) >= LENGTH_MAX;
+        if was_full || was_too_long {
             let sender = self.lock().sender.take();
             if let Some(sender) = sender {
                 sender.wake();

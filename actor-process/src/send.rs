@@ -40,11 +40,14 @@ impl<T: Send + 'static> Mailbox<T> {
         }
         // An idle process takes the message here, which saves the detour over another task. Dropping a cast that waits
         // for room withdraws its message.
-        let cast = pin!(tokio::task::coop::unconstrained(to.deliver(letter).cast()));
-        match cast.poll(&mut Context::from_waker(Waker::noop())) {
-            Poll::Ready(sent) => sent,
-            Poll::Pending => Err(SystemError::Overloaded { what: format!("process {to} has no room").into() }),
+        let mut cast = pin!(tokio::task::coop::unconstrained(to.deliver(letter).cast()));
+        // The first poll of a cast may yield to other tasks although the message was delivered.
+        for _ in 0..2 {
+            if let Poll::Ready(sent) = cast.as_mut().poll(&mut Context::from_waker(Waker::noop())) {
+                return sent;
+            }
         }
+        Err(SystemError::Overloaded { what: format!("process {to} has no room").into() })
     }
 
     /// Prepares a letter for its way. Fails if it has to be encoded, and cannot be.

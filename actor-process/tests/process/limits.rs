@@ -9,7 +9,7 @@ use tokio::{
     time::timeout,
 };
 
-use crate::node;
+use crate::{node, with_messages};
 
 /// A process that forwards its messages once it may begin.
 fn forwarder(numbers: Mailbox<u32>) -> (Process, oneshot::Sender<()>, mpsc::UnboundedReceiver<u32>) {
@@ -89,4 +89,13 @@ async fn a_full_process_can_be_stopped() {
     }
     let stopped = timeout(Duration::from_secs(1), pid.stop()).await;
     assert_eq!(stopped, Ok(Terminated::Stopped));
+}
+
+#[tokio::test]
+async fn many_sends_in_a_row_succeed_while_there_is_room() {
+    let numbers = Mailbox::<u32>::local();
+    let failed = with_messages(numbers, [], move |me| async move {
+        (0..300).filter(|n| numbers.send(&me.pid(), *n).is_err()).count()
+    });
+    assert_eq!(failed.await, 0);
 }
