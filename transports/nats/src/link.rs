@@ -32,6 +32,8 @@ const LINGER_TIME: Duration = Duration::from_secs(1);
 const READ_LENGTH: usize = 64 * 1024;
 /// Reads in a row before other tasks get to run.
 const READS_PER_TURN: usize = 16;
+/// Longest subject that is answered. The inboxes of nodes have 40 bytes.
+const REPLY_LENGTH_MAX: usize = 256;
 
 /// A connection to a server. Dropping it closes the connection, behind all that was sent.
 pub(crate) struct Link(Arc<Shared>);
@@ -227,11 +229,14 @@ impl Shared {
     }
 
     fn deliver(&self, subscription: u64, reply: String, payload: Bytes) {
+        // The server closes the link of a client that publishes to an empty or very long subject.
+        let can_answer = (1..=REPLY_LENGTH_MAX).contains(&reply.len());
+        let message = parse(payload).filter(|(kind, ..)| can_answer || !matches!(kind, Kind::Open | Kind::Accept));
         let openings = match lock(&self.routes).by_subscription.get(&subscription) {
             Some(Route::Listener(openings)) => openings.clone(),
             Some(Route::Pipe(pipe)) => {
                 let pipe = pipe.clone();
-                if pipe.receive(&reply, parse(payload)).is_err() {
+                if pipe.receive(&reply, message).is_err() {
                     // The peer has no use for its connection.
                     self.publish(&reply, "", Kind::Refuse, 0, b"");
                 }
@@ -239,13 +244,13 @@ impl Shared {
             }
             None => return,
         };
-        let accepted = match parse(payload) {
+        let accepted = match message {
             Some((Kind::Open, sendable, content)) if content == crate::message::PROTOCOL => {
                 openings.try_send(Opening { peer: reply.clone(), sendable }).is_ok()
             }
             _ => false,
         };
-        if !accepted && !reply.is_empty() {
+        if !accepted && can_answer {
             self.publish(&reply, "", Kind::Refuse, 0, b"");
         }
     }

@@ -3,6 +3,7 @@
 use std::{
     collections::HashMap,
     sync::{Arc, Mutex, Weak},
+    time::Duration,
 };
 
 use actor_transport::TransportError;
@@ -11,6 +12,9 @@ use crate::{
     link::{Link, lock},
     server::Access,
 };
+
+/// Time that a server has to accept a connection and the login.
+const CONNECT_TIME_MAX: Duration = Duration::from_secs(10);
 
 /// Holds the link to a server. Locked while it is connected, so that only one is made.
 type Slot = Arc<tokio::sync::Mutex<Weak<Link>>>;
@@ -26,7 +30,11 @@ impl Links {
         if let Some(link) = slot.upgrade().filter(|link| !link.has_ended()) {
             return Ok(link);
         }
-        let link = Arc::new(access.connect(authority).await?);
+        let connected = tokio::time::timeout(CONNECT_TIME_MAX, access.connect(authority)).await.map_err(|_| {
+            let seconds = CONNECT_TIME_MAX.as_secs();
+            TransportError::Other(format!("the NATS server at {authority} did not answer within {seconds} s"))
+        })?;
+        let link = Arc::new(connected?);
         *slot = Arc::downgrade(&link);
         Ok(link)
     }

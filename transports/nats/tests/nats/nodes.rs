@@ -5,7 +5,11 @@ use std::time::Duration;
 use actor_cluster::Gossip;
 use actor_core::{ActorRef, Bytes, CallError, Outcome, SystemError, distributed_actor};
 use actor_transport::{Node, NodeBuilder};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::{
+    io::{AsyncBufReadExt, AsyncWriteExt, BufReader},
+    net::{TcpListener, TcpStream},
+    time::{Instant, sleep, timeout},
+};
 use transport_nats::NatsTransport;
 use transport_security::DevelopmentCa;
 
@@ -184,4 +188,35 @@ async fn a_cluster_joins_over_a_server() {
     last.register("store", &last.spawn(Store)).unwrap();
     let store: ActorRef<Store> = first.lookup(last.address(), "store").await.unwrap();
     assert_eq!(store.echo(Bytes::from_static(b"hello")).await.unwrap(), "hello");
+}
+
+#[tokio::test]
+#[ignore = "needs a NATS server: see .ci/servers"]
+async fn a_request_that_cannot_be_answered_does_not_end_other_connections() {
+    let server = Server::start();
+    let node = serve(NatsTransport::new(), &server, "node0").await.unwrap();
+    let client = client().start().await.unwrap();
+    let store: ActorRef<Store> = client.lookup(node.address(), "store").await.unwrap();
+    let mut stranger = BufReader::new(TcpStream::connect(server.authority()).await.unwrap());
+    let open = |reply: &str| format!("PUB node0 {reply} 28\r\n\x01\0\0\0\0\0\0\0\0distributed-actor/1\r\n");
+    // No subject for the answer, one that is too long for it, and a good one.
+    let requests = [open(""), open(&"a".repeat(4080)), open("answer")].concat();
+    stranger.write_all(format!("CONNECT {{}}\r\nSUB answer 1\r\n{requests}").as_bytes()).await.unwrap();
+    let mut lines = stranger.lines();
+    while !timeout(LONG, lines.next_line())
+        .await
+        .expect("the good request is answered")
+        .unwrap()
+        .unwrap()
+        .starts_with("MSG answer")
+    {}
+    store.echo(Bytes::new()).await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn listening_fails_if_the_server_never_greets() {
+    let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let starting = client().listen(format!("nats://{}/node0", silent.local_addr().unwrap())).start();
+    let error = timeout(LONG, starting).await.expect("it gives up").unwrap_err();
+    assert!(error.to_string().contains("did not answer within 10 s"), "{error}");
 }
