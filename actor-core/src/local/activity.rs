@@ -215,7 +215,7 @@ impl<A: DistributedActor> ActorCell<A> {
                 None => JobEnd::Done,
                 Some(_) => {
                     let Some(job) = mail else { continue };
-                    is_known = !job.is_plain();
+                    is_known = true;
                     match self.run_job(state, job, estimate, inline, (handled, limit)) {
                         Ok((returned, end)) => {
                             state = returned;
@@ -389,9 +389,9 @@ impl<A: DistributedActor> ActorCell<A> {
 
     /// Runs a `fn` that has a waiting caller, a deadline or a trace.
     fn run_call(&self, state: &mut CellState<A>, job: Box<Job<A>>, estimate: Estimate) -> JobEnd {
-        let Some((mut turn, Envelope::Job(mut job))) = RunningJob::of(self, job.into(), None) else {
-            return JobEnd::Done;
-        };
+        let mut mail = job.into();
+        let mut turn = RunningJob::of(self, &mut mail, None);
+        let Some(Envelope::Job(mut job)) = turn.begin(self, mail) else { return JobEnd::Done };
         let StateParts { actor, context, .. } = &mut **state;
         enter(self, context, &turn);
         let method = turn.method();
@@ -411,17 +411,20 @@ impl<A: DistributedActor> ActorCell<A> {
     fn begin(
         self: Arc<Self>,
         mut state: Box<CellState<A>>,
-        mail: Envelope<A>,
+        mut mail: Envelope<A>,
         measured: Option<Measured>,
     ) -> PendingMethod<A> {
         Box::pin(async move {
-            let Some((mut turn, mail)) = RunningJob::of(&self, mail, measured) else { return (state, JobEnd::Done) };
+            let mut turn = RunningJob::of(&self, &mut mail, measured);
+            let Some(mail) = turn.begin(&self, mail) else { return (state, JobEnd::Done) };
             let ran = {
                 let StateParts { actor, context, .. } = &mut **state;
                 enter(&self, context, &turn);
+                let is_message = matches!(mail, Envelope::Message(_));
                 let mut future = mail.begin(actor, context);
                 let ran = poll_fn(|cx| turn.poll(&mut future, &|waker| self.mailbox.poll_stop_now(waker), cx)).await;
-                turn.drop_future(future, ran)
+                // The future of a message that ran to its end holds nothing of the user's.
+                if is_message && ran.is_ok() { ran } else { turn.drop_future(future, ran) }
             };
             state.context.scope = None;
             note_panic(&state.context, &turn, &ran);
@@ -434,12 +437,13 @@ impl<A: DistributedActor> ActorCell<A> {
     fn interleave(
         self: Arc<Self>,
         mut state: Box<CellState<A>>,
-        mail: Envelope<A>,
+        mut mail: Envelope<A>,
         inline: bool,
         (handled, limit): (usize, usize),
     ) -> PendingMethod<A> {
         Box::pin(async move {
-            let Some((turn, mut mail)) = RunningJob::of(&self, mail, Some(Measured::Always)) else {
+            let mut turn = RunningJob::of(&self, &mut mail, Some(Measured::Always));
+            let Some(mut mail) = turn.begin(&self, mail) else {
                 return (state, JobEnd::Done);
             };
             let Some(work) = mail.take_shared() else { return (state, JobEnd::Done) };

@@ -75,13 +75,14 @@ impl<'a, A: DistributedActor> Interleaving<'a, A> {
             }
         }
         while self.handled < self.handled_max {
-            let job = match self.cell.mailbox.next_shared(self.futures.len(), cx.waker()) {
+            let mut job = match self.cell.mailbox.next_shared(self.futures.len(), cx.waker()) {
                 NextShared::Job(job) => job,
                 NextShared::None => return None,
                 NextShared::StopNow => return Some(JobEnd::StoppedNow),
             };
             self.handled += 1;
-            let Some((turn, mut mail)) = RunningJob::of(self.cell, job, Some(Measured::Always)) else { continue };
+            let mut turn = RunningJob::of(self.cell, &mut job, Some(Measured::Always));
+            let Some(mut mail) = turn.begin(self.cell, job) else { continue };
             let Some(work) = mail.take_shared() else { continue };
             if let Some(end) = self.begin(InterleavedJob::new(self.cell, turn, *work, self.actor, self.context)) {
                 return Some(end);

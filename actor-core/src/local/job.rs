@@ -189,6 +189,11 @@ impl<A: ?Sized + Callable> MailboxItem for Envelope<A> {
         matches!(self, Self::Message(message) if !message.method().is_async() && !message.method().is_urgent())
     }
 
+    #[inline]
+    fn joins_queue(&self) -> bool {
+        matches!(self, Self::Message(message) if !message.method().is_urgent())
+    }
+
     fn describe(&self) -> (Option<&'static MethodInfo>, Option<CallScope>) {
         (self.method(), self.parent().cloned())
     }

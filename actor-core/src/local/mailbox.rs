@@ -329,7 +329,7 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
     pub(crate) fn send(&self, message: J, excess: impl FnOnce() -> usize) -> Sent<S, J> {
         let mut inner = self.lock();
         let room = self.room();
-        if !message.is_plain() || inner.stop != Stop::No || inner.ended {
+        if !message.joins_queue() || inner.stop != Stop::No || inner.ended {
             return Sent::NotPlain(message);
         }
         let backlog = inner.backlog();

@@ -81,18 +81,18 @@ pub(super) enum Interruption {
 }
 
 impl<'a, S: ActorSystem> RunningJob<'a, S> {
-    /// Begins a job from the mailbox. Returns `None` if the call has expired or was cancelled.
+    /// Takes over the call of a job from the mailbox. [`begin`](Self::begin) is a second step, so that this large struct
+    /// need not be moved.
+    #[inline]
     pub(super) fn of<A: DistributedActor<System = S>>(
         cell: &'a ActorCell<A>,
-        mut mail: Envelope<A>,
+        mail: &mut Envelope<A>,
         measured: Option<Measured>,
-    ) -> Option<(Self, Envelope<A>)> {
-        let (method, mut call) = (mail.method(), mail.take_call());
-        let wanted = call.as_deref().map_or(Ok(()), is_wanted);
-        let mut turn = Self {
+    ) -> Self {
+        Self {
             cell,
             system: &cell.system,
-            method,
+            method: mail.method(),
             is_over: false,
             surroundings: Surroundings::None,
             span: None,
@@ -100,36 +100,43 @@ impl<'a, S: ActorSystem> RunningJob<'a, S> {
             measured,
             time: Time::Unknown,
             long: None,
-            call: None,
+            call: mail.take_call(),
             expiry: None,
-        };
-        if let Err(error) = wanted {
-            turn.call = call;
+        }
+    }
+
+    /// Begins the job, and returns it. Returns `None` if the call has expired or was cancelled.
+    #[inline]
+    pub(super) fn begin<A: DistributedActor<System = S>>(
+        &mut self,
+        cell: &ActorCell<A>,
+        mail: Envelope<A>,
+    ) -> Option<Envelope<A>> {
+        if let Some(Err(error)) = self.call.as_deref().map(is_wanted) {
             match error {
-                Some(error) => turn.fail(error),
-                None => turn.is_over = true,
+                Some(error) => self.fail(error),
+                None => self.is_over = true,
             }
             drop_safely(mail);
             return None;
         }
-        if let Some(method) = method {
+        if let Some(method) = self.method {
             cell.count_begun(method);
-            let (deadline, trace, parent) = match &mut call {
+            let (deadline, trace, parent) = match &mut self.call {
                 Some(call) => (call.deadline, call.trace, call.parent.take()),
                 None => (None, None, None),
             };
-            if call.is_none() && method.is_async() && !mail.is_shared() {
-                turn.surroundings = cell.surround_message(method);
+            if self.call.is_none() && method.is_async() && !mail.is_shared() {
+                self.surroundings = cell.surround_message(method);
             } else if method.is_async()
                 || method.uses_context()
                 || parent.as_ref().is_some_and(|parent| parent.metadata().is_some())
             {
-                turn.surroundings = cell.open_scope(method, deadline, trace, parent).into();
+                self.surroundings = cell.open_scope(method, deadline, trace, parent).into();
             }
-            turn.span = callee_span(cell.system.settings(), method, &cell.id, || trace).map(Box::new);
+            self.span = callee_span(cell.system.settings(), method, &cell.id, || trace).map(Box::new);
         }
-        turn.call = call;
-        Some((turn, mail))
+        Some(mail)
     }
 
     /// Returns the running method, or `None` for the work of `when_local`.
@@ -196,7 +203,7 @@ impl<'a, S: ActorSystem> RunningJob<'a, S> {
     }
 
     /// Ends the job. Its caller learns how, unless it has its answer already.
-    pub(super) fn end(mut self, ran: Result<(), Interruption>) -> JobEnd {
+    pub(super) fn end(&mut self, ran: Result<(), Interruption>) -> JobEnd {
         match ran {
             Ok(()) => {
                 self.is_over = true;
@@ -207,7 +214,10 @@ impl<'a, S: ActorSystem> RunningJob<'a, S> {
                 self.fail(error);
                 JobEnd::Done
             }
-            Err(Interruption::StoppedNow) => JobEnd::StoppedNow,
+            Err(Interruption::StoppedNow) => {
+                self.fail(SystemError::ActorStopped { outcome: Outcome::Unknown });
+                JobEnd::StoppedNow
+            }
             Err(Interruption::Panicked(message)) => {
                 let method = self.method.map_or("when_local", MethodInfo::name).into();
                 self.fail(SystemError::Panicked { method, message });
