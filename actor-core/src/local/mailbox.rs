@@ -30,17 +30,17 @@ use crate::{
 };
 
 /// How often a caller tries to take a state that another caller has. The pauses between the attempts double up to a
-/// limit. All of them together take about 10 us: as long as a method may take that runs on its caller's task.
+/// limit. The first one takes about 0.5 us, and all of them together about 40 us.
 ///
 /// Two cores that call one actor then take turns of several calls each. A queue costs more than this wait, and so does
 /// fetching the same cache line for each call. With six attempts, one call in forty was queued, and all others behind
-/// it. A first wait of one pause led to a sixth fewer calls than one of eight.
+/// it. With waits of 8 to 16 pauses, calls took 1.4 times as long on cores that share no cache.
 #[cfg(not(loom))]
 const ATTEMPTS: u32 = 20;
 #[cfg(not(loom))]
-const PAUSES_MAX: u32 = 16;
+const PAUSES_MAX: u32 = 128;
 #[cfg(not(loom))]
-const PAUSES_MIN: u32 = 8;
+const PAUSES_MIN: u32 = 32;
 
 /// Holds the state `S` while the actor is idle, and the jobs `J` that wait for it.
 ///
