@@ -49,6 +49,12 @@ impl Worker {
         tokio::time::advance(Duration::from_micros(micros)).now_or_never();
         current_task()
     }
+
+    /// Unlike `takes`, this is short in no test. Actors share what they know of short methods.
+    #[distributed]
+    fn takes_50_micros(&mut self) {
+        self.takes(50);
+    }
 }
 
 fn current_task() -> String {
@@ -375,7 +381,7 @@ async fn an_actor_with_a_backlog_keeps_another_one_waiting_for_less_than_a_milli
     let [busy, other] = [0; 2].map(|_| node.spawn(Worker::default()));
     let began = tokio::time::Instant::now();
     for _ in 0..500 {
-        busy.takes(50).send().unwrap();
+        busy.takes_50_micros().send().unwrap();
     }
     other.note(1).await.unwrap();
     assert!(began.elapsed() < Duration::from_millis(1), "{:?}", began.elapsed());
