@@ -202,6 +202,7 @@ fn others() -> Result<Seeds, Box<dyn Error>> {
     let deadlock = SystemError::Deadlock { chain: vec!["a".to_owned(), "b".to_owned()] };
     let opaque = SystemError::Opaque { text: "why".into() };
     let links = vec![(1_u64, "actor".to_owned(), "method".to_owned()); 2];
+    let with_metadata = vec![(4_u64, "value".to_owned(), "metadata key".to_owned()), links[0].clone()];
     let actor = |node: u128, instance: u64| [&node.to_be_bytes()[..], &encode(&instance).unwrap_or_default()].concat();
     let list = [&[1, 1][..], &actor(0, 1), &[1, 2], b"no", &[1, 9], &actor(5, 2)].concat();
     Ok(vec![
@@ -209,6 +210,7 @@ fn others() -> Result<Seeds, Box<dyn Error>> {
         ("opaque", of_kind(0, &encode(&opaque)?)),
         ("version", actor_fuzz::version()),
         ("chain", of_kind(1, &encode(&links)?)),
+        ("metadata_before_a_call", of_kind(1, &encode(&with_metadata)?)),
         ("trace", of_kind(2, &[1; 25])),
         ("own_reference", of_kind(3, &actor(0, 1))),
         ("reference", of_kind(3, &actor(9, 300))),

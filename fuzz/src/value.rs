@@ -209,7 +209,14 @@ fn chain(bytes: &[u8]) {
     };
     let scope = CallScope::from_links(links.clone(), None);
     assert_eq!(scope.is_none(), links.is_empty());
-    assert_eq!(scope.map(|scope| scope.to_links()).unwrap_or_default(), links);
+    // Metadata travels in links, too. These are sent on after the calls, and without a number.
+    let (metadata, mut expected): (Vec<_>, _) =
+        links.into_iter().partition(|link| link.method.starts_with("metadata "));
+    for mut link in metadata {
+        link.call = 0;
+        expected.push(link);
+    }
+    assert_eq!(scope.map(|scope| scope.to_links()).unwrap_or_default(), expected);
 }
 
 fn trace(bytes: &[u8]) {
