@@ -47,7 +47,7 @@ pub struct Call<'a, M: Method<A>, A: ?Sized + Callable> {
     /// processor cannot forward such stores to wider loads.
     pub(crate) args: Option<M::Args>,
     pub(crate) options: CallOptions,
-    pub(crate) stage: CallStage,
+    stage: CallStage,
     /// Set while the call waits. Boxed, because most calls never wait, and calls are moved.
     reply: Option<BoxFuture<'a, CallResult<M, A>>>,
 }
@@ -251,7 +251,7 @@ impl CallOptions {
 
 /// How far a call is.
 #[derive(Clone, Copy, PartialEq)]
-pub(crate) enum CallStage {
+enum CallStage {
     /// It was not polled yet.
     New,
     Begun,
@@ -331,8 +331,15 @@ impl<'a, M: Method<A>, A: ?Sized + Callable> Call<'a, M, A> {
             Ok(Enqueued::Waiting(ticket)) => queued.ticket = Some(ticket),
             Err(refused) => return failed::<M, A>(self.target, refused.error),
         }
-        self.reply = Some(queued.pinned());
-        self.poll_waiting(cx)
+        // A short method of an idle actor has ended by now, and its call needs no box.
+        match Pin::new(&mut queued).poll(cx) {
+            Poll::Ready(Ok(value)) => Poll::Ready(Ok(value)),
+            Poll::Ready(Err(error)) => has_failed::<M, A>(self.target, error),
+            Poll::Pending => {
+                self.reply = Some(queued.pinned());
+                Poll::Pending
+            }
+        }
     }
 
     fn remote(&mut self, cx: &mut TaskContext<'_>) -> Poll<CallResult<M, A>> {
@@ -445,14 +452,19 @@ fn count_failure<S: ActorSystem, E>(
 /// Without budget, the call begins all the same, so that calls keep the order in which they were polled. Its task is
 /// woken again and gets the result then.
 #[doc(hidden)]
-#[inline]
+#[inline(always)]
 pub fn has_budget(cx: &mut TaskContext<'_>) -> bool {
-    if has_own_budget() {
-        return may_go_on() || {
-            cx.waker().wake_by_ref();
-            false
-        };
+    if !has_own_budget() {
+        return task_has_budget(cx);
     }
+    may_go_on() || {
+        cx.waker().wake_by_ref();
+        false
+    }
+}
+
+#[inline]
+fn task_has_budget(cx: &mut TaskContext<'_>) -> bool {
     if !coop::has_budget_remaining() && may_exceed_budget() {
         return true;
     }

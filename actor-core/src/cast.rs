@@ -13,8 +13,9 @@ use tracing::Span;
 use crate::{
     ActorSystem, BoxFuture, Call, Callable, DeadLetter, FailureOf, Method, MethodInfo, MethodTypes, Outcome,
     RemoteCall, SystemError, Target,
-    call::{CallStage, has_budget, note_flow, record},
+    call::{CallOptions, has_budget, note_flow, record},
     call_parts::CallParts,
+    clock::FOR_EVER,
     deadline::{Expiry, poll_expired},
     enqueue::{EnqueueMode, Tried, WhenFull},
     error::system_error,
@@ -39,17 +40,19 @@ use crate::{
 /// If the future is dropped before it completes, the message may not have been sent.
 #[must_use = "a cast does nothing until it is awaited"]
 pub struct Cast<'a, M: Method<A>, A: ?Sized + Callable> {
-    /// Its parts are taken when they are needed: see [`Call`].
-    call: Call<'a, M, A>,
-    /// Set while the message waits.
-    stage: Option<CastStage<'a, A>>,
+    target: &'a Target<A>,
+    /// `None` after the first poll.
+    args: Option<M::Args>,
+    options: CallOptions,
+    /// Set while the message waits. Boxed, because few messages do.
+    stage: Option<Box<CastStage<'a, A>>>,
 }
 
 enum CastStage<'a, A: ?Sized + Callable> {
-    Waiting(Box<WaitingCast<'a, A>>),
+    Waiting(WaitingCast<'a, A>),
     Remote(BoxFuture<'a, Result<(), FailureOf<A>>>),
     /// The result is known, but the task yields before it returns it.
-    Over(Box<Result<(), FailureOf<A>>>),
+    Over(Result<(), FailureOf<A>>),
 }
 
 /// A message that waits for room in the mailbox.
@@ -74,7 +77,8 @@ impl<'a, M: Method<A>, A: ?Sized + Callable> Call<'a, M, A> {
     #[doc = include_str!("examples/cast.md")]
     #[inline]
     pub fn cast(self) -> Cast<'a, M, A> {
-        Cast { call: self, stage: None }
+        let Self { target, args, options, .. } = self;
+        Cast { target, args, options, stage: None }
     }
 
     /// Sends the call as a one-way message, without waiting.
@@ -88,8 +92,10 @@ impl<'a, M: Method<A>, A: ?Sized + Callable> Call<'a, M, A> {
     /// beyond that: see [`Cast`].
     ///
     #[doc = include_str!("examples/send.md")]
+    #[inline]
     pub fn send(self) -> Result<(), FailureOf<A>> {
-        send(self)
+        let Self { target, args: Some(args), mut options, .. } = self else { return Ok(()) };
+        send::<M, A>(target, args, &mut options)
     }
 }
 
@@ -101,52 +107,64 @@ impl<M: Method<A>, A: ?Sized + Callable> Future for Cast<'_, M, A> {
 
     #[inline]
     fn poll(mut self: Pin<&mut Self>, cx: &mut TaskContext<'_>) -> Poll<Self::Output> {
-        if mem::replace(&mut self.call.stage, CallStage::Begun) == CallStage::New {
-            let has_budget = has_budget(cx);
-            self.stage = match start(&mut self.call) {
-                Ok(None) if has_budget => return Poll::Ready(Ok(())),
-                Err(error) if has_budget => return Poll::Ready(Err(error)),
-                Ok(Some(stage)) => Some(stage),
-                result => Some(CastStage::Over(Box::new(result.map(|_| ())))),
-            };
-            if !has_budget {
-                return Poll::Pending;
+        let Self { target, args, options, stage } = &mut *self;
+        let Some(args) = args.take() else { return poll_waiting(stage, cx) };
+        let has_budget = has_budget(cx);
+        let started = if in_method() {
+            match send::<M, A>(target, args, options) {
+                Ok(()) => None,
+                failed => over(failed),
             }
-        }
-        self.poll_waiting(cx)
-    }
-}
-
-impl<M: Method<A>, A: ?Sized + Callable> Cast<'_, M, A> {
-    fn poll_waiting(&mut self, cx: &mut TaskContext<'_>) -> Poll<Result<(), FailureOf<A>>> {
-        #[allow(clippy::panic, reason = "what every future does that is polled after its end")]
-        let result = match &mut self.stage {
-            Some(CastStage::Waiting(waiting)) => ready!(waiting.poll(cx)).map_err(Into::into),
-            Some(CastStage::Remote(future)) => ready!(future.as_mut().poll(cx)),
-            Some(CastStage::Over(result)) => mem::replace(&mut **result, Ok(())),
-            None => panic!("a cast was polled after it had ended"),
-        };
-        self.stage = None;
-        Poll::Ready(result)
-    }
-}
-
-/// Handles the first poll of a cast. Returns `None` if nothing is left to do.
-fn start<'a, M: Method<A>, A: ?Sized + Callable>(
-    call: &mut Call<'a, M, A>,
-) -> Result<Option<CastStage<'a, A>>, FailureOf<A>> {
-    let (target, in_method) = (call.target, in_method());
-    let Some(local) = target.as_local().filter(|_| !in_method) else {
-        let Some(args) = call.args.take() else { return Ok(None) };
-        let call = Call::<M, A>::with(target, args, mem::take(&mut call.options));
-        return if in_method {
-            send(call).map(|()| None)
         } else {
-            Ok(RemoteMessage::of(call)?.map(|message| CastStage::Remote(message.cast(target.system(), target.id()))))
+            start::<M, A>(target, args, options)
+        };
+        match started {
+            None if has_budget => return Poll::Ready(Ok(())),
+            None => *stage = over(Ok(())),
+            started => *stage = started,
+        }
+        if has_budget { poll_waiting(stage, cx) } else { Poll::Pending }
+    }
+}
+
+/// What is left to do after the first poll of a cast. `None` if the message was accepted.
+type Unfinished<'a, A> = Option<Box<CastStage<'a, A>>>;
+
+#[cold]
+fn over<'a, A: ?Sized + Callable>(result: Result<(), FailureOf<A>>) -> Unfinished<'a, A> {
+    Some(Box::new(CastStage::Over(result)))
+}
+
+#[inline(never)]
+fn poll_waiting<A: ?Sized + Callable>(
+    stage: &mut Unfinished<'_, A>,
+    cx: &mut TaskContext<'_>,
+) -> Poll<Result<(), FailureOf<A>>> {
+    #[allow(clippy::panic, reason = "what every future does that is polled after its end")]
+    let result = match stage.as_deref_mut() {
+        Some(CastStage::Waiting(waiting)) => ready!(waiting.poll(cx)).map_err(Into::into),
+        Some(CastStage::Remote(future)) => ready!(future.as_mut().poll(cx)),
+        Some(CastStage::Over(result)) => mem::replace(result, Ok(())),
+        None => panic!("a cast was polled after it had ended"),
+    };
+    *stage = None;
+    Poll::Ready(result)
+}
+
+/// Handles the first poll of a cast outside of methods.
+fn start<'a, M: Method<A>, A: ?Sized + Callable>(
+    target: &'a Target<A>,
+    args: M::Args,
+    options: &mut CallOptions,
+) -> Unfinished<'a, A> {
+    let Some(local) = target.as_local() else {
+        return match RemoteMessage::of::<M, A>(target, args, options) {
+            Ok(message) => Some(Box::new(CastStage::Remote(message.cast(target.system(), target.id())))),
+            Err(error) => over(Err(error)),
         };
     };
-    if const { !M::INFO.is_async() } && !call.options.has_metadata() {
-        let Call { args, options, .. } = &mut *call;
+    let mut args = Some(args);
+    if const { !M::INFO.is_async() } && !options.has_metadata() {
         let open = &mut || options.open_one_way(target.system());
         let tried = local.0.try_run(M::INFO, open, &mut |actor, context| {
             if let Some(args) = args.take() {
@@ -155,41 +173,50 @@ fn start<'a, M: Method<A>, A: ?Sized + Callable>(
         });
         match tried {
             Tried::NotNow => {}
-            Tried::Refused(error) => return Err(error.into()),
+            Tried::Refused(error) => return over(Err(error.into())),
             Tried::Panicked(message) => {
                 let error = SystemError::Panicked { method: M::INFO.name().into(), message };
                 report(target.system(), DeadLetter::new(target.id().to_string(), M::INFO.name(), error));
-                return Ok(None);
+                return None;
             }
-            Tried::Ran => return Ok(None),
+            Tried::Ran => return None,
         }
     }
-    let Some(args) = call.args.take() else { return Ok(None) };
+    let args = args?;
     note_flow(target.system(), M::INFO);
-    let opened = call.options.open_one_way(target.system())?;
-    let (deadline, timeout) = (opened.deadline, opened.timeout);
-    let job = Job::invoke::<M>(args, Receiver::OneWay, CallParts::of_message(opened));
-    match local.0.enqueue(job.into(), EnqueueMode::INLINE) {
+    let (mut deadline, mut timeout) = (None, FOR_EVER);
+    let job = if options.is_bare() {
+        M::pack(args, Envelope::Message).unwrap_or_else(|args| Job::invoke::<M>(args, Receiver::OneWay, None).into())
+    } else {
+        let opened = match options.open_one_way(target.system()) {
+            Ok(opened) => opened,
+            Err(error) => return over(Err(error.into())),
+        };
+        (deadline, timeout) = (opened.deadline, opened.timeout);
+        Job::invoke::<M>(args, Receiver::OneWay, CallParts::of_message(opened)).into()
+    };
+    match local.0.enqueue(job, EnqueueMode::INLINE) {
         Ok(Enqueued::Waiting(ticket)) if !ticket.has_room => {
             let waiting = WaitingCast { target, ticket, deadline, timeout, expiry: None, admitted: false };
-            Ok(Some(CastStage::Waiting(Box::new(waiting))))
+            Some(Box::new(CastStage::Waiting(waiting)))
         }
-        Ok(_) => Ok(None),
-        Err(refused) => Err(refused.error.into()),
+        Ok(_) => None,
+        Err(refused) => over(Err(refused.error.into())),
     }
 }
 
-/// Implements [`Call::send`].
+/// Sends a message without waiting.
 ///
-/// Taking the call apart at once, in the sender's own code, shows the compiler that the call has neither a stage nor, in
-/// most cases, options. It then leaves out the code for them.
+/// Inlined into the sender's own code. The compiler then sees that most messages have no options, and leaves out the code
+/// for them.
 #[inline(always)]
-pub(crate) fn send<M: Method<A>, A: ?Sized + Callable>(call: Call<'_, M, A>) -> Result<(), FailureOf<A>> {
-    let Call { target, args, options, .. } = call;
-    let Some(args) = args else { return Ok(()) };
+fn send<M: Method<A>, A: ?Sized + Callable>(
+    target: &Target<A>,
+    args: M::Args,
+    options: &mut CallOptions,
+) -> Result<(), FailureOf<A>> {
     let args = match target.as_local() {
         Some(local) if options.is_bare() => {
-            // Short messages need no box.
             match M::pack(args, |message| local.0.send(Envelope::Message(message), when_full())) {
                 Ok(None) => return Ok(()),
                 Ok(Some(error)) => return Err((*error).into()),
@@ -198,23 +225,20 @@ pub(crate) fn send<M: Method<A>, A: ?Sized + Callable>(call: Call<'_, M, A>) -> 
         }
         _ => args,
     };
-    send_job(Call::<M, A>::with(target, args, options))
+    send_job::<M, A>(target, args, mem::take(options))
 }
 
 /// Sends a message that needs a job of its own, or goes to another node.
 #[inline(never)]
-fn send_job<M: Method<A>, A: ?Sized + Callable>(mut call: Call<'_, M, A>) -> Result<(), FailureOf<A>> {
-    let target = call.target;
+fn send_job<M: Method<A>, A: ?Sized + Callable>(
+    target: &Target<A>,
+    args: M::Args,
+    mut options: CallOptions,
+) -> Result<(), FailureOf<A>> {
     let Some(local) = target.as_local() else {
-        let Some(message) = RemoteMessage::of(call)? else { return Ok(()) };
-        return message.send(target.system(), target.id());
+        return RemoteMessage::of::<M, A>(target, args, &mut options)?.send(target.system(), target.id());
     };
-    let Some(args) = call.args.take() else { return Ok(()) };
-    let parts = if call.options.is_bare() {
-        None
-    } else {
-        CallParts::of_message(call.options.open_one_way(call.target.system())?)
-    };
+    let parts = if options.is_bare() { None } else { CallParts::of_message(options.open_one_way(target.system())?) };
     match local.0.send(Job::invoke::<M>(args, Receiver::OneWay, parts).into(), when_full()) {
         None => Ok(()),
         Some(error) => Err((*error).into()),
@@ -266,13 +290,16 @@ struct RemoteMessage<S: ActorSystem> {
 }
 
 impl<S: ActorSystem> RemoteMessage<S> {
-    fn of<M: Method<A>, A: ?Sized + Callable<System = S>>(call: Call<'_, M, A>) -> Result<Option<Self>, S::Error> {
-        let Call { target, args: Some(args), mut options, .. } = call else { return Ok(None) };
+    fn of<M: Method<A>, A: ?Sized + Callable<System = S>>(
+        target: &Target<A>,
+        args: M::Args,
+        options: &mut CallOptions,
+    ) -> Result<Self, S::Error> {
         let span = options.span(target.system().settings(), M::INFO, target.id());
         let call = RemoteCall::of(options.open_one_way(target.system())?, MethodTypes::of_method::<A, M>());
         let encoder = record::<M, A>(target, &args)?;
         let args = if mem::needs_drop::<M::Args>() { Some(Box::new(args) as _) } else { None };
-        Ok(Some(Self { method: M::INFO, encoder, call, span, args }))
+        Ok(Self { method: M::INFO, encoder, call, span, args })
     }
 
     /// Waits until the message is handed over.

@@ -28,6 +28,8 @@ pub(crate) enum WhenFull {
     /// It is accepted all the same, up to a far higher limit. For senders that are running methods, which must not
     /// wait.
     Exceed,
+    /// It is accepted, whatever the actor's overflow policy is. For work that is not a message.
+    Ignore,
 }
 
 /// The result of an attempt to run a method at once.

@@ -56,6 +56,7 @@ mod bare;
 mod constructor;
 mod delegated;
 mod method;
+mod packed;
 mod protocol;
 mod result_to;
 mod system;
@@ -157,10 +158,11 @@ pub mod __macro {
             Implementation, RegisteredConstructor, RegisteredImplementation, ReminderHandler, StartOutcome,
             TerminationHandler, lend,
         },
-        method::{ResultToOf, SharedMethod, Unshared, begin_message, run_message},
+        method::{ResultToOf, SharedMethod, Unshared},
         method_info::{MethodParts, Registered},
+        packed::{Packed, Packing, is_short},
         protocol::{Implements, Protocol, ProtocolContext, own_context},
         reply::{NotResult, Probe},
-        system::{Message, SharedWork},
+        system::{Message, Open, SharedWork},
     };
 }

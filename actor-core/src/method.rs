@@ -1,14 +1,12 @@
 //! The methods of actors.
 
-use std::{any::Any, marker::PhantomData};
+use std::marker::PhantomData;
 
 use crate::{
-    Arguments, BoxFuture, CallError, Callable, Delegated, FailureOf, MethodInfo, MethodTypes, Never, Reply,
-    RequirementOf,
+    Arguments, CallError, Callable, Delegated, FailureOf, MethodInfo, MethodTypes, Never, Reply, RequirementOf,
     codec::Described,
-    future::now_or_never,
     result_to::{Receiver, ResultTo},
-    system::{Message, SharedWork},
+    system::{Message, Open, SharedWork},
 };
 
 /// A distributed method of `A`.
@@ -128,30 +126,7 @@ impl<A: ?Sized + Callable> Message<A> for Never {
         match *self {}
     }
 
-    fn run(_: impl FnOnce() -> Option<Self>, _: &mut A, _: &A::Context) {}
-
-    fn begin<'a>(self, _: &'a mut A, _: &'a A::Context) -> BoxFuture<'a, ()> {
+    fn open<O: Open<A>>(self, _: O) -> O::Output {
         match self {}
     }
-
-    fn change(self, _: &mut dyn FnMut(&mut dyn Any)) -> Self {
-        self
-    }
-}
-
-/// Runs a `fn`, and drops what it returns.
-#[doc(hidden)]
-#[inline]
-pub fn run_message<M: Method<A>, A: ?Sized + Callable>(actor: &mut A, context: &A::Context, args: M::Args) {
-    now_or_never(M::invoke(actor, context, args));
-}
-
-/// Begins an `async fn`, and drops what it returns.
-#[doc(hidden)]
-pub fn begin_message<'a, M: Method<A>, A: ?Sized + Callable>(
-    actor: &'a mut A,
-    context: &'a A::Context,
-    args: M::Args,
-) -> BoxFuture<'a, ()> {
-    Box::pin(async move { drop(M::invoke(actor, context, args).await) })
 }

@@ -1,15 +1,36 @@
 //! The work of a system that is ready, and waits for a thread.
 
 use std::{
+    cell::Cell,
     collections::VecDeque,
     mem,
     sync::{
         Mutex, MutexGuard,
         atomic::{AtomicBool, Ordering::Relaxed},
     },
+    time::{Duration, Instant},
 };
 
 use crate::lock::lock;
+
+/// How long a system's work stays on one thread after two threads have been in each other's way.
+const CONTENDED_TIME: Duration = Duration::from_millis(5);
+
+thread_local! {
+    /// How long this thread has waited for actors that ran on other threads.
+    static WAITED: Cell<Duration> = const { Cell::new(Duration::ZERO) };
+}
+
+/// Records that this thread has waited for an actor that ran on another thread.
+#[cfg(not(loom))]
+pub(crate) fn note_wait(time: Duration) {
+    WAITED.set(WAITED.get().saturating_add(time));
+}
+
+/// Returns how long this thread has waited in all.
+pub(crate) fn waited() -> Duration {
+    WAITED.get()
+}
 
 /// Work that waits for its turn, such as a ready actor.
 pub(crate) trait Ready: Send {
@@ -39,6 +60,8 @@ pub(crate) struct PoolState {
     pub(crate) coming: bool,
     /// The number of rounds that have begun, without those whose method may take long.
     pub(crate) rounds: usize,
+    /// See [`Pool::is_contended`].
+    contended_until: Option<Instant>,
 }
 
 impl Pool {
@@ -63,6 +86,16 @@ impl Pool {
         join(&mut shared.ready, ready);
         self.waiting.store(true, Relaxed);
         true
+    }
+
+    /// Returns `true` if the work is faster on one thread, because most of it is calls of the same actors. A round that
+    /// `has_waited` for such actors during much of its time makes it so for a while.
+    pub(crate) fn is_contended(&self, has_waited: bool, now: Instant) -> bool {
+        let mut shared = self.lock();
+        if has_waited {
+            shared.contended_until = Some(now + CONTENDED_TIME);
+        }
+        shared.contended_until.is_some_and(|until| now < until)
     }
 
     #[inline]
@@ -91,5 +124,19 @@ impl Eq for Pool {}
 impl std::fmt::Debug for Pool {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str("Pool")
+    }
+}
+
+#[cfg(all(test, not(loom)))]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn work_stays_on_one_thread_for_a_while_after_a_round_has_waited() {
+        let (pool, now) = (Pool::default(), Instant::now());
+        assert!(!pool.is_contended(false, now));
+        assert!(pool.is_contended(true, now));
+        assert!(pool.is_contended(false, now + CONTENDED_TIME / 2));
+        assert!(!pool.is_contended(false, now + CONTENDED_TIME));
     }
 }

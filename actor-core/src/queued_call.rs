@@ -26,21 +26,23 @@ pub(crate) struct QueuedCall<'a, V, E, S: ActorSystem> {
     expiry: Expiry,
     /// Ends what a method waits for that has delegated its reply. Other methods always complete.
     cancel: Option<CancelToken>,
+    /// `true` once the result was taken.
+    is_over: bool,
 }
 
 impl<'a, V: Send + 'static, E: Send + 'static, S: ActorSystem> QueuedCall<'a, V, E, S> {
     /// Returns the caller's side of a call, and the side that goes into the mailbox.
     #[inline]
-    pub(crate) fn new(actor: &'a dyn AnyLocalActor<S>, opened: Opened, delegates: bool) -> (Box<Self>, Box<CallParts>) {
+    pub(crate) fn new(actor: &'a dyn AnyLocalActor<S>, opened: Opened, delegates: bool) -> (Self, Box<CallParts>) {
         let (cell, cancel) = (Arc::new(ReplyCell::new()), delegates.then(CancelToken::new));
         let Opened { deadline, timeout, .. } = opened;
         let mut parts = CallParts::of_call(cell.clone(), opened);
         parts.cancel.clone_from(&cancel);
-        (Box::new(Self { cell, actor, ticket: None, deadline, timeout, expiry: None, cancel }), parts)
+        (Self { cell, actor, ticket: None, deadline, timeout, expiry: None, cancel, is_over: false }, parts)
     }
 
-    pub(crate) fn pinned(self: Box<Self>) -> BoxFuture<'a, Result<V, CallError<E, S::Error>>> {
-        Box::into_pin(self)
+    pub(crate) fn pinned(self) -> BoxFuture<'a, Result<V, CallError<E, S::Error>>> {
+        Box::pin(self)
     }
 }
 
@@ -63,6 +65,7 @@ impl<V, E, S: ActorSystem> Future for QueuedCall<'_, V, E, S> {
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
         if let Poll::Ready(result) = self.cell.poll(cx.waker()) {
+            self.is_over = true;
             return Poll::Ready(result);
         }
         let Some(deadline) = self.deadline else { return Poll::Pending };
@@ -84,7 +87,9 @@ impl<V, E, S: ActorSystem> Future for QueuedCall<'_, V, E, S> {
 
 impl<V, E, S: ActorSystem> Drop for QueuedCall<'_, V, E, S> {
     fn drop(&mut self) {
-        self.abandon();
+        if !self.is_over {
+            self.abandon();
+        }
     }
 }
 

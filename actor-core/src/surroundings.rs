@@ -3,20 +3,25 @@
 //! It is stored in a thread-local while the method is polled. A task that the method starts with `tokio::spawn` does not
 //! inherit it.
 
-use std::{
-    cell::{Cell, RefCell},
-    mem,
-    sync::Arc,
-};
+use std::{cell::Cell, mem::ManuallyDrop, sync::Arc};
 
 use crate::{CallScope, MethodInfo, TraceParent, catch_panic, metadata::Metadata};
 
+// The parts of the running method's `Surroundings`. Each is a value of its own, because moving them together would stall
+// the processor. They are empty when the thread ends, so they need no destructors, without which access is faster.
 thread_local! {
-    static CURRENT: RefCell<Surroundings> = const { RefCell::new(Surroundings::None) };
-    static MODE: Cell<Mode> = const { Cell::new(Mode(0)) };
+    static ACTOR: Cell<ManuallyDrop<Option<Arc<dyn OpensScope>>>> = const { Cell::new(ManuallyDrop::new(None)) };
+    static METHOD: Cell<Option<&'static MethodInfo>> = const { Cell::new(None) };
+    static SCOPE: Cell<ManuallyDrop<Option<CallScope>>> = const { Cell::new(ManuallyDrop::new(None)) };
 }
 
-/// The most frequently needed facts, which can be read without access to [`CURRENT`].
+thread_local! {
+    static MODE: Cell<Mode> = const { Cell::new(Mode(0)) };
+    /// Set when a method yields because it has used up its budget.
+    static HAS_YIELDED: Cell<bool> = const { Cell::new(false) };
+}
+
+/// The most frequently needed facts, which can be read without access to the surroundings.
 ///
 /// The lowest bits are [`IN_METHOD`], [`HAS_SCOPE`], [`HAS_METADATA`], [`IN_MAIN`] and [`HAS_TRACE`]. Above them is the
 /// number of calls that the method or the main work has made without waiting, since it was last polled. All this is one
@@ -47,12 +52,11 @@ const STEPS_MAX: u32 = 128;
 
 /// The scope of a running method, or what is needed to create it.
 #[derive(Default)]
-pub(crate) enum Surroundings {
-    #[default]
-    None,
-    /// A one-way message. Its scope is created when it calls another actor, which few messages do.
-    Message(Arc<dyn OpensScope>, &'static MethodInfo),
-    Call(CallScope),
+pub(crate) struct Surroundings {
+    scope: Option<CallScope>,
+    /// Set for a one-way message. Its scope is created when it calls another actor, which few messages do.
+    actor: Option<Arc<dyn OpensScope>>,
+    method: Option<&'static MethodInfo>,
 }
 
 /// An actor that runs a one-way message.
@@ -62,25 +66,37 @@ pub(crate) trait OpensScope: Send + Sync {
 }
 
 impl Surroundings {
+    /// Returns the surroundings of a one-way message.
+    #[inline]
+    pub(crate) fn of_message(actor: Arc<dyn OpensScope>, method: &'static MethodInfo) -> Self {
+        Self { scope: None, actor: Some(actor), method: Some(method) }
+    }
+
     /// Returns the scope, if it has been created.
+    #[inline]
     pub(crate) fn scope(&self) -> Option<&CallScope> {
-        match self {
-            Self::Call(scope) => Some(scope),
-            Self::None | Self::Message(..) => None,
-        }
+        self.scope.as_ref()
     }
 
     fn open(&mut self) -> Option<CallScope> {
-        if let Self::Message(actor, method) = self {
-            *self = actor.clone().open_message(method).map_or(Self::None, Self::Call);
+        if let Some((actor, method)) = self.actor.take().zip(self.method) {
+            self.scope = actor.open_message(method);
         }
-        self.scope().cloned()
+        self.scope.clone()
+    }
+
+    /// Exchanges these surroundings with those of the current thread.
+    #[inline(always)]
+    fn swap(&mut self) {
+        self.scope = ManuallyDrop::into_inner(SCOPE.replace(ManuallyDrop::new(self.scope.take())));
+        self.actor = ManuallyDrop::into_inner(ACTOR.replace(ManuallyDrop::new(self.actor.take())));
+        self.method = METHOD.replace(self.method);
     }
 }
 
 impl From<Option<CallScope>> for Surroundings {
     fn from(scope: Option<CallScope>) -> Self {
-        scope.map_or(Self::None, Self::Call)
+        Self { scope, actor: None, method: None }
     }
 }
 
@@ -91,8 +107,16 @@ impl CallScope {
         if !MODE.get().has(HAS_SCOPE) {
             return None;
         }
-        CURRENT.with_borrow_mut(Surroundings::open)
+        with_current(Surroundings::open)
     }
+}
+
+fn with_current<R>(run: impl FnOnce(&mut Surroundings) -> R) -> R {
+    let mut current = Surroundings::default();
+    current.swap();
+    let result = run(&mut current);
+    current.swap();
+    result
 }
 
 /// Returns `true` if this thread runs a method, hook or constructor of an actor. Messages sent there must not wait for
@@ -104,7 +128,7 @@ pub(crate) fn in_method() -> bool {
 
 /// Returns the trace of the running method.
 pub(crate) fn current_trace() -> Option<TraceParent> {
-    if MODE.get().has(HAS_TRACE) { CURRENT.with_borrow(|current| current.scope()?.trace()) } else { None }
+    if MODE.get().has(HAS_TRACE) { with_current(|current| current.scope()?.trace()) } else { None }
 }
 
 /// Returns `true` if the running method has a trace or metadata, which its messages inherit.
@@ -121,7 +145,7 @@ pub(crate) fn has_metadata() -> bool {
 
 /// Returns the metadata of the running method.
 pub(crate) fn current_metadata() -> Option<Arc<Metadata>> {
-    if has_metadata() { CURRENT.with_borrow(|current| current.scope()?.0.metadata.clone()) } else { None }
+    if has_metadata() { with_current(|current| current.scope()?.0.metadata.clone()) } else { None }
 }
 
 /// Returns `true` if this thread runs a method, or the main work of an actor. The tokio task around it also runs others, so
@@ -136,8 +160,20 @@ pub(crate) fn has_own_budget() -> bool {
 pub(crate) fn may_go_on() -> bool {
     let mode = MODE.get();
     let may = mode.0 < STEPS_MAX * STEP;
-    MODE.set(Mode(if may { mode.0 + STEP } else { mode.0 % STEP }));
+    if may {
+        MODE.set(Mode(mode.0 + STEP));
+    } else {
+        MODE.set(Mode(mode.0 % STEP));
+        HAS_YIELDED.set(true);
+    }
     may
+}
+
+/// Runs `poll`. Also returns `true` if a method has used up its budget in it, and so can go on without being woken.
+pub(crate) fn notice_yield<R>(poll: impl FnOnce() -> R) -> (R, bool) {
+    HAS_YIELDED.set(false);
+    let polled = poll();
+    (polled, HAS_YIELDED.get())
 }
 
 /// Runs `run` as a part of a method.
@@ -167,31 +203,27 @@ impl Drop for RestoreMode {
 
 /// Runs `run` as a part of a method with these surroundings. They are moved there and back, so no reference count
 /// changes.
+#[inline(always)]
 pub(crate) fn within<R>(surroundings: &mut Surroundings, run: impl FnOnce() -> R) -> R {
-    struct Swap<'a>(&'a mut Surroundings);
-    impl Swap<'_> {
-        fn swap(&mut self) {
-            CURRENT.with_borrow_mut(|current| mem::swap(current, self.0));
-        }
-    }
-    impl Drop for Swap<'_> {
+    struct SwapBack<'a>(&'a mut Surroundings);
+    impl Drop for SwapBack<'_> {
+        #[inline(always)]
         fn drop(&mut self) {
-            self.swap();
+            self.0.swap();
         }
     }
-    let facts = match surroundings {
-        Surroundings::None => 0,
-        Surroundings::Message(..) => HAS_SCOPE,
-        Surroundings::Call(scope) => {
+    let facts = match &surroundings.scope {
+        None if surroundings.actor.is_none() => 0,
+        None => HAS_SCOPE,
+        Some(scope) => {
             let has_metadata = if scope.0.metadata.is_some() { HAS_METADATA } else { 0 };
             let has_trace = if scope.trace().is_some() { HAS_TRACE } else { 0 };
             HAS_SCOPE | has_metadata | has_trace
         }
     };
-    let _restore = RestoreMode(MODE.get());
-    let mut swap = Swap(surroundings);
-    swap.swap();
-    MODE.set(Mode(IN_METHOD | facts));
+    let _restore = RestoreMode(MODE.replace(Mode(IN_METHOD | facts)));
+    surroundings.swap();
+    let _swap_back = SwapBack(surroundings);
     run()
 }
 

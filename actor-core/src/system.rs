@@ -239,12 +239,31 @@ pub trait Callable: Send {
 pub trait Message<A: ?Sized + Callable>: Sized + Send + 'static {
     /// Returns the method that the message calls.
     fn method(&self) -> &'static MethodInfo;
-    /// Calls a `fn` with the message that `take` returns, so that the message is not moved before.
-    fn run(take: impl FnOnce() -> Option<Self>, actor: &mut A, context: &A::Context);
-    /// Begins an `async fn`.
-    fn begin<'a>(self, actor: &'a mut A, context: &'a A::Context) -> BoxFuture<'a, ()>;
-    /// Passes the arguments to `change` as a tuple, and returns the message with what they are then.
-    fn change(self, change: &mut dyn FnMut(&mut dyn Any)) -> Self;
+    /// Passes the method and its arguments to `open`.
+    fn open<O: Open<A>>(self, open: O) -> O::Output;
+}
+
+/// Something that is done with the method and the arguments of a [`Message`].
+#[doc(hidden)]
+pub trait Open<A: ?Sized + Callable> {
+    /// The result.
+    type Output;
+    /// Does it, for a message that calls `M`.
+    fn with<M: OneWay<A>>(self, args: M::Args) -> Self::Output;
+}
+
+/// A method, as far as a [`Message`] needs it. Implemented for each `Method`.
+#[doc(hidden)]
+#[allow(private_interfaces, reason = "only this crate uses the items")]
+pub trait OneWay<A: ?Sized + Callable>: 'static {
+    /// The method's arguments.
+    type Args: Send + 'static;
+    /// The method's description.
+    const INFO: &'static MethodInfo;
+    /// Runs the method.
+    fn invoke<'a>(actor: &'a mut A, context: &'a A::Context, args: Self::Args) -> impl Future + Send + 'a;
+    /// Returns a job that runs the method.
+    fn job(args: Self::Args) -> Box<Job<A>>;
 }
 
 /// The proxy that [`ActorRef`](crate::ActorRef) dereferences to.
@@ -471,6 +490,7 @@ pub(crate) trait AnyLocalActor<S: ActorSystem>: Linkable<S> {
     fn into_cell(self: Arc<Self>) -> Arc<dyn Any + Send + Sync>;
     fn look(&self, waiting_max: usize) -> ActorState<S::ActorId>;
     fn may_be_stuck(&self) -> bool;
+    fn is_busy(&self) -> bool;
 }
 
 /// An actor in this process, for its callers. `A` may be a protocol that the actor implements.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use crate::{
     ActorRef, CallScope, Callable, Local, SystemError,
-    enqueue::EnqueueMode,
+    enqueue::{EnqueueMode, WhenFull},
     reply_cell::{ReplyCell, Waited},
     system::{Enqueued, Job, Ticket},
 };
@@ -21,20 +21,27 @@ impl<A: ?Sized + Callable> ActorRef<A> {
     ///
     #[doc = include_str!("examples/when_local.md")]
     pub async fn when_local<R: Send + 'static>(&self, run: impl FnOnce(&mut A) -> R + Send + 'static) -> Option<R> {
-        when_local(self.target().as_local()?, run).await
+        when_local(self.target().as_local()?, WhenFull::Wait, run).await
     }
 }
 
 impl<A: ?Sized + Callable> Local<A> {
-    /// Waits until the calls that wait for the actor now have run.
+    /// Waits until the calls that wait for the actor now have run. Takes no room in the mailbox away from them.
     pub async fn idle(&self) {
-        when_local(self, |_| ()).await;
+        when_local(self, WhenFull::Ignore, |_| ()).await;
+    }
+
+    /// Returns `true` if no method of the actor runs, and no call waits for it.
+    #[must_use]
+    pub fn is_idle(&self) -> bool {
+        !self.0.is_busy()
     }
 }
 
 /// Runs `run` on the state of `local` when its turn comes.
 async fn when_local<A: ?Sized + Callable, R: Send + 'static>(
     local: &Local<A>,
+    full: WhenFull,
     run: impl FnOnce(&mut A) -> R + Send + 'static,
 ) -> Option<R> {
     let cell = Arc::new(ReplyCell::<R, crate::Never, SystemError>::new());
@@ -43,7 +50,7 @@ async fn when_local<A: ?Sized + Callable, R: Send + 'static>(
     if let Some(call) = &mut job.call {
         call.parent = CallScope::current();
     }
-    let ticket = match local.0.enqueue(job.into(), EnqueueMode::QUEUED).ok()? {
+    let ticket = match local.0.enqueue(job.into(), EnqueueMode { inline: false, full }).ok()? {
         Enqueued::Started => None,
         Enqueued::Waiting(ticket) => Some(ticket),
     };

@@ -17,4 +17,5 @@ mod protocols;
 mod reentrancy;
 mod references;
 mod scheduling;
+mod short_messages;
 mod timers;

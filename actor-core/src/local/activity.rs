@@ -3,9 +3,11 @@
 use std::{
     cell::Cell,
     future::poll_fn,
+    ops::ControlFlow::{self, Break, Continue},
     pin::Pin,
     sync::Arc,
-    task::{Context as TaskContext, Poll, Waker, ready},
+    task::{Context as TaskContext, Poll, Waker},
+    time::Duration,
 };
 
 use tracing::Span;
@@ -16,17 +18,19 @@ use super::{
     hooks,
     interleaving::{Interleaving, has_interleaving},
     mailbox::{Batch, MailboxItem, Next},
-    round::{collect, keep_order},
-    running_job::{Interruption, JobEnd, RunningJob},
+    message::has_async,
+    round::{collect, keep_order, step_aside},
+    running_job::{JobEnd, PendingMethod, Ran, RunningJob},
+    spare,
 };
 use crate::{
-    ActorSystem, BoxFuture, Context, DistributedActor, Measured, MethodInfo, Outcome, SystemError, Terminated,
-    TraceParent, catch_panic,
+    ActorSystem, Context, DistributedActor, Measured, MethodInfo, Outcome, SystemError, Terminated, TraceParent,
+    catch_panic,
     clock::now,
     panics::drop_safely,
-    pool::Ready,
+    pool::{Ready, waited},
     spans::callee_span,
-    surroundings::as_method,
+    surroundings::{as_method, notice_yield},
     system::{Envelope, Job, JobKind, Message},
     trace::spans_are_wanted,
 };
@@ -37,49 +41,71 @@ use crate::{
 /// there are callers, they would never find the actor idle again.
 const SHORT_TO_LONG: usize = 8;
 
-/// How many messages an actor handles one by one before it checks how many there are.
-const MESSAGES_MAX: usize = 16;
-
 /// An actor pauses after this much estimated work, however few messages that were. In nanoseconds.
 const TURN_MAX: u32 = 100_000;
+
+/// The time that is assumed for work without an estimate, in nanoseconds.
+const UNKNOWN_NANOS: u32 = 1000;
 
 /// How many actors may run on one stack, each called by the one before. One-way calls could otherwise go on from actor
 /// to actor forever.
 const INLINE_DEPTH_MAX: u32 = 16;
 
-/// A pending method, with the actor's state. Its output says what the method's end means for the actor.
-pub(super) type PendingMethod<A> = BoxFuture<'static, (Box<CellState<A>>, JobEnd)>;
-
 /// The result of an actor's turn.
-pub(super) enum Progress<A: DistributedActor> {
-    /// The actor is idle, has ended, or waits for its next turn. This turn took about this many nanoseconds.
-    Over(u32),
-    /// One of the actor's methods is pending.
-    Waits(PendingMethod<A>),
+struct Progress<A: DistributedActor> {
+    /// About how long the turn took.
+    nanos: u32,
+    /// Set if a method is pending. Otherwise the actor is idle, has ended, or waits for its next turn.
+    pending: Option<PendingMethod<A>>,
 }
+
+/// What an actor has done since other actors of its thread have run.
+#[derive(Clone, Copy)]
+struct Turn {
+    /// `true` if the actor runs on its caller's task, and so only runs its first job.
+    inline: bool,
+    /// The estimated time.
+    nanos: u32,
+    /// The number of jobs, in short methods.
+    handled: usize,
+    /// `true` if the mailbox may still know of a method that has waited, and has to be locked to forget it.
+    has_waited: bool,
+}
+
+impl Turn {
+    const NEW: Self = Self { inline: false, nanos: 0, handled: 0, has_waited: false };
+
+    fn over<A: DistributedActor>(self) -> Progress<A> {
+        Progress { nanos: self.nanos, pending: None }
+    }
+
+    fn waits_for<A: DistributedActor>(self, method: PendingMethod<A>) -> Progress<A> {
+        Progress { nanos: self.nanos, pending: Some(method) }
+    }
+}
+
+/// Messages that were taken out of the mailbox together, if any were.
+type Taken<A> = Option<Batch<Envelope<A>>>;
 
 /// An actor that has something to do, and waits for its turn.
 impl<A: DistributedActor> Ready for CellState<A> {
     fn run(mut self: Box<Self>) -> u32 {
-        let Some(cell) = self.cell.take() else { return 0 };
-        match cell.work(self, false) {
-            Progress::Over(nanos) => {
-                if let Some(mut cell) = Arc::into_inner(cell) {
-                    cell.end_unreferenced(true);
-                }
-                nanos
-            }
+        let Some(cell) = self.cell.take() else {
+            CellState::end(Some(self));
+            return UNKNOWN_NANOS;
+        };
+        let Progress { nanos, pending } = cell.work(self, false);
+        if let Some(method) = pending {
             // The method may wait for an actor that is ready, too. So it is polled again after the ready actors.
-            Progress::Waits(method) => {
-                keep_order();
-                cell.run_soon(Box::new(Suspended { cell: cell.clone(), method: Some(method) }));
-                1000
-            }
+            Suspended::new(cell, method).go_on_soon();
+        } else if let Some(mut cell) = Arc::into_inner(cell) {
+            cell.end_unreferenced(true);
         }
+        nanos
     }
 
     fn abandon(mut self: Box<Self>) {
-        let Some(cell) = self.cell.take() else { return };
+        let Some(cell) = self.cell.take() else { return CellState::end(Some(self)) };
         if let Some(job) = self.first.take() {
             cell.refuse(job, SystemError::ActorStopped { outcome: Outcome::NotExecuted });
         }
@@ -87,149 +113,162 @@ impl<A: DistributedActor> Ready for CellState<A> {
     }
 }
 
-/// A pending method, which is polled once more before it gets a task.
-impl<A: DistributedActor> Ready for Suspended<A> {
-    fn run(mut self: Box<Self>) -> u32 {
-        if self.go_on(&mut TaskContext::from_waker(Waker::noop())).is_pending() {
-            let cell = self.cell.clone();
-            cell.run_task(Box::into_pin(self));
-        }
-        1000
-    }
-
-    fn abandon(self: Box<Self>) {}
-}
-
 impl<A: DistributedActor> ActorCell<A> {
     /// Runs the first job, and then the jobs in the mailbox. With `inline`, runs only the first job, because this is
     /// its caller's task.
-    #[inline]
-    pub(super) fn work(self: &Arc<Self>, mut state: Box<CellState<A>>, inline: bool) -> Progress<A> {
-        if self.stored().is_some() {
-            return self.work_on(state, inline, 0);
-        }
-        let mut nanos = 0_u32;
-        for _ in 0..MESSAGES_MAX {
-            if A::HAS_CONDITIONS {
-                break;
-            }
-            // Most jobs are short messages.
-            let Some(Envelope::Message(message)) = &state.first else { break };
+    #[inline(always)]
+    fn work(self: &Arc<Self>, mut state: Box<CellState<A>>, inline: bool) -> Progress<A> {
+        let mut turn = Turn { inline, ..Turn::NEW };
+        // Most turns consist of one message.
+        if !A::HAS_CONDITIONS
+            && self.stored().is_none()
+            && let Some(Envelope::Message(message)) = &state.first
+        {
             let method = message.method();
-            if method.is_async() {
-                break;
-            }
-            let estimate = self.estimate(method);
-            nanos = nanos.saturating_add(estimate.nanos);
-            self.mailbox.begins(estimate.mode != RunMode::Schedule);
-            let StateParts { actor, context, first, .. } = &mut **state;
-            let end = self.run_message(method, estimate, context, || {
-                A::Message::run(|| first.take()?.into_message(), actor, context);
-            });
-            if !matches!(end, JobEnd::Done) {
-                return self.end(state, end, nanos);
-            }
+            let estimate = self.begin_job(Some(method), &mut turn);
+            state = match self.run_message(state, method, estimate, turn) {
+                Ok((state, JobEnd::Done)) => state,
+                Ok((state, end)) => return self.end(state, &end, turn),
+                Err(method) => return turn.waits_for(method),
+            };
             state = match self.mailbox.restore(state) {
                 Some(state) => state,
-                None => return Progress::Over(nanos),
+                None => return turn.over(),
             };
-            state.first = if inline || nanos >= TURN_MAX { None } else { self.mailbox.next_plain() };
         }
-        self.work_on(state, inline, nanos)
+        self.work_on(state, turn)
     }
 
-    #[cold]
-    fn end(&self, state: Box<CellState<A>>, end: JobEnd, nanos: u32) -> Progress<A> {
-        self.finish(
-            Some(state),
-            if matches!(end, JobEnd::Panicked) { Terminated::Panicked } else { Terminated::Stopped },
-        );
-        Progress::Over(nanos)
-    }
-
-    /// Runs jobs until none is left, or until other actors have to run. The turn has taken `nanos` so far.
-    fn work_on(self: &Arc<Self>, mut state: Box<CellState<A>>, inline: bool, mut nanos: u32) -> Progress<A> {
-        let limit = usize::try_from(self.system.settings().activity_length_max.max(1)).unwrap_or(usize::MAX);
-        let limit = limit.saturating_mul(SHORT_TO_LONG);
-        let mut handled = 0;
-        // Created when several messages wait.
-        let mut more: Option<Batch<Envelope<A>>> = None;
-        // `true` if a call may be known to the mailbox as running.
-        let mut is_known = true;
+    /// Runs jobs until none is left, or until other actors have to run.
+    #[inline(never)]
+    fn work_on(self: &Arc<Self>, mut state: Box<CellState<A>>, mut turn: Turn) -> Progress<A> {
+        let mut taken = None;
         loop {
-            if self.mailbox.is_stopping() || nanos >= TURN_MAX {
-                self.mailbox.put_back(&mut more);
+            state = match self.take_next(state, turn, &mut taken) {
+                Continue(state) => state,
+                Break(progress) => return progress,
+            };
+            if let Some(stored) = self.stored() {
+                state.first = state.first.take().map(|job| stored.steps.saves_after(job));
             }
-            let mut mail = if A::HAS_CONDITIONS { self.take_ready(&state.actor) } else { None };
-            mail = mail.or_else(|| state.first.take()).or_else(|| more.as_mut()?.next());
-            if mail.is_none() {
-                if !is_known {
+            let method = state.first.as_ref().and_then(Envelope::method);
+            let estimate = self.begin_job(method, &mut turn);
+            let ran = match (method, &state.first) {
+                (Some(method), Some(job)) if job.is_message() => self.run_message(state, method, estimate, turn),
+                _ => self.run_job(state, estimate, turn),
+            };
+            if !matches!(ran, Ok((_, JobEnd::Done))) {
+                self.mailbox.put_back(&mut taken);
+            }
+            state = match ran {
+                Ok((state, JobEnd::Done)) => state,
+                Ok((state, end)) => return self.end(state, &end, turn),
+                Err(method) => return turn.waits_for(method),
+            };
+        }
+    }
+
+    /// Puts the job that runs next into `state.first`, or ends the turn.
+    #[inline(always)]
+    fn take_next(
+        self: &Arc<Self>,
+        mut state: Box<CellState<A>>,
+        turn: Turn,
+        taken: &mut Taken<A>,
+    ) -> ControlFlow<Progress<A>, Box<CellState<A>>> {
+        if self.mailbox.is_stopping() || turn.nanos >= TURN_MAX {
+            self.mailbox.put_back(taken);
+        }
+        loop {
+            if A::HAS_CONDITIONS
+                && state.first.is_none()
+                && let Some(job) = self.take_ready(&state.actor)
+            {
+                state.first = Some(job);
+                return Continue(state);
+            }
+            if state.first.is_none() {
+                state.first = taken.as_mut().and_then(Batch::next);
+            }
+            if state.first.is_none() {
+                if !turn.has_waited && const { !has_interleaving(A::METHODS) } {
                     state = match self.mailbox.restore(state) {
                         Some(state) => state,
-                        None => return Progress::Over(nanos),
+                        None => return Break(turn.over()),
                     };
                 }
-                match self.mailbox.next(state, inline || handled >= limit || nanos >= TURN_MAX) {
-                    Next::Job(returned, next) => {
+                let pauses = turn.inline || turn.handled >= self.turn_length_max() || turn.nanos >= TURN_MAX;
+                match self.mailbox.next(state, pauses) {
+                    Next::Job(returned, job) => {
                         state = returned;
-                        if next.is_plain() {
-                            self.mailbox.take_more(&mut more);
+                        if state.first.insert(job).is_plain() {
+                            self.mailbox.take_more(taken);
                         }
-                        mail = Some(next);
                     }
                     Next::Pause(state) => {
                         self.mailbox.begins(false);
                         keep_order();
                         self.schedule(state, None);
-                        return Progress::Over(nanos);
+                        return Break(turn.over());
                     }
-                    Next::Idle => return Progress::Over(nanos),
-                    Next::Stop(state) => return self.stop_in_order(state),
+                    Next::Idle => return Break(turn.over()),
+                    Next::Stop(state) => return Break(self.stop_in_order(state, turn)),
                 }
             }
             if A::HAS_CONDITIONS {
-                mail = mail.and_then(|job| self.unless_set_aside(&state.actor, job));
-                if mail.is_none() {
-                    is_known = false;
-                    continue;
-                }
+                state.first = state.first.take().and_then(|job| self.unless_set_aside(&state.actor, job));
             }
-            if let Some(stored) = self.stored() {
-                mail = mail.map(|mail| stored.steps.saves_after(mail));
-            }
-            let estimate =
-                mail.as_ref().and_then(Envelope::method).map_or(Estimate::UNKNOWN, |method| self.estimate(method));
-            let is_short = estimate.mode != RunMode::Schedule;
-            self.mailbox.begins(is_short);
-            handled += if is_short { 1 } else { SHORT_TO_LONG };
-            nanos = nanos.saturating_add(estimate.nanos);
-            is_known = false;
-            let end = match &mail {
-                Some(Envelope::Message(message)) if !message.method().is_async() => {
-                    let method = message.method();
-                    let StateParts { actor, context, .. } = &mut **state;
-                    self.run_message(method, estimate, context, || {
-                        A::Message::run(|| mail.take()?.into_message(), actor, context);
-                    })
-                }
-                None => JobEnd::Done,
-                Some(_) => {
-                    let Some(job) = mail else { continue };
-                    is_known = true;
-                    match self.run_job(state, job, estimate, inline, (handled, limit)) {
-                        Ok((returned, end)) => {
-                            state = returned;
-                            end
-                        }
-                        Err(method) => return Progress::Waits(method),
-                    }
-                }
-            };
-            if !matches!(end, JobEnd::Done) {
-                self.mailbox.put_back(&mut more);
-                return self.end(state, end, nanos);
+            if state.first.is_some() {
+                return Continue(state);
             }
         }
+    }
+
+    /// Returns how many short methods may run in one turn.
+    fn turn_length_max(&self) -> usize {
+        let length_max = usize::try_from(self.system.settings().activity_length_max.max(1)).unwrap_or(usize::MAX);
+        length_max.saturating_mul(SHORT_TO_LONG)
+    }
+
+    /// Counts a job that is about to run. Returns what is known of its run time.
+    #[inline(always)]
+    fn begin_job(&self, method: Option<&'static MethodInfo>, turn: &mut Turn) -> Estimate {
+        let estimate = method.map_or(Estimate::UNKNOWN, |method| self.estimate(method));
+        let is_short = estimate.mode != RunMode::Schedule;
+        self.mailbox.begins(is_short);
+        turn.handled += if is_short { 1 } else { SHORT_TO_LONG };
+        turn.nanos = turn.nanos.saturating_add(estimate.nanos);
+        estimate
+    }
+
+    /// Runs `state.first`, which [is a message](Envelope::is_message).
+    #[inline(always)]
+    fn run_message(
+        self: &Arc<Self>,
+        mut state: Box<CellState<A>>,
+        method: &'static MethodInfo,
+        estimate: Estimate,
+        turn: Turn,
+    ) -> Ran<A> {
+        if spans_are_wanted() || !self.is_known_short(Some(method), estimate) {
+            // If only other actors know the method, this run is the sample.
+            let mode = if estimate.is_of_others { RunMode::InlineAndMeasure } else { estimate.mode };
+            return self.run_job(state, Estimate { mode, ..estimate }, turn);
+        }
+        let _running = self.count(method);
+        if const { has_async(A::METHODS) } && method.is_async() {
+            return self.begin_short(state);
+        }
+        let end = self.run_short(&mut state, method);
+        Ok((state, end))
+    }
+
+    /// Ends the actor after a job that has ended this way.
+    #[cold]
+    fn end(&self, state: Box<CellState<A>>, end: &JobEnd, turn: Turn) -> Progress<A> {
+        let how = if matches!(end, JobEnd::Panicked) { Terminated::Panicked } else { Terminated::Stopped };
+        self.finish(Some(state), how);
+        turn.over()
     }
 
     /// Returns a job that was set aside and whose condition holds now.
@@ -250,97 +289,27 @@ impl<A: DistributedActor> ActorCell<A> {
         None
     }
 
-    /// Runs a job that is not a short message. Returns the method as an error if it is pending.
-    fn run_job(
-        self: &Arc<Self>,
-        mut state: Box<CellState<A>>,
-        mail: Envelope<A>,
-        estimate: Estimate,
-        inline: bool,
-        bounds: (usize, usize),
-    ) -> Result<(Box<CellState<A>>, JobEnd), PendingMethod<A>> {
-        let (mail, is_shared) = match mail {
-            Envelope::Job(mut job) if job.kind == JobKind::Now => {
-                let StateParts { actor, context, .. } = &mut **state;
-                let end = match job.method {
-                    Some(method) if job.call.is_none() => {
-                        self.run_message(method, estimate, context, || job.work.run(actor, context))
-                    }
-                    _ => self.run_call(&mut state, job, estimate),
-                };
-                return Ok((state, end));
-            }
-            mail => {
-                let is_shared = mail.is_shared();
-                (mail, is_shared)
-            }
-        };
-        let mut method = if const { has_interleaving(A::METHODS) } && is_shared {
-            self.clone().interleave(state, mail, inline, bounds)
-        } else {
-            let measured = match estimate.mode {
-                RunMode::Schedule => Some(Measured::Always),
-                RunMode::Inline => None,
-                RunMode::InlineAndMeasure => Some(Measured::Sample),
-            };
-            self.clone().begin(state, mail, measured)
-        };
-        let _away = self.step_aside_if_long(estimate);
-        match method.as_mut().poll(&mut TaskContext::from_waker(Waker::noop())) {
-            Poll::Ready(ended) => Ok(ended),
-            Poll::Pending => Err(method),
-        }
-    }
-
-    /// Runs a `fn` that was called one way, with neither a deadline nor a trace.
-    #[inline]
-    fn run_message(
-        &self,
-        method: &'static MethodInfo,
-        estimate: Estimate,
-        context: &Context<A>,
-        mut run: impl FnMut(),
-    ) -> JobEnd {
-        let _running = self.count(method);
-        let is_short = self.is_known_short(Some(method), estimate);
-        let ran = if is_short && !spans_are_wanted() {
-            // By reference: moving a closure just after it was written stalls the processor.
-            catch_panic(&mut run)
-        } else {
-            self.run_observed(method, estimate, is_short, &mut run)
-        };
-        match ran {
-            Ok(()) => JobEnd::Done,
-            Err(message) => self.has_panicked(method, context, message),
-        }
-    }
-
-    /// Runs a `fn` that has to be measured, may take long, or may have a span.
+    /// Runs `state.first`, whatever it is.
     #[inline(never)]
-    fn run_observed(
-        &self,
-        method: &'static MethodInfo,
-        estimate: Estimate,
-        is_short: bool,
-        run: &mut dyn FnMut(),
-    ) -> Result<(), Option<Box<str>>> {
-        let span = callee_span(self.system.settings(), method, &self.id, Option::default);
-        let _entered = span.as_ref().map(Span::enter);
-        let mut ran = Ok(());
-        let run = &mut || ran = catch_panic(&mut *run);
-        if is_short {
-            run()
-        } else {
-            self.timed(Some(method), estimate, run)
+    fn run_job(self: &Arc<Self>, mut state: Box<CellState<A>>, estimate: Estimate, turn: Turn) -> Ran<A> {
+        let Some(job) = state.first.take().map(Envelope::into_job) else { return Ok((state, JobEnd::Done)) };
+        if job.kind == JobKind::Now {
+            let end = self.run_call(&mut state, job, estimate);
+            return Ok((state, end));
         }
-        ran
-    }
-
-    #[cold]
-    fn has_panicked(&self, method: &'static MethodInfo, context: &Context<A>, message: Option<Box<str>>) -> JobEnd {
-        context.panicked(Some(method), message.as_deref());
-        self.dead_letter(Some(method), SystemError::Panicked { method: method.name().into(), message });
-        JobEnd::Panicked
+        let _away = self.step_aside_if_long(estimate);
+        // The type of the future depends on the actor alone.
+        let key = const { if let [first, ..] = A::METHODS { !first.info.hash() } else { 0 } };
+        if const { has_interleaving(A::METHODS) } && job.kind == JobKind::Shared {
+            let bounds = (turn.handled, self.turn_length_max());
+            return spare::poll_once(key, || self.clone().interleave(state, job.into(), turn.inline, bounds));
+        }
+        let measured = match estimate.mode {
+            RunMode::Schedule => Some(Measured::Always),
+            RunMode::Inline => None,
+            RunMode::InlineAndMeasure => Some(Measured::Sample),
+        };
+        spare::poll_once(key, || self.clone().begin(state, job.into(), measured))
     }
 
     /// Runs a `fn` in a span, if a subscriber wants it.
@@ -359,7 +328,7 @@ impl<A: DistributedActor> ActorCell<A> {
 
     /// Returns `true` if a `fn` is known to be short, and need not be measured this time. If it is known from other
     /// actors, this one takes over what they know.
-    #[inline]
+    #[inline(always)]
     fn is_known_short(&self, method: Option<&'static MethodInfo>, estimate: Estimate) -> bool {
         match estimate.mode {
             RunMode::Inline => true,
@@ -403,87 +372,74 @@ impl<A: DistributedActor> ActorCell<A> {
             self.timed(method, estimate, run)
         }
         context.scope = None;
-        note_panic(context, &turn, &ran);
-        turn.end(ran)
+        turn.end_in(self, context, ran)
     }
 
     /// Runs an `async fn` that has the actor to itself.
-    fn begin(
+    async fn begin(
         self: Arc<Self>,
         mut state: Box<CellState<A>>,
         mut mail: Envelope<A>,
         measured: Option<Measured>,
-    ) -> PendingMethod<A> {
-        Box::pin(async move {
-            let mut turn = RunningJob::of(&self, &mut mail, measured);
-            let Some(mail) = turn.begin(&self, mail) else { return (state, JobEnd::Done) };
-            let ran = {
-                let StateParts { actor, context, .. } = &mut **state;
-                enter(&self, context, &turn);
-                let is_message = matches!(mail, Envelope::Message(_));
-                let mut future = mail.begin(actor, context);
-                let ran = poll_fn(|cx| turn.poll(&mut future, &|waker| self.mailbox.poll_stop_now(waker), cx)).await;
-                // The future of a message that ran to its end holds nothing of the user's.
-                if is_message && ran.is_ok() { ran } else { turn.drop_future(future, ran) }
-            };
-            state.context.scope = None;
-            note_panic(&state.context, &turn, &ran);
-            let end = turn.end(ran);
-            (state, end)
-        })
+    ) -> (Box<CellState<A>>, JobEnd) {
+        let mut turn = RunningJob::of(&self, &mut mail, measured);
+        let Some(Envelope::Job(mut job)) = turn.begin(&self, mail) else { return (state, JobEnd::Done) };
+        let ran = {
+            let StateParts { actor, context, .. } = &mut **state;
+            enter(&self, context, &turn);
+            let mut future = job.work.begin(actor, context);
+            let ran = poll_fn(|cx| turn.poll(&mut future, &|waker| self.mailbox.poll_stop_now(waker), cx)).await;
+            // A future that has ended holds nothing of the user's.
+            if ran.is_ok() { ran } else { turn.drop_future(future, ran) }
+        };
+        state.context.scope = None;
+        let end = turn.end_in(&self, &state.context, ran);
+        (state, end)
     }
 
     /// Runs a method that can interleave with others, and those others.
-    fn interleave(
+    async fn interleave(
         self: Arc<Self>,
         mut state: Box<CellState<A>>,
         mut mail: Envelope<A>,
         inline: bool,
         (handled, limit): (usize, usize),
-    ) -> PendingMethod<A> {
-        Box::pin(async move {
-            let mut turn = RunningJob::of(&self, &mut mail, Some(Measured::Always));
-            let Some(mut mail) = turn.begin(&self, mail) else {
-                return (state, JobEnd::Done);
-            };
-            let Some(work) = mail.take_shared() else { return (state, JobEnd::Done) };
-            let bounds = (handled / SHORT_TO_LONG, limit / SHORT_TO_LONG);
-            let end = Interleaving::new(&self, &mut state, (turn, *work), inline, bounds).await;
-            (state, end)
-        })
+    ) -> (Box<CellState<A>>, JobEnd) {
+        let mut turn = RunningJob::of(&self, &mut mail, Some(Measured::Always));
+        let Some(mut mail) = turn.begin(&self, mail) else {
+            return (state, JobEnd::Done);
+        };
+        let Some(work) = mail.take_shared() else { return (state, JobEnd::Done) };
+        let bounds = (handled / SHORT_TO_LONG, limit / SHORT_TO_LONG);
+        let end = Interleaving::new(&self, &mut state, (turn, *work), inline, bounds).await;
+        (state, end)
     }
 
     /// Runs `job` with this state: on this task if it has proved short, else when the actor's turn comes.
     pub(super) fn start(&self, mut state: Box<CellState<A>>, job: Envelope<A>, mode: RunMode) {
         if mode != RunMode::Schedule
             && let Some(_depth) = InlineDepth::enter()
-            && let Some(cell) = self.me().upgrade()
+            && let Some(cell) = self.me.upgrade()
         {
             state.first = Some(job);
-            return match as_method(|| cell.work(state, true)) {
-                Progress::Over(_) => {}
-                Progress::Waits(method) => cell.suspend(method),
-            };
+            if let Some(method) = as_method(|| cell.work(state, true)).pending {
+                Suspended::new(cell, method).go_on_in_task();
+            }
+            return;
         }
         self.schedule(state, Some(job));
     }
 
-    /// Gives a pending method a task of its own. The task then goes on with the actor's other jobs.
-    pub(super) fn suspend(self: &Arc<Self>, method: PendingMethod<A>) {
-        // Without a runtime the task is dropped, which fails the call and ends the actor.
-        self.run_task(Box::pin(Suspended { cell: self.clone(), method: Some(method) }));
-    }
-
     /// Stops the actor in order: refuses further jobs and runs the stop hook first.
-    fn stop_in_order(self: &Arc<Self>, mut state: Box<CellState<A>>) -> Progress<A> {
+    fn stop_in_order(self: &Arc<Self>, mut state: Box<CellState<A>>, turn: Turn) -> Progress<A> {
         if !A::HAS_ON_STOP {
             self.finish(Some(state), Terminated::Stopped);
-            return Progress::Over(0);
+            return turn.over();
         }
         self.begins_to_stop();
         self.note_linked_end(&state.context);
         let cell = self.clone();
-        Progress::Waits(Box::pin(async move {
+        turn.waits_for(Box::pin(async move {
             let StateParts { actor, context, .. } = &mut **state;
             hooks::stop(actor, context, |waker| cell.mailbox.poll_stop_now(waker)).await;
             (state, JobEnd::StoppedNow)
@@ -506,11 +462,41 @@ fn is_ready<A: DistributedActor>(actor: &A, job: &Envelope<A>) -> bool {
     ready.is_none_or(|ready| catch_panic(|| ready(actor)).unwrap_or(true))
 }
 
-/// The task of a pending method. If it is dropped before its end, because its runtime was shut down, it ends the actor.
+/// A pending method. When it has ended, this goes on with the actor's other jobs.
+///
+/// It gets a task of its own if it waits for more than the actors that are ready on its thread. If it is dropped before its
+/// end, because its runtime was shut down, it ends the actor.
 struct Suspended<A: DistributedActor> {
     cell: Arc<ActorCell<A>>,
     /// `None` once the actor needs no task any more.
     method: Option<PendingMethod<A>>,
+    /// Set if the method only yields, because it has made many calls: how many nanoseconds it ran before that. The largest
+    /// number if that is not known.
+    yielded_after: Option<u32>,
+}
+
+impl<A: DistributedActor> Ready for Suspended<A> {
+    fn run(mut self: Box<Self>) -> u32 {
+        let may_be_long = self.yielded_after.is_some_and(|nanos| nanos > TURN_MAX);
+        let away = if may_be_long { step_aside(&self.cell.system, true) } else { None };
+        let began = self.yielded_after.map(|_| (now(), waited()));
+        let estimated = self.go_on(&mut TaskContext::from_waker(Waker::noop()));
+        let measured = began.map(|(began, before)| (now().saturating_duration_since(began), waited() - before));
+        let nanos = |time: Duration| u32::try_from(time.as_nanos()).unwrap_or(u32::MAX);
+        drop(away);
+        match (&self.method, self.yielded_after) {
+            (None, _) => {}
+            (Some(_), None) => self.go_on_in_task(),
+            (Some(_), Some(unknown)) => {
+                self.yielded_after =
+                    Some(measured.map_or(unknown, |(took, waited)| nanos(took.saturating_sub(waited))));
+                self.go_on_soon();
+            }
+        }
+        estimated.max(measured.map_or(0, |(took, _)| nanos(took)))
+    }
+
+    fn abandon(self: Box<Self>) {}
 }
 
 impl<A: DistributedActor> Future for Suspended<A> {
@@ -518,29 +504,47 @@ impl<A: DistributedActor> Future for Suspended<A> {
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut TaskContext<'_>) -> Poll<()> {
         let system = self.cell.system.clone();
-        collect(&system, || self.go_on(cx))
+        collect(&system, || {
+            self.go_on(cx);
+            // In a round, the method takes turns with the actors that it sends to, and no other thread has to be woken.
+            if self.yielded_after.is_some() && self.method.is_some() {
+                Box::new(Self { cell: self.cell.clone(), method: self.method.take(), ..*self }).go_on_soon();
+            }
+        });
+        if self.method.is_some() { Poll::Pending } else { Poll::Ready(()) }
     }
 }
 
 impl<A: DistributedActor> Suspended<A> {
-    fn go_on(&mut self, cx: &mut TaskContext<'_>) -> Poll<()> {
+    fn new(cell: Arc<ActorCell<A>>, method: PendingMethod<A>) -> Box<Self> {
+        Box::new(Self { cell, method: Some(method), yielded_after: None })
+    }
+
+    /// Has the method polled again after the actors that are ready.
+    fn go_on_soon(self: Box<Self>) {
+        keep_order();
+        self.cell.clone().run_soon(self);
+    }
+
+    /// Gives the method a task. Without a runtime the task is dropped, which fails the call and ends the actor.
+    fn go_on_in_task(self: Box<Self>) {
+        self.cell.clone().run_task(Box::into_pin(self));
+    }
+
+    /// Polls the method, and runs the jobs behind it if it has ended. Returns the estimated nanoseconds.
+    fn go_on(&mut self, cx: &mut TaskContext<'_>) -> u32 {
+        let mut turn = Turn { nanos: UNKNOWN_NANOS, has_waited: true, ..Turn::NEW };
         while let Some(method) = &mut self.method {
-            let (state, end) = ready!(method.as_mut().poll(cx));
+            let (polled, has_yielded) = notice_yield(|| method.as_mut().poll(cx));
+            self.yielded_after = has_yielded.then_some(u32::MAX);
+            let Poll::Ready((state, end)) = polled else { break };
             self.method = None;
-            let how = match end {
-                JobEnd::Done => match self.cell.work(state, false) {
-                    Progress::Over(_) => break,
-                    Progress::Waits(method) => {
-                        self.method = Some(method);
-                        continue;
-                    }
-                },
-                JobEnd::Panicked => Terminated::Panicked,
-                JobEnd::StoppedNow => Terminated::Stopped,
+            Progress { nanos: turn.nanos, pending: self.method } = match end {
+                JobEnd::Done => self.cell.work_on(state, turn),
+                end => self.cell.end(state, &end, turn),
             };
-            self.cell.finish(Some(state), how);
         }
-        Poll::Ready(())
+        turn.nanos
     }
 }
 
@@ -550,17 +554,6 @@ impl<A: DistributedActor> Drop for Suspended<A> {
             drop_safely(method);
             self.cell.finish(None, Terminated::Stopped);
         }
-    }
-}
-
-/// Records which method has ended the actor by a panic.
-fn note_panic<A: DistributedActor>(
-    context: &Context<A>,
-    turn: &RunningJob<'_, A::System>,
-    ran: &Result<(), Interruption>,
-) {
-    if let Err(Interruption::Panicked(text)) = ran {
-        context.panicked(turn.method(), text.as_deref());
     }
 }
 
@@ -582,6 +575,7 @@ thread_local! {
 impl InlineDepth {
     /// Returns `None` if an `async fn` cannot begin here: too deep on the stack, or outside a runtime, whose timers and
     /// tasks it may need.
+    #[inline]
     fn enter() -> Option<Self> {
         tokio::runtime::Handle::try_current().ok()?;
         let depth = INLINE_DEPTH.get();
@@ -593,6 +587,7 @@ impl InlineDepth {
 }
 
 impl Drop for InlineDepth {
+    #[inline]
     fn drop(&mut self) {
         INLINE_DEPTH.set(INLINE_DEPTH.get().saturating_sub(1));
     }

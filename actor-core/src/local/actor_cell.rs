@@ -46,7 +46,7 @@ pub(crate) struct ActorCell<A: DistributedActor> {
     pub(super) listeners: OnceLock<Arc<EndListeners<A::System>>>,
     /// Set if the actor has unusual options. Boxed, because that is rare.
     pub(super) rare: Option<Box<RareOptions<A>>>,
-    me: Weak<Self>,
+    pub(super) me: Weak<Self>,
 }
 
 /// The part of an actor that the mailbox guards, in memory that another actor may use later.
@@ -60,7 +60,7 @@ pub(crate) struct StateParts<A: DistributedActor> {
     pub(super) context: Context<A>,
     /// The job to begin with at the actor's next turn, if it is not in the mailbox.
     pub(super) first: Option<Envelope<A>>,
-    /// The actor itself, while it waits for its turn.
+    /// The actor itself, while it waits for its turn. `None` if the state only waits to be dropped.
     pub(super) cell: Option<Arc<ActorCell<A>>>,
 }
 
@@ -77,7 +77,7 @@ impl<A: DistributedActor> CellState<A> {
     }
 
     /// Drops the state of an actor that has ended, if there is one.
-    fn end(state: Option<Box<Self>>) {
+    pub(super) fn end(state: Option<Box<Self>>) {
         if let Some(mut state) = state {
             drop_safely(state.parts.take());
             spare::keep(state);
@@ -138,10 +138,7 @@ impl<A: DistributedActor> ActorCell<A> {
 
     /// Returns the surroundings of a one-way message that begins now.
     pub(super) fn surround_message(&self, method: &'static MethodInfo) -> Surroundings {
-        match self.me.upgrade() {
-            Some(me) => Surroundings::Message(me, method),
-            None => Surroundings::None,
-        }
+        self.me.upgrade().map(|me| Surroundings::of_message(me, method)).unwrap_or_default()
     }
 
     /// Ends the actor: fails the waiting jobs, gives the id back, drops the state, and announces the end. If a
@@ -261,7 +258,7 @@ impl<A: DistributedActor> ActorCell<A> {
     }
 
     /// Schedules the actor: when its turn comes, it runs `job` and what is in its mailbox.
-    #[inline]
+    #[inline(always)]
     pub(super) fn schedule(&self, mut state: Box<CellState<A>>, job: Option<Envelope<A>>) {
         let Some(cell) = self.me.upgrade() else { return };
         (state.first, state.cell) = (job, Some(cell));
@@ -305,10 +302,11 @@ impl<A: DistributedActor> ActorCell<A> {
             }
             Overflow::Transform(transform) => {
                 let (method, mut decided) = (job.method(), None);
-                let job = job.with_arguments(&mut |arguments| {
+                let mut job = job.into_job();
+                job.work.with_arguments(&mut |arguments| {
                     decided = catch_panic(|| transform(&mut Overflowed { method, arguments })).ok();
                 });
-                self.decided(job, decided, full)
+                self.decided(job.into(), decided, full)
             }
         }
     }
@@ -349,6 +347,7 @@ impl<A: DistributedActor> ActorCell<A> {
     /// Returns how many jobs may be queued beyond the mailbox's capacity.
     fn excess(&self, full: WhenFull) -> usize {
         match full {
+            WhenFull::Ignore => usize::MAX,
             _ if !self.waits_for_room() => 0,
             WhenFull::Wait => usize::MAX,
             WhenFull::Fail => 0,
@@ -569,6 +568,10 @@ impl<A: DistributedActor> ActorCell<A> {
             return self.run_task(Box::pin(stopped));
         }
         let is_elsewhere = !here && state.is_work_to_drop();
+        if is_elsewhere && ending.is_none() {
+            // A state without a cell ends at its turn. This saves an allocation that another thread would free.
+            return self.run_soon(state);
+        }
         let end = move || drop(FinalState { state: Some(state), ending });
         if is_elsewhere { self.run_elsewhere(end) } else { end() }
     }

@@ -286,6 +286,10 @@ impl<A: DistributedActor> AnyLocalActor<A::System> for ActorCell<A> {
     fn may_be_stuck(&self) -> bool {
         self.mailbox.may_be_stuck()
     }
+
+    fn is_busy(&self) -> bool {
+        ActorCell::is_busy(self)
+    }
 }
 
 /// Returns the entry of a method that the actor has itself, or by a protocol.

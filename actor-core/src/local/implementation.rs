@@ -116,8 +116,11 @@ inventory::collect!(RegisteredImplementation);
 impl<A: DistributedActor> Local<A> {
     /// Returns a reference through which the protocol's methods can be called.
     pub(crate) fn through<P: ?Sized + Protocol<A>>(&self) -> Option<Local<P>> {
-        let cell = self.0.clone().into_cell().downcast::<ActorCell<A>>().ok()?;
-        Some(Local(cell as Arc<dyn LocalActor<P>>))
+        Some(Local(self.cell()? as Arc<dyn LocalActor<P>>))
+    }
+
+    pub(super) fn cell(&self) -> Option<Arc<ActorCell<A>>> {
+        self.0.clone().into_cell().downcast().ok()
     }
 }
 

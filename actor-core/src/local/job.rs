@@ -9,8 +9,8 @@ use crate::{
     future::now_or_never,
     method::{ReceiverOf, ResultToOf},
     reply_cell::ReplyReceiver,
-    result_to::ResultTo,
-    system::{Change, Envelope, Job, JobKind, Message, SharedWork, Work},
+    result_to::{Receiver, ResultTo},
+    system::{self, Change, Envelope, Job, JobKind, Message, Open, SharedWork, Work},
 };
 
 impl<A: ?Sized + Callable> Envelope<A> {
@@ -23,12 +23,12 @@ impl<A: ?Sized + Callable> Envelope<A> {
         }
     }
 
-    /// Returns the message, if it is one.
+    /// Returns `true` for a one-way message with neither a deadline nor a trace, unless it is a job for an `async fn`.
     #[inline]
-    pub(super) fn into_message(self) -> Option<A::Message> {
+    pub(super) fn is_message(&self) -> bool {
         match self {
-            Self::Message(message) => Some(message),
-            Self::Job(_) => None,
+            Self::Message(_) => true,
+            Self::Job(job) => job.call.is_none() && job.kind == JobKind::Now,
         }
     }
 
@@ -66,14 +66,6 @@ impl<A: ?Sized + Callable> Envelope<A> {
         }
     }
 
-    /// Begins an `async fn`.
-    pub(super) fn begin<'a>(self, actor: &'a mut A, context: &'a A::Context) -> BoxFuture<'a, ()> {
-        match self {
-            Self::Message(message) => message.begin(actor, context),
-            Self::Job(mut job) => job.work.begin(actor, context),
-        }
-    }
-
     /// Takes the work of a job that interleaves with others.
     pub(super) fn take_shared(&mut self) -> Option<Box<SharedWork<A>>> {
         match self {
@@ -85,24 +77,8 @@ impl<A: ?Sized + Callable> Envelope<A> {
     /// Returns the job, or puts the message into one.
     pub(super) fn into_job(self) -> Box<Job<A>> {
         match self {
-            Self::Message(message) => {
-                let method = message.method();
-                let kind = if method.is_async() { JobKind::Async } else { JobKind::Now };
-                let work = Unpacked(Some(message));
-                Box::new(Job { method: Some(method), kind, call: None, shared: None, work })
-            }
+            Self::Message(message) => message.open(IntoJob),
             Self::Job(job) => job,
-        }
-    }
-
-    /// Passes the arguments to `change`, which may change them. It gets `None` if they are out of reach.
-    pub(super) fn with_arguments(self, change: Change<'_>) -> Self {
-        match self {
-            Self::Message(message) => Self::Message(message.change(&mut |arguments| change(Some(arguments)))),
-            Self::Job(mut job) => {
-                job.work.with_arguments(change);
-                Self::Job(job)
-            }
         }
     }
 
@@ -176,22 +152,22 @@ impl<A: ?Sized + Callable> Job<A> {
 }
 
 impl<A: ?Sized + Callable> MailboxItem for Envelope<A> {
+    #[inline]
     fn is_shared(&self) -> bool {
         matches!(self, Self::Job(job) if job.kind == JobKind::Shared)
     }
 
+    #[inline]
     fn is_urgent(&self) -> bool {
         self.method().is_some_and(MethodInfo::is_urgent)
     }
 
     #[inline]
     fn is_plain(&self) -> bool {
-        matches!(self, Self::Message(message) if !message.method().is_async() && !message.method().is_urgent())
-    }
-
-    #[inline]
-    fn joins_queue(&self) -> bool {
-        matches!(self, Self::Message(message) if !message.method().is_urgent())
+        match self {
+            Self::Message(message) => !message.method().is_urgent(),
+            Self::Job(job) => job.call.is_none() && !self.is_shared() && !self.is_urgent(),
+        }
     }
 
     fn describe(&self) -> (Option<&'static MethodInfo>, Option<CallScope>) {
@@ -199,22 +175,29 @@ impl<A: ?Sized + Callable> MailboxItem for Envelope<A> {
     }
 }
 
-struct Unpacked<M>(Option<M>);
+/// Opens a message by putting it into a job.
+struct IntoJob;
 
-impl<A: ?Sized + Callable, M: Message<A>> Work<A> for Unpacked<M> {
-    fn run(&mut self, actor: &mut A, context: &A::Context) {
-        M::run(|| self.0.take(), actor, context);
+impl<A: ?Sized + Callable> Open<A> for IntoJob {
+    type Output = Box<Job<A>>;
+
+    fn with<M: system::OneWay<A>>(self, args: M::Args) -> Box<Job<A>> {
+        M::job(args)
+    }
+}
+
+#[allow(private_interfaces, reason = "only this crate uses the items")]
+impl<M: Method<A>, A: ?Sized + Callable> system::OneWay<A> for M {
+    type Args = M::Args;
+    const INFO: &'static MethodInfo = M::INFO;
+
+    #[inline(always)]
+    fn invoke<'a>(actor: &'a mut A, context: &'a A::Context, args: M::Args) -> impl Future + Send + 'a {
+        <M as Method<A>>::invoke(actor, context, args)
     }
 
-    fn begin<'a>(&mut self, actor: &'a mut A, context: &'a A::Context) -> BoxFuture<'a, ()> {
-        match self.0.take() {
-            Some(message) => message.begin(actor, context),
-            None => Box::pin(std::future::ready(())),
-        }
-    }
-
-    fn with_arguments(&mut self, change: Change<'_>) {
-        self.0 = self.0.take().map(|message| message.change(&mut |arguments| change(Some(arguments))));
+    fn job(args: M::Args) -> Box<Job<A>> {
+        Job::invoke::<M>(args, Receiver::OneWay, None)
     }
 }
 

@@ -23,7 +23,7 @@ impl<A: DistributedActor> ActorCell<A> {
     }
 
     /// Returns `true` if a method runs, or is about to.
-    fn is_busy(&self) -> bool {
+    pub(super) fn is_busy(&self) -> bool {
         match self.mailbox.take_unless_needed() {
             // A caller that comes at this moment waits for the state, as for a short method.
             Some(state) => {

@@ -165,18 +165,18 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
     #[cfg(not(loom))]
     #[cold]
     fn take_in_turn(&self) -> Option<S> {
-        let mut pauses = PAUSES_MIN;
+        let (mut pauses, mut began, mut state) = (PAUSES_MIN, None, None);
         for _ in 0..ATTEMPTS {
-            if self.busy.load(Ordering::Relaxed) {
-                return None;
+            if state.is_some() || self.busy.load(Ordering::Relaxed) {
+                break;
             }
+            began.get_or_insert_with(crate::clock::now);
             (0..pauses).for_each(|_| std::hint::spin_loop());
-            if let Some(state) = self.take_unless_needed() {
-                return Some(state);
-            }
+            state = self.take_unless_needed();
             pauses = PAUSES_MAX.min(2 * pauses);
         }
-        None
+        crate::pool::note_wait(crate::clock::now().saturating_duration_since(began?));
+        state
     }
 
     #[cfg(loom)]
@@ -247,6 +247,10 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         judged: Option<(usize, Duration)>,
         descends: impl FnOnce(&J, &dyn Fn(u64) -> bool) -> bool,
     ) -> Pushed<S, J> {
+        let mode = || judged.map_or(RunMode::Schedule, |(place, limit)| self.estimates.judge(place, limit));
+        if let Some(state) = self.take_for_later() {
+            return Pushed::Start(state, job, mode());
+        }
         let mut inner = self.lock();
         if inner.ended {
             return Pushed::Ended(job);
@@ -256,8 +260,7 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
             if let Some(state) = self.state.take() {
                 self.attention.store(false, Ordering::Release);
                 self.busy.store(true, Relaxed);
-                let judge = |(place, limit)| self.estimates.judge(place, limit);
-                return Pushed::Start(state, job, judged.map_or(RunMode::Schedule, judge));
+                return Pushed::Start(state, job, mode());
             }
         }
         let mut activity = None;
@@ -329,7 +332,7 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
     pub(crate) fn send(&self, message: J, excess: impl FnOnce() -> usize) -> Sent<S, J> {
         let mut inner = self.lock();
         let room = self.room();
-        if !message.joins_queue() || inner.stop != Stop::No || inner.ended {
+        if !message.is_plain() || inner.stop != Stop::No || inner.ended {
             return Sent::NotPlain(message);
         }
         let backlog = inner.backlog();
@@ -351,24 +354,6 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
             }
             None => Sent::Queued,
         }
-    }
-
-    /// A fast path of [`next`](Self::next): takes the first job in the queue, if it is a plain message.
-    #[inline]
-    pub(crate) fn next_plain(&self) -> Option<J> {
-        let (job, admitted) = {
-            let mut inner = self.lock();
-            let backlog = inner.backlog.as_ref()?;
-            if inner.stop != Stop::No || backlog.sharing.is_some() || !backlog.queue.front()?.job.is_plain() {
-                return None;
-            }
-            inner.running = 0;
-            let popped = inner.pop(self.room())?;
-            self.update(&inner);
-            popped
-        };
-        wake(admitted);
-        Some(job)
     }
 
     /// Takes more messages, which can run one after the other behind the current one.
@@ -410,9 +395,11 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         }
         let mut inner = self.lock();
         let backlog = inner.backlog();
+        // Urgent jobs may have come meanwhile.
+        let urgent = backlog.urgent();
         for place in (0..MORE_MAX).rev() {
             if let Some(waiting) = waiting[place].take() {
-                backlog.queue.push_front(waiting);
+                backlog.queue.insert(urgent, waiting);
             }
         }
         self.update(&inner);
@@ -426,6 +413,7 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
 
     /// Returns the next step for an activity. Takes the state back if there is nothing to do. With `pause`, other
     /// actors run before the next job does.
+    #[inline]
     pub(crate) fn next(&self, state: S, pause: bool) -> Next<S, J> {
         let mut inner = self.lock();
         inner.running = 0;

@@ -130,7 +130,7 @@ impl<S: ActorSystem> SharedTask<S> {
 
     fn schedule(self: Arc<Self>) {
         if self.is_short.load(Ordering::Relaxed) && is_here(&self.system) {
-            submit_here(Box::new(Turn(self)));
+            submit_here(Box::new(WokenWork(self)));
         } else {
             self.wake_task();
         }
@@ -169,9 +169,9 @@ impl<S: ActorSystem> Wake for SharedTask<S> {
 }
 
 /// Work that was woken, and waits for its turn in a round.
-struct Turn<S: ActorSystem>(Arc<SharedTask<S>>);
+struct WokenWork<S: ActorSystem>(Arc<SharedTask<S>>);
 
-impl<S: ActorSystem> Ready for Turn<S> {
+impl<S: ActorSystem> Ready for WokenWork<S> {
     fn run(self: Box<Self>) -> u32 {
         if !coop::has_budget_remaining() {
             // The round now yields, and continues with a new budget.

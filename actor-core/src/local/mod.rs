@@ -37,6 +37,7 @@ mod interleaving;
 mod links;
 mod local_actor;
 mod look;
+mod message;
 mod running_job;
 mod scheduling;
 mod stored;

@@ -26,7 +26,7 @@ use tokio::task::coop;
 use crate::{
     ActorSystem, catch_panic,
     clock::now,
-    pool::{Pool, PoolState, Queue, Ready, join},
+    pool::{Pool, PoolState, Queue, Ready, join, waited},
     surroundings::as_method,
     yielding::{wake_later, wake_yielded, workers},
 };
@@ -50,6 +50,8 @@ const NEWEST_FIRST: u32 = 8_000;
 const BACKLOG_MAX: u32 = 50_000;
 /// A round with less waiting work than this joins another one, in nanoseconds.
 const BACKLOG_MIN: u32 = 20_000;
+/// A round that waits for actors on other threads for more than this part of its time joins another one.
+const WAITED_SHARE: u32 = 3;
 /// How many actors may wait for a round that has not begun. If there are more, the task that sends to them keeps the
 /// thread, and another thread begins the round.
 const COMING_MAX: usize = 64;
@@ -331,6 +333,7 @@ impl<S: ActorSystem> Round<S> {
     /// Runs ready work. Returns `true` if nothing is left for this round.
     fn run(&self) -> bool {
         keep_order();
+        let mut waited_before = waited();
         let began = now();
         let mut looked = began;
         let (mut spent, mut paused, mut turns, mut stretches) = (0_u32, 0, 0_u32, 0);
@@ -363,7 +366,11 @@ impl<S: ActorSystem> Round<S> {
             // is only split if both say that it is worth it.
             let before = mem::replace(&mut looked, now());
             let took = u32::try_from((looked - before).as_nanos()).map_or(spent, |took| took.min(spent));
-            let backlog = (took / turns).saturating_mul(waiting);
+            let mut backlog = (took / turns).saturating_mul(waiting);
+            let has_waited = waited() - mem::replace(&mut waited_before, waited()) > (looked - before) / WAITED_SHARE;
+            if backlog >= BACKLOG_MIN && self.pool.is_contended(has_waited, looked) {
+                backlog = 0;
+            }
             if backlog > BACKLOG_MAX || self.pool.waiting.load(Relaxed) {
                 self.balance(backlog > BACKLOG_MAX && waiting > 1);
                 keep_order();

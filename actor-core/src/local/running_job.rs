@@ -6,13 +6,13 @@ use std::{
 };
 
 use super::{
-    actor_cell::ActorCell,
+    actor_cell::{ActorCell, CellState},
     counting::{note_running, took},
     mailbox::{LongRun, MailboxItem},
 };
 use crate::{
-    ActorSystem, BoxFuture, CallScope, CancelToken, DeadLetter, DistributedActor, Measured, MethodInfo, Outcome,
-    SystemError,
+    ActorSystem, BoxFuture, CallScope, CancelToken, Context, DeadLetter, DistributedActor, Measured, MethodInfo,
+    Outcome, SystemError,
     call_parts::CallParts,
     catch_panic,
     clock::now,
@@ -22,6 +22,13 @@ use crate::{
     surroundings::{Surroundings, within},
     system::{AnyLocalActor, Envelope, report},
 };
+
+/// A pending method, with the actor's state. Its output says what the method's end means for the actor.
+pub(super) type PendingMethod<A> = BoxFuture<'static, (Box<CellState<A>>, JobEnd)>;
+
+/// The state after a job, and how the job has ended. Or, as an error, the method if it is pending after its first
+/// poll. It is then polled again without being woken.
+pub(super) type Ran<A> = Result<(Box<CellState<A>>, JobEnd), PendingMethod<A>>;
 
 /// A job that runs. If it is dropped before its end, its caller learns that the actor was stopped.
 pub(super) struct RunningJob<'a, S: ActorSystem> {
@@ -89,18 +96,39 @@ impl<'a, S: ActorSystem> RunningJob<'a, S> {
         mail: &mut Envelope<A>,
         measured: Option<Measured>,
     ) -> Self {
+        Self::new(cell, mail.method(), mail.take_call(), measured)
+    }
+
+    /// Takes over a one-way message that was polled once.
+    pub(super) fn of_polled<A: DistributedActor<System = S>>(
+        cell: &'a ActorCell<A>,
+        method: &'static MethodInfo,
+        surroundings: Surroundings,
+    ) -> Self {
+        let mut job = Self::new(cell, Some(method), None, None);
+        (job.surroundings, job.begun) = (surroundings, true);
+        job
+    }
+
+    #[inline]
+    fn new<A: DistributedActor<System = S>>(
+        cell: &'a ActorCell<A>,
+        method: Option<&'static MethodInfo>,
+        call: Option<Box<CallParts>>,
+        measured: Option<Measured>,
+    ) -> Self {
         Self {
             cell,
             system: &cell.system,
-            method: mail.method(),
+            method,
             is_over: false,
-            surroundings: Surroundings::None,
+            surroundings: Surroundings::default(),
             span: None,
             begun: false,
             measured,
             time: Time::Unknown,
             long: None,
-            call: mail.take_call(),
+            call,
             expiry: None,
         }
     }
@@ -200,6 +228,22 @@ impl<'a, S: ActorSystem> RunningJob<'a, S> {
             }
             (ran, _) => ran,
         }
+    }
+
+    /// Ends a job that had the actor to itself. A panic is recorded as the reason for the actor's end.
+    pub(super) fn end_in<A: DistributedActor>(
+        &mut self,
+        cell: &ActorCell<A>,
+        context: &Context<A>,
+        ran: Result<(), Interruption>,
+    ) -> JobEnd {
+        if self.scope().is_some() {
+            cell.mailbox.set_running(0);
+        }
+        if let Err(Interruption::Panicked(text)) = &ran {
+            context.panicked(self.method, text.as_deref());
+        }
+        self.end(ran)
     }
 
     /// Ends the job. Its caller learns how, unless it has its answer already.

@@ -1,19 +1,21 @@
-//! Memory of ended actors, for the next ones of the same type.
+//! Memory of ended actors and methods, for the next ones of the same type.
 //!
 //! Many actors are started by one thread and end on another. If that thread freed their memory, both would wait for each
 //! other in the allocator, which took a third of the time of such actors. So memory is kept, and passed on in batches.
 
 use std::{
     any::Any,
-    cell::RefCell,
+    cell::{Cell, RefCell},
     mem,
+    pin::Pin,
     sync::{
         Mutex,
         atomic::{AtomicBool, Ordering},
     },
+    task::{Context, Poll, Waker},
 };
 
-use crate::lock::lock;
+use crate::{BoxFuture, lock::lock};
 
 type Spare = Vec<Box<dyn Any + Send>>;
 
@@ -23,9 +25,15 @@ const BATCH: usize = 64;
 const BATCHES_MAX: usize = 32;
 /// Length of the longest piece that is kept, in bytes.
 const LENGTH_MAX: usize = 512;
+/// Futures of methods that a thread keeps.
+const FUTURES: usize = 64;
+/// Length of the longest future that is kept, in bytes.
+const FUTURE_LENGTH_MAX: usize = 1024;
 
 thread_local! {
     static OWN: RefCell<Spare> = const { RefCell::new(Vec::new()) };
+    /// Futures that have ended, and so hold nothing. Each is a `Pin<Box<_>>`.
+    static ENDED: [Cell<Option<Box<dyn Any>>>; FUTURES] = const { [const { Cell::new(None) }; FUTURES] };
 }
 static BATCHES: Mutex<Vec<Spare>> = Mutex::new(Vec::new());
 /// A hint that saves looking there.
@@ -68,4 +76,31 @@ fn take_any() -> Option<Box<dyn Any + Send>> {
         own.pop()
     })
     .ok()?
+}
+
+/// Polls the future that `make` returns, and returns it as an error if it is pending.
+///
+/// A future that may be pending has to be boxed before its first poll. One that ends at once leaves its box to the next
+/// future with the same `key`.
+#[inline(always)]
+pub(super) fn poll_once<F: Future + Send + 'static>(
+    key: u64,
+    make: impl FnOnce() -> F,
+) -> Result<F::Output, BoxFuture<'static, F::Output>> {
+    // A thread that is ending may have lost its futures.
+    let replace = |future| ENDED.try_with(|ended| ended[key as usize % FUTURES].replace(future)).ok().flatten();
+    let mut future = match replace(None).map(<Box<dyn Any>>::downcast::<Pin<Box<F>>>) {
+        Some(Ok(mut ended)) => {
+            ended.set(make());
+            ended
+        }
+        _ => Box::new(Box::pin(make())),
+    };
+    let Poll::Ready(output) = Pin::as_mut(&mut *future).poll(&mut Context::from_waker(Waker::noop())) else {
+        return Err(*future);
+    };
+    if size_of::<F>() <= FUTURE_LENGTH_MAX {
+        replace(Some(future));
+    }
+    Ok(output)
 }

@@ -14,12 +14,9 @@ pub(crate) trait MailboxItem {
     fn is_shared(&self) -> bool;
     /// Returns `true` if the job goes ahead of jobs that are not urgent.
     fn is_urgent(&self) -> bool;
-    /// Returns `true` if the job runs to its end at once, cannot be cancelled, and is not urgent.
+    /// Returns `true` if the job simply waits for its turn: it is not urgent, does not interleave, descends from no call,
+    /// and cannot be cancelled.
     fn is_plain(&self) -> bool;
-    /// Returns `true` if the job simply joins the queue: it is not urgent, does not interleave, and descends from no call.
-    fn joins_queue(&self) -> bool {
-        self.is_plain()
-    }
     /// Returns the method, and the call that the job descends from.
     fn describe(&self) -> (Option<&'static MethodInfo>, Option<CallScope>) {
         (None, None)

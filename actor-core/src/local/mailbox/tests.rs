@@ -42,6 +42,20 @@ fn an_idle_actor_hands_its_state_to_the_first_and_queues_the_rest_in_order() {
 }
 
 #[test]
+fn messages_that_are_put_back_stay_behind_urgent_jobs() {
+    let (mailbox, mut taken) = (mailbox(8), None);
+    for job in 0..=5 {
+        push(&mailbox, job);
+    }
+    mailbox.take_more(&mut taken);
+    assert_eq!(taken.as_mut().and_then(Batch::next), Some(1));
+    push(&mailbox, 6);
+    push(&mailbox, URGENT);
+    mailbox.put_back(&mut taken);
+    assert_eq!(mailbox.end(), [URGENT, 2, 3, 4, 5, 6]);
+}
+
+#[test]
 fn urgent_jobs_go_ahead_in_their_own_order_and_can_be_withdrawn() {
     let mailbox = mailbox(2);
     let Pushed::Start(state, ..) = push(&mailbox, 0) else { panic!() };

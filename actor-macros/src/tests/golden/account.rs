@@ -235,10 +235,14 @@ const _: () = {
         }
         #[inline]
         fn pack<__Sent>(
-            (__argument0,): Self::Args,
+            __arguments: Self::Args,
             __send: impl ::core::ops::FnOnce(__Message) -> __Sent,
         ) -> ::core::result::Result<__Sent, Self::Args> {
-            ::core::result::Result::Ok(__send(__Message::__withdraw(__argument0)))
+            ::core::result::Result::Ok(
+                __send(
+                    __Message::__withdraw(actors::__macro::Packing::pack(__arguments)),
+                ),
+            )
         }
     }
     #[doc(hidden)]
@@ -332,58 +336,61 @@ const _: () = {
                 )
             }
         }
+        #[inline]
+        fn pack<__Sent>(
+            __arguments: Self::Args,
+            __send: impl ::core::ops::FnOnce(__Message) -> __Sent,
+        ) -> ::core::result::Result<__Sent, Self::Args> {
+            ::core::result::Result::Ok(
+                __send(__Message::__move(actors::__macro::Packing::pack(__arguments))),
+            )
+        }
     }
     #[doc(hidden)]
+    #[repr(usize)]
     pub enum __Message {
         #[cfg(feature = "cash")]
-        __withdraw(u64),
+        __withdraw(
+            actors::__macro::Packed<
+                __withdraw,
+                shop::Account,
+                { actors::__macro::is_short::<__withdraw, shop::Account>() },
+            >,
+        ),
+        __move(
+            actors::__macro::Packed<
+                __move,
+                shop::Account,
+                { actors::__macro::is_short::<__move, shop::Account>() },
+            >,
+        ),
+        __Impossible(actors::__macro::Never),
     }
     #[automatically_derived]
     impl actors::__macro::Message<shop::Account> for __Message {
+        #[inline]
         fn method(&self) -> &'static actors::__macro::MethodInfo {
             match *self {
                 #[cfg(feature = "cash")]
                 __Message::__withdraw(..) => &__withdraw_info,
+                __Message::__move(..) => &__move_info,
+                __Message::__Impossible(__never) => match __never {}
             }
         }
         #[inline]
-        fn run(
-            __take: impl ::core::ops::FnOnce() -> ::core::option::Option<Self>,
-            __actor: &mut shop::Account,
-            __context: &actors::__macro::Context<shop::Account>,
-        ) {
-            match __take() {
-                _ => {}
-            }
-        }
-        fn begin<'__call>(
+        fn open<__Open: actors::__macro::Open<shop::Account>>(
             self,
-            __actor: &'__call mut shop::Account,
-            __context: &'__call actors::__macro::Context<shop::Account>,
-        ) -> actors::__macro::BoxFuture<'__call, ()> {
-            match ::core::option::Option::Some(self) {
-                #[cfg(feature = "cash")]
-                ::core::option::Option::Some(__Message::__withdraw(__argument0)) => {
-                    actors::__macro::begin_message::<
-                        __withdraw,
-                        shop::Account,
-                    >(__actor, __context, (__argument0,))
-                }
-                _ => ::std::boxed::Box::pin(::core::future::ready(())),
-            }
-        }
-        fn change(
-            self,
-            __change: &mut dyn ::core::ops::FnMut(&mut dyn ::core::any::Any),
-        ) -> Self {
+            __open: __Open,
+        ) -> __Open::Output {
             match self {
                 #[cfg(feature = "cash")]
-                __Message::__withdraw(__argument0) => {
-                    let mut __arguments = (__argument0,);
-                    __change(&mut __arguments);
-                    let (__argument0,) = __arguments;
-                    __Message::__withdraw(__argument0)
+                __Message::__withdraw(__packed) => {
+                    __open.with::<__withdraw>(actors::__macro::Packing::unpack(__packed))
                 }
+                __Message::__move(__packed) => {
+                    __open.with::<__move>(actors::__macro::Packing::unpack(__packed))
+                }
+                __Message::__Impossible(__never) => match __never {}
             }
         }
     }

@@ -97,7 +97,7 @@ const _: () = {
     impl ::distributed_actor::__macro::Callable for Directory {
         type System = ::distributed_actor::__macro::DefaultSystem;
         type Methods = DirectoryMethods;
-        type Message = ::distributed_actor::__macro::Never;
+        type Message = __Message;
         type Context = ::distributed_actor::__macro::Context<Directory>;
         const CALLED: &'static [&'static ::distributed_actor::__macro::MethodInfo] = &[
             &__resolve_info,
@@ -331,6 +331,56 @@ const _: () = {
                     ::distributed_actor::__macro::RequirementOf<Directory>,
                 >>::split(<Directory>::insert(__actor, __argument0, __argument1)),
             )
+        }
+        #[inline]
+        fn pack<__Sent>(
+            __arguments: Self::Args,
+            __send: impl ::core::ops::FnOnce(__Message) -> __Sent,
+        ) -> ::core::result::Result<__Sent, Self::Args> {
+            ::core::result::Result::Ok(
+                __send(
+                    __Message::__insert(
+                        ::distributed_actor::__macro::Packing::pack(__arguments),
+                    ),
+                ),
+            )
+        }
+    }
+    #[doc(hidden)]
+    #[repr(usize)]
+    pub enum __Message {
+        __insert(
+            ::distributed_actor::__macro::Packed<
+                __insert,
+                Directory,
+                { ::distributed_actor::__macro::is_short::<__insert, Directory>() },
+            >,
+        ),
+        __Impossible(::distributed_actor::__macro::Never),
+    }
+    #[automatically_derived]
+    impl ::distributed_actor::__macro::Message<Directory> for __Message {
+        #[inline]
+        fn method(&self) -> &'static ::distributed_actor::__macro::MethodInfo {
+            match *self {
+                __Message::__insert(..) => &__insert_info,
+                __Message::__Impossible(__never) => match __never {}
+            }
+        }
+        #[inline]
+        fn open<__Open: ::distributed_actor::__macro::Open<Directory>>(
+            self,
+            __open: __Open,
+        ) -> __Open::Output {
+            match self {
+                __Message::__insert(__packed) => {
+                    __open
+                        .with::<
+                            __insert,
+                        >(::distributed_actor::__macro::Packing::unpack(__packed))
+                }
+                __Message::__Impossible(__never) => match __never {}
+            }
         }
     }
     #[automatically_derived]

@@ -203,59 +203,52 @@ const _: () = {
         }
         #[inline]
         fn pack<__Sent>(
-            (__argument0,): Self::Args,
+            __arguments: Self::Args,
             __send: impl ::core::ops::FnOnce(__Message) -> __Sent,
         ) -> ::core::result::Result<__Sent, Self::Args> {
-            ::core::result::Result::Ok(__send(__Message::__hello(__argument0)))
+            ::core::result::Result::Ok(
+                __send(
+                    __Message::__hello(
+                        ::distributed_actor::__macro::Packing::pack(__arguments),
+                    ),
+                ),
+            )
         }
     }
     #[doc(hidden)]
+    #[repr(usize)]
     pub enum __Message {
-        __hello(String),
+        __hello(
+            ::distributed_actor::__macro::Packed<
+                __hello,
+                Greeter,
+                { ::distributed_actor::__macro::is_short::<__hello, Greeter>() },
+            >,
+        ),
+        __Impossible(::distributed_actor::__macro::Never),
     }
     #[automatically_derived]
     impl ::distributed_actor::__macro::Message<Greeter> for __Message {
+        #[inline]
         fn method(&self) -> &'static ::distributed_actor::__macro::MethodInfo {
             match *self {
                 __Message::__hello(..) => &__hello_info,
+                __Message::__Impossible(__never) => match __never {}
             }
         }
         #[inline]
-        fn run(
-            __take: impl ::core::ops::FnOnce() -> ::core::option::Option<Self>,
-            __actor: &mut Greeter,
-            __context: &::distributed_actor::__macro::Context<Greeter>,
-        ) {
-            match __take() {
-                ::core::option::Option::Some(__Message::__hello(__argument0)) => {
-                    ::distributed_actor::__macro::run_message::<
-                        __hello,
-                        Greeter,
-                    >(__actor, __context, (__argument0,))
-                }
-                _ => {}
-            }
-        }
-        fn begin<'__call>(
+        fn open<__Open: ::distributed_actor::__macro::Open<Greeter>>(
             self,
-            __actor: &'__call mut Greeter,
-            __context: &'__call ::distributed_actor::__macro::Context<Greeter>,
-        ) -> ::distributed_actor::__macro::BoxFuture<'__call, ()> {
-            match ::core::option::Option::Some(self) {
-                _ => ::std::boxed::Box::pin(::core::future::ready(())),
-            }
-        }
-        fn change(
-            self,
-            __change: &mut dyn ::core::ops::FnMut(&mut dyn ::core::any::Any),
-        ) -> Self {
+            __open: __Open,
+        ) -> __Open::Output {
             match self {
-                __Message::__hello(__argument0) => {
-                    let mut __arguments = (__argument0,);
-                    __change(&mut __arguments);
-                    let (__argument0,) = __arguments;
-                    __Message::__hello(__argument0)
+                __Message::__hello(__packed) => {
+                    __open
+                        .with::<
+                            __hello,
+                        >(::distributed_actor::__macro::Packing::unpack(__packed))
                 }
+                __Message::__Impossible(__never) => match __never {}
             }
         }
     }

@@ -192,59 +192,52 @@ const _: () = {
         }
         #[inline]
         fn pack<__Sent>(
-            (): Self::Args,
+            __arguments: Self::Args,
             __send: impl ::core::ops::FnOnce(__Message) -> __Sent,
         ) -> ::core::result::Result<__Sent, Self::Args> {
-            ::core::result::Result::Ok(__send(__Message::__work()))
+            ::core::result::Result::Ok(
+                __send(
+                    __Message::__work(
+                        ::distributed_actor::__macro::Packing::pack(__arguments),
+                    ),
+                ),
+            )
         }
     }
     #[doc(hidden)]
+    #[repr(usize)]
     pub enum __Message {
-        __work(),
+        __work(
+            ::distributed_actor::__macro::Packed<
+                __work,
+                Worker,
+                { ::distributed_actor::__macro::is_short::<__work, Worker>() },
+            >,
+        ),
+        __Impossible(::distributed_actor::__macro::Never),
     }
     #[automatically_derived]
     impl ::distributed_actor::__macro::Message<Worker> for __Message {
+        #[inline]
         fn method(&self) -> &'static ::distributed_actor::__macro::MethodInfo {
             match *self {
                 __Message::__work(..) => &__work_info,
+                __Message::__Impossible(__never) => match __never {}
             }
         }
         #[inline]
-        fn run(
-            __take: impl ::core::ops::FnOnce() -> ::core::option::Option<Self>,
-            __actor: &mut Worker,
-            __context: &::distributed_actor::__macro::Context<Worker>,
-        ) {
-            match __take() {
-                ::core::option::Option::Some(__Message::__work()) => {
-                    ::distributed_actor::__macro::run_message::<
-                        __work,
-                        Worker,
-                    >(__actor, __context, ())
-                }
-                _ => {}
-            }
-        }
-        fn begin<'__call>(
+        fn open<__Open: ::distributed_actor::__macro::Open<Worker>>(
             self,
-            __actor: &'__call mut Worker,
-            __context: &'__call ::distributed_actor::__macro::Context<Worker>,
-        ) -> ::distributed_actor::__macro::BoxFuture<'__call, ()> {
-            match ::core::option::Option::Some(self) {
-                _ => ::std::boxed::Box::pin(::core::future::ready(())),
-            }
-        }
-        fn change(
-            self,
-            __change: &mut dyn ::core::ops::FnMut(&mut dyn ::core::any::Any),
-        ) -> Self {
+            __open: __Open,
+        ) -> __Open::Output {
             match self {
-                __Message::__work() => {
-                    let mut __arguments = ();
-                    __change(&mut __arguments);
-                    let () = __arguments;
-                    __Message::__work()
+                __Message::__work(__packed) => {
+                    __open
+                        .with::<
+                            __work,
+                        >(::distributed_actor::__macro::Packing::unpack(__packed))
                 }
+                __Message::__Impossible(__never) => match __never {}
             }
         }
     }
