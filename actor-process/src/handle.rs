@@ -9,7 +9,7 @@ use std::{
     task::{Context as TaskContext, Poll, ready},
 };
 
-use actor_core::{ActorId, Context, has_budget};
+use actor_core::{ActorId, BoxFuture, Context, has_budget};
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -110,6 +110,19 @@ impl Handle {
                 return Poll::Pending;
             }
         }
+    }
+
+    /// Returns `true` if more messages can arrive before the process takes any.
+    pub(crate) fn has_room(&self) -> bool {
+        self.inbox.has_room()
+    }
+
+    /// Waits until all messages that were sent so far have arrived. Returns `None` if they have.
+    ///
+    /// Most messages arrive while they are sent. Others wait in the actor's own mailbox, until it is the actor's turn.
+    pub(crate) fn arrivals(&self) -> Option<BoxFuture<'static, ()>> {
+        let process = Pid::local(&self.pid()).filter(|process| !process.is_idle())?.clone();
+        Some(Box::pin(async move { process.idle().await }))
     }
 
     /// Removes a message that was found.

@@ -122,7 +122,7 @@ impl Inbox {
         letters
     }
 
-    fn has_room(&self) -> bool {
+    pub(crate) fn has_room(&self) -> bool {
         self.held.load(Relaxed) < self.held_max && self.length.load(Relaxed) < LENGTH_MAX
     }
 

@@ -4,11 +4,11 @@ use std::{
     fmt,
     future::Future,
     pin::Pin,
-    task::{Context, Poll},
+    task::{Context, Poll, ready},
     time::Duration,
 };
 
-use actor_core::has_budget;
+use actor_core::{BoxFuture, has_budget};
 use tokio::time::Sleep;
 
 use crate::{
@@ -39,6 +39,8 @@ struct Otherwise<'a, R> {
     after: Duration,
     /// The timer, once it runs.
     expiry: Option<Pin<Box<Sleep>>>,
+    /// Set once a receive without time has found nothing: ready when the messages that were sent before have arrived.
+    arrivals: Option<BoxFuture<'static, ()>>,
     then: Box<dyn FnOnce() -> R + Send + 'a>,
 }
 
@@ -75,10 +77,10 @@ impl<'a, R> Receive<'a, R> {
 
     /// Gives up if no message matches within `time`, and returns the result of `then`.
     ///
-    /// With a time of zero, only messages that have arrived already are received. Once the time is over, a message that
-    /// arrives at the same moment waits for the next receive.
+    /// With a time of zero, the receive looks at all messages that the process has accepted, and waits for no others. Once
+    /// the time is over, a message that arrives at the same moment waits for the next receive.
     pub fn after(mut self, time: Duration, then: impl FnOnce() -> R + Send + 'a) -> Self {
-        self.otherwise = Some(Otherwise { after: time, expiry: None, then: Box::new(then) });
+        self.otherwise = Some(Otherwise { after: time, expiry: None, arrivals: None, then: Box::new(then) });
         self
     }
 
@@ -95,6 +97,19 @@ impl<'a, R> Receive<'a, R> {
             }
             first
         })
+    }
+
+    /// Waits for messages that were accepted and have not arrived yet, if the receive has no time to wait for them
+    /// otherwise. They cannot arrive at a process that is full.
+    fn poll_arrivals(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+        let Some(Otherwise { arrivals, .. }) = &mut self.otherwise else { return Poll::Ready(()) };
+        if arrivals.is_none() {
+            *arrivals = self.handle.arrivals();
+        }
+        match arrivals {
+            Some(arrivals) if self.handle.has_room() => arrivals.as_mut().poll(cx),
+            _ => Poll::Ready(()),
+        }
     }
 
     /// Returns `true` if the time is over.
@@ -157,6 +172,7 @@ impl<R> Future for Receive<'_, R> {
             return Poll::Pending;
         }
         let has_waited = this.otherwise.as_ref().is_some_and(|otherwise| otherwise.expiry.is_some());
+        let mut has_all = this.otherwise.as_ref().is_none_or(|otherwise| !otherwise.after.is_zero());
         loop {
             if !(has_waited && this.poll_expired(cx)) {
                 if let Poll::Ready((place, number)) = this.poll_found(cx) {
@@ -166,6 +182,11 @@ impl<R> Future for Receive<'_, R> {
                 }
                 if !this.poll_expired(cx) {
                     return Poll::Pending;
+                }
+                if !has_all {
+                    ready!(this.poll_arrivals(cx));
+                    has_all = true;
+                    continue;
                 }
             }
             if let Some(Otherwise { then, .. }) = this.otherwise.take() {

@@ -1,4 +1,4 @@
-use std::{cell::Cell, time::Duration};
+use std::{cell::Cell, task::Poll, time::Duration};
 
 use distributed_actor::process::{Mailbox, Pid, Reference, spawn};
 use tokio::time::{Instant, timeout};
@@ -78,6 +78,20 @@ async fn a_timeout_of_zero_finds_each_of_1000_messages() {
         received
     });
     assert_eq!(received.await, 1000);
+}
+
+#[tokio::test]
+async fn a_timeout_of_zero_finds_a_message_that_waits_for_the_turn_of_its_process() {
+    let numbers = Mailbox::<u32>::local();
+    let received = with_messages(numbers, [], move |mut me| async move {
+        let pid = me.pid();
+        // While this waits for its turn, messages wait behind it.
+        let mut busy = std::pin::pin!(pid.when_local(|_| ()));
+        assert!(std::future::poll_fn(|cx| Poll::Ready(busy.as_mut().poll(cx).is_pending())).await);
+        numbers.send(&pid, 7).unwrap();
+        me.receive().on(numbers, Some).after(Duration::ZERO, || None).await
+    });
+    assert_eq!(received.await, Some(7));
 }
 
 #[tokio::test(start_paused = true)]
@@ -169,6 +183,9 @@ async fn a_receive_since_a_reference_does_not_look_at_older_messages() {
         for _ in 0..10_000 {
             replies.cast(&pid, (other, "another")).await.unwrap();
         }
+        // When the last message has arrived, so have the others.
+        requests.cast(&pid, (pid.clone(), other)).await.unwrap();
+        me.next(requests).await;
         let reference = me.reference();
         assert_ne!(reference, other);
         requests.cast(&server, (pid, reference)).await.unwrap();
