@@ -9,8 +9,8 @@ use super::{
     shared::{Random, Tally},
 };
 
-const MEMBERS: u64 = 120;
-const PINGS: u64 = 10_000;
+pub(super) const MEMBERS: u64 = 120;
+pub(super) const PINGS: u64 = 10_000;
 pub(super) const RESULT: u64 = MEMBERS * PINGS;
 
 struct Member {

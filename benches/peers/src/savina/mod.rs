@@ -4,6 +4,7 @@
 mod bank;
 mod barber;
 mod big;
+mod big_async;
 mod buffer;
 mod chameneos;
 mod counting;
@@ -16,6 +17,7 @@ mod ping_pong;
 mod queens;
 mod requests;
 mod ring;
+mod ring_async;
 mod shared;
 mod smokers;
 mod throughput;
@@ -66,6 +68,8 @@ benchmarks! {
     buffer: "bounded buffer",
     smokers: "cigarette smokers",
     queens: "n-queens (computing)",
+    ring_async: "thread ring, with `async fn` and `cast`",
+    big_async: "big, with `async fn` and `cast`",
 }
 
 const fn row(id: &'static str, title: &'static str) -> Row {

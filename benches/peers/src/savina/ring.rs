@@ -7,8 +7,8 @@ use super::{
     shared::Tally,
 };
 
-const MEMBERS: u64 = 100;
-const HOPS: u64 = 1_000_042;
+pub(super) const MEMBERS: u64 = 100;
+pub(super) const HOPS: u64 = 1_000_042;
 /// The number of the member that gets the last message.
 pub(super) const RESULT: u64 = HOPS % MEMBERS;
 
