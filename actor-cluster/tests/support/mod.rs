@@ -106,6 +106,8 @@ pub fn be_a_member() {
     let Ok(name) = env::var("MEMBER_NAME") else { return };
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
     runtime.block_on(async {
+        // Other nodes see this one, and tests signal it, before `start` returns.
+        let exit = distributed_actor::signal::wait_for_exit();
         let contacts = env::var("MEMBER_CONTACTS").unwrap_or_default();
         let contacts: Vec<_> = contacts.split(',').filter(|contact| !contact.is_empty()).map(String::from).collect();
         let node = Node::builder()
@@ -119,7 +121,7 @@ pub fn be_a_member() {
         start_probe(&node).unwrap();
         println!("\nlistens {} {}", node.address(), node.id());
         std::io::stdout().flush().unwrap();
-        distributed_actor::signal::wait_for_exit().await;
+        exit.await;
         node.shutdown().await;
     });
 }
