@@ -45,7 +45,7 @@ const BATCH: u32 = 96;
 const STRETCHES_MAX: u32 = 8;
 /// How long the newest actors go first before the one that has waited longest, in estimated nanoseconds. Short methods
 /// take less than half of their estimate, which includes reading the clock.
-const NEWEST_FIRST: u32 = 8_000;
+const NEWEST_FIRST: u32 = 16_000;
 /// Waiting work that takes longer than this is worth another thread, in nanoseconds.
 const BACKLOG_MAX: u32 = 50_000;
 /// A round with less waiting work than this joins another one, in nanoseconds.
