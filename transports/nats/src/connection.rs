@@ -84,7 +84,8 @@ impl Connection for NatsConnection {
     }
 
     fn keeps_integrity(&self) -> bool {
-        !matches!(self.security, Security::None)
+        // Each message has a checksum.
+        true
     }
 
     fn has_costly_writes(&self) -> bool {

@@ -18,7 +18,7 @@ pub(crate) enum Fault {
     Gap { expected: u64, received: u64 },
     #[error("the peer sent more than this node allowed")]
     Excess,
-    #[error("a message is not from a node")]
+    #[error("a message is damaged, or is not from a node")]
     Foreign,
     #[error("the NATS server refused an operation: {0}")]
     Denied(Arc<str>),

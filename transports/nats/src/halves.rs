@@ -11,7 +11,7 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use crate::{
     link::{Link, Subscription},
-    message::{HEAD_LENGTH, Kind, head},
+    message::{HEAD_LENGTH, Kind},
     pipe::Pipe,
 };
 
@@ -92,15 +92,14 @@ impl AsyncWrite for Writer {
             return Poll::Pending;
         };
         let allowance = allowance?;
-        let head = head(Kind::Data, allowance.position);
-        let mut content = vec![&head[..]];
+        let mut content = Vec::with_capacity(pieces.len());
         let mut rest = allowance.length;
         for piece in pieces {
             let taken = piece.get(..rest.min(piece.len())).unwrap_or_default();
             rest -= taken.len();
             content.push(taken);
         }
-        output.publish(&allowance.peer, this.end.pipe.inbox(), &content);
+        output.publish(&allowance.peer, this.end.pipe.inbox(), Kind::Data, allowance.position, &content);
         this.flushed_to = output.position();
         Poll::Ready(Ok(allowance.length))
     }
@@ -123,7 +122,7 @@ impl Writer {
     fn close(&mut self) {
         if let Some((peer, position)) = self.end.pipe.close() {
             let mut output = self.end.link().output();
-            output.publish(&peer, "", &[&head(Kind::End, position)]);
+            output.publish(&peer, "", Kind::End, position, &[]);
             output.flush();
             self.flushed_to = output.position();
         }

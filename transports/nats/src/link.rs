@@ -18,7 +18,7 @@ use tokio::{
 
 use crate::{
     fault::Fault,
-    message::{Kind, head, parse},
+    message::{Kind, parse},
     output::Output,
     pipe::{Budget, Pipe},
     protocol::{self, Operation},
@@ -180,7 +180,7 @@ impl Drop for Subscription {
 impl Shared {
     fn publish(&self, to: &str, reply: &str, kind: Kind, position: u64, content: &[u8]) {
         let mut output = lock(&self.output);
-        output.publish(to, reply, &[&head(kind, position), content]);
+        output.publish(to, reply, kind, position, &[content]);
         output.flush();
     }
 

@@ -13,13 +13,16 @@
 //! | 6 refuse | 0 | |
 //! | 7 probe | 0 | |
 //!
-//! A message is its kind (one byte), its position (eight bytes, little-endian) and its content. `open` and `probe` go to
-//! the subject at which a node listens. A listener answers a probe with `refuse`.
+//! A message is a checksum (four bytes), its kind (one byte), its position (eight bytes) and its content. Numbers are
+//! little-endian. The checksum is the CRC-32 of all that follows it, so the frames in the content need none.
+//!
+//! `open` and `probe` go to the subject at which a node listens. A listener answers a probe with `refuse`.
 
 use bytes::{Buf, Bytes};
+use crc32fast::Hasher;
 
 /// Bytes before the content.
-pub(crate) const HEAD_LENGTH: usize = 9;
+pub(crate) const HEAD_LENGTH: usize = 13;
 /// The content of `open`: the name and the version of this protocol.
 pub(crate) const PROTOCOL: &[u8] = b"distributed-actor/1";
 
@@ -34,15 +37,21 @@ pub(crate) enum Kind {
     Probe,
 }
 
-/// Returns the first bytes of a message.
-pub(crate) fn head(kind: Kind, position: u64) -> [u8; HEAD_LENGTH] {
-    let [a, b, c, d, e, f, g, h] = position.to_le_bytes();
-    [kind as u8, a, b, c, d, e, f, g, h]
+/// Returns the first bytes of a message whose content is in these pieces.
+pub(crate) fn head(kind: Kind, position: u64, content: &[&[u8]]) -> [u8; HEAD_LENGTH] {
+    let mut head = [0; HEAD_LENGTH];
+    head[4] = kind as u8;
+    head[5..].copy_from_slice(&position.to_le_bytes());
+    let mut checksum = Hasher::new();
+    checksum.update(&head[4..]);
+    content.iter().for_each(|piece| checksum.update(piece));
+    head[..4].copy_from_slice(&checksum.finalize().to_le_bytes());
+    head
 }
 
-/// Splits a message into its kind, its position and its content. Returns `None` if it is not from a node.
+/// Splits a message into its kind, its position and its content. Returns `None` if it is damaged, or not from a node.
 pub(crate) fn parse(mut message: Bytes) -> Option<(Kind, u64, Bytes)> {
-    if message.len() < HEAD_LENGTH {
+    if message.len() < HEAD_LENGTH || message.get_u32_le() != crc32fast::hash(&message) {
         return None;
     }
     let kind = match message.get_u8() {
@@ -66,8 +75,18 @@ mod tests {
     fn a_message_is_read_as_it_was_written() {
         let all = [Kind::Open, Kind::Accept, Kind::Data, Kind::Grant, Kind::End, Kind::Refuse, Kind::Probe];
         for kind in all {
-            let message = [&head(kind, 1 << 40)[..], b"content"].concat();
+            let message = [&head(kind, 1 << 40, &[b"con", b"tent"])[..], b"content"].concat();
             assert_eq!(parse(message.into()), Some((kind, 1 << 40, Bytes::from_static(b"content"))));
+        }
+    }
+
+    #[test]
+    fn a_message_with_any_bit_changed_is_none() {
+        let message = [&head(Kind::Data, 7, &[b"content"])[..], b"content"].concat();
+        for bit in 0..8 * message.len() {
+            let mut damaged = message.clone();
+            damaged[bit / 8] ^= 1 << (bit % 8);
+            assert_eq!(parse(damaged.into()), None, "bit {bit}");
         }
     }
 

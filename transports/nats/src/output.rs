@@ -8,6 +8,8 @@ use std::{
 use bytes::{Buf, BytesMut};
 use tokio::io::AsyncWrite;
 
+use crate::message::{HEAD_LENGTH, Kind, head};
+
 /// Bytes that wait for the server's socket before senders have to wait.
 const PENDING_MAX: usize = 256 * 1024;
 
@@ -55,10 +57,11 @@ impl Output {
     }
 
     /// Publishes a message, whose content is in several pieces. It is written with the next flush.
-    pub(crate) fn publish(&mut self, subject: &str, reply: &str, pieces: &[&[u8]]) {
-        let length: usize = pieces.iter().map(|piece| piece.len()).sum();
+    pub(crate) fn publish(&mut self, subject: &str, reply: &str, kind: Kind, position: u64, content: &[&[u8]]) {
+        let length = HEAD_LENGTH + content.iter().map(|piece| piece.len()).sum::<usize>();
         self.add(&["PUB ", subject, " ", reply, " ", &length.to_string(), "\r\n"].map(str::as_bytes));
-        self.add(pieces);
+        self.add(&[&head(kind, position, content)]);
+        self.add(content);
         self.add(&[b"\r\n"]);
     }
 

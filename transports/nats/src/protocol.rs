@@ -3,6 +3,8 @@
 //! The client library `async-nats` needs 40 more crates. It also drops messages if a subscriber is slow, or if the last
 //! client is dropped right after it has sent something.
 
+use std::io::BufRead;
+
 use bytes::{Buf, Bytes, BytesMut};
 
 /// Longest line that is accepted. The server's greeting lists all servers of its cluster.
@@ -41,16 +43,20 @@ pub(crate) struct Info {
 
 /// Takes the next operation from the input, or returns `None` if it has not arrived completely.
 pub(crate) fn next(input: &mut BytesMut) -> Result<Option<Operation>, String> {
-    let Some(length) = input.iter().take(LINE_LENGTH_MAX).position(|&byte| byte == b'\n') else {
+    // This looks at eight bytes at a time, and cannot fail for a slice.
+    let length = input.get(..LINE_LENGTH_MAX).unwrap_or(input).skip_until(b'\n').unwrap_or_default();
+    let Some(line) = input.get(..length).and_then(|line| line.strip_suffix(b"\n")) else {
         let is_too_long = input.len() >= LINE_LENGTH_MAX;
         return if is_too_long { Err("the server sent a line without an end".into()) } else { Ok(None) };
     };
-    let line = input.get(..length).unwrap_or_default().trim_ascii_end();
+    let line = line.trim_ascii_end();
     let verb_length = line.iter().position(u8::is_ascii_whitespace).unwrap_or(line.len());
     let (verb, rest) = line.split_at(verb_length);
     let rest = rest.trim_ascii_start();
+    if verb.eq_ignore_ascii_case(b"MSG") || verb.eq_ignore_ascii_case(b"HMSG") {
+        return message(input, length, verb_length == 4);
+    }
     let operation = match verb.to_ascii_uppercase().as_slice() {
-        b"MSG" | b"HMSG" => return message(input, length + 1, verb_length == 4),
         b"PING" => Operation::Ping,
         b"PONG" => Operation::Pong,
         b"+OK" => Operation::Ok,
@@ -58,7 +64,7 @@ pub(crate) fn next(input: &mut BytesMut) -> Result<Option<Operation>, String> {
         b"INFO" => Operation::Info(info(rest)?),
         _ => return Err(format!("the server sent `{}`, which is not an operation of NATS", verb.escape_ascii())),
     };
-    input.advance(length + 1);
+    input.advance(length);
     Ok(Some(operation))
 }
 
@@ -67,24 +73,19 @@ fn message(input: &mut BytesMut, line_length: usize, has_headers: bool) -> Resul
     let line = input.get(..line_length).unwrap_or_default();
     let wrong = || format!("the server sent a malformed message: `{}`", line.escape_ascii());
     let text = std::str::from_utf8(line).map_err(|_| wrong())?;
-    let fields: Vec<_> = text.split_ascii_whitespace().skip(2).collect();
-    let (subscription, reply, headers_length, length) = match (has_headers, fields.as_slice()) {
-        (false, [subscription, length]) => (subscription, "", "0", length),
-        (false, [subscription, reply, length]) => (subscription, *reply, "0", length),
-        (true, [subscription, headers, length]) => (subscription, "", *headers, length),
-        (true, [subscription, reply, headers, length]) => (subscription, *reply, *headers, length),
-        _ => return Err(wrong()),
-    };
+    let mut fields = text.split_ascii_whitespace();
+    let length: usize = fields.next_back().and_then(|length| length.parse().ok()).ok_or_else(wrong)?;
+    let headers_length = if has_headers { fields.next_back().and_then(|length| length.parse().ok()) } else { Some(0) };
+    let headers_length: usize = headers_length.ok_or_else(wrong)?;
+    let (Some(subscription), reply, None) = (fields.nth(2), fields.next(), fields.next()) else { return Err(wrong()) };
     let subscription = subscription.parse().map_err(|_| wrong())?;
-    let headers_length: usize = headers_length.parse().map_err(|_| wrong())?;
-    let length: usize = length.parse().map_err(|_| wrong())?;
     if length > PAYLOAD_LENGTH_MAX || headers_length > length {
         return Err(wrong());
     }
     if input.len() < line_length + length + 2 {
         return Ok(None);
     }
-    let reply = reply.to_owned();
+    let reply = reply.unwrap_or_default().to_owned();
     input.advance(line_length);
     let mut payload = input.split_to(length).freeze();
     input.advance(2);

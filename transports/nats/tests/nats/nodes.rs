@@ -198,18 +198,19 @@ async fn a_request_that_cannot_be_answered_does_not_end_other_connections() {
     let client = client().start().await.unwrap();
     let store: ActorRef<Store> = client.lookup(node.address(), "store").await.unwrap();
     let mut stranger = BufReader::new(TcpStream::connect(server.authority()).await.unwrap());
-    let open = |reply: &str| format!("PUB node0 {reply} 28\r\n\x01\0\0\0\0\0\0\0\0distributed-actor/1\r\n");
+    let message = b"\x01\0\0\0\0\0\0\0\0distributed-actor/1";
+    let checksum = crc32fast::hash(message).to_le_bytes();
+    let open = |reply: &str| [format!("PUB node0 {reply} 32\r\n").as_bytes(), &checksum, message, b"\r\n"].concat();
     // No subject for the answer, one that is too long for it, and a good one.
-    let requests = [open(""), open(&"a".repeat(4080)), open("answer")].concat();
-    stranger.write_all(format!("CONNECT {{}}\r\nSUB answer 1\r\n{requests}").as_bytes()).await.unwrap();
-    let mut lines = stranger.lines();
-    while !timeout(LONG, lines.next_line())
-        .await
-        .expect("the good request is answered")
-        .unwrap()
-        .unwrap()
-        .starts_with("MSG answer")
-    {}
+    let requests = [b"CONNECT {}\r\nSUB answer 1\r\n".to_vec(), open(""), open(&"a".repeat(4080)), open("answer")];
+    stranger.write_all(&requests.concat()).await.unwrap();
+    // Only an acceptance names an inbox.
+    let mut line = Vec::new();
+    while !line.starts_with(b"MSG answer 1 _INBOX") {
+        line.clear();
+        let read = timeout(LONG, stranger.read_until(b'\n', &mut line)).await.expect("the good request is accepted");
+        assert_ne!(read.unwrap(), 0);
+    }
     store.echo(Bytes::new()).await.unwrap();
 }
 
