@@ -443,7 +443,8 @@ impl Side {
         assert!(self.arrived.insert(number), "message {number} arrived twice");
         let last = self.last.insert(call.instance, number).unwrap_or_default();
         assert!(last < number, "message {number} to one actor came behind {last}");
-        assert_eq!(call.chain.len(), usize::from(number.is_multiple_of(5)) * 3);
+        let chain_length = call.ancestry.as_ref().map_or(0, |ancestry| ancestry.chain.len());
+        assert_eq!(chain_length, usize::from(number.is_multiple_of(5)) * 3);
         number
     }
 

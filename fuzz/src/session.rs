@@ -128,8 +128,7 @@ impl World {
         }
         while let Some(event) = self.session.poll_event() {
             match event {
-                Event::Call(key, mut call) => {
-                    call.detach();
+                Event::Call(key, call) => {
                     assert!(call.remaining <= Duration::from_secs(3600));
                     self.inbound.push(key);
                 }

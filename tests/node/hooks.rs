@@ -75,3 +75,22 @@ async fn a_hook_that_panics_where_it_is_asked_allows_nothing() {
     slept.unwrap();
     assert!(begun.elapsed() < Duration::from_secs(1));
 }
+
+/// The node remembers the actor and the method of the call before, but not the hook's decision.
+#[tokio::test(start_paused = true)]
+async fn the_authorize_hook_decides_on_each_of_several_calls_that_arrive_together() {
+    let network = Network::seeded(1);
+    let asked = AtomicUsize::new(0);
+    let every_other = move |_: &_, method: &MethodInfo| {
+        method.method() != "echo" || asked.fetch_add(1, Ordering::SeqCst).is_multiple_of(2)
+    };
+    let a = network.node_with(|builder| builder.authorize(every_other)).await;
+    let worker = a.spawn(Worker::default());
+    let remote = network.node().await.resolve::<Worker>(worker.id()).unwrap();
+    let echo = |number| remote.echo(vec![number]);
+    let (first, second, third, fourth) = tokio::join!(biased; echo(1), echo(2), echo(3), echo(4));
+    assert_eq!((first.unwrap(), third.unwrap()), (vec![1], vec![3]));
+    for refused in [second, fourth] {
+        assert!(matches!(system(refused), SystemError::Unauthorized { .. }));
+    }
+}

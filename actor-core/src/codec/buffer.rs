@@ -28,6 +28,7 @@ pub struct EncodeBuffer {
 impl EncodeBuffer {
     /// Creates an empty buffer.
     #[must_use]
+    #[inline]
     pub fn new() -> Self {
         let bytes = POOL.try_with(|pool| pool.borrow_mut().pop()).ok().flatten().unwrap_or_default();
         Self { bytes, chained: Vec::new(), chained_length: 0 }

@@ -60,7 +60,8 @@ pub struct NodeDecoder {
 /// Where a call comes from.
 enum ArgumentSource {
     /// This node. The arguments do not count towards the node's memory, because no peer controls their size.
-    Here(DecodeContext, Vec<Option<EncodedItems>>),
+    /// Boxed, so that the decoder of a peer's call is cheap to move.
+    Here(Box<(DecodeContext, Vec<Option<EncodedItems>>)>),
     Peer(Arc<Link>),
 }
 
@@ -73,7 +74,7 @@ thread_local! {
 
 impl NodeDecoder {
     pub(super) fn new(body: Bytes, context: DecodeContext) -> Self {
-        Self { body, source: ArgumentSource::Here(context, Vec::new()), written: None, read: 0, held: 0 }
+        Self { body, source: ArgumentSource::Here(Box::new((context, Vec::new()))), written: None, read: 0, held: 0 }
     }
 
     /// Decodes the arguments of a peer's call. They count towards the peer's share of the node's memory.
@@ -84,8 +85,8 @@ impl NodeDecoder {
 
     /// Sets the streams that the arguments of a local call refer to.
     pub(super) fn set_streams(&mut self, streams: Vec<EncodedItems>) {
-        if let ArgumentSource::Here(_, known) = &mut self.source {
-            *known = streams.into_iter().map(Some).collect();
+        if let ArgumentSource::Here(here) = &mut self.source {
+            here.1 = streams.into_iter().map(Some).collect();
         }
     }
 
@@ -124,6 +125,7 @@ impl InvocationDecoder for NodeDecoder {
         /// Records how much memory was taken, even if a `Deserialize` impl panics.
         struct Note<'a>(&'a mut u64);
         impl Drop for Note<'_> {
+            #[inline]
             fn drop(&mut self) {
                 *self.0 += TAKEN.take();
             }
@@ -140,8 +142,11 @@ impl InvocationDecoder for NodeDecoder {
             }
         };
         match &mut self.source {
-            ArgumentSource::Here(context, streams) if streams.is_empty() => decode(&mut self.body, context),
-            ArgumentSource::Here(context, streams) => {
+            ArgumentSource::Here(here) => {
+                let (context, streams) = &mut **here;
+                if streams.is_empty() {
+                    return decode(&mut self.body, context);
+                }
                 let (decoded, passed) = noting(|| decode(&mut self.body, context));
                 for passed in passed {
                     if let Passed::Arriving(stream) = passed {
@@ -154,6 +159,7 @@ impl InvocationDecoder for NodeDecoder {
         }
     }
 
+    #[inline]
     fn done(&mut self) -> Result<(), CodecError> {
         match self.body.len() {
             0 => Ok(()),
@@ -171,6 +177,7 @@ impl InvocationDecoder for NodeDecoder {
         SystemError::BadArguments { method: method.name().into(), why: error.to_string().into() }
     }
 
+    #[inline]
     fn into_permit(mut self) -> Option<Permit> {
         let bytes = mem::take(&mut self.held);
         match &self.source {
@@ -184,6 +191,7 @@ impl InvocationDecoder for NodeDecoder {
 
 impl Drop for NodeDecoder {
     /// Frees the memory of arguments that could not be decoded or were dropped.
+    #[inline]
     fn drop(&mut self) {
         if let ArgumentSource::Peer(link) = &self.source
             && self.held > 0

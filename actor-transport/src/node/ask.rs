@@ -122,9 +122,9 @@ impl Link {
         call: &RemoteCall,
     ) -> Result<R, SystemError> {
         let outgoing = outgoing(NODE_INSTANCE, key_of(operation.info(), None), call, &[]);
-        let reply = match begin(self.clone(), &outgoing, body).await {
+        let reply = match begin(self.clone(), &outgoing, body) {
             Ok(mut pending) => poll_fn(|cx| pending.poll(cx)).await,
-            Err(ended) => ended,
+            Err(error) => Err(error),
         };
         let bad = |why: String| SystemError::BadReply { method: operation.name().into(), why: why.into() };
         match reply? {

@@ -1,13 +1,12 @@
 //! Calls and messages to other nodes, from their first poll to the decoded reply.
 
 use std::{
-    future::poll_fn,
     marker::PhantomData,
     ops::Deref,
     pin::Pin,
     sync::Arc,
-    task::{Context, Poll, ready},
-    time::Instant,
+    task::{Context, Poll, Waker, ready},
+    time::Duration,
 };
 
 use actor_core::{
@@ -123,13 +122,12 @@ pub(super) struct Calling<'a, R: Reply<Postcard>> {
     node: &'a Node,
     target: ActorId,
     method: &'static MethodInfo,
-    /// The arguments and options, which are sent at the first poll.
-    begin: Option<(NodeEncoder, RemoteCall)>,
+    /// The arguments, which are sent at the first poll.
+    invocation: Option<NodeEncoder>,
+    call: RemoteCall,
     reply: Option<PendingReply<'a>>,
     /// The structure of the method's types.
     structure: u64,
-    /// When the call began.
-    begun: Instant,
     /// Set for a call of an entity, which has to be found first, and for one of a foreign actor.
     boxed: Option<BoxFuture<'a, ResultOf<R>>>,
     value: PhantomData<fn() -> R>,
@@ -139,26 +137,16 @@ impl<R: Reply<Postcard>> Future for Calling<'_, R> {
     type Output = Result<R::Value, CallError<R::Error>>;
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
-        if self.is_boxed() {
-            return self.poll_boxed(cx);
-        }
-        let polled = match &mut self.reply {
-            Some(reply) => reply.poll(cx),
-            None => self.begin(cx),
-        };
-        let reply = match ready!(polled) {
+        let Self { node, method, call, reply, structure, .. } = &mut *self;
+        let Some(pending) = reply else { return self.poll_unsent(cx) };
+        let reply = match ready!(pending.poll(cx)) {
             Ok(reply) => reply,
-            Err(error) => {
-                let elapsed = now().saturating_duration_since(self.begun);
-                self.node.inner.statistics.count_and_time(self.method, CallSide::Caller, elapsed);
-                return Poll::Ready(Err(CallError::System(name_method(error, self.method))));
-            }
+            Err(error) => return Poll::Ready(Err(CallError::System(node.call_failed(method, call, error)))),
         };
-        let Some(link) = self.reply.as_ref().map(|reply| &*reply.link) else {
-            return Poll::Ready(Err(CallError::System(SystemError::Cancelled)));
-        };
-        self.node.inner.statistics.count_and_time(self.method, CallSide::Caller, link.time_since(self.begun));
-        Poll::Ready(decode_reply::<R>(reply, self.method, self.structure, link))
+        // Computed, because reading the clock takes longer.
+        let elapsed = pending.link.time_since_start(call);
+        node.inner.statistics.count_and_time(method, CallSide::Caller, elapsed);
+        Poll::Ready(decode_reply::<R>(reply, method, *structure, &pending.link))
     }
 }
 
@@ -174,9 +162,8 @@ impl<'a, R: Reply<Postcard>> Calling<'a, R> {
             node,
             target,
             method,
-            // Computed, because reading the clock takes longer.
-            begun: call.deadline.checked_sub(call.timeout).unwrap_or(call.deadline),
-            begin: Some((invocation, call)),
+            invocation: Some(invocation),
+            call,
             reply: None,
             structure: 0,
             boxed: None,
@@ -184,37 +171,24 @@ impl<'a, R: Reply<Postcard>> Calling<'a, R> {
         }
     }
 
-    fn begin(&mut self, cx: &mut Context<'_>) -> Poll<Result<ReplyBody, SystemError>> {
-        let Some((mut invocation, call)) = self.begin.take() else {
-            return Poll::Ready(Err(SystemError::Cancelled));
-        };
-        end_with_call(&invocation.references);
-        self.node.inner.statistics.flow(self.method, Some(self.target.node()));
-        let link = self.node.link_to(&self.target, self.method, &mut invocation)?;
-        let chain = encode_chain(&call);
-        let key = key_of(self.method, call.types.map(|types| (types, &*link)));
-        self.structure = key.structure;
-        let outgoing = outgoing(self.target.instance(), key, &call, &chain);
-        match PendingReply::begin(link, self.begun, &outgoing, invocation.body, cx) {
-            Ok(pending) => {
-                self.reply = Some(pending);
-                Poll::Pending
-            }
-            Err(ended) => Poll::Ready(ended),
-        }
-    }
-}
-
-type ResultOf<R> = Result<<R as Reply<Postcard>>::Value, CallError<<R as Reply<Postcard>>::Error>>;
-
-impl<R: Reply<Postcard>> Calling<'_, R> {
     #[inline]
-    fn is_boxed(&self) -> bool {
-        self.target.node() == self.node.inner.id || self.target.is_entity()
+    fn poll_unsent(&mut self, cx: &mut Context<'_>) -> Poll<ResultOf<R>> {
+        let Self { node, target, method, invocation, call, reply, structure, .. } = self;
+        let is_boxed = target.node() == node.inner.id || target.is_entity();
+        let Some(arguments) = invocation.as_mut().filter(|_| !is_boxed) else { return self.poll_boxed(cx) };
+        let sent = node.send_call(target, method, arguments, call, structure, cx);
+        *invocation = None;
+        match sent {
+            Ok(pending) => *reply = Some(pending),
+            Err(error) => return Poll::Ready(Err(CallError::System(node.call_failed(method, call, error)))),
+        }
+        Poll::Pending
     }
 
+    #[inline(never)]
     fn poll_boxed(&mut self, cx: &mut Context<'_>) -> Poll<ResultOf<R>> {
-        if let Some((invocation, call)) = self.begin.take() {
+        if let Some(invocation) = self.invocation.take() {
+            let call = self.call.clone();
             // Which node has the entity is not known yet.
             self.node.inner.statistics.flow(self.method, None);
             #[cfg(feature = "entities")]
@@ -231,6 +205,9 @@ impl<R: Reply<Postcard>> Calling<'_, R> {
     }
 }
 
+type ResultOf<R> = Result<<R as Reply<Postcard>>::Value, CallError<<R as Reply<Postcard>>::Error>>;
+
+#[inline]
 fn decode_reply<R: Reply<Postcard>>(
     reply: ReplyBody,
     method: &'static MethodInfo,
@@ -253,7 +230,36 @@ fn decode_reply<R: Reply<Postcard>>(
 }
 
 impl Node {
+    /// Sends a call to another node, and sets `structure` to that of the method's types.
+    fn send_call(
+        &self,
+        target: &ActorId,
+        method: &'static MethodInfo,
+        invocation: &mut NodeEncoder,
+        call: &RemoteCall,
+        structure: &mut u64,
+        cx: &Context<'_>,
+    ) -> Result<PendingReply<'_>, SystemError> {
+        end_with_call(&invocation.references);
+        self.inner.statistics.flow(method, Some(target.node()));
+        let link = self.link_to(target, method, invocation)?;
+        let chain = encode_chain(call);
+        let key = key_of(method, call.types.map(|types| (types, &*link)));
+        *structure = key.structure;
+        let outgoing = outgoing(target.instance(), key, call, &chain);
+        PendingReply::begin(link, call.timeout, &outgoing, &mut invocation.body, cx.waker())
+    }
+
+    /// Counts a call that has failed without a reply. Returns its error.
+    #[cold]
+    fn call_failed(&self, method: &'static MethodInfo, call: &RemoteCall, error: SystemError) -> SystemError {
+        let begun = call.deadline.checked_sub(call.timeout).unwrap_or(call.deadline);
+        self.inner.statistics.count_and_time(method, CallSide::Caller, now().saturating_duration_since(begun));
+        name_method(error, method)
+    }
+
     /// Returns the link for a call to `target`, and prepares the peer for the references among the arguments.
+    #[inline(always)]
     pub(super) fn link_to(
         &self,
         target: &ActorId,
@@ -302,18 +308,14 @@ impl Node {
     }
 }
 
-/// Starts a call over a known link. If the call ends at once, returns its result as the error.
-pub(super) async fn begin(
+/// Starts a call over a known link.
+pub(super) fn begin(
     link: Arc<Link>,
     call: &OutgoingCall<'_>,
-    body: EncodeBuffer,
-) -> Result<PendingReply<'static>, Result<ReplyBody, SystemError>> {
-    let mut begin = Some((link, body));
-    poll_fn(|cx| match begin.take() {
-        Some((link, body)) => Poll::Ready(PendingReply::begin(ToLink::Found(link), now(), call, body, cx)),
-        None => Poll::Ready(Err(Err(SystemError::Cancelled))),
-    })
-    .await
+    mut body: EncodeBuffer,
+) -> Result<PendingReply<'static>, SystemError> {
+    let remaining = call.deadline.saturating_duration_since(now());
+    PendingReply::begin(ToLink::Found(link), remaining, call, &mut body, Waker::noop())
 }
 
 /// Waits for the reply to a call. If dropped early, cancels the call.
@@ -324,27 +326,25 @@ pub(super) struct PendingReply<'a> {
 }
 
 impl<'a> PendingReply<'a> {
-    /// Sends the call. If the call ends at once, returns its result as the error.
-    pub(super) fn begin(
+    /// Sends a call that has `remaining` left until its deadline.
+    #[inline(always)]
+    fn begin(
         link: ToLink<'a>,
-        begun: Instant,
+        remaining: Duration,
         call: &OutgoingCall<'_>,
-        body: EncodeBuffer,
-        cx: &mut Context<'_>,
-    ) -> Result<Self, Result<ReplyBody, SystemError>> {
-        let cell = Arc::new(ReplyCell::new(cx.waker().clone()));
-        let (key, polled) = link.session.update(SentBy::LastCaller, |session| {
-            match link.admit(body.len()).and_then(|()| session.call(begun, call, body)) {
-                Ok(key) => (Some(key), session.deliver_to(key, &cell)),
-                Err(error) => (None, Poll::Ready(Err(error))),
-            }
-        });
-        match polled {
-            Poll::Pending => Ok(Self { link, key, cell }),
-            Poll::Ready(reply) => Err(reply),
-        }
+        body: &mut EncodeBuffer,
+        waker: &Waker,
+    ) -> Result<Self, SystemError> {
+        let cell = Arc::new(ReplyCell::new(waker.clone()));
+        let recipient = cell.clone();
+        let key = link.session.update(SentBy::LastCaller, |session| {
+            link.admit(body.len())?;
+            session.call_for(Some(recipient), remaining, call, body)
+        })?;
+        Ok(Self { link, key: Some(key), cell })
     }
 
+    #[inline]
     pub(super) fn poll(&mut self, cx: &mut Context<'_>) -> Poll<Result<ReplyBody, SystemError>> {
         let Some(key) = self.key else { return Poll::Ready(Err(SystemError::Cancelled)) };
         let reply = match ready!(self.cell.poll(cx.waker())) {
@@ -357,16 +357,21 @@ impl<'a> PendingReply<'a> {
         self.key = None;
         Poll::Ready(reply)
     }
+
+    fn cancel(&self, key: CallKey) {
+        if self.cell.abandon() {
+            self.link.session.reply_taken();
+            self.link.inner.statistics.late_reply();
+        }
+        self.link.with(|session| session.cancel(now(), key));
+    }
 }
 
 impl Drop for PendingReply<'_> {
+    #[inline]
     fn drop(&mut self) {
         if let Some(key) = self.key.take() {
-            if self.cell.abandon() {
-                self.link.session.reply_taken();
-                self.link.inner.statistics.late_reply();
-            }
-            self.link.with(|session| session.cancel(now(), key));
+            self.cancel(key);
         }
     }
 }

@@ -8,7 +8,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use actor_core::{CallScope, CancelToken, NodeId, Peer, SystemError};
+use actor_core::{CallScope, CancelToken, NodeId, Peer, RemoteCall, SystemError};
 use tokio::{
     sync::{Notify, Semaphore},
     task::AbortHandle,
@@ -103,10 +103,11 @@ impl Link {
         self.arrived.store(nanos, Ordering::Relaxed);
     }
 
-    /// Returns the time from `begun` until the latest data has arrived, without reading the clock.
-    pub(super) fn time_since(&self, begun: Instant) -> Duration {
-        let begun = begun.saturating_duration_since(self.session.begun);
-        Duration::from_nanos(self.arrived.load(Ordering::Relaxed)).saturating_sub(begun)
+    /// Returns the time from the start of a call until the latest data has arrived, without reading the clock.
+    pub(super) fn time_since_start(&self, call: &RemoteCall) -> Duration {
+        let deadline = call.deadline.saturating_duration_since(self.session.begun);
+        let arrived = Duration::from_nanos(self.arrived.load(Ordering::Relaxed));
+        arrived.saturating_sub(deadline.saturating_sub(call.timeout))
     }
 
     /// Returns how long the link has existed.
@@ -186,6 +187,7 @@ impl Link {
                 let _ = self.caller.set(CallScope::of_peer(peer));
                 let _ = self.identity.set(identity);
                 session.attach_to(now(), agreed, carries.checksum, carries.bulk_streams);
+                session.set_costly_writes(carries.has_costly_writes);
             }
             free
         });

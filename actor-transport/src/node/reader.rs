@@ -31,7 +31,7 @@ pub(super) fn start(link: &Arc<Link>, receiver: Box<dyn Receiver>, rest: BytesMu
     let incoming = |bytes| Incoming { open: true, bytes, waits: false, has_more: false };
     let bulk = (0..carries.bulk_streams).map(|_| incoming(BytesMut::new())).collect();
     let streams = Inputs { receiver, main: incoming(rest), bulk, turn: 0 };
-    let task = link.inner.serve(Box::pin(read(LinkGuard::new(link, LinkTask::Reader), streams, carries)));
+    let task = link.inner.serve(Box::pin(read(LinkGuard::new(link, LinkTask::Reader), streams)));
     link.set_reader(task.abort_handle());
 }
 
@@ -81,9 +81,9 @@ impl Inputs {
     }
 }
 
-async fn read(guard: LinkGuard, mut streams: Inputs, carries: Carries) {
+async fn read(guard: LinkGuard, mut streams: Inputs) {
     let link = &guard.link;
-    let mut serving = Serving::new(link.clone(), carries.has_costly_writes);
+    let mut serving = Serving::new(link.clone());
     let mut news = Notifications::default();
     let mut has_woken = false;
     let mut turn = TimeSlice::begin();

@@ -8,7 +8,7 @@ use actor_core::{
 };
 use bytes::Bytes;
 
-use super::{Link, error_policy::opaque_text, passing::noting};
+use super::{Link, error_policy::opaque_text, passing::noting, shared_session::SentBy};
 use crate::protocol::{InboundCastKey, InboundKey, RemoteMethod, Reply};
 
 /// What a peer has sent: a call that waits for a reply, or a cast that takes up room.
@@ -84,7 +84,7 @@ impl NodeReply {
         let (is_value, result) = OnceReply::split(result);
         let mut buffer = EncodeBuffer::new();
         buffer.put_bytes(result);
-        self.finish(if is_value { Reply::Value(buffer) } else { Reply::Thrown(buffer) });
+        self.send(!is_value, &mut buffer);
     }
 
     pub(super) fn answer_with<T>(self, result: Result<T, SystemError>)
@@ -102,10 +102,11 @@ impl NodeReply {
     where
         Postcard: Codec<T>,
     {
-        self.answer(value, Reply::Value);
+        self.answer(value, false);
     }
 
-    fn answer<T>(&mut self, value: &T, make: impl FnOnce(EncodeBuffer) -> Reply)
+    /// Answers with the method's result, or with its own error if `thrown` is set.
+    fn answer<T>(&mut self, value: &T, thrown: bool)
     where
         Postcard: Codec<T>,
     {
@@ -121,7 +122,7 @@ impl NodeReply {
         if let Err(why) = self.link.pass(references, &mut buffer) {
             return self.failed(SystemError::BadReply { method: self.method.name.clone(), why });
         }
-        self.finish(make(buffer));
+        self.send(thrown, &mut buffer);
     }
 
     fn failed(&mut self, error: SystemError) {
@@ -129,39 +130,37 @@ impl NodeReply {
         self.answered = true;
         self.count_failure(false, &|| error.to_string());
         let error = self.link.inner.without_panic_text(error);
-        if matches!(self.origin, Origin::Cast(_)) {
-            let actor = ActorId::new(self.link.inner.id, self.instance).to_string();
-            self.link.inner.dead_letter(&DeadLetter::new(actor, &*self.method.name, error));
-            return self.done();
+        match &self.origin {
+            &Origin::Call(key) => {
+                self.link.no_longer_running(key);
+                self.link.with(|session| session.reply(key, Reply::System(error)));
+            }
+            Origin::Once(once) => once.fail(error),
+            Origin::Cast(_) => {
+                let actor = ActorId::new(self.link.inner.id, self.instance).to_string();
+                self.link.inner.dead_letter(&DeadLetter::new(actor, &*self.method.name, error));
+                self.done();
+            }
         }
-        self.finish(Reply::System(error));
     }
 
-    fn finish(&mut self, reply: Reply) {
+    fn send(&mut self, thrown: bool, body: &mut EncodeBuffer) {
         self.answered = true;
-        if let Origin::Once(once) = &self.origin {
-            match reply {
-                Reply::Value(body) => once.record(true, &body.into_bytes()),
-                Reply::Thrown(body) => once.record(false, &body.into_bytes()),
-                Reply::System(error) => once.fail(error),
+        let key = match &self.origin {
+            Origin::Call(key) => *key,
+            Origin::Once(once) => return once.record(!thrown, &std::mem::take(body).into_bytes()),
+            Origin::Cast(_) => return,
+        };
+        self.link.no_longer_running(key);
+        let is_taken = self.link.session.update(SentBy::Writer, |session| {
+            let (length, limit) = (body.len() as u64, self.link.room_for_reply(session, body.len()));
+            if length > limit {
+                return session.reply(key, Reply::System(SystemError::ReplyTooLarge { length, limit }));
             }
-            return;
-        }
-        if let Origin::Call(key) = self.origin {
-            self.link.no_longer_running(key);
-            let is_result = !matches!(reply, Reply::System(_));
-            let is_taken = self.link.with(|session| {
-                if let Reply::Value(body) | Reply::Thrown(body) = &reply {
-                    let (length, limit) = (body.len() as u64, self.link.room_for_reply(session, body.len()));
-                    if length > limit {
-                        return session.reply(key, Reply::System(SystemError::ReplyTooLarge { length, limit }));
-                    }
-                }
-                session.reply(key, reply)
-            });
-            if is_result && !is_taken {
-                self.link.inner.statistics.late_reply();
-            }
+            session.reply_with(key, thrown, body)
+        });
+        if !is_taken {
+            self.link.inner.statistics.late_reply();
         }
     }
 
@@ -180,11 +179,12 @@ impl NodeReply {
 impl ResultHandler for NodeReply {
     type Requirement = Postcard;
 
+    #[inline]
     fn on_return<T: 'static>(mut self, value: &T)
     where
         Postcard: Codec<T>,
     {
-        self.answer(value, Reply::Value);
+        self.answer(value, false);
     }
 
     fn on_throw<E: 'static>(mut self, error: &E)
@@ -193,7 +193,7 @@ impl ResultHandler for NodeReply {
     {
         if self.link.inner.errors.allows::<E>() {
             self.count_failure(true, &|| format!("an error of type {}", std::any::type_name::<E>()));
-            self.answer(error, Reply::Thrown);
+            self.answer(error, true);
         } else {
             let text = opaque_text(error);
             self.failed(SystemError::Opaque { text });

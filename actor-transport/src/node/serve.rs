@@ -41,8 +41,8 @@ pub(super) struct Serving {
     events: VecDeque<Event>,
     /// The actors that this peer has called, so that calling one again needs no lock.
     actors: Shard<Node>,
-    /// The last actor called in this round. Most calls go to the same actor as the one before.
-    last: Option<(u64, AnyLocal<Node>)>,
+    /// What was called last in this round. Most calls go to the same actor and method as the one before.
+    last: Option<Callee>,
     /// Methods that were compared with the peer's.
     checked: Vec<Checked>,
     versions: CallerVersions,
@@ -52,13 +52,24 @@ pub(super) struct Serving {
     learned: usize,
     /// The part of the node's memory that waiting requests take up, in bytes.
     held_back: u64,
-    has_costly_writes: bool,
+    /// The number of events after which the replies so far are sent.
+    half: Option<usize>,
 }
 
 /// A method that the peer has in the same version, or in one that this node can read.
 struct Checked {
     method: Arc<RemoteMethod>,
     types: MethodTypes,
+    written: Option<WrittenArguments>,
+}
+
+/// A method of an actor that the peer has called.
+struct Callee {
+    instance: u64,
+    actor: AnyLocal<Node>,
+    method: Arc<RemoteMethod>,
+    info: &'static MethodInfo,
+    /// How the peer writes the arguments, if it has another version of the method.
     written: Option<WrittenArguments>,
 }
 
@@ -74,7 +85,7 @@ struct Arrived {
 const CHECKED_MAX: usize = 64;
 
 impl Serving {
-    pub(super) fn new(link: Arc<Link>, has_costly_writes: bool) -> Self {
+    pub(super) fn new(link: Arc<Link>) -> Self {
         Self {
             inner: link.inner.clone(),
             link,
@@ -86,7 +97,7 @@ impl Serving {
             waiting: None,
             learned: 0,
             held_back: 0,
-            has_costly_writes,
+            half: None,
         }
     }
 
@@ -100,6 +111,7 @@ impl Serving {
             session.take_events(&mut latest);
             self.events.append(&mut latest);
         }
+        self.half = session.half(self.events.len());
     }
 
     /// Returns `true` if there is nothing to serve, because only replies have arrived, or because a call waits.
@@ -172,7 +184,7 @@ impl Serving {
                 self.run(call);
             }
         }
-        let half = Session::half(events.len()).filter(|_| !self.has_costly_writes);
+        let half = self.half.take();
         let mut served = 0;
         while self.waiting.is_none()
             && let Some(event) = events.pop_front()
@@ -220,8 +232,9 @@ impl Serving {
         Ok(())
     }
 
+    #[inline(always)]
     fn call(&mut self, origin: Origin, call: InboundCall, budget: &Budget) {
-        let InboundCall { instance, method, remaining, trace, chain: links, body, .. } = call;
+        let InboundCall { instance, method, remaining, ancestry, body } = call;
         let reply = NodeReply::new(self.link.clone(), origin, instance, method);
         if self.inner.stage() != NodeStage::Running {
             return reply.fail(SystemError::ShuttingDown);
@@ -235,59 +248,77 @@ impl Serving {
         {
             return self.link.operate(operation, &body, reply);
         }
-        let (parent, once) = match chain(&links, &self.link) {
-            Ok(chain) => chain,
-            Err(error) => return reply.fail(error),
-        };
         let mut incoming = IncomingCall::arrived(budget.arrived, remaining);
-        incoming.parent = parent;
-        incoming.trace = trace.as_ref().and_then(TraceParent::from_bytes);
         incoming.inline = budget.allows_inline();
-        let reply = match once {
-            Some(id) if instance != NODE_INSTANCE => {
-                let (reply, once) = reply.recorded(id);
-                incoming.once = Some(once);
-                reply
+        match ancestry {
+            None => incoming.parent = self.link.caller().cloned(),
+            Some(ancestry) => {
+                let once;
+                (incoming.parent, once) = match chain(&ancestry.chain, &self.link) {
+                    Ok(chain) => chain,
+                    Err(error) => return reply.fail(error),
+                };
+                incoming.trace = ancestry.trace.as_ref().and_then(TraceParent::from_bytes);
+                if let Some(id) = once.filter(|_| instance != NODE_INSTANCE) {
+                    let (reply, once) = reply.recorded(id);
+                    incoming.once = Some(once);
+                    return self.run(Arrived { instance, body, reply, incoming });
+                }
             }
-            _ => reply,
-        };
-        self.run(Arrived { instance, body, reply, incoming });
+        }
+        match &self.last {
+            Some(last) if last.instance == instance && Arc::ptr_eq(&last.method, reply.method()) => {
+                self.execute(last, body, reply, incoming);
+            }
+            _ => self.run(Arrived { instance, body, reply, incoming }),
+        }
     }
 
-    /// Runs a call, or keeps it until the peer has sent its version of the method.
-    #[inline]
+    /// Finds the actor and the method of a call, and runs it. The call waits if the peer has to send its version of the
+    /// method first.
     fn run(&mut self, call: Arrived) {
         if call.instance == NODE_INSTANCE {
             return self.construct(call);
         }
         // `last` is never a foreign actor.
-        let is_last = self.last.as_ref().is_some_and(|(last, _)| *last == call.instance);
-        if !is_last && let Some(foreign) = self.inner.foreign.get(&ActorId::new(self.inner.id, call.instance)) {
+        let actor = self.last.take().filter(|last| last.instance == call.instance).map(|last| last.actor);
+        if actor.is_none()
+            && let Some(foreign) = self.inner.foreign.get(&ActorId::new(self.inner.id, call.instance))
+        {
             return self.pass_on(&foreign.any(&Node::without_guard(self.inner.clone())), call);
         }
-        let (info, written) = match self.target(call.instance, call.reply.method()) {
-            Ok(Some(target)) => target,
-            Ok(None) => {
-                self.waiting = Some(call);
-                return;
+        match self.callee(call.instance, actor, call.reply.method()) {
+            Ok(Some(callee)) => {
+                self.execute(&callee, call.body, call.reply, call.incoming);
+                self.last = Some(callee);
             }
-            Err(error) => return call.reply.fail(error),
-        };
+            Ok(None) => self.waiting = Some(call),
+            Err(error) => call.reply.fail(error),
+        }
+    }
+
+    #[inline(always)]
+    fn execute(&self, callee: &Callee, body: Bytes, mut reply: NodeReply, incoming: IncomingCall) {
+        let Callee { actor, info, written, .. } = callee;
+        if let Err(error) = self.link.may_call(info) {
+            return reply.fail(error);
+        }
         // Members of the cluster report what they call. Others are not asked.
         if self.inner.statistics.records_flows() && self.inner.peers.is_outsider(self.link.peer()) {
             self.inner.statistics.flow(info, None);
         }
         let _calling = self.inner.statistics.calls_of_peer();
-        let Arrived { body, mut reply, incoming, .. } = call;
         reply.found(info);
         let key = reply.key();
         // While long arguments are decoded, another thread runs the other tasks of this one.
         let hands_over = body.len() >= LONG_ARGUMENTS && self.inner.has_workers;
         let mut decoder = NodeDecoder::of_peer(body, self.link.clone());
-        decoder.set_written(written);
-        let Some((_, actor)) = &self.last else { return };
-        let execute = || actor.execute(info, decoder, reply.into(), incoming);
-        let token = if hands_over { block_in_place(execute) } else { execute() };
+        decoder.set_written(written.clone());
+        let token = if hands_over {
+            block_in_place(|| actor.execute(info, decoder, reply.into(), incoming))
+        } else {
+            actor.execute(info, decoder, reply.into(), incoming)
+        };
         if let (Some(token), Some(key)) = (token, key) {
             self.link.running(key, token);
         }
@@ -341,23 +372,20 @@ impl Serving {
         None
     }
 
-    /// Finds the actor, which is then the last one called. Returns its method and how the peer writes the arguments, or
-    /// `None` if the peer has to send its version of the method first.
-    fn target(
+    /// Finds a method, and its actor unless that is known. Returns `None` if the peer has to send its version of the
+    /// method first.
+    fn callee(
         &mut self,
         instance: u64,
+        actor: Option<AnyLocal<Node>>,
         method: &Arc<RemoteMethod>,
-    ) -> Result<Option<(&'static MethodInfo, Option<WrittenArguments>)>, SystemError> {
-        if self.last.as_ref().is_none_or(|(last, _)| *last != instance) {
-            self.last = Some((instance, self.actor(instance)?));
-        }
-        let found = self.last.as_ref().and_then(|(_, actor)| actor.method_and_types(method.hash));
-        let Some((info, types)) = found else {
+    ) -> Result<Option<Callee>, SystemError> {
+        let actor = actor.map_or_else(|| self.actor(instance), Ok)?;
+        let Some((info, types)) = actor.method_and_types(method.hash) else {
             return Err(SystemError::UnknownMethod { method: method.name.clone() });
         };
-        let Some(written) = self.compare(method, info, types)? else { return Ok(None) };
-        self.link.may_call(info)?;
-        Ok(Some((info, written)))
+        let written = self.compare(method, info, types)?;
+        Ok(written.map(|written| Callee { instance, actor, method: method.clone(), info, written }))
     }
 
     fn actor(&mut self, instance: u64) -> Result<AnyLocal<Node>, SystemError> {

@@ -98,7 +98,7 @@ impl SharedSession {
     }
 
     /// Runs an operation, wakes the tasks that it concerns, and has its data sent.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn update<R>(&self, sent_by: SentBy, run: impl FnOnce(&mut Session) -> R) -> R {
         let mut state = self.lock();
         let result = run(&mut state.session);
@@ -137,7 +137,10 @@ impl SharedSession {
     /// Ends an operation. This is the only place that decides which task sends.
     fn unlock(&self, mut state: MutexGuard<'_, SessionState>, sent_by: SentBy) {
         let SessionState { session, reader, has_replies, stalled_bytes } = &mut *state;
-        self.inbound.report(session.buffered_bytes());
+        // A new call changes nothing of what was received.
+        if !matches!(sent_by, SentBy::LastCaller) {
+            self.inbound.report(session.buffered_bytes());
+        }
         self.outbound.report(session.unsent_bytes() + *stalled_bytes);
         let is_due = *reader == ReaderStage::Reading && session.wants_transmit();
         let (sends, wakes_writer) = match sent_by {

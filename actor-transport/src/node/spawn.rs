@@ -135,9 +135,9 @@ impl Node {
         let key = key_of(constructor, call.types.map(|types| (types, &*link)));
         let outgoing = outgoing(NODE_INSTANCE, key, &call, &chain);
         let bad = |why| CallError::System(SystemError::BadReply { method: constructor.name().into(), why });
-        let reply = match begin(link.clone(), &outgoing, body).await {
+        let reply = match begin(link.clone(), &outgoing, body) {
             Ok(reply) => Starting { inner: self.inner.clone(), reply: Some(reply) }.await,
-            Err(ended) => ended,
+            Err(error) => Err(error),
         };
         let reply = reply.map_err(CallError::System)?;
         let context = link.context_of(&reply, key.structure);

@@ -118,27 +118,20 @@ pub struct InboundCall {
     /// The time left until the deadline, at most [`Limits::call_deadline_max`](crate::Limits::call_deadline_max).
     /// Unlimited for a cast without a deadline.
     pub remaining: Duration,
+    /// `None` for a call from outside an actor that is not traced.
+    pub ancestry: Option<Box<Ancestry>>,
+    /// The encoded arguments, in one piece. Short arguments are a slice of the buffer they were read into and keep that
+    /// buffer alive. Copy them before queueing the call for long.
+    pub body: Bytes,
+}
+
+/// What led to a call from the peer.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Ancestry {
     /// The trace context that the caller sent.
     pub trace: Option<[u8; TRACE_LENGTH]>,
     /// The chain of calls that led to this one, as written by the peer. It is not verified.
-    pub chain: Bytes,
-    /// The encoded arguments, in one piece. Short arguments are a slice of the buffer they were read into and keep that
-    /// buffer alive: see [`detach`](Self::detach).
-    pub body: Bytes,
-    /// `true` if `chain` and `body` are slices of the read buffer.
-    pub(crate) is_slice: bool,
-}
-
-impl InboundCall {
-    /// Copies the parts that share memory with other messages.
-    ///
-    /// Call this before queueing the call for long. Otherwise a few bytes keep a whole read buffer alive.
-    pub fn detach(&mut self) {
-        if std::mem::take(&mut self.is_slice) {
-            self.chain = Bytes::copy_from_slice(&self.chain);
-            self.body = Bytes::copy_from_slice(&self.body);
-        }
-    }
+    pub chain: Box<[u8]>,
 }
 
 /// An event that a session reports to its owner.

@@ -53,6 +53,12 @@ impl Flights {
         !self.free.is_empty() || self.slots.len() < self.limit
     }
 
+    /// Returns the slot that [`take`](Self::take) takes next, if there is room.
+    #[inline]
+    pub(crate) fn next_slot(&self) -> Option<u16> {
+        self.free.last().copied().or_else(|| u16::try_from(self.slots.len()).ok().filter(|_| self.has_room()))
+    }
+
     /// Takes a slot. The one that became free last is reused first, so that few slots are touched if few are needed.
     #[inline]
     pub(crate) fn take(&mut self, stage: FlightStage, call: CallKey, instance: u64, cost: u64) -> Option<CallId> {
@@ -84,7 +90,7 @@ impl Flights {
 
     /// Frees a slot. If the peer may have seen the call, its id is not used again. `arrived` returns how many bytes of
     /// a stream have arrived.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn release(&mut self, slot: u16, arrived: impl FnOnce(usize) -> u64) {
         let Some(flight) = self.slots.get_mut(usize::from(slot)) else { return };
         match flight.stage {

@@ -99,7 +99,7 @@ impl Inbound {
     }
 
     /// Frees the slot, because its answer was written in this epoch of the output.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn release(&mut self, id: CallId, epoch: u64) {
         if let Some(slot) = self.latest(id)
             && !matches!(slot.state, InboundState::Free)

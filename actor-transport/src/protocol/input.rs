@@ -30,9 +30,9 @@ impl Framing {
             if length == 0 || length > self.length_max {
                 return (whole, Some(CloseReason::FrameLength { length, limit: self.length_max }));
             }
-            let total = self.prefix_length().saturating_add(length as usize);
+            let total = prefix_length(self.checksum).saturating_add(length as usize);
             let Some(frame) = rest.get(..total) else { return (whole, None) };
-            if frame.get(self.prefix_length()..).is_some_and(&mut stops) {
+            if frame.get(prefix_length(self.checksum)..).is_some_and(&mut stops) {
                 return (whole, None);
             }
             whole = whole.saturating_add(total);
@@ -44,7 +44,7 @@ impl Framing {
     pub(crate) fn next<'a>(
         self,
         whole: &mut &'a [u8],
-        mut hasher: crc32fast::Hasher,
+        hasher: &crc32fast::Hasher,
     ) -> Result<Option<&'a [u8]>, CloseReason> {
         let Some((length, rest)) = whole.split_first_chunk::<LENGTH>() else { return Ok(None) };
         let (checksum, rest) = match rest.split_first_chunk::<CHECKSUM>() {
@@ -54,13 +54,16 @@ impl Framing {
         let (body, rest) = rest.split_at_checked(u32::from_le_bytes(*length) as usize).ok_or(CloseReason::Truncated)?;
         *whole = rest;
         let is_intact = checksum.is_none_or(|checksum| {
+            let mut hasher = hasher.clone();
             hasher.update(body);
             hasher.finalize() == checksum
         });
         if is_intact { Ok(Some(body)) } else { Err(CloseReason::ChecksumMismatch) }
     }
+}
 
-    fn prefix_length(self) -> usize {
-        if self.checksum { LENGTH.saturating_add(CHECKSUM) } else { LENGTH }
-    }
+/// Returns the number of bytes before the body of a frame.
+#[inline]
+pub(super) fn prefix_length(has_checksum: bool) -> usize {
+    if has_checksum { LENGTH.saturating_add(CHECKSUM) } else { LENGTH }
 }

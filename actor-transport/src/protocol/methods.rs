@@ -64,6 +64,8 @@ impl RemoteMethod {
 pub(crate) struct MethodsOut {
     indices: HashMap<u64, u32, BuildHasherDefault<AlreadyHashed>>,
     ids: Vec<u64>,
+    /// The id and the index of the latest method. Most calls are of the same method as the one before.
+    latest: Option<(u64, u32)>,
     capacity: usize,
     next: usize,
 }
@@ -82,10 +84,17 @@ impl MethodsOut {
 
     #[inline]
     pub(crate) fn index(&mut self, id: u64) -> Index {
-        match self.indices.get(&id) {
-            Some(index) => Index::Defined(*index),
-            None => Index::New(self.define(id)),
+        match self.latest {
+            Some((latest, index)) if latest == id => Index::Defined(index),
+            _ => self.look_up(id),
         }
+    }
+
+    fn look_up(&mut self, id: u64) -> Index {
+        let known = self.indices.get(&id).copied();
+        let index = known.unwrap_or_else(|| self.define(id));
+        self.latest = Some((id, index));
+        if known.is_some() { Index::Defined(index) } else { Index::New(index) }
     }
 
     fn define(&mut self, id: u64) -> u32 {

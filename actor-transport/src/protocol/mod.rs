@@ -33,6 +33,7 @@ mod lanes;
 mod links;
 mod methods;
 mod output;
+mod reply_bytes;
 mod request;
 mod secret;
 mod session;
@@ -45,8 +46,8 @@ pub(crate) use self::byte_stream::ByteStreamId;
 pub use self::{
     close::{CloseReason, Fault, Goodbye},
     event::{
-        CallKey, CastKey, Delivery, Event, InboundCall, InboundCastKey, InboundKey, OutgoingCall, Recipient, Reply,
-        ReplyBody,
+        Ancestry, CallKey, CastKey, Delivery, Event, InboundCall, InboundCastKey, InboundKey, OutgoingCall, Recipient,
+        Reply, ReplyBody,
     },
     frame::{
         ADDRESS_LENGTH_MAX, ADDRESSES_MAX, CHAIN_LENGTH_MAX, CallId, ChunkOf, ERROR_LENGTH_MAX, FRAME_OVERHEAD_MAX,

@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use bytes::{Bytes, BytesMut};
 use crc32fast::Hasher;
 
-use super::{frame::Frame, wire::Head};
+use super::{frame::Frame, input::prefix_length, wire::Head};
 
 /// Initial capacity for an attached session, in bytes. Memory that the transport has released is reused.
 const CAPACITY: usize = 16 * 1024;
@@ -40,9 +40,21 @@ impl Output {
     #[inline(always)]
     pub(crate) fn message(&mut self, frame: &Frame<'_>) {
         self.messages = self.messages.saturating_add(1);
-        let ((chain, payload), mut head) = (frame.tail(), Head::new());
+        if self.sealed {
+            return;
+        }
+        let ((chain, payload), mut room) = (frame.tail(), Head::ROOM);
+        let mut head = Head::new(&mut room);
         frame.put_fields(&mut head);
-        self.write(head.as_slice(), chain, payload, &[]);
+        let length = head.as_slice().len().wrapping_add(chain.len()).wrapping_add(payload.len());
+        let prefix_length = prefix_length(self.checksum.is_some());
+        let start = self.bytes.len().wrapping_add(prefix_length);
+        self.bytes.extend_from_slice(head.with_prefix(prefix_length, length));
+        if !chain.is_empty() {
+            self.bytes.extend_from_slice(chain);
+        }
+        self.bytes.extend_from_slice(payload);
+        self.write_checksum(start, &[]);
     }
 
     /// Writes a whole frame.
@@ -67,7 +79,8 @@ impl Output {
     pub(crate) fn open(&mut self, frame: &Frame<'_>, pieces: &[Bytes]) {
         let (chain, payload) = frame.tail();
         if frame.fits_head() {
-            let mut head = Head::new();
+            let mut room = Head::ROOM;
+            let mut head = Head::new(&mut room);
             frame.put_fields(&mut head);
             self.write(head.as_slice(), chain, payload, pieces);
         } else {
@@ -158,7 +171,7 @@ impl Output {
     }
 
     /// Fills in the checksum. One pass over everything that was copied costs less than one for each part.
-    #[inline]
+    #[inline(always)]
     fn write_checksum(&mut self, start: usize, pieces: &[Bytes]) {
         let Some(mut checksum) = self.checksum.clone() else { return };
         checksum.update(self.bytes.get(start..).unwrap_or_default());

@@ -85,8 +85,14 @@ impl Calls {
         Self { entries: Vec::new(), free: NONE, live: 0, generation: 0 }
     }
 
-    #[inline]
-    pub(crate) fn insert(&mut self, deadline: Instant, timeout: Duration, state: CallState) -> CallKey {
+    #[inline(always)]
+    pub(crate) fn insert(
+        &mut self,
+        deadline: Instant,
+        timeout: Duration,
+        recipient: Option<Arc<dyn Recipient>>,
+        state: CallState,
+    ) -> CallKey {
         self.generation = self.generation.wrapping_add(1);
         self.live = self.live.saturating_add(1);
         let generation = self.generation;
@@ -96,11 +102,12 @@ impl Calls {
                 self.free = next;
             }
             (entry.generation, entry.deadline, entry.timeout, entry.state) = (generation, deadline, timeout, state);
+            entry.recipient = recipient;
             return CallKey { index, generation };
         }
         // Memory holds far fewer than 2^32 entries.
         let index = u32::try_from(self.entries.len()).unwrap_or(NONE);
-        self.entries.push(CallEntry { generation, deadline, timeout, waker: None, recipient: None, state });
+        self.entries.push(CallEntry { generation, deadline, timeout, waker: None, recipient, state });
         CallKey { index, generation }
     }
 
@@ -110,8 +117,16 @@ impl Calls {
         (entry.generation == key.generation && !matches!(entry.state, CallState::Free { .. })).then_some(entry)
     }
 
+    /// Removes a call if it has a recipient, and returns that.
+    #[inline(always)]
+    pub(crate) fn remove_recipient(&mut self, key: CallKey) -> Option<Arc<dyn Recipient>> {
+        let recipient = self.get_mut(key)?.recipient.take()?;
+        self.remove(key);
+        Some(recipient)
+    }
+
     /// Removes a call and returns its state.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn remove(&mut self, key: CallKey) -> Option<CallState> {
         let free = self.free;
         let entry = self.get_mut(key)?;

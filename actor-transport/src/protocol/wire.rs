@@ -34,17 +34,19 @@ impl<'a> Reader<'a> {
     }
 
     /// Reads a number of up to 64 bits in LEB128. Only the shortest form is valid.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn varint(&mut self, field: &'static str) -> Result<u64, Malformed> {
-        let (&first, rest) = self.0.split_first().ok_or(Malformed(field))?;
-        if first < 0x80 {
-            self.0 = rest;
-            return Ok(first.into());
-        }
-        self.varint_long(field)
+        let value;
+        (value, *self) = match self.0 {
+            [low @ ..0x80, rest @ ..] => (u64::from(*low), Self(rest)),
+            [low, high @ 1..0x80, rest @ ..] => (u64::from(low & 0x7f) | u64::from(*high) << 7, Self(rest)),
+            _ => self.varint_long(field)?,
+        };
+        Ok(value)
     }
 
-    fn varint_long(&mut self, field: &'static str) -> Result<u64, Malformed> {
+    /// Returns the number and the reader behind it. A reference to the reader would keep it out of registers.
+    fn varint_long(mut self, field: &'static str) -> Result<(u64, Self), Malformed> {
         let mut value = 0_u64;
         for shift in (0..64_u32).step_by(7) {
             let byte = self.u8(field)?;
@@ -55,12 +57,13 @@ impl<'a> Reader<'a> {
             }
             value |= bits << shift;
             if byte < 0x80 {
-                return if byte == 0 { Err(Malformed(field)) } else { Ok(value) };
+                return if byte == 0 { Err(Malformed(field)) } else { Ok((value, self)) };
             }
         }
         Err(Malformed(field))
     }
 
+    #[inline(always)]
     pub(crate) fn varint_u32(&mut self, field: &'static str) -> Result<u32, Malformed> {
         u32::try_from(self.varint(field)?).map_err(|_| Malformed(field))
     }
@@ -72,6 +75,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Reads a byte string with a length prefix, of at most `length_max` bytes.
+    #[inline(always)]
     pub(crate) fn bytes(&mut self, length_max: usize, field: &'static str) -> Result<&'a [u8], Malformed> {
         let length = usize::try_from(self.varint(field)?).map_err(|_| Malformed(field))?;
         if length > length_max {
@@ -105,7 +109,7 @@ pub(crate) trait Put {
     }
 
     /// Writes a number in LEB128.
-    #[inline]
+    #[inline(always)]
     fn put_varint(&mut self, mut value: u64) {
         while value >= 0x80 {
             // `as` keeps only the low bits, which is intended here.
@@ -128,48 +132,63 @@ impl Put for Vec<u8> {
     }
 }
 
-/// Room for the longest header without its variable parts: kind, id, flags, five varints and a trace context take 82
-/// bytes.
+/// Room for the length and the checksum of a frame.
+const PREFIX_LENGTH: usize = 8;
+/// Room for those and the longest header without its variable parts: kind, id, flags, five varints and a trace context
+/// take 82 bytes.
 const HEAD_LENGTH: usize = 96;
 
 /// The short fields at the front of a frame. They are written on the stack first, because growing a shared buffer field
 /// by field costs several times as much.
 #[derive(Debug)]
-pub(crate) struct Head {
-    bytes: [u8; HEAD_LENGTH],
-    length: usize,
+pub(crate) struct Head<'a> {
+    bytes: &'a mut [u8; HEAD_LENGTH],
+    end: usize,
 }
 
-impl Head {
+impl<'a> Head<'a> {
+    pub(crate) const ROOM: [u8; HEAD_LENGTH] = [0; HEAD_LENGTH];
+
+    /// The bytes are apart from the position, so that the position can stay in a register.
     #[inline]
-    pub(crate) fn new() -> Self {
-        Self { bytes: [0; HEAD_LENGTH], length: 0 }
+    pub(crate) fn new(bytes: &'a mut [u8; HEAD_LENGTH]) -> Self {
+        Self { bytes, end: PREFIX_LENGTH }
     }
 
     #[inline]
     pub(crate) fn as_slice(&self) -> &[u8] {
-        self.bytes.get(..self.length).unwrap_or_default()
+        self.bytes.get(PREFIX_LENGTH..self.end).unwrap_or_default()
+    }
+
+    /// Returns the fields behind a prefix that begins with the length of the frame.
+    #[inline]
+    pub(crate) fn with_prefix(self, prefix_length: usize, length: usize) -> &'a [u8] {
+        let all = self.bytes.get_mut(PREFIX_LENGTH.wrapping_sub(prefix_length)..self.end).unwrap_or_default();
+        if let Some(prefix) = all.first_chunk_mut() {
+            *prefix = (length as u32).to_le_bytes();
+        }
+        all
     }
 }
 
-impl Put for Head {
-    #[inline]
+impl Put for Head<'_> {
+    #[inline(always)]
     fn put(&mut self, bytes: &[u8]) {
-        let end = self.length.saturating_add(bytes.len());
-        let room = self.bytes.get_mut(self.length..end);
+        let end = self.end.wrapping_add(bytes.len());
+        let room = self.bytes.get_mut(self.end..end);
         debug_assert!(room.is_some(), "a header outgrew its buffer");
         if let Some(room) = room {
             room.copy_from_slice(bytes);
-            self.length = end;
         }
+        self.end = end;
     }
 
-    #[inline]
+    #[inline(always)]
     fn put_u8(&mut self, byte: u8) {
-        if let Some(room) = self.bytes.get_mut(self.length) {
+        if let Some(room) = self.bytes.get_mut(self.end) {
             *room = byte;
-            self.length = self.length.saturating_add(1);
         }
+        self.end = self.end.wrapping_add(1);
     }
 }
 

@@ -96,7 +96,7 @@ pub trait Connection: Send + 'static {
     /// Returns the remote address, for messages and for the limit of connections per address.
     fn remote(&self) -> String;
 
-    /// Returns `true` if the transport itself guarantees that no bit changes on the way, as TLS and memory do.
+    /// Returns `true` if the transport itself guarantees that no changed bit is delivered, as TLS and memory do.
     ///
     /// Otherwise, each frame carries a checksum.
     fn keeps_integrity(&self) -> bool {
@@ -138,7 +138,7 @@ pub trait Connection: Send + 'static {
 
     /// Returns `true` if each write costs much more than one to a socket, for example because it passes a broker.
     ///
-    /// The node then answers calls that have arrived together in one write. Otherwise it sends the first half early.
+    /// The node then sends a batch of calls or replies in one write. Otherwise it sends the first half early.
     fn has_costly_writes(&self) -> bool {
         false
     }

@@ -57,6 +57,21 @@ impl<'a> Frame<'a> {
         }
     }
 
+    /// Parses the body if it is a valid call. This is faster than building a `Frame` and taking it apart.
+    #[inline(always)]
+    pub(crate) fn parse_call(body: &'a [u8]) -> Option<(CallId, Request<'a>)> {
+        let reader = &mut Reader::new(body.strip_prefix(&[CALL])?);
+        Some((CallId::read(reader).ok()?, Request::read(reader).ok()?))
+    }
+
+    /// Parses the body if it is a whole result of a method. Returns the call and the result.
+    #[inline(always)]
+    pub(crate) fn parse_result(body: &'a [u8]) -> Option<(CallId, &'a [u8])> {
+        let reader = &mut Reader::new(body.strip_prefix(&[REPLY])?);
+        let id = CallId::read(reader).ok()?;
+        (reader.u8("flags") == Ok(0)).then(|| (id, reader.rest()))
+    }
+
     /// Returns `true` if the body belongs to a frame that carries no call, cast or reply, and whose number neither
     /// credit nor slots limit.
     #[inline]
@@ -360,7 +375,7 @@ impl CallId {
 }
 
 impl<'a> Request<'a> {
-    #[inline]
+    #[inline(always)]
     fn read(reader: &mut Reader<'a>) -> Result<Self, Malformed> {
         let flags = read_flags(reader)?;
         Self::read_after_flags(reader, flags)
@@ -389,7 +404,7 @@ impl<'a> Request<'a> {
         Ok(Self { instance, method, remaining_ms, trace, chain, total, payload: reader.rest() })
     }
 
-    #[inline]
+    #[inline(always)]
     fn put(&self, slot: Option<u16>, out: &mut impl Put) {
         let chunked = if self.total.is_some() { FLAG_CHUNKED } else { 0 };
         let trace = if self.trace.is_some() { FLAG_TRACE } else { 0 };

@@ -20,22 +20,33 @@ impl Session {
     /// The caller gets `ReplyTooLarge` instead if the result is longer than a message may be. The same happens if the
     /// peer has not taken earlier replies and there is no room left to store this one.
     pub fn reply(&mut self, key: InboundKey, reply: Reply) -> bool {
-        let InboundKey(id) = key;
-        let Some(slot) = self.inbound.latest(id).filter(|slot| matches!(slot.state, InboundState::Running)) else {
-            return false;
-        };
-        slot.state = InboundState::Replying;
-        let (instance, cost) = (slot.instance, slot.cost);
-        self.requests_in.consume(cost);
         match reply {
-            Reply::Value(body) => self.answer_call(id, instance, false, body),
-            Reply::Thrown(body) => self.answer_call(id, instance, true, body),
-            Reply::System(error) => self.answer_error(id, instance, &error),
+            Reply::Value(mut body) => self.reply_with(key, false, &mut body),
+            Reply::Thrown(mut body) => self.reply_with(key, true, &mut body),
+            Reply::System(error) => self.end_call(key).map(|actor| self.answer_error(key.0, actor, &error)).is_some(),
         }
+    }
+
+    /// [Replies](Self::reply) with the method's result, or with its own error if `thrown` is set. `body` is taken if it
+    /// cannot be copied at once.
+    #[inline(always)]
+    pub(crate) fn reply_with(&mut self, key: InboundKey, thrown: bool, body: &mut EncodeBuffer) -> bool {
+        let Some(instance) = self.end_call(key) else { return false };
+        self.answer_call(key.0, instance, thrown, body);
         true
     }
 
-    fn answer_call(&mut self, id: CallId, instance: u64, thrown: bool, body: EncodeBuffer) {
+    /// Returns the credit of a call that was running, and the actor that it called.
+    #[inline(always)]
+    fn end_call(&mut self, InboundKey(id): InboundKey) -> Option<u64> {
+        let slot = self.inbound.latest(id).filter(|slot| matches!(slot.state, InboundState::Running))?;
+        slot.state = InboundState::Replying;
+        self.requests_in.consume(slot.cost);
+        Some(slot.instance)
+    }
+
+    #[inline(always)]
+    fn answer_call(&mut self, id: CallId, instance: u64, thrown: bool, body: &mut EncodeBuffer) {
         let length = body.len() as u64;
         let room = self.limits.replies_waiting_bytes_max.saturating_sub(self.answers_bytes);
         let limit = self.agreed.message_length_max.min(room);
@@ -53,7 +64,7 @@ impl Session {
             self.inbound.release(id, self.wire.main.output.epoch());
             return;
         }
-        self.answer(instance, What::Reply { id, thrown }, body);
+        self.answer(instance, What::Reply { id, thrown }, std::mem::take(body));
     }
 
     /// Returns the credit for a cast that has been processed or dropped, so that the peer can send another one.

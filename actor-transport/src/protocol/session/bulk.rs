@@ -103,7 +103,7 @@ impl Session {
     }
 
     /// Releases the slot of a call that has ended. The slot becomes free when everything sent for the call has arrived.
-    #[inline]
+    #[inline(always)]
     pub(super) fn release_flight(&mut self, slot: u16) {
         let bulk = &self.wire.bulk;
         self.flights.release(slot, |stream| bulk.get(stream).map_or(0, |bulk| bulk.arrived));

@@ -30,21 +30,53 @@ impl Session {
     /// If this fails, nothing was sent. The errors are `MessageTooLarge`, `Overloaded` if too much is waiting already,
     /// `Unencodable` if the method's name, its signature or the call chain is longer than the protocol allows, and the
     /// error with which the session was closed.
-    #[inline]
-    pub fn call(&mut self, now: Instant, call: &OutgoingCall<'_>, body: EncodeBuffer) -> Result<CallKey, SystemError> {
+    pub fn call(
+        &mut self,
+        now: Instant,
+        call: &OutgoingCall<'_>,
+        mut body: EncodeBuffer,
+    ) -> Result<CallKey, SystemError> {
+        self.call_for(None, call.deadline.saturating_duration_since(now), call, &mut body)
+    }
+
+    /// Makes a [call](Self::call) that has `remaining` left until its deadline. `body` is taken if it cannot be copied
+    /// at once.
+    ///
+    /// A short reply is delivered to `recipient`, and the key is then no longer valid. For any other outcome,
+    /// `recipient` is only notified, and [`poll_reply`](Self::poll_reply) returns the outcome.
+    ///
+    /// # Errors
+    /// See [`call`](Self::call).
+    #[inline(always)]
+    pub fn call_for(
+        &mut self,
+        recipient: Option<Arc<dyn Recipient>>,
+        mut remaining: Duration,
+        call: &OutgoingCall<'_>,
+        body: &mut EncodeBuffer,
+    ) -> Result<CallKey, SystemError> {
         self.admit(call, body.len())?;
-        let (deadline, remaining) = match call.deadline.saturating_duration_since(now) {
-            remaining if remaining <= self.limits.call_deadline_max => (call.deadline, remaining),
-            _ => (self.latest_deadline(now), self.limits.call_deadline_max),
-        };
-        self.note_deadline(deadline);
-        if let Some(payload) = self.small(call.instance, &body) {
-            let cost = self.requests_out.cost(cost_length(call, payload));
-            if self.flights.has_room() && self.requests_out.take(cost) {
-                return Ok(self.call_at_once(remaining, deadline, call, payload, cost));
-            }
+        // Only the rare cases need the time.
+        let now = move || call.deadline.checked_sub(remaining).unwrap_or(call.deadline);
+        let mut deadline = call.deadline;
+        if remaining > self.limits.call_deadline_max {
+            (deadline, remaining) = (self.latest_deadline(now()), self.limits.call_deadline_max);
         }
-        Ok(self.wait(now, false, Some(deadline), call, body))
+        self.note_deadline(deadline);
+        if let Some(payload) = self.small(call.instance, body)
+            && let Some(slot) = self.flights.next_slot()
+            && let cost = self.requests_out.cost(cost_length(call, payload))
+            && self.requests_out.take(cost)
+        {
+            let key = self.calls.insert(deadline, call.timeout, recipient, CallState::Begun { slot });
+            if let Some(id) = self.flights.take(FlightStage::Sent, key, call.instance, cost) {
+                let method = self.method_index(None, &call.method);
+                let request = request_of(method, millis(remaining), call, payload);
+                self.wire.main.output.message(&Frame::Call { id, request });
+            }
+            return Ok(key);
+        }
+        Ok(self.wait(now(), false, Some(deadline), call, std::mem::take(body), recipient))
     }
 
     /// Sends a message without a reply to an actor on the peer. It waits for room as a call does.
@@ -60,7 +92,7 @@ impl Session {
             && self.requests_out.take(self.requests_out.cost(cost_length(call, payload)))
         {
             self.casts_out.take(1);
-            let method = self.method_index(None, call.method);
+            let method = self.method_index(None, &call.method);
             let request = request_of(method, remaining_ms(now, deadline), call, payload);
             self.wire.main.output.message(&Frame::Cast { slot: 0, request });
             return Ok(CastKey(None));
@@ -68,7 +100,7 @@ impl Session {
         if let Some(deadline) = deadline {
             self.note_deadline(deadline);
         }
-        Ok(CastKey(Some(self.wait(now, true, deadline, call, body))))
+        Ok(CastKey(Some(self.wait(now, true, deadline, call, body, None))))
     }
 
     /// Returns the outcome of a call, once.
@@ -90,26 +122,6 @@ impl Session {
                 Poll::Ready(result)
             }
             _ => Poll::Ready(Err(SystemError::Cancelled)),
-        }
-    }
-
-    /// Delivers the reply of a call to `recipient`, if it is short.
-    ///
-    /// The key is then no longer valid. For any other outcome, `recipient` is only notified, and
-    /// [`poll_reply`](Self::poll_reply) returns the outcome. If the outcome is there already, this returns `Ready`, as
-    /// `poll_reply` does.
-    #[inline]
-    pub fn deliver_to(
-        &mut self,
-        key: CallKey,
-        recipient: &Arc<impl Recipient + 'static>,
-    ) -> Poll<Result<ReplyBody, SystemError>> {
-        match self.calls.get_mut(key) {
-            Some(entry) if !matches!(entry.state, CallState::Answered { .. }) => {
-                entry.recipient = Some(recipient.clone());
-                Poll::Pending
-            }
-            _ => self.poll_reply(key, Waker::noop()),
         }
     }
 
@@ -203,27 +215,6 @@ impl Session {
         body.as_slice().filter(|payload| payload.len() <= self.agreed.chunk_length_max as usize)
     }
 
-    #[inline]
-    fn call_at_once(
-        &mut self,
-        remaining: Duration,
-        deadline: Instant,
-        call: &OutgoingCall<'_>,
-        payload: &[u8],
-        cost: u64,
-    ) -> CallKey {
-        let key = self.calls.insert(deadline, call.timeout, CallState::Begun { slot: 0 });
-        if let Some(id) = self.flights.take(FlightStage::Sent, key, call.instance, cost) {
-            if let Some(entry) = self.calls.get_mut(key) {
-                entry.state = CallState::Begun { slot: id.slot };
-            }
-            let method = self.method_index(None, call.method);
-            let request = request_of(method, millis(remaining), call, payload);
-            self.wire.main.output.message(&Frame::Call { id, request });
-        }
-        key
-    }
-
     fn wait(
         &mut self,
         now: Instant,
@@ -231,13 +222,14 @@ impl Session {
         deadline: Option<Instant>,
         call: &OutgoingCall<'_>,
         body: EncodeBuffer,
+        recipient: Option<Arc<dyn Recipient>>,
     ) -> CallKey {
         let &OutgoingCall { instance, method, trace, chain, .. } = call;
         let (method, chain) = (self.remembered(method), Bytes::copy_from_slice(chain));
         let pending = Pending { is_cast, instance, method, deadline, trace, chain, body };
         self.waiting_bytes = self.waiting_bytes.saturating_add(pending.length());
         let expires = deadline.unwrap_or(call.deadline);
-        let key = self.calls.insert(expires, call.timeout, CallState::Waiting(Box::new(pending)));
+        let key = self.calls.insert(expires, call.timeout, recipient, CallState::Waiting(Box::new(pending)));
         self.waiting.push_back(key);
         self.begin_waiting(now);
         key

@@ -14,20 +14,17 @@ use crate::protocol::{
     byte_stream::ByteStreamId,
     close::CloseReason,
     errors,
-    event::{Event, InboundCall, InboundCastKey, InboundKey, ReplyBody},
+    event::{Ancestry, Event, InboundCall, InboundCastKey, InboundKey, ReplyBody},
     flights::FlightStage,
     frame::{CallId, ChunkOf, FrameError, Request},
     inbound::{InboundState, PartialCall, PartialCast},
     lanes::LaneKey,
     methods::RemoteMethod,
+    reply_bytes::{COPIED_MAX, ReplyBytes},
 };
 
-/// Replies up to this length, in bytes, are copied. The caller may take a reply late, and must not keep the whole read
-/// buffer alive until then. Copying also costs less than a reference count shared by the threads of all callers.
-const COPIED_MAX: usize = 2048;
-
 impl Session {
-    #[inline]
+    #[inline(always)]
     pub(super) fn receive_call(
         &mut self,
         now: Instant,
@@ -57,7 +54,7 @@ impl Session {
             None => {
                 check_whole(request.payload, self.agreed.chunk_length_max)?;
                 slot.state = InboundState::Running;
-                let call = inbound_call(request, method, remaining, batch);
+                let call = inbound_call(request, method, remaining, batch.slice_ref(request.payload));
                 self.events.push_back(Event::Call(InboundKey(id), call));
             }
             Some(total) => {
@@ -65,7 +62,7 @@ impl Session {
                 let assembly = Assembly::begin(now, total, request.payload, chunk, &self.buffered)?;
                 let left = total.saturating_sub(request.payload.len() as u64);
                 let expires = later(now, remaining);
-                let call = partial_call(request, method, remaining);
+                let call = inbound_call(request, method, remaining, Bytes::new());
                 slot.state = InboundState::Receiving(Box::new(PartialCall {
                     call,
                     assembly,
@@ -104,7 +101,7 @@ impl Session {
         };
         let Some(total) = request.total else {
             check_whole(request.payload, self.agreed.chunk_length_max)?;
-            let call = inbound_call(request, method, remaining, batch);
+            let call = inbound_call(request, method, remaining, batch.slice_ref(request.payload));
             self.events.push_back(Event::Cast(InboundCastKey { cost }, call));
             return Ok(());
         };
@@ -119,7 +116,7 @@ impl Session {
         }
         match casts.get_mut(position) {
             Some(free @ None) => {
-                let call = partial_call(request, method, remaining);
+                let call = inbound_call(request, method, remaining, Bytes::new());
                 *free = Some(Box::new(PartialCast { call, assembly, cost }));
                 Ok(())
             }
@@ -127,7 +124,7 @@ impl Session {
         }
     }
 
-    #[inline]
+    #[inline(always)]
     pub(super) fn receive_reply(
         &mut self,
         now: Instant,
@@ -135,7 +132,7 @@ impl Session {
         thrown: bool,
         total: Option<u64>,
         payload: &[u8],
-        batch: &Bytes,
+        replies: &mut ReplyBytes<'_>,
     ) -> Result<(), CloseReason> {
         let length = total.unwrap_or(payload.len() as u64);
         self.check_length(length)?;
@@ -159,8 +156,7 @@ impl Session {
                 match call {
                     Some(key) => {
                         let is_own = payload.len() <= COPIED_MAX;
-                        let body = if is_own { Bytes::copy_from_slice(payload) } else { batch.slice_ref(payload) };
-                        self.finish_with(key, reply_body(thrown, body), is_own, cost);
+                        self.finish_with(key, reply_body(thrown, replies.take(payload)), is_own, cost);
                     }
                     None => {
                         self.replies_in.consume(cost);
@@ -421,31 +417,11 @@ fn check_whole(payload: &[u8], chunk: u32) -> Result<(), CloseReason> {
     if length > expected { Err(CloseReason::ChunkLength { length, expected }) } else { Ok(()) }
 }
 
-#[inline]
-fn inbound_call(request: &Request<'_>, method: Arc<RemoteMethod>, remaining: Duration, batch: &Bytes) -> InboundCall {
-    InboundCall {
-        instance: request.instance,
-        method,
-        remaining,
-        trace: request.trace,
-        chain: if request.chain.is_empty() { Bytes::new() } else { batch.slice_ref(request.chain) },
-        body: batch.slice_ref(request.payload),
-        is_slice: true,
-    }
-}
-
-/// Creates an incomplete call or cast. It may wait for its chunks for long, so it must not keep the read buffer alive.
-fn partial_call(request: &Request<'_>, method: Arc<RemoteMethod>, remaining: Duration) -> InboundCall {
-    let chain = Bytes::copy_from_slice(request.chain);
-    InboundCall {
-        instance: request.instance,
-        method,
-        remaining,
-        trace: request.trace,
-        chain,
-        body: Bytes::new(),
-        is_slice: false,
-    }
+#[inline(always)]
+fn inbound_call(request: &Request<'_>, method: Arc<RemoteMethod>, remaining: Duration, body: Bytes) -> InboundCall {
+    let &Request { instance, trace, chain, .. } = request;
+    let ancestry = (trace.is_some() || !chain.is_empty()).then(|| Box::new(Ancestry { trace, chain: chain.into() }));
+    InboundCall { instance, method, remaining, ancestry, body }
 }
 
 fn reply_body(thrown: bool, body: Bytes) -> ReplyBody {

@@ -84,6 +84,7 @@ pub struct Session {
     /// Set when the session is closed: the error with which new calls fail.
     closed: Option<Box<SystemError>>,
     framing: Framing,
+    has_costly_writes: bool,
     wire: ByteStreams,
     lanes: Lanes,
     bytes_out: u64,
@@ -223,6 +224,7 @@ impl Session {
             failed: None,
             closed: None,
             framing: Framing { checksum: false, length_max: 0 },
+            has_costly_writes: false,
             wire: ByteStreams::default(),
             lanes: Lanes::default(),
             bytes_out: 0,
@@ -339,7 +341,7 @@ impl Session {
         hand_over(&mut self.wakers, into);
     }
 
-    /// Moves the deliveries for callers that wait [outside](Self::deliver_to) the session into `into`. Call it together
+    /// Moves the deliveries for callers that wait [outside](Self::call_for) the session into `into`. Call it together
     /// with [`take_wakers`](Self::take_wakers).
     pub fn take_deliveries(&mut self, into: &mut Vec<Delivery>) {
         hand_over(&mut self.deliveries, into);
@@ -349,7 +351,8 @@ impl Session {
     #[must_use]
     #[inline]
     pub fn unsent_bytes(&self) -> u64 {
-        self.unsent.bytes().saturating_add(self.waiting_bytes).saturating_add(self.wire.main.output.len() as u64)
+        // Sizes of memory cannot overflow, and this runs for each call.
+        self.unsent.bytes().wrapping_add(self.waiting_bytes).wrapping_add(self.wire.main.output.len() as u64)
     }
 
     /// Returns `true` if the session was attached to a connection.
@@ -390,15 +393,16 @@ impl Session {
     #[must_use]
     #[inline]
     pub fn buffered_bytes(&self) -> u64 {
-        let messages = (self.inbound.busy() as u64).saturating_add(self.casts_in.held());
-        let tables = (self.wire.methods_bytes() as u64).saturating_add(self.streams_bytes());
-        let bytes = self.buffered.bytes().saturating_add(self.answered_bytes).saturating_add(tables);
-        bytes.saturating_add(messages.saturating_mul(MESSAGE_OVERHEAD))
+        // Sizes of memory cannot overflow, and this runs for each call.
+        let messages = (self.inbound.busy() as u64).wrapping_add(self.casts_in.held());
+        let tables = (self.wire.methods_bytes() as u64).wrapping_add(self.streams_bytes());
+        let bytes = self.buffered.bytes().wrapping_add(self.answered_bytes).wrapping_add(tables);
+        bytes.wrapping_add(messages.wrapping_mul(MESSAGE_OVERHEAD))
     }
 
     #[inline]
     fn streams_bytes(&self) -> u64 {
-        (self.streams.len() as u64).saturating_mul(STREAM_OVERHEAD)
+        (self.streams.len() as u64).wrapping_mul(STREAM_OVERHEAD)
     }
 
     /// Returns the number of streams of items that the session remembers, including those that have ended.

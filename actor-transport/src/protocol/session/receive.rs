@@ -14,6 +14,7 @@ use crate::protocol::{
     items::ItemsHead,
     links::Verdict,
     methods::MethodKey,
+    reply_bytes::ReplyBytes,
 };
 
 /// Largest number of frames without a call, cast or reply that are processed at once. A read may contain thousands of
@@ -92,35 +93,54 @@ impl Session {
     }
 
     fn receive_frames(&mut self, now: Instant, batch: &Bytes, bulk: Option<usize>) -> Result<(), CloseReason> {
-        let is_bulk = bulk.is_some();
         self.note_arrival(bulk, batch.len());
         let (mut rest, hasher) = (&batch[..], crc32fast::Hasher::new());
-        while let Some(body) = self.framing.next(&mut rest, hasher.clone())? {
+        let mut replies = ReplyBytes::of(batch);
+        while let Some(body) = self.framing.next(&mut rest, &hasher)? {
             self.is_partial = false;
-            match Frame::parse(body)? {
-                Frame::Call { id, request } => self.receive_call(now, bulk, id, &request, batch)?,
-                Frame::Reply { id, thrown, total, payload } => {
-                    self.receive_reply(now, id, thrown, total, payload, batch)?;
-                }
-                Frame::Cast { slot, request } => self.receive_cast(now, bulk, slot, &request, batch)?,
-                Frame::Error { id, error } => self.receive_error(id, error)?,
-                Frame::Chunk { of, payload } => self.receive_chunk(now, bulk, of, payload)?,
-                Frame::Items { stream, count, needs_credit, total, payload } => {
-                    self.receive_items(now, stream, ItemsHead { count, needs_credit, total }, payload)?;
-                }
-                Frame::Cancel { id } => self.receive_cancel(id)?,
-                Frame::Credit { requests, replies, casts } => self.receive_credit(requests, replies, casts)?,
-                Frame::Arrived { stream, bytes } => self.receive_arrival(now, stream, bytes)?,
-                // It was already handled by `whole_of_bulk`.
-                Frame::Behind { .. } if is_bulk => self.is_partial = true,
-                rare => self.receive_rare(now, bulk, rare, batch)?,
+            if let Some((id, request)) = Frame::parse_call(body) {
+                self.receive_call(now, bulk, id, &request, batch)?;
+            } else if let Some((id, payload)) = Frame::parse_result(body) {
+                self.receive_reply(now, id, false, None, payload, &mut replies)?;
+            } else {
+                self.receive_frame(now, bulk, body, batch, &mut replies)?;
             }
             // Frames that must stay behind a message wait for its end, so report that at once.
-            if is_bulk && !self.is_partial {
+            if bulk.is_some() && !self.is_partial {
                 self.window_in.hurry();
             }
         }
         Ok(())
+    }
+
+    #[inline(never)]
+    fn receive_frame(
+        &mut self,
+        now: Instant,
+        on: ByteStreamId,
+        body: &[u8],
+        batch: &Bytes,
+        replies: &mut ReplyBytes<'_>,
+    ) -> Result<(), CloseReason> {
+        match Frame::parse(body)? {
+            Frame::Call { id, request } => self.receive_call(now, on, id, &request, batch),
+            Frame::Reply { id, thrown, total, payload } => self.receive_reply(now, id, thrown, total, payload, replies),
+            Frame::Cast { slot, request } => self.receive_cast(now, on, slot, &request, batch),
+            Frame::Error { id, error } => self.receive_error(id, error),
+            Frame::Chunk { of, payload } => self.receive_chunk(now, on, of, payload),
+            Frame::Items { stream, count, needs_credit, total, payload } => {
+                self.receive_items(now, stream, ItemsHead { count, needs_credit, total }, payload)
+            }
+            Frame::Cancel { id } => self.receive_cancel(id),
+            Frame::Credit { requests, replies, casts } => self.receive_credit(requests, replies, casts),
+            Frame::Arrived { stream, bytes } => self.receive_arrival(now, stream, bytes),
+            // It was already handled by `whole_of_bulk`.
+            Frame::Behind { .. } if on.is_some() => {
+                self.is_partial = true;
+                Ok(())
+            }
+            rare => self.receive_rare(now, on, rare, batch),
+        }
     }
 
     fn receive_credit(&mut self, requests: u64, replies: u64, casts: u32) -> Result<(), CloseReason> {

@@ -103,7 +103,7 @@ impl Session {
     }
 
     fn write_whole(&mut self, now: Instant, id: Option<CallId>, pending: &Pending, body: EncodeBuffer) {
-        let method = self.method_index(None, pending.method.key());
+        let method = self.method_index(None, &pending.method.key());
         let request = pending.request(now, method, None);
         let frame = match id {
             Some(id) => Frame::Call { id, request },
@@ -113,18 +113,21 @@ impl Session {
     }
 
     /// Returns the method's index. A new method is first defined at the peer.
-    #[inline]
-    pub(super) fn method_index(&mut self, on: ByteStreamId, method: MethodKey<'_>) -> u32 {
+    #[inline(always)]
+    pub(super) fn method_index(&mut self, on: ByteStreamId, method: &MethodKey<'_>) -> u32 {
         let stream = self.wire.get_mut(on);
         match stream.methods_out.index(method.id()) {
             Index::Defined(index) => index,
-            Index::New(index) => {
-                let MethodKey { hash, name, signature, structure } = method;
-                stream.output.frame(&Frame::DefineMethod { index, hash, name, signature, structure });
-                self.schemas_due = self.schemas_due.saturating_add(1);
-                index
-            }
+            Index::New(index) => self.define_method(on, index, method),
         }
+    }
+
+    #[cold]
+    fn define_method(&mut self, on: ByteStreamId, index: u32, method: &MethodKey<'_>) -> u32 {
+        let &MethodKey { hash, name, signature, structure } = method;
+        self.wire.get_mut(on).output.frame(&Frame::DefineMethod { index, hash, name, signature, structure });
+        self.schemas_due = self.schemas_due.saturating_add(1);
+        index
     }
 
     /// Abandons the call in this slot, whose caller no longer waits. Returns `true` if the whole call was sent, so that
@@ -174,12 +177,11 @@ impl Session {
 
     /// Ends a call with a reply that has arrived. A short reply, which has memory of its own, goes to its recipient at
     /// once. It then uses no room here, and none of the peer's credit, until the caller takes it.
-    #[inline]
+    #[inline(always)]
     pub(super) fn finish_with(&mut self, key: CallKey, reply: ReplyBody, is_own: bool, cost: u64) {
-        let recipient = if is_own { self.calls.get_mut(key).and_then(|entry| entry.recipient.take()) } else { None };
+        let recipient = if is_own { self.calls.remove_recipient(key) } else { None };
         match recipient {
             Some(to) => {
-                self.calls.remove(key);
                 self.replies_in.consume(cost);
                 self.deliveries.push(Delivery { to, reply: Some(reply) });
             }

@@ -150,19 +150,24 @@ impl Session {
         !self.lanes.is_empty() || self.wants_bulk()
     }
 
+    /// Sets whether writes cost so much that no [half](Self::half) of a batch is sent early.
+    pub fn set_costly_writes(&mut self, has_costly_writes: bool) {
+        self.has_costly_writes = has_costly_writes;
+    }
+
     /// Returns half of `messages` if that is worth a write of its own. The peer can then wake up and work on the first
     /// half while the second half is being made.
     #[must_use]
     #[inline]
-    pub fn half(messages: usize) -> Option<usize> {
-        Some(messages.div_ceil(2)).filter(|half| *half >= HALF_MIN)
+    pub fn half(&self, messages: usize) -> Option<usize> {
+        Some(messages.div_ceil(2)).filter(|half| *half >= HALF_MIN && !self.has_costly_writes)
     }
 
     /// Returns `true` if there is enough for a write, even if `expected` more callers are about to call.
     #[must_use]
     #[inline]
     pub fn has_enough(&self, expected: usize) -> bool {
-        let half = Self::half(self.flights.in_flight().saturating_add(expected));
+        let half = self.half(self.flights.in_flight().saturating_add(expected));
         half.is_some_and(|half| self.wire.main.output.messages() >= half) || self.wire.main.output.len() >= SEND_LENGTH
     }
 
@@ -305,7 +310,7 @@ impl Session {
                 if message.begun {
                     chunk(ChunkOf::Call(id))
                 } else {
-                    let method = self.method_index(on, request.method.key());
+                    let method = self.method_index(on, &request.method.key());
                     Frame::Call { id, request: request.request(now, method, total) }
                 }
             }
@@ -314,7 +319,7 @@ impl Session {
                 if is_large {
                     *slot = self.wire.get_mut(on).take_cast_slot();
                 }
-                let method = self.method_index(on, request.method.key());
+                let method = self.method_index(on, &request.method.key());
                 Frame::Cast { slot: *slot, request: request.request(now, method, total) }
             }
             What::Reply { id, .. } if message.begun => chunk(ChunkOf::Reply(*id)),

@@ -163,6 +163,28 @@ fn a_flipped_bit_without_a_checksum_is_another_frame_or_none() {
     }
 }
 
+#[test]
+fn calls_and_results_are_parsed_the_same_on_their_short_paths() {
+    for frame in all_kinds() {
+        let mut whole = Vec::new();
+        frame.encode(&mut whole);
+        let flip = |bit: usize| {
+            let mut body = whole.clone();
+            body[bit / 8] ^= 1 << (bit % 8);
+            body
+        };
+        let cut = (0..=whole.len()).map(|length| whole[..length].to_vec());
+        for body in cut.chain((0..8 * whole.len()).map(flip)) {
+            let expected = match Frame::parse(&body) {
+                Ok(Frame::Call { id, request }) => (Some((id, request)), None),
+                Ok(Frame::Reply { id, thrown: false, total: None, payload }) => (None, Some((id, payload))),
+                _ => (None, None),
+            };
+            assert_eq!((Frame::parse_call(&body), Frame::parse_result(&body)), expected, "{body:?}");
+        }
+    }
+}
+
 proptest! {
     #[test]
     fn random_bodies_do_not_panic(body in prop::collection::vec(any::<u8>(), 0..200), kind in 0_u8..24) {

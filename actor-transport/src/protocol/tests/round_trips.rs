@@ -15,7 +15,7 @@ use bytes::Bytes;
 use super::pair::{METHOD, Pair, body, node, outgoing};
 use crate::{
     Limits,
-    protocol::{Delivery, Event, MethodKey, OutgoingCall, Recipient, Reply, ReplyBody},
+    protocol::{Ancestry, Delivery, Event, MethodKey, OutgoingCall, Recipient, Reply, ReplyBody},
 };
 
 #[test]
@@ -27,7 +27,8 @@ fn a_call_arrives_as_it_was_made_and_its_reply_too() {
     pair.settle();
 
     let (inbound, call) = pair.received().unwrap();
-    assert_eq!((call.instance, call.trace, &call.chain[..]), (42, Some([9; 25]), &b"chain"[..]));
+    assert_eq!(call.instance, 42);
+    assert_eq!(call.ancestry.as_deref(), Some(&Ancestry { trace: Some([9; 25]), chain: b"chain"[..].into() }));
     assert_eq!((call.method.hash, &*call.method.name), (METHOD.hash, METHOD.name));
     assert_eq!(&*call.method.signature, METHOD.signature);
     assert_eq!(call.remaining, Duration::from_secs(10));
@@ -129,23 +130,6 @@ fn the_methods_own_error_and_the_systems_error_arrive_as_what_they_are() {
 }
 
 #[test]
-fn a_call_that_is_detached_keeps_nothing_of_what_was_read_with_it() {
-    let mut pair = Pair::new();
-    for chain in [&b""[..], b"chain"] {
-        let call = OutgoingCall { chain, ..outgoing(pair.now, 1) };
-        pair.client.session.call(pair.now, &call, body(100)).unwrap();
-        pair.settle();
-        let (_, mut call) = pair.received().unwrap();
-        let before = (call.body.as_ptr(), call.body.clone(), call.chain.clone());
-        call.detach();
-        assert!(call.body.as_ptr() != before.0 && call.body == before.1 && call.chain == before.2);
-        let detached = call.body.as_ptr();
-        call.detach();
-        assert_eq!(call.body.as_ptr(), detached);
-    }
-}
-
-#[test]
 fn the_name_of_a_method_travels_once() {
     let mut pair = Pair::new();
     let before = pair.client.session.stats().output_bytes;
@@ -239,12 +223,11 @@ impl Recipient for Outside {
 #[test]
 fn callers_outside_the_session_receive_short_replies_directly_and_a_notice_otherwise() {
     let mut pair = Pair::new();
-    let keys = [pair.call(1, 1), pair.call(1, 1), pair.call(1, 1)];
-    let callers = keys.map(|key| {
-        let caller = Arc::new(Outside::default());
-        assert!(pair.client.session.deliver_to(key, &caller).is_pending());
-        caller
-    });
+    let callers = [(); 3].map(|()| Arc::new(Outside::default()));
+    let call = outgoing(pair.now, 1);
+    let keys = callers
+        .clone()
+        .map(|caller| pair.client.session.call_for(Some(caller), call.timeout, &call, &mut body(1)).unwrap());
     pair.settle();
     let mut deliveries = Vec::new();
     for _ in 0..2 {
@@ -267,13 +250,25 @@ fn callers_outside_the_session_receive_short_replies_directly_and_a_notice_other
     assert_eq!((&first[..], &second[..], &third[..]), (&short[..], &short[..], &[None][..]));
     let [.., failed] = keys;
     assert!(pair.client.session.poll_reply(failed, Waker::noop()).is_ready());
-    // A caller that registers late gets the reply at once.
-    let late = pair.call(1, 1);
+}
+
+#[test]
+fn a_caller_outside_the_session_receives_the_reply_of_a_call_that_had_to_wait() {
+    let mut pair = Pair::new();
+    let (caller, call) = (Arc::new(Outside::default()), outgoing(pair.now, 1));
+    pair.client.session.call_for(Some(caller.clone()), call.timeout, &call, &mut body(100_000)).unwrap();
     pair.settle();
-    let (inbound, _) = pair.received().unwrap();
+    let (inbound, arrived) = pair.received().unwrap();
+    assert_eq!((arrived.body, arrived.remaining), (body(100_000).into_bytes(), call.timeout));
     pair.reply(inbound, 1);
     pair.settle();
-    assert!(pair.client.session.deliver_to(late, &Arc::new(Outside::default())).is_ready());
+    let mut deliveries = Vec::new();
+    pair.client.session.take_deliveries(&mut deliveries);
+    for Delivery { to, reply } in deliveries {
+        to.deliver(reply);
+    }
+    assert_eq!(*caller.0.lock().unwrap(), [Some(ReplyBody::Value(body(1).into_bytes()))]);
+    pair.assert_at_rest();
 }
 
 #[test]
@@ -448,4 +443,16 @@ fn callers_that_are_expected_count_towards_the_half_that_is_sent_early() {
         pair.call(1, 10);
         assert_eq!(pair.client.session.has_enough(64 - made), made == 32, "{made} of 64");
     }
+}
+
+#[test]
+fn no_half_is_sent_early_if_writes_are_costly() {
+    let mut pair = Pair::new();
+    pair.client.session.set_costly_writes(true);
+    for made in 1..=64 {
+        pair.call(1, 10);
+        assert!(!pair.client.session.has_enough(64 - made), "{made} of 64");
+    }
+    pair.call(1, 8 * 1024);
+    assert!(pair.client.session.has_enough(64), "many bytes are still enough");
 }

@@ -70,8 +70,8 @@ impl Link {
 
     fn submit(&self, timeout: Duration) {
         self.session.update(SentBy::LastCaller, |session| {
-            let key = session.call(self.now, &lasting(self.now, timeout), body(1)).unwrap();
-            assert!(session.deliver_to(key, &ReplyCell::new(Waker::noop().clone()).into()).is_pending());
+            let cell = std::sync::Arc::new(ReplyCell::new(Waker::noop().clone()));
+            session.call_for(Some(cell), timeout, &lasting(self.now, timeout), &mut body(1)).unwrap();
         });
     }
 
