@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use actor_testkit::{RawPeer, alone};
-use actor_transport::protocol::{CallId, Frame, HelloConfig, Request};
+use actor_transport::protocol::{CallId, ChunkOf, Frame, HelloConfig, Request};
 use distributed_actor::{ActorId, ActorRef, Limits, Node, NodeId, SystemError};
 
 use crate::{
@@ -332,36 +332,53 @@ fn replies_that_come_together_with_bytes_that_are_no_frame_reach_their_callers()
     });
 }
 
+/// Returns a peer that has called method 9 with types of its own, and was asked for them.
+async fn peer_with_other_types(scene: &Scene, node: u128) -> RawPeer {
+    let (mut peer, number) = (scene.peer(node).await, method_info("number"));
+    let (hash, name, signature) = (number.hash(), number.name(), number.signature());
+    peer.send(&Frame::DefineMethod { index: 9, hash, name, signature, structure: 7 }).await.unwrap();
+    peer.send(&scene.call(0, 0, 9, &[1])).await.unwrap();
+    loop {
+        let frame = peer.receive().await.unwrap().expect("the node has closed");
+        match frame.frame().unwrap() {
+            Frame::Schema { structure: 7, is_answer: false, schema } if !schema.is_empty() => return peer,
+            frame @ (Frame::Reply { .. } | Frame::Error { .. } | Frame::Schema { .. }) => panic!("{frame:?}"),
+            _ => {}
+        }
+    }
+}
+
+/// The peer fills each read with the chunks of a call that was refused, and adds one short call.
+#[test]
+fn calls_that_wait_for_types_do_not_keep_their_read_buffers() {
+    alone(async {
+        let scene = Scene::begin().await;
+        let mut peer = peer_with_other_types(&scene, 1).await;
+        let (id, chunk) = (CallId { slot: 1, generation: 0 }, vec![0; Limits::default().chunk_length_max as usize]);
+        let request = Request { total: Some(1 << 40), ..RawPeer::request(scene.victim.id(), TEXT, &chunk) };
+        peer.send(&Frame::Call { id, request }).await.unwrap();
+        for slot in 2..300 {
+            for _ in 0..4 {
+                peer.send(&Frame::Chunk { of: ChunkOf::Call(id), payload: &chunk }).await.unwrap();
+            }
+            peer.send(&scene.call(slot, 0, NUMBER, &[1])).await.unwrap();
+        }
+        peer.send(&Frame::Ping).await.unwrap();
+        while peer.receive().await.unwrap().expect("the node has closed").frame() != Ok(Frame::Pong) {}
+        assert!(scene.grown() < 4 << 20, "{} bytes", scene.grown());
+        drop(peer);
+        scene.end().await;
+    });
+}
+
 /// A node asks a peer for its types if they differ from its own. Until the peer answers, only the peer itself waits.
 #[test]
 fn peers_that_withhold_or_invent_their_types_harm_only_themselves() {
     alone(async {
         let scene = Scene::begin().await;
-        let number = method_info("number");
-        let define = Frame::DefineMethod {
-            index: 9,
-            hash: number.hash(),
-            name: number.name(),
-            signature: number.signature(),
-            structure: 7,
-        };
-        /// Waits until the node asks.
-        async fn asked(peer: &mut RawPeer) {
-            loop {
-                let frame = peer.receive().await.unwrap().expect("the node has closed");
-                match frame.frame().unwrap() {
-                    Frame::Schema { structure: 7, is_answer: false, schema } => return assert!(!schema.is_empty()),
-                    frame @ (Frame::Reply { .. } | Frame::Error { .. }) => panic!("{frame:?}"),
-                    _ => {}
-                }
-            }
-        }
         let mut silent = Vec::new();
         for node in 1..=8 {
-            let mut peer = scene.peer(node).await;
-            peer.send(&define).await.unwrap();
-            peer.send(&scene.call(0, 0, 9, &[1])).await.unwrap();
-            asked(&mut peer).await;
+            let mut peer = peer_with_other_types(&scene, node).await;
             let text = [&[0x80, 0x08][..], &[b'x'; 1024]].concat();
             for slot in 1..500 {
                 peer.send(&scene.call(slot, 0, TEXT, &text)).await.unwrap();
@@ -374,10 +391,7 @@ fn peers_that_withhold_or_invent_their_types_harm_only_themselves() {
         ));
         drop(silent);
 
-        let mut peer = scene.peer(9).await;
-        peer.send(&define).await.unwrap();
-        peer.send(&scene.call(0, 0, 9, &[1])).await.unwrap();
-        asked(&mut peer).await;
+        let mut peer = peer_with_other_types(&scene, 9).await;
         peer.send(&Frame::Schema { structure: 7, is_answer: true, schema: &[0xff; 9000] }).await.unwrap();
         for generation in 0..3 {
             if generation > 0 {

@@ -147,7 +147,13 @@ impl Serving {
             let (origin, call) = match event {
                 Event::Call(key, call) if !self.has_room_for(&call) => (Origin::Call(key), call),
                 Event::Cast(key, call) if !self.has_room_for(&call) => (Origin::Cast(Some(key)), call),
-                event => {
+                mut event => {
+                    // Short arguments must not keep their read buffer alive, which is not counted.
+                    if let Event::Call(_, call) | Event::Cast(_, call) = &mut event
+                        && call.body.len() < LONG_ARGUMENTS
+                    {
+                        call.body = Bytes::copy_from_slice(&call.body);
+                    }
                     self.events.push_back(event);
                     continue;
                 }
@@ -159,7 +165,7 @@ impl Serving {
     }
 
     fn has_room_for(&mut self, call: &InboundCall) -> bool {
-        let length = call.body.len() as u64;
+        let length = (call.body.len() + call.ancestry.as_ref().map_or(0, |ancestry| ancestry.chain.len())) as u64;
         let has_room = self.link.session.inbound.take(length);
         self.held_back += if has_room { length } else { 0 };
         has_room
