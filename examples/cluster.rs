@@ -58,9 +58,10 @@ async fn main() -> Result<(), Box<dyn Error>> {
 
 /// One of the three processes.
 async fn member(name: &str, contact: &str) -> Result<(), Box<dyn Error>> {
+    let exit = distributed_actor::signal::wait_for_exit(); // from here on, no signal is missed
     let builder = Node::builder().name(name).label("role", "worker");
     let node = builder.listen("tcp://127.0.0.1:0").join([contact]).start().await?;
-    distributed_actor::signal::wait_for_exit().await;
+    exit.await;
     node.shutdown().await;
     Ok(())
 }

@@ -58,6 +58,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
 
 /// One of the processes that do the work.
 async fn serve(name: &str, contact: &str) -> Result<(), Box<dyn Error>> {
+    let exit = distributed_actor::signal::wait_for_exit(); // from here on, no signal is missed
     let node =
         Node::builder().name(name).cluster_name("jobs").listen("tcp://127.0.0.1:0").join([contact]).start().await?;
     let registry = Registry::of(&node)?;
@@ -66,7 +67,7 @@ async fn serve(name: &str, contact: &str) -> Result<(), Box<dyn Error>> {
         registry.join(&WORKERS, worker)?;
     }
     let _offer = registry.singleton("queue", 3, || Queue { jobs: JOBS });
-    distributed_actor::signal::wait_for_exit().await;
+    exit.await;
     node.shutdown().await;
     Ok(())
 }
