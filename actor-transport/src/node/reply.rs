@@ -8,7 +8,7 @@ use actor_core::{
 };
 use bytes::Bytes;
 
-use super::{Link, error_policy::opaque_text, passing::noting, shared_session::SentBy};
+use super::{Link, error_policy::opaque_text, passing::noting};
 use crate::protocol::{InboundCastKey, InboundKey, RemoteMethod, Reply};
 
 /// What a peer has sent: a call that waits for a reply, or a cast that takes up room.
@@ -152,7 +152,7 @@ impl NodeReply {
             Origin::Cast(_) => return,
         };
         self.link.no_longer_running(key);
-        let is_taken = self.link.session.update(SentBy::Writer, |session| {
+        let is_taken = self.link.with(|session| {
             let (length, limit) = (body.len() as u64, self.link.room_for_reply(session, body.len()));
             if length > limit {
                 return session.reply(key, Reply::System(SystemError::ReplyTooLarge { length, limit }));

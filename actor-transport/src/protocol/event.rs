@@ -126,7 +126,7 @@ pub struct InboundCall {
 }
 
 /// What led to a call from the peer.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Ancestry {
     /// The trace context that the caller sent.
     pub trace: Option<[u8; TRACE_LENGTH]>,

@@ -4,6 +4,8 @@ use super::close::CloseReason;
 
 const LENGTH: usize = 4;
 const CHECKSUM: usize = 4;
+/// Bytes before the body of a frame that has a checksum.
+pub(super) const PREFIX_LENGTH_MAX: usize = LENGTH + CHECKSUM;
 
 /// The format that separates frames in a stream of bytes (`docs/protocol.md`, section 2).
 #[derive(Debug, Clone, Copy)]
@@ -65,5 +67,5 @@ impl Framing {
 /// Returns the number of bytes before the body of a frame.
 #[inline]
 pub(super) fn prefix_length(has_checksum: bool) -> usize {
-    if has_checksum { LENGTH.saturating_add(CHECKSUM) } else { LENGTH }
+    if has_checksum { PREFIX_LENGTH_MAX } else { LENGTH }
 }

@@ -5,7 +5,11 @@ use std::collections::VecDeque;
 use bytes::{Bytes, BytesMut};
 use crc32fast::Hasher;
 
-use super::{frame::Frame, input::prefix_length, wire::Head};
+use super::{
+    frame::Frame,
+    input::{PREFIX_LENGTH_MAX, prefix_length},
+    wire::Head,
+};
 
 /// Initial capacity for an attached session, in bytes. Memory that the transport has released is reused.
 const CAPACITY: usize = 16 * 1024;
@@ -40,21 +44,10 @@ impl Output {
     #[inline(always)]
     pub(crate) fn message(&mut self, frame: &Frame<'_>) {
         self.messages = self.messages.saturating_add(1);
-        if self.sealed {
-            return;
-        }
-        let ((chain, payload), mut room) = (frame.tail(), Head::ROOM);
+        let mut room = Head::ROOM;
         let mut head = Head::new(&mut room);
         frame.put_fields(&mut head);
-        let length = head.as_slice().len().wrapping_add(chain.len()).wrapping_add(payload.len());
-        let prefix_length = prefix_length(self.checksum.is_some());
-        let start = self.bytes.len().wrapping_add(prefix_length);
-        self.bytes.extend_from_slice(head.with_prefix(prefix_length, length));
-        if !chain.is_empty() {
-            self.bytes.extend_from_slice(chain);
-        }
-        self.bytes.extend_from_slice(payload);
-        self.write_checksum(start, &[]);
+        self.write(head.into_bytes(), frame.tail(), &[]);
     }
 
     /// Writes a whole frame.
@@ -77,17 +70,18 @@ impl Output {
 
     /// Writes a frame except for its end, `pieces`. The caller sends those after it, without copying them.
     pub(crate) fn open(&mut self, frame: &Frame<'_>, pieces: &[Bytes]) {
-        let (chain, payload) = frame.tail();
-        if frame.fits_head() {
-            let mut room = Head::ROOM;
+        let (mut room, mut long);
+        let head = if frame.fits_head() {
+            room = Head::ROOM;
             let mut head = Head::new(&mut room);
             frame.put_fields(&mut head);
-            self.write(head.as_slice(), chain, payload, pieces);
+            head.into_bytes()
         } else {
-            let mut fields = Vec::new();
-            frame.put_fields(&mut fields);
-            self.write(&fields, chain, payload, pieces);
-        }
+            long = vec![0; PREFIX_LENGTH_MAX];
+            frame.put_fields(&mut long);
+            &mut long
+        };
+        self.write(head, frame.tail(), pieces);
     }
 
     /// Writes the last frame. Later ones are dropped.
@@ -147,22 +141,23 @@ impl Output {
         self.unbounded
     }
 
-    #[inline]
-    fn write(&mut self, fields: &[u8], chain: &[u8], payload: &[u8], pieces: &[Bytes]) {
+    /// Writes a frame. `head` has [`PREFIX_LENGTH_MAX`] zeros before its fields, so that both are copied at once.
+    #[inline(always)]
+    fn write(&mut self, head: &mut [u8], (chain, payload): (&[u8], &[u8]), pieces: &[Bytes]) {
         if self.sealed {
             return;
         }
-        let here = fields.len().saturating_add(chain.len()).saturating_add(payload.len());
+        let here =
+            head.len().saturating_sub(PREFIX_LENGTH_MAX).saturating_add(chain.len()).saturating_add(payload.len());
         let length = pieces.iter().fold(here, |length, piece| length.saturating_add(piece.len()));
-        self.bytes.reserve(here.saturating_add(8));
+        let prefix_length = prefix_length(self.checksum.is_some());
+        let head = head.get_mut(PREFIX_LENGTH_MAX.saturating_sub(prefix_length)..).unwrap_or_default();
         // All parts are bounded far below 4 GiB. The checksum is filled in below.
-        let prefix = u32::try_from(length).unwrap_or(u32::MAX).to_le_bytes();
-        self.bytes.extend_from_slice(&prefix);
-        if self.checksum.is_some() {
-            self.bytes.extend_from_slice(&[0; 4]);
+        if let Some(prefix) = head.first_chunk_mut() {
+            *prefix = u32::try_from(length).unwrap_or(u32::MAX).to_le_bytes();
         }
-        let start = self.bytes.len();
-        self.bytes.extend_from_slice(fields);
+        let start = self.bytes.len().saturating_add(prefix_length);
+        self.bytes.extend_from_slice(head);
         if !chain.is_empty() {
             self.bytes.extend_from_slice(chain);
         }

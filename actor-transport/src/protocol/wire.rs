@@ -1,5 +1,7 @@
 //! Reading and writing the fields of frames (`docs/protocol.md`, section 2).
 
+use super::input::PREFIX_LENGTH_MAX;
+
 /// The error for a field that is missing or invalid. Contains the field's name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Malformed(pub(crate) &'static str);
@@ -132,10 +134,8 @@ impl Put for Vec<u8> {
     }
 }
 
-/// Room for the length and the checksum of a frame.
-const PREFIX_LENGTH: usize = 8;
-/// Room for those and the longest header without its variable parts: kind, id, flags, five varints and a trace context
-/// take 82 bytes.
+/// Room for the prefix of a frame, and the longest header without its variable parts: kind, id, flags, five varints and
+/// a trace context take 82 bytes.
 const HEAD_LENGTH: usize = 96;
 
 /// The short fields at the front of a frame. They are written on the stack first, because growing a shared buffer field
@@ -152,22 +152,13 @@ impl<'a> Head<'a> {
     /// The bytes are apart from the position, so that the position can stay in a register.
     #[inline]
     pub(crate) fn new(bytes: &'a mut [u8; HEAD_LENGTH]) -> Self {
-        Self { bytes, end: PREFIX_LENGTH }
+        Self { bytes, end: PREFIX_LENGTH_MAX }
     }
 
+    /// Returns the room for the frame's prefix, and the fields behind it.
     #[inline]
-    pub(crate) fn as_slice(&self) -> &[u8] {
-        self.bytes.get(PREFIX_LENGTH..self.end).unwrap_or_default()
-    }
-
-    /// Returns the fields behind a prefix that begins with the length of the frame.
-    #[inline]
-    pub(crate) fn with_prefix(self, prefix_length: usize, length: usize) -> &'a [u8] {
-        let all = self.bytes.get_mut(PREFIX_LENGTH.wrapping_sub(prefix_length)..self.end).unwrap_or_default();
-        if let Some(prefix) = all.first_chunk_mut() {
-            *prefix = (length as u32).to_le_bytes();
-        }
-        all
+    pub(crate) fn into_bytes(self) -> &'a mut [u8] {
+        self.bytes.get_mut(..self.end).unwrap_or_default()
     }
 }
 

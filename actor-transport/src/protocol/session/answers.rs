@@ -36,7 +36,7 @@ impl Session {
         true
     }
 
-    /// Returns the credit of a call that was running, and the actor that it called.
+    /// Frees the credit of a call. Returns the actor that it called, or `None` if the call was not running.
     #[inline(always)]
     fn end_call(&mut self, InboundKey(id): InboundKey) -> Option<u64> {
         let slot = self.inbound.latest(id).filter(|slot| matches!(slot.state, InboundState::Running))?;

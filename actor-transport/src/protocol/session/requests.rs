@@ -175,8 +175,8 @@ impl Session {
         }
     }
 
-    /// Ends a call with a reply that has arrived. A short reply, which has memory of its own, goes to its recipient at
-    /// once. It then uses no room here, and none of the peer's credit, until the caller takes it.
+    /// Ends a call with a reply that has arrived. A short reply, which is a copy, goes to its recipient at once.
+    /// It then uses no room here, and none of the peer's credit, until the caller takes it.
     #[inline(always)]
     pub(super) fn finish_with(&mut self, key: CallKey, reply: ReplyBody, is_own: bool, cost: u64) {
         let recipient = if is_own { self.calls.remove_recipient(key) } else { None };
