@@ -299,7 +299,7 @@ pub trait DistributedActor: Callable<Context = Context<Self>> + Sized + 'static 
 
     /// `true` if calls of a method wait for a condition.
     #[doc(hidden)]
-    const HAS_CONDITIONS: bool = has_conditions(Self::METHODS);
+    const HAS_CONDITIONS: bool = MethodKinds::of(Self::METHODS).has_conditions;
 
     /// Runs the method under `#[on_start]`.
     #[doc(hidden)]
@@ -357,15 +357,24 @@ pub struct Entry<A: Callable> {
 
 pub(crate) type Execute<A> = fn(&dyn LocalActor<A>, DecoderOf<A>, HandlerOf<A>, IncomingCall) -> Option<CancelToken>;
 
-const fn has_conditions<A: Callable>(methods: &[Entry<A>]) -> bool {
-    let mut position = 0;
-    while position < methods.len() {
-        if methods[position].ready.is_some() {
-            return true;
+/// The kinds of methods that an actor has. The code for the other kinds is not compiled for it.
+pub(crate) struct MethodKinds {
+    pub(crate) has_async: bool,
+    pub(crate) has_interleaving: bool,
+    has_conditions: bool,
+}
+
+impl MethodKinds {
+    pub(crate) const fn of<A: Callable>(mut methods: &[Entry<A>]) -> Self {
+        let mut kinds = Self { has_async: false, has_interleaving: false, has_conditions: false };
+        while let [first, rest @ ..] = methods {
+            kinds.has_async |= first.info.is_async();
+            kinds.has_interleaving |= first.interleaves;
+            kinds.has_conditions |= first.ready.is_some();
+            methods = rest;
         }
-        position += 1;
+        kinds
     }
-    false
 }
 
 /// The serialization requirement of an actor's system.

@@ -16,9 +16,8 @@ use super::{
     actor_cell::{ActorCell, CellState, StateParts},
     estimate::{Estimate, RunMode, is_sample},
     hooks,
-    interleaving::{Interleaving, has_interleaving},
+    interleaving::Interleaving,
     mailbox::{Batch, MailboxItem, Next},
-    message::has_async,
     round::{collect, keep_order, step_aside},
     running_job::{JobEnd, PendingMethod, Ran, RunningJob},
     spare,
@@ -31,7 +30,7 @@ use crate::{
     pool::{Ready, waited},
     spans::callee_span,
     surroundings::{as_method, notice_yield},
-    system::{Envelope, Job, JobKind, Message},
+    system::{Envelope, Job, JobKind, Message, MethodKinds},
     trace::spans_are_wanted,
 };
 
@@ -191,7 +190,7 @@ impl<A: DistributedActor> ActorCell<A> {
                 state.first = taken.as_mut().and_then(Batch::next);
             }
             if state.first.is_none() {
-                if !turn.has_waited && const { !has_interleaving(A::METHODS) } {
+                if !turn.has_waited && const { !MethodKinds::of(A::METHODS).has_interleaving } {
                     state = match self.mailbox.restore(state) {
                         Some(state) => state,
                         None => return Break(turn.over()),
@@ -256,7 +255,7 @@ impl<A: DistributedActor> ActorCell<A> {
             return self.run_job(state, Estimate { mode, ..estimate }, turn);
         }
         let _running = self.count(method);
-        if const { has_async(A::METHODS) } && method.is_async() {
+        if const { MethodKinds::of(A::METHODS).has_async } && method.is_async() {
             return self.begin_short(state);
         }
         let end = self.run_short(&mut state, method);
@@ -300,7 +299,7 @@ impl<A: DistributedActor> ActorCell<A> {
         let _away = self.step_aside_if_long(estimate);
         // The type of the future depends on the actor alone.
         let key = const { if let [first, ..] = A::METHODS { !first.info.hash() } else { 0 } };
-        if const { has_interleaving(A::METHODS) } && job.kind == JobKind::Shared {
+        if const { MethodKinds::of(A::METHODS).has_interleaving } && job.kind == JobKind::Shared {
             let bounds = (turn.handled, self.turn_length_max());
             return spare::poll_once(key, || self.clone().interleave(state, job.into(), turn.inline, bounds));
         }

@@ -11,22 +11,11 @@ use super::{
     running_job::{Interruption, JobEnd, RunningJob},
 };
 use crate::{
-    BoxFuture, CallScope, Context, DistributedActor, Entry, Measured,
+    BoxFuture, CallScope, Context, DistributedActor, Measured,
     future_set::{FutureSet, Reserved},
     lend::Lent,
     system::SharedWork,
 };
-
-/// Returns `true` if any of these methods interleaves. For other actors, the code in this file is not compiled.
-pub(super) const fn has_interleaving<A: DistributedActor>(mut methods: &[Entry<A>]) -> bool {
-    while let [first, rest @ ..] = methods {
-        if first.interleaves {
-            return true;
-        }
-        methods = rest;
-    }
-    false
-}
 
 /// Runs a job that may interleave, and all that may run beside it, until none is left. The output says what this means
 /// for the actor.

@@ -15,22 +15,11 @@ use super::{
     spare,
 };
 use crate::{
-    BoxFuture, Context, DistributedActor, Entry, MethodInfo, SystemError, catch_panic,
+    BoxFuture, Context, DistributedActor, MethodInfo, SystemError, catch_panic,
     future::now_or_never,
     surroundings::{Surroundings, within},
     system::{Envelope, Message, OneWay, Open},
 };
-
-/// Returns `true` if any of these methods is an `async fn`. For other actors, the code that begins one is not compiled.
-pub(super) const fn has_async<A: DistributedActor>(mut methods: &[Entry<A>]) -> bool {
-    while let [first, rest @ ..] = methods {
-        if first.info.is_async() {
-            return true;
-        }
-        methods = rest;
-    }
-    false
-}
 
 impl<A: DistributedActor> ActorCell<A> {
     /// Runs `state.first`, a message for a `fn`.
