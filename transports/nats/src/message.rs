@@ -91,6 +91,14 @@ mod tests {
     }
 
     #[test]
+    fn a_message_of_an_unknown_kind_is_none() {
+        for kind in [0, 8] {
+            let message = [kind, 0, 0, 0, 0, 0, 0, 0, 0];
+            assert_eq!(parse([&crc32fast::hash(&message).to_le_bytes()[..], &message].concat().into()), None);
+        }
+    }
+
+    #[test]
     fn messages_of_others_are_none() {
         for message in [&b""[..], b"12345678", b"\x00\0\0\0\0\0\0\0\0", b"{\"json\": true}"] {
             assert_eq!(parse(Bytes::from_static(message)), None);
