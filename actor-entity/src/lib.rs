@@ -24,6 +24,9 @@ mod reminders;
 mod results;
 mod row;
 mod store;
+#[cfg(any(feature = "etcd", feature = "postgres"))]
+#[allow(dead_code)]
+mod tls;
 
 #[cfg(feature = "etcd")]
 pub use self::etcd_store::EtcdStore;
