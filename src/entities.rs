@@ -3,5 +3,6 @@ pub use actor_entity::EtcdStore;
 #[cfg(feature = "postgres")]
 pub use actor_entity::PostgresStore;
 pub use actor_entity::{
-    Change, Claim, Claimed, Entities, EntityId, Epoch, FileStore, MemoryStore, Record, Saved, StateStore, StoreError,
+    Change, Claim, Claimed, DuePage, Entities, EntityId, Epoch, FileStore, MemoryStore, Record, Saved, StateStore,
+    StoreError,
 };

@@ -40,5 +40,5 @@ pub use self::{
     memory_store::MemoryStore,
     options::Entities,
     placement::Placement,
-    store::{Change, Claim, Claimed, EntityId, Epoch, Record, Saved, StateStore, StoreError},
+    store::{Change, Claim, Claimed, DuePage, EntityId, Epoch, Record, Saved, StateStore, StoreError},
 };

@@ -19,7 +19,8 @@ use sha2::{Digest, Sha256};
 /// batch. No id occurs twice in a batch.
 ///
 /// After an error, the outcome is unknown: the request may still arrive at the store later. The entity is then claimed
-/// again, which fences such a request.
+/// again, which fences such a request. A batch that has failed is sent again in halves, so a store may refuse a whole
+/// batch because of one row: only that row's entity sees the error.
 ///
 /// `actor_testkit::store_contract!` generates the tests that every store must pass.
 pub trait StateStore: Send + Sync + 'static {
@@ -48,11 +49,33 @@ pub trait StateStore: Send + Sync + 'static {
     /// If the store cannot be reached.
     fn due(&self, now: u64, limit: usize) -> BoxFuture<'_, Result<Vec<EntityId>, StoreError>>;
 
+    /// Returns a page of the entities of one kind whose reminders are due at `now`, the earliest first.
+    ///
+    /// The page has at most `limit` entities, and begins behind `after`, which is [`DuePage::next`] of the page before.
+    /// Implement this if the store may hold many reminders. The default calls [`due`](Self::due) and returns one long
+    /// page, of all kinds: the caller ignores those of other kinds.
+    ///
+    /// # Errors
+    /// If the store cannot be reached.
+    fn due_of_kind<'a>(
+        &'a self,
+        kind: &'a str,
+        now: u64,
+        after: Option<(u64, EntityId)>,
+        limit: usize,
+    ) -> BoxFuture<'a, Result<DuePage, StoreError>> {
+        let _ = (kind, after, limit);
+        Box::pin(async move { Ok(DuePage { ids: self.due(now, UNPAGED_MAX).await?, next: None }) })
+    }
+
     /// Returns `false` if only this process can open the store, so that the nodes of a cluster cannot share it.
     fn is_shared(&self) -> bool {
         true
     }
 }
+
+/// How many due entities are read from a store that has no pages.
+const UNPAGED_MAX: usize = 1 << 17;
 
 /// Identifies an entity: the kind of its type, and its key.
 #[derive(Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -121,6 +144,15 @@ pub enum Saved {
     Written,
     /// The entity has another epoch, and so another owner. Nothing was changed.
     Fenced,
+}
+
+/// Entities whose reminders are due: see [`StateStore::due_of_kind`].
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct DuePage {
+    /// The entities, the earliest first.
+    pub ids: Vec<EntityId>,
+    /// The time and the id of the last row that was read, if more may follow.
+    pub next: Option<(u64, EntityId)>,
 }
 
 /// An error of a store. Whether the request has had an effect is unknown.
@@ -200,6 +232,16 @@ impl<S: StateStore + ?Sized> StateStore for Arc<S> {
 
     fn due(&self, now: u64, limit: usize) -> BoxFuture<'_, Result<Vec<EntityId>, StoreError>> {
         (**self).due(now, limit)
+    }
+
+    fn due_of_kind<'a>(
+        &'a self,
+        kind: &'a str,
+        now: u64,
+        after: Option<(u64, EntityId)>,
+        limit: usize,
+    ) -> BoxFuture<'a, Result<DuePage, StoreError>> {
+        (**self).due_of_kind(kind, now, after, limit)
     }
 
     fn is_shared(&self) -> bool {

@@ -46,6 +46,7 @@ macro_rules! store_contract {
             each_row_of_a_batch_has_its_own_result
             one_claimer_wins_each_epoch
             reminders_are_found_in_the_order_of_their_time
+            pages_have_each_due_entity_of_a_kind_once
             keys_may_be_any_text
         }
     };
@@ -202,6 +203,33 @@ pub async fn reminders_are_found_in_the_order_of_their_time(store: Arc<dyn State
     assert_eq!(store.due(200, 10).await.unwrap(), std::slice::from_ref(&late));
     save(&*store, &late, late_epoch, record("", None)).await;
     assert_eq!(store.due(299, 10).await.unwrap(), []);
+}
+
+#[doc(hidden)]
+pub async fn pages_have_each_due_entity_of_a_kind_once(store: Arc<dyn StateStore>) {
+    // Several have the same time, and the name of one kind begins with the other's.
+    let time_of = |number: u64| 100 - number / 5;
+    for kind in ["page", "pages"] {
+        for number in 0..25 {
+            let id = EntityId::new(kind, &number.to_string());
+            let (epoch, _) = won(claim(&*store, A, &id, None).await);
+            save(&*store, &id, epoch, record("", Some(1))).await;
+            save(&*store, &id, epoch, record("", Some(time_of(number)))).await;
+        }
+    }
+    let (mut found, mut after) = (Vec::<u64>::new(), None);
+    for _ in 0..200 {
+        let page = store.due_of_kind("page", 99, after, 3).await.unwrap();
+        found.extend(page.ids.iter().filter(|id| id.kind() == "page").map(|id| id.key().parse::<u64>().unwrap()));
+        after = page.next;
+        if after.is_none() {
+            break;
+        }
+    }
+    assert_eq!(after, None, "the pages have no end");
+    assert!(found.is_sorted_by_key(|number| time_of(*number)), "{found:?}");
+    found.sort_unstable();
+    assert_eq!(found, (5..25).collect::<Vec<_>>());
 }
 
 #[doc(hidden)]
