@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use actor_core::NodeId;
+use actor_core::{NodeId, Postcard};
 use foca::{Header, Member, Message, State};
 use serde::{Deserialize, Serialize};
 
@@ -51,7 +51,7 @@ pub(crate) struct Full {
 impl SwimPacket {
     /// Shortens a packet that `foca` has written. Returns `None` if the data is not a packet.
     pub(crate) fn short(data: &[u8]) -> Option<Self> {
-        let (header, rest) = postcard::take_from_bytes::<Header<Identity>>(data).ok()?;
+        let (header, rest) = Postcard::take_own::<Header<Identity>>(data).ok()?;
         // A feed with all members is not needed, since members are compared at the same time. A node that hears of an
         // unknown member asks for it.
         let is_feed = header.message == Message::Feed;
@@ -60,7 +60,7 @@ impl SwimPacket {
         let count = if is_feed { 0 } else { u16::from_be_bytes(*count) };
         let mut updates = Vec::with_capacity(usize::from(count));
         for _ in 0..count {
-            let (member, after) = postcard::take_from_bytes::<Member<Identity>>(rest).ok()?;
+            let (member, after) = Postcard::take_own::<Member<Identity>>(rest).ok()?;
             rest = after;
             updates.push(Update { who: who(member.id()), incarnation: member.incarnation(), state: member.state() });
         }

@@ -1,8 +1,8 @@
 //! The messages between members: one byte for the kind, then the content.
 
-use actor_core::NodeId;
+use actor_core::{NodeId, Postcard};
 use bytes::Bytes;
-use serde::{Deserialize, Serialize};
+use serde::{Serialize, de::DeserializeOwned};
 
 use crate::{digest::Hashes, identity::Identity, registry, swim_packet::SwimPacket};
 
@@ -73,8 +73,8 @@ impl Message {
     }
 }
 
-fn decoded<'a, T: Deserialize<'a>>(payload: &'a Bytes) -> Option<T> {
-    postcard::from_bytes(payload.get(1..)?).ok()
+fn decoded<T: DeserializeOwned>(payload: &Bytes) -> Option<T> {
+    Postcard::read_own(payload.get(1..)?).ok()
 }
 
 fn encoded(kind: u8, content: &impl Serialize) -> Bytes {

@@ -506,7 +506,7 @@ mod tests {
         let variant = |position: usize| {
             let mut encoded = [0; 64];
             encoded[0] = position as u8;
-            postcard::take_from_bytes::<SystemError>(&encoded).ok().map(|(error, _)| error)
+            crate::Postcard::take_own::<SystemError>(&encoded).ok().map(|(error, _)| error)
         };
         for (position, (name, outcome)) in expected.into_iter().enumerate() {
             let error = variant(position).unwrap();

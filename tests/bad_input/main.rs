@@ -3,6 +3,7 @@
 
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test that cannot go on has failed")]
 
+mod operations;
 mod peer;
 #[path = "../support/mod.rs"]
 mod support;

@@ -7,7 +7,8 @@ use std::{
 };
 
 use actor_transport::protocol::{
-    Agreed, CallKey, Event, Handshake, HelloConfig, MethodKey, OutgoingCall, Progress, Reject, ReplyBody, Session,
+    Agreed, CallKey, Event, Handshake, HelloConfig, MethodKey, OutgoingCall, Progress, Reject, Reply, ReplyBody,
+    Session,
 };
 use bytes::{Bytes, BytesMut};
 use distributed_actor::{EncodeBuffer, Limits, MethodInfo, NodeId, SystemError};
@@ -118,6 +119,22 @@ impl Peer {
         let (key, bytes) = self.call(scene, method, body);
         self.stream.write_all(&bytes).await.unwrap();
         self.answer(key).await
+    }
+
+    /// Waits for a call of the node, and replies with these bytes. Returns when the node has closed the connection.
+    pub(crate) async fn reply_with(mut self, body: &[u8]) {
+        while self.stream.read_buf(&mut self.input).await.is_ok_and(|read| read > 0) {
+            self.session.receive(Instant::now(), &mut self.input).unwrap();
+            while let Some(event) = self.session.poll_event() {
+                if let Event::Call(key, _) = event {
+                    let mut buffer = EncodeBuffer::new();
+                    buffer.put_slice(body);
+                    self.session.reply(key, Reply::Value(buffer));
+                }
+            }
+            let bytes = self.transmit();
+            self.stream.write_all(&bytes).await.unwrap();
+        }
     }
 
     /// What the node's goodbye says.

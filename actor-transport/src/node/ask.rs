@@ -128,7 +128,7 @@ impl Link {
         };
         let bad = |why: String| SystemError::BadReply { method: operation.name().into(), why: why.into() };
         match reply? {
-            ReplyBody::Value(body) => postcard::from_bytes(&body).map_err(|error| bad(error.to_string())),
+            ReplyBody::Value(body) => Postcard::read_own(&body).map_err(|error| bad(error.to_string())),
             ReplyBody::Thrown(_) => Err(bad("it has no error of its own".into())),
         }
     }

@@ -190,9 +190,20 @@ impl NodeBuilder {
     /// [`SystemError::Unauthorized`], and its arguments are not decoded. The hook runs on the task that serves the
     /// peer, so it must not block. If it panics, the call is refused.
     ///
-    /// The node's own operations have names, too: `distributed_actor::Node::lookup`, `stop`, `watch`, `link` (which
-    /// also needs `stop` and `watch`), `register` (to name an actor that the peer starts here) and `gossip` (to take
-    /// part in the cluster).
+    /// The hook also decides about the node's own operations:
+    ///
+    /// | method | what the peer can do with it |
+    /// |---|---|
+    /// | `distributed_actor::Node::lookup` | find actors by name, and entities by key |
+    /// | `distributed_actor::Node::watch` | learn when an actor ends |
+    /// | `distributed_actor::Node::stop` | stop any actor |
+    /// | `distributed_actor::Node::link` | link its actors to those of this node; also needs `stop` and `watch` |
+    /// | `distributed_actor::Node::hold` | keep actors alive through references from a third node |
+    /// | `distributed_actor::Node::relay` | reach other nodes through this one |
+    /// | `distributed_actor::Node::register` | name an actor that it starts here |
+    /// | `distributed_actor::Node::gossip` | take part in the cluster |
+    /// | `distributed_actor::Node::snapshot` | list the actors, connections and latest failures of this node |
+    /// | `distributed_actor::Node::inspect` | see the calls, links and failures of one actor |
     ///
     /// List what you allow. A hook that only excludes an actor's methods still lets peers stop that actor.
     ///

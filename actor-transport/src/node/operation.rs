@@ -2,7 +2,7 @@
 
 use std::{fmt, sync::Arc};
 
-use actor_core::{__macro::MethodParts, ActorId, LinkSignal, MethodInfo, SystemError};
+use actor_core::{__macro::MethodParts, ActorId, LinkSignal, MethodInfo, Postcard, SystemError};
 use bytes::Bytes;
 
 use super::{Link, reply::NodeReply};
@@ -147,8 +147,8 @@ impl Link {
         if let Err(error) = self.may_ask(Operation::LookUp) {
             return reply.fail(error);
         }
-        let parsed = postcard::take_from_bytes::<String>(body).and_then(|(name, rest)| {
-            let methods: Vec<u64> = if rest.is_empty() { Vec::new() } else { postcard::from_bytes(rest)? };
+        let parsed = Postcard::take_own::<String>(body).and_then(|(name, rest)| {
+            let methods: Vec<u64> = if rest.is_empty() { Vec::new() } else { Postcard::read_own(rest)? };
             Ok((name, methods))
         });
         match parsed {
@@ -186,10 +186,10 @@ impl Link {
         }
         let bad = |error| operation.bad_arguments(&error);
         if operation == Operation::Inspect {
-            let id = postcard::from_bytes::<ActorId>(body).map_err(bad);
+            let id = Postcard::read_own::<ActorId>(body).map_err(bad);
             return reply.answer_with(id.and_then(|id| self.inner.details(&id)));
         }
-        match postcard::from_bytes::<SnapshotRequest>(body) {
+        match Postcard::read_own::<SnapshotRequest>(body) {
             // It may take milliseconds, in which the other calls of the peer are to go on.
             Ok(request) => {
                 let inner = self.inner.clone();
@@ -203,7 +203,7 @@ impl Link {
         if let Err(error) = self.may_ask(Operation::Stop) {
             return reply.fail(error);
         }
-        match postcard::from_bytes::<u64>(body) {
+        match Postcard::read_own::<u64>(body) {
             Ok(instance) => {
                 if let Some(actor) = self.inner.actors.open_to_peers(instance) {
                     actor.stop();
@@ -223,7 +223,7 @@ impl Link {
         if body.len() > LINK_LENGTH_MAX {
             return reply.fail(bad(&format_args!("it is longer than {LINK_LENGTH_MAX} bytes")));
         }
-        let (instance, from, signal) = match postcard::from_bytes::<(u64, ActorId, LinkSignal)>(body) {
+        let (instance, from, signal) = match Postcard::read_own::<(u64, ActorId, LinkSignal)>(body) {
             Ok(said) => said,
             Err(error) => return reply.fail(bad(&error)),
         };

@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use actor_core::{ActorId, EncodeBuffer, NodeId, SystemError, later};
+use actor_core::{ActorId, EncodeBuffer, NodeId, Postcard, SystemError, later};
 use bytes::Bytes;
 use serde::de::DeserializeOwned;
 
@@ -264,7 +264,7 @@ impl Link {
 }
 
 fn read<T: DeserializeOwned>(operation: Operation, body: &[u8]) -> Result<Vec<T>, SystemError> {
-    let values: Vec<T> = postcard::from_bytes(body).map_err(|error| operation.bad_arguments(&error))?;
+    let values: Vec<T> = Postcard::read_own(body).map_err(|error| operation.bad_arguments(&error))?;
     if values.len() > BATCH_MAX {
         return Err(operation.bad_arguments(&format_args!("more than {BATCH_MAX} actors")));
     }

@@ -8,7 +8,7 @@ use std::{
 
 use actor_core::{
     ActorId, AnyLocal, AnyRef, CallScope, CancelToken, ChainLink, DeadLetter, IncomingCall, MethodInfo, MethodTypes,
-    OnceId, SystemError, TraceParent, WeakAnyLocal,
+    OnceId, Postcard, SystemError, TraceParent, WeakAnyLocal,
 };
 use bytes::Bytes;
 use tokio::task::block_in_place;
@@ -452,7 +452,7 @@ fn chain(encoded: &[u8], link: &Link) -> Result<(Option<CallScope>, Option<OnceI
     if encoded.is_empty() {
         return Ok((link.caller().cloned(), None));
     }
-    let mut links: Vec<ChainLink> = postcard::from_bytes(encoded).map_err(|error| SystemError::BadArguments {
+    let mut links: Vec<ChainLink> = Postcard::read_own(encoded).map_err(|error| SystemError::BadArguments {
         method: "the chain of calls".into(),
         why: error.to_string().into(),
     })?;

@@ -8,8 +8,8 @@ use std::{
 };
 
 use actor_core::{
-    ActorId, ActorRef, ActorSystem, CallError, DistributedActor, InvocationEncoder, NodeId, RemoteCall, Spawn,
-    SpawnSystem, SystemError,
+    ActorId, ActorRef, ActorSystem, CallError, DistributedActor, InvocationEncoder, NodeId, Postcard, RemoteCall,
+    Spawn, SpawnSystem, SystemError,
 };
 
 use super::{
@@ -225,7 +225,7 @@ impl Drop for Starting {
         let node = Node::without_guard(self.inner.clone());
         self.inner.run(Box::pin(async move {
             if let Ok(ReplyBody::Value(body)) = poll_fn(|cx| reply.poll(cx)).await
-                && let Ok(id) = postcard::from_bytes::<ActorId>(&body)
+                && let Ok(id) = Postcard::read_own::<ActorId>(&body)
             {
                 node.remote_stop(&id);
             }

@@ -1,6 +1,6 @@
 //! System errors on the wire (`docs/protocol.md`, section 8): postcard, of bounded length.
 
-use actor_core::SystemError;
+use actor_core::{Postcard, SystemError};
 
 use super::{close::clip, frame::ERROR_LENGTH_MAX};
 
@@ -21,7 +21,7 @@ pub(crate) fn encode(error: &SystemError) -> Vec<u8> {
 
 /// Decodes an error. Returns `None` if the bytes are not exactly one error.
 pub(crate) fn decode(bytes: &[u8]) -> Option<SystemError> {
-    match postcard::take_from_bytes(bytes) {
+    match Postcard::take_own(bytes) {
         Ok((error, [])) => Some(error),
         _ => None,
     }

@@ -11,6 +11,7 @@ mod budget;
 mod deserializer;
 mod fault;
 mod limits;
+mod own;
 mod reader;
 mod serializer;
 #[cfg(test)]

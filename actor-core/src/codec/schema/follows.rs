@@ -78,7 +78,7 @@ impl<'de, T: DeserializeOwned> Deserialize<'de> for Follows<T> {
 
             /// In a message of another version.
             fn visit_bytes<E: Error>(self, schema: &[u8]) -> Result<Follows<T>, E> {
-                let (nodes, findings) = postcard::from_bytes(schema).map_err(E::custom)?;
+                let (nodes, findings) = crate::Postcard::read_own(schema).map_err(E::custom)?;
                 Ok(Follows { written: Some(Schema { nodes, findings }.into()), ..Follows::new() })
             }
 

@@ -10,7 +10,7 @@ use std::{
     task::{Context, Poll, Waker},
 };
 
-use actor_core::{EncodeBuffer, NodeId, RemoteCall, SystemError};
+use actor_core::{EncodeBuffer, NodeId, Postcard, RemoteCall, SystemError};
 use bytes::Bytes;
 use serde::{Serialize, de::DeserializeOwned};
 
@@ -56,7 +56,7 @@ impl Link {
     /// Relays a packet, or processes it if this node is the last on its route.
     pub(crate) fn relay(self: &Arc<Self>, body: &Bytes, reply: NodeReply) {
         let bad = |why: &str| Operation::Relay.bad_arguments(&why);
-        let (packet, rest) = match postcard::take_from_bytes::<Packet>(body) {
+        let (packet, rest) = match Postcard::take_own::<Packet>(body) {
             Ok((packet, rest)) => (packet, body.slice_ref(rest)),
             Err(error) => return reply.fail(bad(&error.to_string())),
         };
@@ -140,7 +140,7 @@ impl Link {
         rest: Bytes,
         reply: NodeReply,
     ) where
-        actor_core::Postcard: actor_core::Codec<R>,
+        Postcard: actor_core::Codec<R>,
     {
         match self.relayed.clone().try_acquire_owned().ok() {
             Some(place) => self.inner.send_in_order::<R>(next, packet, rest, move |answer| {

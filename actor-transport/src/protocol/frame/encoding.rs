@@ -1,6 +1,6 @@
 //! How frames are written and read.
 
-use actor_core::{ExitReason, NodeId, Terminated};
+use actor_core::{ExitReason, NodeId, Postcard, Terminated};
 
 use super::{
     ADDRESS_LENGTH_MAX, ADDRESSES_MAX, CHAIN_LENGTH_MAX, CallId, ChunkOf, ERROR_LENGTH_MAX, Frame, FrameError,
@@ -468,7 +468,7 @@ fn at_most<'a>(length_max: usize, bytes: &'a [u8], field: &'static str) -> Resul
 /// Reads the exit reason of an actor, which extends to the end of the frame.
 fn read_reason(reader: &mut Reader<'_>) -> Result<ExitReason, Malformed> {
     let bytes = at_most(ERROR_LENGTH_MAX, reader.rest(), "reason")?;
-    match postcard::from_bytes::<ExitReason>(bytes) {
+    match Postcard::read_own::<ExitReason>(bytes) {
         // Only the canonical encoding is valid, without trailing bytes.
         Ok(reason) if postcard::to_allocvec(&reason).is_ok_and(|again| again == bytes) => Ok(reason),
         _ => Err(Malformed("reason")),

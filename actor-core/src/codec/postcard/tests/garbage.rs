@@ -15,6 +15,7 @@ use super::{
 
 /// Checks that the value and the consumed length are the same as with the postcard crate, and that the value can be
 /// written and read back.
+#[allow(clippy::disallowed_methods, reason = "the crate is the reference")]
 fn check<T: Serialize + DeserializeOwned + PartialEq + Debug + 'static>(data: &[u8]) {
     let mut input = Bytes::copy_from_slice(data);
     let Ok(value) = decode_front::<T>(&mut input, &DecodeLimits::default()) else {

@@ -11,6 +11,7 @@ use proptest::prelude::*;
 use super::{zoo::zoo, *};
 
 #[track_caller]
+#[allow(clippy::disallowed_methods, reason = "the crate is the reference")]
 fn assert_same<T: Serialize + DeserializeOwned + PartialEq + Debug + 'static>(value: T) {
     let ours = encode(&value);
     let theirs = ::postcard::to_allocvec(&value).unwrap();

@@ -127,7 +127,7 @@ fn random_changes_to_schemas_and_bytes_do_no_harm() {
                 changed[at] = next(256) as u8;
             }
         }
-        let Ok(schema) = postcard::from_bytes::<Schema>(&schema) else { continue };
+        let Ok(schema) = crate::Postcard::read_own::<Schema>(&schema) else { continue };
         if schema.is_valid()
             && let Ok(compared) = compare(&schema, &reader, "")
         {

@@ -1,0 +1,64 @@
+//! The operations of a node itself: their replies, and their documentation.
+
+use std::collections::BTreeSet;
+
+use distributed_actor::{
+    Codec, EncodeBuffer, NodeId, Postcard, SystemError,
+    snapshot::{NodeSnapshot, SnapshotRequest},
+};
+
+use super::{Scene, peer::Peer};
+
+/// Returns an empty snapshot with supervisors that are nested this deeply.
+fn nested_snapshot(depth: usize) -> Vec<u8> {
+    let mut empty = EncodeBuffer::new();
+    Postcard::encode(&NodeSnapshot::default(), &mut empty).unwrap();
+    let empty = empty.into_bytes();
+    // The supervisors are the fifth list from the end.
+    let (before, after) = (&empty[..empty.len() - 5], &empty[empty.len() - 4..]);
+    // Two texts, one child with three texts, a number and a text, and its supervisor.
+    let level = [0, 0, 1, 0, 0, 0, 0, 0, 1];
+    [before, &[1], &level.repeat(depth), &[0, 0, 0], after].concat()
+}
+
+async fn snapshot_of_peer(scene: &Scene, number: u128, reply: Vec<u8>) -> Result<NodeSnapshot, SystemError> {
+    let mut peer = Peer::shake_hands(scene, number).await;
+    // Once this is answered, the node knows the peer.
+    peer.ask_node("distributed_actor::Node::holds", &[0]).await.unwrap();
+    let replying = tokio::spawn(async move { peer.reply_with(&reply).await });
+    let snapshot = scene.server.snapshot_of(NodeId::from_bits(number), &SnapshotRequest::new()).await;
+    replying.abort();
+    snapshot
+}
+
+#[tokio::test]
+async fn a_snapshot_that_is_nested_too_deeply_is_refused() {
+    let scene = Scene::begin().await;
+    let snapshot = snapshot_of_peer(&scene, 1, nested_snapshot(100)).await.unwrap();
+    let chain =
+        std::iter::successors(snapshot.supervisors.first(), |above| above.children.first()?.supervisor.as_ref());
+    assert_eq!(chain.count(), 101);
+
+    let error = snapshot_of_peer(&scene, 2, nested_snapshot(20_000)).await.unwrap_err();
+    assert!(matches!(&error, SystemError::BadReply { why, .. } if why.contains("nested")), "{error}");
+    scene.end().await;
+}
+
+/// Returns the operations that `text` names directly behind `before`.
+fn operations<'a>(text: &'a str, before: &str) -> BTreeSet<&'a str> {
+    let start = format!("{before}distributed_actor::Node::");
+    let name = |rest: &'a str| rest.split(|letter: char| !letter.is_ascii_lowercase() && letter != '_').next();
+    text.split(&start).skip(1).filter_map(name).collect()
+}
+
+#[test]
+fn the_documentation_lists_every_operation_that_needs_permission() {
+    let mut in_code = operations(include_str!("../../actor-transport/src/node/operation.rs"), "info(\"");
+    let security = include_str!("../../SECURITY.md");
+    for free in ["holds", "release"] {
+        assert!(in_code.remove(free) && security.contains(&format!("`{free}`")), "{free}");
+    }
+    assert!(in_code.contains("snapshot"));
+    assert_eq!(operations(security, "| `"), in_code);
+    assert_eq!(operations(include_str!("../../actor-transport/src/node/builder.rs"), "| `"), in_code);
+}
