@@ -16,6 +16,7 @@ use crate::{BoxFuture, SystemError};
 /// [`NotExecuted`](crate::Outcome::NotExecuted): the method itself has run.
 ///
 /// For calls with [`exactly_once`](crate::Call::exactly_once), the actor waits for the reply, because it has to store it.
+/// If the reply fails, an entity keeps the method's changes and stores the failure. The call is not repeated.
 #[must_use = "the caller gets a reply only if the method returns this"]
 pub struct Delegated<T>(pub(crate) ReplySource<T>);
 

@@ -15,13 +15,13 @@ use bytes::Bytes;
 
 use crate::{
     ActorSystem, Arguments, BoxFuture, Call, CallError, CallResult, Callable, Codec, CodecError, DecodeContext,
-    EncodeBuffer, FailureOf, InvocationDecoder, Local, Method, MethodTypes, Never, OnceId, OnceNumbers, OnceReply,
-    Outcome, Pauses, RemoteCall, Reply, RequirementOf, ResultHandler, Returned, SpawnSystem, SystemError,
-    SystemFailure, Target,
+    EncodeBuffer, FailureOf, InvocationDecoder, Local, Method, MethodTypes, Never, OnceId, OnceReply, Outcome, Pauses,
+    RemoteCall, Reply, RequirementOf, ResultHandler, Returned, SpawnSystem, SystemError, SystemFailure, Target,
     call::record,
     call_parts::{CallParts, Opened},
     clock::now,
     enqueue::EnqueueMode,
+    once::{self, OnceTicket},
     reply_cell::ReplyCell,
     result_to::Receiver,
     system::Job,
@@ -36,6 +36,9 @@ pub struct ExactlyOnce<'a, M: Method<A>, A: ?Sized + Callable> {
     running: Option<Repeating<'a, M, A>>,
 }
 
+/// How long a call that may have run is repeated. Entities keep results for twice as long.
+const REPEAT_TIME_MAX: Duration = Duration::from_secs(60 * 60);
+
 type Repeating<'a, M, A> = BoxFuture<'a, CallResult<M, A>>;
 
 impl<'a, M: Method<A>, A: ?Sized + Callable> Call<'a, M, A> {
@@ -44,6 +47,9 @@ impl<'a, M: Method<A>, A: ?Sized + Callable> Call<'a, M, A> {
     ///
     /// This is for entities: the call has a number, which an entity stores with its state, together with the result.
     /// For other actors, the call is repeated only if it was not executed.
+    ///
+    /// If the entity's store fails until the deadline, the call fails with [`SystemError::Storage`]. A call that may
+    /// have run is repeated for at most an hour, because an entity does not keep results forever.
     ///
     /// # Cancel safety
     /// If the future is dropped, the call is not sent again. It may have taken effect.
@@ -100,10 +106,11 @@ where
     let failed = |error: SystemError| CallError::System(error.into());
     let Some(args) = args else { return Err(failed(SystemError::Cancelled)) };
     let opened = options.open(system).map_err(failed)?;
-    let deadline = opened.deadline.unwrap_or_else(now);
-    let (pending, mut pauses) = (UnansweredCall::new(system), Pauses::OF_CALLS);
-    let mut may_have_run = false;
+    let mut deadline = opened.deadline.unwrap_or_else(now);
+    let (pending, mut pauses) = (UnansweredCall::new(system, target.id()), Pauses::OF_CALLS);
+    let (mut may_have_run, mut of_store) = (false, None);
     loop {
+        let begun = now();
         let result = match target.as_local() {
             Some(local) => {
                 let copied = copied::<M, A>(target, &args).map_err(CallError::System)?;
@@ -121,8 +128,20 @@ where
             result => return result,
         };
         may_have_run |= error.outcome() != Outcome::NotExecuted;
+        if may_have_run {
+            deadline = deadline.min(begun + REPEAT_TIME_MAX);
+        }
+        let known = (&error as &dyn Any).downcast_ref::<SystemError>();
+        if let Some(SystemError::Storage { actor, why, .. }) = known {
+            of_store = Some((actor.clone(), why.clone()));
+        }
         let is_harmless = !may_have_run || system.stores_results(target.id());
         let is_late = now() + pauses.peek() >= deadline;
+        let is_out_of_time = (is_late && is_transient(&error)) || matches!(known, Some(SystemError::Deadline { .. }));
+        if is_out_of_time && let Some((actor, why)) = of_store.take() {
+            let outcome = if may_have_run { Outcome::Unknown } else { Outcome::NotExecuted };
+            return Err(failed(SystemError::Storage { actor, why, outcome }));
+        }
         if !is_harmless || !is_transient(&error) || is_late {
             return Err(if !may_have_run || error.outcome() != Outcome::NotExecuted {
                 CallError::System(error)
@@ -150,8 +169,7 @@ where
 /// Returns `true` if another attempt may succeed.
 fn is_transient<F: SystemFailure>(error: &F) -> bool {
     match (error as &dyn Any).downcast_ref::<SystemError>() {
-        Some(SystemError::Overloaded { .. } | SystemError::Storage { .. }) => true,
-        Some(error) => error.may_have_moved(),
+        Some(error) => once::is_transient(error),
         None => error.outcome() == Outcome::NotExecuted,
     }
 }
@@ -209,27 +227,30 @@ fn bad_reply(method: &str, error: &CodecError) -> SystemError {
 /// A call without a result, which is over when this is dropped.
 struct UnansweredCall<S: ActorSystem> {
     system: S,
+    /// `None` if the system does not number its calls. Then each call is the first of its own caller.
+    ticket: Option<OnceTicket>,
     caller: u64,
-    number: u64,
 }
 
 impl<S: ActorSystem> UnansweredCall<S> {
-    fn new(system: &S) -> Self {
-        let mint = || system.mint_call_id();
-        let (caller, number) = system.once_numbers().map_or_else(|| (mint(), 1), |numbers| numbers.begin(mint));
-        Self { system: system.clone(), caller, number }
+    fn new(system: &S, target: &S::ActorId) -> Self {
+        let caller = system.mint_call_id();
+        let ticket = system.once_numbers().map(|numbers| numbers.begin(target, caller));
+        Self { system: system.clone(), ticket, caller }
     }
 
     fn id(&self) -> OnceId {
-        let oldest = self.system.once_numbers().and_then(OnceNumbers::oldest);
-        OnceId { caller: self.caller, number: self.number, oldest: oldest.unwrap_or(self.number) }
+        match self.system.once_numbers().zip(self.ticket) {
+            Some((numbers, ticket)) => numbers.id(ticket),
+            None => OnceId { caller: self.caller, number: 1, oldest: 1 },
+        }
     }
 }
 
 impl<S: ActorSystem> Drop for UnansweredCall<S> {
     fn drop(&mut self) {
-        if let Some(numbers) = self.system.once_numbers() {
-            numbers.end(self.number);
+        if let Some((numbers, ticket)) = self.system.once_numbers().zip(self.ticket) {
+            numbers.end(ticket);
         }
     }
 }

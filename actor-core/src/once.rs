@@ -1,8 +1,9 @@
 //! The ids and the replies of calls that are to take effect once.
 
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, HashMap},
     fmt,
+    hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash},
     sync::{Arc, Mutex, MutexGuard},
 };
 
@@ -13,9 +14,9 @@ use crate::{ChainLink, DecodeContext, MethodTypes, Outcome, SystemError, lock::l
 /// Identifies a call that is to take effect once.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct OnceId {
-    /// The caller's system, as a random number.
+    /// The caller, as a random number. One system may appear as several callers.
     pub caller: u64,
-    /// The call's number. Each caller counts from one.
+    /// The call's number. Each call of a caller has a higher one than those before.
     pub number: u64,
     /// The caller's oldest call that has no result yet. Results of earlier ones are no longer needed.
     pub oldest: u64,
@@ -40,39 +41,101 @@ impl OnceId {
 }
 
 /// Numbers the calls of one system that are to take effect once.
+///
+/// An actor keeps a caller's results back to its oldest pending call. So that one slow call does not hold up the results
+/// of others, a system appears as many callers: one or more lanes for each actor.
 #[derive(Debug, Default)]
 pub struct OnceNumbers(Mutex<Numbers>);
 
 #[derive(Debug, Default)]
 struct Numbers {
-    caller: u64,
+    /// Tells this system's lanes from those of others.
+    seed: u64,
     last: u64,
-    pending: BTreeSet<u64>,
+    /// The lanes of the actors that have pending calls, by the hash of their ids.
+    lanes: HashMap<u64, Vec<Lane>>,
 }
 
+#[derive(Debug, Default)]
+struct Lane {
+    begun: usize,
+    /// The numbers of the pending calls, each with the count of calls that began in this lane before it.
+    pending: BTreeMap<u64, usize>,
+}
+
+/// A call's place among the pending ones.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct OnceTicket {
+    target: u64,
+    lane: usize,
+    caller: u64,
+    number: u64,
+}
+
+/// How many results may wait for a lane's oldest call, beside two for each pending call.
+const OVERTAKERS_MAX: usize = 8;
+
 impl OnceNumbers {
-    /// Numbers a call that begins. Returns the number of its caller, which `mint` returns the first time, and its own.
-    pub(crate) fn begin(&self, mint: impl FnOnce() -> u64) -> (u64, u64) {
-        let mut numbers = lock(&self.0);
-        if numbers.caller == 0 {
-            numbers.caller = mint();
+    /// Numbers a call that begins. `unique` is a number that no other system has.
+    pub(crate) fn begin(&self, target: &impl Hash, unique: u64) -> OnceTicket {
+        let target = hash_of(target);
+        let Numbers { seed, last, lanes } = &mut *lock(&self.0);
+        if *seed == 0 {
+            *seed = unique;
         }
-        numbers.last += 1;
-        let number = numbers.last;
-        numbers.pending.insert(number);
-        (numbers.caller, number)
+        *last += 1;
+        let lanes = lanes.entry(target).or_default();
+        let lane = lanes.iter().position(Lane::has_room).unwrap_or_else(|| {
+            lanes.push(Lane::default());
+            lanes.len() - 1
+        });
+        let Lane { begun, pending } = &mut lanes[lane];
+        pending.insert(*last, *begun);
+        *begun += 1;
+        OnceTicket { target, lane, caller: hash_of(&(*seed, target, lane)), number: *last }
     }
 
-    /// Returns the number of the oldest call that has no result yet.
-    pub(crate) fn oldest(&self) -> Option<u64> {
-        lock(&self.0).pending.first().copied()
+    /// Returns the id for the next attempt of a call.
+    pub(crate) fn id(&self, OnceTicket { target, lane, caller, number }: OnceTicket) -> OnceId {
+        let numbers = lock(&self.0);
+        let oldest = numbers.lanes.get(&target).and_then(|lanes| lanes.get(lane)?.pending.keys().next());
+        OnceId { caller, number, oldest: oldest.copied().unwrap_or(number) }
     }
 
     /// Notes that a call is over.
-    pub(crate) fn end(&self, number: u64) {
-        lock(&self.0).pending.remove(&number);
+    pub(crate) fn end(&self, OnceTicket { target, lane, number, .. }: OnceTicket) {
+        let mut numbers = lock(&self.0);
+        let Some(lanes) = numbers.lanes.get_mut(&target) else { return };
+        if let Some(lane) = lanes.get_mut(lane) {
+            lane.pending.remove(&number);
+        }
+        while lanes.pop_if(|lane| lane.pending.is_empty()).is_some() {}
+        if lanes.is_empty() {
+            numbers.lanes.remove(&target);
+        }
     }
 }
+
+impl Lane {
+    /// Returns `false` if many calls have overtaken the oldest one.
+    fn has_room(&self) -> bool {
+        let Some(before_oldest) = self.pending.values().next() else { return true };
+        let overtakers = self.begun - before_oldest - self.pending.len();
+        overtakers < OVERTAKERS_MAX + 2 * self.pending.len()
+    }
+}
+
+fn hash_of(value: &impl Hash) -> u64 {
+    BuildHasherDefault::<DefaultHasher>::default().hash_one(value)
+}
+
+/// Returns `true` if a caller repeats a call that has failed like this.
+pub(crate) fn is_transient(error: &SystemError) -> bool {
+    matches!(error, SystemError::Overloaded { .. } | SystemError::Storage { .. }) || error.may_have_moved()
+}
+
+/// Stands in place of the hash of a structure, before the text of a stored failure.
+const FAILURE: &[u8; 8] = b"\xfffailure";
 
 /// The first byte of an encoded result: a value, or the method's own error.
 const VALUE: u8 = 0;
@@ -90,8 +153,8 @@ struct OnceState {
     has_begun: bool,
     /// `true` while the result must not be delivered.
     is_held: bool,
-    /// A byte that tells a value from an error, and the result.
-    result: Option<Bytes>,
+    /// A byte that tells a value from an error, and the result. Or why the method has run without a result.
+    result: Option<Result<Bytes, SystemError>>,
     /// The types of the method, once it is known.
     types: Option<MethodTypes>,
     /// `None` once the reply was delivered, or the caller has given up.
@@ -115,7 +178,7 @@ impl OnceReply {
         let mut result = Vec::with_capacity(encoded.len() + 1);
         result.push(if is_value { VALUE } else { ERROR });
         result.extend_from_slice(encoded);
-        self.set_result(result.into());
+        self.set_result(Ok(result.into()));
     }
 
     /// Splits a result that was recorded. Returns `true` for a value, and `false` for the method's own error.
@@ -127,22 +190,38 @@ impl OnceReply {
 
     /// Reports that the method did not run, or has no result. Does nothing if there is a result.
     pub fn fail(&self, error: SystemError) {
-        if self.result().is_none() {
-            ReplyReceiver::fail(self, error);
+        match error {
+            _ if self.result().is_some() => {}
+            SystemError::BadReply { .. } => self.record_failure(error),
+            _ => ReplyReceiver::fail(self, error),
         }
+    }
+
+    /// Records that the method has returned, but its result is lost. Its changes are saved, so it must not run again.
+    pub(crate) fn record_failure(&self, error: SystemError) {
+        let is_stored = self.lock().is_held;
+        self.set_result(Err(if is_stored && is_transient(&error) {
+            SystemError::Opaque { text: failure_in_words(&error).into() }
+        } else {
+            error
+        }));
     }
 
     pub(crate) fn id(&self) -> OnceId {
         self.id
     }
 
-    fn result(&self) -> Option<Bytes> {
+    fn result(&self) -> Option<Result<Bytes, SystemError>> {
         self.lock().result.clone()
     }
 
     /// Returns the result as it is stored: behind a hash of the structure in which it is written.
     pub(crate) fn to_stored(&self, context: &DecodeContext) -> Option<Bytes> {
-        Some([&self.structure(context)[..], &self.result()?].concat().into())
+        let stored = match self.result()? {
+            Ok(result) => [&self.structure(context)[..], &result].concat(),
+            Err(error) => [&FAILURE[..], failure_in_words(&error).as_bytes()].concat(),
+        };
+        Some(stored.into())
     }
 
     /// Repeats a stored result. Fails if another version of the program has stored it, and wrote it in another way: the
@@ -150,7 +229,9 @@ impl OnceReply {
     pub(crate) fn repeat(&self, mut stored: Bytes, method: &str, context: &DecodeContext) {
         let structure = self.structure(context);
         if stored.starts_with(&structure) {
-            self.set_result(stored.split_off(structure.len()));
+            self.set_result(Ok(stored.split_off(structure.len())));
+        } else if let Some(text) = stored.strip_prefix(FAILURE) {
+            self.set_result(Err(SystemError::Opaque { text: String::from_utf8_lossy(text).into() }));
         } else if stored.is_empty() {
             let why = "the call is over, and its result is no longer stored";
             self.fail(SystemError::BadReply { method: method.into(), why: why.into() });
@@ -166,7 +247,7 @@ impl OnceReply {
         types.map_or(0, |types| types.structure_of_results(context)).to_le_bytes()
     }
 
-    fn set_result(&self, result: Bytes) {
+    fn set_result(&self, result: Result<Bytes, SystemError>) {
         let mut state = self.lock();
         state.result = Some(result);
         if !state.is_held {
@@ -185,12 +266,20 @@ impl OnceReply {
         let (result, deliver) = (state.result.clone(), state.deliver.take());
         drop(state);
         if let (Some(result), Some(deliver)) = (result, deliver) {
-            deliver(Ok(result));
+            deliver(result);
         }
     }
 
     fn lock(&self) -> MutexGuard<'_, OnceState> {
         lock(&self.state)
+    }
+}
+
+fn failure_in_words(error: &SystemError) -> String {
+    match error {
+        // A panic's text is not for every peer.
+        SystemError::Panicked { .. } => "the call took effect, but its reply has panicked".into(),
+        error => format!("the call took effect, but its reply has failed: {error}"),
     }
 }
 
@@ -235,5 +324,26 @@ mod tests {
         assert_eq!(OnceId::take_from(&mut links), Some(id));
         assert_eq!(OnceId::take_from(&mut links), None);
         assert_eq!(links, [caller]);
+    }
+
+    #[test]
+    fn no_id_reports_a_pending_call_as_over_and_nothing_stays_behind() {
+        let (numbers, mut pending, mut random) = (OnceNumbers::default(), Vec::new(), 1_u64);
+        for _ in 0..3000 {
+            random = random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+            let luck = (random >> 33) as usize;
+            let ticket = numbers.begin(&(luck % 2), 7);
+            pending.push(ticket);
+            let id = numbers.id(ticket);
+            assert!(pending.iter().all(|other| other.caller != id.caller || other.number >= id.oldest));
+            // Most end at once, and some much later.
+            match luck / 2 % 40 {
+                0 => {}
+                1 => numbers.end(pending.remove(luck / 80 % pending.len())),
+                _ => numbers.end(pending.pop().unwrap()),
+            }
+        }
+        pending.into_iter().for_each(|ticket| numbers.end(ticket));
+        assert!(lock(&numbers.0).lanes.is_empty());
     }
 }

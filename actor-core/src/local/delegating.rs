@@ -3,7 +3,7 @@
 use std::{future::poll_fn, marker::PhantomData, pin::Pin, sync::Arc, task::Poll};
 
 use crate::{
-    BoxFuture, CallScope, Callable, CancelToken, Method, MethodInfo, Outcome, Reply, SystemError,
+    BoxFuture, CallScope, Callable, CancelToken, Method, MethodInfo, OnceReply, Outcome, Reply, SystemError,
     call_parts::CallParts,
     catch_panic,
     delegated::ReplySource,
@@ -18,8 +18,6 @@ use crate::{
 pub(super) struct Delegating<M, Args, To> {
     parts: Option<(Args, To)>,
     waiting: Option<DelegatedCall>,
-    /// `true` if the actor has to wait for the reply, because it stores it.
-    is_stored: bool,
     method: PhantomData<fn() -> M>,
 }
 
@@ -27,10 +25,10 @@ impl<M, Args, To> Delegating<M, Args, To> {
     pub(super) fn new(args: Args, result_to: To, method: &'static MethodInfo, call: Option<&CallParts>) -> Self {
         let answer = call.and_then(|call| call.answer.clone());
         let cancel = call.and_then(|call| call.cancel.clone());
+        let once = call.and_then(|call| call.once.clone());
         Self {
             parts: Some((args, result_to)),
-            waiting: Some(DelegatedCall { method, scope: None, answer, cancel, owes_reply: false }),
-            is_stored: call.is_some_and(|call| call.once.is_some()),
+            waiting: Some(DelegatedCall { method, scope: None, answer, once, cancel, owes_reply: false }),
             method: PhantomData,
         }
     }
@@ -41,7 +39,7 @@ impl<M: Method<A>, A: ?Sized + Callable> Work<A> for Delegating<M, M::Args, Resu
         let (Some((args, result_to)), Some(mut waiting)) = (self.parts.take(), self.waiting.take()) else {
             return Box::pin(std::future::ready(()));
         };
-        let is_stored = self.is_stored;
+        let is_stored = waiting.once.is_some();
         Box::pin(async move {
             let reply = match M::delegate(actor, context, args).await.0 {
                 ReplySource::Ready(reply) => return result_to.send(M::Reply::split(reply)),
@@ -75,6 +73,8 @@ struct DelegatedCall {
     scope: Option<CallScope>,
     /// `None` for a one-way message.
     answer: Option<Arc<dyn ReplyReceiver>>,
+    /// Set if the actor has to wait for the reply, because it stores it.
+    once: Option<Arc<OnceReply>>,
     /// Cancelled when the caller gives up.
     cancel: Option<CancelToken>,
     /// `true` once the method has returned without a reply. Until then, its job reports failures.
@@ -85,12 +85,16 @@ impl DelegatedCall {
     async fn finish<T>(mut self, mut reply: BoxFuture<'static, Result<T, SystemError>>, done: impl FnOnce(T)) {
         let result = self.wait(reply.as_mut()).await;
         drop_safely(reply);
-        match result {
-            Ok(reply) => {
+        match (result, self.once.take()) {
+            (Ok(reply), _) => {
                 self.owes_reply = false;
                 done(reply);
             }
-            Err(error) => self.fail(error),
+            (Err(error), Some(once)) => {
+                self.owes_reply = false;
+                once.record_failure(error);
+            }
+            (Err(error), None) => self.fail(error),
         }
     }
 
