@@ -9,7 +9,7 @@ use crate::{EntityId, Epoch, Record, record::Notes};
 /// A loaded entity. It ends when the entity is unloaded, or when a change could not be saved.
 pub(crate) struct Activation<S: ActorSystem> {
     pub(crate) id: EntityId,
-    pub(crate) epoch: Epoch,
+    epoch: Mutex<Epoch>,
     actor: WeakAnyLocal<S>,
     unsaved: Mutex<Unsaved>,
     notes: Mutex<Notes>,
@@ -38,7 +38,16 @@ impl<S: ActorSystem> Activation<S> {
     ) -> Arc<Self> {
         let unsaved =
             Unsaved { latest: loaded, has_changed: false, replies: Vec::new(), is_queued: false, is_lost: false };
-        Arc::new(Self { id, epoch, actor, unsaved: Mutex::new(unsaved), notes: Mutex::new(notes) })
+        Arc::new(Self { id, epoch: Mutex::new(epoch), actor, unsaved: Mutex::new(unsaved), notes: Mutex::new(notes) })
+    }
+
+    pub(crate) fn epoch(&self) -> Epoch {
+        *self.epoch.lock().unwrap_or_else(|poisoned| poisoned.into_inner())
+    }
+
+    /// Continues in an epoch that this node has claimed again.
+    pub(crate) fn renew(&self, epoch: Epoch) {
+        *self.epoch.lock().unwrap_or_else(|poisoned| poisoned.into_inner()) = epoch;
     }
 
     /// Returns what is saved with the state.

@@ -27,6 +27,14 @@ pub trait AnyHost<S: ActorSystem>: Send + Sync {
     /// Saves an entity and gives it up, if it is loaded.
     fn let_go(&self, key: &str) -> BoxFuture<'static, ()>;
 
+    /// Calls the reminders of entities that another node has found to be due. The result waits for the calls, for a while.
+    ///
+    /// If the other node `reads_for_all`, this one does not ask the store for some seconds.
+    fn call_reminders(&self, ids: Vec<EntityId>, reads_for_all: bool) -> BoxFuture<'static, ()> {
+        let _ = (ids, reads_for_all);
+        Box::pin(std::future::ready(()))
+    }
+
     /// Saves and unloads all entities, and loads no more.
     fn save_all(&self) -> BoxFuture<'_, ()>;
 

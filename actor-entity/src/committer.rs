@@ -1,24 +1,32 @@
 //! Sends what many entities want of a store in shared batches.
 
 use std::{
+    collections::VecDeque,
     mem,
+    ops::RangeInclusive,
     pin::pin,
     sync::{Arc, Mutex, MutexGuard},
     time::Duration,
 };
 
-use actor_core::{ActorSystem, BoxFuture, NodeId, Outcome};
+use actor_core::{ActorSystem, BoxFuture, HeldReply, NodeId, Outcome};
 use tokio::{
     sync::{Notify, oneshot},
     time::timeout,
 };
 
 use crate::{
-    Change, Claim, Claimed, EntityId, Epoch, Saved, StateStore, StoreError, activation::Activation, reminders::Alarm,
+    Change, Claim, Claimed, DuePage, EntityId, Epoch, Saved, StateStore, StoreError,
+    activation::Activation,
+    batches::{Batch, Batches, LENGTH_MAX},
+    reminders::Alarm,
 };
 
 /// Maximum number of entities in one batch.
 pub(crate) const BATCH_MAX: usize = 4096;
+/// The least and the greatest number of entities that are loaded at once. The length of their states is not known
+/// before, so the number begins low, and rises while they turn out to be short.
+const CLAIMS: RangeInclusive<usize> = 64..=1024;
 
 /// Collects requests while the store is busy with earlier ones. Runs a task only while there is something to do.
 pub(crate) struct Committer<S: ActorSystem> {
@@ -36,15 +44,25 @@ pub(crate) struct Committer<S: ActorSystem> {
 }
 
 struct Queue<S: ActorSystem> {
-    changed: Vec<Arc<Activation<S>>>,
+    changed: VecDeque<Arc<Activation<S>>>,
     released: Vec<((EntityId, Epoch), oneshot::Sender<()>)>,
-    claims: Vec<(Claim, oneshot::Sender<Result<Claimed, StoreError>>)>,
+    claims: VecDeque<Claiming>,
     is_running: bool,
+}
+
+type Claiming = (Claim, oneshot::Sender<Result<Claimed, StoreError>>);
+
+/// A change, and the replies that wait for it.
+struct Saving<S: ActorSystem> {
+    change: Change,
+    activation: Arc<Activation<S>>,
+    replies: Vec<HeldReply>,
 }
 
 impl<S: ActorSystem> Committer<S> {
     pub(crate) fn new(store: Option<Arc<dyn StateStore>>, owner: NodeId, system: S, timeout: Duration) -> Arc<Self> {
-        let queue = Queue { changed: Vec::new(), released: Vec::new(), claims: Vec::new(), is_running: false };
+        let queue =
+            Queue { changed: VecDeque::new(), released: Vec::new(), claims: VecDeque::new(), is_running: false };
         Arc::new(Self {
             store: Mutex::new(store),
             owner,
@@ -58,7 +76,7 @@ impl<S: ActorSystem> Committer<S> {
 
     /// Queues an activation with changes, or with replies that wait for earlier ones.
     pub(crate) fn save(self: &Arc<Self>, activation: Arc<Activation<S>>) {
-        self.add(|queue| queue.changed.push(activation));
+        self.add(|queue| queue.changed.push_back(activation));
     }
 
     /// Gives an entity up, after its changes are saved. The result completes when that is done.
@@ -71,7 +89,7 @@ impl<S: ActorSystem> Committer<S> {
     /// Claims an entity, after earlier changes of it are saved.
     pub(crate) async fn claim(self: &Arc<Self>, claim: Claim) -> Result<Claimed, StoreError> {
         let (sender, receiver) = oneshot::channel();
-        self.add(|queue| queue.claims.push((claim, sender)));
+        self.add(|queue| queue.claims.push_back((claim, sender)));
         receiver.await.unwrap_or_else(|_| Err(StoreError::new("the node is shutting down")))
     }
 
@@ -84,9 +102,16 @@ impl<S: ActorSystem> Committer<S> {
         &self.alarm
     }
 
-    /// Returns entities whose reminders are due.
-    pub(crate) async fn due(&self, now: u64, limit: usize) -> Result<Vec<EntityId>, StoreError> {
-        self.within_limit(|store| store.due(now, limit)).await
+    /// Returns a page of the entities whose reminders are due.
+    pub(crate) async fn due(
+        &self,
+        kind: &str,
+        now: u64,
+        after: Option<(u64, EntityId)>,
+        limit: usize,
+    ) -> Result<DuePage, StoreError> {
+        let kind = kind.to_owned();
+        self.within_limit(|store| Box::pin(async move { store.due_of_kind(&kind, now, after, limit).await })).await
     }
 
     /// Gives the store up. Later requests fail.
@@ -121,15 +146,14 @@ impl<S: ActorSystem> Committer<S> {
     }
 
     async fn save_all(&self, changed: Vec<Arc<Activation<S>>>) {
-        let mut changes = Vec::with_capacity(changed.len());
-        let mut waiting = Vec::with_capacity(changed.len());
+        let mut saving = Vec::with_capacity(changed.len());
         let mut unchanged = Vec::new();
         for activation in changed {
             let (record, replies) = activation.take();
             match record {
                 Some(record) => {
-                    changes.push(Change { id: activation.id.clone(), epoch: activation.epoch, record });
-                    waiting.push((activation, replies));
+                    let change = Change { id: activation.id.clone(), epoch: activation.epoch(), record };
+                    saving.push(Saving { change, activation, replies });
                 }
                 None => unchanged.push((activation, replies)),
             }
@@ -138,61 +162,108 @@ impl<S: ActorSystem> Committer<S> {
         for (activation, replies) in unchanged {
             activation.reply_unwritten(replies);
         }
-        if changes.is_empty() {
-            return;
-        }
-        let reminders: Vec<_> = changes.iter().filter_map(|change| change.record.remind_at).collect();
-        match self.within_limit(|store| store.save(changes)).await {
-            Ok(results) if results.len() == waiting.len() => {
-                self.alarm.set(&reminders);
-                for ((activation, replies), saved) in waiting.into_iter().zip(results) {
-                    match saved {
-                        Saved::Written => replies.into_iter().for_each(|reply| reply.finish(Ok(()))),
-                        Saved::Fenced => {
-                            activation.lose(replies, "another node has taken the entity over", Outcome::NotExecuted);
-                        }
+        let mut batches = Batches::new(saving, |row| row.change.record.bytes.len(), self.timeout);
+        while let Some((Batch { rows, was_sent }, given_up)) = batches.take() {
+            if let Some(error) = given_up {
+                lose_all(rows, &error, if was_sent { Outcome::Unknown } else { Outcome::NotExecuted });
+                continue;
+            }
+            let changes = rows.iter().map(|row| row.change.clone()).collect();
+            match one_each(self.within_limit(|store| store.save(changes)).await, rows.len()) {
+                Ok(results) => {
+                    let written = self.reply(rows, results, was_sent);
+                    if was_sent {
+                        self.renew(written).await;
                     }
+                    batches.succeeded();
+                }
+                Err(error) => lose_all(batches.failed(rows, &error), &error, Outcome::Unknown),
+            }
+        }
+    }
+
+    /// Sends the replies that have waited for a batch. Returns the rows that were written.
+    fn reply(&self, rows: Vec<Saving<S>>, results: Vec<Saved>, was_sent: bool) -> Vec<Saving<S>> {
+        let mut written = Vec::with_capacity(rows.len());
+        for (row, saved) in rows.into_iter().zip(results) {
+            match saved {
+                Saved::Written => written.push(row),
+                Saved::Fenced => {
+                    let outcome = if was_sent { Outcome::Unknown } else { Outcome::NotExecuted };
+                    row.activation.lose(row.replies, TAKEN_OVER, outcome);
                 }
             }
-            result => {
-                let why = match result {
-                    Ok(_) => "the store has not answered for each change".to_owned(),
-                    Err(error) => error.to_string(),
-                };
-                tracing::warn!(%why, "changes of {} entities could not be saved", waiting.len());
-                for (activation, replies) in waiting {
-                    activation.lose(replies, &why, Outcome::Unknown);
-                }
+        }
+        self.alarm.set(written.iter().map(|Saving { change, .. }| (&change.id, change.record.remind_at)));
+        for row in &mut written {
+            mem::take(&mut row.replies).into_iter().for_each(|reply| reply.finish(Ok(())));
+        }
+        written
+    }
+
+    /// Gives new epochs to entities whose change was sent twice. The failed request may still arrive at the store, and
+    /// must not overwrite a later change.
+    async fn renew(&self, written: Vec<Saving<S>>) {
+        if written.is_empty() {
+            return;
+        }
+        let claim = |Saving { change, .. }: &Saving<S>| Claim { id: change.id.clone(), replaces: Some(change.epoch) };
+        let results = match one_each(self.claim_now(written.iter().map(claim).collect()).await, written.len()) {
+            Ok(results) => results,
+            Err(error) => return lose_all(written, &error, Outcome::NotExecuted),
+        };
+        for (Saving { change, activation, replies }, claimed) in written.into_iter().zip(results) {
+            match claimed {
+                // Another node may have had the entity in between, and then the state may be another.
+                Claimed::Won { epoch, record } if record.as_ref() == Some(&change.record) => activation.renew(epoch),
+                _ => activation.lose(replies, TAKEN_OVER, Outcome::NotExecuted),
             }
         }
     }
 
     async fn release_all(&self, released: Vec<((EntityId, Epoch), oneshot::Sender<()>)>) {
-        if released.is_empty() {
-            return;
-        }
-        let (released, _senders): (Vec<_>, Vec<_>) = released.into_iter().unzip();
-        // If this fails, the next owner takes the entities over.
-        if let Err(error) = self.within_limit(|store| store.release(released)).await {
-            tracing::debug!(%error, "entities could not be released");
+        let (mut released, _senders): (Vec<_>, Vec<_>) = released.into_iter().unzip();
+        // An entity may be released twice. Only its latest epoch counts.
+        released.sort_unstable_by(|left, right| right.cmp(left));
+        released.dedup_by(|next, kept| next.0 == kept.0);
+        for some in released.chunks(BATCH_MAX) {
+            // If this fails, the next owner takes the entities over.
+            if let Err(error) = self.within_limit(|store| store.release(some.to_vec())).await {
+                return tracing::debug!(%error, "entities could not be released");
+            }
         }
     }
 
-    async fn claim_all(&self, claims: Vec<(Claim, oneshot::Sender<Result<Claimed, StoreError>>)>) {
-        if claims.is_empty() {
-            return;
+    /// Returns how many entities may be claimed next.
+    async fn claim_all(&self, claims: Vec<Claiming>) -> usize {
+        let (count, mut length) = (claims.len(), 0);
+        let mut batches = Batches::new(claims, |_| 0, self.timeout);
+        while let Some((Batch { rows, .. }, given_up)) = batches.take() {
+            let (failed, error) = match given_up {
+                Some(error) => (rows, error),
+                None => {
+                    let claims = rows.iter().map(|(claim, _)| claim.clone()).collect();
+                    match one_each(self.claim_now(claims).await, rows.len()) {
+                        Ok(results) => {
+                            batches.succeeded();
+                            for ((_, sender), claimed) in rows.into_iter().zip(results) {
+                                if let Claimed::Won { record: Some(record), .. } = &claimed {
+                                    length += record.bytes.len();
+                                }
+                                // The entity may have given up.
+                                let _ = sender.send(Ok(claimed));
+                            }
+                            continue;
+                        }
+                        Err(error) => (batches.failed(rows, &error), error),
+                    }
+                }
+            };
+            for (_, sender) in failed {
+                let _ = sender.send(Err(error.clone()));
+            }
         }
-        let (claims, senders): (Vec<_>, Vec<_>) = claims.into_iter().unzip();
-        let mut results = match self.claim_now(claims).await {
-            Ok(results) => results.into_iter().map(Ok).collect(),
-            Err(error) => vec![Err(error); senders.len()],
-        }
-        .into_iter();
-        for sender in senders {
-            let missing = || Err(StoreError::new("the store has not answered for each claim"));
-            // The entity may have given up.
-            let _ = sender.send(results.next().unwrap_or_else(missing));
-        }
+        (LENGTH_MAX / length.div_ceil(count.max(1)).max(1)).min(count * 4).clamp(*CLAIMS.start(), *CLAIMS.end())
     }
 
     async fn within_limit<T>(
@@ -211,6 +282,26 @@ impl<S: ActorSystem> Committer<S> {
     }
 }
 
+const TAKEN_OVER: &str = "another node has taken the entity over";
+
+fn one_each<T>(results: Result<Vec<T>, StoreError>, count: usize) -> Result<Vec<T>, StoreError> {
+    match results? {
+        results if results.len() == count => Ok(results),
+        _ => Err(StoreError::new("the store has not answered for each entity")),
+    }
+}
+
+fn lose_all<S: ActorSystem>(rows: Vec<Saving<S>>, error: &StoreError, outcome: Outcome) {
+    if rows.is_empty() {
+        return;
+    }
+    let why = error.to_string();
+    tracing::warn!(%why, "changes of {} entities could not be saved", rows.len());
+    for Saving { activation, replies, .. } in rows {
+        activation.lose(replies, &why, outcome);
+    }
+}
+
 /// Stands for the committer's task. If that is dropped before its end, all requests fail.
 struct Running<S: ActorSystem> {
     committer: Arc<Committer<S>>,
@@ -219,6 +310,7 @@ struct Running<S: ActorSystem> {
 
 async fn run<S: ActorSystem>(mut running: Running<S>) {
     let committer = running.committer.clone();
+    let mut claims_max = *CLAIMS.start();
     loop {
         let (batches, released, claims) = {
             let mut queue = committer.lock();
@@ -228,7 +320,7 @@ async fn run<S: ActorSystem>(mut running: Running<S>) {
                 running.is_over = true;
                 break;
             }
-            let claims = claims.drain(..claims.len().min(BATCH_MAX)).collect();
+            let claims = claims.drain(..claims.len().min(claims_max)).collect();
             (changed.len().div_ceil(BATCH_MAX), mem::take(released), claims)
         };
         // Releases and claims wait for the changes that were queued before them, but not for later ones.
@@ -240,7 +332,7 @@ async fn run<S: ActorSystem>(mut running: Running<S>) {
             committer.save_all(batch).await;
         }
         committer.release_all(released).await;
-        committer.claim_all(claims).await;
+        claims_max = committer.claim_all(claims).await;
     }
     committer.emptied.notify_waiters();
 }

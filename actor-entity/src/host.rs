@@ -360,6 +360,10 @@ where
         })
     }
 
+    fn call_reminders(&self, ids: Vec<EntityId>, reads_for_all: bool) -> BoxFuture<'static, ()> {
+        if A::HAS_ON_REMINDER { self.alarm().pass(ids, reads_for_all) } else { Box::pin(std::future::ready(())) }
+    }
+
     fn save_all(&self) -> BoxFuture<'_, ()> {
         Box::pin(self.unload_all())
     }
@@ -422,7 +426,7 @@ impl<A: DistributedActor> Entity<A> {
 
     /// Returns the number of this node's ownership, if the entity is loaded.
     fn epoch(&self) -> Option<Epoch> {
-        Some(self.lock().as_ref()?.activation.epoch)
+        Some(self.lock().as_ref()?.activation.epoch())
     }
 
     /// Called when a regular check has found the entity unused. Unloads it after several ones.
@@ -461,7 +465,7 @@ impl<A: DistributedActor> Entity<A> {
         drop(actor);
         self.host.until_unloaded(|| !self.is_loaded()).await;
         // The entity was released when it was unloaded. This waits until that is done.
-        let _ = self.host.committer().release(activation.id.clone(), activation.epoch).await;
+        let _ = self.host.committer().release(activation.id.clone(), activation.epoch()).await;
     }
 
     /// Removes the next reminder that is due and was not tried yet. Returns its name.
@@ -571,7 +575,7 @@ where
     fn unloaded(&self) {
         let loaded = self.lock().take();
         if let Some(Loaded { activation, actor }) = loaded {
-            drop(self.host.committer().release(activation.id.clone(), activation.epoch));
+            drop(self.host.committer().release(activation.id.clone(), activation.epoch()));
             self.host.was_unloaded();
             drop(actor);
         }

@@ -5,6 +5,7 @@
 
 mod activation;
 mod any_host;
+mod batches;
 mod committer;
 #[cfg(any(feature = "etcd", feature = "file"))]
 mod encoded;

@@ -15,4 +15,17 @@ pub trait Placement: Send + Sync + 'static {
     /// Asks the entity's owner to save it and to let it go. Returns `false` if the owner needs more time, and `true` if
     /// it has let go, or cannot be expected to.
     fn lets_go(&self, id: &EntityId, owner: NodeId) -> BoxFuture<'static, bool>;
+
+    /// Returns `true` if this node reads the due reminders of a kind for all nodes. By default, each reads its own.
+    fn reads_reminders(&self, kind: &str) -> bool {
+        let _ = kind;
+        true
+    }
+
+    /// Returns a request for each other node that hosts the kind. It passes those of `ids` that the node runs, even if
+    /// there are none, to [`AnyHost::call_reminders`](crate::AnyHost::call_reminders) there.
+    fn pass_reminders(&self, kind: &str, ids: &[EntityId]) -> Vec<BoxFuture<'static, ()>> {
+        let _ = (kind, ids);
+        Vec::new()
+    }
 }

@@ -1,25 +1,31 @@
 //! Calls the reminders of entities when they are due.
+//!
+//! One member of a cluster reads the due entities of a kind from the store, and passes each to the member that runs it.
+//! A member that does not hear from the reader takes its place.
 
 use std::{
-    collections::HashSet,
+    collections::{HashMap, hash_map::Entry},
     sync::{Arc, Mutex, Weak},
     time::Duration,
 };
 
 use actor_core::{ActorId, ActorSystem, DistributedActor, NodeId, Pauses, calendar_time};
 use serde::{Serialize, de::DeserializeOwned};
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::{
+    sync::mpsc,
+    time::{Instant, sleep, sleep_until, timeout},
+};
 
 use crate::{
     Entities, EntityId, Placement,
     host::{Host, lock},
-    reminders::{PAUSE, PERIOD, Tried, milliseconds},
+    reminders::{Awaited, PAUSE, PERIOD, Tried, milliseconds},
 };
 
-/// How many entities are looked for at once.
-const PAGE: usize = 1000;
-/// How many entities of other nodes are passed over at once.
-const OTHERS_MAX: usize = 100_000;
+/// How many due entities are read at once.
+const PAGE: usize = 8192;
+/// How many entities are called at once. The next ones wait for them, but only for `PERIOD`.
+const GROUP: usize = 1024;
 /// The first and the longest pause before a reminder is called again that has failed.
 const AGAIN: Pauses = Pauses::new(Duration::from_secs(1), Duration::from_secs(60));
 
@@ -32,76 +38,132 @@ where
     pub fn new(system: &A::System, node: NodeId, options: Entities<A>, placement: Arc<dyn Placement>) -> Arc<Self> {
         let host = Self::without_reminders(system, node, options, placement);
         if A::HAS_ON_REMINDER {
-            drop(host.system().execute(Box::pin(call_reminders(Arc::downgrade(&host)))));
+            let calls = ReminderCalls { host: Arc::downgrade(&host), called: Arc::default() };
+            drop(host.system().execute(Box::pin(calls.clone().follow_alarm())));
+            drop(host.system().execute(Box::pin(calls.look_regularly())));
         }
         host
     }
 }
 
-/// The entities whose reminders are being called.
-type Called = Arc<Mutex<HashSet<EntityId>>>;
+/// Calls the reminders of one type. Its tasks end when the host is closed.
+struct ReminderCalls<A: DistributedActor> {
+    host: Weak<Host<A>>,
+    /// The entities whose reminders are being called. `true` if another one has become due meanwhile.
+    called: Arc<Mutex<HashMap<EntityId, bool>>>,
+}
 
-/// Calls the reminders of the entities that this node runs, until the host is closed.
-pub(crate) async fn call_reminders<A>(host: Weak<Host<A>>)
+impl<A> ReminderCalls<A>
 where
     A: DistributedActor + Default + Serialize + DeserializeOwned,
     A::System: ActorSystem<ActorId = ActorId>,
 {
-    let called = Called::default();
-    // How many of those that were found last are not called by this node. They must not hide others.
-    let mut others = 0;
-    while let Some(open) = host.upgrade().filter(|host| !host.is_closed()) {
-        let limit = PAGE + others + lock(&called).len();
-        let due = open.committer().due(milliseconds(calendar_time()), limit).await.unwrap_or_else(|error| {
-            tracing::debug!(%error, "cannot look for reminders");
-            Vec::new()
-        });
-        let (is_full, mut new) = (due.len() == limit, 0);
-        others = due.len().min(OTHERS_MAX);
-        for id in due {
-            if id.kind() != open.kind() || !open.placement().is_here(&id) {
-                continue;
-            }
-            others = others.saturating_sub(1);
-            if lock(&called).insert(id.clone()) {
-                new += 1;
-                drop(open.system().execute(Box::pin(call(host.clone(), id, called.clone()))));
+    async fn follow_alarm(self) {
+        while let Some(alarm) = self.open().map(|host| host.alarm().clone()) {
+            let (ids, awaited) = alarm.rings().await;
+            let are_own = awaited.is_none() && !ids.is_empty();
+            self.begin(ids, awaited);
+            if are_own {
+                sleep(PAUSE).await;
             }
         }
-        let alarm = open.alarm().clone();
-        drop(open);
-        if is_full && new > 0 { sleep(PAUSE).await } else { alarm.rings().await }
+    }
+
+    async fn look_regularly(self) {
+        while self.open().is_some() {
+            let next = Instant::now() + PERIOD;
+            self.look().await;
+            sleep_until(next.max(Instant::now() + PAUSE)).await;
+        }
+    }
+
+    /// Reads each due entity once, and has its reminders called, unless another member does that.
+    async fn look(&self) -> Option<()> {
+        self.open().filter(|host| !host.alarm().is_served() || host.placement().reads_reminders(host.kind()))?;
+        let (now, mut after) = (milliseconds(calendar_time()), None);
+        loop {
+            let host = self.open()?;
+            let page = host.committer().due(host.kind(), now, after, PAGE).await;
+            let mut page = page.inspect_err(|error| tracing::debug!(%error, "cannot look for reminders")).ok()?;
+            page.ids.retain(|id| id.kind() == host.kind());
+            drop(host);
+            // An empty group tells the other members that this one reads.
+            for group in page.ids.chunks(GROUP).chain(page.ids.is_empty().then_some(&[][..])) {
+                self.call_group(group).await?;
+            }
+            after = Some(page.next?);
+        }
+    }
+
+    async fn call_group(&self, ids: &[EntityId]) -> Option<()> {
+        let (awaited, mut ended) = mpsc::channel(1);
+        self.begin(ids.to_vec(), Some(awaited.clone()));
+        let host = self.open()?;
+        for passing in host.placement().pass_reminders(host.kind(), ids) {
+            let awaited = awaited.clone();
+            drop(host.system().execute(Box::pin(async move {
+                passing.await;
+                drop(awaited);
+            })));
+        }
+        drop((host, awaited));
+        let _ = timeout(PERIOD, ended.recv()).await;
+        Some(())
+    }
+
+    /// Begins to call the reminders of those entities that this node runs.
+    fn begin(&self, ids: Vec<EntityId>, awaited: Option<Awaited>) {
+        let Some(host) = self.open() else { return };
+        for id in ids.into_iter().filter(|id| host.placement().is_here(id)) {
+            match lock(&self.called).entry(id.clone()) {
+                Entry::Vacant(entry) => entry.insert(false),
+                Entry::Occupied(mut entry) => {
+                    *entry.get_mut() |= awaited.is_none();
+                    continue;
+                }
+            };
+            drop(host.system().execute(Box::pin(self.clone().call(id, awaited.clone()))));
+        }
+    }
+
+    /// Calls the reminders of an entity that are due.
+    async fn call(self, id: EntityId, mut awaited: Option<Awaited>) {
+        let (tried, mut pauses) = (Tried::default(), AGAIN);
+        // When those that have failed are called again. Others are called in time.
+        let mut again_at = None;
+        while let Some(host) = self.open().filter(|host| host.placement().is_here(&id)) {
+            let count = lock(&tried).len();
+            let Some(result) = host.call_reminder(id.key(), &tried).await else { break };
+            drop((host, awaited.take()));
+            let has_tried_another = lock(&tried).len() > count;
+            if let Err(error) = &result {
+                tracing::warn!(%error, "a reminder of {id} has failed, and will be called again");
+                again_at.get_or_insert_with(|| Instant::now() + pauses.take());
+            }
+            if has_tried_another {
+                continue;
+            }
+            let Some(again) = again_at else { break };
+            // An error means that the entity cannot be loaded.
+            sleep_until(if result.is_err() { again } else { again.min(Instant::now() + PERIOD) }).await;
+            if Instant::now() >= again {
+                lock(&tried).clear();
+                again_at = None;
+            }
+        }
+        let has_more = lock(&self.called).remove(&id) == Some(true);
+        if has_more && let Some(host) = self.open() {
+            host.alarm().set_again(id);
+        }
+    }
+
+    fn open(&self) -> Option<Arc<Host<A>>> {
+        self.host.upgrade().filter(|host| !host.is_closed())
     }
 }
 
-/// Calls the reminders of an entity that are due.
-async fn call<A>(host: Weak<Host<A>>, id: EntityId, called: Called)
-where
-    A: DistributedActor + Default + Serialize + DeserializeOwned,
-    A::System: ActorSystem<ActorId = ActorId>,
-{
-    let (tried, mut pauses) = (Tried::default(), AGAIN);
-    // When those that have failed are called again. Others are called in time.
-    let mut again_at = None;
-    while let Some(open) = host.upgrade().filter(|host| !host.is_closed() && host.placement().is_here(&id)) {
-        let count = lock(&tried).len();
-        let Some(result) = open.call_reminder(id.key(), &tried).await else { break };
-        drop(open);
-        let has_tried_another = lock(&tried).len() > count;
-        if let Err(error) = &result {
-            tracing::warn!(%error, "a reminder of {id} has failed, and will be called again");
-            again_at.get_or_insert_with(|| Instant::now() + pauses.take());
-        }
-        if has_tried_another {
-            continue;
-        }
-        let Some(again) = again_at else { break };
-        // An error means that the entity cannot be loaded.
-        sleep_until(if result.is_err() { again } else { again.min(Instant::now() + PERIOD) }).await;
-        if Instant::now() >= again {
-            lock(&tried).clear();
-            again_at = None;
-        }
+impl<A: DistributedActor> Clone for ReminderCalls<A> {
+    fn clone(&self) -> Self {
+        Self { host: self.host.clone(), called: self.called.clone() }
     }
-    lock(&called).remove(&id);
 }

@@ -1,17 +1,19 @@
 //! The reminders of entities.
 
 use std::{
-    collections::{BTreeMap, BTreeSet, HashSet},
+    collections::{BTreeMap, BTreeSet, HashMap, HashSet},
     sync::{Arc, Mutex, MutexGuard},
     time::{Duration, SystemTime, UNIX_EPOCH},
 };
 
-use actor_core::calendar_time;
+use actor_core::{BoxFuture, calendar_time};
 use serde::{Deserialize, Serialize};
 use tokio::{
-    sync::Notify,
-    time::{Instant, sleep, timeout},
+    sync::{Notify, mpsc},
+    time::{Instant, timeout},
 };
+
+use crate::EntityId;
 
 /// Maximum number of reminders of one entity.
 const COUNT_MAX: usize = 1000;
@@ -60,59 +62,122 @@ pub(crate) fn milliseconds(time: SystemTime) -> u64 {
     u64::try_from(since.as_millis()).unwrap_or(u64::MAX).min(i64::MAX as u64)
 }
 
-/// How often a node looks for reminders that are due. One that is set for an earlier time is called in time all the same.
+/// How often the store is asked for reminders that are due. One that is set for an earlier time is called in time all the
+/// same.
 pub(crate) const PERIOD: Duration = Duration::from_secs(1);
 /// The shortest time between two looks.
 pub(crate) const PAUSE: Duration = Duration::from_millis(10);
+/// How long a member waits for the member that reads the reminders, before it reads them itself.
+const SILENCE_MAX: Duration = Duration::from_secs(3);
+/// How long a member that has just started waits for that member.
+const FIRST_SILENCE_MAX: Duration = Duration::from_millis(1500);
 
-/// The times at which a node looks for reminders that are due.
-#[derive(Default)]
+/// The entities whose reminders a node learns of without asking the store.
 pub(crate) struct Alarm {
-    /// The times of reminders that are due before the next regular look.
-    soon: Mutex<BTreeSet<u64>>,
-    has_earlier: Notify,
+    state: Mutex<AlarmState>,
+    has_changed: Notify,
+}
+
+struct AlarmState {
+    /// The reminders that this node has saved, and that are due before the next regular look.
+    soon: BTreeSet<(u64, EntityId)>,
+    /// The times in `soon`, by entity.
+    times: HashMap<EntityId, u64>,
+    again: Vec<EntityId>,
+    passed: Vec<(Vec<EntityId>, Awaited)>,
+    /// Until then, another member reads the reminders.
+    served_until: Instant,
+}
+
+/// Held for each entity of a group until its reminders were called once. No message is ever sent.
+pub(crate) type Awaited = mpsc::Sender<()>;
+
+impl Default for Alarm {
+    fn default() -> Self {
+        let served_until = Instant::now() + FIRST_SILENCE_MAX;
+        let state = AlarmState {
+            soon: BTreeSet::new(),
+            times: HashMap::new(),
+            again: Vec::new(),
+            passed: Vec::new(),
+            served_until,
+        };
+        Self { state: Mutex::new(state), has_changed: Notify::new() }
+    }
 }
 
 impl Alarm {
-    /// Called when entities with reminders for these times were saved.
-    pub(crate) fn set(&self, times: &[u64]) {
-        if times.is_empty() {
-            return;
-        }
+    /// Called when entities were saved, with the times of their next reminders.
+    pub(crate) fn set<'a>(&self, saved: impl Iterator<Item = (&'a EntityId, Option<u64>)>) {
         let next_look = milliseconds(calendar_time() + PERIOD);
-        let mut soon = self.lock();
-        let first = soon.first().copied();
-        soon.extend(times.iter().filter(|at| **at < next_look));
-        if soon.first() != first.as_ref() {
-            self.has_earlier.notify_one();
-        }
-    }
-
-    /// Waits for the next look.
-    pub(crate) async fn rings(&self) {
-        sleep(PAUSE).await;
-        let regular = Instant::now() + PERIOD;
-        loop {
-            let now = milliseconds(calendar_time());
-            let until_next = {
-                let mut soon = self.lock();
-                let next = soon.first().copied();
-                if next.is_some_and(|next| next <= now) {
-                    *soon = soon.split_off(&(now + 1));
-                    return;
-                }
-                next.map(|next| Duration::from_millis(next - now))
-            };
-            let until_regular = regular.saturating_duration_since(Instant::now());
-            let pause = until_next.map_or(until_regular, |next| next.min(until_regular));
-            if timeout(pause, self.has_earlier.notified()).await.is_err() && pause == until_regular {
-                return;
+        let AlarmState { soon, times, .. } = &mut *self.lock();
+        let first = soon.first().map(|(at, _)| *at);
+        for (id, at) in saved {
+            if !times.is_empty()
+                && let Some(before) = times.remove(id)
+            {
+                soon.remove(&(before, id.clone()));
+            }
+            if let Some(at) = at.filter(|at| *at < next_look) {
+                times.insert(id.clone(), at);
+                soon.insert((at, id.clone()));
             }
         }
+        if soon.first().map(|(at, _)| *at) != first {
+            self.has_changed.notify_one();
+        }
     }
 
-    fn lock(&self) -> MutexGuard<'_, BTreeSet<u64>> {
-        self.soon.lock().unwrap_or_else(|poisoned| poisoned.into_inner())
+    /// Has the reminders of an entity called again at once.
+    pub(crate) fn set_again(&self, id: EntityId) {
+        self.lock().again.push(id);
+        self.has_changed.notify_one();
+    }
+
+    /// Takes due entities from the member that reads the reminders. The result waits for their calls, for a while.
+    pub(crate) fn pass(&self, ids: Vec<EntityId>, is_served: bool) -> BoxFuture<'static, ()> {
+        let (awaited, mut ended) = mpsc::channel(1);
+        let mut state = self.lock();
+        if is_served {
+            state.served_until = Instant::now() + SILENCE_MAX;
+        }
+        state.passed.push((ids, awaited));
+        self.has_changed.notify_one();
+        Box::pin(async move {
+            let _ = timeout(PERIOD, ended.recv()).await;
+        })
+    }
+
+    /// Returns `true` if another member reads the reminders for this one.
+    pub(crate) fn is_served(&self) -> bool {
+        Instant::now() < self.lock().served_until
+    }
+
+    /// Waits for entities that are due. Returns none if it has waited for a while.
+    pub(crate) async fn rings(&self) -> (Vec<EntityId>, Option<Awaited>) {
+        let pause = {
+            let AlarmState { soon, times, again, passed, .. } = &mut *self.lock();
+            if let Some((ids, awaited)) = passed.pop() {
+                return (ids, Some(awaited));
+            }
+            let (now, mut due) = (milliseconds(calendar_time()), std::mem::take(again));
+            while soon.first().is_some_and(|(at, _)| *at <= now)
+                && let Some((_, id)) = soon.pop_first()
+            {
+                times.remove(&id);
+                due.push(id);
+            }
+            if !due.is_empty() {
+                return (due, None);
+            }
+            soon.first().map_or(PERIOD, |(at, _)| Duration::from_millis(at - now).min(PERIOD))
+        };
+        let _ = timeout(pause, self.has_changed.notified()).await;
+        (Vec::new(), None)
+    }
+
+    fn lock(&self) -> MutexGuard<'_, AlarmState> {
+        self.state.lock().unwrap_or_else(|poisoned| poisoned.into_inner())
     }
 }
 

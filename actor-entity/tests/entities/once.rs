@@ -3,12 +3,15 @@
 use std::time::Duration;
 
 use actor_testkit::Network;
-use distributed_actor::{ActorRef, CallError, MemoryStore, Outcome, distributed_actor};
+use distributed_actor::{
+    ActorRef, CallError, Context, Delegated, MemoryStore, Node, Outcome, SystemError, distributed_actor,
+};
 use serde::{Deserialize, Serialize};
 use tokio::time::sleep;
 
 use crate::{
     bank::{Account, anna, node},
+    batches::Picky,
     trouble::{Trouble, Troubled},
 };
 
@@ -47,6 +50,133 @@ async fn a_call_gives_up_at_its_deadline() {
     let begun = tokio::time::Instant::now();
     anna(&node).deposit(1).exactly_once().timeout(Duration::from_secs(3)).await.unwrap_err();
     assert!(begun.elapsed() <= Duration::from_secs(3));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_call_that_gives_up_reports_the_error_of_the_store() {
+    let (network, store) = (Network::seeded(1), Troubled::new());
+    let accounts = actor_entity::Entities::new(store.clone()).store_timeout(Duration::from_secs(2));
+    let server = network.node_with(|builder| builder.entities::<Account>(accounts)).await;
+    let client = network.node().await;
+    // With a slow store, the deadline passes during an attempt.
+    for (trouble, text) in [(Trouble::Fails, "the disk is full"), (Trouble::Slow(HOUR), "has not answered")] {
+        store.set(trouble);
+        for node in [&server, &client] {
+            let failed = anna(node).deposit(1).exactly_once().timeout(Duration::from_secs(5)).await.unwrap_err();
+            let CallError::System(SystemError::Storage { why, outcome: Outcome::Unknown, .. }) = &failed else {
+                panic!("{failed:?}")
+            };
+            assert!(why.contains(text), "{why}");
+            sleep(Duration::from_secs(5)).await;
+        }
+    }
+}
+
+const HOUR: Duration = Duration::from_secs(60 * 60);
+
+#[derive(Default, Serialize, Deserialize)]
+struct Till {
+    sales: u64,
+}
+
+/// A result that cannot be encoded.
+#[derive(Debug, Serialize, Deserialize)]
+enum Receipt {
+    Plain,
+    #[serde(skip_serializing)]
+    Torn,
+}
+
+#[distributed_actor]
+impl Till {
+    /// Fails as long as the accounts' store does.
+    #[distributed]
+    fn sell(&mut self, #[ctx] ctx: &Context<Self>) -> Delegated<u64> {
+        self.sales += 1;
+        Delegated::to(anna(ctx.system()).deposit(1))
+    }
+
+    #[distributed]
+    fn sell_and_panic(&mut self) -> Delegated<u64> {
+        self.sales += 1;
+        Delegated::new(async { panic!("expected by the test") })
+    }
+
+    #[distributed]
+    fn sell_and_print(&mut self) -> Receipt {
+        self.sales += 1;
+        Receipt::Torn
+    }
+
+    #[distributed]
+    fn sales(&self) -> u64 {
+        self.sales
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_method_whose_reply_fails_takes_effect_once() {
+    let (network, tills, accounts) = (Network::seeded(1), Troubled::new(), Troubled::new());
+    let server = network.node_with(|b| b.entities::<Till>(tills.clone()).entities::<Account>(accounts.clone())).await;
+    let client = network.node().await;
+    accounts.set(Trouble::Fails);
+    // If the store's answer is lost, the call is repeated and finds the stored failure.
+    for (key, trouble) in [Trouble::None, Trouble::FailsAfterwards].into_iter().enumerate() {
+        for node in [&server, &client] {
+            let till: ActorRef<Till> = Node::entity(node, format!("{key} {}", node.id()));
+            for method in 0..3 {
+                tills.set(trouble);
+                let call = async {
+                    match method {
+                        0 => till.sell().exactly_once().await.unwrap_err(),
+                        1 => till.sell_and_panic().exactly_once().await.unwrap_err(),
+                        _ => till.sell_and_print().exactly_once().await.unwrap_err(),
+                    }
+                };
+                let (failed, ()) = tokio::join!(call, async {
+                    sleep(Duration::from_secs(1)).await;
+                    tills.set(Trouble::None);
+                });
+                let failed = SystemError::from(failed);
+                assert_eq!(failed.outcome(), Outcome::Executed, "{failed}");
+                assert!(method != 0 || failed.to_string().contains("the disk is full"), "{failed}");
+                assert_eq!(till.sales().await, Ok(method + 1));
+            }
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_call_that_waits_does_not_make_others_store_more() {
+    for key in ["ben", "anna"] {
+        let store = Picky::default();
+        let node = node(store.clone()).await;
+        let (other, anna) = (node.entity::<Account>(key), anna(&node));
+        let mut waiting = other.deposit(1).exactly_once();
+        assert!(futures::poll!(&mut waiting).is_pending());
+        for _ in 0..500 {
+            anna.deposit(1).exactly_once().await.unwrap();
+        }
+        assert!(store.longest_batch() < 1000, "{} bytes", store.longest_batch());
+        assert_eq!(waiting.await, Ok(1));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_result_is_kept_while_many_later_calls_overtake_its_call() {
+    let store = Troubled::new();
+    let node = node(store.clone()).await;
+    let anna = anna(&node);
+    store.set(Trouble::FailsAfterwards);
+    let mut waiting = anna.deposit(1000).exactly_once();
+    assert!(futures::poll!(&mut waiting).is_pending());
+    sleep(Duration::from_millis(5)).await;
+    store.set(Trouble::None);
+    for _ in 0..100 {
+        anna.deposit(1).exactly_once().await.unwrap();
+    }
+    assert_eq!(waiting.await, Ok(1000));
+    assert_eq!(anna.balance().await, Ok(1100));
 }
 
 #[tokio::test(start_paused = true)]

@@ -7,12 +7,13 @@ use std::{
 
 use actor_testkit::Network;
 use distributed_actor::{
-    ActorRef, CallError, Context, FileStore, MemoryStore, Node, SystemError, distributed_actor, entities::StateStore,
+    ActorRef, CallError, Context, FileStore, MemoryStore, Node, NodeId, SystemError, distributed_actor,
+    entities::{Change, Claim, Claimed, EntityId, Record, StateStore},
 };
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
 
-use crate::shaky::Shaky;
+use crate::{batches::Picky, shaky::Shaky};
 
 /// Counts its reminders by name.
 #[derive(Default, Serialize, Deserialize)]
@@ -162,6 +163,52 @@ async fn reminders_are_in_the_files_of_a_file_store() {
     while second.entity::<Diary>("anna").count().await.unwrap() == 0 {
         assert!(Instant::now() < end, "the reminder was not called");
         sleep(Duration::from_millis(20)).await;
+    }
+}
+
+/// Stores diaries with a reminder for `at`, and as many entities of another kind that no node hosts.
+async fn plan_for_all(store: &Picky, count: usize, at: SystemTime) {
+    let node = node(store.clone()).await;
+    for key in 0..count {
+        node.entity::<Diary>(key.to_string()).plan_at("due".into(), at).await.unwrap();
+    }
+    node.shutdown().await;
+    for key in 0..count {
+        let id = EntityId::new("Other", &key.to_string());
+        let claimed = store.claim(NodeId::from_bits(1), vec![Claim { id: id.clone(), replaces: None }]).await.unwrap();
+        let Claimed::Won { epoch, .. } = claimed[0] else { panic!("{claimed:?}") };
+        let record = Record { bytes: "".into(), version: 1, remind_at: Some(1) };
+        store.save(vec![Change { id, epoch, record }]).await.unwrap();
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn each_due_row_is_read_once_however_many_members_and_types_there_are() {
+    const COUNT: usize = 1200;
+    let (network, store) = (Network::seeded(1), Picky::default());
+    plan_for_all(&store, COUNT, SystemTime::now() + SECOND * 30).await;
+    let mut nodes = Vec::new();
+    for _ in 0..4 {
+        nodes.push(network.node_with(|b| b.join(["sim://node0"]).entities::<Diary>(store.clone())).await);
+    }
+    sleep(SECOND * 33).await;
+    assert_eq!(store.due_of_kind("Diary", u64::MAX, None, 1).await.unwrap().ids, []);
+    assert_eq!(store.due_rows(), COUNT);
+    assert_eq!(nodes[0].entity::<Diary>("7").count().await, Ok(1));
+}
+
+#[tokio::test(start_paused = true)]
+async fn reminders_are_called_whichever_member_cannot_read_them() {
+    for blind in 0..2 {
+        let (network, store) = (Network::seeded(1), Picky::default());
+        plan_for_all(&store, 20, SystemTime::now() + SECOND * 20).await;
+        let mut nodes = Vec::new();
+        for member in 0..2 {
+            let store = if member == blind { store.without_reminders() } else { store.clone() };
+            nodes.push(network.node_with(|b| b.join(["sim://node0"]).entities::<Diary>(store)).await);
+        }
+        sleep(SECOND * 25).await;
+        assert_eq!(store.due_of_kind("Diary", u64::MAX, None, 1).await.unwrap().ids, [], "member {blind}");
     }
 }
 

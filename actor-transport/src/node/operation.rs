@@ -44,6 +44,9 @@ pub(super) enum Operation {
     Register,
     /// Takes part in the cluster.
     Gossip,
+    /// Calls the reminders of entities that are due.
+    #[cfg(feature = "entities")]
+    Remind,
 }
 
 static LOOK_UP: MethodInfo = info("distributed_actor::Node::lookup", "lookup");
@@ -58,6 +61,8 @@ static INSPECT: MethodInfo = info("distributed_actor::Node::inspect", "inspect")
 static WATCH: MethodInfo = info("distributed_actor::Node::watch", "watch");
 static REGISTER: MethodInfo = info("distributed_actor::Node::register", "register");
 static GOSSIP: MethodInfo = info("distributed_actor::Node::gossip", "gossip");
+#[cfg(feature = "entities")]
+static REMIND: MethodInfo = info("distributed_actor::Node::remind", "remind");
 
 impl Operation {
     /// Returns the operation that a peer calls by this name. The others are frames, or part of a constructor's call.
@@ -72,6 +77,8 @@ impl Operation {
             Self::Relay,
             Self::Snapshot,
             Self::Inspect,
+            #[cfg(feature = "entities")]
+            Self::Remind,
         ];
         called.into_iter().find(|operation| operation.name() == name)
     }
@@ -98,6 +105,8 @@ impl Operation {
             Self::Watch => &WATCH,
             Self::Register => &REGISTER,
             Self::Gossip => &GOSSIP,
+            #[cfg(feature = "entities")]
+            Self::Remind => &REMIND,
         }
     }
 }
@@ -136,6 +145,8 @@ impl Link {
             Operation::Relay => self.relay(body, reply),
             Operation::Release => reply.answer_with(self.release(body)),
             Operation::Snapshot | Operation::Inspect => self.look_inside(operation, body, reply),
+            #[cfg(feature = "entities")]
+            Operation::Remind => self.remind(body, reply),
             // These are frames of their own, or part of a constructor's call.
             Operation::Watch | Operation::Gossip | Operation::Register => {
                 reply.fail(SystemError::UnknownMethod { method: operation.name().into() });

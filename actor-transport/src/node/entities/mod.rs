@@ -2,6 +2,7 @@
 
 pub(super) mod names;
 pub(super) mod placement;
+mod reminders;
 mod route;
 pub(super) mod types;
 

@@ -78,6 +78,14 @@ impl Placement for Owners {
         let (inner, id) = (self.0.clone(), id.clone());
         Box::pin(async move { inner.lets_go(&id, owner).await })
     }
+
+    fn reads_reminders(&self, kind: &str) -> bool {
+        self.0.reads_reminders(kind)
+    }
+
+    fn pass_reminders(&self, kind: &str, ids: &[EntityId]) -> Vec<BoxFuture<'static, ()>> {
+        self.0.pass_reminders(kind, ids)
+    }
 }
 
 impl Inner {
