@@ -216,8 +216,6 @@ fn failed(error: rcgen::Error) -> CertificateError {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
-
     use rustls::{
         client::{WebPkiServerVerifier, danger::ServerCertVerifier},
         pki_types::{CertificateDer, ServerName, UnixTime, pem::PemObject},
@@ -231,7 +229,7 @@ mod tests {
 
     /// Returns `true` if nodes that trust `ca` accept this certificate.
     fn accepts(ca: &DevelopmentCa, issued: &IssuedCertificate) -> bool {
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = crate::crypto::provider();
         let roots = ca.trust().unwrap().roots;
         let verifier = WebPkiServerVerifier::builder_with_provider(roots, provider).build().unwrap();
         let certificate = CertificateDer::from_pem_slice(issued.pem().as_bytes()).unwrap();

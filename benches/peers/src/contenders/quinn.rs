@@ -1,5 +1,7 @@
 //! The floors of calls over QUIC: quinn with a stream for each call, and the hand-written multiplexer over one stream.
 
+#![allow(deprecated, reason = "the peer uses *ring*, as the QUIC transport does")]
+
 use std::{fs, net::SocketAddr, path::Path, sync::Arc};
 
 use bytes::Bytes;
