@@ -16,10 +16,12 @@ mod heap;
 mod invariants;
 pub mod loopback;
 mod network;
+mod own_process;
 mod poll_then_drop;
 mod proxy;
 mod raw_peer;
 mod scenario;
+mod seeds;
 #[cfg(feature = "stores")]
 pub mod stores;
 
@@ -37,10 +39,12 @@ pub use self::{
     },
     loopback::LoopbackSystem,
     network::{Held, Network, Probe, Received},
+    own_process::in_own_process,
     poll_then_drop::{at_every_poll, poll_then_drop},
     proxy::{Direction, TcpProxy},
     raw_peer::{RawFrame, RawPeer, RawPeerError},
     scenario::{BrokenScenario, Scenario, ScenarioReport},
+    seeds::seeds,
 };
 
 /// Used by the expansion of [`count_heap!`]. Not for direct use.

@@ -2,10 +2,11 @@
 
 use std::collections::VecDeque;
 
-use actor_testkit::{RawPeer, alone};
+use actor_testkit::RawPeer;
 use actor_transport::protocol::{CallId, ChunkOf, Frame, HelloConfig, Request};
 use distributed_actor::{ActorId, ActorRef, Limits, Node, NodeId, SystemError};
 
+use crate::isolated::isolated;
 use crate::{
     scene::{HANG, NUMBER, Scene, TEXT, Victim, method_info},
     support::{self, Worker},
@@ -50,7 +51,7 @@ async fn answer(peer: &mut RawPeer) -> (CallId, Option<SystemError>) {
 /// times. The session continues.
 #[test]
 fn ten_thousand_calls_of_what_is_not_there_get_their_own_errors() {
-    alone(async {
+    isolated(async {
         let scene = Scene::begin().await;
         let mut peer = scene.peer(1).await;
         let number = method_info("number");
@@ -105,7 +106,7 @@ fn ten_thousand_calls_of_what_is_not_there_get_their_own_errors() {
 /// A node that was paused finds both the call and its cancellation in its socket: a cancelled call does not run.
 #[test]
 fn a_call_that_arrives_with_its_cancellation_does_not_run() {
-    alone(async {
+    isolated(async {
         let scene = Scene::begin().await;
         let mut peer = scene.peer(1).await;
         for round in 0..200_u16 {
@@ -124,7 +125,7 @@ fn a_call_that_arrives_with_its_cancellation_does_not_run() {
 /// there are never more calls than were agreed.
 #[test]
 fn a_million_calls_that_are_cancelled_at_once_leave_nothing_behind() {
-    alone(async {
+    isolated(async {
         const PAIRS: usize = 1_000_000;
         let scene = Scene::begin().await;
         let mut peer = scene.peer(1).await;
@@ -167,7 +168,7 @@ fn a_million_calls_that_are_cancelled_at_once_leave_nothing_behind() {
 /// A peer that does not wait for the end of its cancelled calls violates the protocol.
 #[test]
 fn a_slot_whose_cancelled_call_has_not_ended_cannot_be_used_again() {
-    alone(async {
+    isolated(async {
         let scene = Scene::begin().await;
         let mut peer = scene.peer(1).await;
         let mut bytes = Vec::new();
@@ -186,7 +187,7 @@ fn a_slot_whose_cancelled_call_has_not_ended_cannot_be_used_again() {
 /// Unknown names of actors, methods and nodes: none of them stays in memory.
 #[test]
 fn two_hundred_and_fifty_six_bogus_names_leave_nothing_behind() {
-    alone(async {
+    isolated(async {
         let scene = Scene::begin().await;
         for round in 0..20 {
             let mut peer = scene.peer(1 + round).await;
@@ -234,7 +235,7 @@ fn two_hundred_and_fifty_six_bogus_names_leave_nothing_behind() {
 /// A peer introduces nodes without end: a few thousand are remembered, and nodes known before are not forgotten.
 #[test]
 fn a_flood_of_introductions_does_not_evict_known_nodes() {
-    alone(async {
+    isolated(async {
         let scene = Scene::begin().await;
         let friend = Node::builder().listen("tcp://127.0.0.1:0").start().await.unwrap();
         let worker = friend.spawn(Worker::default());
@@ -272,7 +273,7 @@ fn a_flood_of_introductions_does_not_evict_known_nodes() {
 /// Bytes that begin like a session and continue at random.
 #[test]
 fn random_bytes_after_the_handshake_end_their_own_connection() {
-    alone(async {
+    isolated(async {
         let scene = Scene::begin().await;
         let mut random = 0x9e37_79b9_7f4a_7c15_u64;
         for number in 0..200 {
@@ -301,7 +302,7 @@ fn random_bytes_after_the_handshake_end_their_own_connection() {
 /// Frames that a peer sent before it violated the protocol count, even if both arrive in one read.
 #[test]
 fn replies_that_come_together_with_bytes_that_are_no_frame_reach_their_callers() {
-    alone(async {
+    isolated(async {
         let scene = Scene::begin().await;
         for (round, callers) in [(0, 1_usize), (1, 3)] {
             let number = 100 + round;
@@ -351,7 +352,7 @@ async fn peer_with_other_types(scene: &Scene, node: u128) -> RawPeer {
 /// The peer fills each read with the chunks of a call that was refused, and adds one short call.
 #[test]
 fn calls_that_wait_for_types_do_not_keep_their_read_buffers() {
-    alone(async {
+    isolated(async {
         let scene = Scene::begin().await;
         let mut peer = peer_with_other_types(&scene, 1).await;
         let (id, chunk) = (CallId { slot: 1, generation: 0 }, vec![0; Limits::default().chunk_length_max as usize]);
@@ -374,7 +375,7 @@ fn calls_that_wait_for_types_do_not_keep_their_read_buffers() {
 /// A node asks a peer for its types if they differ from its own. Until the peer answers, only the peer itself waits.
 #[test]
 fn peers_that_withhold_or_invent_their_types_harm_only_themselves() {
-    alone(async {
+    isolated(async {
         let scene = Scene::begin().await;
         let mut silent = Vec::new();
         for node in 1..=8 {

@@ -2,8 +2,10 @@
 
 use std::time::Duration;
 
-use actor_testkit::{Direction, Invariants, Ledger, TcpProxy, alone};
+use actor_testkit::{Direction, Invariants, Ledger, TcpProxy};
 use distributed_actor::{ActorRef, CallError, Limits, Node, SystemError, distributed_actor};
+
+use crate::isolated::isolated;
 
 const TIME: Duration = Duration::from_secs(3);
 const HEAP_SLACK: usize = 512 * 1024;
@@ -50,7 +52,7 @@ async fn call(invariants: &Invariants, clerk: &ActorRef<Clerk>, server: &Node, p
 /// Cuts at each byte of the handshakes and of three calls, in either direction.
 #[test]
 fn a_connection_that_is_cut_at_any_byte_leaves_its_callers_with_the_truth() {
-    alone(async {
+    isolated(async {
         let invariants = Invariants::begin();
         let (server, clerk, proxy) = office(&invariants, Limits::default()).await;
         assert_eq!(call(&invariants, &clerk, &server, &proxy, "no cut").await, 3);
@@ -78,7 +80,7 @@ fn a_connection_that_is_cut_at_any_byte_leaves_its_callers_with_the_truth() {
 /// A direction that stalls and recovers in time only causes a delay. One that loses data costs the connection.
 #[test]
 fn a_stalled_connection_goes_on_and_one_that_loses_bytes_is_given_up() {
-    alone(async {
+    isolated(async {
         let invariants = Invariants::begin();
         let mut limits = Limits::default();
         limits.ping_interval = Duration::from_millis(200);

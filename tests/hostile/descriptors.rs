@@ -7,10 +7,11 @@ use std::{
     time::{Duration, Instant},
 };
 
-use actor_testkit::{LogLines, alone};
+use actor_testkit::LogLines;
 use distributed_actor::{ActorRef, Limits, Node};
 use tokio::net::TcpStream;
 
+use crate::isolated::isolated;
 use crate::support::{self, Worker};
 
 /// Set in the process that runs out of descriptors.
@@ -70,8 +71,9 @@ impl Starved {
 /// Accepting pauses instead of spinning, and connected peers do not notice. Once there are descriptors again, new peers
 /// get in within a second.
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 fn a_process_out_of_descriptors_does_not_spin_and_recovers_within_a_second() {
-    alone(async {
+    isolated(async {
         let mut process = Command::new("sh")
             .args(["-c", &format!("ulimit -n {DESCRIPTORS}; exec \"$0\" \"$@\"")])
             .arg(env::current_exe().unwrap())

@@ -1,18 +1,25 @@
 //! Attacks on a node by hostile peers over TCP. The node holds its limits, its other peers do not notice, and nothing
-//! stays behind. `tests/bad_input` has the single malformed inputs.
+//! stays behind. `bad_input` has the single malformed inputs.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test that cannot go on has failed")]
 
+#[path = "../support/isolated.rs"]
+mod isolated;
+#[path = "../support/mod.rs"]
+mod support;
+
+mod bad_input;
 mod calls;
 mod cuts;
 mod descriptors;
+mod heap;
 mod memory;
 mod programs;
 mod scene;
+mod siege;
+mod soak;
 mod strangers;
 mod streams;
-#[path = "../support/mod.rs"]
-mod support;
 mod unread;
 mod watches;
 

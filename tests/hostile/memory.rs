@@ -6,13 +6,15 @@ use crate::support;
 
 use std::{sync::Arc, time::Duration};
 
-use actor_testkit::{Heap, Network, RawPeer, alone_in_virtual_time};
+use actor_testkit::{Heap, Network, RawPeer};
 use actor_transport::protocol::{CallId, Frame, HelloConfig, Request};
 use distributed_actor::{
     ActorRef, CallError, Limits, MemoryTransport, MethodInfo, Node, NodeId, SystemError, distributed_actor,
 };
 use support::{Worker, system, until_in_time};
 use tokio::{sync::Semaphore, task::JoinSet};
+
+use crate::isolated::isolated_in_virtual_time;
 
 const MIB: usize = 1 << 20;
 
@@ -31,7 +33,7 @@ impl Holder {
 /// Forty peers announce two messages of 4 MiB each, and send 16 KiB of them.
 #[test]
 fn announced_but_unsent_messages_do_not_block_other_peers() {
-    alone_in_virtual_time(async {
+    isolated_in_virtual_time(async {
         let memory = MemoryTransport::new();
         let server = Node::builder().transport(memory.clone()).listen("mem://server").start().await.unwrap();
         let worker = server.spawn(Worker::default());
@@ -58,7 +60,7 @@ fn announced_but_unsent_messages_do_not_block_other_peers() {
 /// A MiB of small numbers takes eight in memory.
 #[test]
 fn decoded_arguments_of_all_peers_together_are_bounded() {
-    alone_in_virtual_time(async {
+    isolated_in_virtual_time(async {
         const LIMIT: usize = 64 * MIB;
         let network = Network::seeded(1);
         let mut limits = Limits::default();
@@ -104,7 +106,7 @@ fn decoded_arguments_of_all_peers_together_are_bounded() {
 /// Messages that wait for a busy actor count as memory, whether or not their sender is still connected.
 #[test]
 fn queued_casts_count_as_memory_after_their_sender_disconnects() {
-    alone_in_virtual_time(async {
+    isolated_in_virtual_time(async {
         let network = Network::seeded(1);
         let mut limits = Limits::default();
         limits.inbound_bytes_per_node_max = 16 * MIB as u64;
@@ -139,7 +141,7 @@ fn queued_casts_count_as_memory_after_their_sender_disconnects() {
 /// 30 bytes ask for a MiB, and the peers do not read it.
 #[test]
 fn replies_that_peers_do_not_read_are_bounded_for_the_node() {
-    alone_in_virtual_time(async {
+    isolated_in_virtual_time(async {
         const LIMIT: usize = 64 * MIB;
         let memory = MemoryTransport::new();
         let mut limits = Limits::default();

@@ -5,10 +5,10 @@ use std::{
     time::{Duration, Instant},
 };
 
-use actor_testkit::alone;
 use distributed_actor::{ActorRef, Limits, Node, SystemError, distributed_actor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
+use crate::isolated::isolated;
 use crate::{
     scene::{BLOCK, NUMBER, Scene, varint},
     support::{self, Worker, system},
@@ -83,7 +83,7 @@ impl Explosive {
 /// Panics wherever user code runs, many times each: the affected call fails, and no other call notices.
 #[test]
 fn panics_in_methods_drop_serialize_and_deserialize_stay_with_their_call() {
-    alone(async {
+    isolated(async {
         const ROUNDS: usize = 30;
         let mut scene = Scene::begin().await;
         let client = Node::builder().start().await.unwrap();
@@ -131,7 +131,7 @@ fn panics_in_methods_drop_serialize_and_deserialize_stay_with_their_call() {
 /// A method that blocks its thread: the node's other actors, its pings and its answers to pings go on.
 #[test]
 fn a_method_that_blocks_its_thread_does_not_delay_other_actors() {
-    alone(async {
+    isolated(async {
         let mut limits = Limits::default();
         limits.ping_interval = Duration::from_millis(100);
         limits.silence_max = Duration::from_millis(500);

@@ -2,11 +2,11 @@
 
 use std::time::{Duration, Instant};
 
-use actor_testkit::alone;
 use actor_transport::protocol::{Frame, Handshake, HelloConfig};
 use distributed_actor::{ActorRef, Limits, Node, NodeId};
 use tokio::{io::AsyncWriteExt, net::TcpStream};
 
+use crate::isolated::isolated;
 use crate::{
     scene::{NUMBER, Scene},
     support::{self, Worker},
@@ -20,7 +20,7 @@ fn hello(number: u128) -> Vec<u8> {
 /// No other frame is processed before the handshake is complete.
 #[test]
 fn frames_before_the_handshake_is_over_are_not_looked_at() {
-    alone(async {
+    isolated(async {
         let scene = Scene::begin().await;
         let call = scene.call(0, 0, NUMBER, &[1]);
         let goodbye = Frame::Goodbye { code: 0, text: "" };
@@ -47,8 +47,9 @@ fn frames_before_the_handshake_is_over_are_not_looked_at() {
 
 /// Peers that connect and reset the connection at once do not delay others.
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs more loopback addresses than 127.0.0.1")]
 fn connections_that_are_reset_immediately_do_not_delay_other_peers() {
-    alone(async {
+    isolated(async {
         let scene = Scene::begin().await;
         for _ in 0..300 {
             let stream = scene.connect_from(2).await.unwrap();
@@ -70,8 +71,9 @@ fn connections_that_are_reset_immediately_do_not_delay_other_peers() {
 /// Connections above the limit for one address are refused at once, so that silent ones from one address cannot take
 /// all handshake slots.
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs more loopback addresses than 127.0.0.1")]
 fn silent_connections_of_one_address_do_not_keep_other_addresses_out() {
-    alone(async {
+    isolated(async {
         let scene = Scene::begin().await;
         let mut silent = Vec::new();
         for _ in 0..600 {
@@ -91,8 +93,9 @@ fn silent_connections_of_one_address_do_not_keep_other_addresses_out() {
 
 /// 20,000 connections from 250 addresses, up to 320 at a time: others get in afterwards, and none is left.
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs more loopback addresses than 127.0.0.1")]
 fn twenty_thousand_connections_leave_nothing_behind() {
-    alone(async {
+    isolated(async {
         let mut limits = Limits::default();
         // Each has two sockets in this process, and a process may have 1,024 by default.
         limits.connections_per_listener_max = 300;
@@ -122,7 +125,7 @@ fn twenty_thousand_connections_leave_nothing_behind() {
 /// A client is forgotten with its connection if this node holds no reference to it.
 #[test]
 fn clients_that_came_and_went_are_not_remembered() {
-    alone(async {
+    isolated(async {
         let scene = Scene::begin().await;
         for _ in 0..200 {
             let client = Node::builder().start().await.unwrap();

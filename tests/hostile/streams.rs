@@ -1,10 +1,11 @@
 //! Peers that send streams against the rules, or without an end.
 
-use actor_testkit::{RawPeer, alone};
+use actor_testkit::RawPeer;
 use actor_transport::protocol::Frame;
 use distributed_actor::Limits;
 use tokio::time::timeout;
 
+use crate::isolated::isolated;
 use crate::{
     scene::{SUM, Scene},
     support,
@@ -43,7 +44,7 @@ async fn is_answered(peer: &mut RawPeer) -> bool {
 /// More items, more bytes, or a longer item than the node has room for.
 #[test]
 fn streams_beyond_their_limits_end_the_connection_of_their_peer_alone() {
-    alone(async {
+    isolated(async {
         let scene = Scene::begin().await;
         let payload = [1; 16 * 1024];
         let too_long =
@@ -66,7 +67,7 @@ fn streams_beyond_their_limits_end_the_connection_of_their_peer_alone() {
 /// Thousands of streams, each with as many items as it has credit for, which no method reads.
 #[test]
 fn streams_without_an_end_or_a_reader_use_bounded_memory() {
-    alone(async {
+    isolated(async {
         let mut limits = Limits::default();
         limits.inbound_bytes_per_node_max = 32 * MIB as u64;
         let scene = Scene::with(limits).await;
@@ -91,7 +92,7 @@ fn streams_without_an_end_or_a_reader_use_bounded_memory() {
 /// A method reads what a peer says is a stream, and the node goes on whatever that is.
 #[test]
 fn a_method_that_reads_invalid_items_fails_and_others_of_the_peer_go_on() {
-    alone(async {
+    isolated(async {
         let scene = Scene::begin().await;
         let mut peer = scene.peer(1).await;
         call(&scene, &mut peer, 0, 1).await;

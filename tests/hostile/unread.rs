@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use actor_testkit::alone;
 use actor_transport::protocol::{CallId, Frame};
 use distributed_actor::Limits;
 use tokio::time::{sleep, timeout};
 
+use crate::isolated::isolated;
 use crate::{
     scene::{MADE, NUMBER, Scene, TEXT, varint},
     support,
@@ -17,7 +17,7 @@ const MIB: usize = 1 << 20;
 /// 10,000 calls whose replies are never read: the connection ends, and until then the replies stay within the limits.
 #[test]
 fn ten_thousand_calls_with_unread_replies_use_bounded_memory() {
-    alone(async {
+    isolated(async {
         let mut limits = Limits::default();
         limits.write_stall_max = Duration::from_millis(500);
         let scene = Scene::with(limits).await;
@@ -42,7 +42,7 @@ fn ten_thousand_calls_with_unread_replies_use_bounded_memory() {
 /// A peer that stops reading: replies wait up to the credit that it gave, then the connection is dropped.
 #[test]
 fn a_reader_that_stops_reading_is_given_up() {
-    alone(async {
+    isolated(async {
         let mut limits = Limits::default();
         limits.write_stall_max = Duration::from_millis(500);
         let scene = Scene::with(limits).await;
@@ -68,7 +68,7 @@ fn a_reader_that_stops_reading_is_given_up() {
 /// Announces 1 MiB, as a frame and as a message, and sends 10 bytes.
 #[test]
 fn a_peer_that_announces_a_mebibyte_and_sends_ten_bytes_costs_what_it_sent() {
-    alone(async {
+    isolated(async {
         let mut limits = Limits::default();
         limits.chunk_length_max = MIB as u32;
         limits.ping_interval = Duration::from_millis(200);
@@ -109,7 +109,7 @@ fn a_peer_that_announces_a_mebibyte_and_sends_ten_bytes_costs_what_it_sent() {
 /// Thousands of pings: ten a second are answered, some more are ignored, and then the connection ends.
 #[test]
 fn a_peer_that_pings_by_the_thousand_is_cut_off() {
-    alone(async {
+    isolated(async {
         let scene = Scene::begin().await;
         let mut peer = scene.peer(1).await;
         let pings = peer.encode(&Frame::Ping).repeat(5000);

@@ -2,13 +2,14 @@
 
 use std::{thread::JoinHandle, time::Duration};
 
-use actor_testkit::{Heap, RawPeer, alone};
+use actor_testkit::{Heap, RawPeer};
 use actor_transport::protocol::{Frame, HelloConfig, Request};
 use distributed_actor::{
     ActorId, Codec, EncodeBuffer, Limits, LinkSignal, MethodInfo, Node, NodeId, Postcard, TcpTransport,
 };
 use tokio::runtime::Builder;
 
+use crate::isolated::isolated;
 use crate::{scene::Victim, support};
 
 const LINK: &str = "distributed_actor::Node::link";
@@ -49,7 +50,7 @@ async fn attack(bytes_max: usize, run: impl AsyncFn(&mut RawPeer, ActorId, NodeI
 #[test]
 fn watches_that_are_taken_back_at_once_take_no_memory() {
     // Most of it is what was read at once, as events.
-    alone(attack(32 << 20, async |peer, victim, _| {
+    isolated(attack(32 << 20, async |peer, victim, _| {
         let instance = victim.instance();
         let pair = [Frame::Watch { instance }, Frame::Unwatch { instance }].map(|frame| peer.encode(&frame)).concat();
         for _ in 0..100 {
@@ -61,7 +62,7 @@ fn watches_that_are_taken_back_at_once_take_no_memory() {
 /// Links are casts, of which a peer may have 1,024 in flight.
 #[test]
 fn links_that_are_taken_back_at_once_take_no_memory() {
-    alone(attack(8 << 20, async |peer, victim, id| {
+    isolated(attack(8 << 20, async |peer, victim, id| {
         let info =
             Frame::DefineMethod { index: 0, hash: MethodInfo::hash_of(LINK), name: LINK, signature: "", structure: 0 };
         peer.send(&info).await.unwrap();

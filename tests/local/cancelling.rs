@@ -11,8 +11,10 @@ use std::{
     time::Duration,
 };
 
-use actor_testkit::{Invariants, Ledger, Network, alone, alone_in_virtual_time, at_every_poll, poll_then_drop};
+use actor_testkit::{Invariants, Ledger, Network, at_every_poll, poll_then_drop};
 use distributed_actor::{ActorRef, CallError, Context, Node, SystemError, Terminated, distributed_actor};
+
+use crate::isolated::{isolated, isolated_in_virtual_time};
 
 actor_testkit::count_heap!();
 
@@ -105,7 +107,7 @@ async fn called<T, E>(
 
 #[test]
 fn a_call_can_be_dropped_at_every_poll() {
-    alone_in_virtual_time(async {
+    isolated_in_virtual_time(async {
         let office = Office::open().await;
         let (local, remote) = office.clerk();
         let ledger = office.invariants.ledger();
@@ -133,7 +135,7 @@ fn a_call_can_be_dropped_at_every_poll() {
 
 #[test]
 fn a_cast_can_be_dropped_at_every_poll() {
-    alone_in_virtual_time(async {
+    isolated_in_virtual_time(async {
         let office = Office::open().await;
         let (local, remote) = office.clerk();
         let noted = Arc::new(AtomicUsize::new(0));
@@ -163,7 +165,7 @@ fn a_cast_can_be_dropped_at_every_poll() {
 /// The first call of a connection waits for it.
 #[test]
 fn a_call_that_waits_for_a_connection_can_be_dropped_at_every_poll() {
-    alone_in_virtual_time(async {
+    isolated_in_virtual_time(async {
         let office = Office::open().await;
         let (local, remote) = office.clerk();
         at_every_poll(async |polls| {
@@ -182,7 +184,7 @@ fn a_call_that_waits_for_a_connection_can_be_dropped_at_every_poll() {
 
 #[test]
 fn a_lookup_or_connect_can_be_dropped_at_every_poll() {
-    alone_in_virtual_time(async {
+    isolated_in_virtual_time(async {
         let office = Office::open().await;
         let (local, remote) = office.clerk();
         office.a.register("clerk", &local).unwrap();
@@ -216,7 +218,7 @@ fn a_lookup_or_connect_can_be_dropped_at_every_poll() {
 /// `stop()` takes effect when it is called: its future only waits.
 #[test]
 fn a_stop_can_be_dropped_at_every_poll_and_stops() {
-    alone_in_virtual_time(async {
+    isolated_in_virtual_time(async {
         let office = Office::open().await;
         for from_afar in [false, true] {
             at_every_poll(async |polls| {
@@ -236,7 +238,7 @@ fn a_stop_can_be_dropped_at_every_poll_and_stops() {
 
 #[test]
 fn waiting_for_an_end_can_be_dropped_at_every_poll() {
-    alone_in_virtual_time(async {
+    isolated_in_virtual_time(async {
         let office = Office::open().await;
         for from_afar in [false, true] {
             at_every_poll(async |polls| {
@@ -279,7 +281,7 @@ fn waiting_for_an_end_can_be_dropped_at_every_poll() {
 
 #[test]
 fn looking_at_a_local_actor_can_be_dropped_at_every_poll() {
-    alone_in_virtual_time(async {
+    isolated_in_virtual_time(async {
         let office = Office::open().await;
         let (local, remote) = office.clerk();
         at_every_poll(async |polls| {
@@ -297,7 +299,7 @@ fn looking_at_a_local_actor_can_be_dropped_at_every_poll() {
 
 #[test]
 fn waiting_for_all_actors_to_end_can_be_dropped_at_every_poll() {
-    alone_in_virtual_time(async {
+    isolated_in_virtual_time(async {
         let office = Office::open().await;
         at_every_poll(async |polls| {
             let (local, _remote) = office.clerk();
@@ -319,7 +321,7 @@ fn waiting_for_all_actors_to_end_can_be_dropped_at_every_poll() {
 /// A dropped start leaves no listener behind. After a dropped shutdown, the next one continues it.
 #[test]
 fn a_start_and_a_shutdown_can_be_dropped_at_every_poll() {
-    alone(async {
+    isolated(async {
         let invariants = Invariants::begin();
         let port = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
         let address = format!("tcp://127.0.0.1:{port}");

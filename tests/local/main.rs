@@ -2,14 +2,19 @@
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a test that cannot go on has failed")]
 
+#[path = "../support/isolated.rs"]
+mod isolated;
+
 mod cancelling;
 mod chain;
 mod conditions;
 mod deadlines;
 mod delegated;
+mod dispatchers;
 mod ends;
 mod groups;
 mod links;
+mod macro_surface;
 mod mailbox;
 mod one_way;
 mod order;
@@ -18,4 +23,5 @@ mod reentrancy;
 mod references;
 mod scheduling;
 mod short_messages;
+mod spans;
 mod timers;

@@ -2,6 +2,8 @@
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a test that cannot go on has failed")]
 
+#[path = "../support/isolated.rs"]
+mod isolated;
 #[path = "../support/mod.rs"]
 mod support;
 
@@ -18,13 +20,17 @@ mod keeping;
 mod limits;
 mod metadata;
 mod peer;
+mod processes;
 mod references;
 mod relay;
 mod remote_links;
 mod remote_spawn;
+mod rest;
 mod shutdown;
+mod signals;
 mod snapshots;
 mod streams;
+mod surface;
 mod transports_together;
 mod upgrades;
 mod watching;

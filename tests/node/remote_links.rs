@@ -38,7 +38,7 @@ async fn assert_one_session(a: &Node, b: &Node) {
 /// By id, by address, and one by each; over connections whose delays differ from run to run.
 #[tokio::test(start_paused = true)]
 async fn when_both_dial_at_once_one_session_survives_and_no_call_fails() {
-    for seed in 0..200 {
+    for seed in actor_testkit::seeds(200) {
         let network = Network::seeded(seed);
         let ((a, at_a), (b, at_b)) = (named(&network).await, named(&network).await);
         network.latency(Duration::from_millis(seed % 5));
@@ -271,7 +271,7 @@ async fn attempts_to_reach_a_node_become_rarer_and_begin_anew_after_a_success() 
 /// comes.
 #[tokio::test(start_paused = true)]
 async fn a_node_that_pauses_between_attempts_takes_the_connection_of_the_other() {
-    for seed in 0..20 {
+    for seed in actor_testkit::seeds(20) {
         let network = Network::seeded(seed);
         let [a, b] = network.nodes().await;
         let (_first, to_a) = worker(&a, &b).await;

@@ -277,7 +277,7 @@ async fn a_node_is_watched_by_any_number_and_each_is_told_once() {
 /// calls did not run.
 #[tokio::test(start_paused = true)]
 async fn watches_and_calls_come_to_a_true_end_whatever_happens_to_the_network() {
-    for seed in 0..100 {
+    for seed in actor_testkit::seeds(100) {
         one_run(seed).await;
     }
 }

@@ -226,7 +226,7 @@ fn missing_entries_are_requested_only_once() {
 /// Three nodes make changes while some of the messages are lost. Without further loss, their copies become the same.
 #[test]
 fn copies_become_the_same_whatever_was_lost() {
-    for seed in 0..100 {
+    for seed in actor_testkit::seeds(100) {
         let mut random = SmallRng::seed_from_u64(seed);
         let mut now = Instant::now();
         let mut all = [1, 2, 3].map(|number| Directory::new(node(number)));

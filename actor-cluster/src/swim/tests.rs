@@ -24,7 +24,7 @@ fn cluster(seed: u64, size: usize) -> Simulation {
 
 #[test]
 fn a_silence_of_three_seconds_is_not_shown() {
-    for seed in 0..50 {
+    for seed in actor_testkit::seeds(50) {
         let mut simulation = cluster(seed, 2 + seed as usize % 8);
         simulation.run(Duration::from_millis(seed * 37));
         simulation.freeze(1, seconds(3));
@@ -39,7 +39,7 @@ fn a_silence_of_three_seconds_is_not_shown() {
 #[test]
 fn a_member_that_dies_is_suspected_and_then_dead() {
     let mut longest = Duration::ZERO;
-    for seed in 0..50 {
+    for seed in actor_testkit::seeds(50) {
         let mut simulation = cluster(seed, 2 + seed as usize % 8);
         simulation.kill(1);
         let suspected = simulation.run_until(seconds(10), |simulation| simulation.is_shown_suspect(0, 1));
@@ -53,7 +53,7 @@ fn a_member_that_dies_is_suspected_and_then_dead() {
 
 #[test]
 fn a_member_that_others_cannot_connect_to_again_is_dead_sooner() {
-    for seed in 0..50 {
+    for seed in actor_testkit::seeds(50) {
         let mut simulation = cluster(seed, 2 + seed as usize % 8);
         simulation.kill(1);
         for other in simulation.numbers() {
@@ -66,7 +66,7 @@ fn a_member_that_others_cannot_connect_to_again_is_dead_sooner() {
 
 #[test]
 fn a_member_that_one_member_cannot_connect_to_again_objects() {
-    for seed in 0..50 {
+    for seed in actor_testkit::seeds(50) {
         let mut simulation = cluster(seed, 3 + seed as usize % 8);
         simulation.cut.insert((2, 1));
         simulation.lose(2, 1);
@@ -79,7 +79,7 @@ fn a_member_that_one_member_cannot_connect_to_again_objects() {
 /// while.
 #[test]
 fn a_member_that_was_frozen_declares_no_other_member_dead() {
-    for seed in 0..20 {
+    for seed in actor_testkit::seeds(20) {
         let mut simulation = cluster(seed, 5);
         simulation.freeze(2, seconds(10));
         simulation.run(seconds(10) + Duration::from_millis(1));
@@ -112,7 +112,7 @@ fn suspicion_takes_longer_on_a_member_that_is_slow() {
 /// Messages are lost in one direction. Others still reach the member, so no member is dead.
 #[test]
 fn one_way_loss_between_two_members_causes_no_false_deaths() {
-    for seed in 0..20 {
+    for seed in actor_testkit::seeds(20) {
         let mut simulation = cluster(seed, 6);
         simulation.cut.insert((1, 2));
         simulation.run(seconds(60));
@@ -122,7 +122,7 @@ fn one_way_loss_between_two_members_causes_no_false_deaths() {
 
 #[test]
 fn five_percent_packet_loss_causes_no_false_deaths() {
-    for seed in 0..10 {
+    for seed in actor_testkit::seeds(10) {
         let mut simulation = cluster(seed, 20);
         simulation.loss = 0.05;
         simulation.run(seconds(60));
@@ -133,7 +133,7 @@ fn five_percent_packet_loss_causes_no_false_deaths() {
 /// The shapes are two halves, a bridge and a ring.
 #[test]
 fn after_a_partition_of_any_shape_all_see_all_again() {
-    let seeds = setting("CLUSTER_SEEDS", 100);
+    let seeds = actor_testkit::seeds(100).end;
     let mut longest = Duration::ZERO;
     for seed in 0..seeds {
         let mut simulation = cluster(seed, 5);

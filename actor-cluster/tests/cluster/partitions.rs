@@ -37,10 +37,10 @@ fn together(shape: u64, one: usize, other: usize) -> bool {
 }
 
 /// After a partition of any shape, the first call succeeds within 2 s, and all nodes see each other within 10 s. No
-/// call runs twice, and every call that got a reply has run. `CLUSTER_SEEDS` makes the test longer.
+/// call runs twice, and every call that got a reply has run. `SEEDS` makes the test longer.
 #[tokio::test(start_paused = true)]
 async fn partitions_of_any_shape_heal_and_nothing_runs_twice() {
-    let seeds = std::env::var("CLUSTER_SEEDS").ok().and_then(|text| text.parse().ok()).unwrap_or(12);
+    let seeds = actor_testkit::seeds(12).end;
     let (mut longest_call, mut longest_view) = (Duration::ZERO, Duration::ZERO);
     for seed in 0..seeds {
         let network = Network::seeded(seed);

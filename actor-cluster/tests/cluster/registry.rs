@@ -227,7 +227,7 @@ async fn a_router_shares_work_among_those_that_are_in_a_group() {
 /// Jobs are spread evenly even if a program creates a new router for each job.
 #[tokio::test(start_paused = true)]
 async fn routers_that_are_made_for_one_job_each_use_all_workers() {
-    for seed in 0..20 {
+    for seed in actor_testkit::seeds(20) {
         let network = Network::seeded(seed);
         let nodes = nodes::<3>(&network).await;
         let [registry, other, _] = registries(&nodes);
@@ -275,7 +275,7 @@ async fn the_least_busy_worker_gets_the_next_job() {
 /// When a process is killed, its workers must not attract all jobs because they fail at once.
 #[tokio::test(start_paused = true)]
 async fn a_router_passes_over_workers_on_a_node_that_cannot_be_reached() {
-    for seed in 0..10 {
+    for seed in actor_testkit::seeds(10) {
         let network = Network::seeded(seed);
         let nodes = nodes::<3>(&network).await;
         let all = registries(&nodes);
@@ -337,7 +337,7 @@ async fn a_name_is_had_by_one_actor_of_the_cluster() {
 /// A member that claims a name right after its start does not know yet that it is taken.
 #[tokio::test(start_paused = true)]
 async fn a_member_that_has_just_started_does_not_take_a_name_from_its_holder() {
-    for seed in 0..40 {
+    for seed in actor_testkit::seeds(40) {
         let network = Network::seeded(seed);
         network.latency(Duration::from_millis(1 + seed % 30));
         // All nodes are contacts, so that no node thinks that it is the first one.

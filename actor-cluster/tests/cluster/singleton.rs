@@ -80,11 +80,6 @@ async fn until_all_see_all(nodes: &[Node]) {
     }
 }
 
-/// How many random runs a test makes; `CLUSTER_SEEDS` makes it longer.
-fn seeds(usually: u64) -> u64 {
-    std::env::var("CLUSTER_SEEDS").ok().and_then(|text| text.parse().ok()).unwrap_or(usually)
-}
-
 fn offer(node: &Node, size: usize, schedulers: &Schedulers) -> Singleton {
     let schedulers = schedulers.clone();
     Registry::of(node).unwrap().singleton(NAME, size, move || schedulers.make())
@@ -110,7 +105,7 @@ async fn until_it_runs(nodes: &[Node], most: Duration) -> usize {
 /// The singleton starts once. If its node is cut off, it stops there and starts again on the side with a majority.
 #[tokio::test(start_paused = true)]
 async fn one_node_of_a_majority_has_the_singleton_and_a_minority_has_none() {
-    for seed in 0..seeds(5) {
+    for seed in actor_testkit::seeds(5) {
         let (network, schedulers) = (Network::seeded(seed), Schedulers::default());
         let nodes = nodes(&network, 5).await;
         let offers: Vec<_> = nodes.iter().map(|node| offer(node, 5, &schedulers)).collect();
@@ -158,7 +153,7 @@ async fn a_singleton_runs_on_the_only_member_that_offers_to_run_it() {
 #[tokio::test(start_paused = true)]
 async fn members_that_cannot_reach_each_other_never_run_two_singletons_at_once() {
     let mut longest = Duration::ZERO;
-    for seed in 0..seeds(9) {
+    for seed in actor_testkit::seeds(9) {
         let (network, schedulers) = (Network::seeded(seed), Schedulers::default());
         network.latency(Duration::from_millis(1 + seed % 40));
         network.jitter(Duration::from_millis(3));
@@ -186,7 +181,7 @@ async fn members_that_cannot_reach_each_other_never_run_two_singletons_at_once()
 /// Each member is restarted in turn, three times, soon after the one before is up.
 #[tokio::test(start_paused = true)]
 async fn a_rolling_restart_interrupts_a_singleton_for_less_than_a_fifth_of_the_time() {
-    for seed in 0..seeds(6) {
+    for seed in actor_testkit::seeds(6) {
         let size = [3, 5][seed as usize % 2];
         let (network, schedulers) = (Network::seeded(seed), Schedulers::default());
         network.latency(Duration::from_millis(1));

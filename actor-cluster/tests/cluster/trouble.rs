@@ -222,7 +222,7 @@ async fn a_node_that_leaves_while_actors_are_started_on_it_refuses_or_completes_
 /// actor that has lost it is notified.
 #[tokio::test(start_paused = true)]
 async fn a_partition_at_any_moment_of_a_claim_leaves_one_holder() {
-    for seed in 0..30 {
+    for seed in actor_testkit::seeds(30) {
         let network = Network::seeded(seed);
         network.latency(Duration::from_millis(4));
         let nodes = nodes::<3>(&network).await;

@@ -10,6 +10,7 @@ mod escalation;
 mod functions;
 mod hostile;
 mod links;
+mod processes;
 mod restarts;
 mod shutdown;
 mod strategies;

@@ -8,8 +8,6 @@ use tokio::time::sleep;
 
 use crate::worker::{Test, Worker};
 
-const SEEDS: u64 = 1000;
-
 struct Random(u64);
 
 impl Random {
@@ -135,8 +133,7 @@ fn id_of(children: &[ChildInfo], name: &str) -> Option<String> {
 /// After any sequence of crashes and exits, exactly the expected children run. After the tree has ended, none do.
 #[tokio::test(start_paused = true)]
 async fn random_trees_with_random_crashes_are_as_they_should_be() {
-    let seeds = std::env::var("SEEDS").map_or(SEEDS, |seeds| seeds.parse().unwrap());
-    for seed in 0..seeds {
+    for seed in actor_testkit::seeds(1000) {
         let test = Test::new("random").await;
         let (mut random, mut count) = (Random(seed), 0);
         let mut model = Model::random(&mut random, 4, &mut count);

@@ -86,8 +86,18 @@ pub async fn calls_of_two_nodes_do_not_mix_their_own_order(ground: &Ground) {
     let mark = async |from: &actor_transport::Node, base: u64| {
         from.introduce(server.id(), server.addresses());
         let remote: ActorRef<Worker> = from.resolve(local.id()).unwrap();
-        for number in 0..50 {
-            remote.mark_later(base + number).await.unwrap();
+        // No message waits for a reply, so those of both nodes are in flight together.
+        let mut calls = JoinSet::new();
+        for number in base..base + 50 {
+            let remote = remote.clone();
+            let mut call: BoxFuture<'static, _> = Box::pin(async move { remote.mark_later(number).await });
+            match crate::poll_then_drop(1, &mut call).await {
+                Some(ended) => drop(ended.unwrap()),
+                None => drop(calls.spawn(call)),
+            }
+        }
+        while let Some(call) = calls.join_next().await {
+            call.unwrap().unwrap();
         }
     };
     tokio::join!(mark(&clients[0], 0), mark(&clients[1], 1000));

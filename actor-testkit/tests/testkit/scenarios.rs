@@ -6,17 +6,21 @@ use std::{
     thread,
 };
 
-use actor_testkit::Scenario;
+use actor_testkit::{Scenario, in_own_process, seeds};
 
 /// To run more scenarios: `cargo run --release -p actor-testkit --example scenarios -- --seeds 20000`.
 #[test]
-fn the_invariants_hold_in_a_thousand_random_scenarios() {
+fn the_invariants_hold_in_random_scenarios() {
+    in_own_process(|| run_scenarios(seeds(1000).end));
+}
+
+fn run_scenarios(count: u64) {
     let files = open_files();
     let (next, troubled) = (AtomicU64::new(0), AtomicU64::new(0));
     let run = || {
         loop {
             let seed = next.fetch_add(1, Ordering::Relaxed);
-            if seed >= 1000 {
+            if seed >= count {
                 return;
             }
             match Scenario::seeded(seed).run() {
@@ -35,7 +39,7 @@ fn the_invariants_hold_in_a_thousand_random_scenarios() {
             assert!(thread.join().is_ok(), "a scenario is broken");
         }
     });
-    assert!(troubled.into_inner() > 900, "there was hardly any trouble");
+    assert!(troubled.into_inner() * 10 > count * 9, "there was hardly any trouble");
     // Each run has its own runtime. A leaked node would keep the runtime and its files open.
     assert!(open_files() < files + 50, "{} files are open, and {files} were before", open_files());
 }
@@ -47,7 +51,7 @@ fn open_files() -> usize {
 
 #[test]
 fn a_scenario_is_a_function_of_its_seed() {
-    for seed in 0..20 {
+    for seed in seeds(20) {
         let first = Scenario::seeded(seed).run();
         for _ in 0..3 {
             assert_eq!(Scenario::seeded(seed).run(), first, "seed {seed}");

@@ -47,7 +47,7 @@ impl Counter {
 }
 
 #[tokio::test]
-async fn one_actor_is_served_in_two_codecs_at_once() {
+async fn a_front_actor_serves_an_actor_of_another_system_in_its_own_codec() {
     let server = Node::builder().listen("tcp://127.0.0.1:0").start().await.unwrap();
     let stock = server.spawn(Stock { left: 10 });
     server.register("stock", &stock).unwrap();

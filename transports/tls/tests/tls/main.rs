@@ -4,4 +4,5 @@
 
 mod certificates;
 mod conformance;
+mod nodes;
 mod strangers;

@@ -42,6 +42,24 @@ async fn the_path_belongs_to_the_address() {
     let server = server().await;
     assert!(server.address().as_str().ends_with("/actors"), "{}", server.address());
     is_reached(&server).await;
+
+    // A proxy routes by the path, so a dialer asks for the one in the address.
+    let client = Node::builder().transport(WebSocketTransport::new()).start().await.unwrap();
+    let proxy = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let requested = async {
+        let (mut from, _) = proxy.accept().await.unwrap();
+        let mut request = [0; 25];
+        from.read_exact(&mut request).await.unwrap();
+        request
+    };
+    let address = format!("ws://{}/other/path", proxy.local_addr().unwrap());
+    tokio::select! {
+        request = requested => assert_eq!(&request, b"GET /other/path HTTP/1.1\r"),
+        connected = client.connect(address) => panic!("{connected:?}"),
+    }
+    // The listener serves any path, because a proxy may change it.
+    let client = Node::builder().transport(WebSocketTransport::new()).start().await.unwrap();
+    assert_eq!(client.connect(format!("ws://{}/other/path", authority(&server))).await, Ok(server.id()));
 }
 
 #[tokio::test]

@@ -1,0 +1,180 @@
+//! Opens the page in Chromium. `.ci/servers` runs these tests.
+//!
+//! The screenshots are in `target/console`. With `UPDATE_SCREENSHOT=1`, the one in `docs` is replaced.
+
+use std::{net::SocketAddr, path::PathBuf, process::Stdio, time::Duration};
+
+use actor_console::Console;
+use distributed_actor::{ActorRef, Node, distributed_actor};
+use serde_json::Value;
+use tokio::{
+    io::{AsyncBufReadExt, BufReader},
+    process::{Child, Command},
+    time::{sleep, timeout},
+};
+
+use crate::common::get;
+
+/// Each view, and some of the text that it shows about the shop of `examples/console.rs`.
+const VIEWS: [(&str, &[&str]); 8] = [
+    ("overview", &["All 4 nodes are up", "Warehouse is stuck", "Busiest methods"]),
+    ("methods", &["charge", "confirm", "99% within"]),
+    ("supervision", &["mailer", "restart", "smtp.example.com refused the connection"]),
+    ("actors", &["Prices", "Till", "prices", "bank"]),
+    ("nodes", &["north", "east", "south", "west", "round trips"]),
+    ("stuck", &["count_shelves", "has been running for", "Clerk.restock", "Warehouse.level"]),
+    ("failures", &["Mailer", "smtp.example.com refused the connection"]),
+    ("calls", &["outside any actor", "Till", "Bank"]),
+];
+
+/// Opens an address, and returns the page's elements once it has been open for some seconds of its own time.
+async fn open(url: &str, picture: &str, dark: bool) -> String {
+    let folder = workspace().join("target/console");
+    std::fs::create_dir_all(&folder).unwrap();
+    let profile = tempfile::tempdir().unwrap();
+    let mut browser = Command::new(std::env::var("CHROMIUM").unwrap_or_else(|_| "chromium".into()));
+    browser.args(["--headless=new", "--no-sandbox", "--disable-gpu", "--hide-scrollbars", "--window-size=1360,760"]);
+    // Longer for the documents, so that the charts have something to show.
+    let time = if updates_screenshot() { 240_000 } else { 7000 };
+    browser.arg(format!("--virtual-time-budget={time}")).arg("--dump-dom");
+    browser.arg(format!("--user-data-dir={}", profile.path().display()));
+    browser.arg(format!("--screenshot={}", folder.join(picture).display()));
+    if dark {
+        browser.arg("--blink-settings=preferredColorScheme=0");
+    }
+    let output = browser.arg(url).kill_on_drop(true).stderr(Stdio::null()).output();
+    let output = timeout(Duration::from_secs(60), output).await.expect("Chromium ends").unwrap();
+    String::from_utf8(output.stdout).unwrap()
+}
+
+fn updates_screenshot() -> bool {
+    std::env::var_os("UPDATE_SCREENSHOT").is_some()
+}
+
+fn workspace() -> PathBuf {
+    PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("..")
+}
+
+/// Starts `examples/console.rs`, and returns the address of its console. The example ends when its input does.
+async fn start_shop() -> (Child, SocketAddr) {
+    // With these options, cargo uses what it has built for the tests.
+    let build = ["build", "--quiet", "--profile", "test", "--workspace", "--example", "console"];
+    assert!(Command::new(env!("CARGO")).args(build).current_dir(workspace()).status().await.unwrap().success());
+    let mut shop = Command::new(std::env::current_exe().unwrap().with_file_name("../examples/console"));
+    shop.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::piped());
+    let mut shop = shop.kill_on_drop(true).spawn().unwrap();
+    let mut lines = BufReader::new(shop.stderr.take().unwrap()).lines();
+    let address = loop {
+        let line = lines.next_line().await.unwrap().expect("the example prints its address");
+        if let Some((_, url)) = line.split_once("http://") {
+            break url.split('/').next().unwrap().parse().unwrap();
+        }
+    };
+    (shop, address)
+}
+
+/// Waits until a method runs for long and an actor has crashed.
+async fn something_has_happened(console: SocketAddr) {
+    loop {
+        let report = get(console, "/api/cluster").await.json();
+        let nodes = report["nodes"].as_array().unwrap();
+        let some = |list: &str| nodes.iter().any(|node| node["snapshot"][list] != Value::Array(Vec::new()));
+        if some("stuck") && some("exits") {
+            return;
+        }
+        sleep(Duration::from_millis(100)).await;
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs Chromium: see `.ci/servers`"]
+async fn each_view_shows_a_cluster_whose_actors_crash_and_block() {
+    let (_shop, address) = timeout(Duration::from_secs(300), start_shop()).await.expect("the example starts");
+    timeout(Duration::from_secs(60), something_has_happened(address)).await.expect("the mailer crashes");
+    for (view, expected) in VIEWS {
+        let url = format!("http://{address}/#/{view}");
+        let page = open(&url, &format!("{view}.png"), false).await;
+        for text in expected {
+            assert!(page.contains(text), "{view} does not show {text:?}: {page}");
+        }
+        open(&url, &format!("{view}-dark.png"), true).await;
+    }
+    if updates_screenshot() {
+        std::fs::copy(workspace().join("target/console/overview.png"), workspace().join("docs/console.png")).unwrap();
+    }
+}
+
+struct Cell {
+    next: Option<ActorRef<Cell>>,
+}
+
+#[distributed_actor]
+impl Cell {
+    #[distributed]
+    fn pass(&mut self, steps: u64) {
+        if let Some(next) = self.next.as_ref().filter(|_| steps > 0) {
+            // The next one may have ended with its node.
+            let _ = next.pass(steps - 1).send();
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Chromium: see `.ci/servers`"]
+async fn twenty_nodes_with_a_thousand_actors_fit_on_the_page() {
+    let mut nodes: Vec<Node> = Vec::new();
+    for number in 0..20 {
+        let contact = nodes.first().map(|first| first.address().clone());
+        let builder = Node::builder().name(format!("node-{number:02}")).listen("tcp://127.0.0.1:0");
+        nodes.push(builder.join(contact).start().await.unwrap());
+    }
+    for node in &nodes {
+        node.cluster().wait_until(|view| view.alive() == 20, Duration::from_secs(60)).await.unwrap();
+    }
+    let mut ring: Vec<ActorRef<Cell>> = Vec::new();
+    for node in &nodes {
+        for _ in 0..50 {
+            let next = ring.last().map(|last| node.resolve(last.id()).unwrap());
+            ring.push(node.spawn(Cell { next }));
+        }
+    }
+    let console = Console::serve(&nodes[0], "127.0.0.1:0").await.unwrap();
+    let last = ring.last().unwrap().clone();
+    let calls = tokio::spawn(async move {
+        while last.pass(1000).await.is_ok() {
+            sleep(Duration::from_millis(20)).await;
+        }
+    });
+    for (view, expected) in [
+        ("overview", ["All 20 nodes are up", "1,000"]),
+        ("nodes", ["node-00", "node-19"]),
+        ("actors", ["Cell", "node-00"]),
+        ("methods", ["Cell", "pass"]),
+        ("calls", ["Cell", "outside any actor"]),
+    ] {
+        let page = open(&format!("{}#/{view}", console.url()), &format!("twenty-{view}.png"), false).await;
+        for text in expected {
+            assert!(page.contains(text), "{view} does not show {text:?}: {page}");
+        }
+    }
+    calls.abort();
+}
+
+struct Quiet;
+
+#[distributed_actor]
+impl Quiet {
+    #[distributed]
+    fn nothing(&self) {}
+}
+
+#[tokio::test]
+#[ignore = "needs Chromium: see `.ci/servers`"]
+async fn names_from_the_cluster_are_text_and_never_markup() {
+    let node = Node::builder().name("<b id=owned>node</b>").start().await.unwrap();
+    node.register("<img src=x onerror=document.title=1 id=owned>", &node.spawn(Quiet)).unwrap();
+    let console = Console::serve(&node, "127.0.0.1:0").await.unwrap();
+    let page = open(&format!("{}#/actors", console.url()), "names.png", false).await;
+    assert!(page.contains("&lt;b id=owned&gt;") && page.contains("&lt;img src=x"), "{page}");
+    assert!(!page.contains("id=\"owned\""), "{page}");
+}

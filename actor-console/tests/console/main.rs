@@ -1,0 +1,10 @@
+//! The console: its server, its page in a browser, its metrics, and the terminal client.
+
+#![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a test that cannot go on has failed")]
+
+mod browser;
+mod common;
+mod prometheus;
+mod server;
+#[cfg(feature = "terminal")]
+mod terminal;

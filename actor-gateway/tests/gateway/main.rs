@@ -1,0 +1,11 @@
+//! The gateway in both directions, and with clients and servers in other languages.
+
+#![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a test that cannot go on has failed")]
+
+#[path = "../store/mod.rs"]
+mod store;
+
+mod clients;
+mod incoming;
+mod outgoing;
+mod prost_store;

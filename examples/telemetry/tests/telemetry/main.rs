@@ -1,0 +1,4 @@
+//! What collectors of traces and metrics receive.
+
+mod collector;
+mod metrics;
