@@ -1,0 +1,102 @@
+//! Members that host entities, and a load that notices every lost or doubled call.
+
+use std::sync::{
+    Arc,
+    atomic::{AtomicBool, Ordering},
+};
+
+use distributed_actor::{ActorRef, Node, distributed_actor};
+use serde::{Deserialize, Serialize};
+use tokio::{sync::watch, task::JoinHandle};
+
+use crate::{PATIENCE, store::Store, values::Varied};
+
+const KEYS: usize = 16;
+
+#[derive(Default, Serialize, Deserialize)]
+pub struct Tally {
+    counts: std::collections::BTreeMap<String, u64>,
+    varied: Varied,
+}
+
+#[distributed_actor]
+impl Tally {
+    #[distributed]
+    fn add(&mut self, caller: String) -> u64 {
+        self.varied = Varied::full();
+        let count = self.counts.entry(caller).or_default();
+        *count += 1;
+        *count
+    }
+
+    #[distributed]
+    fn read(&self, caller: String) -> (Option<u64>, Varied) {
+        (self.counts.get(&caller).copied(), self.varied.clone())
+    }
+}
+
+pub async fn member(store: Store, contacts: &[&str]) -> Node {
+    let builder = Node::builder().listen("tcp://127.0.0.1:0").join(contacts.iter().copied());
+    builder.entities::<Tally>(store).start().await.unwrap()
+}
+
+/// A member that hosts nothing, and calls all entities without a pause.
+pub struct Load {
+    node: Node,
+    name: String,
+    ends: Arc<AtomicBool>,
+    callers: Vec<Caller>,
+}
+
+struct Caller {
+    tally: ActorRef<Tally>,
+    count: watch::Receiver<u64>,
+    task: JoinHandle<()>,
+}
+
+impl Load {
+    pub async fn start(name: &str, contacts: &[&str]) -> Self {
+        let builder = Node::builder().listen("tcp://127.0.0.1:0").join(contacts.iter().copied());
+        let node = builder.call_timeout(PATIENCE).start().await.unwrap();
+        node.cluster().wait_until(|view| view.alive() > contacts.len(), PATIENCE).await.unwrap();
+        let ends = Arc::new(AtomicBool::new(false));
+        let start = |key: usize| {
+            let tally: ActorRef<Tally> = node.entity(key.to_string());
+            let (counted, count) = watch::channel(0);
+            let task = tokio::spawn(call(tally.clone(), name.to_owned(), counted, ends.clone()));
+            Caller { tally, count, task }
+        };
+        let callers = (0..KEYS).map(start).collect();
+        Self { node, name: name.into(), ends, callers }
+    }
+
+    /// Waits until the cluster has this many members, and then until each entity has served new calls.
+    pub async fn next_round(&self, members: usize) {
+        self.node.cluster().wait_until(|view| view.alive() == members, PATIENCE).await.unwrap();
+        for caller in &self.callers {
+            let mut count = caller.count.clone();
+            let before = *count.borrow();
+            count.wait_for(|count| *count >= before + 2).await.expect("a call has failed");
+        }
+    }
+
+    /// Ends the load, and compares what the entities have with what was confirmed.
+    pub async fn check(self) {
+        self.ends.store(true, Ordering::Relaxed);
+        for Caller { tally, count, task } in self.callers {
+            task.await.unwrap();
+            let confirmed = *count.borrow();
+            assert_eq!(tally.read(self.name.clone()).await.unwrap(), (Some(confirmed), Varied::full()));
+        }
+        self.node.shutdown().await;
+    }
+}
+
+async fn call(tally: ActorRef<Tally>, name: String, counted: watch::Sender<u64>, ends: Arc<AtomicBool>) {
+    let mut count = 0;
+    while !ends.load(Ordering::Relaxed) {
+        count += 1;
+        assert_eq!(tally.add(name.clone()).exactly_once().await, Ok(count));
+        counted.send_replace(count);
+    }
+}

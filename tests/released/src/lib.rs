@@ -1,0 +1,17 @@
+//! A program as users write it, which is built against the release and against today's crates.
+
+#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test that cannot go on has failed")]
+#![allow(missing_docs, reason = "the names say what is checked")]
+
+pub mod cluster;
+pub mod placement;
+pub mod shop;
+pub mod store;
+pub mod stored;
+pub mod values;
+pub mod wire;
+
+use std::time::Duration;
+
+/// Longer than any step takes on a busy machine.
+pub const PATIENCE: Duration = Duration::from_secs(60);

@@ -1,0 +1,52 @@
+//! Runs one role of the program. Roles that serve print their address, and end with their input.
+
+use std::{env, error::Error};
+
+use distributed_actor::Node;
+use released::{cluster, placement, shop, store, stored, wire};
+use tokio::io::{AsyncBufReadExt, BufReader, stdin};
+
+#[tokio::main]
+async fn main() -> Result<(), Box<dyn Error>> {
+    let arguments: Vec<String> = env::args().skip(1).collect();
+    match arguments.iter().map(String::as_str).collect::<Vec<_>>()[..] {
+        ["serve", address, security] => {
+            let node = wire::serve(address, security).await;
+            serve_until_input_ends(&node, node.address().as_str()).await?;
+        }
+        ["visit", address, security] => wire::visit(address, security).await,
+        ["member", store, ref contacts @ ..] => {
+            let node = cluster::member(store::open(store).await, contacts).await;
+            serve_until_input_ends(&node, node.address().as_str()).await?;
+        }
+        ["load", name, ref contacts @ ..] => {
+            let load = cluster::Load::start(name, contacts).await;
+            let mut lines = BufReader::new(stdin()).lines();
+            println!("started");
+            while let Some(members) = lines.next_line().await? {
+                load.next_round(members.parse()?).await;
+                println!("goes on");
+            }
+            load.check().await;
+        }
+        ["gateway"] => {
+            let (node, address) = shop::gateway().await;
+            serve_until_input_ends(&node, &address.to_string()).await?;
+        }
+        ["write", store, large] => {
+            let _node = stored::write(store::open(store).await, large.parse()?).await;
+            // As after a crash, the entities keep their owner.
+            std::process::exit(0);
+        }
+        ["placement"] => print!("{}", placement::table().await),
+        _ => return Err(format!("unknown role {arguments:?}").into()),
+    }
+    Ok(())
+}
+
+async fn serve_until_input_ends(node: &Node, address: &str) -> Result<(), Box<dyn Error>> {
+    println!("{address}");
+    tokio::io::copy(&mut stdin(), &mut tokio::io::sink()).await?;
+    node.shutdown().await;
+    Ok(())
+}

@@ -1,0 +1,54 @@
+//! The program of `src/` as a process, built against the release or against today's crates.
+
+use std::{env, process::Stdio};
+
+use released::PATIENCE;
+use tokio::{
+    io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines},
+    process::{Child, ChildStdout, Command},
+    time::timeout,
+};
+
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Build {
+    Released,
+    Today,
+}
+
+pub(crate) struct Program {
+    what: String,
+    process: Child,
+    lines: Lines<BufReader<ChildStdout>>,
+}
+
+impl Build {
+    pub(crate) fn start(self, arguments: &[&str]) -> Program {
+        let mut command = Command::new(match self {
+            Self::Released => env::var("RELEASED_NODE").expect("`.ci/servers` has built the released program"),
+            Self::Today => env!("CARGO_BIN_EXE_released-node").into(),
+        });
+        command.args(arguments).stdin(Stdio::piped()).stdout(Stdio::piped()).kill_on_drop(true);
+        let mut process = command.spawn().unwrap();
+        let lines = BufReader::new(process.stdout.take().unwrap()).lines();
+        Program { what: format!("{self:?} {arguments:?}"), process, lines }
+    }
+}
+
+impl Program {
+    pub(crate) async fn read_line(&mut self) -> String {
+        match timeout(2 * PATIENCE, self.lines.next_line()).await {
+            Ok(Ok(Some(line))) => line,
+            other => panic!("{} has printed nothing: {other:?}", self.what),
+        }
+    }
+
+    pub(crate) async fn write_line(&mut self, line: impl std::fmt::Display) {
+        self.process.stdin.as_mut().unwrap().write_all(format!("{line}\n").as_bytes()).await.unwrap();
+    }
+
+    /// Ends the program's input, and waits until it has succeeded.
+    pub(crate) async fn finish(mut self) {
+        let status = timeout(2 * PATIENCE, self.process.wait()).await;
+        assert!(matches!(&status, Ok(Ok(status)) if status.success()), "{}: {status:?}", self.what);
+    }
+}

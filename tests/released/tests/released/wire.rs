@@ -1,0 +1,71 @@
+//! A node of the release and one of today call each other. The memory transport does not leave its process.
+
+use distributed_actor::security::DevelopmentCa;
+
+use crate::{program::Build, servers::Server};
+
+/// Each build serves once, and is visited by the other. `address` gets the number of the round.
+async fn meet(address: impl Fn(usize) -> String, security: &str) {
+    for (round, [server, visitor]) in
+        [[Build::Released, Build::Today], [Build::Today, Build::Released]].iter().enumerate()
+    {
+        let mut server = server.start(&["serve", &address(round), security]);
+        visitor.start(&["visit", &server.read_line().await, security]).finish().await;
+        server.finish().await;
+    }
+}
+
+async fn meet_with_certificates(address: &str) {
+    let folder = tempfile::tempdir().unwrap();
+    DevelopmentCa::new().unwrap().save(&folder).unwrap();
+    meet(|_| address.into(), folder.path().to_str().unwrap()).await;
+}
+
+/// The other tests of this file rely on the scenario itself being right.
+#[tokio::test(flavor = "multi_thread")]
+async fn two_nodes_of_today_call_each_other() {
+    let server = released::wire::serve("mem://released", "plain").await;
+    released::wire::visit(server.address().as_str(), "plain").await;
+}
+
+#[tokio::test]
+#[ignore = "needs the released program: see .ci/servers"]
+async fn old_and_new_call_each_other_over_tcp() {
+    meet(|_| "tcp://127.0.0.1:0".into(), "plain").await;
+    meet(|_| "tcp://127.0.0.1:0".into(), "secret").await;
+}
+
+#[tokio::test]
+#[ignore = "needs the released program: see .ci/servers"]
+async fn old_and_new_call_each_other_over_unix_sockets() {
+    let folder = tempfile::tempdir().unwrap();
+    meet(|round| format!("unix://{}/{round}", folder.path().display()), "plain").await;
+}
+
+#[tokio::test]
+#[ignore = "needs the released program: see .ci/servers"]
+async fn old_and_new_call_each_other_over_tls() {
+    meet_with_certificates("tls://127.0.0.1:0").await;
+}
+
+#[tokio::test]
+#[ignore = "needs the released program: see .ci/servers"]
+async fn old_and_new_call_each_other_over_quic() {
+    meet_with_certificates("quic://127.0.0.1:0").await;
+}
+
+#[tokio::test]
+#[ignore = "needs the released program: see .ci/servers"]
+async fn old_and_new_call_each_other_over_websocket() {
+    meet(|_| "ws://127.0.0.1:0/actors".into(), "plain").await;
+    meet_with_certificates("wss://127.0.0.1:0/actors").await;
+}
+
+#[tokio::test]
+#[ignore = "needs the released program and a NATS server: see .ci/servers"]
+async fn old_and_new_call_each_other_over_nats() {
+    let nats = Server::nats().await;
+    meet(|round| format!("{}/plain.{round}", nats.address), "plain").await;
+    // With certificates, the subject is the node's name.
+    meet_with_certificates(&format!("{}/server", nats.address)).await;
+}
