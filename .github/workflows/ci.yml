@@ -19,18 +19,20 @@ jobs:
     timeout-minutes: 90
     steps:
       - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0 # the release is built from the history
       - run: rustup toolchain install stable --profile minimal --component clippy,rustfmt && rustup default stable
-      - run: .ci/run
+      # As root, which installs the servers and makes network namespaces.
+      - run: git config --global --add safe.directory "$PWD" && sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" .ci/run
+        env:
+          CHROMIUM: google-chrome
 
-  oldest-rust:
+  newest-dependencies:
     runs-on: ubuntu-latest
     timeout-minutes: 30
     steps:
       - uses: actions/checkout@v4
-      - run: |
-          version=$(sed -nE 's/^rust-version = "(.*)"$/\1/p' Cargo.toml)
-          rustup toolchain install "$version" --profile minimal
-          cargo "+$version" check --locked --package distributed-actor --all-features
+      - run: .ci/run newest
 
   features:
     # Each feature alone, and the facade without any.
@@ -48,7 +50,7 @@ jobs:
     timeout-minutes: 45
     steps:
       - uses: actions/checkout@v4
-      - run: cargo test --locked --package distributed-actor --test surface
+      - run: cargo test --workspace --no-fail-fast
 
   dependencies:
     runs-on: ubuntu-latest
