@@ -2,12 +2,14 @@
 
 use std::{fmt, marker::PhantomData, sync::Arc};
 
+use bytes::Bytes;
 use serde::{
     Deserialize, Deserializer, Serialize, Serializer,
     de::{DeserializeOwned, Error, Visitor},
 };
 
 use super::Schema;
+use crate::codec::postcard::{DecodeLimits, deserialize};
 
 /// The name by which the deserializer of `source.rs` knows this type.
 pub(super) const FOLLOWS: &str = "actor_core::Follows";
@@ -78,7 +80,8 @@ impl<'de, T: DeserializeOwned> Deserialize<'de> for Follows<T> {
 
             /// In a message of another version.
             fn visit_bytes<E: Error>(self, schema: &[u8]) -> Result<Follows<T>, E> {
-                let (nodes, findings) = crate::Postcard::read_own(schema).map_err(E::custom)?;
+                let mut schema = Bytes::copy_from_slice(schema);
+                let (nodes, findings) = deserialize(&mut schema, &DecodeLimits::default(), None).map_err(E::custom)?;
                 Ok(Follows { written: Some(Schema { nodes, findings }.into()), ..Follows::new() })
             }
 
