@@ -76,9 +76,9 @@ impl Text {
     /// The format wants the number of calls up to each bound, and not those of each bucket.
     fn histogram(&mut self, metric: &str, method: &str, latency: &Histogram) {
         let labels = [SYSTEM, ("rpc_method", method)];
-        let mut calls = 0;
+        let mut calls = 0_u64;
         for (at, bound) in Histogram::BOUNDS.iter().enumerate() {
-            calls += latency.counts.get(at).copied().unwrap_or_default();
+            calls = calls.saturating_add(latency.counts.get(at).copied().unwrap_or_default());
             let [system, method] = labels;
             self.line(&format!("{metric}_bucket"), &[system, method, ("le", &bound.to_string())], calls);
         }

@@ -90,7 +90,11 @@ fn rate(now: &[NodeReport], before: &[NodeReport], new: u64, old: u64) -> String
 
 fn nodes(now: &[NodeReport], before: &[NodeReport]) -> String {
     let served = |node: &NodeSnapshot| -> u64 {
-        node.methods.iter().filter(|method| method.side == Side::Callee).map(|method| method.calls).sum()
+        node.methods
+            .iter()
+            .filter(|method| method.side == Side::Callee)
+            .map(|method| method.calls)
+            .fold(0, u64::saturating_add)
     };
     let mut table = Table::new(["NODE", "ADDRESS", " UP FOR", " ACTORS", " CALLS/S", " DEAD LETTERS"]);
     for report in now {
@@ -133,11 +137,11 @@ fn by_method(reports: &[NodeReport]) -> BTreeMap<(String, String), Method> {
     let mut all = BTreeMap::<_, Method>::new();
     for one in up(reports).flat_map(|node| &node.methods).filter(|method| method.side == Side::Callee) {
         let sum = all.entry((one.actor_type.clone(), one.method.clone())).or_default();
-        sum.calls += one.calls;
-        sum.failures += one.failures;
+        sum.calls = sum.calls.saturating_add(one.calls);
+        sum.failures = sum.failures.saturating_add(one.failures);
         let counts = &mut sum.latency.counts;
         counts.resize(counts.len().max(one.latency.counts.len()), 0);
-        counts.iter_mut().zip(&one.latency.counts).for_each(|(sum, count)| *sum += count);
+        counts.iter_mut().zip(&one.latency.counts).for_each(|(sum, count)| *sum = sum.saturating_add(*count));
     }
     all
 }
@@ -234,7 +238,8 @@ fn failures(now: &[NodeReport], rows_max: usize) -> String {
 fn calls(now: &[NodeReport]) -> String {
     let mut all = BTreeMap::<_, u64>::new();
     for flow in up(now).flat_map(|node| &node.flows) {
-        *all.entry((&flow.from, &flow.to)).or_default() += flow.calls;
+        let calls = all.entry((&flow.from, &flow.to)).or_default();
+        *calls = flow.calls.saturating_add(*calls);
     }
     let mut all: Vec<_> = all.into_iter().collect();
     all.sort_by_key(|(_, calls)| std::cmp::Reverse(*calls));

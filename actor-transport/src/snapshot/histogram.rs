@@ -30,7 +30,7 @@ impl Histogram {
     /// Returns the number of calls.
     #[must_use]
     pub fn count(&self) -> u64 {
-        self.counts.iter().sum()
+        self.counts.iter().copied().fold(0, u64::saturating_add)
     }
 
     /// Returns the latency in seconds that this part of the calls did not exceed: `quantile(0.99)` is the 99th
