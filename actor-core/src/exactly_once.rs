@@ -15,8 +15,9 @@ use bytes::Bytes;
 
 use crate::{
     ActorSystem, Arguments, BoxFuture, Call, CallError, CallResult, Callable, Codec, CodecError, DecodeContext,
-    EncodeBuffer, FailureOf, InvocationDecoder, Local, Method, MethodTypes, Never, OnceId, OnceReply, Outcome, Pauses,
-    RemoteCall, Reply, RequirementOf, ResultHandler, Returned, SpawnSystem, SystemError, SystemFailure, Target,
+    EncodeBuffer, EntityNames, FailureOf, InvocationDecoder, Local, Method, MethodTypes, NameTable, Never, OnceId,
+    OnceReply, Outcome, Pauses, RemoteCall, Reply, RequirementOf, ResultHandler, Returned, SpawnSystem, SystemError,
+    SystemFailure, Target,
     call::record,
     call_parts::{CallParts, Opened},
     clock::now,
@@ -209,11 +210,10 @@ async fn call_here<M: Method<A>, A: ?Sized + Callable>(
     };
     let context = DecodeContext::new(system.clone());
     let (is_value, mut result) = OnceReply::split(result);
-    let decoded = if is_value {
-        M::Reply::decode_value(&mut result, &context).map(Ok)
-    } else {
-        M::Reply::decode_error(&mut result, &context).map(Err)
-    };
+    let decoded = NameTable::scope(NameTable::at_end_of(&result).as_ref(), || match is_value {
+        true => M::Reply::decode_value(&mut result, &context).map(Ok),
+        false => M::Reply::decode_error(&mut result, &context).map(Err),
+    });
     match decoded {
         Ok(result) => result.map_err(CallError::Actor),
         Err(error) => Err(failed(bad_reply(M::INFO.name(), &error))),
@@ -267,7 +267,12 @@ impl<Q: 'static> Recorder<Q> {
         Q: Codec<T>,
     {
         let mut buffer = EncodeBuffer::new();
-        match Q::encode(result, &mut buffer) {
+        // The result is dropped before it is decoded, and with it what knows the names of its entities.
+        let (encoded, names) = EntityNames::collect(|| Q::encode(result, &mut buffer));
+        if let Some(table) = names.to_table() {
+            buffer.put_slice(table.bytes());
+        }
+        match encoded {
             Ok(()) => self.once.record(is_value, &buffer.into_bytes()),
             Err(error) => self.once.fail(bad_reply("exactly_once", &error)),
         }

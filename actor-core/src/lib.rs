@@ -23,6 +23,7 @@ mod yielding;
 // Errors, ids, encoding, and the descriptions of methods.
 mod codec;
 mod dead_letter;
+mod entity_names;
 mod error;
 mod exit;
 mod identity;
@@ -85,6 +86,8 @@ pub use bytes::Bytes;
 
 #[cfg(feature = "protobuf")]
 pub use self::codec::Protobuf;
+#[doc(hidden)]
+pub use self::entity_names::{EntityNames, NameTable};
 pub use self::error::ConnectionLost;
 pub use self::{
     actor_state::{ActorState, RunningCall, WaitingJob},

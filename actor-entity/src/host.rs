@@ -163,8 +163,8 @@ where
         self.options.read(record, &self.context)
     }
 
-    pub(crate) fn write(&self, state: &A, notes: &Notes) -> Result<Record, Box<str>> {
-        self.options.write(state, notes)
+    pub(crate) fn write(&self, state: &A, notes: &mut Notes) -> Result<Record, Box<str>> {
+        self.options.write(state, notes, &self.context)
     }
 }
 
@@ -547,7 +547,7 @@ where
 
     fn save(&self, state: Option<&A>, reply: HeldReply) {
         let Some(activation) = self.lock().as_ref().map(|loaded| loaded.activation.clone()) else { return };
-        let record = match state.map(|state| self.host.write(state, &activation.notes())).transpose() {
+        let record = match state.map(|state| self.host.write(state, &mut activation.notes())).transpose() {
             Ok(record) => record,
             Err(why) => return activation.refuse(reply, &format!("its state cannot be written: {why}")),
         };

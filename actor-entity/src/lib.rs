@@ -13,6 +13,7 @@ mod encoded;
 mod etcd_store;
 #[cfg(feature = "file")]
 mod file_store;
+mod fuzz;
 mod host;
 mod memory_store;
 mod options;
@@ -43,3 +44,9 @@ pub use self::{
     placement::Placement,
     store::{Change, Claim, Claimed, DuePage, EntityId, Epoch, Record, Saved, StateStore, StoreError},
 };
+
+/// Entry points for the fuzzer. Not for use by hand.
+#[doc(hidden)]
+pub mod __fuzz {
+    pub use crate::fuzz::Records;
+}

@@ -29,6 +29,7 @@ pub struct Entities<A> {
     pub(crate) store_timeout: Duration,
     version: u32,
     migrations: BTreeMap<u32, Migration<A>>,
+    removed_fields: Vec<Box<str>>,
 }
 
 type Migration<A> = Box<dyn Fn(&[u8], &DecodeContext) -> Result<(A, Notes), Box<str>> + Send + Sync>;
@@ -43,6 +44,7 @@ impl<A> Entities<A> {
             store_timeout: Duration::from_secs(5),
             version: 1,
             migrations: BTreeMap::new(),
+            removed_fields: Vec::new(),
         }
     }
 
@@ -78,11 +80,29 @@ impl<A> Entities<A> {
 
     /// Sets the version of the state's type. The default is 1.
     ///
-    /// Fields may be added with `#[serde(default)]`, and removed, without a new version. For all other changes, raise
-    /// the version and say how to [migrate](Self::migrate) from the old one.
+    /// Fields may be added with `#[serde(default)]`, and [removed](Self::remove_field), without a new version. For all
+    /// other changes, raise the version and say how to [migrate](Self::migrate) from the old one.
     #[must_use]
     pub fn version(mut self, version: u32) -> Self {
         self.version = version;
+        self
+    }
+
+    /// Deletes a field that the state's type no longer has, with the next change of each entity.
+    ///
+    /// Otherwise a stored field that this program does not know is kept, because a newer program may have written it.
+    /// `name` is the name that the field was stored under, in the state or in any struct within it. A struct that has a
+    /// field of this name is not affected.
+    ///
+    /// ```
+    /// # use actor_entity::{Entities, MemoryStore};
+    /// # #[derive(Default, serde::Serialize, serde::Deserialize)]
+    /// # struct Account;
+    /// let accounts = Entities::<Account>::new(MemoryStore::new()).remove_field("fax_number");
+    /// ```
+    #[must_use]
+    pub fn remove_field(mut self, name: &str) -> Self {
+        self.removed_fields.push(name.into());
         self
     }
 
@@ -108,7 +128,7 @@ impl<A> Entities<A> {
         migrate: impl Fn(Old) -> A + Send + Sync + 'static,
     ) -> Self {
         let migration: Migration<A> = Box::new(move |bytes, context| {
-            let (old, notes) = record::decode(bytes, context)?;
+            let (old, notes) = record::decode_old(bytes, context)?;
             Ok((migrate(old), notes))
         });
         self.migrations.insert(from, migration);
@@ -117,15 +137,16 @@ impl<A> Entities<A> {
 }
 
 impl<A: serde::Serialize + DeserializeOwned> Entities<A> {
-    pub(crate) fn write(&self, state: &A, notes: &Notes) -> Result<Record, Box<str>> {
+    pub(crate) fn write(&self, state: &A, notes: &mut Notes, context: &DecodeContext) -> Result<Record, Box<str>> {
         let remind_at = notes.reminders.next()?;
-        Ok(Record { bytes: record::encode(state, notes)?, version: self.version, remind_at })
+        let bytes = record::encode(state, notes, &self.removed_fields, context)?;
+        Ok(Record { bytes, version: self.version, remind_at })
     }
 
     pub(crate) fn read(&self, record: &Record, context: &DecodeContext) -> Result<(A, Notes), Box<str>> {
         let version = record.version;
         let read = match self.migrations.get(&version) {
-            _ if version == self.version => record::decode(&record.bytes, context),
+            _ if version == self.version => record::decode(&record.bytes, &self.removed_fields, context),
             Some(migrate) => migrate(&record.bytes, context),
             None => Err(format!("this program reads version {}", self.version).into()),
         };

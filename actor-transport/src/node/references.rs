@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use actor_core::{ActorId, EncodeBuffer, NodeId, Postcard, SystemError, later};
+use actor_core::{ActorId, EncodeBuffer, NameTable, NodeId, Postcard, SystemError, later};
 use bytes::Bytes;
 use serde::de::DeserializeOwned;
 
@@ -22,6 +22,7 @@ use super::{
         lent::{CHECK_PAUSE, KeepAlive},
         peers::relay_in,
     },
+    streams::is_list,
 };
 use crate::{Address, clock::now};
 
@@ -38,6 +39,10 @@ const RELEASE_PAUSE: Duration = Duration::from_millis(10);
 impl Inner {
     /// Describes a reference that is being encoded.
     pub(super) fn passed(&self, id: &ActorId) -> Passed {
+        #[cfg(feature = "entities")]
+        if id.is_entity() {
+            return Passed::Actor { id: *id, keep: self.entities.known(id).ok().map(KeepAlive::Entity) };
+        }
         let keep = if id.node() == self.id {
             let local = self.actors.get(id.instance()).map(KeepAlive::Local);
             local.or_else(|| self.foreign.get(id).map(KeepAlive::Foreign))
@@ -165,8 +170,8 @@ impl Inner {
 
 impl Link {
     /// Prepares the peer for references in a message that is about to be sent: tells it the addresses of the actors'
-    /// nodes, and keeps the actors alive for it. Also begins to send the message's streams, and adds their numbers to
-    /// `body`.
+    /// nodes, and keeps the actors alive for it. Also begins to send the message's streams, and adds their numbers and
+    /// the names of its entities to `body`.
     ///
     /// # Errors
     /// Fails if the peer, or all peers together, would have references to more actors than allowed, or if too many
@@ -179,6 +184,8 @@ impl Link {
     fn pass_some(&self, mut references: Vec<Passed>, body: &mut EncodeBuffer) -> Result<(), Box<str>> {
         let streams = references.extract_if(.., |passed| !matches!(passed, Passed::Actor { .. })).collect();
         self.send_streams(streams, body)?;
+        #[cfg(feature = "entities")]
+        self.name_entities(&references, body)?;
         self.lend(references)
     }
 
@@ -190,13 +197,11 @@ impl Link {
         let ids = || {
             references.iter().filter_map(|passed| if let Passed::Actor { id, .. } = passed { Some(id) } else { None })
         };
-        #[cfg(feature = "entities")]
-        self.introduce_entities(ids().filter(|id| id.is_entity()));
         let nodes: BTreeSet<_> = ids().filter(|id| !id.is_entity()).map(|id| id.node()).collect();
         self.introduce(nodes);
         let kept = references.into_iter().filter_map(|passed| match passed {
-            Passed::Actor { id, keep } => Some((id, keep?)),
-            Passed::Departing(_) | Passed::Arriving(_) => None,
+            Passed::Actor { id, keep } if !id.is_entity() => Some((id, keep?)),
+            _ => None,
         });
         self.inner.lent.lend(&self.inner.limits, self.peer, kept)?;
         self.inner.check_loans();
@@ -223,14 +228,16 @@ impl Link {
     /// Decodes data from the peer, counts the references in it, and begins to read its streams.
     #[inline]
     pub(super) fn decode<R>(&self, body: &mut Bytes, decode: impl FnOnce(&mut Bytes) -> R) -> R {
-        let (decoded, references) = noting(|| decode(body));
+        let names = NameTable::at_end_of(body);
+        let (decoded, references) = noting(|| NameTable::scope(names.as_ref(), || decode(body)));
+        let rest = names.map_or(body.len(), |names| without_names(body, &names));
         if !references.is_empty() {
-            self.accept(references, body);
+            self.accept(references, &body[..rest]);
         }
         decoded
     }
 
-    fn accept(&self, references: Vec<Passed>, body: &Bytes) {
+    fn accept(&self, references: Vec<Passed>, body: &[u8]) {
         for passed in references {
             match passed {
                 Passed::Actor { keep: Some(KeepAlive::Held(held)), .. } => held.arrived_from(self.peer()),
@@ -261,6 +268,18 @@ impl Link {
         let own = actors.iter().filter(|id| id.node() == self.inner.id);
         self.lend(own.map(|id| self.inner.passed(id)).collect()).map_err(|what| SystemError::Overloaded { what })
     }
+}
+
+/// Removes the names of entities from the end of a message, once all its values are read. Returns the length of what
+/// is left before them.
+#[cold]
+fn without_names(rest: &mut Bytes, names: &NameTable) -> usize {
+    // A value may have ended like a table.
+    let Some(length) = rest.len().checked_sub(names.bytes().len()) else { return rest.len() };
+    if length == 0 || is_list(&rest[..length]) {
+        rest.truncate(length);
+    }
+    length
 }
 
 fn read<T: DeserializeOwned>(operation: Operation, body: &[u8]) -> Result<Vec<T>, SystemError> {

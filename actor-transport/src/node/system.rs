@@ -11,6 +11,8 @@ use actor_core::{
     MethodInfo, OnceNumbers, Postcard, RemoteCall, Reply, Settings, Statistics, SystemError, Terminated, WeakLocal,
 };
 
+#[cfg(feature = "entities")]
+use super::state::entities::table_name;
 use super::{
     Node,
     arguments::{NodeDecoder, NodeEncoder},
@@ -179,6 +181,10 @@ impl ActorSystem for Node {
     }
 
     fn reference_encoded(&self, id: &ActorId) {
+        #[cfg(feature = "entities")]
+        if id.is_entity() {
+            actor_core::EntityNames::note(id.node(), || self.inner.entities.id_of(id.node()).map(|id| table_name(&id)));
+        }
         if is_noting() {
             note(self.inner.passed(id));
         }

@@ -77,6 +77,14 @@ impl HelloConfig {
     }
 }
 
+/// The bits of [`HelloConfig::features`].
+pub mod feature {
+    /// The names of entities follow the values of a message.
+    pub const ENTITY_NAMES: u64 = 1 << 1;
+    /// The features that a node announces.
+    pub const ALL: u64 = ENTITY_NAMES;
+}
+
 /// A range of protocol versions, inclusive.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct VersionRange {

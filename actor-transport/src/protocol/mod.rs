@@ -57,7 +57,7 @@ pub use self::{
     handshake::{Agreed, Handshake, HandshakeError, Progress, survives},
     hello::{
         Announced, CLUSTER_NAME_LENGTH_MAX, HELLO_LENGTH_MAX, HelloConfig, NODE_NAME_LENGTH_MAX, PeerHello, Reject,
-        VersionRange,
+        VersionRange, feature,
     },
     items::{InboundItems, ItemsRoom, OutgoingItems},
     methods::{MethodKey, RemoteMethod},

@@ -1,6 +1,7 @@
 //! Entities: actors that are addressed by key. Their state is in a store, and outlives every process.
 
 pub(super) mod names;
+mod naming;
 pub(super) mod placement;
 mod reminders;
 mod route;
@@ -16,7 +17,7 @@ use crate::node::{
     Inner, Link, Node,
     builder::NodeBuilder,
     entities::{
-        names::{PRIVATE, entity_named, label, look_up_name, not_hosted},
+        names::{PRIVATE, entity_named, label, not_hosted},
         placement::{Owners, owner},
         route::ASK_THERE,
         types::EntityType,
@@ -71,15 +72,6 @@ impl Link {
             self.introduced.add(route);
         }
         true
-    }
-
-    /// Tells the peer the names of entities that a message refers to.
-    pub(super) fn introduce_entities<'a>(&self, ids: impl Iterator<Item = &'a ActorId>) {
-        for id in ids {
-            if let Some(entity) = self.inner.entities.id_of(id.node()) {
-                self.with(|session| session.introduce(id.node(), &[look_up_name(&entity)]));
-            }
-        }
     }
 
     /// Answers a peer that looks for an entity.

@@ -6,7 +6,7 @@ use std::{
     sync::{Arc, Mutex, Weak, atomic::AtomicUsize},
 };
 
-use actor_core::{ActorId, ActorSystem, Callable, Local, NodeId, SystemError};
+use actor_core::{ActorId, ActorSystem, Callable, Local, NameTable, NodeId, SystemError};
 use actor_entity::{AnyHost, EntityId};
 
 use crate::{lock::lock, node::state::held::HeldActor, snapshot::EntityTypeSnapshot};
@@ -45,7 +45,7 @@ impl<S: ActorSystem> Entities<S> {
 
     /// Returns what is known of an entity that may run elsewhere.
     pub(crate) fn route(&self, id: EntityId) -> Arc<Route> {
-        self.routes.get(id.actor_id().node()).unwrap_or_else(|| self.routes.add(id))
+        self.routes.get_or_add(id)
     }
 
     /// Returns what is known of the entity with this id.
@@ -58,7 +58,7 @@ impl<S: ActorSystem> Entities<S> {
     /// Returns the entity whose references have this id, if this node knows it.
     pub(crate) fn id_of(&self, node: NodeId) -> Option<EntityId> {
         let hosted = self.hosts().iter().find_map(|hosted| hosted.host.id_of(node));
-        hosted.or_else(|| self.routes.get(node).map(|route| route.id.clone()))
+        hosted.or_else(|| self.routes.get(node).map(|route| route.id.clone())).or_else(|| in_name_table(node))
     }
 
     /// Returns the local handle of an entity, if this node hosts its type.
@@ -109,6 +109,19 @@ impl<S: ActorSystem> Entities<S> {
     }
 }
 
+/// Returns the name of an entity as a [`NameTable`] has it.
+pub(crate) fn table_name(id: &EntityId) -> String {
+    [id.kind(), id.key()].join("\0")
+}
+
+/// Returns an entity of the message or the state that is being decoded.
+fn in_name_table(node: NodeId) -> Option<EntityId> {
+    let name = NameTable::find(node)?;
+    let (kind, key) = name.split_once('\0')?;
+    // A peer cannot give an entity the id of another one.
+    Some(EntityId::new(kind, key)).filter(|id| id.actor_id().node() == node)
+}
+
 /// Entities that run elsewhere, by the first part of their ids.
 #[derive(Default)]
 struct Routes(Mutex<HashMap<NodeId, Weak<Route>>>);
@@ -130,11 +143,16 @@ impl Routes {
         lock(&self.0).get(&node).and_then(Weak::upgrade)
     }
 
-    fn add(self: &Arc<Self>, id: EntityId) -> Arc<Route> {
+    fn get_or_add(self: &Arc<Self>, id: EntityId) -> Arc<Route> {
         let (node, table) = (id.actor_id().node(), self.clone());
+        // Under one lock: a second route would replace the first one, and take the name with it when it is dropped.
+        let mut routes = lock(&self.0);
+        if let Some(route) = routes.get(&node).and_then(Weak::upgrade) {
+            return route;
+        }
         let (at, via, attempts) = (Mutex::new(None), Mutex::new(None), AtomicUsize::new(0));
         let route = Arc::new(Route { id, table, at, via, attempts });
-        lock(&self.0).insert(node, Arc::downgrade(&route));
+        routes.insert(node, Arc::downgrade(&route));
         route
     }
 }
@@ -151,14 +169,23 @@ impl Drop for Route {
 
 /// The entities that a peer has introduced most recently. Keeps them known until their references have been read.
 #[derive(Default)]
-pub(crate) struct Introduced(Mutex<VecDeque<Arc<Route>>>);
+pub(crate) struct Introduced {
+    routes: Mutex<VecDeque<Arc<Route>>>,
+    /// How many entities this node had for the peer before there was a connection.
+    early: AtomicUsize,
+}
 
 /// As many as a peer introduces before it starts again.
 const INTRODUCED_MAX: usize = 4096;
 
 impl Introduced {
+    /// Returns `true` if a session without a connection can still introduce this many entities.
+    pub(crate) fn has_early_room(&self, count: usize) -> bool {
+        self.early.fetch_add(count, std::sync::atomic::Ordering::Relaxed).saturating_add(count) <= INTRODUCED_MAX
+    }
+
     pub(crate) fn add(&self, route: Arc<Route>) {
-        let mut introduced = lock(&self.0);
+        let mut introduced = lock(&self.routes);
         let oldest = if introduced.len() >= INTRODUCED_MAX { introduced.pop_front() } else { None };
         introduced.push_back(route);
         drop(introduced);

@@ -59,6 +59,9 @@ pub(crate) enum KeepAlive<S: ActorSystem> {
     Foreign(#[allow(dead_code, reason = "it is there to be dropped")] Arc<ForeignActor<S>>),
     /// An actor of another node, which keeps it alive for this one.
     Held(Arc<HeldActor>),
+    /// The name of an entity, until it is sent. It is never lent.
+    #[cfg(feature = "entities")]
+    Entity(Arc<super::entities::Route>),
 }
 
 impl<S: ActorSystem> LentActors<S> {

@@ -361,6 +361,12 @@ impl Session {
         self.peer.is_some()
     }
 
+    /// Returns the features that the peer has announced, or `None` before the session is attached.
+    #[must_use]
+    pub fn features(&self) -> Option<u64> {
+        self.peer.as_ref().map(|peer| peer.features)
+    }
+
     /// Returns `true` if the session was closed.
     #[must_use]
     pub fn is_closed(&self) -> bool {

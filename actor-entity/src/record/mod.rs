@@ -1,0 +1,175 @@
+//! What is stored of an entity, as bytes. `docs/stored-format.md` describes them.
+//!
+//! Each state is read back before it is saved, and written in the first dialect that returns it unchanged. That is
+//! version 1 for most states, which older programs can read.
+
+mod compare;
+mod fault;
+mod format;
+mod item;
+mod kept;
+mod patch;
+mod reader;
+mod sections;
+mod survey;
+mod writer;
+
+use std::any::type_name;
+
+use actor_core::{DecodeContext, EntityNames, NameTable, catch_panic};
+use bytes::Bytes;
+use serde::{Serialize, de::DeserializeOwned};
+
+use self::{
+    compare::{compare, unreadable},
+    fault::Fault,
+    format::{Dialect, Value},
+    kept::{Reading, UnknownFields},
+    patch::would_lose,
+    reader::{Unread, read},
+    sections::Sections,
+    writer::{Written, survey, write},
+};
+use crate::{reminders::Reminders, results::Results};
+
+/// The deepest state that programs of version 1 read.
+const ORIGINAL_DEPTH_MAX: usize = 1022;
+/// Most states are shorter.
+const CAPACITY: usize = 256;
+
+/// What is saved in the same write as an entity's state, and is not a part of it.
+#[derive(Debug, Default)]
+pub(crate) struct Notes {
+    pub(crate) results: Results,
+    pub(crate) reminders: Reminders,
+    /// The stored fields that this program does not know.
+    kept: Option<Box<UnknownFields>>,
+}
+
+/// Encodes a state that can be decoded again as it is. `removed` are the fields that need not be kept.
+pub(crate) fn encode<A: Serialize + DeserializeOwned>(
+    state: &A,
+    notes: &mut Notes,
+    removed: &[Box<str>],
+    context: &DecodeContext,
+) -> Result<Bytes, Box<str>> {
+    // Unknown fields cannot be translated between the compact forms of their types and the readable ones.
+    let dialects: &[_] = match notes.kept.as_ref().map(|kept| kept.dialect) {
+        None => &[Dialect::Original, Dialect::Compact, Dialect::Readable],
+        Some(Dialect::Original) => &[Dialect::Original, Dialect::Compact],
+        Some(Dialect::Compact) => &[Dialect::Compact],
+        Some(Dialect::Readable) => &[Dialect::Readable],
+    };
+    let mut last = Fault::new("no dialect fits");
+    for &dialect in dialects {
+        match context.scope(|| encode_in(dialect, state, notes, removed)) {
+            Ok(bytes) => return Ok(bytes),
+            Err(fault) => last = fault,
+        }
+    }
+    if let Some(name) = notes.kept.as_ref().and_then(|kept| kept.name())
+        && !last.why().contains(&name)
+        && context.scope(|| encode_in(Dialect::Readable, state, &mut Notes::default(), removed)).is_ok()
+    {
+        last = would_lose(&name, "the state needs another encoding");
+    }
+    Err(format!("`{}`: {last}", type_name::<A>()).into())
+}
+
+fn encode_in<A: Serialize + DeserializeOwned>(
+    dialect: Dialect,
+    state: &A,
+    notes: &mut Notes,
+    removed: &[Box<str>],
+) -> Result<Bytes, Fault> {
+    let (written, mut names) = EntityNames::collect(|| write(state, dialect, CAPACITY));
+    let written = written?;
+    let with_kept;
+    let value = match &notes.kept {
+        None => written.value(),
+        Some(kept) => {
+            let (surveyed, survey) = survey(state, dialect, &[])?;
+            kept.names.iter().for_each(|table| names.extend(table));
+            with_kept = kept.put_back(&surveyed, &survey)?;
+            Value::take(&mut &*with_kept)?
+        }
+    };
+    let names = names.to_table();
+    if dialect == Dialect::Original && (written.is_ambiguous || value.depth > ORIGINAL_DEPTH_MAX || names.is_some()) {
+        return Err(Fault::new("the state needs version 2"));
+    }
+    let (copy, unread) =
+        read_state::<A>(value, dialect, names.as_ref()).map_err(|fault| unreadable(state, dialect, &fault))?;
+    if write(&copy, dialect, written.bytes.len())?.print != written.print {
+        compare(state, &copy, dialect, &unread)?;
+    }
+    if let Some(before) = notes.kept.take() {
+        // The next change is compared with this state.
+        let loaded = Reading { stored: value, dialect, names: before.names.as_ref(), unread: &unread, removed };
+        notes.kept = NameTable::scope(names.as_ref(), || unknown_in(&loaded, &copy));
+    }
+    let results = write_note(&notes.results, notes.results.is_empty())?;
+    let reminders = write_note(&notes.reminders, notes.reminders.is_empty())?;
+    let (results, reminders) = (results.as_ref().map(Written::value), reminders.as_ref().map(Written::value));
+    Ok(Sections { dialect, state: value, results, reminders, names }.to_bytes())
+}
+
+fn write_note<T: Serialize>(note: &T, is_empty: bool) -> Result<Option<Written>, Fault> {
+    (!is_empty).then(|| write(note, Dialect::Original, CAPACITY)).transpose()
+}
+
+/// Decodes a state. The notes keep the stored fields that `A` does not have, except for the `removed` ones.
+pub(crate) fn decode<A: Serialize + DeserializeOwned>(
+    bytes: &[u8],
+    removed: &[Box<str>],
+    context: &DecodeContext,
+) -> Result<(A, Notes), Box<str>> {
+    decode_with(bytes, context, |state, Sections { state: stored, dialect, names, .. }, unread| {
+        let loaded = Reading { stored: *stored, dialect: *dialect, names: names.as_ref(), unread, removed };
+        NameTable::scope(names.as_ref(), || unknown_in(&loaded, state))
+    })
+}
+
+/// Decodes a state for a migration, which decides by itself what becomes of each field.
+pub(crate) fn decode_old<A: DeserializeOwned>(bytes: &[u8], context: &DecodeContext) -> Result<(A, Notes), Box<str>> {
+    decode_with(bytes, context, |_, _, _| None)
+}
+
+fn decode_with<A: DeserializeOwned>(
+    bytes: &[u8],
+    context: &DecodeContext,
+    keep: impl FnOnce(&A, &Sections<'_>, &Unread) -> Option<Box<UnknownFields>>,
+) -> Result<(A, Notes), Box<str>> {
+    let decode = || {
+        let sections = Sections::parse(bytes)?;
+        let (state, unread) = read_state(sections.state, sections.dialect, sections.names.as_ref())?;
+        let (results, reminders) = (read_note(sections.results)?, read_note(sections.reminders)?);
+        let kept = keep(&state, &sections, &unread);
+        Ok((state, Notes { results, reminders, kept }))
+    };
+    context.scope(decode).map_err(|fault: Fault| fault.to_string().into())
+}
+
+fn read_note<T: DeserializeOwned + Default>(value: Option<Value<'_>>) -> Result<T, Fault> {
+    value.map_or_else(|| Ok(T::default()), |value| Ok(read(value, Dialect::Original)?.0))
+}
+
+fn read_state<A: DeserializeOwned>(
+    value: Value<'_>,
+    dialect: Dialect,
+    names: Option<&NameTable>,
+) -> Result<(A, Unread), Fault> {
+    catch_panic(|| NameTable::scope(names, || read(value, dialect)))
+        .unwrap_or_else(|_| Err(Fault::new("reading its state panicked")))
+}
+
+fn unknown_in<A: Serialize + DeserializeOwned>(loaded: &Reading<'_>, state: &A) -> Option<Box<UnknownFields>> {
+    if loaded.unread.ignored.is_empty() && !loaded.unread.may_be_more {
+        return None;
+    }
+    let experiment = |value: Value<'_>| {
+        let (state, _) = read_state::<A>(value, loaded.dialect, None).ok()?;
+        Some(survey(&state, loaded.dialect, &[]).ok()?.0.print)
+    };
+    UnknownFields::find(loaded, survey(state, loaded.dialect, &[]), &experiment)
+}
