@@ -2,8 +2,12 @@
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
+mod addresses;
+mod failover;
+mod pooling;
 mod processes;
 mod server;
+mod table;
 
 use std::{
     sync::{
@@ -123,12 +127,4 @@ async fn a_store_connects_again_when_its_server_is_back() {
     let killed = Instant::now();
     assert_eq!(counter.add(1).exactly_once().await, Ok(2));
     assert!(killed.elapsed() < Duration::from_secs(20));
-}
-
-#[tokio::test]
-async fn an_address_that_is_wrong_is_named_as_the_reason() {
-    let error = PostgresStore::connect("postgres://bank@localhost:port/bank").await.unwrap_err().to_string();
-    assert!(error.contains("the address of the database"), "{error}");
-    let error = PostgresStore::connect("host=/nowhere user=bank").await.unwrap_err().to_string();
-    assert!(error.contains("connect"), "{error}");
 }

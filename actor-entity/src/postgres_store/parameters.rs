@@ -1,0 +1,149 @@
+//! Splits the address of a database into its parameters.
+//!
+//! No error quotes a value: in an address that is not well-formed, any of them may be a part of the password.
+
+use std::{fmt::Display, iter::Peekable, str::Chars};
+
+use percent_encoding::percent_decode_str;
+
+use crate::StoreError;
+
+/// Names and values, in the order of the address.
+pub(super) type Parameters = Vec<(String, Vec<u8>)>;
+
+pub(super) const NAMES: [&str; 24] = [
+    "application_name",
+    "channel_binding",
+    "connect_timeout",
+    "dbname",
+    "gssencmode",
+    "host",
+    "hostaddr",
+    "keepalives",
+    "keepalives_idle",
+    "keepalives_interval",
+    "keepalives_retries",
+    "load_balance_hosts",
+    "options",
+    "password",
+    "port",
+    "ssl",
+    "sslcert",
+    "sslkey",
+    "sslmode",
+    "sslnegotiation",
+    "sslrootcert",
+    "target_session_attrs",
+    "tcp_user_timeout",
+    "user",
+];
+
+pub(super) fn parameters_of(address: &str) -> Result<Parameters, StoreError> {
+    if let Some(url) = address.strip_prefix("postgres://").or_else(|| address.strip_prefix("postgresql://")) {
+        return of_url(url);
+    }
+    if address.split('=').next().is_some_and(|first| first.contains(':')) {
+        return Err(bad("its scheme must be `postgres://` or `postgresql://`"));
+    }
+    of_words(address)
+}
+
+pub(super) fn bad(why: impl Display) -> StoreError {
+    StoreError::new(format_args!("the address of the database: {why}"))
+}
+
+fn of_url(url: &str) -> Result<Parameters, StoreError> {
+    let mut parameters = Parameters::new();
+    let mut add = |name: &str, value: &str| parameters.push((name.into(), percent_decode_str(value).collect()));
+    // The password may have any character. But the query may have an `@`, too.
+    let is_query = |rest: &str| rest.split_once('=').is_some_and(|(name, _)| NAMES.contains(&name));
+    let query = url.match_indices('?').find(|(at, _)| is_query(&url[at + 1..])).map_or(url.len(), |(at, _)| at);
+    let rest = match url[..query].find('@') {
+        Some(first) => {
+            let hosts_end = url[first..].find(['/', '?']).map_or(url.len(), |length| first + length);
+            let last = url[..hosts_end].rfind('@').unwrap_or(first);
+            match url[..last].split_once(':') {
+                Some((user, password)) => {
+                    add("user", user);
+                    add("password", password);
+                }
+                None => add("user", &url[..last]),
+            }
+            &url[last + 1..]
+        }
+        None => url,
+    };
+    let (rest, query) = rest.split_once('?').unwrap_or((rest, ""));
+    let (hosts, database) = rest.split_once('/').unwrap_or((rest, ""));
+    for host in hosts.split(',').filter(|_| !hosts.is_empty()) {
+        let (host, port) = match host.strip_prefix('[').map(|host| host.split_once(']')) {
+            Some(Some((host, port))) if port.is_empty() || port.starts_with(':') => (host, port.get(1..).unwrap_or("")),
+            Some(_) => return Err(bad("`host` must have the form `[IPv6 address]:port`")),
+            None => host.split_once(':').unwrap_or((host, "")),
+        };
+        if !host.is_empty() {
+            add("host", host);
+        }
+        // `postgres://host?port=1` has one port.
+        if !port.is_empty() || hosts.contains(',') || query.split('&').any(|part| part.starts_with("host=")) {
+            add("port", port);
+        }
+    }
+    if !database.is_empty() {
+        add("dbname", database);
+    }
+    for part in query.split('&').filter(|part| !part.is_empty()) {
+        let (name, value) = part.split_once('=').map_or((part, None), |(name, value)| (name, Some(value)));
+        let name = percent_decode_str(name).decode_utf8_lossy().into_owned();
+        push(&mut parameters, name, value.map(|value| percent_decode_str(value).collect()))?;
+    }
+    Ok(parameters)
+}
+
+fn of_words(words: &str) -> Result<Parameters, StoreError> {
+    let (mut parameters, mut rest) = (Parameters::new(), words.chars().peekable());
+    let skip_spaces = |rest: &mut Peekable<Chars<'_>>| while rest.next_if(|c| c.is_whitespace()).is_some() {};
+    loop {
+        skip_spaces(&mut rest);
+        if rest.peek().is_none() {
+            return Ok(parameters);
+        }
+        let name: String = std::iter::from_fn(|| rest.next_if(|c| !c.is_whitespace() && *c != '=')).collect();
+        skip_spaces(&mut rest);
+        let has_value = rest.next_if_eq(&'=').is_some();
+        skip_spaces(&mut rest);
+        let value = if has_value { value_of(&mut rest) } else { None };
+        push(&mut parameters, name, value.map(String::into_bytes))?;
+    }
+}
+
+/// Reads a word, or a text in single quotes. Returns `None` if the second quote is missing.
+fn value_of(rest: &mut Peekable<Chars<'_>>) -> Option<String> {
+    let (is_quoted, mut value) = (rest.next_if_eq(&'\'').is_some(), String::new());
+    loop {
+        match rest.next() {
+            Some('\\') => value.extend(rest.next()),
+            Some('\'') if is_quoted => return Some(value),
+            Some(c) if is_quoted || !c.is_whitespace() => value.push(c),
+            _ => return (!is_quoted).then_some(value),
+        }
+    }
+}
+
+fn push(parameters: &mut Parameters, name: String, value: Option<Vec<u8>>) -> Result<(), StoreError> {
+    if NAMES.contains(&&*name) {
+        let value = value.ok_or_else(|| bad(format_args!("`{name}` has no `=`, or its value has no closing quote")))?;
+        parameters.push((name, value));
+        return Ok(());
+    }
+    let is_word = value.is_some() && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_');
+    let is_misspelled = name.len() > 3 && NAMES.iter().any(|known| known.get(..3) == name.get(..3));
+    Err(match parameters.last().map(|(last, _)| &**last) {
+        Some("password") if !(is_word && is_misspelled) => {
+            bad("what follows `password` is no known parameter; quote or escape special characters in the password")
+        }
+        _ if is_word => bad(format_args!("the parameter `{name}` is not supported")),
+        Some(last) => bad(format_args!("what follows `{last}` does not have the form `name=value`")),
+        None => bad("it must begin with `postgres://`, or have the form `host=.. user=..`"),
+    })
+}
