@@ -81,8 +81,10 @@ impl HelloConfig {
 pub mod feature {
     /// The names of entities follow the values of a message.
     pub const ENTITY_NAMES: u64 = 1 << 1;
+    /// The node takes the operation `remind`.
+    pub const REMINDERS: u64 = 1 << 2;
     /// The features that a node announces.
-    pub const ALL: u64 = ENTITY_NAMES;
+    pub const ALL: u64 = ENTITY_NAMES | REMINDERS;
 }
 
 /// A range of protocol versions, inclusive.

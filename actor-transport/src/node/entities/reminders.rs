@@ -13,6 +13,7 @@ use crate::{
         operation::Operation,
         reply::NodeReply,
     },
+    protocol::feature::REMINDERS,
 };
 
 /// How long a member may take to answer. Its entities are passed again if they are still due.
@@ -48,8 +49,9 @@ impl Inner {
         }
         let requests = keys.into_iter().filter_map(|(member, keys)| {
             let (link, due) = (self.link_by_id(member).ok()?, (kind.to_owned(), keys));
+            // A member that gets nothing reads the store itself.
+            link.session.peek(|session| session.features()).filter(|features| features & REMINDERS != 0)?;
             Some(Box::pin(async move {
-                // A member that gets nothing reads the store itself.
                 let _ = link.ask_within::<_, ()>(Operation::Remind, &due, &RemoteCall::new(ANSWER_TIME_MAX)).await;
             }) as BoxFuture<'static, ()>)
         });
