@@ -6,10 +6,11 @@
 
 use std::{collections::BTreeMap, error::Error, fs, path::Path, time::Duration};
 
-use actor_core::{Codec, EncodeBuffer, NodeId, Outcome, Postcard, SystemError, Terminated};
+use actor_core::{ActorId, Codec, EncodeBuffer, LinkSignal, NodeId, Outcome, Postcard, SystemError, Terminated};
 use actor_transport::{
     Limits,
     protocol::{CallId, ChunkOf, Frame, Handshake, HelloConfig, Reject, Request},
+    snapshot::{ActorDetails, ChildSnapshot, MethodSnapshot, NodeSnapshot, SnapshotRequest, SupervisorSnapshot},
 };
 use bytes::{Bytes, BytesMut};
 use serde::{Serialize, de::DeserializeOwned};
@@ -25,7 +26,10 @@ fn main() -> Result<(), Box<dyn Error>> {
         ("decode", values()?),
         ("frame", frames()?),
         ("hello", hellos()),
+        ("operation", operations()?),
         ("pair", pairs()),
+        ("record", actor_fuzz::record_seeds()),
+        ("reply", replies()?),
         ("session", sessions()?),
         ("value", others()?),
     ] {
@@ -218,6 +222,41 @@ fn others() -> Result<Seeds, Box<dyn Error>> {
         ("address", of_kind(5, b"tcp://127.0.0.1:5301")),
         ("actor", of_kind(5, b"0000000000000000000000000000feed.42")),
         ("traceparent", of_kind(5, b"00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01")),
+    ])
+}
+
+/// The arguments of each operation, behind its number.
+fn operations() -> Result<Seeds, Box<dyn Error>> {
+    let (peer, other) = (NodeId::from_bits(7), NodeId::from_bits(8));
+    let actor = ActorId::new(peer, 1);
+    let bodies = [
+        encode(&(String::from("idle"), vec![1_u64]))?,
+        encode(&1_u64)?,
+        encode(&(1_u64, actor, LinkSignal::Unlink))?,
+        encode(&vec![actor])?,
+        encode(&vec![actor])?,
+        encode(&vec![(actor, 2_u64)])?,
+        // The packet `Open`.
+        encode(&(0_u8, other, vec![peer], 5_u64))?,
+        encode(&SnapshotRequest::new())?,
+        encode(&actor)?,
+        encode(&(String::from("Account"), vec![String::from("anna")]))?,
+    ];
+    let named = actor_fuzz::OPERATIONS.into_iter().zip(bodies).zip(0..);
+    Ok(named.map(|((name, body), number)| (name, [vec![number], body].concat())).collect())
+}
+
+fn replies() -> Result<Seeds, Box<dyn Error>> {
+    let (mut snapshot, mut method) = (NodeSnapshot::default(), MethodSnapshot::default());
+    let (mut supervisor, mut child) = (SupervisorSnapshot::default(), ChildSnapshot::default());
+    child.supervisor = Some(supervisor.clone());
+    supervisor.children.push(child);
+    snapshot.supervisors.push(supervisor);
+    method.latency.counts = vec![1, u64::MAX];
+    snapshot.methods.push(method);
+    Ok(vec![
+        ("snapshot", [vec![0], encode(&snapshot)?].concat()),
+        ("inspect", [vec![1], encode(&ActorDetails::default())?].concat()),
     ])
 }
 

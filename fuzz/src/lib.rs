@@ -8,7 +8,9 @@ mod corpus;
 mod decode;
 mod frame;
 mod hello;
+mod operation;
 mod pair;
+mod record;
 mod session;
 mod value;
 
@@ -23,7 +25,9 @@ pub use actor_cluster::__fuzz::receive as cluster;
 pub use self::{
     frame::frame,
     hello::hello,
+    operation::{OPERATIONS, operation, reply},
     pair::pair,
+    record::{record, record_seeds},
     session::session,
     value::{value, version},
 };
@@ -32,12 +36,15 @@ pub use self::{
 pub type Target = (&'static str, fn(&[u8]));
 
 /// All targets, by the names of their binaries and corpora.
-pub const TARGETS: [Target; 7] = [
+pub const TARGETS: [Target; 10] = [
     ("cluster", cluster),
     ("decode", decode),
     ("frame", frame),
     ("hello", hello),
+    ("operation", operation),
     ("pair", pair),
+    ("record", record),
+    ("reply", reply),
     ("session", session),
     ("value", value),
 ];
