@@ -60,7 +60,8 @@ impl UnknownFields {
         let ignored = loaded.unread.ignored.iter().filter(|ignored| !loaded.removed.contains(&ignored.name));
         let mut search = Search {
             open: ignored.map(|ignored| (ignored.at, &*ignored.name)).collect(),
-            ignored: loaded.unread.ignored.iter().map(|ignored| ignored.at).collect(),
+            ignored: loaded.unread.ignored.iter().map(|ignored| (ignored.at, ignored.is_variant)).collect(),
+            omitted: known.as_ref().map(|(_, survey)| survey.omitted.clone()).unwrap_or_default(),
             removed: loaded.removed,
             doubts: BTreeMap::new(),
             unknown_groups: HashSet::new(),
@@ -105,7 +106,9 @@ impl UnknownFields {
 struct Search<'a> {
     /// What the reader saw ignored and no patch has yet, by offset.
     open: BTreeMap<usize, &'a str>,
-    ignored: HashSet<usize>,
+    /// All that the reader saw ignored, by offset: `true` for a variant, and `false` for a field.
+    ignored: HashMap<usize, bool>,
+    omitted: HashSet<(Print, &'a str)>,
     removed: &'a [Box<str>],
     /// The stored values that may be unknown. Those of one field of one struct form a group.
     doubts: BTreeMap<Print, Vec<Range<usize>>>,
@@ -147,8 +150,10 @@ impl Search<'_> {
         let (mut unknown, mut inner) = (Vec::new(), HashMap::new());
         for (key, value) in stored.entries() {
             match values.get(key.bytes) {
-                // The field is written and never read. An unknown variant is a text in both.
-                Some(known) if self.ignored.contains(&value.at) && value.text().and(known.text()).is_none() => {
+                // This program writes the field too, and never reads it.
+                written
+                    if self.ignored.get(&value.at) == Some(&false) && (written.is_some() || self.omits(known, key)) =>
+                {
                     self.close(value);
                 }
                 Some(known) => inner.extend(self.compare(value, known).map(|patch| (key.bytes.into(), patch))),
@@ -164,9 +169,14 @@ impl Search<'_> {
         (!is_whole).then(|| Patch::Map(Box::new(MapPatch { mark: known.mark, print: known.print, unknown, inner })))
     }
 
+    /// Returns `true` if this struct has the field, and has skipped it for its value.
+    fn omits(&self, known: &Item<'_>, key: &Item<'_>) -> bool {
+        key.text().is_some_and(|name| self.omitted.contains(&(known.mark.kind, name)))
+    }
+
     /// Returns `true` if the program has ignored this value. Notes the doubt if that is not known.
     fn is_unknown(&mut self, value: &Item<'_>, group: Print) -> bool {
-        let is_unknown = self.ignored.contains(&value.at) || self.unknown_groups.contains(&group);
+        let is_unknown = self.ignored.contains_key(&value.at) || self.unknown_groups.contains(&group);
         if !is_unknown {
             self.doubts.entry(group).or_default().push(value.at..value.at + value.bytes.len());
         }

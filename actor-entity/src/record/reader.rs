@@ -35,6 +35,7 @@ pub(super) struct Ignored {
     pub(super) name: Box<str>,
     /// The fields or variants that the type has.
     pub(super) known: &'static [&'static str],
+    pub(super) is_variant: bool,
 }
 
 pub(super) fn read<T: DeserializeOwned>(value: Value<'_>, dialect: Dialect) -> Result<(T, Unread), Fault> {
@@ -153,8 +154,8 @@ impl<'de> Reader<'de> {
     }
 
     #[cold]
-    fn ignore(&mut self, at: usize, name: &[u8], known: &'static [&'static str]) {
-        self.unread.ignored.push(Ignored { at, name: String::from_utf8_lossy(name).into(), known });
+    fn ignore(&mut self, at: usize, name: &[u8], known: &'static [&'static str], is_variant: bool) {
+        self.unread.ignored.push(Ignored { at, name: String::from_utf8_lossy(name).into(), known, is_variant });
     }
 }
 
@@ -293,7 +294,7 @@ impl<'de> de::Deserializer<'de> for &mut Reader<'de> {
         };
         let variant = text_of(self.rest);
         if !variant.is_empty() && !variants.iter().any(|known| known.as_bytes() == variant) {
-            self.ignore(self.offset(), variant, variants);
+            self.ignore(self.offset(), variant, variants, true);
         }
         let value = if has_content {
             self.nested(|reader| visitor.visit_enum(Variant { reader, has_content }))
@@ -342,7 +343,7 @@ impl<'de> MapAccess<'de> for Parts<'_, 'de> {
         let at = self.reader.offset();
         let value = seed.deserialize(&mut *self.reader).map_err(|fault| self.in_field(fault))?;
         if self.reader.skipped == Some(at) {
-            self.reader.ignore(at, text_of(self.key), self.owner.fields);
+            self.reader.ignore(at, text_of(self.key), self.owner.fields, false);
         }
         Ok(value)
     }

@@ -58,6 +58,8 @@ pub(super) struct Survey {
     pub(super) excluded: Vec<Field>,
     /// One for each list and map, in the order in which they begin.
     pub(super) marks: Vec<Mark>,
+    /// The fields that were skipped for their values, each with the [`Mark::kind`] of its struct.
+    pub(super) omitted: HashSet<(Print, &'static str)>,
     /// The first field with an integer of 128 bits.
     pub(super) wide: Option<Field>,
     /// `true` from such an integer until the end of its field.

@@ -405,6 +405,7 @@ impl Compound<'_, '_> {
         let Some(survey) = &mut self.writer.survey else { return };
         if let Some(mark) = survey.marks.get_mut(self.mark) {
             mark.form = mark.form.wrapping_add(print_of(name.as_bytes()));
+            survey.omitted.insert((mark.kind, name));
         }
         survey.skip(Field { owner: self.owner, name: name.into() });
     }

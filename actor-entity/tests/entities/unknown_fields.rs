@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, HashSet};
 
 use actor_entity::__fuzz::Records;
-use distributed_actor::{CallError, MemoryStore, Node, Outcome, distributed_actor, entities::Entities};
+use distributed_actor::{ActorRef, CallError, MemoryStore, Node, Outcome, distributed_actor, entities::Entities};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -195,6 +195,60 @@ fn aliases_and_skipped_defaults_are_not_unknown() {
 }
 
 #[test]
+fn fields_that_are_written_and_never_read_are_not_unknown() {
+    #[derive(Serialize, Deserialize)]
+    struct Labelled {
+        id: u8,
+        #[serde(skip_deserializing)]
+        label: String,
+        #[serde(skip_deserializing, skip_serializing_if = "Option::is_none")]
+        rank: Option<u8>,
+    }
+    let labelled = |id| vec![Labelled { id, label: format!("number {id}"), rank: Some(id) }];
+    let (_, mut records) = Records::read::<Vec<Labelled>>(&write(&labelled(1)).unwrap()).unwrap();
+    assert_eq!(records.write(&labelled(2)), write(&labelled(2)));
+}
+
+#[test]
+fn whatever_happens_to_a_list_each_element_keeps_its_own_unknown_field() {
+    let (mut saved, mut refused) = (0, 0);
+    for seed in 0..200_u64 {
+        let mut state = seed;
+        let mut below = |limit: usize| {
+            state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+            (state >> 33) as usize % limit
+        };
+        let mut bytes = write(&json!({"open": (0..8).map(|id| line(id, 0)).collect::<Vec<_>>()})).unwrap();
+        let (mut shop, mut records) = Records::read::<Shop>(&bytes).unwrap();
+        for step in 0..3 {
+            for change in 0..=below(2) as u32 {
+                let (at, other) = (below(shop.open.len()), below(shop.open.len()));
+                match below(4) {
+                    0 => shop.open[at].count += 1,
+                    1 => shop.open.swap(at, other),
+                    2 => shop.open.insert(at, Line { id: 100 + 2 * step + change, count: 0 }),
+                    _ => _ = shop.open.remove(at),
+                }
+            }
+            let Ok(next) = records.write(&shop) else {
+                refused += 1;
+                (shop, records) = Records::read(&bytes).unwrap();
+                continue;
+            };
+            let expected =
+                |&Line { id, count }| if id < 100 { line(id, count) } else { json!({"id": id, "count": count}) };
+            assert_eq!(
+                read::<Value>(&next),
+                json!({"open": shop.open.iter().map(expected).collect::<Vec<_>>()}),
+                "seed {seed}"
+            );
+            (bytes, saved) = (next, saved + 1);
+        }
+    }
+    assert!(refused > 0 && saved > 4 * refused, "{saved} were saved, and {refused} refused");
+}
+
+#[test]
 fn unknown_fields_survive_the_step_to_version_2() {
     #[derive(Debug, PartialEq, Serialize, Deserialize)]
     struct Newer {
@@ -213,6 +267,8 @@ struct NamedAccount {
     cents: u64,
     #[serde(default)]
     owner: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    heir: Option<ActorRef<NamedAccount>>,
 }
 
 #[distributed_actor(name = "Account")]
@@ -220,6 +276,11 @@ impl NamedAccount {
     #[distributed]
     fn rename(&mut self, owner: String) -> (u64, String) {
         (self.cents, std::mem::replace(&mut self.owner, owner))
+    }
+
+    #[distributed]
+    fn bequeath(&mut self, heir: Option<ActorRef<NamedAccount>>) -> Option<ActorRef<NamedAccount>> {
+        std::mem::replace(&mut self.heir, heir)
     }
 }
 
@@ -253,4 +314,19 @@ async fn an_older_program_keeps_a_new_field_unless_it_was_removed_on_purpose() {
     assert_eq!(rename(&store, 2, "An").await, Ok((3, String::new())));
     let error = rename(&store, 1, "A").await.unwrap_err();
     assert!(matches!(error, CallError::System(error) if error.outcome() == Outcome::NotExecuted));
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_older_program_keeps_the_name_behind_a_reference_in_a_new_field() {
+    let store = MemoryStore::new();
+    let newer = async || Node::builder().entities::<NamedAccount>(store.clone()).start().await.unwrap();
+    let node = newer().await;
+    node.entity::<NamedAccount>("anna").bequeath(Some(node.entity("ben"))).await.unwrap();
+    node.shutdown().await;
+    deposit(Entities::new(store.clone())).await;
+
+    let node = newer().await;
+    let heir = node.entity::<NamedAccount>("anna").bequeath(None).await.unwrap().unwrap();
+    heir.rename("Ben".into()).await.unwrap();
+    assert_eq!(node.entity::<NamedAccount>("ben").rename(String::new()).await, Ok((0, "Ben".into())));
 }
