@@ -18,6 +18,8 @@ struct Readme;
 #[cfg_attr(feature = "supervision", doc = include_str!("../docs/guide/supervision.md"))]
 #[cfg_attr(feature = "entities", doc = include_str!("../docs/guide/entities.md"))]
 #[cfg_attr(feature = "entities", doc = include_str!("../docs/guide/stored-state.md"))]
+#[cfg_attr(feature = "entities", doc = include_str!("../docs/guide/file-store.md"))]
+#[cfg_attr(feature = "etcd", doc = include_str!("../docs/guide/etcd.md"))]
 #[cfg_attr(all(feature = "gateway", feature = "cluster"), doc = include_str!("../docs/guide/gateway.md"))]
 #[cfg_attr(feature = "process", doc = include_str!("../docs/guide/processes.md"))]
 #[cfg_attr(feature = "cluster", doc = include_str!("../docs/guide/clusters.md"))]

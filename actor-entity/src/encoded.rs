@@ -14,6 +14,7 @@ pub(crate) fn key_of(id: &EntityId) -> Vec<u8> {
     [id.kind().as_bytes(), &[0], id.key().as_bytes()].concat()
 }
 
+#[cfg(feature = "etcd")]
 pub(crate) fn id_of(key: &[u8]) -> Option<EntityId> {
     let (kind, key) = std::str::from_utf8(key).ok()?.split_once('\0')?;
     Some(EntityId::new(kind, key))
@@ -28,11 +29,12 @@ pub(crate) fn write_record(record: &Record, out: &mut Vec<u8>) {
 }
 
 pub(crate) fn read_record(bytes: &[u8]) -> Option<Record> {
-    let (version, rest) = bytes.split_first_chunk()?;
-    let (remind_at, bytes) = rest.split_first_chunk()?;
-    Some(Record {
-        bytes: Bytes::copy_from_slice(bytes),
-        version: u32::from_be_bytes(*version),
-        remind_at: Some(u64::from_be_bytes(*remind_at)).filter(|at| *at != NEVER),
-    })
+    let (version, state) = (bytes.first_chunk()?, bytes.get(HEAD_LENGTH..)?);
+    let (version, remind_at) = (u32::from_be_bytes(*version), remind_at_of(bytes));
+    Some(Record { bytes: Bytes::copy_from_slice(state), version, remind_at })
+}
+
+/// Returns the time of a state's reminder.
+pub(crate) fn remind_at_of(bytes: &[u8]) -> Option<u64> {
+    Some(u64::from_be_bytes(*bytes.get(..HEAD_LENGTH)?.last_chunk()?)).filter(|at| *at != NEVER)
 }

@@ -27,11 +27,10 @@ mod results;
 mod row;
 mod store;
 #[cfg(any(feature = "etcd", feature = "postgres"))]
-#[allow(dead_code)]
 mod tls;
 
 #[cfg(feature = "etcd")]
-pub use self::etcd_store::EtcdStore;
+pub use self::etcd_store::{EtcdOptions, EtcdStore};
 #[cfg(feature = "file")]
 pub use self::file_store::FileStore;
 #[cfg(feature = "postgres")]

@@ -50,6 +50,7 @@ pub(crate) enum Verify {
 impl TlsOptions {
     /// Reads the certificates, and returns the settings for TLS 1.2 and 1.3.
     pub(crate) fn config(&self) -> Result<ClientConfig, StoreError> {
+        #[allow(deprecated, reason = "later versions of rustls warn that *ring* has no post-quantum key exchange")]
         let provider = Arc::new(ring::default_provider());
         let verifier = Verifier::new(self, provider.signature_verification_algorithms)?;
         let builder = ClientConfig::builder_with_provider(provider.clone())

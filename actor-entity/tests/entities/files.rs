@@ -1,5 +1,12 @@
 //! Entities in files, which survive the death of their process.
 
+mod backup;
+mod damage;
+#[cfg(unix)]
+mod full_disk;
+mod migration;
+mod rows;
+
 use std::{
     io::{BufRead, BufReader},
     process::{Command, Stdio},

@@ -24,13 +24,23 @@ mod file {
                 $(fn $name(&self, $($argument: $ty),*) -> distributed_actor::BoxFuture<'_, Result<$result, distributed_actor::entities::StoreError>> {
                     self.store.$name($($argument),*)
                 })*
+
+                fn due_of_kind<'a>(
+                    &'a self,
+                    kind: &'a str,
+                    now: u64,
+                    after: Option<(u64, EntityId)>,
+                    limit: usize,
+                ) -> distributed_actor::BoxFuture<'a, Result<DuePage, distributed_actor::entities::StoreError>> {
+                    self.store.due_of_kind(kind, now, after, limit)
+                }
             }
         };
     }
 
     use distributed_actor::{
         NodeId,
-        entities::{Change, Claim, Claimed, EntityId, Epoch, Saved},
+        entities::{Change, Claim, Claimed, DuePage, EntityId, Epoch, Saved},
     };
 
     delegate! {

@@ -1,7 +1,10 @@
 //! `EtcdStore` on real servers.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
+#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test that cannot go on has failed")]
 
+mod access;
+mod limits;
+mod rows;
 mod servers;
 
 use std::{
@@ -82,7 +85,7 @@ async fn no_change_is_lost_when_one_of_three_servers_is_killed() {
 
 #[tokio::test]
 async fn addresses_that_are_wrong_are_named_as_the_reason() {
-    for address in ["10.0.0.1:2379", "https://10.0.0.1:2379", "http://etcd", "http://user@etcd:2379"] {
+    for address in ["10.0.0.1:2379", "etcd://10.0.0.1:2379", "http://etcd", "http://user@etcd:2379"] {
         let error = EtcdStore::connect([address]).await.unwrap_err().to_string();
         assert!(error.contains(address) && error.contains("http://10.0.0.1:2379"), "{error}");
     }

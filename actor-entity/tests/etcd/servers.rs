@@ -11,12 +11,12 @@ use std::{
     time::Duration,
 };
 
-use actor_entity::EtcdStore;
+use actor_entity::{EtcdOptions, EtcdStore};
 use tokio::time::sleep;
 
 /// End when the test's process does, however that ends.
 pub(crate) struct Servers {
-    addresses: Vec<String>,
+    pub(crate) addresses: Vec<String>,
     processes: Vec<String>,
     stores: AtomicUsize,
     _end_with: ChildStdin,
@@ -34,10 +34,10 @@ const RUN: &str = r#"
     done
     number=0 processes=
     for ports in "$@"; do
-        client=http://127.0.0.1:${ports%:*} peer=http://127.0.0.1:${ports#*:}
+        client=$SCHEME://127.0.0.1:${ports%:*} peer=http://127.0.0.1:${ports#*:}
         etcd --name "s$number" --data-dir "s$number" --listen-client-urls "$client" --advertise-client-urls "$client" \
             --listen-peer-urls "$peer" --initial-advertise-peer-urls "$peer" --initial-cluster "$cluster" \
-            --heartbeat-interval 200 --election-timeout 2000 > "s$number.log" 2>&1 &
+            --heartbeat-interval 200 --election-timeout 2000 $FLAGS > "s$number.log" 2>&1 &
         processes="$processes $!"
         number=$((number + 1))
     done
@@ -56,17 +56,28 @@ impl Servers {
     }
 
     pub(crate) fn start(count: usize) -> Self {
+        Self::start_with(count, "http", "")
+    }
+
+    /// Starts servers whose clients use this scheme, with more flags.
+    pub(crate) fn start_with(count: usize, scheme: &str, flags: &str) -> Self {
         let listeners: Vec<_> = (0..count * 2).map(|_| TcpListener::bind("127.0.0.1:0").unwrap()).collect();
         let ports: Vec<_> = listeners.iter().map(|listener| listener.local_addr().unwrap().port()).collect();
         drop(listeners);
         let pairs = ports.chunks(2).map(|pair| format!("{}:{}", pair[0], pair[1]));
-        let started =
-            Command::new("sh").args(["-c", RUN, "sh"]).args(pairs).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn();
+        let started = Command::new("sh")
+            .args(["-c", RUN, "sh"])
+            .args(pairs)
+            .env("SCHEME", scheme)
+            .env("FLAGS", flags)
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .spawn();
         let Child { stdin, stdout, .. } = started.unwrap();
         let mut processes = String::new();
         BufReader::new(stdout.unwrap()).read_line(&mut processes).unwrap();
         Self {
-            addresses: ports.chunks(2).map(|pair| format!("http://127.0.0.1:{}", pair[0])).collect(),
+            addresses: ports.chunks(2).map(|pair| format!("{scheme}://127.0.0.1:{}", pair[0])).collect(),
             processes: processes.split_whitespace().map(str::to_owned).collect(),
             stores: AtomicUsize::new(0),
             _end_with: stdin.unwrap(),
@@ -75,14 +86,29 @@ impl Servers {
 
     /// Opens a store without entities, as soon as the servers are there.
     pub(crate) async fn store(&self) -> EtcdStore {
-        let number = self.stores.fetch_add(1, Ordering::Relaxed);
+        self.store_with(&EtcdOptions::new()).await
+    }
+
+    pub(crate) async fn store_with(&self, options: &EtcdOptions) -> EtcdStore {
+        let (number, mut error) = (self.stores.fetch_add(1, Ordering::Relaxed), String::new());
         for _ in 0..600 {
-            if let Ok(store) = EtcdStore::connect(&self.addresses).await {
-                return if self.addresses.len() == 1 { store.prefix(&format!("test{number}/")) } else { store };
+            match EtcdStore::connect_with(&self.addresses, options.clone()).await {
+                Ok(store) if self.addresses.len() == 1 => return store.prefix(&format!("test{number}/")),
+                Ok(store) => return store,
+                Err(why) => error = why.to_string(),
             }
             sleep(Duration::from_millis(100)).await;
         }
-        panic!("etcd has not started: is it installed?");
+        panic!("etcd has not started: is it installed? {error}");
+    }
+
+    /// Runs `etcdctl` with these words, and returns its output.
+    pub(crate) fn control(&self, words: &str) -> Vec<u8> {
+        let mut command = Command::new("etcdctl");
+        command.args(["--endpoints", &self.addresses[0], "--dial-timeout=60s", "--command-timeout=60s"]);
+        let output = command.args(words.split_whitespace()).output().expect("etcdctl must be installed");
+        assert!(output.status.success(), "etcdctl {words}: {}", String::from_utf8_lossy(&output.stderr));
+        output.stdout
     }
 
     pub(crate) fn kill(&self, number: usize) {

@@ -1,0 +1,100 @@
+//! Operations on files, with errors that name the file.
+
+use std::{
+    fmt::Display,
+    fs::{self, File},
+    io::{self, ErrorKind},
+    path::{Path, PathBuf},
+};
+
+/// Returns the error for a file whose content is not what was written.
+pub(super) fn damaged(path: &Path, why: impl Display) -> io::Error {
+    let advice = "the store's files were not changed; restore a backup";
+    io::Error::new(ErrorKind::InvalidData, format!("the store is damaged: {} {why} ({advice})", path.display()))
+}
+
+/// Returns a function that adds the path to an error.
+pub(super) fn at(path: &Path) -> impl Fn(io::Error) -> io::Error {
+    move |error| io::Error::new(error.kind(), format!("{}: {error}", path.display()))
+}
+
+/// Returns a function that adds the path to an error, for a file that must exist.
+pub(super) fn required(path: &Path) -> impl Fn(io::Error) -> io::Error {
+    move |error| match error.kind() {
+        ErrorKind::NotFound => damaged(path, "is missing"),
+        ErrorKind::UnexpectedEof => damaged(path, "is too short"),
+        _ => at(path)(error),
+    }
+}
+
+/// Turns the error for a missing file into `None`.
+pub(super) fn optional<T>(result: io::Result<T>, path: &Path) -> io::Result<Option<T>> {
+    match result {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+        result => result.map(Some).map_err(at(path)),
+    }
+}
+
+/// Returns the files of a folder whose name is a number and `suffix`, in the order of the numbers.
+pub(super) fn numbered_files(folder: &Path, suffix: &str) -> io::Result<Vec<(u64, PathBuf)>> {
+    let mut files = Vec::new();
+    for file in optional(fs::read_dir(folder), folder)?.into_iter().flatten() {
+        let file = file.map_err(at(folder))?;
+        let number = file.file_name().to_str().and_then(|name| name.strip_suffix(suffix)?.parse().ok());
+        files.extend(number.map(|number| (number, file.path())));
+    }
+    files.sort_unstable();
+    Ok(files)
+}
+
+/// Makes the names in a folder durable. Windows cannot, and journals them by itself.
+pub(super) fn sync_folder(folder: &Path) -> io::Result<()> {
+    if cfg!(windows) { Ok(()) } else { File::open(folder).and_then(|folder| folder.sync_all()).map_err(at(folder)) }
+}
+
+#[cfg(unix)]
+pub(super) fn read_at(file: &File, bytes: &mut [u8], offset: u64) -> io::Result<()> {
+    std::os::unix::fs::FileExt::read_exact_at(file, bytes, offset)
+}
+
+#[cfg(unix)]
+pub(super) fn write_at(file: &File, bytes: &[u8], offset: u64) -> io::Result<()> {
+    std::os::unix::fs::FileExt::write_all_at(file, bytes, offset)
+}
+
+#[cfg(not(unix))]
+pub(super) fn read_at(mut file: &File, bytes: &mut [u8], offset: u64) -> io::Result<()> {
+    io::Seek::seek(&mut file, io::SeekFrom::Start(offset))?;
+    io::Read::read_exact(&mut file, bytes)
+}
+
+#[cfg(not(unix))]
+pub(super) fn write_at(mut file: &File, bytes: &[u8], offset: u64) -> io::Result<()> {
+    io::Seek::seek(&mut file, io::SeekFrom::Start(offset))?;
+    io::Write::write_all(&mut file, bytes)
+}
+
+/// Reads the fields of a binary format. Numbers are big-endian. `None` means that the bytes have run out.
+pub(super) struct Fields<'a>(pub(super) &'a [u8]);
+
+impl<'a> Fields<'a> {
+    pub(super) fn bytes(&mut self, length: impl TryInto<usize>) -> Option<&'a [u8]> {
+        self.0.split_off(..length.try_into().ok()?)
+    }
+
+    pub(super) fn array<const N: usize>(&mut self) -> Option<[u8; N]> {
+        self.bytes(N)?.try_into().ok()
+    }
+
+    pub(super) fn u8(&mut self) -> Option<u8> {
+        self.array().map(u8::from_be_bytes)
+    }
+
+    pub(super) fn u32(&mut self) -> Option<u32> {
+        self.array().map(u32::from_be_bytes)
+    }
+
+    pub(super) fn u64(&mut self) -> Option<u64> {
+        self.array().map(u64::from_be_bytes)
+    }
+}

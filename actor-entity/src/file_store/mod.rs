@@ -1,0 +1,148 @@
+//! A store in a folder of this machine.
+//!
+//! The engine is a checksummed log (`log.rs`) with an index in memory (`index.rs`). It must report all damage without
+//! making it worse, tell a torn write from a lost one, and go on after a full disk. The libraries fall short of that:
+//!
+//! | engine | falls short because |
+//! |---|---|
+//! | fjall 2 | it drops a write's error, cuts its journal at the first fault, and reads segments without their checksums |
+//! | fjall 3, redb 3 and later | they need a newer Rust than 1.88 |
+//! | redb 2 | reads skip the checksums, a damaged last commit may be rolled back, and after an I/O error it must be reopened |
+//! | SQLite | pages have no checksums, and a damaged write-ahead log is taken to end at the fault |
+//!
+//! The price is that all keys are in memory, and that opening reads the whole log.
+
+mod disk;
+mod entry;
+mod folder;
+mod format_1;
+mod index;
+mod log;
+mod table;
+
+use std::{
+    fmt,
+    path::Path,
+    sync::{Arc, Mutex, MutexGuard},
+};
+
+use actor_core::{BoxFuture, NodeId};
+
+use self::{folder::Folder, table::Table};
+use crate::{Change, Claim, Claimed, DuePage, EntityId, Epoch, Saved, StateStore, StoreError};
+
+/// Keeps entities in a folder. Needs no server.
+///
+/// A change is durable when the disk has confirmed it. Changes that arrive in the meantime are written together. While
+/// the disk is full, changes fail. They succeed again as soon as there is room.
+///
+/// The folder belongs to one process. Clones share it, so several types of entities can be in one store.
+///
+/// ```no_run
+/// # #[tokio::main]
+/// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// let store = actor_entity::FileStore::open("accounts")?;
+/// store.backup("backups/monday").await?;
+/// # Ok(())
+/// # }
+/// ```
+#[derive(Clone)]
+pub struct FileStore {
+    files: Arc<Files>,
+}
+
+struct Files {
+    table: Mutex<Table>,
+    /// Keeps other processes out. Declared last, so that it is dropped last.
+    _folder: Folder,
+}
+
+impl FileStore {
+    /// Opens the store in this folder, and checks all of its data. Creates the folder if it does not exist.
+    ///
+    /// A folder in an earlier format is migrated. Programs that know only that format then refuse it.
+    ///
+    /// # Errors
+    /// If another process, or another `FileStore`, has opened the folder, if it cannot be read, or if it is damaged. A
+    /// damaged store is left as it is.
+    pub fn open(folder: impl AsRef<Path>) -> Result<Self, StoreError> {
+        let path = folder.as_ref();
+        let files = Folder::lock(path).and_then(|folder| Ok(Files { table: folder.open()?.into(), _folder: folder }));
+        let files = files.map_err(|why| StoreError::new(format_args!("cannot open {}: {why}", path.display())))?;
+        Ok(Self { files: Arc::new(files) })
+    }
+
+    /// Copies the store to a folder that is missing or empty, while changes go on. [`open`](Self::open) opens the copy.
+    ///
+    /// The copy has all entities as they were at one moment, with every change that was confirmed before the call.
+    ///
+    /// # Errors
+    /// If the folder is not empty or cannot be written, or if the store is damaged. What was copied is then removed.
+    ///
+    /// # Cancel safety
+    /// A backup that has begun runs to its end, and keeps the store open until then.
+    pub async fn backup(&self, folder: impl AsRef<Path>) -> Result<(), StoreError> {
+        let path = folder.as_ref().to_owned();
+        self.run(move |files| {
+            let snapshot = files.lock()?.snapshot();
+            Folder::back_up(&snapshot, &path)
+                .map_err(|why| StoreError::new(format_args!("cannot back up to {}: {why}", path.display())))
+        })
+        .await
+    }
+
+    /// Runs `run` on a thread that may block.
+    fn run<T: Send + 'static>(
+        &self,
+        run: impl FnOnce(&Files) -> Result<T, StoreError> + Send + 'static,
+    ) -> BoxFuture<'_, Result<T, StoreError>> {
+        let files = self.files.clone();
+        Box::pin(async move { tokio::task::spawn_blocking(move || run(&files)).await.map_err(StoreError::new)? })
+    }
+}
+
+impl StateStore for FileStore {
+    fn claim(&self, owner: NodeId, claims: Vec<Claim>) -> BoxFuture<'_, Result<Vec<Claimed>, StoreError>> {
+        self.run(move |files| files.lock()?.claim(owner, claims).map_err(StoreError::new))
+    }
+
+    fn save(&self, changes: Vec<Change>) -> BoxFuture<'_, Result<Vec<Saved>, StoreError>> {
+        self.run(move |files| files.lock()?.save(changes).map_err(StoreError::new))
+    }
+
+    fn release(&self, held: Vec<(EntityId, Epoch)>) -> BoxFuture<'_, Result<(), StoreError>> {
+        self.run(move |files| files.lock()?.release(held).map_err(StoreError::new))
+    }
+
+    fn due(&self, now: u64, limit: usize) -> BoxFuture<'_, Result<Vec<EntityId>, StoreError>> {
+        self.run(move |files| Ok(files.lock()?.index().due(now, limit)))
+    }
+
+    fn due_of_kind<'a>(
+        &'a self,
+        kind: &'a str,
+        now: u64,
+        after: Option<(u64, EntityId)>,
+        limit: usize,
+    ) -> BoxFuture<'a, Result<DuePage, StoreError>> {
+        let kind = kind.to_owned();
+        self.run(move |files| Ok(files.lock()?.index().due_of_kind(&kind, now, after, limit)))
+    }
+
+    fn is_shared(&self) -> bool {
+        false
+    }
+}
+
+impl Files {
+    /// Fails after a panic, which may have left the index behind the log.
+    fn lock(&self) -> Result<MutexGuard<'_, Table>, StoreError> {
+        self.table.lock().map_err(|_| StoreError::new("the store has panicked, and must be opened again"))
+    }
+}
+
+impl fmt::Debug for FileStore {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("FileStore").finish_non_exhaustive()
+    }
+}
