@@ -359,7 +359,8 @@ pub use actor_console::Console;
 pub use actor_core::{
     ActorId, ActorRef, Bytes, Call, CallError, Caller, CancelToken, Cast, Context, DeadLetter, Delegated, Dispatcher,
     Exit, ExitReason, Group, IncomingCall, Monitor, NetworkError, NodeId, Outcome, Overflow, SpawnOptions, SystemError,
-    Terminated, Termination, Timer, TraceParent, TracePropagator, WeakRef, broadcast, distributed, distributed_actor,
+    Terminated, Termination, TextError, Timer, TraceParent, TracePropagator, WeakRef, broadcast, distributed,
+    distributed_actor,
 };
 #[cfg(feature = "etcd")]
 pub use actor_entity::EtcdStore;

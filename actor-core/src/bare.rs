@@ -48,6 +48,10 @@ impl<A: ?Sized + Callable> fmt::Debug for NoMethods<A> {
 }
 
 /// A type with an impl under `#[distributed_actor]`: its own one, or the one of a protocol.
+#[diagnostic::on_unimplemented(
+    message = "the generic actor `{Self}` needs an impl of its own to implement a protocol",
+    label = "add `#[distributed_actor] impl<..> {Self} {{}}`, with the same bounds"
+)]
 pub trait Mark<Which> {}
 
 /// Marks an actor that has an impl of its own.

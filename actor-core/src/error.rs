@@ -15,10 +15,15 @@ use crate::NodeId;
 /// `E` is the method's own error. It keeps its type even if the actor lives on another node. `F` is the error of the
 /// actor system.
 ///
-/// `E` needs only `Display` and `Debug`, so that `?` also works with `Result<T, String>`.
+/// `E` needs only `Display` and `Debug`, so that `?` also works with `Result<T, String>`. So this error has no
+/// `source`. Its text includes the causes of an error that prints them with `{:#}`, as `anyhow::Error` does.
+///
+/// A method may return the `CallError` of a call that it has made. Its caller gets that as [`Actor`](Self::Actor), and
+/// never with the outcome [`NotExecuted`](Outcome::NotExecuted), because the method has run. [`flatten`](Self::flatten)
+/// merges the two.
 ///
 #[doc = include_str!("examples/call_error.md")]
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CallError<E = Never, F = SystemError> {
     /// The method ran and returned this error.
     Actor(E),
@@ -26,10 +31,24 @@ pub enum CallError<E = Never, F = SystemError> {
     System(F),
 }
 
+impl<E, F> CallError<CallError<E, F>, F> {
+    /// Merges the error of a call with that of the call which its method has made.
+    pub fn flatten(self) -> CallError<E, F> {
+        match self {
+            Self::Actor(nested) => nested,
+            Self::System(error) => CallError::System(error),
+        }
+    }
+}
+
 impl<E: Display, F: Display> Display for CallError<E, F> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Actor(error) => Display::fmt(error, f),
+            Self::Actor(error) => {
+                let whole = format!("{error:#}");
+                let has_causes = whole.strip_prefix(&error.to_string()).is_some_and(|rest| rest.starts_with(": "));
+                if has_causes { f.write_str(&whole) } else { Display::fmt(error, f) }
+            }
             Self::System(error) => Display::fmt(error, f),
         }
     }

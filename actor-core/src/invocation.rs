@@ -4,7 +4,7 @@ use crate::{Codec, MethodInfo, Schema, SystemError, catch_panic};
 
 /// Records one invocation in a system's own format.
 ///
-/// The methods are called in a fixed order: generic substitutions, arguments from left to right, the error type if the
+/// The methods are called in a fixed order: arguments from left to right, the error type if the
 /// method has one, the return type, [`done`](Self::done). A system may encode at once, or wait until `done`.
 pub trait InvocationEncoder: Send + 'static {
     /// The serialization requirement that arguments meet.
@@ -12,8 +12,10 @@ pub trait InvocationEncoder: Send + 'static {
     /// The system's error.
     type Error;
 
-    /// Records the concrete type of a generic parameter of the method. A system that supports no generic calls refuses
-    /// it.
+    /// Reserved for methods with generic parameters of their own, and never called: such methods cannot be distributed.
+    ///
+    /// It is not called for the parameters of a generic actor either. A system tells `Cell<u8>` from `Cell<u16>` by the
+    /// types that the other methods of this trait receive, or by [`MethodTypes::structure`](crate::MethodTypes::structure).
     ///
     /// # Errors
     /// If the system supports no generic calls.

@@ -2,7 +2,10 @@
 
 use std::any::Any;
 
-use crate::{Callable, Context, DistributedActor, Entry, Never};
+use crate::{
+    Callable, Context, DistributedActor, Entry, Never,
+    bare::{Mark, OwnImpl},
+};
 
 /// The context of a running method, as a protocol sees it: the `Context` of an actor whose type is not known.
 pub type ProtocolContext = dyn Any + Send + Sync;
@@ -31,6 +34,10 @@ pub trait Protocol<A: DistributedActor>:
 )]
 #[doc(hidden)]
 pub trait Implements<P: ?Sized> {}
+
+/// Marks an actor with a generic impl of the protocol `P`. Each such impl of one actor has its own number.
+#[doc(hidden)]
+pub trait ProtocolSlot<P: ?Sized, const NUMBER: usize>: Mark<OwnImpl> {}
 
 /// Returns the context in the actor's own type.
 ///

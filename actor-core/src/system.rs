@@ -286,6 +286,16 @@ pub trait DistributedActor: Callable<Context = Context<Self>> + Sized + 'static 
     /// The actor's methods, each at its [`position`](MethodInfo::position).
     const METHODS: &'static [Entry<Self>];
 
+    /// The name in `#[distributed_actor(name = "..")]`, or else that of the type. `None` without an impl of its own.
+    #[doc(hidden)]
+    const __NAME: Option<&'static str> = None;
+    /// `true` if the actor's own impl has generic parameters.
+    #[doc(hidden)]
+    const __IS_GENERIC: bool = false;
+    /// Finds the generic impls of protocols. `None` if the type cannot have any.
+    #[doc(hidden)]
+    const __FIND_PROTOCOLS: Option<FindProtocols> = None;
+
     /// `true` if the actor has a method under `#[on_start]`. An actor without one pays nothing for it.
     #[doc(hidden)]
     const HAS_ON_START: bool = false;
@@ -345,6 +355,10 @@ pub trait DistributedActor: Callable<Context = Context<Self>> + Sized + 'static 
         std::future::ready(())
     }
 }
+
+/// Adds an actor's implementations of protocols to a list.
+#[doc(hidden)]
+pub type FindProtocols = fn(&mut Vec<&'static (dyn Any + Send + Sync)>);
 
 /// One entry of a dispatch table.
 pub struct Entry<A: Callable> {

@@ -139,7 +139,7 @@ pub(crate) fn condition(attributes: &[Attribute]) -> Option<Condition> {
         {
             predicates.push(list.tokens.clone());
         }
-        for (when, inner) in conditional(attribute) {
+        for (when, inner) in each_conditional(attribute) {
             if inner.path().is_ident("cfg")
                 && let Meta::List(list) = &inner
             {
@@ -163,7 +163,7 @@ pub(crate) fn carried(attributes: &[Attribute]) -> Vec<Attribute> {
         if wanted(attribute.path()) {
             carried.push(attribute.clone());
         }
-        for (when, inner) in conditional(attribute) {
+        for (when, inner) in each_conditional(attribute) {
             if wanted(inner.path()) {
                 carried.push(syn::parse_quote!(#[cfg_attr(#when, #inner)]));
             }
@@ -173,16 +173,19 @@ pub(crate) fn carried(attributes: &[Attribute]) -> Vec<Attribute> {
 }
 
 /// Returns the attributes within a `#[cfg_attr(predicate, ..)]`, each with the predicate.
-fn conditional(attribute: &Attribute) -> Vec<(Meta, Meta)> {
-    if !attribute.path().is_ident("cfg_attr") {
-        return Vec::new();
-    }
-    let Ok(parts) = attribute.parse_args_with(Punctuated::<Meta, Token![,]>::parse_terminated) else {
-        return Vec::new();
-    };
-    let mut parts = parts.into_iter();
-    let Some(when) = parts.next() else { return Vec::new() };
-    parts.map(|inner| (when.clone(), inner)).collect()
+fn each_conditional(attribute: &Attribute) -> Vec<(TokenStream, Meta)> {
+    let (when, inner) = conditional(&attribute.meta).unwrap_or_default();
+    inner.into_iter().map(|inner| (when.clone(), inner)).collect()
+}
+
+/// Returns the predicate of a `cfg_attr(predicate, ..)`, and the attributes within it.
+pub(crate) fn conditional(meta: &Meta) -> Option<(TokenStream, Vec<Meta>)> {
+    let list = meta.require_list().ok().filter(|list| list.path.is_ident("cfg_attr"))?;
+    let mut trees = list.tokens.clone().into_iter();
+    let is_comma = |tree: &TokenTree| matches!(tree, TokenTree::Punct(punct) if punct.as_char() == ',');
+    let when = trees.by_ref().take_while(|tree| !is_comma(tree)).collect();
+    let inner = Punctuated::<Meta, Token![,]>::parse_terminated.parse2(trees.collect()).ok()?;
+    Some((when, inner.into_iter().collect()))
 }
 
 /// Reads `option, option = value, ..`. After an error, it continues after the next comma.

@@ -3,14 +3,14 @@
 use proc_macro2::Ident;
 use syn::{
     Attribute, FnArg, GenericArgument, GenericParam, Generics, ItemImpl, ItemTrait, PathArguments, ReceiverKind,
-    ReturnType, Safety, Signature, Type, TypeGroup, TypeParen, TypePath,
+    ReturnType, Safety, Signature, Type, TypePath,
 };
 
 use crate::{
     attr,
     diagnostics::Errors,
     model::{ActorOptions, Method, Receiver},
-    tokens::{mentions, plain_name},
+    tokens::{is_named, mentions, peeled, plain_name},
 };
 
 mod types;
@@ -64,10 +64,7 @@ pub(crate) fn header(item: &ItemImpl, errors: &mut Errors) -> Option<Ident> {
     for parameter in item.generics.lifetimes() {
         errors.at(parameter, "an actor cannot borrow: let it own its state");
     }
-    let mut ty = &*item.self_ty;
-    while let Type::Group(TypeGroup { elem, .. }) | Type::Paren(TypeParen { elem, .. }) = ty {
-        ty = elem;
-    }
+    let ty = peeled(&item.self_ty);
     let Type::Path(TypePath { qself: None, path, .. }) = ty else {
         errors.at(ty, "an actor is a struct or an enum: write `impl Name { .. }`");
         return None;
@@ -196,8 +193,12 @@ pub(crate) fn protocol(item: &ItemTrait, options: &ActorOptions, errors: &mut Er
     if let Some(keyword) = item.unsafety {
         errors.at(keyword, "an actor's impl cannot be `unsafe`: remove the keyword");
     }
-    if let Some(parameter) = item.generics.params.first() {
-        let message = "a protocol cannot be generic: remove the generic parameters";
+    let is_system = |parameter: &GenericParam| match (parameter, &options.system) {
+        (GenericParam::Type(parameter), Some(system)) => is_named(system, &parameter.ident.to_string()),
+        _ => false,
+    };
+    if let Some(parameter) = item.generics.params.iter().find(|parameter| !is_system(parameter)) {
+        let message = "a protocol can be generic only over its actor system: remove this, or name it in `system = ..`";
         errors.at(parameter, message);
     }
     if let Some(option) = options.reentrant {
@@ -223,14 +224,6 @@ pub(crate) fn method_of_protocol(method: &Method, protocol: &Ident, errors: &mut
 /// Checks the header of the impl of a protocol. Returns the name of the actor if it is valid.
 pub(crate) fn implementation(item: &ItemImpl, options: &ActorOptions, errors: &mut Errors) -> Option<Ident> {
     let before = errors.count();
-    if let Some(parameter) = item.generics.type_params().next() {
-        let message =
-            format!("the impl of a protocol cannot be generic: write it for one type, without `{0}`", parameter.ident);
-        errors.at(&parameter.ident, message);
-    }
-    if let Some(parameter) = item.generics.const_params().next() {
-        errors.at(&parameter.ident, "the impl of a protocol cannot be generic: write it for one type");
-    }
     if let Some(option) = options.reentrant {
         errors.add(syn::Error::new(option, "a protocol cannot be reentrant yet: remove `reentrant`"));
     }
@@ -324,7 +317,7 @@ fn inputs(signature: &Signature, contexts: &[Option<Attribute>], errors: &mut Er
             Some(attribute) if seen_context => errors.at(attribute, "one `#[ctx]` is enough: remove this parameter"),
             Some(_) => {
                 seen_context = true;
-                if !matches!(&*input.ty, Type::Reference(reference) if reference.mutability.is_none()) {
+                if !matches!(peeled(&input.ty), Type::Reference(reference) if reference.mutability.is_none()) {
                     errors.at(&input.ty, "a `#[ctx]` parameter must have the type `&Context<Self>`");
                 }
             }

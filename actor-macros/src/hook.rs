@@ -6,6 +6,7 @@ use crate::{
     attr,
     diagnostics::Errors,
     model::{Hook, HookArgument, When},
+    tokens,
 };
 
 impl When {
@@ -72,10 +73,6 @@ fn read(
     if !matches!(attribute.meta, syn::Meta::Path(_)) {
         errors.at(attribute, format!("`#[{name}]` takes no options"));
     }
-    if attr::condition(&function.attrs).is_some() {
-        errors
-            .at(&signature.ident, format!("a method under `#[{name}]` cannot have `#[cfg]`: use it inside the method"));
-    }
     if !signature.generics.params.is_empty() {
         errors.at(&signature.generics, format!("a method under `#[{name}]` cannot be generic"));
     }
@@ -89,7 +86,7 @@ fn read(
     let mut arguments = Vec::new();
     for (input, context) in signature.inputs.iter().zip(contexts) {
         let FnArg::Typed(input) = input else { continue };
-        match (context, &*input.ty) {
+        match (context, tokens::peeled(&input.ty)) {
             (Some(_), Type::Reference(reference)) if reference.mutability.is_none() => {
                 arguments.push(HookArgument::Context(reference.elem.clone()));
             }

@@ -6,6 +6,7 @@
 
 mod attr;
 mod check;
+mod conditional;
 mod diagnostics;
 mod expand;
 mod hook;
@@ -40,11 +41,19 @@ use proc_macro::TokenStream;
 ///
 /// A parameter `#[ctx] ctx: &Context<Self>` receives the actor's own context. Callers do not pass it.
 ///
+/// A method may return any `Result` whose error can be displayed, such as `anyhow::Result<T>` or `io::Result<T>`. An
+/// error that cannot be encoded travels as its text and causes: see `TextError`.
+///
+/// All attributes of this page may stand in `#[cfg_attr(..)]`, and the whole item may come from `macro_rules!`.
+///
 /// # Protocols
 /// On a trait, the attribute makes all methods callable through an `ActorRef<dyn Trait>`. An actor implements the trait
 /// with `#[distributed_actor] impl Trait for Actor { .. }`, in the crate of the trait or of the actor. It then needs no
 /// impl of its own. The options `system`, `name` and `crate` apply to traits, too, and `#[distributed(..)]` is needed
 /// for options of a method alone.
+///
+/// A protocol for any actor system takes it as its one generic parameter: `#[distributed_actor(system = S)] trait
+/// Greeter<S: ActorSystem = Node>`. A generic actor needs an impl of its own to implement protocols, which may be empty.
 ///
 /// # Constructors
 /// `#[distributed(spawn)]` marks a constructor: a function without `self`, `async` or not, that returns `Self` or

@@ -30,6 +30,7 @@ pub(crate) struct Implementation {
     pub(crate) ty: Type,
     /// The last segment of its path.
     pub(crate) ident: Ident,
+    pub(crate) generics: Generics,
     pub(crate) options: ActorOptions,
     pub(crate) condition: Option<Condition>,
 }

@@ -2,8 +2,8 @@
 
 use proc_macro2::Span;
 use syn::{
-    Attribute, FnArg, GenericArgument, Ident, ImplItem, ItemImpl, ItemTrait, Pat, PathArguments, ReceiverKind,
-    ReturnType, Signature, TraitItem, Type, TypePath, Visibility, parse_quote, spanned::Spanned,
+    Attribute, FnArg, Ident, ImplItem, ItemImpl, ItemTrait, Pat, ReceiverKind, ReturnType, Signature, TraitItem, Type,
+    Visibility, parse_quote, spanned::Spanned,
 };
 
 use crate::{
@@ -84,12 +84,14 @@ pub(crate) fn protocol(item: &mut ItemTrait, options: ActorOptions, errors: &mut
     // Without one of its methods, the protocol would not be what its implementations expect.
     let is_valid = errors.count() == before;
     check::system(&options, errors)?;
-    let ident = item.ident.clone();
+    let (ident, (_, arguments, _)) = (item.ident.clone(), item.generics.split_for_impl());
+    let mut generics = item.generics.clone();
+    generics.params.insert(0, parse_quote!('__object));
     header.filter(|()| is_valid).map(|()| Actor {
         // With `'static`, rustc would not find that an `async fn` with a reference to this type is `Send`.
-        ty: parse_quote!((dyn #ident + '__object)),
+        ty: parse_quote!((dyn #ident #arguments + '__object)),
         ident,
-        generics: parse_quote!(<'__object>),
+        generics,
         options,
         condition: attr::condition(&item.attrs),
         methods,
@@ -125,6 +127,7 @@ pub(crate) fn implementation(
         protocol: parse_quote!(dyn #protocol),
         ty: (*item.self_ty).clone(),
         ident,
+        generics: item.generics.clone(),
         options,
         condition: attr::condition(&item.attrs),
     })
@@ -184,11 +187,8 @@ fn method(
 
 /// Returns the type of the reply if `ty` is written as `Delegated<T>`.
 fn delegated(ty: &Type) -> Option<&Type> {
-    let Type::Path(TypePath { path, .. }) = ty else { return None };
-    let segment = path.segments.last().filter(|segment| segment.ident == "Delegated")?;
-    let PathArguments::AngleBracketed(arguments) = &segment.arguments else { return None };
-    match arguments.args.first() {
-        Some(GenericArgument::Type(reply)) if arguments.args.len() == 1 => Some(reply),
+    match tokens::arguments_of(ty, "Delegated")[..] {
+        [reply] => Some(reply),
         _ => None,
     }
 }
@@ -203,7 +203,7 @@ fn receiver(receiver: &syn::Receiver) -> Receiver {
 fn arguments(signature: &Signature, contexts: &[Option<Attribute>]) -> Vec<Argument> {
     let typed: Vec<_> = signature.inputs.iter().zip(contexts).filter_map(typed).collect();
     let taken: Vec<_> = typed.iter().filter_map(|(pattern, ..)| written_name(pattern)).cloned().collect();
-    let argument = |(index, (pattern, ty, is_context)): (usize, &(&Pat, &Type, bool))| match ty {
+    let argument = |(index, (pattern, ty, is_context)): (usize, &(&Pat, &Type, bool))| match tokens::peeled(ty) {
         Type::Reference(reference) if *is_context => Argument::Context((*reference.elem).clone()),
         _ => {
             let name = written_name(pattern).cloned().unwrap_or_else(|| free_name(index, pattern.span(), &taken));

@@ -2,7 +2,7 @@
 
 use proc_macro2::{Delimiter, Group, Ident, Spacing, Span, TokenStream, TokenTree};
 use quote::{ToTokens, quote};
-use syn::ext::IdentExt;
+use syn::{GenericArgument, PathArguments, PathSegment, Type, TypeGroup, TypeParen, ext::IdentExt};
 
 /// Returns the name without `r#`.
 pub(crate) fn plain_name(ident: &Ident) -> String {
@@ -21,13 +21,47 @@ pub(crate) fn borrowed(ident: &Ident) -> Ident {
     borrowed
 }
 
+/// Returns the type without parentheses, and without the invisible groups that `macro_rules!` puts around fragments.
+pub(crate) fn peeled(mut ty: &Type) -> &Type {
+    while let Type::Group(TypeGroup { elem, .. }) | Type::Paren(TypeParen { elem, .. }) = ty {
+        ty = elem;
+    }
+    ty
+}
+
+/// Returns the last segment of a type that is written as a path.
+pub(crate) fn last_segment(ty: &Type) -> Option<&PathSegment> {
+    match peeled(ty) {
+        Type::Path(ty) => ty.path.segments.last(),
+        _ => None,
+    }
+}
+
+/// Returns `true` if the type is written with this name, under any path.
+pub(crate) fn is_named(ty: &Type, name: &str) -> bool {
+    last_segment(ty).is_some_and(|segment| segment.ident == name)
+}
+
+/// Returns the type arguments of a type that is written as `name<..>`, and nothing for any other type.
+pub(crate) fn arguments_of<'a>(ty: &'a Type, name: &str) -> Vec<&'a Type> {
+    let arguments = last_segment(ty).filter(|segment| segment.ident == name).map(|segment| &segment.arguments);
+    let Some(PathArguments::AngleBracketed(list)) = arguments else { return Vec::new() };
+    let types = list.args.iter().filter_map(|argument| match argument {
+        GenericArgument::Type(ty) => Some(ty),
+        _ => None,
+    });
+    types.collect()
+}
+
 /// Returns `tokens` with every span set to `at`, so that rustc points there.
 pub(crate) fn located(tokens: TokenStream, at: Span) -> TokenStream {
     let relocate = |mut tree: TokenTree| {
         if let TokenTree::Group(group) = &tree {
             tree = Group::new(group.delimiter(), located(group.stream(), at)).into();
         }
-        tree.set_span(at);
+        // Its span says which crate `$crate` is.
+        let is_crate = matches!(&tree, TokenTree::Ident(ident) if ident == "$crate");
+        tree.set_span(if is_crate { tree.span().located_at(at) } else { at });
         tree
     };
     tokens.into_iter().map(relocate).collect()

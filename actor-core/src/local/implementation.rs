@@ -4,14 +4,16 @@ use std::{
     any::{Any, TypeId},
     collections::BTreeMap,
     fmt,
-    sync::{Arc, OnceLock},
+    marker::PhantomData,
+    sync::{Arc, OnceLock, PoisonError, RwLock},
 };
 
 use super::actor_cell::ActorCell;
 use crate::{
     BoxFuture, Callable, Context, DistributedActor, Entry, Local, MethodInfo, Protocol, ProtocolContext, SystemError,
     enqueue::{EnqueueMode, Tried, WhenFull},
-    system::{Change, Enqueued, Envelope, Job, LocalActor, OpenCall, Refused, RunNow, Work},
+    protocol::ProtocolSlot,
+    system::{Change, Enqueued, Envelope, FindProtocols, Job, LocalActor, OpenCall, Refused, RunNow, Work},
 };
 
 /// The implementation of one protocol by `A`.
@@ -41,12 +43,12 @@ impl<A: DistributedActor> Implementation<A> {
 
     /// Returns the methods of `A`, and of all protocols that `A` implements.
     pub(crate) fn methods() -> Methods<A> {
-        Methods { next: A::METHODS, more: implementations(TypeId::of::<Self>()) }
+        Methods { next: A::METHODS, more: Self::all() }
     }
 
     /// Returns the actor as a boxed `Local` of the protocol with this type, if `A` implements it.
     pub(crate) fn local(cell: Arc<ActorCell<A>>, protocol: TypeId) -> Option<Box<dyn Any>> {
-        for known in implementations(TypeId::of::<Self>()) {
+        for known in Self::all() {
             if let Some(implementation) = known.downcast_ref::<Self>()
                 && (implementation.protocol)() == protocol
             {
@@ -55,6 +57,39 @@ impl<A: DistributedActor> Implementation<A> {
         }
         None
     }
+
+    /// Returns all implementations by `A`.
+    fn all() -> &'static [AnyStatic] {
+        match A::__FIND_PROTOCOLS {
+            None => implementations(TypeId::of::<Self>()),
+            Some(find) => of_instance(TypeId::of::<Self>(), find),
+        }
+    }
+
+    /// Adds the implementation of `P`, if it is a generic one that the actor's own impl cannot see.
+    fn add<P: ?Sized + Protocol<A>>() {
+        let is_wanted = |known: &AnyStatic| {
+            known.downcast_ref::<Self>().is_some_and(|known| (known.protocol)() == TypeId::of::<P>())
+        };
+        if Self::all().iter().any(is_wanted) {
+            return;
+        }
+        let mut instances = INSTANCES.write().unwrap_or_else(PoisonError::into_inner);
+        let known = instances.entry(TypeId::of::<Self>()).or_default();
+        if !known.iter().any(is_wanted) {
+            *known = [*known, &[Self::leaked::<P>()]].concat().leak();
+        }
+    }
+
+    fn leaked<P: ?Sized + Protocol<A>>() -> AnyStatic {
+        Box::leak(Box::new(Self::of::<P>()))
+    }
+}
+
+/// Returns `true` if `A` implements a protocol.
+#[must_use]
+pub fn implements_protocols<A: DistributedActor>() -> bool {
+    !Implementation::<A>::all().is_empty()
 }
 
 /// The methods of an actor. Written without the adapters of the standard library, which take long to compile, because
@@ -95,6 +130,70 @@ fn implementations(of: TypeId) -> &'static [AnyStatic] {
     index.get(&of).map_or(&[], Vec::as_slice)
 }
 
+/// The implementations by the instances of generic actors that this process has used. The registry cannot hold them,
+/// because a `static` cannot be generic.
+static INSTANCES: RwLock<BTreeMap<TypeId, &'static [AnyStatic]>> = RwLock::new(BTreeMap::new());
+
+/// Returns the implementations of this type, which belong to an instance of a generic actor.
+fn of_instance(of: TypeId, find: FindProtocols) -> &'static [AnyStatic] {
+    if let Some(known) = INSTANCES.read().unwrap_or_else(PoisonError::into_inner).get(&of) {
+        return known;
+    }
+    INSTANCES.write().unwrap_or_else(PoisonError::into_inner).entry(of).or_insert_with(|| {
+        let mut found = implementations(of).to_vec();
+        find(&mut found);
+        found.leak()
+    })
+}
+
+/// Returns the function that finds the generic impls of protocols for `$actor`.
+///
+/// The compiler resolves the calls with the bounds of the actor's own impl, so it finds the impls that need no others.
+#[doc(hidden)]
+#[macro_export]
+macro_rules! __find_protocols {
+    ($actor:ty) => {
+        $crate::__find_protocols!($actor; 0 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20 21 22 23 24 25 26 27 28 29 30 31)
+    };
+    ($actor:ty; $($number:literal)*) => {
+        |found| {
+            use $crate::__macro::{EmptySlot as _, FilledSlot as _};
+            $($crate::__macro::ImplSlot::<$actor, $number>::NEW.add_implementation(found);)*
+        }
+    };
+}
+
+/// The place for one generic impl of a protocol. A method call prefers [`FilledSlot`], which needs no `&`.
+#[derive(Debug)]
+pub struct ImplSlot<A, const NUMBER: usize>(PhantomData<A>);
+
+impl<A, const NUMBER: usize> ImplSlot<A, NUMBER> {
+    /// The slot.
+    pub const NEW: Self = Self(PhantomData);
+}
+
+/// A slot with the impl of `P` for `A`.
+pub trait FilledSlot<A, P: ?Sized>: Sized {
+    /// Adds the implementation to the list.
+    fn add_implementation(self, found: &mut Vec<AnyStatic>)
+    where
+        A: DistributedActor,
+        P: Protocol<A>,
+    {
+        found.push(Implementation::<A>::leaked::<P>());
+    }
+}
+
+impl<A: ProtocolSlot<P, NUMBER>, P: ?Sized, const NUMBER: usize> FilledSlot<A, P> for ImplSlot<A, NUMBER> {}
+
+/// A slot without an impl.
+pub trait EmptySlot: Sized {
+    /// Does nothing.
+    fn add_implementation(self, _: &mut Vec<AnyStatic>) {}
+}
+
+impl<A, const NUMBER: usize> EmptySlot for &ImplSlot<A, NUMBER> {}
+
 impl<A: DistributedActor> fmt::Debug for Implementation<A> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_tuple("Implementation").field(&self.methods).finish()
@@ -116,6 +215,9 @@ inventory::collect!(RegisteredImplementation);
 impl<A: DistributedActor> Local<A> {
     /// Returns a reference through which the protocol's methods can be called.
     pub(crate) fn through<P: ?Sized + Protocol<A>>(&self) -> Option<Local<P>> {
+        if A::__FIND_PROTOCOLS.is_some() {
+            Implementation::<A>::add::<P>();
+        }
         Some(Local(self.cell()? as Arc<dyn LocalActor<P>>))
     }
 

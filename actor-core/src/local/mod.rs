@@ -62,7 +62,7 @@ pub use self::{
     construct::{ConstructorEntry, Pace, RegisteredConstructor, Started},
     dispatcher::Dispatcher,
     hooks::{Monitor, ReminderHandler, StartOutcome, TerminationHandler},
-    implementation::{Implementation, RegisteredImplementation},
+    implementation::{EmptySlot, FilledSlot, ImplSlot, Implementation, RegisteredImplementation, implements_protocols},
     options::{Decide, Overflow, Overflowed, SpawnOptions, Transform},
     reminders::{ReminderTime, calendar_time},
     restartable::RestartableActor,

@@ -7,12 +7,15 @@ use syn::{
     visit_mut::{self, VisitMut},
 };
 
-use crate::{diagnostics::Errors, tokens::text};
+use crate::{
+    diagnostics::Errors,
+    tokens::{is_named, last_segment, peeled, text},
+};
 
 /// Checks the type of a parameter.
 pub(crate) fn parameter(ty: &Type, errors: &mut Errors) {
-    if let Type::Reference(reference) = ty
-        && last_segment(&reference.elem).is_some_and(|name| name == "Context")
+    if let Type::Reference(reference) = peeled(ty)
+        && is_named(&reference.elem, "Context")
     {
         errors.at(ty, "callers do not pass the context: mark it with `#[ctx]`, as in `#[ctx] ctx: &Context<Self>`");
         return;
@@ -22,7 +25,7 @@ pub(crate) fn parameter(ty: &Type, errors: &mut Errors) {
 
 /// Checks the type of a result.
 pub(crate) fn result(ty: &Type, errors: &mut Errors) {
-    if let Type::Never(never) = ty {
+    if let Type::Never(never) = peeled(ty) {
         errors.at(never, "a distributed method cannot return `!`: remove the return type");
         return;
     }
@@ -91,12 +94,12 @@ impl VisitMut for Owned {
         visit_mut::visit_type_mut(self, ty);
         let Type::Reference(reference) = ty else { return };
         let elem = &reference.elem;
-        *ty = match &**elem {
+        *ty = match peeled(elem) {
             Type::Slice(slice) => {
                 let elem = &slice.elem;
                 parse_quote!(Vec<#elem>)
             }
-            other => match last_segment(other).as_deref() {
+            other => match last_segment(other).map(|segment| segment.ident.to_string()).as_deref() {
                 Some("str") => parse_quote!(String),
                 Some("Path") => parse_quote!(PathBuf),
                 Some("OsStr") => parse_quote!(OsString),
@@ -104,13 +107,6 @@ impl VisitMut for Owned {
                 _ => other.clone(),
             },
         };
-    }
-}
-
-fn last_segment(ty: &Type) -> Option<String> {
-    match ty {
-        Type::Path(path) => Some(path.path.segments.last()?.ident.to_string()),
-        _ => None,
     }
 }
 

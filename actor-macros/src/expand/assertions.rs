@@ -16,9 +16,9 @@ use crate::{
     tokens,
 };
 
-/// Generates the constant. Its value is `true` if the method returns a `Result`.
+/// Generates the constant, whose value is `true` if the method returns a `Result`, and the one with the form of its error.
 pub(crate) fn expand(common: &Common<'_>, method: &Method) -> TokenStream {
-    let (condition, Names { is_result, .. }) = (&method.condition, Names::of(method));
+    let (condition, Names { is_result, form, .. }) = (&method.condition, Names::of(method));
     let declared = reply::declared(common, method);
     let answer = match reply::kind(common, method) {
         Kind::Probed => reply::probe(common, &declared),
@@ -41,7 +41,11 @@ pub(crate) fn expand(common: &Common<'_>, method: &Method) -> TokenStream {
             __IS_RESULT
         })
     };
-    quote!(#condition const #is_result: ::core::primitive::bool = #body;)
+    let number = reply::form(common, method);
+    quote! {
+        #condition const #is_result: ::core::primitive::bool = #body;
+        #condition const #form: ::core::primitive::u8 = #number;
+    }
 }
 
 /// Checks that the parameters, the result and the error meet the serialization requirement.
@@ -79,7 +83,8 @@ fn parts_of_method(common: &Common<'_>, method: &Method) -> Vec<TokenStream> {
     }
     let (first, last) = result_ends(method);
     let support = tokens::located(common.support.clone(), first);
-    let reply = quote_spanned!(first=> <#support::As<#declared, __IS_RESULT> as #support::Carried>);
+    let form = Names::of(method).form;
+    let reply = quote_spanned!(first=> <#support::ReplyOf<#declared, __IS_RESULT, #form> as #support::Carried>);
     let part = |part| {
         let part = Ident::new(part, last);
         quote_spanned!(first=> #reply::#part)
@@ -93,8 +98,10 @@ fn parts_of_constructor(common: &Common<'_>, constructor: &Method) -> Vec<TokenS
     let (declared, ty) = (reply::declared(common, constructor), &common.ty);
     let (first, last) = result_ends(constructor);
     let support = tokens::located(common.support.clone(), first);
-    let sent = Ident::new("Sent", last);
-    vec![quote_spanned!(first=> <#support::As<#declared, __IS_RESULT> as #support::Constructed<#ty>>::#sent)]
+    let (sent, form) = (Ident::new("Sent", last), Names::of(constructor).form);
+    vec![
+        quote_spanned!(first=> <#support::ReplyOf<#declared, __IS_RESULT, #form> as #support::Constructed<#ty>>::#sent),
+    ]
 }
 
 fn result_ends(method: &Method) -> (Span, Span) {

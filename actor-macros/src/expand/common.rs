@@ -1,8 +1,8 @@
 //! What the expansions of all parts of one actor share.
 
 use proc_macro2::TokenStream;
-use quote::{ToTokens, quote};
-use syn::{GenericParam, Generics, Ident, WherePredicate};
+use quote::{ToTokens, quote, quote_spanned};
+use syn::{GenericParam, Generics, Ident, Type, WherePredicate, spanned::Spanned};
 
 use crate::{
     model::{Actor, ActorOptions, Condition, Method},
@@ -29,6 +29,8 @@ pub(crate) struct Common<'a> {
     pub(crate) generics: Generics,
     /// These generics, with the codec trait as an additional bound.
     pub(crate) bounded: Generics,
+    /// The generics of the codec trait: those of the impl, without the lifetime of a protocol's object.
+    pub(crate) of_codec: Generics,
     /// The names of the generic parameters.
     pub(crate) parameters: Vec<Ident>,
 }
@@ -43,7 +45,10 @@ impl<'a> Common<'a> {
         let generics = without_self(&actor.generics, &ty);
         let context =
             if actor.is_protocol { quote!(#support::ProtocolContext) } else { quote!(#support::Context<#ty>) };
-        let is_generic = !actor.is_protocol && !generics.params.is_empty();
+        let mut of_codec = generics.clone();
+        let is_lifetime = |parameter: &GenericParam| matches!(parameter, GenericParam::Lifetime(_));
+        of_codec.params = of_codec.params.into_iter().filter(|parameter| !is_lifetime(parameter)).collect();
+        let is_generic = !of_codec.params.is_empty();
         let mut common = Self {
             actor,
             is_object: actor.is_protocol,
@@ -54,6 +59,7 @@ impl<'a> Common<'a> {
             bounded: generics.clone(),
             parameters: names(&generics),
             generics,
+            of_codec,
             support,
             ty,
         };
@@ -73,10 +79,28 @@ impl<'a> Common<'a> {
         tokens::without_self(tokens, &self.ty)
     }
 
+    /// Returns the argument for a `#[ctx]` parameter whose type is a reference to `context`.
+    pub(crate) fn context_argument(&self, context: &Type) -> TokenStream {
+        let (at, ty) = (context.span(), &self.ty);
+        let (context, support) = (self.spelled_out(context), tokens::located(self.support.clone(), at));
+        // With the user's span, the variable would have the hygiene of a `macro_rules!` around the impl.
+        let variable = tokens::ident("__context", at);
+        quote_spanned!(at=> <#context as #support::ContextParameter<#ty>>::of(#variable))
+    }
+
+    /// Returns a protocol's trait, with its generic arguments.
+    pub(crate) fn protocol(&self) -> TokenStream {
+        let (ident, (_, arguments, _)) = (&self.actor.ident, self.of_codec.split_for_impl());
+        quote!(#ident #arguments)
+    }
+
     pub(crate) fn bound(&self, actor: &TokenStream) -> Option<WherePredicate> {
         let (support, codec) = (&self.support, self.codec.as_ref()?);
-        let (_, arguments, _) = self.generics.split_for_impl();
-        Some(syn::parse_quote!(#support::RequirementOf<#actor>: #codec #arguments))
+        let (_, arguments, _) = self.of_codec.split_for_impl();
+        let system = &self.system;
+        let requirement =
+            if self.actor.is_protocol { quote!(RequirementIn<#system>) } else { quote!(RequirementOf<#actor>) };
+        Some(syn::parse_quote!(#support::#requirement: #codec #arguments))
     }
 }
 
@@ -86,6 +110,8 @@ pub(crate) struct Names {
     pub(crate) marker: Ident,
     pub(crate) info: Ident,
     pub(crate) is_result: Ident,
+    /// The constant with the form in which the error travels.
+    pub(crate) form: Ident,
 }
 
 impl Names {
@@ -95,6 +121,7 @@ impl Names {
             marker: tokens::ident(&format!("__{name}"), span),
             info: tokens::ident(&format!("__{name}_info"), span),
             is_result: tokens::ident(&format!("__{name}_is_result"), span),
+            form: tokens::ident(&format!("__{name}_error_form"), span),
         }
     }
 }

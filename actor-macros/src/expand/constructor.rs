@@ -14,12 +14,12 @@ use crate::{model::Method, tokens};
 pub(crate) fn expand(common: &Common<'_>, constructor: &Method) -> TokenStream {
     let Common { support, ty, .. } = common;
     let Method { visibility, condition, .. } = constructor;
-    let Names { marker, info: info_name, is_result } = Names::of(constructor);
+    let Names { marker, info: info_name, is_result, .. } = Names::of(constructor);
     let info = info::expand(common, &quote!(0), constructor);
     let is_result_constant = assertions::expand(common, constructor);
     let types = constructor.parameters().map(|parameter| common.spelled_out(&parameter.ty));
-    let result = reply::declared(common, constructor);
-    let made = quote!(<#support::As<#result, { #is_result }> as #support::Constructed<#ty>>);
+    let reply = reply::reply(common, constructor);
+    let made = quote!(<#reply as #support::Constructed<#ty>>);
     let construct = construct(common, constructor, &made);
     let registration = registration(common, constructor);
     let value = value(common, constructor);

@@ -26,7 +26,7 @@ pub(crate) fn codec_trait(common: &Common<'_>) -> TokenStream {
             None => add(&mut bounds, of_method(common, method)),
             Some(condition) => {
                 let part = tokens::ident(&format!("__{codec}_{}", method.name()), method.ident.span());
-                let (_, arguments, _) = common.generics.split_for_impl();
+                let (_, arguments, _) = common.of_codec.split_for_impl();
                 add(&mut bounds, vec![quote!(#part #arguments)]);
                 parts.push(conditional(common, &part, method, condition));
             }
@@ -48,8 +48,8 @@ fn conditional(common: &Common<'_>, part: &Ident, method: &Method, Condition(pre
 /// Generates the trait, and its impl for every requirement that meets `bounds`.
 fn declaration(common: &Common<'_>, name: &Ident, bounds: &[TokenStream], condition: &TokenStream) -> TokenStream {
     let allow = allow();
-    let (declared, arguments, clause) = common.generics.split_for_impl();
-    let mut generics = common.generics.clone();
+    let (declared, arguments, clause) = common.of_codec.split_for_impl();
+    let mut generics = common.of_codec.clone();
     generics.params.push(parse_quote!(__Requirement));
     if !bounds.is_empty() {
         generics.make_where_clause().predicates.push(parse_quote!(__Requirement: #(#bounds)+*));
@@ -80,8 +80,10 @@ fn of_method(common: &Common<'_>, method: &Method) -> Vec<TokenStream> {
     if !common.is_concrete(&result) {
         let of_reply = match (reply::kind(common, method), &method.result) {
             (Kind::Value, Some(value)) => vec![codec_of(common, value)],
-            (Kind::Result(Some((value, error))), _) => vec![codec_of(common, value), codec_of(common, error)],
-            (Kind::Result(None), _) => vec![codec_of_reply(common, method, &result, &quote!(true))],
+            (Kind::Result(Some((value, error))), _) if !reply::may_convert(common, method) => {
+                vec![codec_of(common, value), codec_of(common, error)]
+            }
+            (Kind::Result(_), _) => vec![codec_of_reply(common, method, &result, &quote!(true))],
             (Kind::Probed | Kind::Value, _) => {
                 let probe = reply::probe(common, &result);
                 vec![codec_of_reply(common, method, &result, &probe)]
@@ -104,8 +106,9 @@ fn codec_of(common: &Common<'_>, ty: &Type) -> TokenStream {
 fn codec_of_reply(common: &Common<'_>, method: &Method, result: &TokenStream, is_result: &TokenStream) -> TokenStream {
     let (first, last) = method.result.as_ref().map_or_else(|| tokens::ends(&method.ident), tokens::ends);
     let support = tokens::located(common.support.clone(), first);
-    let (open, close) = (quote_spanned!(first=> #support::CodecOf<#support::As<), quote_spanned!(last=> >>));
-    quote!(#open #result, #is_result #close)
+    let (open, close) = (quote_spanned!(first=> #support::CodecOf<#support::ReplyOf<), quote_spanned!(last=> >>));
+    let form = reply::form(common, method);
+    quote!(#open #result, #is_result, { #form } #close)
 }
 
 fn add(bounds: &mut Vec<TokenStream>, more: Vec<TokenStream>) {

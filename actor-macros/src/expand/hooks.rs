@@ -2,7 +2,6 @@
 
 use proc_macro2::TokenStream;
 use quote::{quote, quote_spanned};
-use syn::spanned::Spanned;
 
 use super::common::Common;
 use crate::{
@@ -97,8 +96,7 @@ fn item(common: &Common<'_>, hook: &Hook) -> TokenStream {
 }
 
 fn call(common: &Common<'_>, hook: &Hook) -> TokenStream {
-    let Common { support, ty, .. } = common;
-    let ident = &hook.ident;
+    let (ty, ident) = (&common.ty, &hook.ident);
     let values = hook.arguments.iter().filter(|argument| matches!(argument, HookArgument::Value)).count();
     let mut names = match (hook.when, values) {
         (When::Terminated, 2) => vec![quote!(__who), quote!(__how)],
@@ -108,11 +106,7 @@ fn call(common: &Common<'_>, hook: &Hook) -> TokenStream {
     }
     .into_iter();
     let arguments = hook.arguments.iter().map(|argument| match argument {
-        HookArgument::Context(context) => {
-            let at = context.span();
-            let (context, support) = (common.spelled_out(context), tokens::located(support.clone(), at));
-            quote_spanned!(at=> <#context as #support::ContextParameter<#ty>>::of(__context))
-        }
+        HookArgument::Context(context) => common.context_argument(context),
         HookArgument::Value => names.next().unwrap_or_default(),
     });
     quote!(<#ty>::#ident(self #(, #arguments)*))

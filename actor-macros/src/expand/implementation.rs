@@ -14,7 +14,10 @@ use super::common::{allow, support, system};
 use crate::{model::Implementation, tokens};
 
 pub(crate) fn expand(item: &ItemImpl, implementation: &Implementation) -> TokenStream {
-    let Implementation { protocol, ty, ident, options, condition } = implementation;
+    let Implementation { protocol, ty, ident, generics, options, condition } = implementation;
+    if !generics.params.is_empty() {
+        return generic(item, implementation);
+    }
     let (support, allow, user) = (support(options), allow(), ident.span());
     let system = system(options, &support);
     let state = {
@@ -59,15 +62,35 @@ pub(crate) fn expand(item: &ItemImpl, implementation: &Implementation) -> TokenS
     }
 }
 
+/// Expands an impl with generic parameters. It fills a slot, in which the actor's own impl finds it.
+fn generic(item: &ItemImpl, implementation: &Implementation) -> TokenStream {
+    let Implementation { protocol, ty, generics, options, condition, .. } = implementation;
+    let (support, allow, number) = (support(options), allow(), number(implementation));
+    let (declared, _, bounds) = generics.split_for_impl();
+    quote! {
+        #item
+
+        #condition
+        #allow
+        const _: () = {
+            #[automatically_derived]
+            impl #declared #support::Implements<#protocol> for #ty #bounds {}
+
+            #[automatically_derived]
+            impl #declared #support::ProtocolSlot<#protocol, #number> for #ty #bounds {}
+        };
+    }
+}
+
 /// Returns the number of this impl among those of protocols for actors of this name, in the order of their expansion.
 ///
 /// Only the first one makes a type an actor. Each impl asks the compiler about the marks of the ones before it, so two
-/// types of the same name do not disturb each other.
+/// types of the same name do not disturb each other. Generic impls are counted by themselves.
 fn number(implementation: &Implementation) -> usize {
-    static PROTOCOLS: Mutex<BTreeMap<String, Vec<String>>> = Mutex::new(BTreeMap::new());
+    static PROTOCOLS: Mutex<BTreeMap<(String, bool), Vec<String>>> = Mutex::new(BTreeMap::new());
     let (actor, protocol) = (tokens::plain_name(&implementation.ident), tokens::text(&implementation.protocol));
     let mut protocols = PROTOCOLS.lock().unwrap_or_else(PoisonError::into_inner);
-    let known = protocols.entry(actor).or_default();
+    let known = protocols.entry((actor, implementation.generics.params.is_empty())).or_default();
     known.iter().position(|other| *other == protocol).unwrap_or_else(|| {
         known.push(protocol);
         known.len() - 1

@@ -1,8 +1,8 @@
 //! Expands the description of a method.
 
 use proc_macro2::TokenStream;
-use quote::quote;
-use syn::{Attribute, Expr, ExprLit, Lit, Meta};
+use quote::{ToTokens, quote};
+use syn::{Attribute, LitStr, Meta};
 
 use super::{
     common::{Common, Names},
@@ -97,7 +97,7 @@ fn docs(attributes: &[Attribute]) -> TokenStream {
     let mut lines = Vec::new();
     for attribute in attributes.iter().filter(|attribute| attr::is(attribute, "doc")) {
         if let Meta::NameValue(meta) = &attribute.meta
-            && let Expr::Lit(ExprLit { lit: Lit::Str(line), .. }) = &meta.value
+            && let Ok(line) = syn::parse2::<LitStr>(meta.value.to_token_stream())
         {
             lines.extend(line.value().split('\n').map(|line| line.strip_prefix(' ').unwrap_or(line).to_owned()));
         }

@@ -2,17 +2,13 @@
 
 use proc_macro2::TokenStream;
 use quote::{ToTokens, quote, quote_spanned};
-use syn::spanned::Spanned;
 
 use super::{
     assertions,
     common::{Common, Names},
     info, message, reply,
 };
-use crate::{
-    model::{Argument, Method, Receiver},
-    tokens,
-};
+use crate::model::{Argument, Method, Receiver};
 
 pub(crate) fn expand(common: &Common<'_>, index: usize, method: &Method) -> TokenStream {
     let Method { visibility, condition, .. } = method;
@@ -35,10 +31,10 @@ pub(crate) fn expand(common: &Common<'_>, index: usize, method: &Method) -> Toke
 /// Generates the code that runs the method on `common.ty`.
 pub(crate) fn implementation(common: &Common<'_>, method: &Method) -> TokenStream {
     let Common { support, ty, bounded, .. } = common;
-    let (condition, Names { marker, info, is_result }) = (&method.condition, Names::of(method));
+    let (condition, Names { marker, info, is_result, .. }) = (&method.condition, Names::of(method));
     let (declared, _, bounds) = bounded.split_for_impl();
     let types = method.parameters().map(|parameter| common.spelled_out(&parameter.ty));
-    let result = reply::declared(common, method);
+    let reply = reply::reply(common, method);
     let pack = message::pack(common, method);
     let ready = method.options.when.as_ref().map(|ready| {
         quote! {
@@ -49,7 +45,7 @@ pub(crate) fn implementation(common: &Common<'_>, method: &Method) -> TokenStrea
     let shared = shared(common, method);
     let (invoke, share) = match shared {
         Some(_) => (invoke_exclusively(common, method), share(common)),
-        None if method.delegates => (delegate(common, method, &result), TokenStream::new()),
+        None if method.delegates => (delegate(common, method), TokenStream::new()),
         None => (invoke(common, method), TokenStream::new()),
     };
     quote! {
@@ -57,7 +53,7 @@ pub(crate) fn implementation(common: &Common<'_>, method: &Method) -> TokenStrea
         #condition
         impl #declared #support::Method<#ty> for #marker #bounds {
             type Args = #support::Checked<(#(#types,)*), { #is_result }>;
-            type Reply = #support::As<#result, { #is_result }>;
+            type Reply = #reply;
             const INFO: &'static #support::MethodInfo = &#info;
             #ready
             #invoke
@@ -119,12 +115,12 @@ fn invoke(common: &Common<'_>, method: &Method) -> TokenStream {
     quote!(#header { #body })
 }
 
-/// Generates the code that runs a method which returns its reply, of the type `result`, in a `Delegated<..>`.
-fn delegate(common: &Common<'_>, method: &Method, result: &TokenStream) -> TokenStream {
+/// Generates the code that runs a method which returns its reply in a `Delegated<..>`.
+fn delegate(common: &Common<'_>, method: &Method) -> TokenStream {
     let Common { support, ty, .. } = common;
     let actor = quote!(&'__call mut #ty);
     let invoke = header(common, method, &quote!(invoke), &actor);
-    let output = quote!(#support::Delegated<#result>);
+    let output = quote!(#support::Delegated<#support::DeclaredOf<Self, #ty>>);
     let delegate = header_of(common, method, &quote!(delegate), &actor, &output);
     let body = run(common, method, &quote!(::core::convert::identity));
     quote! {
@@ -171,12 +167,18 @@ fn body(common: &Common<'_>, method: &Method) -> TokenStream {
 /// Generates code that unpacks the arguments, calls the user's function, and passes the returned value to `split`.
 pub(crate) fn run(common: &Common<'_>, method: &Method, split: &TokenStream) -> TokenStream {
     let call = call(common, method);
-    let shared_state =
-        if common.codec.is_some() { assertions::shared_state(common, method) } else { TokenStream::new() };
+    let (conversion, wait) = (reply::conversion(common, method), method.asynchronous.map(|_| quote!(.await)));
+    let convert = if method.delegates { quote!(delegated) } else { quote!(returned) };
+    let result = quote!(#split(#conversion::#convert(#call #wait)));
+    let shared_state = if common.codec.is_some() && !common.actor.is_protocol {
+        assertions::shared_state(common, method)
+    } else {
+        TokenStream::new()
+    };
     let names = method.parameters().enumerate().map(|(index, _)| argument(index));
     let run = match method.asynchronous {
-        Some(_) => quote!(async move { #split(#call.await) }),
-        None => quote!(::core::future::ready(#split(#call))),
+        Some(_) => quote!(async move { #result }),
+        None => quote!(::core::future::ready(#result)),
     };
     quote! {
         #shared_state
@@ -187,7 +189,7 @@ pub(crate) fn run(common: &Common<'_>, method: &Method, split: &TokenStream) -> 
 
 /// Generates the call of the user's method, in a form that the user's own names cannot interfere with.
 pub(crate) fn call(common: &Common<'_>, method: &Method) -> TokenStream {
-    let Common { support, ty, .. } = common;
+    let ty = &common.ty;
     if common.is_object {
         let (name, arguments) = (Names::of(method).marker, (0..method.parameters().count()).map(argument));
         return quote!(<#ty>::#name(__actor, __context #(, #arguments)*));
@@ -199,11 +201,7 @@ pub(crate) fn call(common: &Common<'_>, method: &Method) -> TokenStream {
         Receiver::Shared(_) | Receiver::Exclusive => Some(quote!(__actor)),
     };
     let arguments = method.arguments.iter().map(|each| match each {
-        Argument::Context(context) => {
-            let at = context.span();
-            let (context, support) = (common.spelled_out(context), tokens::located(support.clone(), at));
-            quote_spanned!(at=> <#context as #support::ContextParameter<#ty>>::of(__context))
-        }
+        Argument::Context(context) => common.context_argument(context),
         Argument::Value(_) => {
             let name = argument(index);
             index += 1;

@@ -19,13 +19,19 @@ use proc_macro2::{Span, TokenStream};
 use quote::{ToTokens, quote};
 use syn::{Attribute, Ident, ImplItemFn, Item, ItemImpl, TraitItemFn, visit_mut::VisitMut};
 
-use crate::{attr, diagnostics::Errors, model::ActorOptions, parse};
+use crate::{attr, conditional, diagnostics::Errors, model::ActorOptions, parse};
 
 /// Expands `#[distributed_actor(options)] item`.
-pub(crate) fn distributed_actor(options: TokenStream, item: TokenStream) -> TokenStream {
+pub(crate) fn distributed_actor(written: TokenStream, item: TokenStream) -> TokenStream {
     let mut errors = Errors::default();
-    let options = attr::actor_options(options, &mut errors);
-    let expansion = match syn::parse2(item.clone()) {
+    let options = attr::actor_options(written.clone(), &mut errors);
+    let (support, mut parsed) = (common::support(&options), syn::parse2(item.clone()));
+    if let Ok(item) = &mut parsed
+        && let Some(both) = conditional::split(item, &quote!(#[#support::distributed_actor(#written)]))
+    {
+        return both;
+    }
+    let expansion = match parsed {
         Ok(Item::Impl(item)) if item.trait_.is_none() => inherent(item, options, &mut errors),
         Ok(Item::Impl(mut item)) => match parse::implementation(&mut item, options, &mut errors) {
             Some(implementation) => implementation::expand(&item, &implementation),

@@ -5,11 +5,11 @@
 
 use proc_macro2::{Ident, TokenStream};
 use quote::{quote, quote_spanned};
-use syn::{Generics, ItemTrait, ReturnType, TraitItem, TraitItemFn, parse_quote};
+use syn::{ItemTrait, ReturnType, TraitItem, TraitItemFn, parse_quote};
 
 use super::{
     common::{Common, Names, allow},
-    method, proxy, reply, table,
+    generic, method, proxy, reply, table,
 };
 use crate::{
     model::{Actor, Method},
@@ -19,10 +19,11 @@ use crate::{
 pub(crate) fn expand(mut item: ItemTrait, protocol: &Actor) -> TokenStream {
     let common = Common::new(protocol);
     let (support, object) = (&common.support, object_trait(protocol));
+    let (of_object, arguments, object_bounds) = common.of_codec.split_for_impl();
     item.colon_token.get_or_insert_default();
-    item.supertraits.push(parse_quote!(#object));
+    item.supertraits.push(parse_quote!(#object #arguments));
     for (function, method) in functions(&mut item).zip(&protocol.methods) {
-        declare(function, method, support);
+        declare(function, method, &common);
     }
     let (condition, allow) = (&protocol.condition, allow());
     let (declaration, implementation) = (proxy::declaration(&common), proxy::implementation(&common));
@@ -31,9 +32,11 @@ pub(crate) fn expand(mut item: ItemTrait, protocol: &Actor) -> TokenStream {
     let on_actors = protocol.methods.iter().map(|method| method::implementation(&implementor, method));
     let object_signatures = protocol.methods.iter().map(|method| object_signature(&common, method));
     let object_methods = protocol.methods.iter().map(|method| object_method(&implementor, method));
-    let (ident, actor, names) = (&protocol.ident, &implementor.ty, table::names_are_new(&common));
+    let codec = generic::codec_trait(&common);
+    let (ident, actor, names) = (common.protocol(), &implementor.ty, table::names_are_new(&common));
     let (entries, list) = (table::entries(&common), table::list(&common));
     let (declared, _, bounds) = implementor.bounded.split_for_impl();
+    let without_codecs = &implementor.generics.where_clause;
     quote! {
         #item
 
@@ -41,10 +44,12 @@ pub(crate) fn expand(mut item: ItemTrait, protocol: &Actor) -> TokenStream {
         #allow
         #declaration
 
+        #codec
+
         #[doc(hidden)]
         #condition
         #allow
-        pub trait #object: ::core::marker::Send {
+        pub trait #object #of_object: ::core::marker::Send #object_bounds {
             #(#object_signatures;)*
         }
 
@@ -58,7 +63,7 @@ pub(crate) fn expand(mut item: ItemTrait, protocol: &Actor) -> TokenStream {
             #list
 
             #[automatically_derived]
-            impl #declared #object for #actor #bounds {
+            impl #declared #object #arguments for #actor #without_codecs {
                 #(#object_methods)*
             }
 
@@ -81,7 +86,8 @@ fn functions(item: &mut ItemTrait) -> impl Iterator<Item = &mut TraitItemFn> {
 }
 
 /// Rewrites the user's declaration: the future of an `async fn` has to be `Send`, and trait objects lack the method.
-fn declare(function: &mut TraitItemFn, method: &Method, support: &TokenStream) {
+fn declare(function: &mut TraitItemFn, method: &Method, common: &Common<'_>) {
+    let Common { support, system, .. } = common;
     let signature = &mut function.sig;
     if let Some(keyword) = signature.asyncness.take() {
         let output = match &signature.output {
@@ -96,20 +102,27 @@ fn declare(function: &mut TraitItemFn, method: &Method, support: &TokenStream) {
             *body = parse_quote!({ async move #body });
         }
     }
-    let bound = if method.uses_context() { quote!(#support::DistributedActor) } else { quote!(::core::marker::Sized) };
+    let bound = match (method.uses_context(), &common.codec) {
+        (false, _) => quote!(::core::marker::Sized),
+        (true, None) => quote!(#support::DistributedActor),
+        (true, Some(_)) => quote!(#support::DistributedActor<System = #system>),
+    };
     signature.generics.make_where_clause().predicates.push(parse_quote!(Self: #bound));
 }
 
 /// Returns the view of any actor that implements the protocol.
 fn implementor<'a>(common: &Common<'a>) -> Common<'a> {
-    let Common { support, system, actor, .. } = common;
-    let (ty, ident) = (quote!(__Actor), &actor.ident);
-    let mut generics: Generics = parse_quote!(<#ty>);
+    let Common { support, system, .. } = common;
+    let (ty, ident) = (quote!(__Actor), common.protocol());
+    let mut generics = common.of_codec.clone();
+    generics.params.push(parse_quote!(#ty));
     generics.make_where_clause().predicates.push(parse_quote! {
         #ty: #ident + #support::DistributedActor<System = #system> + #support::Implements<dyn #ident>
     });
     let context = quote!(#support::Context<#ty>);
-    Common { ty, is_object: false, context, bounded: generics.clone(), generics, ..common.clone() }
+    let mut bounded = generics.clone();
+    bounded.make_where_clause().predicates.extend(common.bound(&ty));
+    Common { ty, is_object: false, context, bounded, generics, ..common.clone() }
 }
 
 /// Returns the name of the hidden supertrait.

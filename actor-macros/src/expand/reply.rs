@@ -2,9 +2,9 @@
 
 use proc_macro2::TokenStream;
 use quote::{ToTokens, quote};
-use syn::{GenericArgument, PathArguments, Type, TypePath};
+use syn::{GenericArgument, PathArguments, Type, parse_quote};
 
-use super::common::Common;
+use super::common::{Common, Names};
 use crate::{model::Method, tokens};
 
 /// How the macro finds out whether a method returns a `Result`.
@@ -20,9 +20,9 @@ pub(crate) fn kind<'a>(common: &Common<'_>, method: &'a Method) -> Kind<'a> {
     let written = method.result.as_ref().and_then(written_result);
     if method.options.result {
         Kind::Result(written)
-    } else if !tokens::mentions(declared(common, method), &common.parameters) {
+    } else if !is_generic(common, declared(common, method)) {
         Kind::Probed
-    } else if method.result.as_ref().is_some_and(is_named_result) {
+    } else if method.result.as_ref().is_some_and(|ty| tokens::is_named(ty, "Result")) {
         Kind::Result(written)
     } else {
         Kind::Value
@@ -34,27 +34,84 @@ pub(crate) fn declared(common: &Common<'_>, method: &Method) -> TokenStream {
     method.result.as_ref().map_or_else(|| quote!(()), |ty| common.spelled_out(ty))
 }
 
+/// Returns the type that implements `Reply`.
+pub(crate) fn reply(common: &Common<'_>, method: &Method) -> TokenStream {
+    let (support, Names { is_result, form, .. }) = (&common.support, Names::of(method));
+    let declared = declared(common, method);
+    quote!(#support::ReplyOf<#declared, { #is_result }, { #form }>)
+}
+
+/// Returns the impl whose functions convert the error of what the method has returned.
+pub(crate) fn conversion(common: &Common<'_>, method: &Method) -> TokenStream {
+    let (support, Names { is_result, form, .. }) = (&common.support, Names::of(method));
+    let declared = declared(common, method);
+    quote!(<#support::As<#declared, { #is_result }> as #support::InForm<{ #form }>>)
+}
+
 /// Generates a block that is `true` if `ty` is a `Result`, under any name.
 pub(crate) fn probe(common: &Common<'_>, ty: impl ToTokens) -> TokenStream {
     let support = &common.support;
     quote!({ use #support::NotResult as _; <#support::Probe<#ty>>::IS_RESULT })
 }
 
-/// Returns the value and the error of a type that is written as `Result<T, E>`.
-pub(crate) fn written_result(ty: &Type) -> Option<(&Type, &Type)> {
-    let Type::Path(TypePath { path, .. }) = ty else { return None };
-    let segment = path.segments.last().filter(|segment| segment.ident == "Result")?;
-    let PathArguments::AngleBracketed(arguments) = &segment.arguments else { return None };
-    let mut types = arguments.args.iter().filter_map(|argument| match argument {
-        GenericArgument::Type(ty) => Some(ty),
-        _ => None,
-    });
-    match (types.next(), types.next(), types.next()) {
-        (Some(value), Some(error), None) => Some((value, error)),
-        _ => None,
+/// Generates the number of the form in which the method's error travels: see `error_form.rs` of `actor-core`.
+pub(crate) fn form(common: &Common<'_>, method: &Method) -> TokenStream {
+    let Common { support, system, actor, .. } = common;
+    let Some(result) = method.result.as_ref().and_then(|result| with_same_error(common, result)) else {
+        return quote!(0);
+    };
+    if !is_generic(common, system) {
+        return quote!(#support::error_form!(#support::RequirementIn<#system>, #result, true));
     }
+    // An actor for any system keeps the type of its error, which the system's requirement may be able to encode.
+    let may_replace = actor.is_protocol;
+    quote!(#support::error_form!(#support::Postcard, #result, #may_replace))
 }
 
-fn is_named_result(ty: &Type) -> bool {
-    matches!(ty, Type::Path(TypePath { path, .. }) if path.segments.last().is_some_and(|last| last.ident == "Result"))
+/// Returns `false` if the method's error travels as it is, whatever its type.
+pub(crate) fn may_convert(common: &Common<'_>, method: &Method) -> bool {
+    method.result.as_ref().and_then(|result| with_same_error(common, result)).is_some()
+}
+
+/// Returns a type without generic parameters whose error has the same form. A constant can ask only about such a type.
+fn with_same_error(common: &Common<'_>, result: &Type) -> Option<TokenStream> {
+    let support = &common.support;
+    let concrete = |ty: &Type| Some(common.spelled_out(ty)).filter(|ty| !is_generic(common, ty));
+    // Replaces the arguments that are generic.
+    let instance = |ty: &Type, stand_ins: &[Type]| {
+        let Type::Path(mut ty) = tokens::peeled(ty).clone() else { return None };
+        let PathArguments::AngleBracketed(list) = &mut ty.path.segments.last_mut()?.arguments else { return None };
+        for (argument, stand_in) in list.args.iter_mut().zip(stand_ins) {
+            if is_generic(common, common.spelled_out(&*argument)) {
+                *argument = GenericArgument::Type(stand_in.clone());
+            }
+        }
+        concrete(&Type::Path(ty))
+    };
+    concrete(result).or_else(|| match written_result(result) {
+        Some((_, error)) => {
+            let of_call = Some(error).filter(|error| tokens::is_named(error, "CallError"));
+            let stand_ins = [parse_quote!(::core::primitive::u8), parse_quote!(#support::SystemError)];
+            let error = concrete(error).or_else(|| instance(of_call?, &stand_ins))?;
+            Some(quote!(::core::result::Result<(), #error>))
+        }
+        None if tokens::is_named(result, "Result") => {
+            let any: Type = parse_quote!(#support::AnyValue<'__any>);
+            let result = instance(result, std::slice::from_ref(&any))?;
+            Some(quote!(for<'__any> fn(#any) -> #result))
+        }
+        None => None,
+    })
+}
+
+fn is_generic(common: &Common<'_>, tokens: impl ToTokens) -> bool {
+    tokens::mentions(tokens, &common.parameters)
+}
+
+/// Returns the value and the error of a type that is written as `Result<T, E>`.
+pub(crate) fn written_result(ty: &Type) -> Option<(&Type, &Type)> {
+    match tokens::arguments_of(ty, "Result")[..] {
+        [value, error] => Some((value, error)),
+        _ => None,
+    }
 }

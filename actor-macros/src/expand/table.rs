@@ -17,11 +17,12 @@ pub(crate) fn expand(common: &Common<'_>) -> TokenStream {
     let (marked, _, own_bounds) = generics.split_for_impl();
     let entries = entries(common);
     let (names, list) = (names_are_new(common), list(common));
-    let (hooks, marks) = (hooks::items(common), hooks::marks(common));
+    let (hooks, marks, about) = (hooks::items(common), hooks::marks(common), about(common));
     quote! {
         #[automatically_derived]
         impl #declared #support::DistributedActor for #ty #bounds {
             const METHODS: &'static [#support::Entry<Self>] = &[#entries];
+            #about
             #hooks
         }
         #[automatically_derived]
@@ -29,6 +30,25 @@ pub(crate) fn expand(common: &Common<'_>) -> TokenStream {
         #list
         #marks
         #names
+    }
+}
+
+/// Generates the actor's name and, if its type has generic arguments, the search for its generic impls of protocols.
+fn about(common: &Common<'_>) -> TokenStream {
+    let Common { support, actor, .. } = common;
+    let name = actor.options.name.as_ref().map_or_else(|| tokens::plain_name(&actor.ident), syn::LitStr::value);
+    let name = quote! {
+        const __NAME: ::core::option::Option<&'static ::core::primitive::str> = ::core::option::Option::Some(#name);
+    };
+    if tokens::last_segment(&actor.ty).is_none_or(|segment| segment.arguments.is_none()) {
+        return name;
+    }
+    let is_generic = common.codec.is_some();
+    quote! {
+        #name
+        const __IS_GENERIC: ::core::primitive::bool = #is_generic;
+        const __FIND_PROTOCOLS: ::core::option::Option<#support::FindProtocols> =
+            ::core::option::Option::Some(#support::find_protocols!(Self));
     }
 }
 
@@ -46,10 +66,11 @@ pub(crate) fn entries(common: &Common<'_>) -> TokenStream {
 pub(crate) fn list(common: &Common<'_>) -> TokenStream {
     let Common { support, ty, bounded, actor, .. } = common;
     let (declared, _, bounds) = bounded.split_for_impl();
-    let (mut header, ident) = (quote!(impl #declared #support::MethodList for #ty #bounds), &actor.ident);
+    let mut header = quote!(impl #declared #support::MethodList for #ty #bounds);
     if common.is_object {
         // References outlive all lifetimes that a protocol's object could have.
-        header = quote!(impl #support::MethodList for dyn #ident);
+        let (protocol, (declared, ..)) = (common.protocol(), common.of_codec.split_for_impl());
+        header = quote!(impl #declared #support::MethodList for dyn #protocol #bounds);
     }
     let entries = actor.methods.iter().map(|method| {
         let (condition, Names { marker, .. }) = (&method.condition, Names::of(method));

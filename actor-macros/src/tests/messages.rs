@@ -153,10 +153,6 @@ fn hooks_are_called_by_the_runtime_and_look_as_it_calls_them() {
             "there is already a method under `#[on_stop]`: remove one of them",
         ),
         (
-            "#[cfg(unix)] #[on_stop] fn a(&self) {}",
-            "a method under `#[on_stop]` cannot have `#[cfg]`: use it inside the method",
-        ),
-        (
             "#[on_stop] fn a(&self, #[ctx] ctx: Context<Self>) {}",
             "a `#[ctx]` parameter must have the type `&Context<Self>`",
         ),
@@ -280,7 +276,7 @@ fn a_reentrant_actor_has_methods_that_interleave() {
 
 #[test]
 fn a_protocol_has_methods_that_mean_the_same_for_all_its_actors() {
-    let generic = "a protocol cannot be generic: remove the generic parameters";
+    let generic = "a protocol can be generic only over its actor system: remove this, or name it in `system = ..`";
     let actor = "callers do not know the type of the actor: write `dyn Clock` instead of `Self`";
     for (item, said) in [
         ("trait Clock<T> { fn now(&self) -> T; }", generic),
@@ -302,24 +298,22 @@ fn a_protocol_has_methods_that_mean_the_same_for_all_its_actors() {
     ] {
         assert_eq!(errors("", item), [said], "{item}");
     }
+    assert!(errors("system = S", "trait Clock<S: ActorSystem = Node> { fn now(&self); }").is_empty());
+    assert_eq!(errors("system = S", "trait Clock<S: ActorSystem, T> { fn now(&self) -> T; }"), [generic]);
     let interleave = "a protocol cannot be reentrant yet: remove `reentrant`";
     assert_eq!(errors("reentrant", "trait Clock { fn now(&self); }"), [interleave]);
     assert!(errors("", "trait Clock: Sync { fn now(&self, #[ctx] ctx: &Context<Self>) {} }").is_empty());
 }
 
 #[test]
-fn a_protocol_is_implemented_for_one_type() {
+fn the_impl_of_a_protocol_has_only_its_methods() {
     let item = "impl Clock for Sundial { fn now(&self, #[ctx] ctx: &Context<Self>) {} }";
     assert!(errors("system = MySystem", item).is_empty());
     assert!(errors("", "impl Clock for Shared<Sundial, 2> {}").is_empty());
+    assert!(errors("", "impl<T, const N: u8> Clock for Shared<T, N> {}").is_empty());
     assert_eq!(errors("reentrant", item), ["a protocol cannot be reentrant yet: remove `reentrant`"]);
     assert_eq!(errors("name = \"a\"", item), ["the protocol names its methods: put this option on the trait"]);
     for (item, said) in [
-        (
-            "impl<T> Clock for Shared<T> {}",
-            "the impl of a protocol cannot be generic: write it for one type, without `T`",
-        ),
-        ("impl<const N: u8> Clock for Shared<N> {}", "the impl of a protocol cannot be generic: write it for one type"),
         (
             "impl Clock for Sundial { #[distributed] fn now(&self) {} }",
             "all methods of a protocol are distributed anyway: remove this",

@@ -189,24 +189,34 @@ const _: () = {
         {}
         let _ = withdraw::<u64>;
         let _ = withdraw::<
-            <actors::__macro::As<
+            <actors::__macro::ReplyOf<
                 Answer<u64>,
                 __IS_RESULT,
+                __withdraw_error_form,
             > as actors::__macro::Carried>::Value,
         >;
         let _ = withdraw::<
-            <actors::__macro::As<
+            <actors::__macro::ReplyOf<
                 Answer<u64>,
                 __IS_RESULT,
+                __withdraw_error_form,
             > as actors::__macro::Carried>::Error,
         >;
         __IS_RESULT
     };
+    #[cfg(feature = "cash")]
+    const __withdraw_error_form: ::core::primitive::u8 = actors::__macro::error_form!(
+        actors::__macro::RequirementIn < MySystem >, Answer < u64 >, true
+    );
     #[automatically_derived]
     #[cfg(feature = "cash")]
     impl actors::__macro::Method<shop::Account> for __withdraw {
         type Args = actors::__macro::Checked<(u64,), { __withdraw_is_result }>;
-        type Reply = actors::__macro::As<Answer<u64>, { __withdraw_is_result }>;
+        type Reply = actors::__macro::ReplyOf<
+            Answer<u64>,
+            { __withdraw_is_result },
+            { __withdraw_error_form },
+        >;
         const INFO: &'static actors::__macro::MethodInfo = &__withdraw_info;
         fn invoke<'__call>(
             __actor: &'__call mut shop::Account,
@@ -220,16 +230,23 @@ const _: () = {
                 <Self::Reply as actors::__macro::Reply<
                     actors::__macro::RequirementOf<shop::Account>,
                 >>::split(
-                    <shop::Account>::withdraw(
-                            __actor,
-                            <Context<
-                                shop::Account,
-                            > as actors::__macro::ContextParameter<
-                                shop::Account,
-                            >>::of(__context),
-                            __argument0,
-                        )
-                        .await,
+                    <actors::__macro::As<
+                        Answer<u64>,
+                        { __withdraw_is_result },
+                    > as actors::__macro::InForm<
+                        { __withdraw_error_form },
+                    >>::returned(
+                        <shop::Account>::withdraw(
+                                __actor,
+                                <Context<
+                                    shop::Account,
+                                > as actors::__macro::ContextParameter<
+                                    shop::Account,
+                                >>::of(__context),
+                                __argument0,
+                            )
+                            .await,
+                    ),
                 )
             }
         }
@@ -295,10 +312,18 @@ const _: () = {
         let _ = r#move::<u8>;
         let _ = r#move::<[u8; <shop::Account>::N]>;
         let _ = r#move::<
-            <actors::__macro::As<(), __IS_RESULT> as actors::__macro::Carried>::Value,
+            <actors::__macro::ReplyOf<
+                (),
+                __IS_RESULT,
+                __move_error_form,
+            > as actors::__macro::Carried>::Value,
         >;
         let _ = r#move::<
-            <actors::__macro::As<(), __IS_RESULT> as actors::__macro::Carried>::Error,
+            <actors::__macro::ReplyOf<
+                (),
+                __IS_RESULT,
+                __move_error_form,
+            > as actors::__macro::Carried>::Error,
         >;
         {
             fn r#move<__State: actors::__macro::SharedState>() {}
@@ -306,13 +331,18 @@ const _: () = {
         }
         __IS_RESULT
     };
+    const __move_error_form: ::core::primitive::u8 = 0;
     #[automatically_derived]
     impl actors::__macro::Method<shop::Account> for __move {
         type Args = actors::__macro::Checked<
             ((ActorRef<shop::Account>, u8), u8, [u8; <shop::Account>::N]),
             { __move_is_result },
         >;
-        type Reply = actors::__macro::As<(), { __move_is_result }>;
+        type Reply = actors::__macro::ReplyOf<
+            (),
+            { __move_is_result },
+            { __move_error_form },
+        >;
         const INFO: &'static actors::__macro::MethodInfo = &__move_info;
         fn invoke<'__call>(
             __actor: &'__call mut shop::Account,
@@ -326,13 +356,20 @@ const _: () = {
                 <Self::Reply as actors::__macro::Reply<
                     actors::__macro::RequirementOf<shop::Account>,
                 >>::split(
-                    <shop::Account>::r#move(
-                            __actor,
-                            __argument0,
-                            __argument1,
-                            __argument2,
-                        )
-                        .await,
+                    <actors::__macro::As<
+                        (),
+                        { __move_is_result },
+                    > as actors::__macro::InForm<
+                        { __move_error_form },
+                    >>::returned(
+                        <shop::Account>::r#move(
+                                __actor,
+                                __argument0,
+                                __argument1,
+                                __argument2,
+                            )
+                            .await,
+                    ),
                 )
             }
         }
@@ -401,6 +438,9 @@ const _: () = {
             actors::__macro::Entry::of::<__withdraw>(),
             actors::__macro::Entry::of::<__move>(),
         ];
+        const __NAME: ::core::option::Option<&'static ::core::primitive::str> = ::core::option::Option::Some(
+            "shop",
+        );
     }
     #[automatically_derived]
     impl actors::__macro::Mark<actors::__macro::OwnImpl> for shop::Account {}

@@ -99,9 +99,19 @@ where
 pub trait CacheCodec<
     T: Clone + Send + 'static,
     const N: usize,
->: ::distributed_actor::__macro::Codec<
-        T,
-    > + ::distributed_actor::__macro::Codec<Missing> + __CacheCodec_peers<T, N>
+>: ::distributed_actor::__macro::CodecOf<
+        ::distributed_actor::__macro::ReplyOf<
+            Result<T, Missing>,
+            true,
+            {
+                ::distributed_actor::__macro::error_form!(
+                    ::distributed_actor::__macro::RequirementIn <
+                    ::distributed_actor::__macro::DefaultSystem >, ::core::result::Result
+                    < (), Missing >, true
+                )
+            },
+        >,
+    > + __CacheCodec_peers<T, N>
 where
     Cache<T, N>: Sized,
     T: Serialize,
@@ -128,8 +138,19 @@ for __Requirement
 where
     Cache<T, N>: Sized,
     T: Serialize,
-    __Requirement: ::distributed_actor::__macro::Codec<T>
-        + ::distributed_actor::__macro::Codec<Missing> + __CacheCodec_peers<T, N>,
+    __Requirement: ::distributed_actor::__macro::CodecOf<
+            ::distributed_actor::__macro::ReplyOf<
+                Result<T, Missing>,
+                true,
+                {
+                    ::distributed_actor::__macro::error_form!(
+                        ::distributed_actor::__macro::RequirementIn <
+                        ::distributed_actor::__macro::DefaultSystem >,
+                        ::core::result::Result < (), Missing >, true
+                    )
+                },
+            >,
+        > + __CacheCodec_peers<T, N>,
 {}
 #[doc(hidden)]
 #[cfg(feature = "more")]
@@ -155,7 +176,7 @@ pub trait __CacheCodec_peers<
 >: ::distributed_actor::__macro::Codec<
         ActorRef<Cache<T, N>>,
     > + ::distributed_actor::__macro::CodecOf<
-        ::distributed_actor::__macro::As<Answer<T>, true>,
+        ::distributed_actor::__macro::ReplyOf<Answer<T>, true, { 0 }>,
     >
 where
     Cache<T, N>: Sized,
@@ -186,7 +207,7 @@ where
     T: Serialize,
     __Requirement: ::distributed_actor::__macro::Codec<ActorRef<Cache<T, N>>>
         + ::distributed_actor::__macro::CodecOf<
-            ::distributed_actor::__macro::As<Answer<T>, true>,
+            ::distributed_actor::__macro::ReplyOf<Answer<T>, true, { 0 }>,
         >,
 {}
 #[doc(hidden)]
@@ -352,6 +373,11 @@ const _: () = {
         let _ = get::<String>;
         __IS_RESULT
     };
+    const __get_error_form: ::core::primitive::u8 = ::distributed_actor::__macro::error_form!(
+        ::distributed_actor::__macro::RequirementIn <
+        ::distributed_actor::__macro::DefaultSystem >, ::core::result::Result < (),
+        Missing >, true
+    );
     #[automatically_derived]
     impl<
         T: Clone + Send + 'static,
@@ -366,9 +392,10 @@ const _: () = {
             (String,),
             { __get_is_result },
         >;
-        type Reply = ::distributed_actor::__macro::As<
+        type Reply = ::distributed_actor::__macro::ReplyOf<
             Result<T, Missing>,
             { __get_is_result },
+            { __get_error_form },
         >;
         const INFO: &'static ::distributed_actor::__macro::MethodInfo = &__get_info;
         fn invoke<'__call>(
@@ -382,7 +409,14 @@ const _: () = {
             ::core::future::ready(
                 <Self::Reply as ::distributed_actor::__macro::Reply<
                     ::distributed_actor::__macro::RequirementOf<Cache<T, N>>,
-                >>::split(<Cache<T, N>>::get(__actor, __argument0)),
+                >>::split(
+                    <::distributed_actor::__macro::As<
+                        Result<T, Missing>,
+                        { __get_is_result },
+                    > as ::distributed_actor::__macro::InForm<
+                        { __get_error_form },
+                    >>::returned(<Cache<T, N>>::get(__actor, __argument0)),
+                ),
             )
         }
     }
@@ -420,6 +454,8 @@ const _: () = {
     }
     #[cfg(feature = "more")]
     const __peers_is_result: ::core::primitive::bool = true;
+    #[cfg(feature = "more")]
+    const __peers_error_form: ::core::primitive::u8 = 0;
     #[automatically_derived]
     #[cfg(feature = "more")]
     impl<
@@ -435,7 +471,11 @@ const _: () = {
             (ActorRef<Cache<T, N>>,),
             { __peers_is_result },
         >;
-        type Reply = ::distributed_actor::__macro::As<Answer<T>, { __peers_is_result }>;
+        type Reply = ::distributed_actor::__macro::ReplyOf<
+            Answer<T>,
+            { __peers_is_result },
+            { __peers_error_form },
+        >;
         const INFO: &'static ::distributed_actor::__macro::MethodInfo = &__peers_info;
         fn invoke<'__call>(
             __actor: &'__call mut Cache<T, N>,
@@ -448,7 +488,14 @@ const _: () = {
             ::core::future::ready(
                 <Self::Reply as ::distributed_actor::__macro::Reply<
                     ::distributed_actor::__macro::RequirementOf<Cache<T, N>>,
-                >>::split(<Cache<T, N>>::peers(__actor, __argument0)),
+                >>::split(
+                    <::distributed_actor::__macro::As<
+                        Answer<T>,
+                        { __peers_is_result },
+                    > as ::distributed_actor::__macro::InForm<
+                        { __peers_error_form },
+                    >>::returned(<Cache<T, N>>::peers(__actor, __argument0)),
+                ),
             )
         }
     }
@@ -488,19 +535,25 @@ const _: () = {
             >: ::distributed_actor::__macro::Codec<__T>,
         {}
         let _ = size::<
-            <::distributed_actor::__macro::As<
+            <::distributed_actor::__macro::ReplyOf<
                 usize,
                 __IS_RESULT,
+                __size_error_form,
             > as ::distributed_actor::__macro::Carried>::Value,
         >;
         let _ = size::<
-            <::distributed_actor::__macro::As<
+            <::distributed_actor::__macro::ReplyOf<
                 usize,
                 __IS_RESULT,
+                __size_error_form,
             > as ::distributed_actor::__macro::Carried>::Error,
         >;
         __IS_RESULT
     };
+    const __size_error_form: ::core::primitive::u8 = ::distributed_actor::__macro::error_form!(
+        ::distributed_actor::__macro::RequirementIn <
+        ::distributed_actor::__macro::DefaultSystem >, usize, true
+    );
     #[automatically_derived]
     impl<
         T: Clone + Send + 'static,
@@ -512,7 +565,11 @@ const _: () = {
         ::distributed_actor::__macro::RequirementOf<Cache<T, N>>: CacheCodec<T, N>,
     {
         type Args = ::distributed_actor::__macro::Checked<(), { __size_is_result }>;
-        type Reply = ::distributed_actor::__macro::As<usize, { __size_is_result }>;
+        type Reply = ::distributed_actor::__macro::ReplyOf<
+            usize,
+            { __size_is_result },
+            { __size_error_form },
+        >;
         const INFO: &'static ::distributed_actor::__macro::MethodInfo = &__size_info;
         fn invoke<'__call>(
             __actor: &'__call mut Cache<T, N>,
@@ -529,7 +586,14 @@ const _: () = {
             async move {
                 <Self::Reply as ::distributed_actor::__macro::Reply<
                     ::distributed_actor::__macro::RequirementOf<Cache<T, N>>,
-                >>::split(<Cache<T, N>>::size(__actor).await)
+                >>::split(
+                    <::distributed_actor::__macro::As<
+                        usize,
+                        { __size_is_result },
+                    > as ::distributed_actor::__macro::InForm<
+                        { __size_error_form },
+                    >>::returned(<Cache<T, N>>::size(__actor).await),
+                )
             }
         }
     }
@@ -549,6 +613,15 @@ const _: () = {
             ::distributed_actor::__macro::Entry::of::<__peers>(),
             ::distributed_actor::__macro::Entry::of::<__size>(),
         ];
+        const __NAME: ::core::option::Option<&'static ::core::primitive::str> = ::core::option::Option::Some(
+            "Cache",
+        );
+        const __IS_GENERIC: ::core::primitive::bool = true;
+        const __FIND_PROTOCOLS: ::core::option::Option<
+            ::distributed_actor::__macro::FindProtocols,
+        > = ::core::option::Option::Some(
+            ::distributed_actor::__macro::find_protocols!(Self),
+        );
     }
     #[automatically_derived]
     impl<

@@ -177,24 +177,34 @@ const _: () = {
             >: ::distributed_actor::__macro::Codec<__T>,
         {}
         let _ = now::<
-            <::distributed_actor::__macro::As<
+            <::distributed_actor::__macro::ReplyOf<
                 u64,
                 __IS_RESULT,
+                __now_error_form,
             > as ::distributed_actor::__macro::Carried>::Value,
         >;
         let _ = now::<
-            <::distributed_actor::__macro::As<
+            <::distributed_actor::__macro::ReplyOf<
                 u64,
                 __IS_RESULT,
+                __now_error_form,
             > as ::distributed_actor::__macro::Carried>::Error,
         >;
         __IS_RESULT
     };
+    const __now_error_form: ::core::primitive::u8 = ::distributed_actor::__macro::error_form!(
+        ::distributed_actor::__macro::RequirementIn <
+        ::distributed_actor::__macro::DefaultSystem >, u64, true
+    );
     #[automatically_derived]
     impl<'__object> ::distributed_actor::__macro::Method<(dyn Clock + '__object)>
     for __now {
         type Args = ::distributed_actor::__macro::Checked<(), { __now_is_result }>;
-        type Reply = ::distributed_actor::__macro::As<u64, { __now_is_result }>;
+        type Reply = ::distributed_actor::__macro::ReplyOf<
+            u64,
+            { __now_is_result },
+            { __now_error_form },
+        >;
         const INFO: &'static ::distributed_actor::__macro::MethodInfo = &__now_info;
         fn invoke<'__call>(
             __actor: &'__call mut (dyn Clock + '__object),
@@ -210,7 +220,14 @@ const _: () = {
             ::core::future::ready(
                 <Self::Reply as ::distributed_actor::__macro::Reply<
                     ::distributed_actor::__macro::RequirementOf<(dyn Clock + '__object)>,
-                >>::split(<(dyn Clock + '__object)>::__now(__actor, __context)),
+                >>::split(
+                    <::distributed_actor::__macro::As<
+                        u64,
+                        { __now_is_result },
+                    > as ::distributed_actor::__macro::InForm<
+                        { __now_error_form },
+                    >>::returned(<(dyn Clock + '__object)>::__now(__actor, __context)),
+                ),
             )
         }
     }
@@ -265,19 +282,26 @@ const _: () = {
         let _ = wake::<u64>;
         let _ = wake::<ActorRef<dyn Clock>>;
         let _ = wake::<
-            <::distributed_actor::__macro::As<
+            <::distributed_actor::__macro::ReplyOf<
                 Result<(), Late>,
                 __IS_RESULT,
+                __wake_error_form,
             > as ::distributed_actor::__macro::Carried>::Value,
         >;
         let _ = wake::<
-            <::distributed_actor::__macro::As<
+            <::distributed_actor::__macro::ReplyOf<
                 Result<(), Late>,
                 __IS_RESULT,
+                __wake_error_form,
             > as ::distributed_actor::__macro::Carried>::Error,
         >;
         __IS_RESULT
     };
+    #[cfg(feature = "alarm")]
+    const __wake_error_form: ::core::primitive::u8 = ::distributed_actor::__macro::error_form!(
+        ::distributed_actor::__macro::RequirementIn <
+        ::distributed_actor::__macro::DefaultSystem >, Result < (), Late >, true
+    );
     #[automatically_derived]
     #[cfg(feature = "alarm")]
     impl<'__object> ::distributed_actor::__macro::Method<(dyn Clock + '__object)>
@@ -286,9 +310,10 @@ const _: () = {
             (u64, ActorRef<dyn Clock>),
             { __wake_is_result },
         >;
-        type Reply = ::distributed_actor::__macro::As<
+        type Reply = ::distributed_actor::__macro::ReplyOf<
             Result<(), Late>,
             { __wake_is_result },
+            { __wake_error_form },
         >;
         const INFO: &'static ::distributed_actor::__macro::MethodInfo = &__wake_info;
         fn invoke<'__call>(
@@ -306,13 +331,20 @@ const _: () = {
                 <Self::Reply as ::distributed_actor::__macro::Reply<
                     ::distributed_actor::__macro::RequirementOf<(dyn Clock + '__object)>,
                 >>::split(
-                    <(dyn Clock + '__object)>::__wake(
-                            __actor,
-                            __context,
-                            __argument0,
-                            __argument1,
-                        )
-                        .await,
+                    <::distributed_actor::__macro::As<
+                        Result<(), Late>,
+                        { __wake_is_result },
+                    > as ::distributed_actor::__macro::InForm<
+                        { __wake_error_form },
+                    >>::returned(
+                        <(dyn Clock + '__object)>::__wake(
+                                __actor,
+                                __context,
+                                __argument0,
+                                __argument1,
+                            )
+                            .await,
+                    ),
                 )
             }
         }
@@ -353,24 +385,31 @@ const _: () = {
             >: ::distributed_actor::__macro::Codec<__T>,
         {}
         let _ = ring::<
-            <::distributed_actor::__macro::As<
+            <::distributed_actor::__macro::ReplyOf<
                 (),
                 __IS_RESULT,
+                __ring_error_form,
             > as ::distributed_actor::__macro::Carried>::Value,
         >;
         let _ = ring::<
-            <::distributed_actor::__macro::As<
+            <::distributed_actor::__macro::ReplyOf<
                 (),
                 __IS_RESULT,
+                __ring_error_form,
             > as ::distributed_actor::__macro::Carried>::Error,
         >;
         __IS_RESULT
     };
+    const __ring_error_form: ::core::primitive::u8 = 0;
     #[automatically_derived]
     impl<'__object> ::distributed_actor::__macro::Method<(dyn Clock + '__object)>
     for __ring {
         type Args = ::distributed_actor::__macro::Checked<(), { __ring_is_result }>;
-        type Reply = ::distributed_actor::__macro::As<(), { __ring_is_result }>;
+        type Reply = ::distributed_actor::__macro::ReplyOf<
+            (),
+            { __ring_is_result },
+            { __ring_error_form },
+        >;
         const INFO: &'static ::distributed_actor::__macro::MethodInfo = &__ring_info;
         fn invoke<'__call>(
             __actor: &'__call mut (dyn Clock + '__object),
@@ -386,7 +425,16 @@ const _: () = {
             async move {
                 <Self::Reply as ::distributed_actor::__macro::Reply<
                     ::distributed_actor::__macro::RequirementOf<(dyn Clock + '__object)>,
-                >>::split(<(dyn Clock + '__object)>::__ring(__actor, __context).await)
+                >>::split(
+                    <::distributed_actor::__macro::As<
+                        (),
+                        { __ring_is_result },
+                    > as ::distributed_actor::__macro::InForm<
+                        { __ring_error_form },
+                    >>::returned(
+                        <(dyn Clock + '__object)>::__ring(__actor, __context).await,
+                    ),
+                )
             }
         }
     }
@@ -399,7 +447,11 @@ const _: () = {
             > + ::distributed_actor::__macro::Implements<dyn Clock>,
     {
         type Args = ::distributed_actor::__macro::Checked<(), { __now_is_result }>;
-        type Reply = ::distributed_actor::__macro::As<u64, { __now_is_result }>;
+        type Reply = ::distributed_actor::__macro::ReplyOf<
+            u64,
+            { __now_is_result },
+            { __now_error_form },
+        >;
         const INFO: &'static ::distributed_actor::__macro::MethodInfo = &__now_info;
         fn invoke<'__call>(
             __actor: &'__call mut __Actor,
@@ -412,7 +464,14 @@ const _: () = {
             ::core::future::ready(
                 <Self::Reply as ::distributed_actor::__macro::Reply<
                     ::distributed_actor::__macro::RequirementOf<__Actor>,
-                >>::split(<__Actor>::now(__actor)),
+                >>::split(
+                    <::distributed_actor::__macro::As<
+                        u64,
+                        { __now_is_result },
+                    > as ::distributed_actor::__macro::InForm<
+                        { __now_error_form },
+                    >>::returned(<__Actor>::now(__actor)),
+                ),
             )
         }
     }
@@ -429,9 +488,10 @@ const _: () = {
             (u64, ActorRef<dyn Clock>),
             { __wake_is_result },
         >;
-        type Reply = ::distributed_actor::__macro::As<
+        type Reply = ::distributed_actor::__macro::ReplyOf<
             Result<(), Late>,
             { __wake_is_result },
+            { __wake_error_form },
         >;
         const INFO: &'static ::distributed_actor::__macro::MethodInfo = &__wake_info;
         fn invoke<'__call>(
@@ -446,17 +506,24 @@ const _: () = {
                 <Self::Reply as ::distributed_actor::__macro::Reply<
                     ::distributed_actor::__macro::RequirementOf<__Actor>,
                 >>::split(
-                    <__Actor>::wake(
-                            __actor,
-                            <Context<
-                                __Actor,
-                            > as ::distributed_actor::__macro::ContextParameter<
-                                __Actor,
-                            >>::of(__context),
-                            __argument0,
-                            __argument1,
-                        )
-                        .await,
+                    <::distributed_actor::__macro::As<
+                        Result<(), Late>,
+                        { __wake_is_result },
+                    > as ::distributed_actor::__macro::InForm<
+                        { __wake_error_form },
+                    >>::returned(
+                        <__Actor>::wake(
+                                __actor,
+                                <Context<
+                                    __Actor,
+                                > as ::distributed_actor::__macro::ContextParameter<
+                                    __Actor,
+                                >>::of(__context),
+                                __argument0,
+                                __argument1,
+                            )
+                            .await,
+                    ),
                 )
             }
         }
@@ -470,7 +537,11 @@ const _: () = {
             > + ::distributed_actor::__macro::Implements<dyn Clock>,
     {
         type Args = ::distributed_actor::__macro::Checked<(), { __ring_is_result }>;
-        type Reply = ::distributed_actor::__macro::As<(), { __ring_is_result }>;
+        type Reply = ::distributed_actor::__macro::ReplyOf<
+            (),
+            { __ring_is_result },
+            { __ring_error_form },
+        >;
         const INFO: &'static ::distributed_actor::__macro::MethodInfo = &__ring_info;
         fn invoke<'__call>(
             __actor: &'__call mut __Actor,
@@ -483,7 +554,14 @@ const _: () = {
             async move {
                 <Self::Reply as ::distributed_actor::__macro::Reply<
                     ::distributed_actor::__macro::RequirementOf<__Actor>,
-                >>::split(<__Actor>::ring(__actor).await)
+                >>::split(
+                    <::distributed_actor::__macro::As<
+                        (),
+                        { __ring_is_result },
+                    > as ::distributed_actor::__macro::InForm<
+                        { __ring_error_form },
+                    >>::returned(<__Actor>::ring(__actor).await),
+                )
             }
         }
     }

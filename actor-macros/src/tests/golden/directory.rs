@@ -170,29 +170,36 @@ const _: () = {
         {}
         let _ = resolve::<String>;
         let _ = resolve::<
-            <::distributed_actor::__macro::As<
+            <::distributed_actor::__macro::ReplyOf<
                 Option<Entry>,
                 __IS_RESULT,
+                __resolve_error_form,
             > as ::distributed_actor::__macro::Carried>::Value,
         >;
         let _ = resolve::<
-            <::distributed_actor::__macro::As<
+            <::distributed_actor::__macro::ReplyOf<
                 Option<Entry>,
                 __IS_RESULT,
+                __resolve_error_form,
             > as ::distributed_actor::__macro::Carried>::Error,
         >;
         let _ = ::distributed_actor::__macro::lend::<Directory>;
         __IS_RESULT
     };
+    const __resolve_error_form: ::core::primitive::u8 = ::distributed_actor::__macro::error_form!(
+        ::distributed_actor::__macro::RequirementIn <
+        ::distributed_actor::__macro::DefaultSystem >, Option < Entry >, true
+    );
     #[automatically_derived]
     impl ::distributed_actor::__macro::Method<Directory> for __resolve {
         type Args = ::distributed_actor::__macro::Checked<
             (String,),
             { __resolve_is_result },
         >;
-        type Reply = ::distributed_actor::__macro::As<
+        type Reply = ::distributed_actor::__macro::ReplyOf<
             Option<Entry>,
             { __resolve_is_result },
+            { __resolve_error_form },
         >;
         const INFO: &'static ::distributed_actor::__macro::MethodInfo = &__resolve_info;
         fn invoke<'__call>(
@@ -236,16 +243,23 @@ const _: () = {
                 <Self::Reply as ::distributed_actor::__macro::Reply<
                     ::distributed_actor::__macro::RequirementOf<Directory>,
                 >>::split(
-                    <Directory>::resolve(
-                            __actor,
-                            <Context<
-                                Directory,
-                            > as ::distributed_actor::__macro::ContextParameter<
-                                Directory,
-                            >>::of(__context),
-                            __argument0,
-                        )
-                        .await,
+                    <::distributed_actor::__macro::As<
+                        Option<Entry>,
+                        { __resolve_is_result },
+                    > as ::distributed_actor::__macro::InForm<
+                        { __resolve_error_form },
+                    >>::returned(
+                        <Directory>::resolve(
+                                __actor,
+                                <Context<
+                                    Directory,
+                                > as ::distributed_actor::__macro::ContextParameter<
+                                    Directory,
+                                >>::of(__context),
+                                __argument0,
+                            )
+                            .await,
+                    ),
                 )
             }
         }
@@ -297,26 +311,33 @@ const _: () = {
         let _ = insert::<String>;
         let _ = insert::<Entry>;
         let _ = insert::<
-            <::distributed_actor::__macro::As<
+            <::distributed_actor::__macro::ReplyOf<
                 (),
                 __IS_RESULT,
+                __insert_error_form,
             > as ::distributed_actor::__macro::Carried>::Value,
         >;
         let _ = insert::<
-            <::distributed_actor::__macro::As<
+            <::distributed_actor::__macro::ReplyOf<
                 (),
                 __IS_RESULT,
+                __insert_error_form,
             > as ::distributed_actor::__macro::Carried>::Error,
         >;
         __IS_RESULT
     };
+    const __insert_error_form: ::core::primitive::u8 = 0;
     #[automatically_derived]
     impl ::distributed_actor::__macro::Method<Directory> for __insert {
         type Args = ::distributed_actor::__macro::Checked<
             (String, Entry),
             { __insert_is_result },
         >;
-        type Reply = ::distributed_actor::__macro::As<(), { __insert_is_result }>;
+        type Reply = ::distributed_actor::__macro::ReplyOf<
+            (),
+            { __insert_is_result },
+            { __insert_error_form },
+        >;
         const INFO: &'static ::distributed_actor::__macro::MethodInfo = &__insert_info;
         fn invoke<'__call>(
             __actor: &'__call mut Directory,
@@ -329,7 +350,14 @@ const _: () = {
             ::core::future::ready(
                 <Self::Reply as ::distributed_actor::__macro::Reply<
                     ::distributed_actor::__macro::RequirementOf<Directory>,
-                >>::split(<Directory>::insert(__actor, __argument0, __argument1)),
+                >>::split(
+                    <::distributed_actor::__macro::As<
+                        (),
+                        { __insert_is_result },
+                    > as ::distributed_actor::__macro::InForm<
+                        { __insert_error_form },
+                    >>::returned(<Directory>::insert(__actor, __argument0, __argument1)),
+                ),
             )
         }
         #[inline]
@@ -389,6 +417,9 @@ const _: () = {
             ::distributed_actor::__macro::Entry::of::<__resolve>(),
             ::distributed_actor::__macro::Entry::of::<__insert>(),
         ];
+        const __NAME: ::core::option::Option<&'static ::core::primitive::str> = ::core::option::Option::Some(
+            "Directory",
+        );
     }
     #[automatically_derived]
     impl ::distributed_actor::__macro::Mark<::distributed_actor::__macro::OwnImpl>

@@ -91,18 +91,32 @@ pub trait ElectorCodec<
 >: ::distributed_actor::__macro::Codec<
         u64,
     > + ::distributed_actor::__macro::CodecOf<
-        ::distributed_actor::__macro::As<
+        ::distributed_actor::__macro::ReplyOf<
             bool,
             {
                 use ::distributed_actor::__macro::NotResult as _;
                 <::distributed_actor::__macro::Probe<bool>>::IS_RESULT
             },
+            {
+                ::distributed_actor::__macro::error_form!(
+                    ::distributed_actor::__macro::Postcard, bool, false
+                )
+            },
         >,
     > + ::distributed_actor::__macro::Codec<
         Vec<ActorRef<Elector<S>>>,
-    > + ::distributed_actor::__macro::Codec<
-        ActorRef<Elector<S>>,
-    > + ::distributed_actor::__macro::Codec<String> {}
+    > + ::distributed_actor::__macro::CodecOf<
+        ::distributed_actor::__macro::ReplyOf<
+            Result<ActorRef<Elector<S>>, String>,
+            true,
+            {
+                ::distributed_actor::__macro::error_form!(
+                    ::distributed_actor::__macro::Postcard, ::core::result::Result < (),
+                    String >, false
+                )
+            },
+        >,
+    > {}
 #[allow(
     deprecated,
     missing_docs,
@@ -124,16 +138,31 @@ impl<S: ActorSystem, __Requirement> ElectorCodec<S> for __Requirement
 where
     __Requirement: ::distributed_actor::__macro::Codec<u64>
         + ::distributed_actor::__macro::CodecOf<
-            ::distributed_actor::__macro::As<
+            ::distributed_actor::__macro::ReplyOf<
                 bool,
                 {
                     use ::distributed_actor::__macro::NotResult as _;
                     <::distributed_actor::__macro::Probe<bool>>::IS_RESULT
                 },
+                {
+                    ::distributed_actor::__macro::error_form!(
+                        ::distributed_actor::__macro::Postcard, bool, false
+                    )
+                },
             >,
         > + ::distributed_actor::__macro::Codec<Vec<ActorRef<Elector<S>>>>
-        + ::distributed_actor::__macro::Codec<ActorRef<Elector<S>>>
-        + ::distributed_actor::__macro::Codec<String>,
+        + ::distributed_actor::__macro::CodecOf<
+            ::distributed_actor::__macro::ReplyOf<
+                Result<ActorRef<Elector<S>>, String>,
+                true,
+                {
+                    ::distributed_actor::__macro::error_form!(
+                        ::distributed_actor::__macro::Postcard, ::core::result::Result <
+                        (), String >, false
+                    )
+                },
+            >,
+        >,
 {}
 #[allow(
     deprecated,
@@ -223,13 +252,20 @@ const _: () = {
         use ::distributed_actor::__macro::NotResult as _;
         <::distributed_actor::__macro::Probe<bool>>::IS_RESULT
     };
+    const __elect_error_form: ::core::primitive::u8 = ::distributed_actor::__macro::error_form!(
+        ::distributed_actor::__macro::Postcard, bool, false
+    );
     #[automatically_derived]
     impl<S: ActorSystem> ::distributed_actor::__macro::Method<Elector<S>> for __elect
     where
         ::distributed_actor::__macro::RequirementOf<Elector<S>>: ElectorCodec<S>,
     {
         type Args = ::distributed_actor::__macro::Checked<(u64,), { __elect_is_result }>;
-        type Reply = ::distributed_actor::__macro::As<bool, { __elect_is_result }>;
+        type Reply = ::distributed_actor::__macro::ReplyOf<
+            bool,
+            { __elect_is_result },
+            { __elect_error_form },
+        >;
         const INFO: &'static ::distributed_actor::__macro::MethodInfo = &__elect_info;
         fn invoke<'__call>(
             __actor: &'__call mut Elector<S>,
@@ -242,7 +278,14 @@ const _: () = {
             async move {
                 <Self::Reply as ::distributed_actor::__macro::Reply<
                     ::distributed_actor::__macro::RequirementOf<Elector<S>>,
-                >>::split(<Elector<S>>::elect(__actor, __argument0).await)
+                >>::split(
+                    <::distributed_actor::__macro::As<
+                        bool,
+                        { __elect_is_result },
+                    > as ::distributed_actor::__macro::InForm<
+                        { __elect_error_form },
+                    >>::returned(<Elector<S>>::elect(__actor, __argument0).await),
+                )
             }
         }
     }
@@ -276,6 +319,10 @@ const _: () = {
         ::distributed_actor::__macro::Registered(& __meet_info)
     }
     const __meet_is_result: ::core::primitive::bool = true;
+    const __meet_error_form: ::core::primitive::u8 = ::distributed_actor::__macro::error_form!(
+        ::distributed_actor::__macro::Postcard, ::core::result::Result < (), String >,
+        false
+    );
     #[automatically_derived]
     impl<S: ActorSystem> ::distributed_actor::__macro::Method<Elector<S>> for __meet
     where
@@ -285,9 +332,10 @@ const _: () = {
             (Vec<ActorRef<Elector<S>>>,),
             { __meet_is_result },
         >;
-        type Reply = ::distributed_actor::__macro::As<
+        type Reply = ::distributed_actor::__macro::ReplyOf<
             Result<ActorRef<Elector<S>>, String>,
             { __meet_is_result },
+            { __meet_error_form },
         >;
         const INFO: &'static ::distributed_actor::__macro::MethodInfo = &__meet_info;
         fn invoke<'__call>(
@@ -301,7 +349,14 @@ const _: () = {
             ::core::future::ready(
                 <Self::Reply as ::distributed_actor::__macro::Reply<
                     ::distributed_actor::__macro::RequirementOf<Elector<S>>,
-                >>::split(<Elector<S>>::meet(__actor, __argument0)),
+                >>::split(
+                    <::distributed_actor::__macro::As<
+                        Result<ActorRef<Elector<S>>, String>,
+                        { __meet_is_result },
+                    > as ::distributed_actor::__macro::InForm<
+                        { __meet_error_form },
+                    >>::returned(<Elector<S>>::meet(__actor, __argument0)),
+                ),
             )
         }
     }
@@ -314,6 +369,15 @@ const _: () = {
             ::distributed_actor::__macro::Entry::of::<__elect>(),
             ::distributed_actor::__macro::Entry::of::<__meet>(),
         ];
+        const __NAME: ::core::option::Option<&'static ::core::primitive::str> = ::core::option::Option::Some(
+            "Elector",
+        );
+        const __IS_GENERIC: ::core::primitive::bool = true;
+        const __FIND_PROTOCOLS: ::core::option::Option<
+            ::distributed_actor::__macro::FindProtocols,
+        > = ::core::option::Option::Some(
+            ::distributed_actor::__macro::find_protocols!(Self),
+        );
     }
     #[automatically_derived]
     impl<

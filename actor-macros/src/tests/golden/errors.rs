@@ -151,23 +151,30 @@ const _: () = {
             >: ::distributed_actor::__macro::Codec<__T>,
         {}
         let _ = sound::<
-            <::distributed_actor::__macro::As<
+            <::distributed_actor::__macro::ReplyOf<
                 (),
                 __IS_RESULT,
+                __sound_error_form,
             > as ::distributed_actor::__macro::Carried>::Value,
         >;
         let _ = sound::<
-            <::distributed_actor::__macro::As<
+            <::distributed_actor::__macro::ReplyOf<
                 (),
                 __IS_RESULT,
+                __sound_error_form,
             > as ::distributed_actor::__macro::Carried>::Error,
         >;
         __IS_RESULT
     };
+    const __sound_error_form: ::core::primitive::u8 = 0;
     #[automatically_derived]
     impl ::distributed_actor::__macro::Method<Greeter> for __sound {
         type Args = ::distributed_actor::__macro::Checked<(), { __sound_is_result }>;
-        type Reply = ::distributed_actor::__macro::As<(), { __sound_is_result }>;
+        type Reply = ::distributed_actor::__macro::ReplyOf<
+            (),
+            { __sound_is_result },
+            { __sound_error_form },
+        >;
         const INFO: &'static ::distributed_actor::__macro::MethodInfo = &__sound_info;
         fn invoke<'__call>(
             __actor: &'__call mut Greeter,
@@ -180,7 +187,14 @@ const _: () = {
             ::core::future::ready(
                 <Self::Reply as ::distributed_actor::__macro::Reply<
                     ::distributed_actor::__macro::RequirementOf<Greeter>,
-                >>::split(<Greeter>::sound(__actor)),
+                >>::split(
+                    <::distributed_actor::__macro::As<
+                        (),
+                        { __sound_is_result },
+                    > as ::distributed_actor::__macro::InForm<
+                        { __sound_error_form },
+                    >>::returned(<Greeter>::sound(__actor)),
+                ),
             )
         }
         #[inline]
@@ -239,6 +253,9 @@ const _: () = {
         const METHODS: &'static [::distributed_actor::__macro::Entry<Self>] = &[
             ::distributed_actor::__macro::Entry::of::<__sound>(),
         ];
+        const __NAME: ::core::option::Option<&'static ::core::primitive::str> = ::core::option::Option::Some(
+            "Greeter",
+        );
     }
     #[automatically_derived]
     impl ::distributed_actor::__macro::Mark<::distributed_actor::__macro::OwnImpl>

@@ -166,26 +166,36 @@ const _: () = {
         {}
         let _ = hello::<String>;
         let _ = hello::<
-            <::distributed_actor::__macro::As<
+            <::distributed_actor::__macro::ReplyOf<
                 String,
                 __IS_RESULT,
+                __hello_error_form,
             > as ::distributed_actor::__macro::Carried>::Value,
         >;
         let _ = hello::<
-            <::distributed_actor::__macro::As<
+            <::distributed_actor::__macro::ReplyOf<
                 String,
                 __IS_RESULT,
+                __hello_error_form,
             > as ::distributed_actor::__macro::Carried>::Error,
         >;
         __IS_RESULT
     };
+    const __hello_error_form: ::core::primitive::u8 = ::distributed_actor::__macro::error_form!(
+        ::distributed_actor::__macro::RequirementIn <
+        ::distributed_actor::__macro::DefaultSystem >, String, true
+    );
     #[automatically_derived]
     impl ::distributed_actor::__macro::Method<Greeter> for __hello {
         type Args = ::distributed_actor::__macro::Checked<
             (String,),
             { __hello_is_result },
         >;
-        type Reply = ::distributed_actor::__macro::As<String, { __hello_is_result }>;
+        type Reply = ::distributed_actor::__macro::ReplyOf<
+            String,
+            { __hello_is_result },
+            { __hello_error_form },
+        >;
         const INFO: &'static ::distributed_actor::__macro::MethodInfo = &__hello_info;
         fn invoke<'__call>(
             __actor: &'__call mut Greeter,
@@ -198,7 +208,14 @@ const _: () = {
             ::core::future::ready(
                 <Self::Reply as ::distributed_actor::__macro::Reply<
                     ::distributed_actor::__macro::RequirementOf<Greeter>,
-                >>::split(<Greeter>::hello(__actor, __argument0)),
+                >>::split(
+                    <::distributed_actor::__macro::As<
+                        String,
+                        { __hello_is_result },
+                    > as ::distributed_actor::__macro::InForm<
+                        { __hello_error_form },
+                    >>::returned(<Greeter>::hello(__actor, __argument0)),
+                ),
             )
         }
         #[inline]
@@ -257,6 +274,9 @@ const _: () = {
         const METHODS: &'static [::distributed_actor::__macro::Entry<Self>] = &[
             ::distributed_actor::__macro::Entry::of::<__hello>(),
         ];
+        const __NAME: ::core::option::Option<&'static ::core::primitive::str> = ::core::option::Option::Some(
+            "Greeter",
+        );
     }
     #[automatically_derived]
     impl ::distributed_actor::__macro::Mark<::distributed_actor::__macro::OwnImpl>

@@ -153,6 +153,15 @@ const _: () = {
         ::distributed_actor::__macro::RequirementOf<Holder<T>>: HolderCodec<T>,
     {
         const METHODS: &'static [::distributed_actor::__macro::Entry<Self>] = &[];
+        const __NAME: ::core::option::Option<&'static ::core::primitive::str> = ::core::option::Option::Some(
+            "Holder",
+        );
+        const __IS_GENERIC: ::core::primitive::bool = true;
+        const __FIND_PROTOCOLS: ::core::option::Option<
+            ::distributed_actor::__macro::FindProtocols,
+        > = ::core::option::Option::Some(
+            ::distributed_actor::__macro::find_protocols!(Self),
+        );
         const HAS_ON_START: ::core::primitive::bool = true;
         fn __on_start<'__call>(
             &'__call mut self,

@@ -158,23 +158,30 @@ const _: () = {
             >: ::distributed_actor::__macro::Codec<__T>,
         {}
         let _ = work::<
-            <::distributed_actor::__macro::As<
+            <::distributed_actor::__macro::ReplyOf<
                 (),
                 __IS_RESULT,
+                __work_error_form,
             > as ::distributed_actor::__macro::Carried>::Value,
         >;
         let _ = work::<
-            <::distributed_actor::__macro::As<
+            <::distributed_actor::__macro::ReplyOf<
                 (),
                 __IS_RESULT,
+                __work_error_form,
             > as ::distributed_actor::__macro::Carried>::Error,
         >;
         __IS_RESULT
     };
+    const __work_error_form: ::core::primitive::u8 = 0;
     #[automatically_derived]
     impl ::distributed_actor::__macro::Method<Worker> for __work {
         type Args = ::distributed_actor::__macro::Checked<(), { __work_is_result }>;
-        type Reply = ::distributed_actor::__macro::As<(), { __work_is_result }>;
+        type Reply = ::distributed_actor::__macro::ReplyOf<
+            (),
+            { __work_is_result },
+            { __work_error_form },
+        >;
         const INFO: &'static ::distributed_actor::__macro::MethodInfo = &__work_info;
         fn invoke<'__call>(
             __actor: &'__call mut Worker,
@@ -187,7 +194,14 @@ const _: () = {
             ::core::future::ready(
                 <Self::Reply as ::distributed_actor::__macro::Reply<
                     ::distributed_actor::__macro::RequirementOf<Worker>,
-                >>::split(<Worker>::work(__actor)),
+                >>::split(
+                    <::distributed_actor::__macro::As<
+                        (),
+                        { __work_is_result },
+                    > as ::distributed_actor::__macro::InForm<
+                        { __work_error_form },
+                    >>::returned(<Worker>::work(__actor)),
+                ),
             )
         }
         #[inline]
@@ -246,6 +260,9 @@ const _: () = {
         const METHODS: &'static [::distributed_actor::__macro::Entry<Self>] = &[
             ::distributed_actor::__macro::Entry::of::<__work>(),
         ];
+        const __NAME: ::core::option::Option<&'static ::core::primitive::str> = ::core::option::Option::Some(
+            "Worker",
+        );
     }
     #[automatically_derived]
     impl ::distributed_actor::__macro::Mark<::distributed_actor::__macro::OwnImpl>
@@ -303,26 +320,33 @@ const _: () = {
         let _ = create::<String>;
         let _ = create::<Vec<ActorRef<Worker>>>;
         let _ = create::<
-            <::distributed_actor::__macro::As<
+            <::distributed_actor::__macro::ReplyOf<
                 Worker,
                 __IS_RESULT,
+                __create_error_form,
             > as ::distributed_actor::__macro::Constructed<Worker>>::Sent,
         >;
         __IS_RESULT
     };
+    const __create_error_form: ::core::primitive::u8 = ::distributed_actor::__macro::error_form!(
+        ::distributed_actor::__macro::RequirementIn <
+        ::distributed_actor::__macro::DefaultSystem >, Worker, true
+    );
     #[automatically_derived]
     impl ::distributed_actor::__macro::Constructor<Worker> for __create {
         type Args = ::distributed_actor::__macro::Checked<
             (String, Vec<ActorRef<Worker>>),
             { __create_is_result },
         >;
-        type Error = <::distributed_actor::__macro::As<
+        type Error = <::distributed_actor::__macro::ReplyOf<
             Worker,
             { __create_is_result },
+            { __create_error_form },
         > as ::distributed_actor::__macro::Constructed<Worker>>::Error;
-        type Answer = <::distributed_actor::__macro::As<
+        type Answer = <::distributed_actor::__macro::ReplyOf<
             Worker,
             { __create_is_result },
+            { __create_error_form },
         > as ::distributed_actor::__macro::Constructed<Worker>>::Answer;
         const INFO: &'static ::distributed_actor::__macro::MethodInfo = &__create_info;
         fn construct<'__call>(
@@ -333,12 +357,20 @@ const _: () = {
         > + ::core::marker::Send + '__call {
             let (__argument0, __argument1) = __arguments;
             ::core::future::ready(
-                <::distributed_actor::__macro::As<
+                <::distributed_actor::__macro::ReplyOf<
                     Worker,
                     { __create_is_result },
+                    { __create_error_form },
                 > as ::distributed_actor::__macro::Constructed<
                     Worker,
-                >>::split(<Worker>::create(__argument0, __argument1)),
+                >>::split(
+                    <::distributed_actor::__macro::As<
+                        Worker,
+                        { __create_is_result },
+                    > as ::distributed_actor::__macro::InForm<
+                        { __create_error_form },
+                    >>::returned(<Worker>::create(__argument0, __argument1)),
+                ),
             )
         }
     }
@@ -406,24 +438,32 @@ const _: () = {
         {}
         let _ = load::<u64>;
         let _ = load::<
-            <::distributed_actor::__macro::As<
+            <::distributed_actor::__macro::ReplyOf<
                 Loaded<Worker>,
                 __IS_RESULT,
+                __load_error_form,
             > as ::distributed_actor::__macro::Constructed<Worker>>::Sent,
         >;
         __IS_RESULT
     };
+    #[cfg(feature = "files")]
+    const __load_error_form: ::core::primitive::u8 = ::distributed_actor::__macro::error_form!(
+        ::distributed_actor::__macro::RequirementIn <
+        ::distributed_actor::__macro::DefaultSystem >, Loaded < Worker >, true
+    );
     #[automatically_derived]
     #[cfg(feature = "files")]
     impl ::distributed_actor::__macro::Constructor<Worker> for __load {
         type Args = ::distributed_actor::__macro::Checked<(u64,), { __load_is_result }>;
-        type Error = <::distributed_actor::__macro::As<
+        type Error = <::distributed_actor::__macro::ReplyOf<
             Loaded<Worker>,
             { __load_is_result },
+            { __load_error_form },
         > as ::distributed_actor::__macro::Constructed<Worker>>::Error;
-        type Answer = <::distributed_actor::__macro::As<
+        type Answer = <::distributed_actor::__macro::ReplyOf<
             Loaded<Worker>,
             { __load_is_result },
+            { __load_error_form },
         > as ::distributed_actor::__macro::Constructed<Worker>>::Answer;
         const INFO: &'static ::distributed_actor::__macro::MethodInfo = &__load_info;
         fn construct<'__call>(
@@ -434,21 +474,29 @@ const _: () = {
         > + ::core::marker::Send + '__call {
             let (__argument0,) = __arguments;
             async move {
-                <::distributed_actor::__macro::As<
+                <::distributed_actor::__macro::ReplyOf<
                     Loaded<Worker>,
                     { __load_is_result },
+                    { __load_error_form },
                 > as ::distributed_actor::__macro::Constructed<
                     Worker,
                 >>::split(
-                    <Worker>::load(
-                            <Context<
-                                Worker,
-                            > as ::distributed_actor::__macro::ContextParameter<
-                                Worker,
-                            >>::of(__context),
-                            __argument0,
-                        )
-                        .await,
+                    <::distributed_actor::__macro::As<
+                        Loaded<Worker>,
+                        { __load_is_result },
+                    > as ::distributed_actor::__macro::InForm<
+                        { __load_error_form },
+                    >>::returned(
+                        <Worker>::load(
+                                <Context<
+                                    Worker,
+                                > as ::distributed_actor::__macro::ContextParameter<
+                                    Worker,
+                                >>::of(__context),
+                                __argument0,
+                            )
+                            .await,
+                    ),
                 )
             }
         }

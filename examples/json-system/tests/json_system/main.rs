@@ -3,4 +3,5 @@
 mod contract;
 mod elector;
 mod greeter;
+mod protocols;
 mod two_systems;

@@ -35,10 +35,6 @@ impl Greeter {
     #[on_terminated]
     fn with_too_much(&mut self, who: ActorId, how: Terminated, why: String) {}
 
-    #[on_terminated]
-    #[cfg(unix)]
-    fn sometimes(&mut self, how: Terminated) {}
-
     #[on_stop]
     fn with_a_context_by_value(&mut self, #[ctx] ctx: Context<Self>) {}
 

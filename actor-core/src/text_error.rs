@@ -1,0 +1,161 @@
+//! Errors that cannot be encoded, as their text and causes.
+
+use std::{
+    error::Error,
+    fmt,
+    io::{self, ErrorKind},
+};
+
+use serde::{Deserialize, Serialize};
+
+/// The maximum number of causes. A longer chain loses causes in the middle, never the root.
+const CAUSES_MAX: usize = 128;
+/// How many sources of an error are followed. They may form a cycle.
+const SOURCES_MAX: usize = 65_536;
+
+/// The text and the causes of an error that cannot be encoded.
+///
+/// A caller receives it in place of an error type without `Serialize` and `Deserialize`, and inside an `io::Error`, an
+/// `anyhow::Error` or a `Box<dyn Error + Send + Sync>`. Its [`source`](Error::source)s have the texts of the original's.
+/// `{:#}` prints all of them on one line.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "Flat", into = "Flat")]
+pub struct TextError {
+    text: String,
+    io_kind: Option<ErrorKind>,
+    source: Option<Box<TextError>>,
+}
+
+impl TextError {
+    /// Creates an error with this text, and no causes.
+    pub fn new(text: impl fmt::Display) -> Self {
+        Self { text: text.to_string(), io_kind: None, source: None }
+    }
+
+    /// Copies the text of an error, and of each of its sources.
+    #[must_use]
+    pub fn of(error: &(dyn Error + 'static)) -> Self {
+        let chain = || std::iter::successors(Some(error), |&error| error.source()).take(SOURCES_MAX);
+        let io_kind = chain().find_map(|error| match error.downcast_ref::<Self>() {
+            Some(error) => error.io_kind,
+            None => error.downcast_ref().map(io::Error::kind),
+        });
+        // Kinds that programs cannot name are `Other` on every node.
+        let io_kind = io_kind.map(|kind| if IO_KINDS.contains(&kind) { kind } else { ErrorKind::Other });
+        Self::linked(error.to_string(), chain().skip(1).map(ToString::to_string).collect(), io_kind)
+    }
+
+    /// Returns the kind of the original error if it was an `io::Error`, or else of the first such error among its causes.
+    #[must_use]
+    pub fn io_kind(&self) -> Option<ErrorKind> {
+        self.io_kind
+    }
+
+    fn linked(text: String, mut causes: Vec<String>, io_kind: Option<ErrorKind>) -> Self {
+        if causes.len() > CAUSES_MAX {
+            causes.drain(CAUSES_MAX - 1..causes.len() - 1);
+        }
+        let link = |source, text| Some(Box::new(Self { text, io_kind: None, source }));
+        Self { text, io_kind, source: causes.into_iter().rev().fold(None, link) }
+    }
+
+    fn causes(&self) -> impl Iterator<Item = &str> {
+        std::iter::successors(self.source.as_deref(), |cause| cause.source.as_deref()).map(|cause| &*cause.text)
+    }
+}
+
+impl fmt::Display for TextError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.text)?;
+        if f.alternate() {
+            self.causes().try_for_each(|cause| write!(f, ": {cause}"))?;
+        }
+        Ok(())
+    }
+}
+
+impl fmt::Debug for TextError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("TextError").field(&format!("{self:#}")).finish()
+    }
+}
+
+impl Error for TextError {
+    fn source(&self) -> Option<&(dyn Error + 'static)> {
+        self.source.as_deref().map(|source| source as _)
+    }
+}
+
+/// Keeps the [kind](TextError::io_kind).
+impl From<TextError> for io::Error {
+    fn from(error: TextError) -> Self {
+        Self::new(error.io_kind.unwrap_or(ErrorKind::Other), error)
+    }
+}
+
+/// The encoded form, whose depth does not depend on the number of causes.
+#[derive(Serialize, Deserialize)]
+#[serde(rename = "TextError")]
+struct Flat {
+    text: String,
+    causes: Vec<String>,
+    /// The name of the variant.
+    io_kind: Option<String>,
+}
+
+impl From<TextError> for Flat {
+    fn from(error: TextError) -> Self {
+        let causes = error.causes().map(Into::into).collect();
+        Self { text: error.text, causes, io_kind: error.io_kind.map(|kind| format!("{kind:?}")) }
+    }
+}
+
+impl From<Flat> for TextError {
+    fn from(Flat { text, causes, io_kind }: Flat) -> Self {
+        let named = |name: String| IO_KINDS.iter().copied().find(|kind| format!("{kind:?}") == name);
+        Self::linked(text, causes, io_kind.map(|name| named(name).unwrap_or(ErrorKind::Other)))
+    }
+}
+
+/// The kinds that stable Rust can name.
+const IO_KINDS: &[ErrorKind] = &[
+    ErrorKind::NotFound,
+    ErrorKind::PermissionDenied,
+    ErrorKind::ConnectionRefused,
+    ErrorKind::ConnectionReset,
+    ErrorKind::HostUnreachable,
+    ErrorKind::NetworkUnreachable,
+    ErrorKind::ConnectionAborted,
+    ErrorKind::NotConnected,
+    ErrorKind::AddrInUse,
+    ErrorKind::AddrNotAvailable,
+    ErrorKind::NetworkDown,
+    ErrorKind::BrokenPipe,
+    ErrorKind::AlreadyExists,
+    ErrorKind::WouldBlock,
+    ErrorKind::NotADirectory,
+    ErrorKind::IsADirectory,
+    ErrorKind::DirectoryNotEmpty,
+    ErrorKind::ReadOnlyFilesystem,
+    ErrorKind::StaleNetworkFileHandle,
+    ErrorKind::InvalidInput,
+    ErrorKind::InvalidData,
+    ErrorKind::TimedOut,
+    ErrorKind::WriteZero,
+    ErrorKind::StorageFull,
+    ErrorKind::NotSeekable,
+    ErrorKind::QuotaExceeded,
+    ErrorKind::FileTooLarge,
+    ErrorKind::ResourceBusy,
+    ErrorKind::ExecutableFileBusy,
+    ErrorKind::Deadlock,
+    ErrorKind::CrossesDevices,
+    ErrorKind::TooManyLinks,
+    ErrorKind::InvalidFilename,
+    ErrorKind::ArgumentListTooLong,
+    ErrorKind::Interrupted,
+    ErrorKind::Unsupported,
+    ErrorKind::UnexpectedEof,
+    ErrorKind::OutOfMemory,
+    ErrorKind::Other,
+];

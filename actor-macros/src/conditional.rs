@@ -1,0 +1,130 @@
+//! Decides the conditions that this macro's own attributes depend on, as in `#[cfg_attr(unix, distributed)]`.
+//!
+//! A macro cannot evaluate a predicate. So it emits the item twice, for both values, each under `#[cfg]` and under this
+//! macro again. The compiler removes one of them before it expands the other, so each predicate costs one expansion.
+
+use proc_macro2::TokenStream;
+use quote::quote;
+use syn::{Attribute, FnArg, ImplItem, Item, Meta, Signature, TraitItem, parse_quote};
+
+use crate::attr;
+
+/// Returns the item for both values of its first open predicate, or `None` if it has none. `attribute` is the invocation
+/// of this macro.
+pub(crate) fn split(item: &mut Item, attribute: &TokenStream) -> Option<TokenStream> {
+    let has_hooks = matches!(item, Item::Impl(_));
+    let predicate = functions(item).into_iter().find_map(|(attributes, signature)| {
+        open(attributes, signature).or_else(|| of_hook(attributes).filter(|_| has_hooks))
+    })?;
+    let [with, without] = [true, false].map(|is_met| {
+        let mut item = item.clone();
+        Decision { predicate: predicate.to_string(), is_met }.item(&mut item);
+        item
+    });
+    Some(quote!(#[cfg(#predicate)] #attribute #with #[cfg(not(#predicate))] #attribute #without))
+}
+
+fn functions(item: &mut Item) -> Vec<(&mut Vec<Attribute>, &mut Signature)> {
+    let mut functions = Vec::new();
+    match item {
+        Item::Impl(item) => functions.extend(item.items.iter_mut().filter_map(|item| match item {
+            ImplItem::Fn(function) => Some((&mut function.attrs, &mut function.sig)),
+            _ => None,
+        })),
+        Item::Trait(item) => functions.extend(item.items.iter_mut().filter_map(|item| match item {
+            TraitItem::Fn(function) => Some((&mut function.attrs, &mut function.sig)),
+            _ => None,
+        })),
+        _ => {}
+    }
+    functions
+}
+
+fn of_inputs(signature: &mut Signature) -> impl Iterator<Item = &mut Vec<Attribute>> {
+    signature.inputs.iter_mut().map(|input| match input {
+        FnArg::Typed(input) => &mut input.attrs,
+        FnArg::Receiver(input) => &mut input.attrs,
+    })
+}
+
+/// Returns a predicate that decides what a function is to this macro.
+fn open(attributes: &[Attribute], signature: &mut Signature) -> Option<TokenStream> {
+    let first = |attributes: &[Attribute]| {
+        let mut conditional = attributes.iter().filter_map(|attribute| attr::conditional(&attribute.meta));
+        conditional.find(|(_, inner)| inner.iter().any(is_own)).map(|(predicate, _)| predicate)
+    };
+    first(attributes).or_else(|| of_inputs(signature).find_map(|attributes| first(attributes)))
+}
+
+/// Returns `true` for an attribute of this macro, also within `#[cfg_attr(..)]`.
+fn is_own(meta: &Meta) -> bool {
+    let is_named = |name: &str| meta.path().segments.last().is_some_and(|segment| segment.ident == name);
+    attr::OF_METHODS.into_iter().chain([attr::CTX]).any(is_named)
+        || attr::conditional(meta).is_some_and(|(_, inner)| inner.iter().any(is_own))
+}
+
+/// Returns the condition under which a hook exists. Methods keep theirs: the generated code repeats it.
+fn of_hook(attributes: &[Attribute]) -> Option<TokenStream> {
+    let is_hook =
+        |attribute| attr::OF_METHODS.iter().any(|name| *name != attr::DISTRIBUTED && attr::is(attribute, name));
+    attr::condition(attributes).filter(|_| attributes.iter().any(is_hook)).map(|condition| condition.0)
+}
+
+/// The value of one predicate.
+struct Decision {
+    predicate: String,
+    is_met: bool,
+}
+
+impl Decision {
+    fn item(&self, item: &mut Item) {
+        if let Item::Impl(item) = item {
+            item.items.retain_mut(|item| match item {
+                ImplItem::Fn(function) => self.keeps(&mut function.attrs),
+                _ => true,
+            });
+        }
+        let has_marks = matches!(item, Item::Impl(item) if item.trait_.is_none());
+        for (attributes, signature) in functions(item) {
+            let is_marked = |attributes: &[Attribute]| attributes.iter().any(|attribute| is_own(&attribute.meta));
+            let was_marked = is_marked(attributes);
+            self.attributes(attributes);
+            for of_input in of_inputs(signature) {
+                self.attributes(of_input);
+                // The function is an ordinary one in this build, and its context an ordinary parameter.
+                if has_marks && was_marked && !is_marked(attributes) {
+                    of_input.retain(|attribute| !is_own(&attribute.meta));
+                }
+            }
+        }
+    }
+
+    /// Returns `false` for a hook that does not exist, and removes the condition of one that does.
+    fn keeps(&self, attributes: &mut Vec<Attribute>) -> bool {
+        if of_hook(attributes).is_none_or(|predicate| predicate.to_string() != self.predicate) {
+            return true;
+        }
+        let without_conditions = |mut attribute: Attribute| {
+            let is_condition = |meta: &Meta| meta.path().is_ident("cfg");
+            if let Some((predicate, mut inner)) = attr::conditional(&attribute.meta) {
+                inner.retain(|meta| !is_condition(meta));
+                attribute = parse_quote!(#[cfg_attr(#predicate, #(#inner),*)]);
+            }
+            (!is_condition(&attribute.meta)).then_some(attribute)
+        };
+        *attributes = attributes.drain(..).filter_map(without_conditions).collect();
+        self.is_met
+    }
+
+    fn attributes(&self, attributes: &mut Vec<Attribute>) {
+        for attribute in std::mem::take(attributes) {
+            match attr::conditional(&attribute.meta) {
+                Some((predicate, inner)) if predicate.to_string() == self.predicate => {
+                    let inner = inner.into_iter().filter(|_| self.is_met);
+                    attributes.extend(inner.map(|meta| Attribute { meta, ..attribute.clone() }));
+                }
+                _ => attributes.push(attribute),
+            }
+        }
+    }
+}
