@@ -1,6 +1,6 @@
 //! The interface between an actor system and the entities of each type.
 
-use actor_core::{ActorSystem, AnyLocal, BoxFuture, DistributedActor, NodeId};
+use actor_core::{ActorSystem, AnyLocal, BoxFuture, NodeId};
 
 use crate::EntityId;
 
@@ -40,20 +40,4 @@ pub trait AnyHost<S: ActorSystem>: Send + Sync {
 
     /// Ends all entities at once, and loads no more. Changes that are not saved yet may be lost; their calls fail.
     fn close(&self);
-}
-
-/// Returns the name under which entities of type `A` are stored.
-///
-/// This is the name in `#[distributed_actor(name = "..")]`, or else the name of the type without its module. So a type
-/// can move to another module.
-#[must_use]
-pub fn kind_of<A: DistributedActor>() -> &'static str {
-    let infos = || A::METHODS.iter().map(|entry| entry.info());
-    let given = infos().find_map(|info| {
-        let prefix = info.name().strip_suffix(info.method())?.strip_suffix("::")?;
-        let is_default =
-            prefix.strip_suffix(info.actor()).is_some_and(|rest| rest.strip_suffix("::") == Some(info.module()));
-        (!is_default).then_some(prefix)
-    });
-    given.or_else(|| infos().map(|info| info.actor()).next()).unwrap_or_else(std::any::type_name::<A>)
 }

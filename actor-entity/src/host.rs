@@ -25,8 +25,9 @@ use tokio::{
 use crate::{
     Claim, Claimed, Entities, EntityId, Epoch, Placement, Record, StoreError,
     activation::Activation,
-    any_host::{AnyHost, kind_of},
+    any_host::AnyHost,
     committer::{BATCH_MAX, Committer},
+    kind_of,
     record::Notes,
     reminders::{Alarm, Tried},
 };

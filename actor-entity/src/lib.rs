@@ -13,8 +13,10 @@ mod encoded;
 mod etcd_store;
 #[cfg(feature = "file")]
 mod file_store;
+mod former_kinds;
 mod fuzz;
 mod host;
+mod kind;
 mod memory_store;
 mod options;
 mod placement;
@@ -36,8 +38,9 @@ pub use self::file_store::FileStore;
 #[cfg(feature = "postgres")]
 pub use self::postgres_store::PostgresStore;
 pub use self::{
-    any_host::{AnyHost, kind_of},
+    any_host::AnyHost,
     host::Host,
+    kind::{former_kind_of, kind_of},
     memory_store::MemoryStore,
     options::Entities,
     placement::Placement,

@@ -7,6 +7,7 @@ mod batches;
 mod cluster;
 mod files;
 mod format;
+mod kinds;
 mod once;
 mod one_node;
 mod references;

@@ -44,11 +44,16 @@ impl NodeBuilder {
     where
         A: DistributedActor<System = Node> + Default + Serialize + DeserializeOwned,
     {
-        let options = store.into();
+        let former_kind = self.entity_types.former_kind::<A>();
+        let options = store.into().with_former_kind(former_kind);
         // Only members that share the store share the entities.
         let is_shared = options.is_shared();
         let store = if is_shared { "shared" } else { PRIVATE };
+        if let Some(kind) = former_kind {
+            self = self.label(label(kind), store);
+        }
         self.entity_types.0.push(EntityType {
+            former_kind,
             ty: TypeId::of::<A>(),
             is_reentrant: A::METHODS.iter().any(|entry| entry.interleaves()),
             is_shared,
@@ -79,7 +84,7 @@ impl Link {
         let Some(id) = entity_named(name) else {
             return reply.fail(SystemError::UnknownName { name: name.into() });
         };
-        let link = self.clone();
+        let (link, id) = (self.clone(), self.inner.with_current_kind(id));
         self.inner.run(Box::pin(async move {
             let found = link.inner.find_entity(&id).await;
             reply.answer_with(found.and_then(|(found, _entity)| {

@@ -23,6 +23,8 @@ pub(crate) struct HostedType<S: ActorSystem> {
     pub(crate) ty: TypeId,
     /// `false` if the store belongs to this node alone.
     pub(crate) is_shared: bool,
+    /// The kind by which nodes of version 0.1.0 ask for it, if that is another one.
+    pub(crate) former_kind: Option<&'static str>,
     pub(crate) host: Arc<dyn AnyHost<S>>,
 }
 

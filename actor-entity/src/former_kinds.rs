@@ -1,0 +1,254 @@
+//! Finds states that version 0.1.0 has stored under another kind, and keeps them readable for it.
+//!
+//! That version leaves the arguments out of the kind of a generic type, and uses the whole path of a type without
+//! methods of its own. An entity of such a type has a second row, under the former kind. Its owner claims both rows and
+//! writes each change to both, so nodes of both versions fence each other, and a program can be rolled back.
+//!
+//! A copy in a former row ends with a mark, which version 0.1.0 ignores and does not write. So a state without the mark
+//! is the latest one, and is imported when its entity is claimed.
+
+use std::{
+    any::type_name,
+    collections::{HashMap, HashSet},
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+};
+
+use actor_core::{__macro::implements_protocols, BoxFuture, DistributedActor, NodeId};
+
+use crate::{
+    Change, Claim, Claimed, DuePage, Entities, EntityId, Epoch, Record, Saved, StateStore, StoreError, kind_of,
+};
+
+/// The end of a copy. The kind of its original stands before it, behind a zero byte.
+const MARK: &[u8] = b"\0copy of an entity";
+
+impl<A: DistributedActor> Entities<A> {
+    /// Also finds the states under the [`former`](crate::former_kind_of) kind, and those that were stored before the
+    /// type had methods of its own.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_former_kind(mut self, former: Option<&'static str>) -> Self {
+        let (kind, path) = (kind_of::<A>(), type_name::<A>());
+        let mut formers = Vec::from_iter(former.map(|kind| Former { kind, gets_copies: true }));
+        if implements_protocols::<A>() && former != Some(path) && kind != path {
+            formers.push(Former { kind: path, gets_copies: false });
+        }
+        if !formers.is_empty() {
+            let wrap = |store| Arc::new(FormerKinds { store, kind, formers, copies: Mutex::default() }) as _;
+            self.store = self.store.take().map(wrap);
+        }
+        self
+    }
+}
+
+/// A store in which the entities of one kind may have rows under other kinds.
+struct FormerKinds {
+    store: Arc<dyn StateStore>,
+    kind: &'static str,
+    formers: Vec<Former>,
+    /// For each entity that this node owns in that epoch, the row that gets copies, and the epoch of that row.
+    copies: Mutex<HashMap<(EntityId, Epoch), (EntityId, Epoch)>>,
+}
+
+struct Former {
+    kind: &'static str,
+    /// `false` for a row that is read only if the entity has no state yet.
+    gets_copies: bool,
+}
+
+/// An entity that was just claimed.
+struct Won<'a> {
+    id: &'a EntityId,
+    epoch: Epoch,
+    record: &'a mut Option<Record>,
+}
+
+impl FormerKinds {
+    /// Claims the former rows of these entities, and imports their states if they are the latest.
+    async fn import(&self, owner: NodeId, former: &Former, entities: Vec<Won<'_>>) -> Result<(), StoreError> {
+        let ids = entities.iter().map(|entity| EntityId::new(former.kind, entity.id.key())).collect();
+        let rows = self.take_over(owner, ids).await?;
+        let (mut imports, mut updates, mut kept, mut unneeded) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
+        for (entity, (id, epoch, stored)) in entities.into_iter().zip(rows) {
+            let (state, original) = stored.clone().map(without_mark).unzip();
+            let original = original.flatten();
+            // All instances of a generic type have the same former kind.
+            let is_own = original.as_ref().is_none_or(|original| original == self.kind.as_bytes());
+            if is_own && let (Some(state), Some(mut record)) = (state, stored.clone()) {
+                if entity.record.is_none() || (former.gets_copies && original.is_none()) {
+                    record = self.marked(&state);
+                    imports.push(Change { id: entity.id.clone(), epoch: entity.epoch, record: state.clone() });
+                    *entity.record = Some(state);
+                }
+                // Without copies, the row would stay due forever.
+                record.remind_at = record.remind_at.filter(|_| former.gets_copies);
+                if stored.as_ref() != Some(&record) {
+                    updates.push(Change { id: id.clone(), epoch, record });
+                }
+            }
+            if is_own && former.gets_copies {
+                kept.push(((entity.id.clone(), entity.epoch), (id, epoch)));
+            } else {
+                unneeded.push((id, epoch));
+            }
+        }
+        // In this order: a row with the mark is not imported again.
+        for changes in [imports, updates] {
+            if !changes.is_empty() && self.store.save(changes).await?.contains(&Saved::Fenced) {
+                return Err(self.contested());
+            }
+        }
+        if !unneeded.is_empty() {
+            self.store.release(unneeded).await?;
+        }
+        self.copies().extend(kept);
+        Ok(())
+    }
+
+    /// Claims rows, whichever node owns them. Returns the id, the epoch and the state of each.
+    async fn take_over(
+        &self,
+        owner: NodeId,
+        ids: Vec<EntityId>,
+    ) -> Result<Vec<(EntityId, Epoch, Option<Record>)>, StoreError> {
+        let claims = ids.iter().map(|id| Claim { id: id.clone(), replaces: None }).collect();
+        let first = self.store.claim(owner, claims).await?;
+        let again = ids.iter().zip(&first).filter_map(|(id, claimed)| match claimed {
+            Claimed::Held { epoch, .. } => Some(Claim { id: id.clone(), replaces: Some(*epoch) }),
+            Claimed::Won { .. } => None,
+        });
+        let again: Vec<_> = again.collect();
+        let mut second = if again.is_empty() { Vec::new() } else { self.store.claim(owner, again).await? }.into_iter();
+        let mut first = first.into_iter();
+        let won = |id| match first
+            .next()
+            .and_then(|it| if matches!(it, Claimed::Won { .. }) { Some(it) } else { second.next() })
+        {
+            Some(Claimed::Won { epoch, record }) => Ok((id, epoch, record)),
+            _ => Err(self.contested()),
+        };
+        ids.into_iter().map(won).collect()
+    }
+
+    /// Saves changes, and writes their results to these places.
+    async fn save_at(&self, changes: Vec<Change>, places: &[usize], results: &mut [Saved]) -> Result<(), StoreError> {
+        let saved = if changes.is_empty() { Vec::new() } else { self.store.save(changes).await? };
+        if saved.len() != places.len() {
+            return Err(StoreError::new("the store has not answered for each change"));
+        }
+        places.iter().zip(saved).for_each(|(place, saved)| results[*place] = saved);
+        Ok(())
+    }
+
+    fn contested(&self) -> StoreError {
+        StoreError::new(format_args!("another node has claimed a state of `{}` under its former name", self.kind))
+    }
+
+    fn marked(&self, record: &Record) -> Record {
+        Record { bytes: [&record.bytes, &[0][..], self.kind.as_bytes(), MARK].concat().into(), ..*record }
+    }
+
+    /// Returns the ids with the current kind in place of a former one, each once.
+    fn renamed(&self, ids: Vec<EntityId>) -> Vec<EntityId> {
+        let is_former = |id: &EntityId| self.formers.iter().any(|former| former.kind == id.kind());
+        let mut seen = HashSet::new();
+        let ids = ids.into_iter().map(|id| if is_former(&id) { EntityId::new(self.kind, id.key()) } else { id });
+        ids.filter(|id| seen.insert(id.clone())).collect()
+    }
+
+    fn copies(&self) -> MutexGuard<'_, HashMap<(EntityId, Epoch), (EntityId, Epoch)>> {
+        self.copies.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Returns the state in a former row and, if it is a copy, the kind of its original.
+fn without_mark(mut record: Record) -> (Record, Option<bytes::Bytes>) {
+    let Some(rest) = record.bytes.strip_suffix(MARK) else { return (record, None) };
+    let Some(end) = rest.iter().rposition(|byte| *byte == 0) else { return (record, None) };
+    let original = record.bytes.slice(end + 1..rest.len());
+    record.bytes.truncate(end);
+    (record, Some(original))
+}
+
+impl StateStore for FormerKinds {
+    fn claim(&self, owner: NodeId, claims: Vec<Claim>) -> BoxFuture<'_, Result<Vec<Claimed>, StoreError>> {
+        Box::pin(async move {
+            let mut results = self.store.claim(owner, claims.clone()).await?;
+            for former in &self.formers {
+                let mut entities = Vec::new();
+                for (Claim { id, .. }, claimed) in claims.iter().zip(&mut results) {
+                    if let Claimed::Won { epoch, record } = claimed
+                        && id.kind() == self.kind
+                        && (former.gets_copies || record.as_ref().is_none_or(|record| record.remind_at.is_some()))
+                    {
+                        entities.push(Won { id, epoch: *epoch, record });
+                    }
+                }
+                if !entities.is_empty() {
+                    self.import(owner, former, entities).await?;
+                }
+            }
+            Ok(results)
+        })
+    }
+
+    fn save(&self, changes: Vec<Change>) -> BoxFuture<'_, Result<Vec<Saved>, StoreError>> {
+        Box::pin(async move {
+            let (mut places, mut copies) = (Vec::new(), Vec::new());
+            for (place, change) in changes.iter().enumerate() {
+                if let Some((id, epoch)) = self.copies().get(&(change.id.clone(), change.epoch)).cloned() {
+                    places.push(place);
+                    copies.push(Change { id, epoch, record: self.marked(&change.record) });
+                }
+            }
+            // The copies come first: a change whose copy is fenced must not be written at all.
+            let mut results = vec![Saved::Written; changes.len()];
+            self.save_at(copies, &places, &mut results).await?;
+            let unfenced = changes.into_iter().enumerate().filter(|(place, _)| results[*place] == Saved::Written);
+            let (places, changes): (Vec<_>, Vec<_>) = unfenced.unzip();
+            self.save_at(changes, &places, &mut results).await?;
+            Ok(results)
+        })
+    }
+
+    fn release(&self, held: Vec<(EntityId, Epoch)>) -> BoxFuture<'_, Result<(), StoreError>> {
+        let copies: Vec<_> = held.iter().filter_map(|held| self.copies().remove(held)).collect();
+        Box::pin(async move {
+            if !copies.is_empty() {
+                self.store.release(copies).await?;
+            }
+            self.store.release(held).await
+        })
+    }
+
+    fn due(&self, now: u64, limit: usize) -> BoxFuture<'_, Result<Vec<EntityId>, StoreError>> {
+        Box::pin(async move { Ok(self.renamed(self.store.due(now, limit).await?)) })
+    }
+
+    /// Reads the pages of the current kind, and then those of each former one.
+    fn due_of_kind<'a>(
+        &'a self,
+        kind: &'a str,
+        now: u64,
+        mut after: Option<(u64, EntityId)>,
+        limit: usize,
+    ) -> BoxFuture<'a, Result<DuePage, StoreError>> {
+        Box::pin(async move {
+            let kinds: Vec<_> = [kind].into_iter().chain(self.formers.iter().map(|former| former.kind)).collect();
+            let first = after.as_ref().and_then(|(_, id)| kinds.iter().position(|kind| *kind == id.kind()));
+            let mut ids = Vec::new();
+            for kind in kinds.into_iter().skip(first.unwrap_or(0)) {
+                let page = self.store.due_of_kind(kind, now, after.take(), limit).await?;
+                ids.extend(page.ids);
+                if page.next.is_some() {
+                    return Ok(DuePage { ids: self.renamed(ids), next: page.next });
+                }
+            }
+            Ok(DuePage { ids: self.renamed(ids), next: None })
+        })
+    }
+
+    fn is_shared(&self) -> bool {
+        self.store.is_shared()
+    }
+}
