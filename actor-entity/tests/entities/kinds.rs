@@ -94,6 +94,7 @@ async fn claim(store: &MemoryStore, kind: &str) -> (EntityId, Epoch, Option<Reco
     }
 }
 
+#[allow(clippy::disallowed_methods, reason = "this is how version 0.1.0 reads a record")]
 async fn read(store: &MemoryStore, kind: &str) -> Option<u64> {
     Some(rmp_serde::from_slice::<Released>(&claim(store, kind).await.2?.bytes).unwrap().state.value)
 }
