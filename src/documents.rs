@@ -10,6 +10,7 @@ struct Readme;
 #[doc = include_str!("../docs/guide/streaming.md")]
 #[doc = include_str!("../docs/guide/protocols.md")]
 #[doc = include_str!("../docs/guide/testing.md")]
+#[doc = include_str!("../docs/guide/types.md")]
 #[doc = include_str!("../docs/guide/upgrades.md")]
 #[doc = include_str!("../docs/guide/observability.md")]
 #[doc = include_str!("../docs/guide/slow-calls.md")]

@@ -100,7 +100,7 @@ pub use self::{
     clock::later,
     codec::{
         Codec, CodecError, DecodeContext, DecodeLimits, DecodeMemory, EncodeBuffer, Follows, Member, MethodSchema,
-        MethodTypes, Mismatch, Postcard, Results, Schema, Segments, Shape,
+        MethodTypes, Mismatch, Postcard, Results, Schema, Segments, Shape, Trial,
     },
     constructor::{Constructed, Constructor},
     context::Caller,

@@ -14,7 +14,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
 
 use crate::{
     ActorSystem, BoxFuture, Callable, Context, DecodeContext, DistributedActor, FailureOf, IdOf, Local, Protocol,
-    ProtocolContext, Proxy, Target, Terminated, WeakLocal, ending::Ended, future::now_or_never,
+    ProtocolContext, Proxy, Target, Terminated, Trial, WeakLocal, ending::Ended, future::now_or_never,
 };
 
 /// A reference to an actor, on this node or another one.
@@ -231,7 +231,9 @@ impl<A: ?Sized + Callable> fmt::Display for ActorRef<A> {
 
 impl<A: ?Sized + Callable> Serialize for ActorRef<A> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        self.system().reference_encoded(self.id());
+        if !Trial::meets(self.system()) {
+            self.system().reference_encoded(self.id());
+        }
         self.id().serialize(serializer)
     }
 }
@@ -241,6 +243,9 @@ impl<'de, A: ?Sized + Callable + 'static> Deserialize<'de> for ActorRef<A> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let id = IdOf::<A>::deserialize(deserializer)?;
         let system = DecodeContext::current_system::<A::System>().map_err(D::Error::custom)?;
+        if Trial::is_running() {
+            return Ok(Self::from_target(Target::inert(id, system)));
+        }
         Ok(match system.resolve::<A>(&id).unwrap_or_default() {
             Some(local) => {
                 // The sender kept the actor alive until now. The local reference takes over.

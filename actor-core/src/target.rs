@@ -25,6 +25,11 @@ impl<A: ?Sized + Callable> Target<A> {
         Self(TargetPlace::Remote(Arc::new(RemoteTarget { id, system, hold, home: None })))
     }
 
+    /// Creates a target that the system knows nothing of, for a [`Trial`](crate::Trial).
+    pub(crate) fn inert(id: IdOf<A>, system: A::System) -> Self {
+        Self(TargetPlace::Remote(Arc::new(RemoteTarget { id, system, hold: None, home: None })))
+    }
+
     pub(crate) fn id(&self) -> &IdOf<A> {
         match &self.0 {
             TargetPlace::Local(local) => local.0.id(),

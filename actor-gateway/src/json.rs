@@ -7,6 +7,7 @@ use serde_json::{Map, Value};
 
 use crate::{
     Invalid,
+    named::without_names,
     postcard::{Reader, put_bytes, put_signed, put_unsigned, put_varint},
     types::{Member, Node, Type},
 };
@@ -169,7 +170,10 @@ impl Type {
 
     /// Writes a value that an actor has returned as JSON.
     pub(crate) fn decode_json(&self, at: u32, input: &mut Reader<'_>, out: &mut Vec<u8>) -> Result<(), Invalid> {
-        self.write_json(at, input, out, 0)
+        match without_names(self, at, input)? {
+            Some((ty, value)) => ty.write_json(at, &mut Reader(&value), out, 0),
+            None => self.write_json(at, input, out, 0),
+        }
     }
 
     fn write_json(&self, at: u32, input: &mut Reader<'_>, out: &mut Vec<u8>, depth: usize) -> Result<(), Invalid> {
@@ -229,11 +233,17 @@ impl Type {
                 })?;
             }
             Node::Struct(_, fields) => {
-                write_all(b"{}", fields, out, |field, out| {
-                    write_text(field.name(), out);
-                    out.push(b':');
-                    self.write_json(field.node, input, out, inner)
-                })?;
+                out.push(b'{');
+                let mut separator = &b""[..];
+                for field in fields {
+                    if !self.has_gaps || input.flag()? {
+                        out.extend(std::mem::replace(&mut separator, b","));
+                        write_text(field.name(), out);
+                        out.push(b':');
+                        self.write_json(field.node, input, out, inner)?;
+                    }
+                }
+                out.push(b'}');
             }
             Node::Enum(_, variants) => {
                 let variant = variants.get(input.length()?).ok_or_else(|| Invalid::new("there is no such variant"))?;

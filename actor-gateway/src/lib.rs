@@ -13,6 +13,7 @@ mod http;
 mod invalid;
 mod json;
 mod method;
+mod named;
 mod names;
 mod openapi;
 mod outgoing;

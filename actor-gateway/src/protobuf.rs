@@ -4,6 +4,7 @@
 
 use crate::{
     Invalid,
+    named::without_names,
     postcard::{Reader, put_bytes, put_signed, put_unsigned, put_varint},
     types::{Member, Node, Type},
 };
@@ -295,21 +296,44 @@ impl Type {
         input: &mut Reader<'_>,
         out: &mut Vec<u8>,
     ) -> Result<(), Invalid> {
-        self.write_field(at, number, input, out, 0)
+        match without_names(self, at, input)? {
+            Some((ty, value)) => ty.write_field(at, number, &mut Reader(&value), out, 0),
+            None => self.write_field(at, number, input, out, 0),
+        }
     }
 
     /// Writes a value whose fields are those of the message itself.
     pub(crate) fn decode_message(&self, at: u32, input: &mut Reader<'_>, out: &mut Vec<u8>) -> Result<(), Invalid> {
+        match without_names(self, at, input)? {
+            Some((ty, value)) => ty.write_message(at, &mut Reader(&value), out),
+            None => self.write_message(at, input, out),
+        }
+    }
+
+    fn write_message(&self, at: u32, input: &mut Reader<'_>, out: &mut Vec<u8>) -> Result<(), Invalid> {
         match self.node(at) {
-            Node::Struct(_, members) => {
-                members.iter().try_for_each(|member| self.write_field(member.node, member.number, input, out, 1))
-            }
+            Node::Struct(_, members) => self.write_fields(members, input, out, 1),
             Node::Enum(_, variants) => {
                 let variant = variants.get(input.length()?).ok_or_else(|| unknown_variant(variants))?;
                 self.write_element(variant.node, variant.number, input, out, 1)
             }
             _ => Err(wrong_kind()),
         }
+    }
+
+    fn write_fields(
+        &self,
+        fields: &[Member],
+        input: &mut Reader<'_>,
+        out: &mut Vec<u8>,
+        depth: usize,
+    ) -> Result<(), Invalid> {
+        for field in fields {
+            if !self.has_gaps || input.flag()? {
+                self.write_field(field.node, field.number, input, out, depth)?;
+            }
+        }
+        Ok(())
     }
 
     fn write_field(
@@ -421,9 +445,7 @@ impl Type {
             Node::Signed(128) => put_field(number, input.signed(128)?.to_string().as_bytes(), out),
             Node::Char | Node::String | Node::Bytes => put_field(number, input.bytes()?, out),
             Node::Unit => put_field(number, &[], out),
-            Node::Struct(_, members) => nested(number, out, |out| {
-                members.iter().try_for_each(|member| self.write_field(member.node, member.number, input, out, inner))
-            })?,
+            Node::Struct(_, members) => nested(number, out, |out| self.write_fields(members, input, out, inner))?,
             Node::Enum(_, variants) if !self.is_plain(variants) => nested(number, out, |out| {
                 let variant = variants.get(input.length()?).ok_or_else(|| unknown_variant(variants))?;
                 self.write_element(variant.node, variant.number, input, out, inner)

@@ -168,3 +168,31 @@ fn a_message_that_is_nested_too_deep_is_refused() {
     let error = ty.encode_field_of(0, VALUE, &Fields::read(&message).unwrap(), &mut Vec::new()).unwrap_err();
     assert_eq!(error.to_string(), "the message is nested too deeply");
 }
+
+#[test]
+fn a_result_with_a_skipped_field_or_variant_is_translated_by_its_names() {
+    #[derive(Serialize, Deserialize)]
+    enum Access {
+        #[serde(skip)]
+        _Internal,
+        Write,
+        Admin,
+    }
+    #[derive(Serialize, Deserialize)]
+    struct Basket {
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        discount: Option<u32>,
+        items: Vec<i32>,
+        access: Access,
+        address: std::net::Ipv4Addr,
+    }
+    let basket = Basket { discount: None, items: vec![1, -7], access: Access::Write, address: [1, 2, 3, 4].into() };
+    let (ty, mut encoded) = (type_of::<Basket>(), actor_core::EncodeBuffer::new());
+    Postcard::encode(&basket, &mut encoded).unwrap();
+    let (encoded, mut json, mut message, mut compact) = (encoded.into_bytes(), Vec::new(), Vec::new(), Vec::new());
+    ty.decode_json(0, &mut Reader(&encoded), &mut json).unwrap();
+    assert_eq!(String::from_utf8(json).unwrap(), r#"{"items":[1,-7],"access":"Write","address":[1,2,3,4]}"#);
+    ty.decode_field(0, VALUE, &mut Reader(&encoded), &mut message).unwrap();
+    ty.encode_field_of(0, VALUE, &Fields::read(&message).unwrap(), &mut compact).unwrap();
+    assert_eq!(compact, [0, 2, 2, 13, 0, 1, 2, 3, 4]);
+}

@@ -6,6 +6,8 @@ use actor_core::{Member as SchemaMember, Schema, Shape};
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Type {
     nodes: Vec<Node>,
+    /// `true` if a byte before each field of a result tells whether the field is there.
+    pub(crate) has_gaps: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -67,12 +69,17 @@ impl Type {
     pub(crate) fn new(schema: &Schema) -> Result<Self, String> {
         let mut translation = Translation { schema, known: Vec::new(), nodes: Vec::new() };
         translation.add(0)?;
-        Ok(Self { nodes: translation.nodes })
+        Ok(Self::of_nodes(translation.nodes))
     }
 
     /// Creates a type from its parts, which may refer to each other.
     pub(crate) fn of_nodes(nodes: Vec<Node>) -> Self {
-        Self { nodes }
+        Self { nodes, has_gaps: false }
+    }
+
+    /// Returns the type of a value that may lack fields.
+    pub(crate) fn with_gaps(&self) -> Self {
+        Self { nodes: self.nodes.clone(), has_gaps: true }
     }
 
     pub(crate) fn node(&self, at: u32) -> &Node {
@@ -102,7 +109,7 @@ impl Type {
     pub(crate) fn part(&self, at: u32) -> Self {
         let (mut known, mut nodes) = (Vec::new(), Vec::new());
         self.copy(at, &mut known, &mut nodes);
-        Self { nodes }
+        Self::of_nodes(nodes)
     }
 
     fn copy(&self, at: u32, known: &mut Vec<(u32, u32)>, nodes: &mut Vec<Node>) -> u32 {

@@ -124,11 +124,11 @@ pub struct Limits {
     pub hook_time_max: Duration,
     /// Maximum number of calls nested in one another. Further ones are refused. Default: 32.
     pub call_chain_length_max: u32,
-    /// Maximum nesting depth of a decoded value. Default: 128.
+    /// Maximum nesting depth of a decoded value. Default: 2,048. See [`DecodeLimits`](actor_core::DecodeLimits).
     pub decode_depth_max: u32,
-    /// Heap memory that any decoded value may take, in bytes. Default: 64 KiB.
+    /// Heap memory that any decoded value may take, in bytes. Default: 16 MiB.
     pub decode_heap_base_bytes: usize,
-    /// Additional heap memory that a decoded value may take for each byte of its message, in bytes. Default: 32.
+    /// Additional heap memory that a decoded value may take for each byte of its message, in bytes. Default: 64.
     pub decode_heap_per_message_byte: usize,
 
     /// Time of silence after which a peer is sent a ping. Each time it passes again, another ping follows.
@@ -309,9 +309,9 @@ impl Default for Limits {
             call_deadline_max: Duration::from_secs(60 * 60),
             hook_time_max: Duration::from_secs(10),
             call_chain_length_max: 32,
-            decode_depth_max: 128,
-            decode_heap_base_bytes: 64 * 1024,
-            decode_heap_per_message_byte: 32,
+            decode_depth_max: 2048,
+            decode_heap_base_bytes: 16 * 1024 * 1024,
+            decode_heap_per_message_byte: 64,
             ping_interval: Duration::from_secs(1),
             silence_max: Duration::from_secs(5),
             message_stall_max: Duration::from_secs(30),

@@ -23,6 +23,9 @@ pub struct EncodeBuffer {
     /// Chained byte strings, each with the offset in `bytes` that it stands before.
     chained: Vec<(usize, Bytes)>,
     chained_length: usize,
+    /// The position of the stack at which the latest value was first written in an unexpected way, or 0.
+    pub(super) doubted_at: usize,
+    pub(super) is_compact_only: bool,
 }
 
 impl EncodeBuffer {
@@ -31,7 +34,12 @@ impl EncodeBuffer {
     #[inline]
     pub fn new() -> Self {
         let bytes = POOL.try_with(|pool| pool.borrow_mut().pop()).ok().flatten().unwrap_or_default();
-        Self { bytes, chained: Vec::new(), chained_length: 0 }
+        Self { bytes, chained: Vec::new(), chained_length: 0, doubted_at: 0, is_compact_only: false }
+    }
+
+    /// Makes [`Postcard`](crate::Postcard) refuse values that need names, for a reader that does not know them.
+    pub fn set_compact_only(&mut self, is_compact_only: bool) {
+        self.is_compact_only = is_compact_only;
     }
 
     /// Makes room for this many more bytes.
@@ -86,6 +94,46 @@ impl EncodeBuffer {
     fn put_longer_varint(&mut self, value: u64) {
         self.put_slice(&[0, 7, 14, 21].map(|shift| (value >> shift) as u8 | 0x80));
         self.put_varint(value >> 28);
+    }
+
+    /// Appends the length of `slice`, and a copy of it.
+    #[inline]
+    pub(super) fn put_string(&mut self, slice: &[u8]) {
+        self.put_varint(slice.len() as u64);
+        self.put_slice(slice);
+    }
+
+    /// Returns the position of the next byte that is copied into the buffer.
+    #[inline]
+    pub(super) fn position(&self) -> usize {
+        self.bytes.len()
+    }
+
+    /// Returns what was appended since `position`, all of which was copied.
+    #[inline]
+    pub(super) fn since(&self, position: usize) -> &[u8] {
+        self.bytes.get(position..).unwrap_or_default()
+    }
+
+    /// Removes and returns what was appended since `position`, all of which was copied.
+    pub(super) fn split_off(&mut self, position: usize) -> Vec<u8> {
+        let rest = self.since(position).to_vec();
+        self.bytes.truncate(position);
+        rest
+    }
+
+    /// Returns `true` if `wanted` was appended at once, alone or as part of a byte string.
+    pub(super) fn contains(&self, wanted: &[u8; 16]) -> bool {
+        // Searching for one byte is much faster than comparing at each position.
+        const BLOCK: usize = 64;
+        let is_in = |bytes: &[u8]| {
+            (0..bytes.len()).step_by(BLOCK).any(|start| {
+                let block = &bytes[start..bytes.len().min(start + BLOCK + wanted.len() - 1)];
+                block.iter().fold(false, |found, byte| found | (*byte == wanted[0]))
+                    && block.windows(wanted.len()).any(|window| window == wanted)
+            })
+        };
+        is_in(&self.bytes) || self.chained.iter().any(|(_, bytes)| is_in(bytes))
     }
 
     /// Appends `bytes`. Long byte strings are not copied.
@@ -309,6 +357,8 @@ mod tests {
                     bytes: Vec::with_capacity(capacity),
                     chained: Vec::new(),
                     chained_length: 0,
+                    doubted_at: 0,
+                    is_compact_only: false,
                 });
                 drop(buffers.collect::<Vec<_>>());
                 POOL.with(|pool| pool.borrow().iter().map(Vec::capacity).collect::<Vec<_>>())

@@ -2,7 +2,7 @@
 
 use std::{any::Any, cell::RefCell, fmt, sync::Arc};
 
-use super::{DecodeLimits, DecodeMemory, Schema};
+use super::{DecodeLimits, DecodeMemory, Schema, stack};
 
 /// The context of a decoder: the actor system that resolves references, and the limits for decoded values.
 ///
@@ -16,6 +16,7 @@ pub struct DecodeContext {
     limits: DecodeLimits,
     memory: Option<Arc<dyn DecodeMemory>>,
     written: Option<Arc<Schema>>,
+    is_named: bool,
 }
 
 thread_local! {
@@ -25,12 +26,27 @@ thread_local! {
 impl DecodeContext {
     /// Creates a context for `system`, with the default limits.
     pub fn new<S: Clone + Send + Sync + 'static>(system: S) -> Self {
-        Self { system: Arc::new(system), limits: DecodeLimits::default(), memory: None, written: None }
+        Self::of(Arc::new(system))
+    }
+
+    pub(super) fn of(system: Arc<dyn Any + Send + Sync>) -> Self {
+        Self { system, limits: DecodeLimits::default(), memory: None, written: None, is_named: false }
+    }
+
+    /// Returns the context for the parts of a value that is written with names.
+    pub(super) fn of_named_value(&self) -> Self {
+        Self { is_named: true, ..self.clone() }
+    }
+
+    /// Returns `true` if the innermost scope is that of a value with names.
+    pub(super) fn is_in_named_value() -> bool {
+        CURRENT.with_borrow(|current| current.as_ref().is_some_and(|context| context.is_named))
     }
 
     /// Sets the limits for decoded values.
     #[must_use]
     pub fn with_limits(mut self, limits: DecodeLimits) -> Self {
+        stack::allow_depth(limits.depth_max);
         self.limits = limits;
         self
     }

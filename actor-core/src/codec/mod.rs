@@ -3,10 +3,13 @@
 mod buffer;
 mod context;
 mod memory;
+mod named;
 mod postcard;
 #[cfg(feature = "protobuf")]
 mod protobuf;
 mod schema;
+mod stack;
+mod trial;
 
 use std::fmt::Display;
 
@@ -21,6 +24,7 @@ pub use self::{
     memory::DecodeMemory,
     postcard::{DecodeLimits, Postcard},
     schema::{Follows, Member, MethodSchema, MethodTypes, Mismatch, Results, Schema, Shape},
+    trial::Trial,
 };
 
 /// Encodes and decodes values of type `T`.

@@ -21,7 +21,7 @@ use super::{
 };
 use crate::{
     Address,
-    protocol::{HelloConfig, Secret},
+    protocol::{HelloConfig, Secret, feature},
     transport::{Connection, TransportError},
 };
 
@@ -95,7 +95,7 @@ impl Inner {
         hello.name.clone_from(&self.name);
         hello.addresses = self.addresses.iter().map(Address::to_string).collect();
         hello.cluster.clone_from(&self.cluster_name);
-        hello.features = crate::protocol::feature::ALL;
+        hello.features = feature::ALL;
         hello.expected = expected;
         hello.sessions = sessions;
         hello

@@ -19,6 +19,9 @@ use crate::{
 /// How long items wait for further ones that are sent together with them.
 pub(super) const BATCH_TIME_MAX: Duration = Duration::from_micros(200);
 
+/// How far back a stream that is decoded again is looked for, in references and streams.
+const RETRIED_MAX: usize = 64;
+
 /// Items of fewer bytes get room for many at once.
 const SHORT: usize = 64;
 
@@ -244,7 +247,18 @@ pub(super) fn is_noting() -> bool {
 
 pub(super) fn note(passed: Passed) {
     if is_noting() {
-        with_list(|noted| noted.push(passed));
+        with_list(|noted| {
+            // An untagged enum tries its variants in turn, and drops the streams of those that fail.
+            if let Passed::Arriving(new) = &passed {
+                let is_dropped = |old: &Arc<Arriving>| old.position == new.position && Arc::strong_count(old) == 1;
+                let recent = noted.len().saturating_sub(RETRIED_MAX);
+                let is_retried = |old: &Passed| matches!(old, Passed::Arriving(old) if is_dropped(old));
+                if let Some(old) = noted[recent..].iter().position(is_retried) {
+                    noted.remove(recent + old);
+                }
+            }
+            noted.push(passed);
+        });
     }
 }
 

@@ -157,6 +157,11 @@ impl NodeReply {
             if length > limit {
                 return session.reply(key, Reply::System(SystemError::ReplyTooLarge { length, limit }));
             }
+            if let Err(error) = session.check_readable(body) {
+                let why = format!("it could not be encoded: {error}").into();
+                return session
+                    .reply(key, Reply::System(SystemError::BadReply { method: self.method.name.clone(), why }));
+            }
             session.reply_with(key, thrown, body)
         });
         if !is_taken {

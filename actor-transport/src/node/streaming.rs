@@ -6,11 +6,14 @@ use std::{
     future::poll_fn,
     mem,
     pin::Pin,
-    sync::Mutex,
+    sync::{
+        Arc, Mutex,
+        atomic::{AtomicBool, Ordering},
+    },
     task::{Context, Poll, ready},
 };
 
-use actor_core::{Codec, CodecError, Follows, Postcard, SystemError};
+use actor_core::{Codec, CodecError, Follows, Postcard, SystemError, Trial};
 use futures_core::Stream;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::DeserializeOwned, de::Error as _, ser::Error as _};
 
@@ -92,8 +95,19 @@ enum Items<T> {
     /// The last field has items that have arrived with an earlier one, the next one last.
     Remote(Reading, DecodeItems<T>, Vec<T>),
     /// The stream was sent to another node.
-    Sent(#[allow(dead_code, reason = "it is there to be dropped")] Ticket),
+    Sent(Box<Sent>),
     Ended,
+}
+
+/// A stream in a message.
+struct Sent {
+    /// The position among the streams of the message.
+    position: usize,
+    /// Set if the value around the stream is written with names. Then its types were not compared with the reader's, and
+    /// the items need names, too.
+    is_named: Arc<AtomicBool>,
+    /// `None` for the copy that a trial has read.
+    _ticket: Option<Ticket>,
 }
 
 impl<T> Streaming<T> {
@@ -191,16 +205,24 @@ impl<T> fmt::Debug for Streaming<T> {
 impl<T: Serialize + DeserializeOwned + Send + 'static> Serialize for Streaming<T> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let mut items = lock(&self.items);
-        if matches!(*items, Items::Sent(_)) {
-            return Err(S::Error::custom("the stream was sent already"));
+        let only_sent = || S::Error::custom("a stream can only be part of a message from one node to another");
+        match &*items {
+            Items::Sent(sent) if Trial::is_running() => {
+                Trial::meets_stream(&sent.is_named);
+                return (sent.position, Follows::<T>::new()).serialize(serializer);
+            }
+            Items::Sent(_) => return Err(S::Error::custom("the stream was sent already")),
+            _ if Trial::is_running() => return Err(only_sent()),
+            _ => {}
         }
-        let source = Box::new(Encoding(mem::replace(&mut *items, Items::Ended)));
+        let is_named = Arc::new(AtomicBool::new(false));
+        let source = Box::new(Encoding(mem::replace(&mut *items, Items::Ended), is_named.clone()));
         match Departing::depart(source) {
             Ok((position, ticket)) => {
-                *items = Items::Sent(ticket);
+                *items = Items::Sent(Box::new(Sent { position, is_named, _ticket: Some(ticket) }));
                 (position, Follows::<T>::new()).serialize(serializer)
             }
-            Err(_) => Err(S::Error::custom("a stream can only be part of a message from one node to another")),
+            Err(_) => Err(only_sent()),
         }
     }
 }
@@ -211,16 +233,31 @@ impl<'de, T: Serialize + DeserializeOwned + Send + 'static> Deserialize<'de> for
         if items.is_made_up() {
             return Ok(Self::of(Items::Ended));
         }
+        if Trial::is_running() {
+            return Ok(Self::of(Items::Sent(Box::new(Sent { position, is_named: Arc::default(), _ticket: None }))));
+        }
         let reading = Reading::arrive(position, items.written());
         let reading = reading.ok_or_else(|| D::Error::custom("a stream can only be read from a node's message"))?;
-        Ok(Self::of(Items::Remote(reading, Postcard::decode_many, Vec::new())))
+        let decode: DecodeItems<T> = if items.is_named() { Postcard::decode_named } else { Postcard::decode_many };
+        Ok(Self::of(Items::Remote(reading, decode, Vec::new())))
     }
 }
 
-/// Encodes the items of a stream.
-struct Encoding<T>(Items<T>);
+/// Encodes the items of a stream, all with names if the flag is set.
+struct Encoding<T>(Items<T>, Arc<AtomicBool>);
 
-impl<T> Encoding<T> {
+impl<T: Serialize + DeserializeOwned + 'static> Encoding<T> {
+    #[cold]
+    fn poll_named(&mut self, cx: &mut Context<'_>, batch: &mut ItemBatch) -> Poll<()> {
+        while batch.has_room() {
+            match ready!(self.0.poll_next(cx)) {
+                Some(Ok(item)) => batch.add(|out| Postcard::encode_named(&item, out).map_err(unencodable::<T>)),
+                end => return self.end(end.transpose().map(drop), batch),
+            }
+        }
+        Poll::Ready(())
+    }
+
     #[cold]
     fn end(&mut self, how: Result<(), SystemError>, batch: &mut ItemBatch) -> Poll<()> {
         self.0 = Items::Ended;
@@ -231,6 +268,9 @@ impl<T> Encoding<T> {
 
 impl<T: Serialize + DeserializeOwned + Send + 'static> ItemSource for Encoding<T> {
     fn poll_encode(&mut self, cx: &mut Context<'_>, batch: &mut ItemBatch) -> Poll<()> {
+        if self.1.load(Ordering::Relaxed) {
+            return self.poll_named(cx, batch);
+        }
         while batch.has_room() {
             let item = match &mut self.0 {
                 // Most items come from here.

@@ -165,10 +165,11 @@ impl ItemSender {
     fn poll_queue(&mut self, cx: &mut Context<'_>, began: Instant) -> Poll<bool> {
         for _ in 0..TOGETHER {
             let (now, number, items) = (now(), self.number, &mut self.items);
-            let sent = self
-                .link
-                .session
-                .update(SentBy::NextOperation, |session| session.poll_send_items(now, number, items, cx.waker()));
+            let sent = self.link.session.update(SentBy::NextOperation, |session| {
+                let sent = session.poll_send_items(now, number, items, cx.waker());
+                items.body.set_compact_only(!session.may_send_names());
+                sent
+            });
             let Some(room) = ready!(sent) else {
                 self.is_over = true;
                 return Poll::Ready(false);

@@ -2,7 +2,7 @@
 
 use std::{borrow::Cow, collections::HashMap};
 
-use actor_core::{DecodeContext, MethodInfo, MethodSchema, MethodTypes, Mismatch, SystemError};
+use actor_core::{DecodeContext, MethodInfo, MethodSchema, MethodTypes, Mismatch, Results, SystemError};
 use bytes::Bytes;
 
 use super::{Link, encoded::WrittenArguments};
@@ -65,7 +65,7 @@ impl CallerVersions {
         self.length += schema.len();
         let written = match MethodSchema::from_bytes(schema) {
             Ok(theirs) => ours
-                .accept(&theirs)
+                .accept_with(&theirs, link.with(|session| session.may_send_names()))
                 .map(|written| Some(written.into()))
                 .map_err(|mismatch| refusal(method, info, &mismatch)),
             Err(error) => Err(bad_arguments(method, &format!("the peer's types are not known: {error}"))),
@@ -113,12 +113,11 @@ impl Link {
     /// Answers a callee that has another version of a method, and learns how to read its results.
     pub(super) fn answer_schema(&self, structure: u64, schema: &Bytes) {
         let ours = MethodTypes::with_structure(structure).map(|types| types.schema(&self.context));
-        // If the results cannot be read, the callee refuses the call.
         if let Some(ours) = &ours
             && let Ok(theirs) = MethodSchema::from_bytes(schema.clone())
-            && let Ok(results) = ours.results_of(&theirs)
         {
-            self.callee_versions.insert(structure, results);
+            // If the results cannot be read, the callee refuses the call. Should it not, they are not misread.
+            self.callee_versions.insert(structure, ours.results_of(&theirs).unwrap_or_else(|_| Results::unknown()));
         }
         let schema = ours.map(|ours| ours.to_bytes()).filter(|schema| schema.len() <= SCHEMA_LENGTH_MAX);
         self.with(|session| session.schema(now(), structure, true, &schema.unwrap_or_default()));

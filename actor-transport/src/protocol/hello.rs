@@ -79,12 +79,14 @@ impl HelloConfig {
 
 /// The bits of [`HelloConfig::features`].
 pub mod feature {
+    /// The node reads values that are written with names.
+    pub const NAMED: u64 = 1;
     /// The names of entities follow the values of a message.
     pub const ENTITY_NAMES: u64 = 1 << 1;
     /// The node takes the operation `remind`.
     pub const REMINDERS: u64 = 1 << 2;
     /// The features that a node announces.
-    pub const ALL: u64 = ENTITY_NAMES | REMINDERS;
+    pub const ALL: u64 = NAMED | ENTITY_NAMES | REMINDERS;
 }
 
 /// A range of protocol versions, inclusive.

@@ -1,7 +1,7 @@
 //! Tracks how much of the limits is left while one value is decoded.
 
 use super::{DecodeLimits, fault::Fault};
-use crate::DecodeMemory;
+use crate::{DecodeMemory, codec::stack};
 
 /// The largest element for which preallocation surely stays within the budget, in bytes. With a smaller number, lists
 /// of small elements grow less often. With a larger one, the bound is tighter.
@@ -13,9 +13,17 @@ pub(super) const UNSHARED: usize = 512;
 /// for each string.
 const ROOM_MIN: usize = 4096;
 
+/// The number of elements that take no bytes that a value may have. Nothing else bounds the time that they take.
+const EMPTY_MAX: u32 = 1 << 18;
+
 /// The depth and heap that a value may still take.
 pub(in crate::codec) struct Budget<'a> {
     depth_left: u32,
+    /// From this `depth_left` on, the stack is measured: from its position there.
+    deep_from: u32,
+    stack_start: usize,
+    /// The number of elements that took no bytes.
+    empty: u32,
     /// Heap that may be taken without a reservation in `memory`.
     heap_left: usize,
     /// Heap that may be taken in addition, if there is room for it in `memory`.
@@ -48,7 +56,18 @@ impl<'a> Budget<'a> {
         let heap = limits.heap_bytes(message_length);
         let heap_left = if memory.is_some() { heap.min(UNSHARED) } else { heap };
         let heap_beyond = heap.saturating_sub(heap_left);
-        Self { depth_left: limits.depth_max, heap_left, heap_beyond, memory, room: 0, inline_left: size }
+        let (depth_left, deep_from) = (limits.depth_max, limits.depth_max.saturating_sub(stack::SHALLOW));
+        Self {
+            depth_left,
+            deep_from,
+            stack_start: 0,
+            empty: 0,
+            heap_left,
+            heap_beyond,
+            memory,
+            room: 0,
+            inline_left: size,
+        }
     }
 
     /// Releases the reserved memory that the complete value did not need.
@@ -65,9 +84,9 @@ impl<'a> Budget<'a> {
     #[inline]
     pub(in crate::codec) fn enter(&mut self, size: usize) -> Result<Outer, Fault> {
         let depth_left = self.depth_left;
-        let Some(depth_inside) = depth_left.checked_sub(1) else {
-            return Err(Fault::TooDeep);
-        };
+        if depth_left <= self.deep_from {
+            self.enter_deep()?;
+        }
         let inline_left = match self.inline_left.checked_sub(size) {
             Some(left) => left,
             None => {
@@ -75,9 +94,29 @@ impl<'a> Budget<'a> {
                 self.inline_left
             }
         };
-        self.depth_left = depth_inside;
+        self.depth_left = depth_left.wrapping_sub(1);
         self.inline_left = size;
         Ok(Outer { depth_left, inline_left })
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn enter_deep(&mut self) -> Result<(), Fault> {
+        if self.depth_left == 0 {
+            return Err(Fault::TooDeep);
+        } else if self.depth_left == self.deep_from {
+            self.stack_start = stack::position();
+        } else if stack::is_used_up(self.stack_start, self.deep_from.saturating_add(stack::SHALLOW)) {
+            return Err(Fault::NoStack);
+        }
+        Ok(())
+    }
+
+    /// Counts an element that took no bytes.
+    #[cold]
+    pub(in crate::codec) fn count_empty(&mut self) -> Result<(), Fault> {
+        self.empty = self.empty.saturating_add(1);
+        if self.empty > EMPTY_MAX { Err(Fault::TooManyEmpty) } else { Ok(()) }
     }
 
     /// Leaves the level that `outer` was returned for.

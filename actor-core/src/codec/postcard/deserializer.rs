@@ -27,7 +27,8 @@ pub(in crate::codec) fn deserialize<T: DeserializeOwned>(
     }
 }
 
-/// Takes `count` values from the front of `input`, and appends them to `values`. Stops at the first one that fails.
+/// Takes `count` values from the front of `input`, and appends them to `values`. Stops at the first one that fails, and
+/// before one at which `stops` returns `true`.
 #[inline]
 pub(super) fn deserialize_many<T: DeserializeOwned>(
     input: &mut Bytes,
@@ -35,11 +36,15 @@ pub(super) fn deserialize_many<T: DeserializeOwned>(
     limits: &DecodeLimits,
     memory: Option<&dyn DecodeMemory>,
     values: &mut Vec<T>,
+    stops: impl Fn(&[u8]) -> bool,
 ) -> Result<(), CodecError> {
     let mut reader = Reader::new(input);
     let mut left = reader.left();
     let mut result = Ok(());
     for _ in 0..count {
+        if stops(reader.rest()) {
+            break;
+        }
         match read(&mut reader, limits, memory) {
             Ok(value) => values.push(value),
             Err(fault) => {
@@ -347,7 +352,7 @@ impl<'a, 'de> ElementAccess<'a, 'de> {
         let before = self.deserializer.reader.left();
         let value = seed.deserialize(&mut *self.deserializer)?;
         if self.deserializer.reader.left() == before {
-            Ok(value)
+            self.deserializer.budget.count_empty().map(|()| value)
         } else {
             Err(Fault::Length { announced: announced as u64, left })
         }

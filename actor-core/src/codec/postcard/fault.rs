@@ -21,9 +21,18 @@ pub(in crate::codec) enum Fault {
     Utf8,
     #[error("a length of {announced} is announced, but only {left} bytes are left")]
     Length { announced: u64, left: usize },
-    #[error("the value is nested too deeply")]
+    #[error("{0} is not the tag of a value")]
+    Tag(u8),
+    #[error("the value is nested too deeply (see `Limits::decode_depth_max`)")]
     TooDeep,
-    #[error("the value needs more memory than a message of this length may use ({left} bytes are left)")]
+    #[error("the value is nested too deeply for the stack of a thread (see `Limits::decode_depth_max`)")]
+    NoStack,
+    #[error("the value has too many elements that take no bytes")]
+    TooManyEmpty,
+    #[error(
+        "the value needs more memory than a message of this length may use ({left} bytes are left; see \
+         `Limits::decode_heap_base_bytes` and `decode_heap_per_message_byte`)"
+    )]
     TooMuchHeap { left: usize },
     #[error("the value needs {0} more bytes of memory than are left for data from other nodes")]
     NoMemory(usize),

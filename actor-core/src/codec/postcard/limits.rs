@@ -1,5 +1,7 @@
 //! Limits for decoded values.
 
+use crate::codec::stack::DEPTH_DEFAULT;
+
 /// Limits the nesting and the memory of decoded values.
 ///
 /// The limits apply to each argument and each result separately.
@@ -11,14 +13,19 @@
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct DecodeLimits {
-    /// Limits the levels of nesting. Default: 128.
+    /// Limits the levels of nesting. Default: 2,048.
     ///
     /// Each list, map, struct, tuple, enum, option and newtype is a level, so a linked list of `Option<Box<Node>>`
-    /// takes two levels for each node.
+    /// takes two levels for each node. Values of types such as `serde_json::Value`, untagged enums and flattened structs
+    /// may nest an eighth as deep as this, or 256 levels if that is more.
+    ///
+    /// Up to the default, a value is also refused once it takes 1 MiB of stack (512 KiB on Windows). With a higher limit,
+    /// the program has to give its threads enough stack. A sender refuses what is deeper than the default, or than the
+    /// highest limit in its process.
     pub depth_max: u32,
-    /// The heap that any value may take, however short its message, in bytes. Default: 64 KiB.
+    /// The heap that any value may take, however short its message, in bytes. Default: 16 MiB.
     pub heap_base_bytes: usize,
-    /// The additional heap that a value may take for each byte of its message, in bytes. Default: 32.
+    /// The additional heap that a value may take for each byte of its message, in bytes. Default: 64.
     pub heap_per_message_byte: usize,
 }
 
@@ -32,6 +39,6 @@ impl DecodeLimits {
 
 impl Default for DecodeLimits {
     fn default() -> Self {
-        Self { depth_max: 128, heap_base_bytes: 64 * 1024, heap_per_message_byte: 32 }
+        Self { depth_max: DEPTH_DEFAULT, heap_base_bytes: 16 * 1024 * 1024, heap_per_message_byte: 64 }
     }
 }

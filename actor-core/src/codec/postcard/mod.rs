@@ -8,10 +8,12 @@
 #![deny(clippy::unwrap_used, clippy::expect_used, clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
 mod budget;
+mod choice;
 mod deserializer;
 mod fault;
 mod limits;
 mod own;
+mod plan;
 mod reader;
 mod serializer;
 #[cfg(test)]
@@ -21,7 +23,6 @@ mod top_level;
 use bytes::Bytes;
 use serde::{Serialize, de::DeserializeOwned};
 
-use self::deserializer::deserialize_many;
 pub use self::limits::DecodeLimits;
 pub(super) use self::{
     budget::{Budget, Outer},
@@ -29,8 +30,14 @@ pub(super) use self::{
     fault::Fault,
     reader::Reader,
 };
+use self::{
+    choice::{Compact, choose},
+    deserializer::deserialize_many,
+    plan::Plan,
+};
 use super::{
     Codec, CodecError, DecodeContext, EncodeBuffer,
+    named::{self, MARK},
     schema::{self, Schema},
 };
 
@@ -39,8 +46,11 @@ use super::{
 /// A type meets it if it derives [`serde::Serialize`] and [`serde::Deserialize`].
 ///
 /// Values are written in the [postcard wire format](https://postcard.jamesmunns.com/wire-format): varints, zigzag for
-/// signed integers, a length before lists, maps and strings, fields without names. The format is not self-describing,
-/// so `#[serde(untagged)]`, `#[serde(flatten)]`, internally tagged enums and `skip_serializing_if` cannot be read back.
+/// signed integers, a length before lists, maps and strings, fields without names.
+///
+/// A value that would not come back from that format is written with names instead: `serde_json::Value`, tagged and
+/// untagged enums, a struct with `#[serde(flatten)]` or with a field that is skipped. A value that would not come back
+/// with names either is refused when it is encoded.
 ///
 /// [`DecodeLimits`] limit the nesting and the memory of decoded values. A [`Bytes`] that is a whole argument or result
 /// is not copied when it is written (from 2 KiB on) or read (from 16 KiB on). It then keeps its whole message in
@@ -63,21 +73,83 @@ impl Postcard {
         if top_level::is_byte_string::<T>() {
             return (0..count).try_for_each(|_| Self::decode(input, context).map(|value| values.push(value)));
         }
-        let (limits, memory) = (context.limits(), context.memory());
-        let mut decode = || match context.written() {
-            None => deserialize_many(input, count, limits, memory, values),
-            Some(written) => (0..count)
-                .try_for_each(|_| schema::read(written, input, limits, memory).map(|value| values.push(value))),
-        };
-        if top_level::is_plain::<T>() { decode() } else { context.scope(decode) }
+        let (limits, memory, before) = (context.limits(), context.memory(), values.len());
+        if context.written().is_none() {
+            if top_level::is_plain::<T>() {
+                return deserialize_many(input, count, limits, memory, values, |_| false);
+            }
+            context.scope(|| deserialize_many(input, count, limits, memory, values, is_marked))?;
+        }
+        let decoded = values.len().saturating_sub(before);
+        (decoded..count).try_for_each(|_| Self::decode(input, context).map(|value| values.push(value)))
     }
+
+    /// Appends `value` with names, even if it does not need them. Only [`decode_named`](Self::decode_named) reads that.
+    ///
+    /// # Errors
+    /// If the value would not come back as it is.
+    #[doc(hidden)]
+    pub fn encode_named<T: Serialize + DeserializeOwned + 'static>(
+        value: &T,
+        out: &mut EncodeBuffer,
+    ) -> Result<(), CodecError> {
+        let start = out.position();
+        match serializer::serialize_by(Plan::of::<T>(), value, out) {
+            Ok(_) => choose(value, Compact::Unwanted, out, start),
+            Err(refusal) => Err(CodecError::new(refusal)),
+        }
+    }
+
+    /// Takes `count` values that [`encode_named`](Self::encode_named) has written, like [`decode_many`](Self::decode_many).
+    ///
+    /// # Errors
+    /// Returns the error of the first value that fails.
+    #[doc(hidden)]
+    pub fn decode_named<T: DeserializeOwned>(
+        input: &mut Bytes,
+        count: usize,
+        context: &DecodeContext,
+        values: &mut Vec<T>,
+    ) -> Result<(), CodecError> {
+        (0..count).try_for_each(|_| named::deserialize(input, context).map(|value| values.push(value)))
+    }
+
+    /// Returns `true` if `input` begins with a value that is written with names, and not as its [`Schema`] says.
+    #[must_use]
+    pub fn is_named(input: &[u8]) -> bool {
+        is_marked(input)
+    }
+
+    /// Checks that a reader that knows only the compact format can read `message`. Version 0.1.0 is such a reader.
+    ///
+    /// # Errors
+    /// If a value in the message is written with names.
+    pub fn check_compact(message: &EncodeBuffer) -> Result<(), CodecError> {
+        if message.contains(&MARK) { Err(choice::no_names("a value")) } else { Ok(()) }
+    }
+}
+
+#[inline(always)]
+fn is_marked(input: &[u8]) -> bool {
+    matches!(input, [first, ..] if *first == MARK[0]) && input.starts_with(&MARK)
 }
 
 #[diagnostic::do_not_recommend]
 impl<T: Serialize + DeserializeOwned + 'static> Codec<T> for Postcard {
     #[inline]
     fn encode(value: &T, out: &mut EncodeBuffer) -> Result<(), CodecError> {
-        if top_level::encode(value, out) { Ok(()) } else { serializer::serialize(value, out) }
+        if top_level::encode(value, out) {
+            return Ok(());
+        }
+        if top_level::is_plain::<T>() {
+            return serializer::serialize(value, out);
+        }
+        let start = out.position();
+        match serializer::serialize_by(Plan::of::<T>(), value, out) {
+            Ok(true) if !is_marked(out.since(start)) => Ok(()),
+            Ok(_) => choose(value, Compact::Doubtful, out, start),
+            Err(refusal) => choose(value, Compact::Failed(CodecError::new(refusal)), out, start),
+        }
     }
 
     /// Takes one value from the front of `input`. If that fails, `input` is unchanged.
@@ -86,6 +158,9 @@ impl<T: Serialize + DeserializeOwned + 'static> Codec<T> for Postcard {
     #[inline]
     fn decode(input: &mut Bytes, context: &DecodeContext) -> Result<T, CodecError> {
         if let Some(written) = context.written() {
+            if is_marked(input) && !written.takes_no_bytes() {
+                return named::deserialize(input, context);
+            }
             return context.scope(|| schema::read(written, input, context.limits(), context.memory()));
         }
         if let Some(decoded) = top_level::decode(input, context.memory()) {
@@ -93,6 +168,9 @@ impl<T: Serialize + DeserializeOwned + 'static> Codec<T> for Postcard {
         }
         if top_level::is_plain::<T>() {
             return deserialize(input, context.limits(), context.memory());
+        }
+        if is_marked(input) && !Plan::takes_no_bytes::<T>() {
+            return named::deserialize(input, context);
         }
         context.scope(|| deserialize(input, context.limits(), context.memory()))
     }

@@ -143,6 +143,12 @@ impl<'de> Reader<'de> {
         }
     }
 
+    /// Returns the bytes left.
+    #[inline]
+    pub(in crate::codec) fn rest(&self) -> &'de [u8] {
+        self.rest
+    }
+
     /// Returns the number of bytes left.
     #[inline]
     pub(in crate::codec) fn left(&self) -> usize {

@@ -1,72 +1,181 @@
-//! Writes serde types in the postcard wire format.
+//! Writes serde types in the postcard wire format, and notes if their `Deserialize` may expect something else.
 
-use std::fmt::Display;
+use std::{fmt::Display, sync::atomic::Ordering};
 
 use serde::{Serialize, ser};
 
-use crate::codec::{CodecError, EncodeBuffer};
+use super::{
+    fault::Fault,
+    plan::{Kind, Plan, UNKNOWN, hash, kind, sign},
+};
+use crate::codec::{CodecError, EncodeBuffer, stack};
 
-/// Appends `value` to `out`.
+/// Appends a value whose two sides are known to agree.
 #[inline]
 pub(super) fn serialize<T: ?Sized + Serialize>(value: &T, out: &mut EncodeBuffer) -> Result<(), CodecError> {
-    value.serialize(Serializer { out }).map_err(|Refusal(why)| CodecError::new(why))
+    value.serialize(Serializer::<false> { out, plan: &UNKNOWN }).map(drop).map_err(CodecError::new)
+}
+
+/// Appends `value`. Returns `true` if it was written as `plan` expects.
+///
+/// It goes on to the end in any case, so that each reference and each stream in it is written exactly once.
+#[inline]
+pub(super) fn serialize_by<T: Serialize>(
+    plan: &'static Plan,
+    value: &T,
+    out: &mut EncodeBuffer,
+) -> Result<bool, Refusal> {
+    out.doubted_at = 0;
+    let kind = value.serialize(Serializer::<true> { out, plan })?;
+    Ok(kind == plan.kind && out.doubted_at == 0)
 }
 
 /// Says why a value cannot be written.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
-pub(super) struct Refusal(Box<str>);
+pub(super) struct Refusal(Box<CodecError>);
 
 impl ser::Error for Refusal {
     #[cold]
     fn custom<M: Display>(message: M) -> Self {
-        Self(format!("the value's `Serialize` has failed: {message}").into())
+        Self(CodecError::new(format_args!("the value's `Serialize` has failed: {message}")).into())
     }
 }
 
-/// Writes one value.
-pub(super) struct Serializer<'a> {
+/// Notes that the value is not written as expected.
+#[cold]
+#[inline(never)]
+fn doubt(out: &mut EncodeBuffer) {
+    if out.doubted_at == 0 {
+        out.doubted_at = stack::position();
+    }
+}
+
+/// Notes an unexpected value that has parts. Every level of a value that is deeper than its plan is one.
+#[cold]
+#[inline(never)]
+fn doubt_parts(out: &mut EncodeBuffer) -> Result<(), Refusal> {
+    doubt(out);
+    if stack::is_used_up(out.doubted_at, stack::depth_allowed()) {
+        return Err(Refusal(CodecError::new(Fault::NoStack).into()));
+    }
+    Ok(())
+}
+
+#[cold]
+#[inline(never)]
+fn doubt_variant(out: &mut EncodeBuffer, variant: &'static Plan, name: u64) -> Result<(), Refusal> {
+    variant.note_renamed(name);
+    doubt_parts(out)
+}
+
+#[cold]
+#[inline(never)]
+fn doubt_signature(out: &mut EncodeBuffer, plan: &'static Plan, signature: u64) {
+    if !plan.accepts(signature) {
+        doubt(out);
+    }
+}
+
+/// Writes one value, and returns its kind. The value around it checks that.
+pub(super) struct Serializer<'a, const CHECKS: bool> {
     out: &'a mut EncodeBuffer,
+    plan: &'static Plan,
+}
+
+type WrittenKind = Result<Kind, Refusal>;
+
+impl<'a, const CHECKS: bool> Serializer<'a, CHECKS> {
+    /// Returns the serializer for the content of an option or a list.
+    #[inline(always)]
+    fn inside(self) -> Result<Self, Refusal> {
+        let plan = match self.plan.parts.first() {
+            Some(part) if CHECKS => part,
+            None if CHECKS => doubt_parts(self.out).map(|()| &UNKNOWN)?,
+            _ => &UNKNOWN,
+        };
+        Ok(Self { out: self.out, plan })
+    }
+
+    /// Writes the number of a variant, and returns the serializer for its content.
+    ///
+    /// `Serialize` counts the variants that are skipped, and `Deserialize` does not. Then the names differ.
+    #[inline(always)]
+    fn variant(self, number: u32, name: &'static str) -> Result<Self, Refusal> {
+        let plan = self.plan.part(number as usize);
+        if CHECKS && plan.variant.load(Ordering::Relaxed) != hash(name) {
+            doubt_variant(self.out, plan, hash(name))?;
+        }
+        self.out.put_varint(number.into());
+        Ok(Self { out: self.out, plan })
+    }
+
+    /// Writes the whole content of an option or a variant.
+    #[inline(always)]
+    fn content<T: ?Sized + Serialize>(self, value: &T) -> Result<(), Refusal> {
+        let kind = value.serialize(Serializer::<CHECKS> { out: self.out, plan: self.plan })?;
+        if CHECKS && kind != self.plan.kind {
+            doubt(self.out);
+        }
+        Ok(())
+    }
+
+    #[inline(always)]
+    fn fields(self, signature: Kind, kind: Kind) -> FieldWriter<'a, CHECKS> {
+        FieldWriter { out: self.out, plan: self.plan, position: 0, signature: signature.into(), kind }
+    }
+
+    #[inline(always)]
+    fn elements(self, length: Option<usize>) -> Result<ElementWriter<'a, CHECKS>, Refusal> {
+        let values = self.plan.part(1);
+        let Self { out, plan } = self.inside()?;
+        if length.is_none() {
+            doubt(out);
+        }
+        let left = length.unwrap_or(0);
+        out.put_varint(left as u64);
+        Ok(ElementWriter { out, plans: [plan, values], kinds: [0; 2], left })
+    }
 }
 
 /// Unsigned integers are varints.
 macro_rules! unsigned {
-    ($($serialize:ident $integer:ident)*) => {$(
+    ($($serialize:ident $integer:ident $kind:ident)*) => {$(
         #[inline]
-        fn $serialize(self, value: $integer) -> Result<(), Refusal> {
+        fn $serialize(self, value: $integer) -> WrittenKind {
             self.out.put_varint(value.into());
-            Ok(())
+            Ok(kind::$kind)
         }
     )*};
 }
 
 /// Signed integers are varints in zigzag order: 0, -1, 1, -2, ...
 macro_rules! signed {
-    ($($serialize:ident $integer:ident $unsigned:ident)*) => {$(
+    ($($serialize:ident $integer:ident $unsigned:ident $kind:ident)*) => {$(
         #[inline]
-        fn $serialize(self, value: $integer) -> Result<(), Refusal> {
-            self.$unsigned(((value << 1) ^ (value >> ($integer::BITS - 1))).cast_unsigned())
+        fn $serialize(self, value: $integer) -> WrittenKind {
+            self.$unsigned(((value << 1) ^ (value >> ($integer::BITS - 1))).cast_unsigned()).map(|_| kind::$kind)
         }
     )*};
 }
 
-impl ser::Serializer for Serializer<'_> {
-    type Ok = ();
+impl<'a, const CHECKS: bool> ser::Serializer for Serializer<'a, CHECKS> {
+    type Ok = Kind;
     type Error = Refusal;
-    type SerializeSeq = Self;
-    type SerializeTuple = Self;
-    type SerializeTupleStruct = Self;
-    type SerializeTupleVariant = Self;
-    type SerializeMap = Self;
-    type SerializeStruct = Self;
-    type SerializeStructVariant = Self;
+    type SerializeSeq = ElementWriter<'a, CHECKS>;
+    type SerializeMap = ElementWriter<'a, CHECKS>;
+    type SerializeTuple = FieldWriter<'a, CHECKS>;
+    type SerializeTupleStruct = FieldWriter<'a, CHECKS>;
+    type SerializeTupleVariant = FieldWriter<'a, CHECKS>;
+    type SerializeStruct = FieldWriter<'a, CHECKS>;
+    type SerializeStructVariant = FieldWriter<'a, CHECKS>;
 
-    unsigned!(serialize_u16 u16 serialize_u32 u32 serialize_u64 u64);
+    unsigned!(serialize_u16 u16 U16 serialize_u32 u32 U32 serialize_u64 u64 U64);
     signed!(
-        serialize_i16 i16 serialize_u16
-        serialize_i32 i32 serialize_u32
-        serialize_i64 i64 serialize_u64
-        serialize_i128 i128 serialize_u128
+        serialize_i16 i16 serialize_u16 I16
+        serialize_i32 i32 serialize_u32 I32
+        serialize_i64 i64 serialize_u64 I64
+        serialize_i128 i128 serialize_u128 I128
     );
 
     #[inline]
@@ -75,25 +184,27 @@ impl ser::Serializer for Serializer<'_> {
     }
 
     #[inline]
-    fn serialize_bool(self, value: bool) -> Result<(), Refusal> {
-        self.serialize_u8(value.into())
+    fn serialize_bool(self, value: bool) -> WrittenKind {
+        self.out.put_u8(value.into());
+        Ok(kind::BOOL)
     }
 
     #[inline]
-    fn serialize_u8(self, value: u8) -> Result<(), Refusal> {
+    fn serialize_u8(self, value: u8) -> WrittenKind {
         self.out.put_u8(value);
-        Ok(())
+        Ok(kind::U8)
     }
 
     #[inline]
-    fn serialize_i8(self, value: i8) -> Result<(), Refusal> {
-        self.serialize_u8(value.cast_unsigned())
+    fn serialize_i8(self, value: i8) -> WrittenKind {
+        self.out.put_u8(value.cast_unsigned());
+        Ok(kind::I8)
     }
 
-    fn serialize_u128(self, mut value: u128) -> Result<(), Refusal> {
+    fn serialize_u128(self, mut value: u128) -> WrittenKind {
         loop {
             match u64::try_from(value) {
-                Ok(value) => return self.serialize_u64(value),
+                Ok(value) => return self.serialize_u64(value).map(|_| kind::U128),
                 Err(_) => self.out.put_u8(value as u8 | 0x80),
             }
             value >>= 7;
@@ -101,154 +212,223 @@ impl ser::Serializer for Serializer<'_> {
     }
 
     #[inline]
-    fn serialize_f32(self, value: f32) -> Result<(), Refusal> {
+    fn serialize_f32(self, value: f32) -> WrittenKind {
         self.out.put_slice(&value.to_le_bytes());
-        Ok(())
+        Ok(kind::F32)
     }
 
     #[inline]
-    fn serialize_f64(self, value: f64) -> Result<(), Refusal> {
+    fn serialize_f64(self, value: f64) -> WrittenKind {
         self.out.put_slice(&value.to_le_bytes());
-        Ok(())
+        Ok(kind::F64)
     }
 
     #[inline]
-    fn serialize_char(self, value: char) -> Result<(), Refusal> {
-        self.serialize_str(value.encode_utf8(&mut [0; 4]))
+    fn serialize_char(self, value: char) -> WrittenKind {
+        self.out.put_string(value.encode_utf8(&mut [0; 4]).as_bytes());
+        Ok(kind::CHAR)
     }
 
     #[inline]
-    fn serialize_str(self, value: &str) -> Result<(), Refusal> {
-        self.serialize_bytes(value.as_bytes())
+    fn serialize_str(self, value: &str) -> WrittenKind {
+        self.out.put_string(value.as_bytes());
+        Ok(kind::TEXT)
     }
 
     #[inline]
-    fn serialize_bytes(self, value: &[u8]) -> Result<(), Refusal> {
-        self.out.put_varint(value.len() as u64);
-        self.out.put_slice(value);
-        Ok(())
+    fn serialize_bytes(self, value: &[u8]) -> WrittenKind {
+        self.out.put_string(value);
+        Ok(kind::BYTES)
     }
 
     #[inline]
-    fn serialize_none(self) -> Result<(), Refusal> {
-        self.serialize_u8(0)
+    fn serialize_none(self) -> WrittenKind {
+        self.out.put_u8(0);
+        Ok(kind::OPTION)
     }
 
     #[inline]
-    fn serialize_some<T: ?Sized + Serialize>(self, value: &T) -> Result<(), Refusal> {
+    fn serialize_some<T: ?Sized + Serialize>(self, value: &T) -> WrittenKind {
         self.out.put_u8(1);
+        self.inside()?.content(value).map(|()| kind::OPTION)
+    }
+
+    #[inline]
+    fn serialize_unit(self) -> WrittenKind {
+        Ok(kind::UNIT)
+    }
+
+    #[inline]
+    fn serialize_unit_struct(self, _name: &'static str) -> WrittenKind {
+        Ok(kind::UNIT)
+    }
+
+    #[inline(always)]
+    fn serialize_unit_variant(self, _name: &'static str, number: u32, variant: &'static str) -> WrittenKind {
+        self.variant(number, variant)?.content(&()).map(|()| kind::ENUM)
+    }
+
+    #[inline]
+    fn serialize_newtype_struct<T: ?Sized + Serialize>(self, _name: &'static str, value: &T) -> WrittenKind {
         value.serialize(self)
     }
 
-    #[inline]
-    fn serialize_unit(self) -> Result<(), Refusal> {
-        Ok(())
-    }
-
-    #[inline]
-    fn serialize_unit_struct(self, _name: &'static str) -> Result<(), Refusal> {
-        Ok(())
-    }
-
-    #[inline]
-    fn serialize_unit_variant(self, _name: &'static str, number: u32, _: &'static str) -> Result<(), Refusal> {
-        self.serialize_u32(number)
-    }
-
-    #[inline]
-    fn serialize_newtype_struct<T: ?Sized + Serialize>(self, _name: &'static str, value: &T) -> Result<(), Refusal> {
-        value.serialize(self)
-    }
-
-    #[inline]
+    #[inline(always)]
     fn serialize_newtype_variant<T: ?Sized + Serialize>(
         self,
         _name: &'static str,
         number: u32,
-        _variant: &'static str,
+        variant: &'static str,
         value: &T,
-    ) -> Result<(), Refusal> {
-        self.out.put_varint(number.into());
-        value.serialize(self)
+    ) -> WrittenKind {
+        self.variant(number, variant)?.content(value).map(|()| kind::ENUM)
     }
 
     #[inline]
-    fn serialize_seq(self, length: Option<usize>) -> Result<Self, Refusal> {
-        let unknown = || Refusal("the value has a list, map or flattened struct of unknown length".into());
-        self.out.put_varint(length.ok_or_else(unknown)? as u64);
-        Ok(self)
+    fn serialize_seq(self, length: Option<usize>) -> Result<Self::SerializeSeq, Refusal> {
+        self.elements(length)
     }
 
     #[inline]
-    fn serialize_map(self, length: Option<usize>) -> Result<Self, Refusal> {
-        self.serialize_seq(length)
+    fn serialize_map(self, length: Option<usize>) -> Result<Self::SerializeMap, Refusal> {
+        self.elements(length)
     }
 
     #[inline]
-    fn serialize_tuple(self, _length: usize) -> Result<Self, Refusal> {
-        Ok(self)
+    fn serialize_tuple(self, _length: usize) -> Result<Self::SerializeTuple, Refusal> {
+        Ok(self.fields(kind::TUPLE, kind::TUPLE))
     }
 
     #[inline]
-    fn serialize_tuple_struct(self, _name: &'static str, _length: usize) -> Result<Self, Refusal> {
-        Ok(self)
+    fn serialize_tuple_struct(self, _name: &'static str, _length: usize) -> Result<Self::SerializeTuple, Refusal> {
+        Ok(self.fields(kind::TUPLE, kind::TUPLE))
     }
 
     #[inline]
-    fn serialize_struct(self, _name: &'static str, _length: usize) -> Result<Self, Refusal> {
-        Ok(self)
+    fn serialize_struct(self, _name: &'static str, _length: usize) -> Result<Self::SerializeStruct, Refusal> {
+        Ok(self.fields(kind::STRUCT, kind::STRUCT))
     }
 
-    #[inline]
+    #[inline(always)]
     fn serialize_tuple_variant(
         self,
         _name: &'static str,
         number: u32,
-        _variant: &'static str,
+        variant: &'static str,
         _length: usize,
-    ) -> Result<Self, Refusal> {
-        self.out.put_varint(number.into());
-        Ok(self)
+    ) -> Result<Self::SerializeTuple, Refusal> {
+        Ok(self.variant(number, variant)?.fields(kind::TUPLE, kind::ENUM))
     }
 
-    #[inline]
+    #[inline(always)]
     fn serialize_struct_variant(
         self,
-        name: &'static str,
+        _name: &'static str,
         number: u32,
         variant: &'static str,
-        length: usize,
-    ) -> Result<Self, Refusal> {
-        self.serialize_tuple_variant(name, number, variant, length)
+        _length: usize,
+    ) -> Result<Self::SerializeStruct, Refusal> {
+        Ok(self.variant(number, variant)?.fields(kind::STRUCT, kind::ENUM))
     }
 }
 
-/// The parts of a value follow one another. Fields have no names.
-macro_rules! parts {
-    ($($kind:ident { $($serialize:ident($($name:ident)?))* })*) => {$(
-        impl ser::$kind for Serializer<'_> {
-            type Ok = ();
+/// The fields of a struct or a tuple. They follow one another, without names.
+pub(super) struct FieldWriter<'a, const CHECKS: bool> {
+    out: &'a mut EncodeBuffer,
+    plan: &'static Plan,
+    position: usize,
+    signature: u64,
+    kind: Kind,
+}
+
+macro_rules! fields {
+    ($($kind:ident $serialize:ident($($name:ident)?))*) => {$(
+        impl<const CHECKS: bool> ser::$kind for FieldWriter<'_, CHECKS> {
+            type Ok = Kind;
             type Error = Refusal;
 
-            $(#[inline]
+            #[cfg_attr(not(debug_assertions), inline(always))]
             fn $serialize<T: ?Sized + Serialize>(&mut self, $($name: &'static str,)? part: &T) -> Result<(), Refusal> {
-                part.serialize(Serializer { out: self.out })
-            })*
+                let kind = part.serialize(Serializer::<CHECKS> { out: self.out, plan: self.plan.part(self.position) })?;
+                self.position = self.position.wrapping_add(1);
+                self.signature = sign(self.signature, 0 $(| hash($name))?, kind);
+                Ok(())
+            }
 
             #[inline]
-            fn end(self) -> Result<(), Refusal> {
-                Ok(())
+            fn end(self) -> WrittenKind {
+                if CHECKS && self.signature != self.plan.signature.load(Ordering::Relaxed) {
+                    doubt_signature(self.out, self.plan, self.signature);
+                }
+                Ok(self.kind)
             }
         }
     )*};
 }
 
-parts! {
-    SerializeSeq { serialize_element() }
-    SerializeMap { serialize_key() serialize_value() }
-    SerializeTuple { serialize_element() }
-    SerializeTupleStruct { serialize_field() }
-    SerializeTupleVariant { serialize_field() }
-    SerializeStruct { serialize_field(_name) }
-    SerializeStructVariant { serialize_field(_name) }
+fields! {
+    SerializeTuple serialize_element()
+    SerializeTupleStruct serialize_field()
+    SerializeTupleVariant serialize_field()
+    SerializeStruct serialize_field(name)
+    SerializeStructVariant serialize_field(name)
+}
+
+/// The elements of a list, or the keys and values of a map.
+pub(super) struct ElementWriter<'a, const CHECKS: bool> {
+    out: &'a mut EncodeBuffer,
+    plans: [&'static Plan; 2],
+    /// All kinds that were written.
+    kinds: [Kind; 2],
+    /// How many more were announced.
+    left: usize,
+}
+
+impl<const CHECKS: bool> ElementWriter<'_, CHECKS> {
+    #[inline(always)]
+    fn finish(self, kind: Kind) -> WrittenKind {
+        let ([keys, values], [key, value]) = (self.kinds, self.plans);
+        if CHECKS && (self.left != 0 || keys & !key.kind != 0 || values & !value.kind != 0) {
+            doubt(self.out);
+        }
+        Ok(kind)
+    }
+}
+
+impl<const CHECKS: bool> ser::SerializeSeq for ElementWriter<'_, CHECKS> {
+    type Ok = Kind;
+    type Error = Refusal;
+
+    #[inline]
+    fn serialize_element<T: ?Sized + Serialize>(&mut self, element: &T) -> Result<(), Refusal> {
+        self.kinds[0] |= element.serialize(Serializer::<CHECKS> { out: self.out, plan: self.plans[0] })?;
+        self.left = self.left.wrapping_sub(1);
+        Ok(())
+    }
+
+    #[inline]
+    fn end(self) -> WrittenKind {
+        self.finish(kind::LIST)
+    }
+}
+
+impl<const CHECKS: bool> ser::SerializeMap for ElementWriter<'_, CHECKS> {
+    type Ok = Kind;
+    type Error = Refusal;
+
+    #[inline]
+    fn serialize_key<T: ?Sized + Serialize>(&mut self, key: &T) -> Result<(), Refusal> {
+        ser::SerializeSeq::serialize_element(self, key)
+    }
+
+    #[inline]
+    fn serialize_value<T: ?Sized + Serialize>(&mut self, value: &T) -> Result<(), Refusal> {
+        self.kinds[1] |= value.serialize(Serializer::<CHECKS> { out: self.out, plan: self.plans[1] })?;
+        Ok(())
+    }
+
+    #[inline]
+    fn end(self) -> WrittenKind {
+        self.finish(kind::MAP)
+    }
 }

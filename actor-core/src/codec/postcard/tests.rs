@@ -24,7 +24,12 @@ fn decode_front<T: DeserializeOwned + 'static>(input: &mut Bytes, limits: &Decod
 }
 
 fn decode<T: DeserializeOwned + 'static>(input: impl Into<Bytes>) -> Result<T, CodecError> {
-    decode_front(&mut input.into(), &DecodeLimits::default())
+    decode_front(&mut input.into(), &tight())
+}
+
+/// Returns limits that short messages reach.
+fn tight() -> DecodeLimits {
+    DecodeLimits { depth_max: 128, heap_base_bytes: 64 * 1024, heap_per_message_byte: 32 }
 }
 
 /// Returns the error message for `input`, which must be refused.

@@ -4,7 +4,7 @@
 
 use std::{collections::HashSet, fmt};
 
-use super::shape::{Finding, HasDefault, Member, Schema, Shape};
+use super::shape::{Finding, HasDefault, Member, Quirk, Schema, Shape};
 
 /// A peer chooses the writer's schema, so the time that the comparison takes has a limit: pairs of types and names.
 const WORK_MAX: usize = 1_000_000;
@@ -42,10 +42,17 @@ impl fmt::Display for Mismatch {
 /// Compares the types of a value. `path` names the value in an error. `reader` has to tell which fields have defaults.
 ///
 /// Returns the writer's schema with what the reader needs to know of it, or `None` if both write the same bytes.
-pub(super) fn compare(writer: &Schema, reader: &Schema, path: &str) -> Result<Option<Schema>, Mismatch> {
+///
+/// If both nodes `have_names`, parts that are always written with them need no comparison.
+pub(super) fn compare(
+    writer: &Schema,
+    reader: &Schema,
+    path: &str,
+    have_names: bool,
+) -> Result<Option<Schema>, Mismatch> {
     let parts = vec![Part::default(); writer.nodes.len()];
     let mut comparison =
-        Comparison { writer, reader, compared: HashSet::new(), parts, hidden: None, work: 0, depth: 0 };
+        Comparison { writer, reader, have_names, compared: HashSet::new(), parts, hidden: None, work: 0, depth: 0 };
     comparison.compare(0, 0, path)?;
     comparison.spread_changes(path)?;
     if !comparison.parts.iter().any(|part| part.has_changed) {
@@ -55,12 +62,13 @@ pub(super) fn compare(writer: &Schema, reader: &Schema, path: &str) -> Result<Op
         return Err(Mismatch::new(&path, "its structure is unknown, so the rest of the value must be the same"));
     }
     let findings = comparison.parts.iter().map(Part::finding).collect();
-    Ok(Some(Schema { nodes: writer.nodes.clone(), findings }))
+    Ok(Some(Schema { findings, ..Schema::of(writer.nodes.clone()) }))
 }
 
 struct Comparison<'a> {
     writer: &'a Schema,
     reader: &'a Schema,
+    have_names: bool,
     compared: HashSet<(u32, u32)>,
     /// What was found out about each node of the writer.
     parts: Vec<Part>,
@@ -136,7 +144,9 @@ impl Comparison<'_> {
 
     fn compare_shapes(&mut self, at_writer: u32, at_reader: u32, path: &str) -> Result<(), Mismatch> {
         let (writer, reader) = (self.writer.shape(at_writer), self.reader.shape(at_reader));
+        let is_named = self.writer.has(at_writer, Quirk::AsksAlways) || self.reader.has(at_reader, Quirk::AsksAlways);
         match (writer, reader) {
+            (Shape::Opaque(theirs), Shape::Opaque(ours)) if theirs == ours && is_named && self.have_names => Ok(()),
             (Shape::Opaque(theirs), Shape::Opaque(ours)) if theirs == ours => {
                 self.hidden.get_or_insert_with(|| path.into());
                 Ok(())

@@ -9,7 +9,10 @@ use serde::{
 };
 
 use super::Schema;
-use crate::codec::postcard::{DecodeLimits, deserialize};
+use crate::codec::{
+    DecodeContext,
+    postcard::{DecodeLimits, deserialize},
+};
 
 /// The name by which the deserializer of `source.rs` knows this type.
 pub(super) const FOLLOWS: &str = "actor_core::Follows";
@@ -20,6 +23,7 @@ pub(super) const FOLLOWS: &str = "actor_core::Follows";
 pub struct Follows<T> {
     written: Option<Arc<Schema>>,
     is_made_up: bool,
+    is_named: bool,
     ty: PhantomData<fn() -> T>,
 }
 
@@ -27,7 +31,7 @@ impl<T> Follows<T> {
     /// Creates the part of a message that is about to be sent.
     #[must_use]
     pub fn new() -> Self {
-        Self { written: None, is_made_up: false, ty: PhantomData }
+        Self { written: None, is_made_up: false, is_named: false, ty: PhantomData }
     }
 
     /// Returns the structure in which the values are written, for
@@ -41,6 +45,13 @@ impl<T> Follows<T> {
     #[must_use]
     pub fn is_made_up(&self) -> bool {
         self.is_made_up
+    }
+
+    /// Returns `true` if the value around this one was written with names. Then the values that follow are, too.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_named(&self) -> bool {
+        self.is_named
     }
 }
 
@@ -73,16 +84,16 @@ impl<'de, T: DeserializeOwned> Deserialize<'de> for Follows<T> {
                 f.write_str("nothing")
             }
 
-            /// In a message, if both nodes have the same types.
+            /// In a message, if both nodes have the same types, or if it has names.
             fn visit_unit<E: Error>(self) -> Result<Follows<T>, E> {
-                Ok(Follows::new())
+                Ok(Follows { is_named: DecodeContext::is_in_named_value(), ..Follows::new() })
             }
 
             /// In a message of another version.
             fn visit_bytes<E: Error>(self, schema: &[u8]) -> Result<Follows<T>, E> {
                 let mut schema = Bytes::copy_from_slice(schema);
                 let (nodes, findings) = deserialize(&mut schema, &DecodeLimits::default(), None).map_err(E::custom)?;
-                Ok(Follows { written: Some(Schema { nodes, findings }.into()), ..Follows::new() })
+                Ok(Follows { written: Some(Schema { findings, ..Schema::of(nodes) }.into()), ..Follows::new() })
             }
 
             /// Without a message, to find out the structure of `T`.

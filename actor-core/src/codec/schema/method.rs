@@ -134,6 +134,15 @@ pub struct Results {
     pub error: Option<Arc<Schema>>,
 }
 
+impl Results {
+    /// Returns the structures by which only results with names can be read.
+    #[must_use]
+    pub fn unknown() -> Self {
+        let unknown = Some(Arc::new(Schema::opaque::<()>()));
+        Self { value: unknown.clone(), error: unknown }
+    }
+}
+
 impl MethodSchema {
     fn of<Q, M: Described<Q>>(with_defaults: bool) -> Self {
         Self::new(M::INFO, M::Args::schemas(with_defaults), M::Reply::schemas(with_defaults))
@@ -193,7 +202,15 @@ impl MethodSchema {
     /// # Errors
     /// If this program cannot read the caller's arguments, or the caller cannot read the results.
     pub fn accept(&self, caller: &Self) -> Result<Vec<Option<Arc<Schema>>>, Mismatch> {
-        caller.results_of(self).map_err(Mismatch::in_result)?;
+        self.accept_with(caller, false)
+    }
+
+    /// Like [`accept`](Self::accept), for a caller that may read values with names. Version 0.1.0 does not.
+    ///
+    /// # Errors
+    /// If this program cannot read the caller's arguments, or the caller cannot read the results.
+    pub fn accept_with(&self, caller: &Self, reads_names: bool) -> Result<Vec<Option<Arc<Schema>>>, Mismatch> {
+        caller.results(self, reads_names).map_err(Mismatch::in_result)?;
         let parameters = self.parameters.iter().enumerate();
         parameters.map(|(index, (name, ours))| self.parameter(index, name, ours, caller)).collect()
     }
@@ -211,7 +228,7 @@ impl MethodSchema {
                 Shape::Option(_) => Ok(Some(Arc::new(Schema::of(Vec::new())))),
                 // As if the peer sent it without its fields, which then need defaults.
                 Shape::Struct(of_type, _) => {
-                    written(&Schema::of(vec![Shape::Struct(of_type.clone(), Vec::new())]), ours, name)
+                    written(&Schema::of(vec![Shape::Struct(of_type.clone(), Vec::new())]), ours, name, true)
                 }
                 _ => {
                     let why = "the peer does not send this parameter, and it is neither an `Option` nor a struct";
@@ -223,7 +240,7 @@ impl MethodSchema {
         if **their_name != *name && (has(caller, name) || has(self, their_name)) {
             return Err(Mismatch::new(name, format!("the peer sends `{their_name}` in its place")));
         }
-        written(theirs, ours, name)
+        written(theirs, ours, name, true)
     }
 
     /// Returns the structures in which another version of the method writes its results.
@@ -231,15 +248,19 @@ impl MethodSchema {
     /// # Errors
     /// If this program cannot read them.
     pub fn results_of(&self, callee: &Self) -> Result<Results, Mismatch> {
+        self.results(callee, true)
+    }
+
+    fn results(&self, callee: &Self, have_names: bool) -> Result<Results, Mismatch> {
         Ok(Results {
-            value: written(&callee.value, &self.value, "the result")?,
-            error: written(&callee.error, &self.error, "the error")?,
+            value: written(&callee.value, &self.value, "the result", have_names)?,
+            error: written(&callee.error, &self.error, "the error", have_names)?,
         })
     }
 }
 
-fn written(theirs: &Schema, ours: &Schema, path: &str) -> Result<Option<Arc<Schema>>, Mismatch> {
-    Ok(compare(theirs, ours, path)?.map(Arc::new))
+fn written(theirs: &Schema, ours: &Schema, path: &str, have_names: bool) -> Result<Option<Arc<Schema>>, Mismatch> {
+    Ok(compare(theirs, ours, path, have_names)?.map(Arc::new))
 }
 
 /// A method or a constructor.

@@ -24,4 +24,4 @@ pub use self::{
     method::{MethodSchema, MethodTypes, Results},
     shape::{Member, Schema, Shape},
 };
-pub(super) use self::{read::read, trace::trace};
+pub(super) use self::{read::read, shape::Quirk, trace::trace};

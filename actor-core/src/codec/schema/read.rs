@@ -80,7 +80,7 @@ impl<'a> Reading<'a, '_> {
     fn skip(&mut self, at: u32) -> Result<(), Fault> {
         // A schema can promise any number of values that take no bytes.
         self.input.budget.charge(1)?;
-        let outer = self.input.budget.enter(0)?;
+        let (outer, before) = (self.input.budget.enter(0)?, self.input.reader.left());
         match self.schema.shape(at) {
             Shape::Unit | Shape::Follows(_) => {}
             Shape::Bool | Shape::U8 | Shape::I8 => drop(self.input.reader.byte()?),
@@ -110,7 +110,7 @@ impl<'a> Reading<'a, '_> {
             Shape::Opaque(_) => return Err(Fault::NotSelfDescribing),
         }
         self.input.budget.leave(outer);
-        Ok(())
+        if self.input.reader.left() == before { self.input.budget.count_empty() } else { Ok(()) }
     }
 }
 
@@ -255,7 +255,7 @@ impl<'de> Source<'de> for Reading<'_, 'de> {
         match self.value(at)?.1 {
             // A schema consists of names and numbers, so encoding it cannot fail.
             Shape::Follows(part) => {
-                let Schema { nodes, findings } = self.schema.part(*part);
+                let Schema { nodes, findings, .. } = self.schema.part(*part);
                 Ok(Following::Written(postcard::to_allocvec(&(nodes, findings)).unwrap_or_default()))
             }
             _ => Err(unexpected("the peer sends no stream here")),

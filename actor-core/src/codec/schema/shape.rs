@@ -1,5 +1,7 @@
 //! The structure of one type on the wire: a list of nodes that refer to each other by index.
 
+use std::{collections::HashSet, fmt};
+
 use serde::{Deserialize, Serialize};
 
 /// The largest number of nodes that a peer's schema may have. Comparing and reading take time for each.
@@ -8,13 +10,42 @@ const NODES_MAX: usize = 4096;
 /// The structure of a type, as a [`Codec`](crate::Codec) writes it.
 ///
 /// A node compares its schemas with those of another node that has another version of the program.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 pub struct Schema {
     /// The first one is the whole value.
     pub(super) nodes: Vec<Shape>,
     /// What is known of each node, if this schema was compared with a reader's.
     #[serde(skip)]
     pub(super) findings: Vec<Finding>,
+    /// Known only in the process that has the type.
+    #[serde(skip)]
+    pub(super) quirks: Vec<(u32, Quirk)>,
+}
+
+/// What the shape of a node does not say about its `Deserialize`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Quirk {
+    /// It always asks what comes next, so all its values are written with names.
+    AsksAlways,
+    /// It asks for some values only, like the content of an adjacently tagged enum.
+    AsksSometimes,
+    /// It is a struct whose visitor is not derived.
+    ByHand,
+}
+
+impl PartialEq for Schema {
+    fn eq(&self, other: &Self) -> bool {
+        self.nodes == other.nodes && self.findings == other.findings
+    }
+}
+
+impl Eq for Schema {}
+
+/// Nodes compare a hash of this text for the messages of processes, so it must not change.
+impl fmt::Debug for Schema {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Schema").field("nodes", &self.nodes).field("findings", &self.findings).finish()
+    }
 }
 
 /// What a reader needs to know of a part that another version has written.
@@ -92,13 +123,17 @@ impl Schema {
     }
 
     pub(super) fn of(nodes: Vec<Shape>) -> Self {
-        Self { nodes, findings: Vec::new() }
+        Self { nodes, findings: Vec::new(), quirks: Vec::new() }
     }
 
     /// Returns one node. The whole value is at 0.
     #[must_use]
     pub fn shape(&self, node: u32) -> &Shape {
         self.nodes.get(node as usize).unwrap_or(&Shape::Unit)
+    }
+
+    pub(crate) fn has(&self, node: u32, quirk: Quirk) -> bool {
+        self.quirks.contains(&(node, quirk))
     }
 
     pub(super) fn finding(&self, node: u32) -> Finding {
@@ -142,7 +177,31 @@ impl Schema {
                 *part
             };
         }
-        Self { nodes, findings }
+        Self { findings, ..Self::of(nodes) }
+    }
+
+    /// Returns `true` if all values are written as nothing.
+    pub(crate) fn takes_no_bytes(&self) -> bool {
+        let (mut seen, mut open) = (HashSet::new(), vec![0]);
+        while let Some(node) = open.pop() {
+            match self.shape(node) {
+                Shape::Unit | Shape::Follows(_) => {}
+                group @ (Shape::Newtype(..) | Shape::Tuple(_) | Shape::Struct(..)) => {
+                    open.extend(group.parts().filter(|part| seen.insert(*part)));
+                }
+                _ => return false,
+            }
+        }
+        true
+    }
+
+    /// Returns which of the `known` names is an alias of the field `name`, in the struct that is most like them.
+    pub(crate) fn alias_among(&self, name: &str, known: &[&'static str]) -> Option<&'static str> {
+        let structs = self.nodes.iter().filter(|shape| matches!(shape, Shape::Struct(..))).map(Shape::members);
+        let candidates = structs.filter_map(|fields| Some((fields, fields.iter().find(|field| field.has_name(name))?)));
+        let known_as = |field: &Member| known.iter().copied().find(|known| field.has_name(known));
+        let likeness = |fields: &[Member]| fields.iter().filter_map(known_as).count();
+        known_as(candidates.max_by_key(|(fields, _)| likeness(fields))?.1)
     }
 
     /// Checks a schema that a peer has sent.

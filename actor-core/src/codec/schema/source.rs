@@ -38,6 +38,8 @@ pub(super) trait Source<'de> {
     fn element(&mut self, at: u32, position: usize) -> Result<u32, Fault>;
     /// Begins a struct, or the fields of a variant, which have no type. The fields are at the place that this returns.
     fn fields(&mut self, at: u32, ty: Option<&'static str>, of: Names) -> Result<u32, Fault>;
+    /// Notes the type of the visitor of the fields at this place.
+    fn visitor(&mut self, _at: u32, _ty: &'static str) {}
     /// Returns the name of the next field of a struct.
     fn field(&mut self, at: u32, of: Names, next: &mut NextField) -> Result<Option<&str>, Fault>;
     /// Returns the variant of an enum, and the place of its content.
@@ -46,6 +48,10 @@ pub(super) trait Source<'de> {
     fn follows(&mut self, at: u32) -> Result<Following, Fault>;
     /// Notes that a type cannot be read this way.
     fn refuse(&mut self, at: u32) -> Fault;
+    /// Notes that a type asks what comes next, which only a value with names says.
+    fn needs_names(&mut self, at: u32) -> Fault {
+        self.refuse(at)
+    }
 }
 
 /// The name of a struct or an enum, and those of its fields or variants.
@@ -108,6 +114,7 @@ impl<'de> Place<'_, 'de> {
 
     fn fields<V: Visitor<'de>>(self, ty: Option<&'static str>, of: Names, visitor: V) -> Result<V::Value, Fault> {
         let at = self.source.fields(self.at, ty, of)?;
+        self.source.visitor(at, type_name::<V>());
         let mut fields = Fields { source: self.source, at, of, next: NextField::default(), is_over: false };
         let value = visitor.visit_map(&mut fields)?;
         if fields.is_over || fields.source.field(at, of, &mut fields.next)?.is_none() {
@@ -129,7 +136,7 @@ macro_rules! numbers {
 macro_rules! refused {
     ($($deserialize:ident)*) => { $(
         fn $deserialize<V: Visitor<'de>>(self, _: V) -> Result<V::Value, Fault> {
-            Err(self.source.refuse(self.at))
+            Err(self.source.needs_names(self.at))
         }
     )* };
 }

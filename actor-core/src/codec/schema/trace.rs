@@ -8,7 +8,7 @@ use std::{any::type_name, collections::HashMap};
 use serde::de::DeserializeOwned;
 
 use super::{
-    shape::{HasDefault, Member, Schema, Shape},
+    shape::{HasDefault, Member, Quirk, Schema, Shape},
     source::{Following, Names, NextField, Source, Variant, read},
 };
 use crate::{
@@ -84,6 +84,9 @@ struct Node {
     /// `true` if a part had not been seen when this run began.
     is_incomplete: bool,
     was_read: bool,
+    /// `true` if the type asks what comes next.
+    needs_names: bool,
+    is_by_hand: bool,
 }
 
 struct Step {
@@ -293,7 +296,14 @@ impl Tracer {
 
     /// Copies the node and its parts to the schema. Returns its position there.
     fn copy(&self, node: u32, known: &mut HashMap<u32, u32>, schema: &mut Schema) -> u32 {
-        let node = self.named(node);
+        let position = self.copy_named(self.named(node), known, schema);
+        if self.nodes[node as usize].needs_names {
+            schema.quirks.push((position, Quirk::AsksSometimes));
+        }
+        position
+    }
+
+    fn copy_named(&self, node: u32, known: &mut HashMap<u32, u32>, schema: &mut Schema) -> u32 {
         if let Some(copy) = known.get(&node) {
             return *copy;
         }
@@ -312,7 +322,23 @@ impl Tracer {
             }
             schema.nodes[position] = shape;
         }
+        if matches!(schema.nodes[position], Shape::Opaque(_)) && self.needs_names(node, DEPTH_MAX) {
+            schema.quirks.push((position as u32, Quirk::AsksAlways));
+        }
+        if self.nodes[node as usize].is_by_hand {
+            schema.quirks.push((position as u32, Quirk::ByHand));
+        }
         position as u32
+    }
+
+    /// Returns `true` if the type always asks what comes next, or if it is a map or a tuple with a part that does.
+    fn needs_names(&self, node: u32, depth_left: usize) -> bool {
+        let node = &self.nodes[self.named(node) as usize];
+        let has_such_part = |shape: &Shape| shape.parts().any(|part| self.needs_names(part, depth_left - 1));
+        match &node.shape {
+            Some(shape @ (Shape::Map(..) | Shape::Tuple(_))) if depth_left > 0 => has_such_part(shape),
+            _ => node.needs_names && !node.was_read,
+        }
     }
 }
 
@@ -445,6 +471,10 @@ impl<'de> Source<'de> for Tracer {
         Ok(node)
     }
 
+    fn visitor(&mut self, at: u32, ty: &'static str) {
+        self.at(at).is_by_hand = !ty.contains("::__Visitor") && !ty.contains("::de::impls::");
+    }
+
     fn field(&mut self, at: u32, _: Names, next: &mut NextField) -> Result<Option<&str>, Fault> {
         let node = &self.nodes[at as usize];
         let fields = node.shape.as_ref().map_or(&[][..], Shape::members);
@@ -490,6 +520,11 @@ impl<'de> Source<'de> for Tracer {
             Shape::Follows(value) => Ok(Following::Value(value)),
             _ => Err(self.refuse(at)),
         }
+    }
+
+    fn needs_names(&mut self, at: u32) -> Fault {
+        self.at(at).needs_names = true;
+        self.refuse(at)
     }
 
     fn refuse(&mut self, at: u32) -> Fault {

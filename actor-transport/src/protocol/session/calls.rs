@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use actor_core::{EncodeBuffer, RemoteCall, SystemError};
+use actor_core::{CodecError, EncodeBuffer, Postcard, RemoteCall, SystemError};
 use bytes::Bytes;
 
 use super::Session;
@@ -15,6 +15,7 @@ use crate::protocol::{
     event::{CallKey, CastKey, OutgoingCall, Recipient, ReplyBody},
     flights::FlightStage,
     frame::{CHAIN_LENGTH_MAX, Frame, METHOD_NAME_LENGTH_MAX, Request, SIGNATURE_LENGTH_MAX},
+    hello::feature,
     lanes::LaneKey,
     methods::{MethodKey, RemoteMethod},
     request::{CallState, Pending},
@@ -28,8 +29,8 @@ impl Session {
     ///
     /// # Errors
     /// If this fails, nothing was sent. The errors are `MessageTooLarge`, `Overloaded` if too much is waiting already,
-    /// `Unencodable` if the method's name, its signature or the call chain is longer than the protocol allows, and the
-    /// error with which the session was closed.
+    /// `Unencodable` if the method's name, its signature or the call chain is longer than the protocol allows or
+    /// if the peer cannot read the arguments, and the error with which the session was closed.
     pub fn call(
         &mut self,
         now: Instant,
@@ -55,7 +56,7 @@ impl Session {
         call: &OutgoingCall<'_>,
         body: &mut EncodeBuffer,
     ) -> Result<CallKey, SystemError> {
-        self.admit(call, body.len())?;
+        self.admit(call, body)?;
         // Only the rare cases need the time.
         let now = move || call.deadline.checked_sub(remaining).unwrap_or(call.deadline);
         let mut deadline = call.deadline;
@@ -85,7 +86,7 @@ impl Session {
     /// See [`call`](Self::call).
     #[inline]
     pub fn cast(&mut self, now: Instant, call: &OutgoingCall<'_>, body: EncodeBuffer) -> Result<CastKey, SystemError> {
-        self.admit(call, body.len())?;
+        self.admit(call, &body)?;
         let deadline = (call.timeout < RemoteCall::UNLIMITED).then(|| call.deadline.min(self.latest_deadline(now)));
         if let Some(payload) = self.small(call.instance, &body)
             && self.casts_out.has(1)
@@ -167,13 +168,44 @@ impl Session {
         self.all_taken = self.answered == 0;
     }
 
+    /// Returns `false` if the peer is known not to read values with names.
+    #[inline]
+    pub(crate) fn may_send_names(&self) -> bool {
+        self.lacking & feature::NAMED == 0
+    }
+
+    /// Checks that the peer can read the values in `body`, as far as is known.
+    #[inline]
+    pub(crate) fn check_readable(&self, body: &EncodeBuffer) -> Result<(), CodecError> {
+        if self.may_send_names() { Ok(()) } else { Postcard::check_compact(body) }
+    }
+
+    /// Fails the calls and casts that have waited for a peer which turns out not to read them.
+    pub(super) fn refuse_unreadable(&mut self) {
+        if self.may_send_names() {
+            return;
+        }
+        for key in self.waiting.clone() {
+            if let Some(CallState::Waiting(pending)) = self.calls.get_mut(key).map(|entry| &entry.state)
+                && let Err(error) = Postcard::check_compact(&pending.body)
+            {
+                let (length, error) = (pending.length(), unreadable(&pending.method.name, &error));
+                self.finish(key, Err(error), 0);
+                self.forget_waiting(length);
+            }
+        }
+    }
+
     /// Refuses a call early, before it costs anything.
     #[inline]
-    fn admit(&self, call: &OutgoingCall<'_>, length: usize) -> Result<(), SystemError> {
+    fn admit(&self, call: &OutgoingCall<'_>, body: &EncodeBuffer) -> Result<(), SystemError> {
         if let Some(error) = &self.closed {
             return Err((**error).clone());
         }
-        let limit = self.agreed.message_length_max;
+        if let Err(error) = self.check_readable(body) {
+            return Err(unreadable(call.method.name, &error));
+        }
+        let (length, limit) = (body.len(), self.agreed.message_length_max);
         if length as u64 > limit {
             return Err(SystemError::MessageTooLarge { length: length as u64, limit });
         }
@@ -243,6 +275,11 @@ impl Session {
             _ => self.method_waiting.insert(RemoteMethod::new(method)).clone(),
         }
     }
+}
+
+#[cold]
+fn unreadable(method: &str, error: &CodecError) -> SystemError {
+    SystemError::Unencodable { method: clip(method, METHOD_NAME_LENGTH_MAX).into(), why: error.to_string().into() }
 }
 
 #[inline]

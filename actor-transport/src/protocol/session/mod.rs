@@ -78,6 +78,8 @@ pub struct Session {
     limits: Limits,
     /// The limits in force: this node's own until the session is attached, then those agreed with the peer.
     agreed: Announced,
+    /// The features that the peer or this node is known to lack.
+    lacking: u64,
     peer: Option<Box<PeerHello>>,
     /// Set when the protocol has ended. A goodbye may still have to be sent.
     failed: Option<CloseReason>,
@@ -220,6 +222,7 @@ impl Session {
     pub fn new(limits: Limits) -> Self {
         Self {
             agreed: Announced::of(&limits),
+            lacking: 0,
             peer: None,
             failed: None,
             closed: None,
@@ -311,9 +314,11 @@ impl Session {
         self.casts_out = CreditOut::new(limits.casts_in_flight_max.into());
         self.casts_in = CreditIn::new(limits.casts_in_flight_max.into(), 1);
         self.agreed = limits;
+        self.lacking = !agreed.features();
         self.peer = Some(Box::new(agreed.into_peer()));
         self.timeout_moved = true;
         self.flush_early();
+        self.refuse_unreadable();
         self.begin_waiting(now);
         self.begin_streams(now);
     }

@@ -19,6 +19,7 @@ mod hostile;
 mod incomplete;
 mod items;
 mod lanes;
+mod names;
 #[cfg(loom)]
 mod races;
 mod random;

@@ -41,13 +41,13 @@ fn limits(depth_max: u32) -> DecodeLimits {
 #[test]
 fn a_list_nested_100_000_deep_is_refused() {
     let said = refusal::<Nested>([vec![1; DEPTH], vec![0]].concat());
-    assert_eq!(said, "at byte 64: the value is nested too deeply");
+    assert_eq!(said, "at byte 64: the value is nested too deeply (see `Limits::decode_depth_max`)");
 }
 
 #[test]
 fn a_linked_list_100_000_long_is_refused() {
     let said = refusal::<Link>([vec![1; DEPTH], vec![0]].concat());
-    assert_eq!(said, "at byte 64: the value is nested too deeply");
+    assert_eq!(said, "at byte 64: the value is nested too deeply (see `Limits::decode_depth_max`)");
 }
 
 #[test]
@@ -56,7 +56,10 @@ fn enums_maps_and_newtypes_100_000_deep_are_refused() {
         assert!(refusal::<Tree>(vec![variant; DEPTH]).contains("nested too deep"));
     }
     assert!(refusal::<Map>([1, 9].repeat(DEPTH)).contains("nested too deep"));
-    assert_eq!(refusal::<Endless>(vec![]), "at byte 0: the value is nested too deeply");
+    assert_eq!(
+        refusal::<Endless>(vec![]),
+        "at byte 0: the value is nested too deeply (see `Limits::decode_depth_max`)"
+    );
 }
 
 #[test]
@@ -111,6 +114,8 @@ fn a_vector_of_units_is_bounded() {
     assert!(refusal::<Vec<()>>(varint(u64::MAX)).contains("more memory"));
     assert!(refusal::<Vec<()>>(varint(100_000)).contains("more memory"));
     assert_eq!(decode::<Vec<()>>(varint(60_000)).unwrap().len(), 60_000);
+    let error = decode_front::<Vec<()>>(&mut varint(1_000_000).into(), &DecodeLimits::default()).unwrap_err();
+    assert!(error.to_string().contains("take no bytes"), "{error}");
 }
 
 #[test]
@@ -153,7 +158,7 @@ fn boxed_values_that_lists_do_not_show_count_as_well() {
 fn many_empty_lists_count_as_what_they_take() {
     let message = [varint(1_000_000), vec![0; 1_000_000]].concat();
     assert_eq!(decode::<Vec<Vec<u8>>>(message.clone()).unwrap().len(), 1_000_000);
-    let tight = DecodeLimits { heap_per_message_byte: 23, ..DecodeLimits::default() };
+    let tight = DecodeLimits { heap_per_message_byte: 23, ..tight() };
     decode_front::<Vec<Vec<u8>>>(&mut message.into(), &tight).unwrap_err();
 }
 
@@ -200,7 +205,7 @@ fn nothing_is_preallocated_beyond_the_budget() {
         let message = [varint(count), vec![0; body]].concat();
         decode_front::<Hint<KIND>>(&mut message.into(), limits).unwrap().0
     }
-    let limits = DecodeLimits::default();
+    let limits = tight();
     let most = (64 * 1024 + 32 * 100_003) / 256;
     assert_eq!(hint::<'l'>(&limits, 5, 100), Some(5));
     assert_eq!(hint::<'l'>(&limits, 5, 4), Some(0));

@@ -92,14 +92,16 @@ fn a_refused_value_stays_in_the_input() {
 }
 
 #[test]
-fn encoding_an_unsupported_type_fails_with_an_explanation() {
+fn a_value_that_needs_names_is_refused_for_a_reader_without_them() {
     #[derive(serde::Serialize, serde::Deserialize)]
     struct Flat {
         #[serde(flatten)]
         inner: std::collections::BTreeMap<String, u8>,
     }
-    let error = Postcard::encode(&Flat { inner: Default::default() }, &mut EncodeBuffer::new()).unwrap_err();
-    assert!(error.to_string().contains("flattened struct"), "{error}");
+    let mut out = EncodeBuffer::new();
+    out.set_compact_only(true);
+    let error = Postcard::encode(&Flat { inner: [("a".into(), 1)].into() }, &mut out).unwrap_err();
+    assert!(error.to_string().contains("Flat` needs the encoding with names"), "{error}");
 }
 
 #[test]

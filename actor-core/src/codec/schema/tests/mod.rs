@@ -31,7 +31,7 @@ fn receive<R: DeserializeOwned>(schema: &Schema, mut bytes: Bytes) -> Result<R, 
     if !schema.is_valid() {
         return Err("the schema contradicts itself".into());
     }
-    let compared = compare(schema, &trace::<R>(true), "value").map_err(|mismatch| mismatch.to_string())?;
+    let compared = compare(schema, &trace::<R>(true), "value", false).map_err(|mismatch| mismatch.to_string())?;
     let value = read(compared.as_ref().unwrap_or(schema), &mut bytes, &DecodeLimits::default(), None)
         .map_err(|error| error.to_string())?;
     if bytes.is_empty() { Ok(value) } else { Err(format!("{} bytes are left", bytes.len())) }

@@ -24,7 +24,7 @@ fn assert_whole<T: Serialize + DeserializeOwned + 'static>(values: impl IntoIter
     let schema = trace::<T>(false);
     assert!(schema.is_valid(), "{ty}: {schema:?}");
     assert!(!schema.nodes.iter().any(|shape| matches!(shape, Shape::Opaque(_))), "{ty}: {schema:?}");
-    assert_eq!(compare(&schema, &trace::<T>(true), ty), Ok(None));
+    assert_eq!(compare(&schema, &trace::<T>(true), ty, false), Ok(None));
     for value in values {
         let mut field = Schema::of(vec![Shape::Struct("Nothing".into(), vec![])]);
         let shifted = schema.nodes.iter().cloned().map(|mut shape| {

@@ -1,0 +1,89 @@
+//! Compares two values by what their `Serialize` writes, because they need not implement `PartialEq`.
+//!
+//! A hash table has another order after it was read. So the order of entries and elements does not count, nor that of
+//! the bytes of a text, which may be a set that was joined.
+
+use std::collections::HashSet;
+
+use super::token::{Token, take_end};
+use crate::{codec::postcard::Reader, hash::hash_bytes};
+
+/// The number of steps to a difference that are named.
+const PATH_MAX: usize = 16;
+
+/// Returns the path to a difference between two values that this process has written, such as `.items[2].price`.
+pub(in crate::codec) fn difference<'a>(mut sent: &'a [u8], mut arrived: &'a [u8]) -> Option<String> {
+    if sent == arrived || digest(&mut Reader::new(sent)) == digest(&mut Reader::new(arrived)) {
+        return None;
+    }
+    let mut path = String::new();
+    for _ in 0..PATH_MAX {
+        let (ours, theirs) = (parts(sent), parts(arrived));
+        let Some(lost) = first_only_in(&ours, &theirs).or_else(|| first_only_in(&theirs, &ours)) else { break };
+        path.push_str(&lost.step);
+        let at_step = |parts: &[Child<'a>]| parts.iter().find(|part| part.step == lost.step).map(|part| part.value);
+        let Some(both) = at_step(&ours).zip(at_step(&theirs)) else { break };
+        (sent, arrived) = both;
+    }
+    Some(path)
+}
+
+/// An element of a list, or an entry of a map.
+struct Child<'a> {
+    step: String,
+    digest: u64,
+    value: &'a [u8],
+}
+
+fn first_only_in<'p, 'a>(these: &'p [Child<'a>], others: &[Child<'a>]) -> Option<&'p Child<'a>> {
+    let others: HashSet<_> = others.iter().map(|part| part.digest).collect();
+    these.iter().find(|part| !others.contains(&part.digest))
+}
+
+fn parts(value: &[u8]) -> Vec<Child<'_>> {
+    let (mut reader, mut parts) = (Reader::new(value), Vec::new());
+    let Ok(kind @ (Token::List | Token::Tuple | Token::Map)) = Token::read(&mut reader) else { return parts };
+    while reader.left() > 0 && !take_end(&mut reader) {
+        let mut key = reader;
+        let (step, place) = if kind == Token::Map {
+            let name = Token::read(&mut key).ok().and_then(|key| key.as_key());
+            (format!(".{}", name.as_deref().unwrap_or("?")), digest(&mut reader))
+        } else {
+            (format!("[{}]", parts.len()), if kind == Token::Tuple { parts.len() as u64 } else { 0 })
+        };
+        let value = reader.rest();
+        parts.push(Child { step, value, digest: pair(place, digest(&mut reader)) });
+    }
+    parts
+}
+
+/// Returns a hash of the next value.
+fn digest(reader: &mut Reader<'_>) -> u64 {
+    let before = reader.rest();
+    let tag = before.first().copied().unwrap_or_default().into();
+    let unordered = |bytes: &[u8]| bytes.iter().fold(0_u64, |sum, byte| sum.wrapping_add(pair(1, (*byte).into())));
+    let content = match Token::read(reader) {
+        Ok(Token::Some) => digest(reader),
+        Ok(Token::Text(text)) => unordered(text.as_bytes()),
+        Ok(Token::Bytes(bytes)) => unordered(bytes),
+        Ok(kind @ (Token::List | Token::Tuple | Token::Map)) => {
+            let (mut sum, mut position) = (0_u64, 0_u64);
+            while reader.left() > 0 && !take_end(reader) {
+                let place = if kind == Token::Map { digest(reader) } else { position };
+                sum = sum.wrapping_add(pair(place, digest(reader)));
+                position = position.wrapping_add((kind == Token::Tuple).into());
+            }
+            sum
+        }
+        _ => hash_bytes(before.get(..before.len().saturating_sub(reader.left())).unwrap_or_default()),
+    };
+    pair(tag, content)
+}
+
+fn pair(first: u64, second: u64) -> u64 {
+    let mix = |value: u64| {
+        let value = (value ^ value >> 31).wrapping_add(1).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+        (value ^ value >> 29).wrapping_mul(0xd6e8_feb8_6659_fd93)
+    };
+    mix(mix(first) ^ second)
+}

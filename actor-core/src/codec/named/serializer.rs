@@ -1,0 +1,344 @@
+//! Writes serde types with the names of their fields and variants.
+
+use std::{cell::Cell, fmt::Display};
+
+use serde::{Serialize, ser};
+
+use super::token::{Dialect, Token, tag};
+use crate::{
+    codec::{
+        postcard::{Fault, Reader},
+        stack,
+    },
+    hash::hash_name,
+};
+
+/// Says why a value cannot be written.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub(in crate::codec) struct Unwritable(Box<str>);
+
+impl ser::Error for Unwritable {
+    #[cold]
+    fn custom<M: Display>(message: M) -> Self {
+        Self(message.to_string().into())
+    }
+}
+
+/// Writes one value.
+pub(in crate::codec) struct Writer {
+    pub(in crate::codec) bytes: Vec<u8>,
+    /// The sum of the hashes of the names of all types in the value. They are not written.
+    pub(in crate::codec) types: u64,
+    /// `true` if a type has asked whether the format is human-readable.
+    pub(in crate::codec) was_asked: Cell<bool>,
+    dialect: Dialect,
+    depth: u32,
+    stack_start: usize,
+}
+
+type Written = Result<(), Unwritable>;
+
+impl Writer {
+    pub(in crate::codec) fn new(dialect: Dialect) -> Self {
+        let (bytes, was_asked) = (Vec::with_capacity(256), Cell::new(false));
+        Self { bytes, types: 0, was_asked, dialect, depth: 0, stack_start: stack::position() }
+    }
+
+    /// Describes what was written, for an error. A variant without content is its name.
+    pub(in crate::codec) fn describe(&self) -> String {
+        let key = Token::read(&mut Reader::new(&self.bytes)).ok().and_then(|token| token.as_key());
+        key.map_or_else(|| "it".into(), |key| format!("`{key:.64}`"))
+    }
+
+    fn put(&mut self, tag: u8) -> Written {
+        self.bytes.push(tag);
+        Ok(())
+    }
+
+    fn varint(&mut self, tag: u8, mut value: u128) -> Written {
+        self.bytes.push(tag);
+        while value >= 0x80 {
+            self.bytes.push(value as u8 | 0x80);
+            value >>= 7;
+        }
+        self.put(value as u8)
+    }
+
+    fn unsigned(&mut self, tag: u8, value: u128) -> Written {
+        let is_widened = self.dialect == Dialect::Json && u64::try_from(value).is_ok();
+        self.varint(if is_widened { tag::U64 } else { tag }, value)
+    }
+
+    fn signed(&mut self, mut tag: u8, value: i128) -> Written {
+        if self.dialect == Dialect::Json {
+            if let Ok(value) = u64::try_from(value) {
+                return self.varint(tag::U64, value.into());
+            }
+            tag = if i64::try_from(value).is_ok() { tag::I64 } else { tag };
+        }
+        self.varint(tag, ((value << 1) ^ (value >> 127)).cast_unsigned())
+    }
+
+    fn string(&mut self, tag: u8, bytes: &[u8]) -> Written {
+        self.varint(tag, bytes.len() as u128)?;
+        self.bytes.extend_from_slice(bytes);
+        Ok(())
+    }
+
+    fn note_type(&mut self, name: &str) {
+        self.types = self.types.wrapping_add(hash_name(name));
+    }
+
+    fn enter(&mut self) -> Written {
+        self.depth = self.depth.saturating_add(1);
+        if self.depth > stack::SHALLOW {
+            let depth_max = stack::depth_allowed();
+            if self.depth > depth_max {
+                return Err(ser::Error::custom(Fault::TooDeep));
+            } else if stack::is_used_up(self.stack_start, depth_max) {
+                return Err(ser::Error::custom(Fault::NoStack));
+            }
+        }
+        Ok(())
+    }
+
+    fn leave(&mut self) {
+        self.depth = self.depth.saturating_sub(1);
+    }
+
+    fn open(&mut self, tag: u8) -> Result<&mut Self, Unwritable> {
+        self.enter()?;
+        self.bytes.push(tag);
+        Ok(self)
+    }
+
+    fn close(&mut self) -> Written {
+        self.leave();
+        self.put(tag::END)
+    }
+
+    /// Begins a variant with content: a map of one entry.
+    fn open_variant(&mut self, name: &str, variant: &str) -> Result<&mut Self, Unwritable> {
+        self.note_type(name);
+        self.open(tag::MAP)?.string(tag::TEXT, variant.as_bytes())?;
+        Ok(self)
+    }
+
+    /// Ends the content of an option, which begins at `start`.
+    fn end_some(&mut self, start: usize) {
+        self.leave();
+        if self.dialect != Dialect::Json && matches!(self.bytes.get(start), Some(&(tag::UNIT | tag::NONE | tag::SOME)))
+        {
+            self.bytes.insert(start, tag::SOME);
+        }
+    }
+
+    /// Ends the key of a map, which begins at `start`.
+    fn end_key(&mut self, start: usize) -> Written {
+        if self.dialect == Dialect::Json
+            && let Ok(key) = Token::read(&mut Reader::new(self.bytes.get(start..).unwrap_or_default()))
+            && let Some(text) = key.as_key()
+        {
+            self.bytes.truncate(start);
+            return self.string(tag::TEXT, text.as_bytes());
+        }
+        Ok(())
+    }
+}
+
+macro_rules! integers {
+    ($write:ident: $($serialize:ident $integer:ident $tag:ident)*) => {$(
+        fn $serialize(self, value: $integer) -> Written {
+            self.$write(tag::$tag, value.into())
+        }
+    )*};
+}
+
+impl ser::Serializer for &mut Writer {
+    type Ok = ();
+    type Error = Unwritable;
+    type SerializeSeq = Self;
+    type SerializeTuple = Self;
+    type SerializeTupleStruct = Self;
+    type SerializeTupleVariant = Self;
+    type SerializeMap = Self;
+    type SerializeStruct = Self;
+    type SerializeStructVariant = Self;
+
+    integers!(unsigned: serialize_u8 u8 U8 serialize_u16 u16 U16 serialize_u32 u32 U32 serialize_u64 u64 U64);
+    integers!(unsigned: serialize_u128 u128 U128);
+    integers!(signed: serialize_i8 i8 I8 serialize_i16 i16 I16 serialize_i32 i32 I32 serialize_i64 i64 I64);
+    integers!(signed: serialize_i128 i128 I128);
+
+    fn is_human_readable(&self) -> bool {
+        self.was_asked.set(true);
+        self.dialect != Dialect::Binary
+    }
+
+    fn serialize_bool(self, value: bool) -> Written {
+        self.put(if value { tag::TRUE } else { tag::FALSE })
+    }
+
+    fn serialize_f32(self, value: f32) -> Written {
+        if self.dialect == Dialect::Json {
+            return self.serialize_f64(value.to_string().parse().unwrap_or(value.into()));
+        }
+        self.bytes.push(tag::F32);
+        self.bytes.extend(value.to_le_bytes());
+        Ok(())
+    }
+
+    fn serialize_f64(self, value: f64) -> Written {
+        self.bytes.push(tag::F64);
+        self.bytes.extend(value.to_le_bytes());
+        Ok(())
+    }
+
+    fn serialize_char(self, value: char) -> Written {
+        let tag = if self.dialect == Dialect::Json { tag::TEXT } else { tag::CHAR };
+        self.string(tag, value.encode_utf8(&mut [0; 4]).as_bytes())
+    }
+
+    fn serialize_str(self, value: &str) -> Written {
+        self.string(tag::TEXT, value.as_bytes())
+    }
+
+    fn serialize_bytes(self, value: &[u8]) -> Written {
+        if self.dialect == Dialect::Json { self.collect_seq(value) } else { self.string(tag::BYTES, value) }
+    }
+
+    fn serialize_none(self) -> Written {
+        self.put(if self.dialect == Dialect::Json { tag::UNIT } else { tag::NONE })
+    }
+
+    fn serialize_some<T: ?Sized + Serialize>(self, value: &T) -> Written {
+        self.enter()?;
+        let start = self.bytes.len();
+        value.serialize(&mut *self)?;
+        self.end_some(start);
+        Ok(())
+    }
+
+    fn serialize_unit(self) -> Written {
+        self.put(tag::UNIT)
+    }
+
+    fn serialize_unit_struct(self, name: &'static str) -> Written {
+        self.note_type(name);
+        self.put(tag::UNIT)
+    }
+
+    fn serialize_unit_variant(self, name: &'static str, _: u32, variant: &'static str) -> Written {
+        self.note_type(name);
+        self.serialize_str(variant)
+    }
+
+    fn serialize_newtype_struct<T: ?Sized + Serialize>(self, name: &'static str, value: &T) -> Written {
+        self.note_type(name);
+        self.enter()?;
+        value.serialize(&mut *self)?;
+        self.leave();
+        Ok(())
+    }
+
+    fn serialize_newtype_variant<T: ?Sized + Serialize>(
+        self,
+        name: &'static str,
+        _: u32,
+        variant: &'static str,
+        value: &T,
+    ) -> Written {
+        value.serialize(self.open_variant(name, variant)?)?;
+        self.close()
+    }
+
+    fn serialize_seq(self, _: Option<usize>) -> Result<Self, Unwritable> {
+        self.open(tag::LIST)
+    }
+
+    fn serialize_map(self, _: Option<usize>) -> Result<Self, Unwritable> {
+        self.open(tag::MAP)
+    }
+
+    fn serialize_tuple(self, _: usize) -> Result<Self, Unwritable> {
+        self.open(tag::TUPLE)
+    }
+
+    fn serialize_tuple_struct(self, name: &'static str, _: usize) -> Result<Self, Unwritable> {
+        self.note_type(name);
+        self.open(tag::TUPLE)
+    }
+
+    fn serialize_struct(self, name: &'static str, _: usize) -> Result<Self, Unwritable> {
+        self.note_type(name);
+        self.open(tag::MAP)
+    }
+
+    fn serialize_tuple_variant(
+        self,
+        name: &'static str,
+        _: u32,
+        of: &'static str,
+        _: usize,
+    ) -> Result<Self, Unwritable> {
+        self.open_variant(name, of)?.open(tag::TUPLE)
+    }
+
+    fn serialize_struct_variant(
+        self,
+        name: &'static str,
+        _: u32,
+        variant: &'static str,
+        _: usize,
+    ) -> Result<Self, Unwritable> {
+        self.open_variant(name, variant)?.open(tag::MAP)
+    }
+}
+
+/// The content of a variant closes the map around it, too.
+macro_rules! parts {
+    ($($kind:ident $serialize:ident($($name:ident)?) closes $levels:literal)*) => {$(
+        impl ser::$kind for &mut Writer {
+            type Ok = ();
+            type Error = Unwritable;
+
+            fn $serialize<T: ?Sized + Serialize>(&mut self, $($name: &'static str,)? part: &T) -> Written {
+                $(self.string(tag::TEXT, $name.as_bytes())?;)?
+                part.serialize(&mut **self)
+            }
+
+            fn end(self) -> Written {
+                (0..$levels).try_for_each(|_| self.close())
+            }
+        }
+    )*};
+}
+
+parts! {
+    SerializeSeq serialize_element() closes 1
+    SerializeTuple serialize_element() closes 1
+    SerializeTupleStruct serialize_field() closes 1
+    SerializeTupleVariant serialize_field() closes 2
+    SerializeStruct serialize_field(name) closes 1
+    SerializeStructVariant serialize_field(name) closes 2
+}
+
+impl ser::SerializeMap for &mut Writer {
+    type Ok = ();
+    type Error = Unwritable;
+
+    fn serialize_key<T: ?Sized + Serialize>(&mut self, key: &T) -> Written {
+        let start = self.bytes.len();
+        key.serialize(&mut **self)?;
+        self.end_key(start)
+    }
+
+    fn serialize_value<T: ?Sized + Serialize>(&mut self, value: &T) -> Written {
+        value.serialize(&mut **self)
+    }
+
+    fn end(self) -> Written {
+        self.close()
+    }
+}

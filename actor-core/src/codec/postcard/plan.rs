@@ -1,0 +1,286 @@
+//! What the `Deserialize` of a type expects, in a form that the serializer can check while it writes.
+//!
+//! The compact encoding has no names, so it is read correctly only if `Serialize` writes what `Deserialize` asks for, in
+//! the same order. The kinds and names that a struct writes add up to a signature. For most types that is a constant to
+//! the compiler, which leaves one comparison for each struct.
+
+use std::{
+    any::TypeId,
+    cell::Cell,
+    collections::{BTreeMap, HashMap},
+    ptr,
+    sync::{
+        Mutex,
+        atomic::{AtomicU64, Ordering},
+    },
+};
+
+use serde::de::DeserializeOwned;
+
+use crate::{
+    codec::{
+        DecodeContext, Member, Schema, Shape,
+        schema::{Quirk, trace},
+        stack::SHALLOW,
+        trial::Trial,
+    },
+    lock::lock,
+};
+
+/// The number of ways to name the fields of a struct with aliases that are known.
+const SIGNATURES_MAX: usize = 1024;
+
+/// What a value is written as. Each kind has a bit of its own.
+pub(super) type Kind = u32;
+
+pub(super) mod kind {
+    macro_rules! bits {
+        ($($name:ident $bit:literal)*) => { $(pub(crate) const $name: u32 = 1 << $bit;)* };
+    }
+    bits!(UNIT 0 BOOL 1 U8 2 U16 3 U32 4 U64 5 U128 6 I8 7 I16 8 I32 9 I64 10 I128 11 F32 12 F64 13 CHAR 14 TEXT 15);
+    bits!(BYTES 16 OPTION 17 LIST 18 MAP 19 TUPLE 20 STRUCT 21 ENUM 22);
+}
+
+/// One place in a type.
+pub(super) struct Plan {
+    /// 0 if nothing is known.
+    pub(super) kind: Kind,
+    /// The content of an option, the element of a list, the key and the value of a map, fields, or variants.
+    pub(super) parts: &'static [Plan],
+    /// The signature that the fields of a struct or a tuple are known to be read with.
+    pub(super) signature: AtomicU64,
+    /// The signatures that they may have, with each alias.
+    signatures: &'static [u64],
+    /// `true` if they have a visitor that is not derived, which may read fields by their names only.
+    is_by_hand: bool,
+    /// The hash of the name, if this is the content of a variant.
+    pub(super) variant: AtomicU64,
+}
+
+pub(super) static UNKNOWN: Plan = Plan::leaf(0);
+
+/// What is known of a type.
+struct TypePlan {
+    plan: Plan,
+    takes_no_bytes: bool,
+    /// `true` if references could be made up, which shows what follows them in tuples.
+    had_system: bool,
+}
+
+static PLANS: Mutex<BTreeMap<TypeId, &'static TypePlan>> = Mutex::new(BTreeMap::new());
+
+thread_local! {
+    /// Some of them, so that most values need no lock.
+    static RECENT: [Cell<Option<(TypeId, &'static TypePlan)>>; 64] = const { [const { Cell::new(None) }; 64] };
+    /// What a plan may learn from the latest value, if that comes back as it was.
+    static UNPROVEN: Cell<Option<(&'static AtomicU64, u64)>> = const { Cell::new(None) };
+}
+
+impl Plan {
+    const fn leaf(kind: Kind) -> Self {
+        Self {
+            kind,
+            parts: &[],
+            signature: AtomicU64::new(0),
+            signatures: &[],
+            is_by_hand: false,
+            variant: AtomicU64::new(0),
+        }
+    }
+
+    #[inline]
+    pub(super) fn of<T: DeserializeOwned + 'static>() -> &'static Self {
+        let id = TypeId::of::<T>();
+        &recent(id).unwrap_or_else(|| find(id, trace::<T>, None)).plan
+    }
+
+    /// Completes the plan of a type with references, for which `context` has the system.
+    pub(super) fn complete<T: DeserializeOwned + 'static>(context: &DecodeContext) {
+        find(TypeId::of::<T>(), trace::<T>, Some(context));
+    }
+
+    /// Returns `true` if all values of the type are written as nothing.
+    pub(super) fn takes_no_bytes<T: DeserializeOwned + 'static>() -> bool {
+        find(TypeId::of::<T>(), trace::<T>, None).takes_no_bytes
+    }
+
+    #[inline(always)]
+    pub(super) fn part(&self, position: usize) -> &'static Self {
+        self.parts.get(position).unwrap_or(&UNKNOWN)
+    }
+
+    /// Returns `true` if fields with this signature are read correctly, although it is not the expected one.
+    pub(super) fn accepts(&'static self, signature: u64) -> bool {
+        let is_possible = self.signatures.contains(&signature);
+        if is_possible && self.is_by_hand {
+            UNPROVEN.set(Some((&self.signature, signature)));
+        } else if is_possible {
+            self.signature.store(signature, Ordering::Relaxed);
+        }
+        is_possible && !self.is_by_hand
+    }
+
+    /// Notes that this variant was written with an unexpected name. Which aliases belong to which variant is not known.
+    pub(super) fn note_renamed(&'static self, name: u64) {
+        if !ptr::eq(self, &UNKNOWN) {
+            UNPROVEN.set(Some((&self.variant, name)));
+        }
+    }
+
+    /// Returns a function that accepts what was unexpected last, for when the value has come back as it was.
+    pub(super) fn take_unproven() -> impl FnOnce() {
+        let unproven = UNPROVEN.take();
+        move || unproven.into_iter().for_each(|(expected, found)| expected.store(found, Ordering::Relaxed))
+    }
+}
+
+/// Returns the place of a type among the recent ones, which is a constant to the compiler.
+#[inline(always)]
+fn slot(id: TypeId) -> usize {
+    struct Bits(u64);
+    impl std::hash::Hasher for Bits {
+        #[inline(always)]
+        fn write_u64(&mut self, bits: u64) {
+            self.0 = bits;
+        }
+        fn write(&mut self, bytes: &[u8]) {
+            self.0 = crate::hash::hash_bytes(bytes);
+        }
+        fn finish(&self) -> u64 {
+            self.0
+        }
+    }
+    let mut bits = Bits(0);
+    std::hash::Hash::hash(&id, &mut bits);
+    bits.0 as usize % 64
+}
+
+#[cold]
+fn find(id: TypeId, trace: fn(bool) -> Schema, with_system: Option<&DecodeContext>) -> &'static TypePlan {
+    let is_enough = |known: &&TypePlan| known.had_system || with_system.is_none();
+    if let Some(known) = recent(id).filter(is_enough) {
+        return known;
+    }
+    let known = lock(&PLANS).get(&id).copied().filter(is_enough);
+    let known = known.unwrap_or_else(|| {
+        let context = with_system.cloned().unwrap_or_else(|| DecodeContext::new(()));
+        let schema = Trial::run(|| context.scope(|| trace(false)));
+        let mut plans = lock(&PLANS);
+        // Plans are never freed, so only one of several threads makes one.
+        let known = plans.get(&id).copied().filter(is_enough).unwrap_or_else(|| {
+            let plan = Builder { schema: &schema, parts: HashMap::new() }.plan(0, 0);
+            Box::leak(Box::new(TypePlan {
+                plan,
+                takes_no_bytes: schema.takes_no_bytes(),
+                had_system: with_system.is_some(),
+            }))
+        });
+        plans.insert(id, known);
+        known
+    });
+    RECENT.with(|recent| recent.get(slot(id)).map(|slot| slot.set(Some((id, known)))));
+    known
+}
+
+#[inline(always)]
+fn recent(id: TypeId) -> Option<&'static TypePlan> {
+    let (recent, known) = RECENT.with(|recent| recent.get(slot(id)).and_then(Cell::get))?;
+    (recent == id).then_some(known)
+}
+
+/// Adds a field to a signature.
+#[inline(always)]
+pub(super) fn sign(signature: u64, name: u64, kind: Kind) -> u64 {
+    (signature.rotate_left(23) ^ name).wrapping_mul(0x9e37_79b9_7f4a_7c15).wrapping_add(kind.into())
+}
+
+/// Returns a hash of a name: of its first and last 16 bytes. It has no loop, so that it is a constant to the compiler.
+#[inline(always)]
+pub(super) fn hash(name: &str) -> u64 {
+    let name = name.as_bytes();
+    let [first, last] = if let (Some(first), Some(last)) = (name.first_chunk(), name.last_chunk()) {
+        let fold = |bits: u128| sign(bits as u64, (bits >> 64) as u64, 0);
+        [fold(u128::from_le_bytes(*first)), fold(u128::from_le_bytes(*last))]
+    } else if let (Some(first), Some(last)) = (name.first_chunk(), name.last_chunk()) {
+        [u64::from_le_bytes(*first), u64::from_le_bytes(*last)]
+    } else if let (Some(first), Some(last)) = (name.first_chunk(), name.last_chunk()) {
+        [u32::from_le_bytes(*first).into(), u32::from_le_bytes(*last).into()]
+    } else {
+        let byte = |at: usize| name.get(at).copied().unwrap_or(0);
+        [u32::from_le_bytes([byte(0), byte(1), byte(2), 1]).into(), 0]
+    };
+    sign(sign(0, first, name.len() as u32), last, 0)
+}
+
+/// Makes a plan for each part of a type at each depth. So writing counts no levels: a deep value runs out of plan.
+struct Builder<'a> {
+    schema: &'a Schema,
+    parts: HashMap<(u32, u32), PlannedParts>,
+}
+
+/// The parts of a plan, and its signatures.
+type PlannedParts = (&'static [Plan], &'static [u64]);
+
+impl Builder<'_> {
+    fn plan(&mut self, node: u32, depth: u32) -> Plan {
+        let (shape, inside) = (self.schema.shape(node), depth.saturating_add(1));
+        let (kind, parts): (_, Vec<u32>) = match shape {
+            _ if depth > SHALLOW || self.schema.has(node, Quirk::AsksSometimes) => return Plan::leaf(0),
+            Shape::Newtype(_, inner) => return self.plan(*inner, inside),
+            Shape::Option(inner) => (kind::OPTION, vec![*inner]),
+            Shape::List(element) => (kind::LIST, vec![*element]),
+            Shape::Map(key, value) => (kind::MAP, vec![*key, *value]),
+            Shape::Tuple(parts) => (kind::TUPLE, parts.clone()),
+            Shape::Struct(_, fields) => (kind::STRUCT, fields.iter().map(Member::node).collect()),
+            Shape::Enum(_, variants) => (kind::ENUM, variants.iter().map(Member::node).collect()),
+            simple => return Plan::leaf(kind_of(simple)),
+        };
+        let (parts, signatures) = self.parts.get(&(node, depth)).copied().unwrap_or_else(|| {
+            let parts = parts.iter().map(|part| self.plan(*part, inside)).collect::<Vec<_>>().leak();
+            if let Shape::Enum(_, variants) = shape {
+                parts.iter_mut().zip(variants).for_each(|(part, variant)| part.variant = hash(variant.name()).into());
+            }
+            let made = (&*parts, &*signatures(shape, parts).leak());
+            self.parts.insert((node, depth), made);
+            made
+        });
+        Plan { parts, signatures, is_by_hand: self.schema.has(node, Quirk::ByHand), ..Plan::leaf(kind) }
+    }
+}
+
+/// Returns the signatures of a struct or a tuple. Which of the names of a field is written is not known.
+fn signatures(shape: &Shape, parts: &[Plan]) -> Vec<u64> {
+    match shape {
+        Shape::Tuple(_) => vec![parts.iter().fold(kind::TUPLE.into(), |so_far, part| sign(so_far, 0, part.kind))],
+        Shape::Struct(_, fields) => {
+            fields.iter().zip(parts).fold(vec![kind::STRUCT.into()], |so_far, (field, part)| {
+                let with = |so_far| field.names().map(move |name| sign(so_far, hash(name), part.kind));
+                so_far.into_iter().flat_map(with).take(SIGNATURES_MAX).collect()
+            })
+        }
+        _ => Vec::new(),
+    }
+}
+
+fn kind_of(simple: &Shape) -> Kind {
+    match simple {
+        Shape::Unit | Shape::Follows(_) => kind::UNIT,
+        Shape::Bool => kind::BOOL,
+        Shape::U8 => kind::U8,
+        Shape::U16 => kind::U16,
+        Shape::U32 => kind::U32,
+        Shape::U64 => kind::U64,
+        Shape::U128 => kind::U128,
+        Shape::I8 => kind::I8,
+        Shape::I16 => kind::I16,
+        Shape::I32 => kind::I32,
+        Shape::I64 => kind::I64,
+        Shape::I128 => kind::I128,
+        Shape::F32 => kind::F32,
+        Shape::F64 => kind::F64,
+        Shape::Char => kind::CHAR,
+        Shape::String => kind::TEXT,
+        Shape::Bytes => kind::BYTES,
+        _ => 0,
+    }
+}
