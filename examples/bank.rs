@@ -1,8 +1,8 @@
 //! A bank of three processes, one of which is killed.
 //!
-//! Run `cargo run --example bank --features entities`. One process keeps the accounts on disk. Two branches move money
-//! between them. Meanwhile the process with the accounts is killed without warning, and started again. Every transfer
-//! takes effect once.
+//! Run `cargo run --example bank --features entities`. One process keeps the accounts on disk. Two branches pay money
+//! into them. Meanwhile the process with the accounts is killed without warning, and started again. Every deposit takes
+//! effect once.
 
 use std::{
     env,
@@ -29,12 +29,6 @@ impl Account {
         self.cents
     }
 
-    #[distributed]
-    fn withdraw(&mut self, cents: u64) -> Result<u64, String> {
-        self.cents = self.cents.checked_sub(cents).ok_or("there is not enough")?;
-        Ok(self.cents)
-    }
-
     /// Only reads: nothing is written.
     #[distributed]
     fn balance(&self) -> u64 {
@@ -47,7 +41,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let arguments: Vec<_> = env::args().skip(1).collect();
     match &*arguments.iter().map(String::as_str).collect::<Vec<_>>() {
         ["accounts", address, folder] => keep_accounts(address, folder).await,
-        ["branch", contact, from, to] => run_branch(contact, from, to).await,
+        ["branch", contact, own] => run_branch(contact, own).await,
         _ => control().await,
     }
 }
@@ -64,16 +58,17 @@ async fn keep_accounts(address: &str, folder: &str) -> Result<(), Box<dyn Error>
     std::future::pending().await
 }
 
-/// A process that moves 500 cents, in 100 transfers.
-async fn run_branch(contact: &str, from: &str, to: &str) -> Result<(), Box<dyn Error>> {
+/// A process that pays 500 cents to anna and to its own customer, in 100 deposits each.
+async fn run_branch(contact: &str, own: &str) -> Result<(), Box<dyn Error>> {
     let node = Node::builder().listen("tcp://127.0.0.1:0").join([contact]).start().await?;
-    let (from, to): (ActorRef<Account>, ActorRef<Account>) = (node.entity(from), node.entity(to));
-    for transfer in 1..=100 {
-        // Repeated until there is a reply, and yet executed once.
-        from.withdraw(5).exactly_once().timeout(Duration::from_secs(60)).await?;
-        to.deposit(5).exactly_once().timeout(Duration::from_secs(60)).await?;
-        if transfer % 50 == 0 {
-            println!("{transfer} transfers");
+    let accounts: [ActorRef<Account>; 2] = [node.entity("anna"), node.entity(own)];
+    for round in 1..=100 {
+        for account in &accounts {
+            // Repeated until there is a reply, and yet executed once.
+            account.deposit(5).exactly_once().timeout(Duration::from_secs(60)).await?;
+        }
+        if round % 50 == 0 {
+            println!("{round} deposits each");
         }
     }
     node.shutdown().await;
@@ -94,10 +89,7 @@ async fn control() -> Result<(), Box<dyn Error>> {
     }
     println!("opened:   {}", balances(&customer).await?);
 
-    let mut branches = [
-        Process::start(&["branch", &address, "anna", "ben"])?,
-        Process::start(&["branch", &address, "anna", "carla"])?,
-    ];
+    let mut branches = [Process::start(&["branch", &address, "ben"])?, Process::start(&["branch", &address, "carla"])?];
     branches[0].line()?;
     accounts.kill()?;
     println!("killed the process with the accounts, and started it again");
@@ -105,7 +97,7 @@ async fn control() -> Result<(), Box<dyn Error>> {
     for branch in &mut branches {
         branch.end()?;
     }
-    println!("moved:    {}", balances(&customer).await?);
+    println!("paid in:  {}", balances(&customer).await?);
 
     accounts.kill()?;
     let mut accounts = Process::start(&["accounts", &address, folder])?;

@@ -1,7 +1,7 @@
 //! Accounts that survive the death of their process.
 //!
-//! Run `cargo run --example entities --features entities`. It starts a bank as a process of its own, moves money, kills
-//! the bank without warning while more money is being moved, and starts it again.
+//! Run `cargo run --example entities --features entities`. It starts a bank as a process of its own, pays money in, kills
+//! the bank without warning while more money is being paid in, and starts it again.
 
 use std::{
     env,
@@ -27,12 +27,6 @@ impl Account {
         self.cents
     }
 
-    #[distributed]
-    fn withdraw(&mut self, cents: u64) -> Result<u64, String> {
-        self.cents = self.cents.checked_sub(cents).ok_or("there is not enough")?;
-        Ok(self.cents)
-    }
-
     /// Only reads: nothing is written.
     #[distributed]
     fn balance(&self) -> u64 {
@@ -55,10 +49,9 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let ben: ActorRef<Account> = customer.entity("ben");
     println!("anna has {} cents", anna.deposit(1000).await?);
 
-    // Each transfer takes effect once, although the bank dies in the middle.
-    let transfers = async {
+    // Each deposit takes effect once, although the bank dies in the middle.
+    let deposits = async {
         for _ in 0..100 {
-            anna.withdraw(5).exactly_once().timeout(Duration::from_secs(60)).await?;
             ben.deposit(5).exactly_once().timeout(Duration::from_secs(60)).await?;
         }
         Ok::<_, Box<dyn std::error::Error>>(())
@@ -69,8 +62,8 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
         println!("the bank was killed");
         start_bank(folder, &address)
     };
-    let (transferred, bank) = tokio::join!(transfers, crash);
-    transferred?;
+    let (deposited, bank) = tokio::join!(deposits, crash);
+    deposited?;
     println!("anna has {} cents, and ben has {}", anna.balance().await?, ben.balance().await?);
 
     kill(bank?.0)?;

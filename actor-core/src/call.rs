@@ -3,6 +3,7 @@
 use std::{
     fmt,
     pin::Pin,
+    sync::Arc,
     task::{Context as TaskContext, Poll, ready},
     time::{Duration, Instant},
 };
@@ -14,12 +15,13 @@ use crate::{
     ActorSystem, Arguments, BoxFuture, CallError, CallResult, CallScope, CallSide, Callable, Delegated, FailureOf,
     IdOf, InvocationEncoder, Local, Method, MethodInfo, MethodTypes, Outcome, RemoteCall, Reply, RequirementOf,
     Settings, SystemError, SystemFailure, Target, ThrownOf, TraceParent,
-    call_parts::Opened,
+    call_parts::{Opened, Unsent},
     clock::{FOR_EVER, now},
     delegated::ReplySource,
     enqueue::{EnqueueMode, Tried},
     error::system_error,
     future::now_or_never,
+    lock::lock,
     metadata::Metadata,
     queued_call::QueuedCall,
     result_to::Receiver,
@@ -64,8 +66,9 @@ pub(crate) struct CallOptions {
 struct Extras {
     trace: Option<TraceParent>,
     metadata: Metadata,
-    /// The deadline of a remote call that starts again if its actor moves to this system.
+    /// The deadline of a call that starts again if its actor moves to this system, or away from it.
     retry_until: Option<Instant>,
+    unsent: Option<Arc<Unsent>>,
 }
 
 impl<'a, M: Method<A>, A: ?Sized + Callable> Call<'a, M, A> {
@@ -227,7 +230,21 @@ impl CallOptions {
         span
     }
 
-    /// Returns the time that a remote call has left to start again locally.
+    /// Prepares a local call for a move of its actor.
+    #[cold]
+    fn expect_move(&mut self, deadline: Option<Instant>) -> Arc<Unsent> {
+        let extras = self.extras.get_or_insert_default();
+        extras.retry_until = deadline;
+        extras.unsent.insert(Arc::default()).clone()
+    }
+
+    /// Returns the arguments of a local call whose actor has moved away.
+    fn take_unsent(&mut self) -> Option<Box<dyn std::any::Any + Send>> {
+        let unsent = self.extras.as_mut()?.unsent.take()?;
+        lock(&unsent.0).take()
+    }
+
+    /// Returns the time that a call has left to start again.
     fn time_to_retry(&mut self) -> Option<Duration> {
         self.extras.as_mut()?.retry_until.take()?.checked_duration_since(now()).filter(|left| !left.is_zero())
     }
@@ -324,7 +341,10 @@ impl<'a, M: Method<A>, A: ?Sized + Callable> Call<'a, M, A> {
             Ok(opened) => opened,
             Err(error) => return failed::<M, A>(self.target, error),
         };
-        let (mut queued, call) = QueuedCall::new(&*local.0, opened, M::DELEGATES);
+        let (mut queued, mut call) = QueuedCall::new(&*local.0, opened, M::DELEGATES);
+        if self.target.may_move_here() {
+            call.unsent = Some(self.options.expect_move(call.deadline));
+        }
         let job = Job::invoke::<M>(args, Receiver::Caller(queued.cell.clone()), Some(call));
         match local.0.enqueue(job.into(), EnqueueMode::INLINE) {
             Ok(Enqueued::Started) => {}
@@ -334,7 +354,7 @@ impl<'a, M: Method<A>, A: ?Sized + Callable> Call<'a, M, A> {
         // A short method of an idle actor has ended by now, and its call needs no box.
         match Pin::new(&mut queued).poll(cx) {
             Poll::Ready(Ok(value)) => Poll::Ready(Ok(value)),
-            Poll::Ready(Err(error)) => has_failed::<M, A>(self.target, error),
+            Poll::Ready(Err(error)) => self.follow_or_fail(error, cx),
             Poll::Pending => {
                 self.reply = Some(queued.pinned());
                 Poll::Pending
@@ -356,8 +376,9 @@ impl<'a, M: Method<A>, A: ?Sized + Callable> Call<'a, M, A> {
             Err(error) => return Poll::Ready(Err(CallError::System(error))),
         };
         // A stream cannot be sent twice.
-        if self.target.may_move_here() && !M::INFO.takes_stream() {
-            self.options.extras.get_or_insert_default().retry_until = opened.deadline;
+        if self.target.may_move_here() {
+            self.options.extras.get_or_insert_default().retry_until =
+                opened.deadline.filter(|_| !M::INFO.takes_stream());
         }
         let call = RemoteCall::of(opened, MethodTypes::of_method::<A, M>());
         let id = self.target.id();
@@ -380,18 +401,35 @@ impl<'a, M: Method<A>, A: ?Sized + Callable> Call<'a, M, A> {
         let Some(reply) = &mut self.reply else { panic!("a call was polled after it had ended") };
         let result = ready!(reply.as_mut().poll(cx));
         self.reply = None;
-        if matches!(&result, Err(CallError::System(error)) if error.outcome() == Outcome::NotExecuted)
-            && self.target.as_local().is_some()
+        match result {
+            Err(error) if self.stage != CallStage::Over => self.follow_or_fail(error, cx),
+            result => {
+                self.args = None;
+                Poll::Ready(result)
+            }
+        }
+    }
+
+    /// Starts the call again if it has not run because its actor has moved to this system, or away from it.
+    #[cold]
+    fn follow_or_fail(
+        &mut self,
+        error: CallError<ThrownOf<M, A>, FailureOf<A>>,
+        cx: &mut TaskContext<'_>,
+    ) -> Poll<CallResult<M, A>> {
+        let has_arrived = self.args.is_some() && self.target.as_local().is_some();
+        let unsent = self.options.take_unsent().and_then(|args| args.downcast::<M::Args>().ok());
+        if (has_arrived || unsent.is_some())
+            && matches!(&error, CallError::System(error) if error.outcome() == Outcome::NotExecuted)
             && let Some(left) = self.options.time_to_retry()
         {
             self.options.timeout = Some(left);
-            return self.start(cx);
+            let Some(args) = unsent else { return self.start(cx) };
+            self.args = Some(*args);
+            return self.remote(cx);
         }
         self.args = None;
-        match result {
-            Err(error) if self.stage != CallStage::Over => has_failed::<M, A>(self.target, error),
-            result => Poll::Ready(result),
-        }
+        has_failed::<M, A>(self.target, error)
     }
 }
 

@@ -2,7 +2,8 @@
 //! in the mailbox.
 
 use std::{
-    sync::Arc,
+    any::Any,
+    sync::{Arc, Mutex},
     time::{Duration, Instant},
 };
 
@@ -136,7 +137,26 @@ pub(crate) struct CallParts {
     pub(crate) once: Option<Arc<OnceReply>>,
     /// How many full mailboxes have redirected the call.
     pub(crate) redirects: u8,
+    pub(crate) purpose: Purpose,
+    /// Set for a local call of an actor that can move.
+    pub(crate) unsent: Option<Arc<Unsent>>,
 }
+
+/// What a job is for. Stored actors have to know.
+#[derive(Default, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Purpose {
+    /// A call, a message or other work, whose result may depend on the state.
+    #[default]
+    Work,
+    /// The work of a timer, which has no result.
+    Timer,
+    /// Only marks a place in the mailbox.
+    Mark,
+}
+
+/// Where the caller gets the arguments of its call back, if the actor has moved before the call's turn.
+#[derive(Debug, Default)]
+pub(crate) struct Unsent(pub(crate) Mutex<Option<Box<dyn Any + Send>>>);
 
 impl CallParts {
     pub(crate) fn of_call(answer: Arc<dyn ReplyReceiver>, opened: Opened) -> Box<Self> {
@@ -150,6 +170,8 @@ impl CallParts {
             cancel: None,
             once: None,
             redirects: 0,
+            purpose: Purpose::Work,
+            unsent: None,
         })
     }
 

@@ -123,6 +123,18 @@ pub trait ResultHandler: Send + 'static {
 
     /// Handles a call that could not run, or not to its end. Report this to the caller as early as possible.
     fn on_failure(self, error: SystemError);
+
+    /// Returns `true` for a one-way message. If its actor has moved, it is forwarded instead of failing.
+    fn is_one_way(&self) -> bool {
+        false
+    }
+
+    /// Handles a one-way message that was forwarded to another node.
+    fn on_forwarded(self)
+    where
+        Self: Sized,
+    {
+    }
 }
 
 /// The arguments of a method, as a tuple.

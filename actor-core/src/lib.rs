@@ -41,6 +41,7 @@ mod enqueue;
 mod metadata;
 mod once;
 mod peer_answer;
+mod pending_change;
 mod reply_cell;
 mod scope;
 mod surroundings;
@@ -127,6 +128,7 @@ pub use self::{
     panics::catch_panic,
     pauses::Pauses,
     peer::Peer,
+    pending_change::PendingChange,
     presence::Presence,
     protocol::{Protocol, ProtocolContext},
     reference::{ActorRef, Termination, WeakRef},

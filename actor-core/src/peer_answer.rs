@@ -52,6 +52,16 @@ impl<H: ResultHandler> ReplyReceiver for PeerAnswer<H> {
         }
     }
 
+    fn is_one_way(&self) -> bool {
+        matches!(&*self.lock(), Some(Answering::Now(handler)) if handler.is_one_way())
+    }
+
+    fn forwarded(&self) {
+        if let Some(Answering::Now(handler)) = self.take() {
+            handler.on_forwarded();
+        }
+    }
+
     fn hold(&self) {
         let mut answering = self.lock();
         *answering = match answering.take() {

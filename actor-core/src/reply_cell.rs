@@ -19,6 +19,12 @@ pub(crate) trait ReplyReceiver: Send + Sync {
     fn hold(&self) {}
     /// Delivers the result that was kept back.
     fn release(&self) {}
+    /// Returns `true` if the job is a one-way message of another node.
+    fn is_one_way(&self) -> bool {
+        false
+    }
+    /// Reports that such a message was forwarded to another node.
+    fn forwarded(&self) {}
 }
 
 /// The result of one queued call, and the waker of its caller.

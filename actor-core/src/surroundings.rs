@@ -23,7 +23,7 @@ thread_local! {
 
 /// The most frequently needed facts, which can be read without access to the surroundings.
 ///
-/// The lowest bits are [`IN_METHOD`], [`HAS_SCOPE`], [`HAS_METADATA`], [`IN_MAIN`] and [`HAS_TRACE`]. Above them is the
+/// The lowest bits are the flags from [`IN_METHOD`] to [`IN_UNLOADING`]. Above them is the
 /// number of calls that the method or the main work has made without waiting, since it was last polled. All this is one
 /// number because it is read just after it was written: the processor would stall if only a part of it had been written.
 #[derive(Clone, Copy)]
@@ -39,7 +39,11 @@ const HAS_METADATA: u32 = 4;
 const IN_MAIN: u32 = 8;
 /// Set if the running method was called with a trace.
 const HAS_TRACE: u32 = 16;
-const STEP: u32 = 32;
+/// Set if the change of the running method has to be saved.
+const IN_STORED_METHOD: u32 = 32;
+/// Set while this thread drops the state of a stored actor.
+const IN_UNLOADING: u32 = 64;
+const STEP: u32 = 128;
 
 impl Mode {
     fn has(self, flag: u32) -> bool {
@@ -181,7 +185,31 @@ pub(crate) fn notice_yield<R>(poll: impl FnOnce() -> R) -> (R, bool) {
 pub(crate) fn as_method<R>(run: impl FnOnce() -> R) -> R {
     let mode = MODE.get();
     let _restore = RestoreMode(mode);
-    MODE.set(Mode(mode.0 | IN_METHOD));
+    MODE.set(Mode(mode.0 & !(IN_STORED_METHOD | IN_UNLOADING) | IN_METHOD));
+    run()
+}
+
+/// Runs `run` as a part of a method whose change has to be saved. Other actors that it calls do not inherit this.
+pub(crate) fn as_stored_method<R>(run: impl FnOnce() -> R) -> R {
+    with_flag(IN_STORED_METHOD, run)
+}
+
+#[inline]
+pub(crate) fn in_stored_method() -> bool {
+    MODE.get().has(IN_STORED_METHOD)
+}
+
+/// Runs `run`, which drops the state of a stored actor.
+pub(crate) fn as_unloading(run: impl FnOnce()) {
+    with_flag(IN_UNLOADING, run);
+}
+
+pub(crate) fn in_unloading() -> bool {
+    MODE.get().has(IN_UNLOADING)
+}
+
+fn with_flag<R>(flag: u32, run: impl FnOnce() -> R) -> R {
+    let _restore = RestoreMode(MODE.replace(Mode(MODE.get().0 & !(IN_STORED_METHOD | IN_UNLOADING) | flag)));
     run()
 }
 

@@ -365,9 +365,14 @@ pub struct Entry<A: Callable> {
     pub(crate) info: &'static MethodInfo,
     pub(crate) types: MethodTypes,
     pub(crate) execute: Execute<A>,
+    pub(crate) record: RecordArguments<A>,
     pub(crate) ready: Option<fn(&A) -> bool>,
     pub(crate) interleaves: bool,
 }
+
+/// Records arguments that were [taken](Work::take_arguments) out of a job.
+pub(crate) type RecordArguments<A> =
+    fn(&dyn Any, &mut <<A as Callable>::System as ActorSystem>::Encoder) -> Result<(), FailureOf<A>>;
 
 pub(crate) type Execute<A> = fn(&dyn LocalActor<A>, DecoderOf<A>, HandlerOf<A>, IncomingCall) -> Option<CancelToken>;
 
@@ -611,6 +616,11 @@ pub(crate) trait Work<A: ?Sized + Callable>: Send {
     /// Passes the arguments to `change`, or `None` if they are out of reach.
     fn with_arguments(&mut self, change: Change<'_>) {
         change(None);
+    }
+
+    /// Takes the arguments of a job that will not run here.
+    fn take_arguments(&mut self) -> Option<Box<dyn Any + Send>> {
+        None
     }
 }
 

@@ -6,6 +6,7 @@
 
 use std::{
     future::Future,
+    ops::Range,
     path::Path,
     process::Command,
     time::{Duration, Instant},
@@ -56,6 +57,10 @@ fn main() {
     if let Ok(contact) = std::env::var("BENCH_CONTACT") {
         return runtime.block_on(postgres::serve(&contact));
     }
+    if let Ok(part) = std::env::var("BENCH_PART") {
+        return runtime.block_on(alone::measure(&part));
+    }
+    alone::start_all();
     let folder = tempfile::tempdir_in(std::env::current_dir().unwrap()).unwrap();
     runtime.block_on(async {
         println!("{:62} {:>10}", "", "measured");
@@ -175,20 +180,17 @@ async fn calls() {
 /// Loads entities with a stored state, each by one read.
 async fn activations(store: impl StateStore + Clone) {
     let first = node(store.clone()).await;
-    call_all(&first, |item| async move { item.add(1).await.unwrap() }).await;
+    call_all(&first, 0..MANY, |item| async move { item.add(1).await.unwrap() }).await;
     first.shutdown().await;
     let second = node(store).await;
-    let (before, begun) = (resident(), Instant::now());
-    call_all(&second, |item| async move { item.count().await.unwrap() }).await;
+    let begun = Instant::now();
+    call_all(&second, 0..MANY, |item| async move { item.count().await.unwrap() }).await;
     row("activations with stored state per second, FileStore", MANY as f64 / begun.elapsed().as_secs_f64());
-    if let (Some(before), Some(after)) = (before, resident()) {
-        row("memory of a loaded entity with a state of 100 bytes, bytes", (after - before) / MANY as f64);
-    }
     second.shutdown().await;
 }
 
-async fn call_all<F: Future<Output = u64>>(node: &Node, call: impl Fn(ActorRef<Item>) -> F) {
-    let (mut running, mut keys) = (FuturesUnordered::new(), 0..MANY);
+async fn call_all<F: Future<Output = u64>>(node: &Node, mut keys: Range<usize>, call: impl Fn(ActorRef<Item>) -> F) {
+    let mut running = FuturesUnordered::new();
     loop {
         while running.len() < 4096
             && let Some(key) = keys.next()
@@ -202,10 +204,74 @@ async fn call_all<F: Future<Output = u64>>(node: &Node, call: impl Fn(ActorRef<I
     }
 }
 
-/// Returns the process's memory, where the system tells it.
-fn resident() -> Option<f64> {
-    let pages = std::fs::read_to_string("/proc/self/statm").ok()?;
-    Some(pages.split(' ').nth(1)?.parse::<f64>().ok()? * 4096.0)
+/// Measurements that need a process of their own, which has no freed memory to use again. They read Linux's `/proc`.
+mod alone {
+    use distributed_actor::{
+        BoxFuture, NodeId,
+        entities::{Change, Claim, Claimed, EntityId, Epoch, Saved, StoreError},
+    };
+
+    use super::*;
+
+    pub(super) fn start_all() {
+        if !cfg!(target_os = "linux") {
+            return println!("memory and processor time were left out: there is no /proc");
+        }
+        let start = |part: &str| -> f64 {
+            let output = Command::new(std::env::current_exe().unwrap()).env("BENCH_PART", part).output().unwrap();
+            String::from_utf8(output.stdout).unwrap().trim().parse().unwrap()
+        };
+        row("memory of a loaded entity with a state of 100 bytes, bytes", start("memory"));
+        for (part, what) in [("loaded", "all stay loaded"), ("limited", "100,000 stay loaded")] {
+            let [few, many] = [MANY, 10 * MANY].map(|count| start(&format!("{part} {count}")));
+            row(&format!("a change of 100,000 new entities, {what}, processor ms"), few);
+            row("the same of 1,000,000", many);
+        }
+    }
+
+    pub(super) async fn measure(part: &str) {
+        let add = |item: ActorRef<Item>| async move { item.add(1).await.unwrap() };
+        let Some((part, count)) = part.split_once(' ') else {
+            let node = node(Forgetful).await;
+            // The calls in flight take their memory first.
+            call_all(&node, 0..10_000, add).await;
+            let before = number("statm", 1);
+            call_all(&node, 10_000..10_000 + MANY, add).await;
+            return println!("{}", (number("statm", 1) - before) * 4096.0 / MANY as f64);
+        };
+        let limit = if part == "loaded" { usize::MAX } else { MANY };
+        let entities = Entities::new(MemoryStore::new()).loaded_max(limit);
+        let node = Node::builder().entities::<Item>(entities).start().await.unwrap();
+        call_all(&node, 0..count.parse().unwrap(), add).await;
+        println!("{}", (number("stat", 13) + number("stat", 14)) * 10.0);
+        std::process::exit(0);
+    }
+
+    fn number(file: &str, place: usize) -> f64 {
+        let text = std::fs::read_to_string(format!("/proc/self/{file}")).unwrap();
+        text.split(' ').nth(place).unwrap().parse().unwrap()
+    }
+
+    /// A store that takes no memory.
+    struct Forgetful;
+
+    impl StateStore for Forgetful {
+        fn claim(&self, _: NodeId, claims: Vec<Claim>) -> BoxFuture<'_, Result<Vec<Claimed>, StoreError>> {
+            Box::pin(async move { Ok(vec![Claimed::Won { epoch: Epoch::MIN, record: None }; claims.len()]) })
+        }
+
+        fn save(&self, changes: Vec<Change>) -> BoxFuture<'_, Result<Vec<Saved>, StoreError>> {
+            Box::pin(async move { Ok(vec![Saved::Written; changes.len()]) })
+        }
+
+        fn release(&self, _: Vec<(EntityId, Epoch)>) -> BoxFuture<'_, Result<(), StoreError>> {
+            Box::pin(async { Ok(()) })
+        }
+
+        fn due(&self, _: u64, _: usize) -> BoxFuture<'_, Result<Vec<EntityId>, StoreError>> {
+            Box::pin(async { Ok(Vec::new()) })
+        }
+    }
 }
 
 /// The longest call while one of three members shuts down.

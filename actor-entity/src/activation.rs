@@ -1,6 +1,9 @@
 //! One owner of an entity, and its changes that are not saved yet.
 
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::{
+    hash::{BuildHasher, RandomState},
+    sync::{Arc, LazyLock, Mutex, MutexGuard},
+};
 
 use actor_core::{ActorSystem, HeldReply, Outcome, SystemError, WeakAnyLocal};
 
@@ -9,23 +12,29 @@ use crate::{EntityId, Epoch, Record, record::Notes};
 /// A loaded entity. It ends when the entity is unloaded, or when a change could not be saved.
 pub(crate) struct Activation<S: ActorSystem> {
     pub(crate) id: EntityId,
-    epoch: Mutex<Epoch>,
     actor: WeakAnyLocal<S>,
     unsaved: Mutex<Unsaved>,
-    notes: Mutex<Notes>,
+    /// `None` while there are none, as most entities have.
+    notes: Mutex<Option<Box<Notes>>>,
 }
 
 struct Unsaved {
-    /// The latest state. A method that does not change it causes no write.
-    latest: Option<Record>,
-    /// `true` if the latest state has to be written.
-    has_changed: bool,
-    /// The replies that wait for the next commit.
-    replies: Vec<HeldReply>,
-    /// `true` while the committer has this activation in its queue.
-    is_queued: bool,
+    epoch: Epoch,
+    /// The [`digest`] of the latest state. A method that does not change it causes no write.
+    latest: u64,
+    /// Set while the committer has this activation in its queue. Boxed, because most entities are idle.
+    next: Option<Box<Commit>>,
     /// `true` once a change could not be saved. No later one may be, because it would contain that change.
     is_lost: bool,
+    /// `true` once the entity has moved, and only finishes its waiting calls here.
+    is_leaving: bool,
+}
+
+#[derive(Default)]
+struct Commit {
+    /// The latest state, if it has to be written.
+    record: Option<Record>,
+    replies: Vec<HeldReply>,
 }
 
 impl<S: ActorSystem> Activation<S> {
@@ -33,62 +42,85 @@ impl<S: ActorSystem> Activation<S> {
         id: EntityId,
         epoch: Epoch,
         actor: WeakAnyLocal<S>,
-        loaded: Option<Record>,
+        loaded: Option<&Record>,
         notes: Notes,
     ) -> Arc<Self> {
-        let unsaved =
-            Unsaved { latest: loaded, has_changed: false, replies: Vec::new(), is_queued: false, is_lost: false };
-        Arc::new(Self { id, epoch: Mutex::new(epoch), actor, unsaved: Mutex::new(unsaved), notes: Mutex::new(notes) })
+        let unsaved = Unsaved { epoch, latest: digest(loaded), next: None, is_lost: false, is_leaving: false };
+        let notes = (!notes.is_empty()).then(|| Box::new(notes));
+        Arc::new(Self { id, actor, unsaved: Mutex::new(unsaved), notes: Mutex::new(notes) })
     }
 
     pub(crate) fn epoch(&self) -> Epoch {
-        *self.epoch.lock().unwrap_or_else(|poisoned| poisoned.into_inner())
+        self.lock().epoch
     }
 
     /// Continues in an epoch that this node has claimed again.
     pub(crate) fn renew(&self, epoch: Epoch) {
-        *self.epoch.lock().unwrap_or_else(|poisoned| poisoned.into_inner()) = epoch;
+        self.lock().epoch = epoch;
     }
 
-    /// Returns what is saved with the state.
-    pub(crate) fn notes(&self) -> MutexGuard<'_, Notes> {
-        self.notes.lock().unwrap_or_else(|poisoned| poisoned.into_inner())
+    /// Reads or changes what is saved with the state.
+    pub(crate) fn with_notes<R>(&self, run: impl FnOnce(&mut Notes) -> R) -> R {
+        let mut notes = self.notes.lock().unwrap_or_else(|poisoned| poisoned.into_inner());
+        if let Some(notes) = notes.as_deref_mut() {
+            return run(notes);
+        }
+        let mut first = Notes::default();
+        let result = run(&mut first);
+        *notes = (!first.is_empty()).then(|| Box::new(first));
+        result
     }
 
     /// Adds a reply, and the state after its method if that may have changed. Returns `true` if the activation has to
     /// be queued.
     pub(crate) fn add(&self, state: Option<Record>, reply: HeldReply) -> bool {
+        let state = state.map(|record| (digest(Some(&record)), record));
         let mut unsaved = self.lock();
         if unsaved.is_lost {
             drop(unsaved);
             reply.finish(Err(self.error("an earlier change could not be saved", Outcome::NotExecuted)));
             return false;
         }
-        if state.is_some() && state != unsaved.latest {
-            unsaved.latest = state;
-            unsaved.has_changed = true;
+        let changed = state.filter(|(digest, _)| std::mem::replace(&mut unsaved.latest, *digest) != *digest);
+        let is_queued = unsaved.next.is_some();
+        let next = unsaved.next.get_or_insert_default();
+        if let Some((_, record)) = changed {
+            next.record = Some(record);
         }
-        unsaved.replies.push(reply);
-        !std::mem::replace(&mut unsaved.is_queued, true)
+        next.replies.push(reply);
+        !is_queued
     }
 
     /// Takes what the next commit has to write, and the replies that wait for it.
     pub(crate) fn take(&self) -> (Option<Record>, Vec<HeldReply>) {
         let mut unsaved = self.lock();
-        unsaved.is_queued = false;
-        let has_changed = std::mem::take(&mut unsaved.has_changed) && !unsaved.is_lost;
-        (unsaved.latest.clone().filter(|_| has_changed), std::mem::take(&mut unsaved.replies))
+        let Commit { record, replies } = unsaved.next.take().map(|next| *next).unwrap_or_default();
+        (record.filter(|_| !unsaved.is_lost), replies)
     }
 
-    /// Sends replies for which nothing had to be written, or nothing could be.
-    pub(crate) fn reply_unwritten(&self, replies: Vec<HeldReply>) {
-        let is_lost = self.lock().is_lost;
+    /// Sends replies for which nothing had to be written, or nothing could be. Returns them instead if the store has to
+    /// confirm the owner first: a method that sets what this node has already may not have set what the store has.
+    pub(crate) fn reply_unwritten(&self, replies: Vec<HeldReply>) -> Option<Vec<HeldReply>> {
+        let is_lost = self.is_lost();
+        if !is_lost && replies.iter().any(HeldReply::reports_change) {
+            return Some(replies);
+        }
         for reply in replies {
             reply.finish(match is_lost {
                 true => Err(self.error("an earlier change could not be saved", Outcome::NotExecuted)),
                 false => Ok(()),
             });
         }
+        None
+    }
+
+    /// Notes that the entity has moved. Returns `true` the first time.
+    pub(crate) fn leaves(&self) -> bool {
+        !std::mem::replace(&mut self.lock().is_leaving, true)
+    }
+
+    pub(crate) fn is_lost(&self) -> bool {
+        self.lock().is_lost
     }
 
     /// Ends the activation, because a change could not be saved.
@@ -114,4 +146,11 @@ impl<S: ActorSystem> Activation<S> {
     fn lock(&self) -> MutexGuard<'_, Unsaved> {
         self.unsaved.lock().unwrap_or_else(|poisoned| poisoned.into_inner())
     }
+}
+
+/// Returns a hash of a state, which stands in for a second copy of it. Its key is random, so that no input can make two
+/// states look alike.
+fn digest(record: Option<&Record>) -> u64 {
+    static KEY: LazyLock<RandomState> = LazyLock::new(RandomState::new);
+    KEY.hash_one(record.map(|record| (&record.bytes[..], record.version, record.remind_at)))
 }

@@ -21,10 +21,18 @@ pub trait AnyHost<S: ActorSystem>: Send + Sync {
     /// Decides again which entities run here. Called when the placement has changed.
     fn rebalance(&self);
 
-    /// Checks that no other node has taken the loaded entities over. Called when a division of the network has ended.
+    /// Lets this node's references call an entity directly, if it runs here. Returns `true` if it does. Called when the
+    /// entity [is settled](crate::Placement::is_settled).
+    fn arrive(&self, key: &str) -> bool {
+        let _ = key;
+        false
+    }
+
+    /// Has each loaded entity check, before its next method, that no other node has taken it over. Called when a division
+    /// of the network has ended.
     fn check_owned(&self);
 
-    /// Saves an entity and gives it up, if it is loaded.
+    /// Runs the waiting calls of an entity that has moved, saves it and gives it up.
     fn let_go(&self, key: &str) -> BoxFuture<'static, ()>;
 
     /// Calls the reminders of entities that another node has found to be due. The result waits for the calls, for a while.
@@ -35,7 +43,7 @@ pub trait AnyHost<S: ActorSystem>: Send + Sync {
         Box::pin(std::future::ready(()))
     }
 
-    /// Saves and unloads all entities, and loads no more.
+    /// Runs the waiting calls, saves and unloads all entities, and loads no more.
     fn save_all(&self) -> BoxFuture<'_, ()>;
 
     /// Ends all entities at once, and loads no more. Changes that are not saved yet may be lost; their calls fail.

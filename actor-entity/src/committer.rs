@@ -10,13 +10,14 @@ use std::{
 };
 
 use actor_core::{ActorSystem, BoxFuture, HeldReply, NodeId, Outcome};
+use bytes::Bytes;
 use tokio::{
     sync::{Notify, oneshot},
     time::timeout,
 };
 
 use crate::{
-    Change, Claim, Claimed, DuePage, EntityId, Epoch, Saved, StateStore, StoreError,
+    Change, Claim, Claimed, DuePage, EntityId, Epoch, Record, Saved, StateStore, StoreError,
     activation::Activation,
     batches::{Batch, Batches, LENGTH_MAX},
     reminders::Alarm,
@@ -47,6 +48,8 @@ struct Queue<S: ActorSystem> {
     changed: VecDeque<Arc<Activation<S>>>,
     released: Vec<((EntityId, Epoch), oneshot::Sender<()>)>,
     claims: VecDeque<Claiming>,
+    /// Dropped when the changes that were queued before them are saved.
+    flushes: Vec<oneshot::Sender<()>>,
     is_running: bool,
 }
 
@@ -61,8 +64,13 @@ struct Saving<S: ActorSystem> {
 
 impl<S: ActorSystem> Committer<S> {
     pub(crate) fn new(store: Option<Arc<dyn StateStore>>, owner: NodeId, system: S, timeout: Duration) -> Arc<Self> {
-        let queue =
-            Queue { changed: VecDeque::new(), released: Vec::new(), claims: VecDeque::new(), is_running: false };
+        let queue = Queue {
+            changed: VecDeque::new(),
+            released: Vec::new(),
+            claims: VecDeque::new(),
+            flushes: Vec::new(),
+            is_running: false,
+        };
         Arc::new(Self {
             store: Mutex::new(store),
             owner,
@@ -96,6 +104,52 @@ impl<S: ActorSystem> Committer<S> {
     /// Claims several entities, without waiting for their earlier changes.
     pub(crate) async fn claim_now(&self, claims: Vec<Claim>) -> Result<Vec<Claimed>, StoreError> {
         self.within_limit(|store| store.claim(self.owner, claims)).await
+    }
+
+    /// Returns `true` if the answer to a claim that replaces nothing shows that the activation is still the owner.
+    pub(crate) fn still_owns(self: &Arc<Self>, activation: &Activation<S>, claimed: &Claimed) -> bool {
+        match claimed {
+            Claimed::Held { epoch, .. } => *epoch == activation.epoch(),
+            // Another node has had the entity, and has given it up.
+            Claimed::Won { epoch, .. } => {
+                drop(self.release(activation.id.clone(), *epoch));
+                false
+            }
+        }
+    }
+
+    /// Checks that the store can be written, with a row that is no entity's.
+    pub(crate) async fn probe(&self) -> Result<(), StoreError> {
+        let (id, mut replaces) = (EntityId::new("distributed-actor", "probe"), None);
+        for _ in 0..2 {
+            match self.claim_now(vec![Claim { id: id.clone(), replaces }]).await?.pop() {
+                Some(Claimed::Held { epoch, .. }) => replaces = Some(epoch),
+                Some(Claimed::Won { epoch, .. }) => {
+                    let record = Record { bytes: Bytes::from_static(b"probe"), version: 0, remind_at: None };
+                    return self.within_limit(|store| store.save(vec![Change { id, epoch, record }])).await.map(drop);
+                }
+                None => return Err(StoreError::new("the store has not answered for each entity")),
+            }
+        }
+        // Another node probes at the same time.
+        Ok(())
+    }
+
+    pub(crate) fn is_open(&self) -> bool {
+        self.store.lock().unwrap_or_else(|poisoned| poisoned.into_inner()).is_some()
+    }
+
+    /// Waits until the changes that are queued now are saved, or have failed.
+    pub(crate) async fn flushed(&self) {
+        let (sender, receiver) = oneshot::channel();
+        {
+            let mut queue = self.lock();
+            if !queue.is_running {
+                return;
+            }
+            queue.flushes.push(sender);
+        }
+        let _ = receiver.await;
     }
 
     pub(crate) fn alarm(&self) -> &Arc<Alarm> {
@@ -145,7 +199,7 @@ impl<S: ActorSystem> Committer<S> {
         }
     }
 
-    async fn save_all(&self, changed: Vec<Arc<Activation<S>>>) {
+    async fn save_all(self: &Arc<Self>, changed: Vec<Arc<Activation<S>>>) {
         let mut saving = Vec::with_capacity(changed.len());
         let mut unchanged = Vec::new();
         for activation in changed {
@@ -159,9 +213,12 @@ impl<S: ActorSystem> Committer<S> {
             }
         }
         // Their earlier changes were part of earlier batches.
-        for (activation, replies) in unchanged {
-            activation.reply_unwritten(replies);
-        }
+        let unconfirmed: Vec<_> = unchanged
+            .into_iter()
+            .filter_map(|(activation, replies)| {
+                activation.reply_unwritten(replies).map(|replies| (activation, replies))
+            })
+            .collect();
         let mut batches = Batches::new(saving, |row| row.change.record.bytes.len(), self.timeout);
         while let Some((Batch { rows, was_sent }, given_up)) = batches.take() {
             if let Some(error) = given_up {
@@ -180,6 +237,25 @@ impl<S: ActorSystem> Committer<S> {
                 Err(error) => lose_all(batches.failed(rows, &error), &error, Outcome::Unknown),
             }
         }
+        self.confirm_all(unconfirmed).await;
+    }
+
+    /// Sends the replies of methods that could have changed their states and have not, if this node still owns those.
+    async fn confirm_all(self: &Arc<Self>, unchanged: Vec<(Arc<Activation<S>>, Vec<HeldReply>)>) {
+        if unchanged.is_empty() {
+            return;
+        }
+        let claims = unchanged.iter().map(|(activation, _)| Claim { id: activation.id.clone(), replaces: None });
+        let results = one_each(self.claim_now(claims.collect()).await, unchanged.len());
+        for (place, (activation, replies)) in unchanged.into_iter().enumerate() {
+            match results.as_ref().map(|results| results.get(place)) {
+                Ok(Some(claimed)) if self.still_owns(&activation, claimed) => {
+                    replies.into_iter().for_each(HeldReply::finish_confirmed);
+                }
+                Ok(_) => activation.lose(replies, TAKEN_OVER, Outcome::NotExecuted),
+                Err(error) => activation.lose(replies, &error.to_string(), Outcome::NotExecuted),
+            }
+        }
     }
 
     /// Sends the replies that have waited for a batch. Returns the rows that were written.
@@ -196,7 +272,7 @@ impl<S: ActorSystem> Committer<S> {
         }
         self.alarm.set(written.iter().map(|Saving { change, .. }| (&change.id, change.record.remind_at)));
         for row in &mut written {
-            mem::take(&mut row.replies).into_iter().for_each(|reply| reply.finish(Ok(())));
+            mem::take(&mut row.replies).into_iter().for_each(HeldReply::finish_confirmed);
         }
         written
     }
@@ -312,16 +388,17 @@ async fn run<S: ActorSystem>(mut running: Running<S>) {
     let committer = running.committer.clone();
     let mut claims_max = *CLAIMS.start();
     loop {
-        let (batches, released, claims) = {
+        let (batches, released, claims, flushes) = {
             let mut queue = committer.lock();
-            let Queue { changed, released, claims, is_running } = &mut *queue;
+            let Queue { changed, released, claims, flushes, is_running } = &mut *queue;
+            let flushes = mem::take(flushes);
             if changed.is_empty() && released.is_empty() && claims.is_empty() {
                 *is_running = false;
                 running.is_over = true;
                 break;
             }
             let claims = claims.drain(..claims.len().min(claims_max)).collect();
-            (changed.len().div_ceil(BATCH_MAX), mem::take(released), claims)
+            (changed.len().div_ceil(BATCH_MAX), mem::take(released), claims, flushes)
         };
         // Releases and claims wait for the changes that were queued before them, but not for later ones.
         for _ in 0..batches {
@@ -331,6 +408,7 @@ async fn run<S: ActorSystem>(mut running: Running<S>) {
             };
             committer.save_all(batch).await;
         }
+        drop(flushes);
         committer.release_all(released).await;
         claims_max = committer.claim_all(claims).await;
     }
@@ -345,6 +423,7 @@ impl<S: ActorSystem> Drop for Running<S> {
         let (changed, _claims) = {
             let mut queue = self.committer.lock();
             queue.is_running = false;
+            queue.flushes.clear();
             (mem::take(&mut queue.changed), mem::take(&mut queue.claims))
         };
         for activation in changed {

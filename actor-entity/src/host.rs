@@ -1,13 +1,15 @@
 //! All entities of one type on one node, and each of them: what connects its actor with the store.
 
 use std::{
-    collections::{HashMap, VecDeque},
+    collections::HashMap,
     fmt,
+    future::poll_fn,
     pin::pin,
     sync::{
         Arc, Mutex, MutexGuard, Weak,
         atomic::{AtomicBool, AtomicU8, Ordering},
     },
+    task::Poll,
     time::{Duration, SystemTime},
 };
 
@@ -19,25 +21,29 @@ use bytes::Bytes;
 use serde::{Serialize, de::DeserializeOwned};
 use tokio::{
     sync::Notify,
-    time::{Instant, sleep},
+    time::{Instant, sleep, timeout},
 };
 
 use crate::{
     Claim, Claimed, Entities, EntityId, Epoch, Placement, Record, StoreError,
     activation::Activation,
     any_host::AnyHost,
-    committer::{BATCH_MAX, Committer},
+    committer::Committer,
     kind_of,
+    loaded::{Listed, LoadedEntities},
     record::Notes,
     reminders::{Alarm, Tried},
+    store_watch::StoreWatch,
 };
 
-/// How long a former owner may take to let an entity go. Then the entity is taken over.
+/// How long a former owner may insist that it runs an entity. Then the entity is taken over.
 const LET_GO_TIME_MAX: Duration = Duration::from_secs(5);
 /// Maximum length of a key. Databases limit what an index can contain, and one bad key would fail a whole batch.
 const KEY_LENGTH_MAX: usize = 1024;
 /// An entity is unloaded when this many checks in a row have found it unused.
 const UNUSED_CHECKS: u8 = 2;
+/// How often a node that shuts down asks its entities to unload.
+const UNLOAD_PAUSE: Duration = Duration::from_millis(100);
 /// The pauses between questions to a former owner.
 const PAUSES: Pauses = Pauses::new(Duration::from_millis(5), Duration::from_millis(200));
 
@@ -51,8 +57,9 @@ pub struct Host<A: DistributedActor> {
     context: DecodeContext,
     committer: Arc<Committer<A::System>>,
     known: Mutex<Known<A>>,
-    loaded: Mutex<LoadedEntities<A>>,
-    unloaded: Notify,
+    loaded: Mutex<LoadedEntities<Entity<A>>>,
+    all_unloaded: Notify,
+    store_watch: Arc<StoreWatch>,
     is_closed: AtomicBool,
     node: NodeId,
 }
@@ -60,22 +67,13 @@ pub struct Host<A: DistributedActor> {
 /// The entities to which this node has references, by key.
 struct Known<A: DistributedActor> {
     entities: HashMap<Arc<str>, KnownEntity<A>>,
-    /// The keys, by the first part of the ids of references.
-    keys: HashMap<NodeId, Arc<str>>,
-    next_serial: u64,
+    /// The entities, by the first part of the ids of references.
+    by_id: HashMap<NodeId, Weak<Entity<A>>>,
 }
 
 struct KnownEntity<A: DistributedActor> {
-    serial: u64,
     actor: WeakLocal<A>,
     entity: Weak<Entity<A>>,
-}
-
-struct LoadedEntities<A: DistributedActor> {
-    /// In the order in which they are unloaded if there are too many. May contain some that were unloaded since.
-    order: VecDeque<Arc<Entity<A>>>,
-    count: usize,
-    is_checking: bool,
 }
 
 impl<A> Host<A>
@@ -91,6 +89,9 @@ where
         placement: Arc<dyn Placement>,
     ) -> Arc<Self> {
         let system = system.unguarded();
+        if !options.is_shared() {
+            options.stale_max = Duration::MAX;
+        }
         let committer = Committer::new(options.store.take(), node, system.clone(), options.store_timeout);
         Arc::new_cyclic(|me| Self {
             me: me.clone(),
@@ -100,9 +101,10 @@ where
             options,
             placement,
             committer,
-            known: Mutex::new(Known { entities: HashMap::new(), keys: HashMap::new(), next_serial: 0 }),
-            loaded: Mutex::new(LoadedEntities { order: VecDeque::new(), count: 0, is_checking: false }),
-            unloaded: Notify::new(),
+            known: Mutex::new(Known { entities: HashMap::new(), by_id: HashMap::new() }),
+            loaded: Mutex::new(LoadedEntities::new()),
+            all_unloaded: Notify::new(),
+            store_watch: Arc::default(),
             is_closed: AtomicBool::new(false),
             node,
         })
@@ -115,15 +117,14 @@ where
         {
             return Some(actor);
         }
-        let id = EntityId::new(&self.kind, key);
-        let serial = known.next_serial;
-        known.next_serial += 1;
-        let entity = Entity::new(self.me.upgrade()?, id.clone(), serial);
-        let (actor_id, weak) = (id.actor_id(), Arc::downgrade(&entity));
-        let actor = spawn_stored(&self.system, actor_id, entity);
         let key: Arc<str> = key.into();
-        known.keys.insert(actor_id.node(), key.clone());
-        known.entities.insert(key, KnownEntity { serial, actor: actor.downgrade(), entity: weak });
+        let id = EntityId::of(self.kind.clone(), key.clone());
+        let actor_id = id.actor_id();
+        let entity = Entity::new(self.me.upgrade()?, id);
+        let weak = Arc::downgrade(&entity);
+        let actor = spawn_stored(&self.system, actor_id, entity);
+        known.by_id.insert(actor_id.node(), weak.clone());
+        known.entities.insert(key, KnownEntity { actor: actor.downgrade(), entity: weak });
         Some(actor)
     }
 
@@ -132,7 +133,8 @@ where
         let (mut replaces, mut pauses) = (None, PAUSES);
         let patience_ends = Instant::now() + LET_GO_TIME_MAX;
         loop {
-            let (epoch, owner) = match self.committer.claim(Claim { id: id.clone(), replaces }).await? {
+            let claimed = self.committer.claim(Claim { id: id.clone(), replaces }).await;
+            let (epoch, owner) = match claimed.inspect_err(|_| self.watch_store())? {
                 Claimed::Won { epoch, record } => return Ok((epoch, record)),
                 Claimed::Held { epoch, owner } => (epoch, owner),
             };
@@ -194,24 +196,29 @@ impl<A: DistributedActor> Host<A> {
         self.is_closed.load(Ordering::Acquire)
     }
 
+    /// Returns an entity and its actor, if there are references to it.
+    fn known(&self, key: &str) -> Option<(Arc<Entity<A>>, Local<A>)> {
+        // Upgraded without the lock, because dropping the last reference takes it.
+        let known = lock(&self.known).entities.get(key).map(|known| (known.entity.clone(), known.actor.clone()));
+        known.and_then(|(entity, actor)| entity.upgrade().zip(actor.upgrade()))
+    }
+
     /// Removes an entity without references.
-    pub(crate) fn forget(&self, id: &EntityId, serial: u64) {
+    fn forget(&self, entity: &Entity<A>) {
+        let node = entity.id.actor_id().node();
         let mut known = lock(&self.known);
         // It may have been referred to again since.
-        if known.entities.get(id.key()).is_some_and(|latest| latest.serial == serial) {
-            known.entities.remove(id.key());
-            known.keys.remove(&id.actor_id().node());
+        if known.entities.get(entity.id.key()).is_some_and(|latest| latest.entity.ptr_eq(&entity.me)) {
+            known.entities.remove(entity.id.key());
+            known.by_id.remove(&node);
         }
     }
 
     /// Notes that an entity was loaded. Unloads another one if there are too many.
-    pub(crate) fn was_loaded(&self, entity: &Arc<Entity<A>>) {
+    fn was_loaded(&self, entity: &Arc<Entity<A>>) {
         let (victim, begins) = {
             let mut loaded = lock(&self.loaded);
-            loaded.count += 1;
-            if !entity.is_listed.swap(true, Ordering::AcqRel) {
-                loaded.order.push_back(entity.clone());
-            }
+            loaded.add(entity);
             let victim = if loaded.count > self.options.loaded_max { loaded.next_victim() } else { None };
             (victim, !std::mem::replace(&mut loaded.is_checking, true))
         };
@@ -223,70 +230,49 @@ impl<A: DistributedActor> Host<A> {
         }
     }
 
-    pub(crate) fn was_unloaded(&self) {
-        lock(&self.loaded).count -= 1;
-        self.unloaded.notify_waiters();
-    }
-
-    /// Waits until `is_met` returns `true`. It is asked again whenever an entity was unloaded.
-    pub(crate) async fn until_unloaded(&self, is_met: impl Fn() -> bool) {
-        loop {
-            let mut unloaded = pin!(self.unloaded.notified());
-            unloaded.as_mut().enable();
-            if is_met() {
-                return;
-            }
-            unloaded.await;
+    fn was_unloaded(&self) {
+        let mut loaded = lock(&self.loaded);
+        loaded.count -= 1;
+        if loaded.count == 0 {
+            self.all_unloaded.notify_waiters();
         }
     }
 
-    /// Unloads the entities that another node has taken over while it could not reach this one.
-    async fn unload_lost(&self, entities: Vec<Arc<Entity<A>>>) {
-        let owned: Vec<_> = entities.into_iter().filter_map(|entity| Some((entity.epoch()?, entity))).collect();
-        for some in owned.chunks(BATCH_MAX) {
-            let claims = some.iter().map(|(_, entity)| Claim { id: entity.id.clone(), replaces: None }).collect();
-            // If this fails, the next check finds them.
-            let Ok(claimed) = self.committer.claim_now(claims).await else { return };
-            for ((epoch, entity), claimed) in some.iter().zip(claimed) {
-                match claimed {
-                    Claimed::Held { epoch: latest, .. } if latest == *epoch => continue,
-                    Claimed::Held { .. } => {}
-                    // The other node has given it up already.
-                    Claimed::Won { epoch: latest, .. } => drop(self.committer.release(entity.id.clone(), latest)),
-                }
-                if entity.epoch() == Some(*epoch) {
-                    entity.unload();
-                }
-            }
+    /// Called after an error of the store. If this node has lost it, others run its entities.
+    fn watch_store(&self) {
+        if !self.is_closed() && self.placement.has_stand_ins(&self.kind) && self.store_watch.begins() {
+            let committer = Arc::downgrade(&self.committer);
+            let probing = self.store_watch.clone().probe(committer, self.placement.clone(), self.kind.clone());
+            drop(self.system.execute(Box::pin(probing)));
         }
     }
 
     async fn unload_all(&self) {
-        self.is_closed.store(true, Ordering::Release);
-        let entities: Vec<_> = lock(&self.loaded).order.iter().cloned().collect();
-        for entity in entities {
-            entity.unload();
-        }
-        self.until_unloaded(|| lock(&self.loaded).count == 0).await;
-        self.committer.all_done().await;
-    }
-}
-
-impl<A: DistributedActor> LoadedEntities<A> {
-    /// Returns the entity to unload next: one that was not used for a while, if possible.
-    fn next_victim(&mut self) -> Option<Arc<Entity<A>>> {
-        for _ in 0..=self.order.len() {
-            let entity = self.order.pop_front()?;
-            if !entity.is_loaded() {
-                entity.is_listed.store(false, Ordering::Release);
-            } else {
-                self.order.push_back(entity.clone());
-                if !entity.presence.take_called() {
-                    return Some(entity);
-                }
+        let actors: Vec<_> = lock(&self.known).entities.values().map(|known| known.actor.clone()).collect();
+        // All marks are queued first, so that calls which keep coming do not add up.
+        let mut draining = Vec::new();
+        for actor in actors.iter().filter_map(WeakLocal::upgrade) {
+            let mut drained = Box::pin(async move { actor.drained().await });
+            if poll_fn(|cx| Poll::Ready(drained.as_mut().poll(cx).is_pending())).await {
+                draining.push(drained);
             }
         }
-        self.order.front().cloned()
+        for drained in draining {
+            drained.await;
+        }
+        self.is_closed.store(true, Ordering::Release);
+        loop {
+            let mut all_unloaded = pin!(self.all_unloaded.notified());
+            all_unloaded.as_mut().enable();
+            let entities = lock(&self.loaded).all();
+            entities.iter().for_each(|entity| entity.unload());
+            if lock(&self.loaded).count == 0 {
+                break;
+            }
+            // An entity that was being loaded has not seen the request.
+            let _ = timeout(UNLOAD_PAUSE, all_unloaded).await;
+        }
+        self.committer.all_done().await;
     }
 }
 
@@ -295,25 +281,16 @@ async fn check_regularly<A: DistributedActor>(host: Weak<Host<A>>, idle: Duratio
     loop {
         sleep(idle / UNUSED_CHECKS.into()).await;
         let Some(host) = host.upgrade() else { return };
-        let entities: Vec<_> = {
+        let entities = {
             let mut loaded = lock(&host.loaded);
-            loaded.order.retain(|entity| {
-                let is_loaded = entity.is_loaded();
-                if !is_loaded {
-                    entity.is_listed.store(false, Ordering::Release);
-                }
-                is_loaded
-            });
             loaded.is_checking = loaded.count > 0;
+            let entities = loaded.all();
             if !loaded.is_checking {
                 return;
             }
-            loaded.order.iter().cloned().collect()
+            entities
         };
-        let (used, unused) = entities.into_iter().partition::<Vec<_>, _>(|entity| entity.presence.take_called());
-        unused.iter().for_each(|entity| entity.was_unused());
-        used.iter().for_each(|entity| entity.unused_checks.store(0, Ordering::Relaxed));
-        host.unload_lost(used).await;
+        entities.iter().for_each(|entity| entity.unload_if_idle());
     }
 }
 
@@ -331,7 +308,8 @@ where
     }
 
     fn id_of(&self, node: NodeId) -> Option<EntityId> {
-        lock(&self.known).keys.get(&node).map(|key| EntityId::new(&self.kind, key))
+        let entity = lock(&self.known).by_id.get(&node)?.clone();
+        entity.upgrade().map(|entity| entity.id.clone())
     }
 
     fn loaded(&self) -> usize {
@@ -345,18 +323,30 @@ where
         }
     }
 
+    fn arrive(&self, key: &str) -> bool {
+        let is_here = |(entity, _): &(Arc<Entity<A>>, _)| self.placement.is_here(&entity.id);
+        self.known(key).filter(is_here).map(|(entity, _)| entity.presence.set_here(true)).is_some()
+    }
+
     fn check_owned(&self) {
-        let Some(me) = self.me.upgrade() else { return };
-        let entities = lock(&self.loaded).order.iter().cloned().collect();
-        drop(self.system.execute(Box::pin(async move { me.unload_lost(entities).await })));
+        let entities = lock(&self.loaded).all();
+        entities.iter().for_each(|entity| entity.presence.doubt());
     }
 
     fn let_go(&self, key: &str) -> BoxFuture<'static, ()> {
-        let entity = lock(&self.known).entities.get(key).and_then(|known| known.entity.upgrade());
+        let (known, committer) = (self.known(key), self.committer.clone());
+        // Without the store nothing can be saved, and waiting for that takes long.
+        let waits = !self.store_watch.is_lost();
         Box::pin(async move {
-            if let Some(entity) = entity {
+            if let Some((entity, actor)) = known {
                 entity.rebalance();
-                entity.let_go().await;
+                if waits {
+                    entity.let_go(actor).await;
+                }
+            }
+            // Even an entity that is gone may have changes on their way.
+            if waits {
+                committer.flushed().await;
             }
         })
     }
@@ -371,7 +361,7 @@ where
 
     fn close(&self) {
         self.is_closed.store(true, Ordering::Release);
-        let entities: Vec<_> = lock(&self.loaded).order.drain(..).collect();
+        let entities = lock(&self.loaded).take_all();
         for entity in entities {
             entity.end();
         }
@@ -390,14 +380,13 @@ pub(crate) struct Entity<A: DistributedActor> {
     me: Weak<Self>,
     host: Arc<Host<A>>,
     id: EntityId,
-    /// Tells this entity from a later one with the same key.
-    serial: u64,
     loaded: Mutex<Option<Loaded<A>>>,
     presence: Arc<Presence>,
     /// How many checks in a row have found it unused.
     unused_checks: AtomicU8,
     /// `true` while it is in the host's list of loaded entities.
-    pub(crate) is_listed: AtomicBool,
+    is_listed: AtomicBool,
+    is_loading: AtomicBool,
 }
 
 struct Loaded<A: DistributedActor> {
@@ -407,33 +396,32 @@ struct Loaded<A: DistributedActor> {
 }
 
 impl<A: DistributedActor> Entity<A> {
-    pub(crate) fn new(host: Arc<Host<A>>, id: EntityId, serial: u64) -> Arc<Self> {
-        let presence = Arc::new(Presence::new(host.placement().is_here(&id)));
+    fn new(host: Arc<Host<A>>, id: EntityId) -> Arc<Self> {
+        let is_here = host.placement.is_here(&id) && host.placement.is_settled(&id);
         Arc::new_cyclic(|me| Self {
             me: me.clone(),
-            presence,
+            presence: Arc::new(Presence::new(is_here).stale_max(host.options.stale_max)),
             host,
             id,
-            serial,
             loaded: Mutex::new(None),
             unused_checks: AtomicU8::new(0),
             is_listed: AtomicBool::new(false),
+            is_loading: AtomicBool::new(false),
         })
     }
 
-    pub(crate) fn is_loaded(&self) -> bool {
-        self.lock().is_some()
+    fn activation(&self) -> Option<Arc<Activation<A::System>>> {
+        Some(self.lock().as_ref()?.activation.clone())
     }
 
-    /// Returns the number of this node's ownership, if the entity is loaded.
-    fn epoch(&self) -> Option<Epoch> {
-        Some(self.lock().as_ref()?.activation.epoch())
-    }
-
-    /// Called when a regular check has found the entity unused. Unloads it after several ones.
-    fn was_unused(&self) {
-        if self.unused_checks.fetch_add(1, Ordering::Relaxed) + 1 >= UNUSED_CHECKS {
+    /// Called by the regular check. Unloads the entity when several ones in a row have found it unused.
+    fn unload_if_idle(&self) {
+        if self.presence.take_called() {
+            self.unused_checks.store(0, Ordering::Relaxed);
+        } else if self.unused_checks.load(Ordering::Relaxed) + 1 >= UNUSED_CHECKS {
             self.unload();
+        } else {
+            self.unused_checks.fetch_add(1, Ordering::Relaxed);
         }
     }
 
@@ -446,32 +434,36 @@ impl<A: DistributedActor> Entity<A> {
     }
 
     /// Checks again whether the entity runs here. If it does no longer, unloads it once the waiting calls have run.
-    pub(crate) fn rebalance(self: &Arc<Self>) {
-        let is_here = self.host.placement().is_here(&self.id);
-        if self.presence.set_here(is_here) && !is_here && self.is_loaded() {
-            let entity = self.clone();
-            drop(self.host.system().execute(Box::pin(async move { entity.let_go().await })));
+    fn rebalance(self: &Arc<Self>) {
+        let placement = self.host.placement();
+        if placement.is_here(&self.id) {
+            if !self.presence.is_here() && placement.is_settled(&self.id) {
+                self.presence.set_here(true);
+            }
+            return;
+        }
+        // While it is loading, later messages line up behind those that wait for it. This is called again after that.
+        if !self.is_loading.load(Ordering::SeqCst) {
+            self.presence.set_here(false);
+            let actor =
+                self.lock().as_ref().and_then(|loaded| loaded.activation.leaves().then(|| loaded.actor.clone()));
+            if let Some(actor) = actor {
+                let entity = self.clone();
+                drop(self.host.system().execute(Box::pin(async move { entity.let_go(actor).await })));
+            }
         }
     }
 
-    /// Runs the waiting calls, saves the state and gives the entity up.
-    pub(crate) async fn let_go(&self) {
-        let Some((activation, actor)) =
-            self.lock().as_ref().map(|loaded| (loaded.activation.clone(), loaded.actor.clone()))
-        else {
-            return;
-        };
-        actor.idle().await;
-        actor.erase().stop();
-        drop(actor);
-        self.host.until_unloaded(|| !self.is_loaded()).await;
-        // The entity was released when it was unloaded. This waits until that is done.
-        let _ = self.host.committer().release(activation.id.clone(), activation.epoch()).await;
+    /// Runs the waiting calls and unloads the entity. Those that have come since follow it to its new node.
+    async fn let_go(&self, actor: Local<A>) {
+        actor.drained().await;
+        self.unload();
+        actor.drained().await;
     }
 
     /// Removes the next reminder that is due and was not tried yet. Returns its name.
     pub(crate) fn take_due_reminder(&self, tried: &Tried) -> Option<Box<str>> {
-        self.lock().as_ref()?.activation.notes().reminders.take_due(&mut lock(tried))
+        self.activation()?.with_notes(|notes| notes.reminders.take_due(&mut lock(tried)))
     }
 
     /// Drops the state at once.
@@ -487,6 +479,20 @@ impl<A: DistributedActor> Entity<A> {
     }
 }
 
+impl<A: DistributedActor> Listed for Entity<A> {
+    fn is_loaded(&self) -> bool {
+        self.lock().is_some()
+    }
+
+    fn take_called(&self) -> bool {
+        self.presence.take_called()
+    }
+
+    fn set_listed(&self, is_listed: bool) -> bool {
+        self.is_listed.swap(is_listed, Ordering::AcqRel)
+    }
+}
+
 impl<A> Entity<A>
 where
     A: DistributedActor + Default + Serialize + DeserializeOwned,
@@ -495,22 +501,23 @@ where
     async fn activate(self: Arc<Self>, actor: Local<A>) -> Result<A, SystemError> {
         let has_moved =
             || SystemError::WrongNode { actor: self.id.to_string().into(), why: "it has moved to another node".into() };
-        if !self.presence.is_here() {
+        self.is_loading.store(true, Ordering::SeqCst);
+        if !self.host.placement().is_here(&self.id) {
             return Err(has_moved());
+        }
+        if self.host.is_closed() {
+            return Err(SystemError::ShuttingDown);
         }
         let key = self.id.key();
         if key.len() > KEY_LENGTH_MAX || key.contains('\0') {
             let why = format!("the key of an entity must have at most {KEY_LENGTH_MAX} bytes, and no zero byte");
             return Err(SystemError::BadAddress { address: "".into(), why: why.into() });
         }
-        let failed = |why: &str| SystemError::Storage {
-            actor: self.id.to_string().into(),
-            why: why.into(),
-            outcome: Outcome::NotExecuted,
-        };
+        let failed = |why: &str| storage_error(&self.id, why);
         if let Some(why) = self.host.placement().refusal(&self.id) {
             return Err(failed(&why));
         }
+        let asked_at = Instant::now();
         let (epoch, record) = self.host.claim(&self.id).await.map_err(|error| {
             if self.host.placement().is_here(&self.id) { failed(&error.to_string()) } else { has_moved() }
         })?;
@@ -521,11 +528,14 @@ where
         });
         let (state, notes) =
             read.unwrap_or_else(|_| Err("reading its state panicked".into())).map_err(|why| failed(&why))?;
-        let activation = Activation::new(self.id.clone(), epoch, actor.erase().downgrade(), record, notes);
+        let activation = Activation::new(self.id.clone(), epoch, actor.erase().downgrade(), record.as_ref(), notes);
+        self.presence.confirm(asked_at.into_std());
         self.presence.note_call();
         self.unused_checks.store(0, Ordering::Relaxed);
         *self.lock() = Some(Loaded { activation, actor });
         self.host.was_loaded(&self);
+        self.is_loading.store(false, Ordering::SeqCst);
+        self.rebalance();
         Ok(state)
     }
 }
@@ -541,14 +551,28 @@ where
 
     fn load(&self, actor: Local<A>) -> BoxFuture<'static, Result<A, SystemError>> {
         match self.me.upgrade() {
-            Some(me) if !self.host.is_closed() => Box::pin(me.activate(actor)),
-            _ => Box::pin(std::future::ready(Err(SystemError::ShuttingDown))),
+            Some(me) => Box::pin(me.activate(actor)),
+            None => Box::pin(std::future::ready(Err(SystemError::ShuttingDown))),
         }
     }
 
+    fn confirm(&self) -> BoxFuture<'static, Result<bool, SystemError>> {
+        let (host, activation) = (self.host.clone(), self.activation());
+        Box::pin(async move {
+            let Some(activation) = activation else { return Ok(false) };
+            match host.committer.claim(Claim { id: activation.id.clone(), replaces: None }).await {
+                Ok(claimed) => Ok(host.committer.still_owns(&activation, &claimed)),
+                Err(error) => {
+                    host.watch_store();
+                    Err(storage_error(&activation.id, &error.to_string()))
+                }
+            }
+        })
+    }
+
     fn save(&self, state: Option<&A>, reply: HeldReply) {
-        let Some(activation) = self.lock().as_ref().map(|loaded| loaded.activation.clone()) else { return };
-        let record = match state.map(|state| self.host.write(state, &mut activation.notes())).transpose() {
+        let Some(activation) = self.activation() else { return };
+        let record = match state.map(|state| activation.with_notes(|notes| self.host.write(state, notes))).transpose() {
             Ok(record) => record,
             Err(why) => return activation.refuse(reply, &format!("its state cannot be written: {why}")),
         };
@@ -558,18 +582,18 @@ where
     }
 
     fn result_of(&self, call: OnceId) -> Option<Bytes> {
-        self.lock().as_ref()?.activation.notes().results.get(call)
+        self.activation()?.with_notes(|notes| notes.results.get(call))
     }
 
     fn keep_result(&self, call: OnceId, result: Bytes) {
         if let Some(loaded) = &*self.lock() {
-            loaded.activation.notes().results.add(call, result);
+            loaded.activation.with_notes(|notes| notes.results.add(call, result));
         }
     }
 
     fn set_reminder(&self, name: &str, at: Option<SystemTime>) {
         if let Some(loaded) = &*self.lock() {
-            loaded.activation.notes().reminders.set(name, at);
+            loaded.activation.with_notes(|notes| notes.reminders.set(name, at));
         }
     }
 
@@ -578,15 +602,25 @@ where
         if let Some(Loaded { activation, actor }) = loaded {
             drop(self.host.committer().release(activation.id.clone(), activation.epoch()));
             self.host.was_unloaded();
+            if activation.is_lost() {
+                self.host.watch_store();
+            }
             drop(actor);
+        } else if let Some(me) = self.me.upgrade() {
+            self.is_loading.store(false, Ordering::SeqCst);
+            me.rebalance();
         }
     }
 }
 
 impl<A: DistributedActor> Drop for Entity<A> {
     fn drop(&mut self) {
-        self.host.forget(&self.id, self.serial);
+        self.host.forget(self);
     }
+}
+
+fn storage_error(id: &EntityId, why: &str) -> SystemError {
+    SystemError::Storage { actor: id.to_string().into(), why: why.into(), outcome: Outcome::NotExecuted }
 }
 
 pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {

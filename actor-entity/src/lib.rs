@@ -17,6 +17,7 @@ mod former_kinds;
 mod fuzz;
 mod host;
 mod kind;
+mod loaded;
 mod memory_store;
 mod options;
 mod placement;
@@ -28,6 +29,7 @@ mod reminders;
 mod results;
 mod row;
 mod store;
+mod store_watch;
 #[cfg(any(feature = "etcd", feature = "postgres"))]
 mod tls;
 

@@ -27,6 +27,7 @@ pub struct Entities<A> {
     pub(crate) idle: Duration,
     pub(crate) loaded_max: usize,
     pub(crate) store_timeout: Duration,
+    pub(crate) stale_max: Duration,
     version: u32,
     migrations: BTreeMap<u32, Migration<A>>,
     removed_fields: Vec<Box<str>>,
@@ -42,6 +43,7 @@ impl<A> Entities<A> {
             idle: Duration::from_secs(120),
             loaded_max: 100_000,
             store_timeout: Duration::from_secs(5),
+            stale_max: Duration::from_secs(2),
             version: 1,
             migrations: BTreeMap::new(),
             removed_fields: Vec::new(),
@@ -75,6 +77,17 @@ impl<A> Entities<A> {
     #[must_use]
     pub fn store_timeout(mut self, timeout: Duration) -> Self {
         self.store_timeout = timeout;
+        self
+    }
+
+    /// Limits how stale a read may be. The default is 2 s.
+    ///
+    /// Another node may take an entity over without this one knowing, during a pause or a partition. So a method with
+    /// `&self` first asks the store if that has not confirmed the owner for this time. With zero, each read asks, and none
+    /// is stale. A store that is not [shared](StateStore::is_shared) is not asked.
+    #[must_use]
+    pub fn stale_max(mut self, time: Duration) -> Self {
+        self.stale_max = time;
         self
     }
 

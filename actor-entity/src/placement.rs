@@ -9,6 +9,24 @@ pub trait Placement: Send + Sync + 'static {
     /// Returns `true` if this node runs the entity, as far as it knows now.
     fn is_here(&self, id: &EntityId) -> bool;
 
+    /// Returns `false` while this node's messages to the entity are on their way over other nodes. Until they have
+    /// arrived, later ones follow them, even if the entity runs here.
+    fn is_settled(&self, id: &EntityId) -> bool {
+        let _ = id;
+        true
+    }
+
+    /// Returns `true` if other nodes can run this node's entities of a kind, should it lose their store.
+    fn has_stand_ins(&self, kind: &str) -> bool {
+        let _ = kind;
+        false
+    }
+
+    /// Reports that this node has lost the store of a kind, or has it again.
+    fn set_has_store(&self, kind: &str, has_store: bool) {
+        let _ = (kind, has_store);
+    }
+
     /// Returns why this node must not load the entity, or `None` if it may.
     fn refusal(&self, id: &EntityId) -> Option<String>;
 

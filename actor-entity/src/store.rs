@@ -176,6 +176,11 @@ impl EntityId {
         Self { kind: kind.into(), key: key.into() }
     }
 
+    /// Creates an id that shares its texts with others.
+    pub(crate) fn of(kind: Arc<str>, key: Arc<str>) -> Self {
+        Self { kind, key }
+    }
+
     /// Returns the name of the entity's type.
     #[must_use]
     pub fn kind(&self) -> &str {

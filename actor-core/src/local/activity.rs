@@ -145,10 +145,20 @@ impl<A: DistributedActor> ActorCell<A> {
         loop {
             state = match self.take_next(state, turn, &mut taken) {
                 Continue(state) => state,
-                Break(progress) => return progress,
+                Break(progress) => {
+                    // Most stored actors are idle most of the time, and there are many of them.
+                    if self.stored().is_some() {
+                        self.mailbox.shrink();
+                    }
+                    return progress;
+                }
             };
             if let Some(stored) = self.stored() {
-                state.first = state.first.take().map(|job| stored.steps.saves_after(job));
+                if state.first.as_ref().is_some_and(|job| stored.needs_confirmation(job)) {
+                    self.mailbox.put_back(&mut taken);
+                    return turn.waits_for(Box::pin(self.clone().confirm(state)));
+                }
+                state.first = state.first.take().map(|job| stored.steps.saves_after(&**self, job));
             }
             let method = state.first.as_ref().and_then(Envelope::method);
             let estimate = self.begin_job(method, &mut turn);

@@ -31,7 +31,7 @@ use crate::{
     panics::drop_safely,
     scope::Named,
     spans::{callee_span, note_panic},
-    surroundings::{OpensScope, Surroundings, as_method, catch_within},
+    surroundings::{OpensScope, Surroundings, as_method, as_unloading, catch_within},
     system::{Enqueued, Envelope, Job, LocalActor, OpenCall, Refused, RunNow, Ticket, report},
 };
 
@@ -150,7 +150,11 @@ impl<A: DistributedActor> ActorCell<A> {
             && !restart_state.is_over()
         {
             let wants_restart = state.as_ref().and_then(|state| state.context.wants_restart());
-            CellState::end(state);
+            if self.stored().is_some() {
+                as_unloading(|| CellState::end(state))
+            } else {
+                CellState::end(state)
+            }
             // Before the actor can get another state, which may be linked again.
             if let Some(links) = links {
                 links.tell(&self.system, &self.id, &end);
@@ -158,7 +162,7 @@ impl<A: DistributedActor> ActorCell<A> {
             if restart_state.vacate(end.reason.clone(), wants_restart) {
                 self.note_end(&end.reason);
                 if let Some(stored) = self.stored() {
-                    stored.steps.was_unloaded(&end.reason);
+                    stored.steps.was_unloaded(self, &end.reason);
                 }
                 return;
             }

@@ -95,6 +95,12 @@ impl<S: ActorSystem> AnyLocal<S> {
         self.0.is_supervised()
     }
 
+    /// Returns `true` if the actor's state is kept in a store.
+    #[must_use]
+    pub fn is_stored(&self) -> bool {
+        self.0.presence().is_some()
+    }
+
     /// Returns `true` if the actor is closed to other nodes, see
     /// [`SpawnOptions::local_only`](crate::SpawnOptions::local_only).
     #[must_use]
@@ -245,7 +251,7 @@ impl<A: DistributedActor> AnyLocalActor<A::System> for ActorCell<A> {
     }
 
     fn is_supervised(&self) -> bool {
-        self.restart_state().is_some_and(|restart_state| restart_state.is_supervised)
+        self.restart_state().is_some_and(|restart_state| restart_state.is_supervised())
     }
 
     fn is_local_only(&self) -> bool {
@@ -293,7 +299,7 @@ impl<A: DistributedActor> AnyLocalActor<A::System> for ActorCell<A> {
 }
 
 /// Returns the entry of a method that the actor has itself, or by a protocol.
-fn entry<A: DistributedActor>(method: &MethodInfo) -> Option<&'static Entry<A>> {
+pub(super) fn entry<A: DistributedActor>(method: &MethodInfo) -> Option<&'static Entry<A>> {
     let own = A::METHODS.get(method.position()).filter(|entry| entry.info.hash() == method.hash());
     own.or_else(|| Implementation::method(method.hash()))
 }

@@ -1,6 +1,6 @@
 //! Calls whose reply comes from another actor, or from a task.
 
-use std::{future::poll_fn, marker::PhantomData, pin::Pin, sync::Arc, task::Poll};
+use std::{any::Any, future::poll_fn, marker::PhantomData, pin::Pin, sync::Arc, task::Poll};
 
 use crate::{
     BoxFuture, CallScope, Callable, CancelToken, Method, MethodInfo, OnceReply, Outcome, Reply, SystemError,
@@ -64,6 +64,10 @@ impl<M: Method<A>, A: ?Sized + Callable> Work<A> for Delegating<M, M::Args, Resu
 
     fn with_arguments(&mut self, change: Change<'_>) {
         change(self.parts.as_mut().map(|(args, _)| args as _));
+    }
+
+    fn take_arguments(&mut self) -> Option<Box<dyn Any + Send>> {
+        Some(Box::new(self.parts.take()?.0))
     }
 }
 

@@ -1,10 +1,10 @@
 //! Executes calls from other nodes: decodes the arguments, runs the method, and replies.
 
-use std::{fmt, sync::Arc};
+use std::{any::Any, fmt, sync::Arc};
 
 use crate::{
-    Callable, CancelToken, DecoderOf, DistributedActor, Entry, HandlerOf, IncomingCall, Method, MethodInfo,
-    MethodTypes, Permit, Reply, ResultHandler, SystemError,
+    ActorSystem, Arguments, Callable, CancelToken, DecoderOf, DistributedActor, Entry, FailureOf, HandlerOf,
+    IncomingCall, InvocationEncoder, Method, MethodInfo, MethodTypes, Permit, Reply, ResultHandler, SystemError,
     call_parts::CallParts,
     enqueue::{EnqueueMode, Tried},
     future::now_or_never,
@@ -24,6 +24,7 @@ impl<A: DistributedActor> Entry<A> {
             info: M::INFO,
             types: MethodTypes::of_method::<A, M>(),
             execute: execute::<A, M>,
+            record: record::<A, M>,
             ready: M::READY,
             interleaves: M::INTERLEAVES,
         }
@@ -52,6 +53,16 @@ impl<A: Callable> fmt::Debug for Entry<A> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_tuple("Entry").field(&self.info.name()).finish()
     }
+}
+
+fn record<A: DistributedActor, M: Method<A>>(
+    args: &dyn Any,
+    encoder: &mut <A::System as ActorSystem>::Encoder,
+) -> Result<(), FailureOf<A>> {
+    let Some(args) = args.downcast_ref::<M::Args>() else { return Err(SystemError::Cancelled.into()) };
+    args.record(encoder)?;
+    M::Reply::record_types(encoder)?;
+    encoder.done()
 }
 
 pub(crate) fn execute<A: DistributedActor, M: Method<A>>(

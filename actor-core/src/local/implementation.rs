@@ -284,4 +284,8 @@ impl<A: DistributedActor, P: ?Sized + Protocol<A>> Work<A> for Through<P> {
     fn with_arguments(&mut self, change: Change<'_>) {
         self.0.work.with_arguments(change);
     }
+
+    fn take_arguments(&mut self) -> Option<Box<dyn Any + Send>> {
+        self.0.work.take_arguments()
+    }
 }

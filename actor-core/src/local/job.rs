@@ -1,11 +1,11 @@
 //! One piece of work for an actor.
 
-use std::{marker::PhantomData, sync::Arc, time::Instant};
+use std::{any::Any, marker::PhantomData, sync::Arc, time::Instant};
 
 use super::{delegating::Delegating, mailbox::MailboxItem};
 use crate::{
     BoxFuture, CallScope, Callable, CancelToken, Method, MethodInfo,
-    call_parts::CallParts,
+    call_parts::{CallParts, Purpose},
     future::now_or_never,
     method::{ReceiverOf, ResultToOf},
     reply_cell::ReplyReceiver,
@@ -29,6 +29,13 @@ impl<A: ?Sized + Callable> Envelope<A> {
         match self {
             Self::Message(_) => true,
             Self::Job(job) => job.call.is_none() && job.kind == JobKind::Now,
+        }
+    }
+
+    pub(super) fn purpose(&self) -> Purpose {
+        match self {
+            Self::Message(_) => Purpose::Work,
+            Self::Job(job) => job.call.as_ref().map_or(Purpose::Work, |call| call.purpose),
         }
     }
 
@@ -136,6 +143,14 @@ impl<A: ?Sized + Callable> Job<A> {
         Box::new(Job { method: None, kind: JobKind::Now, call, shared: None, work: Now(Some(run)) })
     }
 
+    /// Sets what a job is for that is not a method call.
+    pub(super) fn meant_as(mut self: Box<Self>, purpose: Purpose) -> Box<Self> {
+        if let Some(call) = &mut self.call {
+            call.purpose = purpose;
+        }
+        self
+    }
+
     /// Creates a job that runs an asynchronous closure. Failures go to `answer`.
     pub(super) fn begin(
         begin: impl for<'a> FnOnce(&'a mut A, &'a A::Context) -> BoxFuture<'a, ()> + Send + 'static,
@@ -228,6 +243,10 @@ impl<M: Method<A>, A: ?Sized + Callable> Work<A> for Invocation<M, M::Args, Resu
 
     fn with_arguments(&mut self, change: Change<'_>) {
         change(self.parts.as_mut().map(|(args, _)| args as _));
+    }
+
+    fn take_arguments(&mut self) -> Option<Box<dyn Any + Send>> {
+        Some(Box::new(self.parts.take()?.0))
     }
 }
 

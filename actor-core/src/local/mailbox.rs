@@ -17,7 +17,7 @@ use std::{
 mod backlog;
 mod look;
 
-use self::backlog::{Backlog, MailboxState, QueuedJob, Sharing, find};
+use self::backlog::{Backlog, MailboxState, NO_TICKET, QueuedJob, Sharing, find};
 pub(crate) use self::{
     backlog::{LongRun, MailboxItem, Pushed},
     look::Seen,
@@ -136,7 +136,7 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
             stopping: std::sync::atomic::AtomicBool::new(false),
             latest: std::sync::atomic::AtomicU8::new(u8::MAX),
             capacity: capacity.max(1),
-            inner: Mutex::new(MailboxState { stop: Stop::No, ended: false, running: 0, backlog: None }),
+            inner: Mutex::new(MailboxState { stop: Stop::No, ended: false, running: 0, tickets: 0, backlog: None }),
             estimates: Estimates::default(),
         }
     }
@@ -403,6 +403,18 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
             }
         }
         self.update(&inner);
+    }
+
+    /// Puts back a job that was about to run, ahead of all others.
+    pub(crate) fn put_first(&self, job: J) {
+        let mut inner = self.lock();
+        inner.backlog().queue.push_front(QueuedJob { job, ticket: NO_TICKET });
+        self.update(&inner);
+    }
+
+    /// Frees the memory for waiting jobs, if none waits.
+    pub(crate) fn shrink(&self) {
+        let _freed = self.lock().take_unused_backlog();
     }
 
     /// Returns `true` if the actor was asked to stop. A hint: [`next`](Self::next) is exact.

@@ -38,6 +38,7 @@ mod links;
 mod local_actor;
 mod look;
 mod message;
+mod moved;
 mod running_job;
 mod scheduling;
 mod stored;

@@ -11,8 +11,6 @@ use crate::{Exit, ExitReason, future::wake, lock::lock};
 /// Tracks whether a kept actor has a state, and whether it can get another one.
 pub(super) struct RestartState {
     inner: Mutex<Vacancy>,
-    /// `true` if a supervisor stops the actor in its turn, so that system shutdown can skip it.
-    pub(super) is_supervised: bool,
 }
 
 #[derive(Default)]
@@ -23,19 +21,20 @@ struct Vacancy {
     wants_restart: Option<bool>,
     /// `true` if there will be no further state.
     over: bool,
+    is_supervised: bool,
     waiting: Option<Waker>,
 }
 
 impl RestartState {
     pub(super) fn new(is_supervised: bool) -> Self {
-        Self { inner: Mutex::default(), is_supervised }
+        Self { inner: Mutex::new(Vacancy { is_supervised, ..Vacancy::default() }) }
     }
 
     /// Creates the record of an actor that has no state yet.
     pub(super) fn vacant() -> Arc<Self> {
         let reason = ExitReason::new(Exit::Stopped, "it was not loaded yet");
-        let inner = Vacancy { vacant: Some(Box::new(reason)), ..Vacancy::default() };
-        Arc::new(Self { inner: Mutex::new(inner), is_supervised: true })
+        let inner = Vacancy { vacant: Some(Box::new(reason)), is_supervised: true, ..Vacancy::default() };
+        Arc::new(Self { inner: Mutex::new(inner) })
     }
 
     /// Notes that the state has ended, for this reason. Returns `false` if it was the last one.
@@ -51,6 +50,11 @@ impl RestartState {
         };
         wake(waiting);
         true
+    }
+
+    /// Returns `true` if a supervisor stops the actor in its turn, so that system shutdown can skip it.
+    pub(super) fn is_supervised(&self) -> bool {
+        self.lock().is_supervised
     }
 
     pub(super) fn is_over(&self) -> bool {

@@ -1,19 +1,20 @@
 //! The store of an actor's state, and replies that wait until the state is saved.
 
 use std::{
+    any::Any,
     fmt,
     sync::{
         Arc, Mutex, MutexGuard,
         atomic::{AtomicBool, Ordering},
     },
-    time::SystemTime,
+    time::{Instant, SystemTime},
 };
 
 use bytes::Bytes;
 
 use crate::{
-    BoxFuture, DistributedActor, ExitReason, Local, OnceId, Outcome, Presence, SystemError, lock::lock,
-    reply_cell::ReplyReceiver, system::Envelope,
+    BoxFuture, DistributedActor, ExitReason, Local, OnceId, Outcome, Presence, SystemError, call_parts::Purpose,
+    clock::now, lock::lock, pending_change::OpenChange, reply_cell::ReplyReceiver, system::Envelope,
 };
 
 /// Loads and saves the state of one actor. For crates that keep actors in a store.
@@ -25,8 +26,14 @@ pub trait Storage<A: DistributedActor>: Send + Sync + 'static {
     /// Loads the state. Called when the actor is called and has none.
     ///
     /// The actor may be dropped once there are no references to it. Keep `actor` for as long as the state shall stay
-    /// loaded.
+    /// loaded. After [`SystemError::WrongNode`], the waiting calls and messages follow the actor to its new node.
     fn load(&self, actor: Local<A>) -> BoxFuture<'static, Result<A, SystemError>>;
+
+    /// Asks the store whether this system still owns the state. Called before a state is read that may be
+    /// [stale](Presence::stale_max). Unless the answer is `true`, the state is loaded again.
+    fn confirm(&self) -> BoxFuture<'static, Result<bool, SystemError>> {
+        Box::pin(std::future::ready(Ok(true)))
+    }
 
     /// Saves the state after a method that may have changed it, and then finishes `reply`.
     ///
@@ -56,12 +63,29 @@ pub struct HeldReply {
     answer: Option<Arc<dyn ReplyReceiver>>,
     /// Counts this reply until it is finished.
     presence: Arc<Presence>,
+    pub(super) change: OpenChange,
+    pub(super) reports_change: bool,
+    held_at: Instant,
 }
 
 impl HeldReply {
     pub(super) fn new(answer: Arc<dyn ReplyReceiver>, presence: &Arc<Presence>) -> Self {
         presence.reply_held();
-        Self { answer: Some(answer), presence: presence.clone() }
+        let (presence, change) = (presence.clone(), OpenChange::default());
+        Self { answer: Some(answer), presence, change, reports_change: false, held_at: now() }
+    }
+
+    /// Returns `true` if the method may change the state. Its caller then relies on the state being the stored one, even
+    /// if nothing has changed. So the store has to confirm that this system owns it.
+    #[must_use]
+    pub fn reports_change(&self) -> bool {
+        self.reports_change
+    }
+
+    /// Sends the reply, after the store has confirmed that this system owns the state.
+    pub fn finish_confirmed(self) {
+        self.presence.confirm(self.held_at);
+        self.finish(Ok(()));
     }
 
     /// Sends the reply, or the error if the state could not be saved.
@@ -72,6 +96,7 @@ impl HeldReply {
     fn end(&mut self, saved: Result<(), SystemError>) {
         let Some(answer) = self.answer.take() else { return };
         // Before the caller continues, which may read the state next.
+        self.change.decide(saved.is_ok());
         self.presence.reply_finished();
         match saved {
             Ok(()) => answer.release(),
@@ -98,18 +123,21 @@ pub(super) struct Stored<A: DistributedActor> {
     pub(super) presence: Arc<Presence>,
     /// `true` if the running method has set or removed a reminder.
     pub(super) has_set_reminders: AtomicBool,
+    /// `true` if the state was confirmed for the job that runs next.
+    pub(super) is_confirmed: AtomicBool,
     pub(super) phase: Mutex<Phase>,
     pub(super) steps: Box<dyn StoredSteps<A>>,
 }
 
-/// What only stored actors do. Called through a pointer, so that it is not compiled for the others.
+/// What only stored actors do. Called through a pointer, so that it is not compiled for the others. `cell` is the
+/// actor's cell.
 pub(super) trait StoredSteps<A: DistributedActor>: Send + Sync {
     /// Wraps a job, so that its reply waits until the state is saved.
-    fn saves_after(&self, mail: Envelope<A>) -> Envelope<A>;
+    fn saves_after(&self, cell: &dyn Any, mail: Envelope<A>) -> Envelope<A>;
     /// Loads the state if jobs wait for it.
-    fn load_if_wanted(&self);
+    fn load_if_wanted(&self, cell: &dyn Any);
     /// Called when the state has ended.
-    fn was_unloaded(&self, reason: &ExitReason);
+    fn was_unloaded(&self, cell: &dyn Any, reason: &ExitReason);
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -120,6 +148,19 @@ pub(super) enum Phase {
 }
 
 impl<A: DistributedActor> Stored<A> {
+    /// Returns `true` if the store has to be asked before this job runs. Jobs that may change the state are confirmed
+    /// after they have run, with their change.
+    pub(super) fn needs_confirmation(&self, job: &Envelope<A>) -> bool {
+        if self.is_confirmed.swap(false, Ordering::Relaxed) {
+            return false;
+        }
+        match (job.method(), job.purpose()) {
+            (Some(method), _) if method.is_exclusive() => self.presence.is_doubted(),
+            (Some(_), _) | (None, Purpose::Timer) => !self.presence.is_fresh(),
+            (None, Purpose::Work | Purpose::Mark) => false,
+        }
+    }
+
     pub(super) fn set_reminder(&self, name: &str, at: Option<SystemTime>) {
         self.storage.set_reminder(name, at);
         self.has_set_reminders.store(true, Ordering::Relaxed);

@@ -3,12 +3,13 @@
 use std::{
     fmt,
     future::poll_fn,
-    sync::{Arc, Mutex},
+    sync::{Arc, Mutex, Weak},
     time::{Duration, Instant},
 };
 
 use crate::{
     ActorSystem, CancelToken, Context, DistributedActor, Never, SystemError, WeakLocal,
+    call_parts::Purpose,
     clock::{after, now},
     later,
     lock::lock,
@@ -38,7 +39,8 @@ impl fmt::Debug for Timer {
 impl<A: DistributedActor> Context<A> {
     /// Runs `run` on the actor's state after `delay`, when the actor's turn comes.
     ///
-    /// The timer does not keep the actor alive. It ends with the actor, or with its state if that is replaced.
+    /// The timer does not keep the actor alive. It ends with the actor, or with its state if that is replaced. It
+    /// does not keep an entity loaded either, and ends when that is unloaded.
     ///
     #[doc = include_str!("../examples/after.md")]
     pub fn after(&self, delay: Duration, run: impl FnOnce(&mut A, &Context<A>) + Send + 'static) -> Timer {
@@ -64,12 +66,18 @@ impl<A: DistributedActor> Context<A> {
         &self,
         first: Instant,
         period: Option<Duration>,
-        run: impl FnMut(&mut A, &Context<A>) + Send + 'static,
+        mut run: impl FnMut(&mut A, &Context<A>) + Send + 'static,
     ) -> Timer {
         let cancel = CancelToken::new();
         self.keep_token(cancel.clone());
         let (system, me, token) = (self.system().clone(), self.me(), cancel.clone());
-        let run = Arc::new(Mutex::new(run));
+        // Work that is queued already must not run on the next state.
+        let state = self.shared.get().map(Arc::downgrade);
+        let run = Arc::new(Mutex::new(move |actor: &mut A, context: &Context<A>| {
+            if state.as_ref().map(Weak::as_ptr) == context.shared.get().map(Arc::as_ptr) {
+                run(actor, context);
+            }
+        }));
         let ticks = async move {
             let mut next = Some(first);
             while let Some(at) = next {
@@ -98,7 +106,7 @@ where
         lock(&run)(actor, context);
         told.fill(Ok(()));
     };
-    actor.0.notify(Job::run(work, cell.clone()));
+    actor.0.notify(Job::run(work, cell.clone()).meant_as(Purpose::Timer));
     // The timer does not keep the actor alive while it waits. Queued work does.
     drop(actor);
     poll_fn(|cx| cell.poll(cx.waker())).await.is_ok()

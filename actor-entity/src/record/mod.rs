@@ -46,6 +46,12 @@ pub(crate) struct Notes {
     kept: Option<Box<UnknownFields>>,
 }
 
+impl Notes {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.results.is_empty() && self.reminders.is_empty() && self.kept.is_none()
+    }
+}
+
 /// Encodes a state that can be decoded again as it is. `removed` are the fields that need not be kept.
 pub(crate) fn encode<A: Serialize + DeserializeOwned>(
     state: &A,

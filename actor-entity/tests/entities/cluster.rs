@@ -4,14 +4,14 @@ use std::{collections::BTreeSet, time::Duration};
 
 use actor_testkit::Network;
 use distributed_actor::{
-    ActorRef, BoxFuture, CallError, Context, MemoryStore, Node, NodeId, Outcome, distributed_actor,
+    ActorRef, BoxFuture, Context, MemoryStore, Node, NodeId, distributed_actor,
     entities::{Change, Claim, Claimed, Entities, EntityId, Epoch, Saved, StateStore, StoreError},
 };
 use futures::future::join_all;
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
 
-use crate::{bank::Account, shaky::Shaky};
+use crate::{bank::Account, journal::all_see, shaky::Shaky};
 
 /// A counter that knows where it runs, and calls other entities.
 #[derive(Default, Serialize, Deserialize)]
@@ -60,12 +60,6 @@ async fn members<const N: usize>(network: &Network, store: &(impl StateStore + C
     }
     all_see(&nodes, N).await;
     nodes.try_into().unwrap()
-}
-
-async fn all_see(nodes: &[Node], count: usize) {
-    for node in nodes {
-        node.cluster().wait_until(|view| view.alive() == count, Duration::from_secs(20)).await.unwrap();
-    }
 }
 
 fn counters(node: &Node, count: usize) -> Vec<ActorRef<Counter>> {
@@ -303,89 +297,4 @@ async fn ten_thousand_callers_of_ten_inactive_entities_cause_one_activation_each
         assert_eq!(counter.add(0).await, Ok(1000));
     }
     assert_eq!(store.claims().into_values().collect::<Vec<_>>(), [1; 10]);
-}
-
-/// Cuts, pauses and crashes nodes while all of them call the same entities. `ENTITY_SEEDS` makes the test longer.
-#[tokio::test(start_paused = true)]
-async fn no_acknowledged_change_is_lost_whatever_happens_to_the_network() {
-    let seeds = std::env::var("ENTITY_SEEDS").ok().and_then(|text| text.parse().ok()).unwrap_or(4);
-    for seed in 0..seeds {
-        let (network, store) = (Network::seeded(seed), Shaky::new(seed));
-        network.latency(Duration::from_millis(1));
-        network.jitter(Duration::from_millis(3));
-        let mut nodes = members::<4>(&network, &store).await.to_vec();
-        let calling: Vec<_> = nodes.iter().enumerate().map(|(n, node)| tokio::spawn(call(node.clone(), n))).collect();
-        sleep(Duration::from_millis(500)).await;
-        for round in 0..3 {
-            let (one, other) = ((seed + round) as usize % 3 + 1, (seed / 3 + round) as usize % 3);
-            match (seed + round) % 4 {
-                0 => network.partition(&nodes[one], &nodes[other]),
-                1 => {
-                    // Two halves.
-                    for left in &nodes[..2] {
-                        nodes[2..].iter().for_each(|right| network.partition(left, right));
-                    }
-                }
-                2 => network.pause(&nodes[one]),
-                _ => {
-                    network.crash(&nodes[one]);
-                    sleep(Duration::from_secs(round)).await;
-                    let counters = store.entities();
-                    let build = |builder: distributed_actor::NodeBuilder| {
-                        builder.join(["sim://node0", "sim://node1"]).entities::<Counter>(counters)
-                    };
-                    nodes[one] = network.restart_with(&nodes[one], build).await;
-                }
-            }
-            sleep(Duration::from_secs(3 + 4 * round)).await;
-            network.heal();
-            nodes.iter().for_each(|node| network.resume(node));
-            sleep(Duration::from_secs(3)).await;
-        }
-        let (mut at_least, mut at_most) = ([0; KEYS], [0; KEYS]);
-        for caller in calling {
-            let (acknowledged, unknown) = caller.await.unwrap();
-            for key in 0..KEYS {
-                at_least[key] += acknowledged[key];
-                at_most[key] += acknowledged[key] + unknown[key];
-            }
-        }
-        all_see(&nodes, 4).await;
-        for (key, counter) in counters(&nodes[0], KEYS).into_iter().enumerate() {
-            let count = counter.add(0).exactly_once().timeout(Duration::from_secs(60)).await.unwrap();
-            assert!(
-                (at_least[key]..=at_most[key]).contains(&count),
-                "seed {seed}: {count} changes of {key}, {} were acknowledged, and {} sent",
-                at_least[key],
-                at_most[key]
-            );
-        }
-        assert!(at_least.iter().sum::<u64>() > 300, "seed {seed}: only {at_least:?} calls had a reply");
-        store.check();
-    }
-}
-
-const KEYS: usize = 5;
-
-/// Calls all entities from this node. Returns how many calls of each were acknowledged, and how many may have run.
-async fn call(node: Node, caller: usize) -> ([u64; KEYS], [u64; KEYS]) {
-    let (mut acknowledged, mut unknown) = ([0; KEYS], [0; KEYS]);
-    let counters = counters(&node, KEYS);
-    let end = Instant::now() + Duration::from_secs(30);
-    for round in 0_usize.. {
-        if Instant::now() > end {
-            break;
-        }
-        let key = (round + caller) % KEYS;
-        let call = counters[key].add(1).timeout(Duration::from_secs(1));
-        // Some callers insist.
-        let reply = if caller.is_multiple_of(2) { call.exactly_once().await } else { call.await };
-        match reply {
-            Ok(_) => acknowledged[key] += 1,
-            Err(CallError::System(error)) if error.outcome() == Outcome::NotExecuted => {}
-            Err(_) => unknown[key] += 1,
-        }
-        sleep(Duration::from_millis(100)).await;
-    }
-    (acknowledged, unknown)
 }

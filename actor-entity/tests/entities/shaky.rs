@@ -23,6 +23,17 @@ pub(crate) struct Shaky {
     /// The number of the last request. It decides what happens to the next one.
     requests: Arc<AtomicU64>,
     seen: Arc<Mutex<Seen>>,
+    line: Arc<Mutex<Line>>,
+}
+
+/// The connection of a node to the store.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) enum Line {
+    #[default]
+    Works,
+    Refused,
+    /// Requests arrive when the line works again.
+    Silent,
 }
 
 #[derive(Default)]
@@ -40,6 +51,20 @@ impl Shaky {
     /// Creates a store that works well, and counts claims.
     pub(crate) fn steady() -> Self {
         Self { is_steady: true, ..Self::default() }
+    }
+
+    /// Returns the same store, behind a line of its own.
+    pub(crate) fn other_line(&self) -> Self {
+        Self { line: Arc::default(), ..self.clone() }
+    }
+
+    pub(crate) fn set_line(&self, line: Line) {
+        *self.line.lock().unwrap() = line;
+    }
+
+    /// Returns a number that rises with each request.
+    pub(crate) fn requests(&self) -> u64 {
+        self.requests.load(Ordering::Relaxed)
     }
 
     /// Returns how entities are kept in this store, with a time limit that some requests exceed.
@@ -70,8 +95,17 @@ impl Shaky {
             3..=9 => (400, true),
             luck => (1 + luck % 8, true),
         };
+        let line = self.line.clone();
         let sent = tokio::spawn(async move {
             sleep(Duration::from_millis(delay)).await;
+            loop {
+                let line = *line.lock().unwrap();
+                match line {
+                    Line::Works => break,
+                    Line::Refused => return Err(StoreError::new("connection refused")),
+                    Line::Silent => sleep(Duration::from_millis(250)).await,
+                }
+            }
             let answer = request.await?;
             if has_answer { Ok(answer) } else { Err(StoreError::new("the connection was lost")) }
         });

@@ -27,6 +27,8 @@ pub(crate) struct Board {
     /// `None` once the node has ended.
     sender: Mutex<Option<watch::Sender<ClusterView>>>,
     views: watch::Receiver<ClusterView>,
+    /// The last view with other members, once the node has left.
+    left: OnceLock<ClusterView>,
     /// Why the contact that was tried last has not answered.
     contact_failure: Mutex<Option<SystemError>>,
 }
@@ -35,7 +37,8 @@ impl Board {
     pub(crate) fn new(own: NodeId, name: String, addresses: Vec<Address>, labels: Labels) -> Self {
         let own = Member::new(own, name, addresses, labels, MemberState::Alive);
         let (sender, views) = watch::channel(ClusterView::new(own.id(), vec![own.clone()], Vec::new()));
-        Self { own, lent: OnceLock::new(), sender: Mutex::new(Some(sender)), views, contact_failure: Mutex::default() }
+        let (lent, left, sender) = (OnceLock::new(), OnceLock::new(), Mutex::new(Some(sender)));
+        Self { own, lent, sender, views, left, contact_failure: Mutex::default() }
     }
 
     pub(crate) fn own(&self) -> &Member {
@@ -53,6 +56,12 @@ impl Board {
 
     pub(crate) fn view(&self) -> ClusterView {
         self.views.borrow().clone()
+    }
+
+    /// Returns the cluster that the node has left, as it was then.
+    #[cfg(feature = "entities")]
+    pub(crate) fn left_view(&self) -> Option<&ClusterView> {
+        self.left.get()
     }
 
     pub(crate) fn views(&self) -> watch::Receiver<ClusterView> {
@@ -84,6 +93,7 @@ impl Board {
     /// Posts the last view: the node is no longer a member.
     pub(crate) fn leave(&self) {
         if let Some(sender) = &*lock(&self.sender) {
+            self.left.get_or_init(|| self.view());
             sender.send_modify(|view| *view = ClusterView::of_leaver(self.own.clone(), view.departed().to_vec()));
         }
     }

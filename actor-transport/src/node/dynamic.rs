@@ -8,8 +8,8 @@ use std::{
 };
 
 use actor_core::{
-    ActorId, AnyLocal, AnyRef, BoxFuture, CallError, CancelToken, Codec, EncodeBuffer, IncomingCall, MethodInfo,
-    MethodSchema, MethodTypes, Outcome, Postcard, ResultHandler, SystemError,
+    ActorId, AnyLocal, AnyRef, BoxFuture, CallError, CancelToken, Codec, DeadLetter, EncodeBuffer, IncomingCall,
+    MethodInfo, MethodSchema, MethodTypes, Outcome, Postcard, ResultHandler, SystemError,
 };
 use bytes::Bytes;
 use futures_core::Stream;
@@ -118,7 +118,7 @@ impl NamedActor {
         mut call: IncomingCall,
     ) -> EncodedCall {
         let (sender, reply) = oneshot::channel();
-        let handler = EncodedReply { inner: self.inner.clone(), method, sender: Some(sender) };
+        let handler = EncodedReply { inner: self.inner.clone(), method, sender: Some(sender), message_to: None };
         if self.inner.stage() != NodeStage::Running {
             handler.on_failure(SystemError::ShuttingDown);
             return EncodedCall { reply, running: None };
@@ -234,6 +234,36 @@ impl ResultHandler for NodeHandler {
             Self::Encoded(reply) => reply.on_failure(error),
         }
     }
+
+    fn is_one_way(&self) -> bool {
+        match self {
+            Self::Peer(reply) => reply.is_one_way(),
+            Self::Encoded(reply) => reply.message_to.is_some(),
+        }
+    }
+
+    fn on_forwarded(self) {
+        if let Self::Peer(reply) = self {
+            reply.on_forwarded();
+        }
+    }
+}
+
+#[cfg(feature = "entities")]
+impl Inner {
+    /// Queues an encoded one-way message for an actor of this node.
+    pub(super) fn send_here(
+        self: &Arc<Self>,
+        (id, actor): (ActorId, &AnyLocal<Node>),
+        method: &'static MethodInfo,
+        arguments: Encoded,
+        call: IncomingCall,
+    ) {
+        let handler = EncodedReply { inner: self.clone(), method, sender: None, message_to: Some(id) };
+        let mut decoder = NodeDecoder::new(arguments.body, self.decode_context());
+        decoder.set_streams(arguments.streams);
+        actor.execute(method, decoder, NodeHandler::Encoded(handler), call);
+    }
 }
 
 /// Encodes the result of a call. If it is dropped without one, the call fails.
@@ -241,6 +271,8 @@ pub struct EncodedReply {
     inner: Arc<Inner>,
     method: &'static MethodInfo,
     sender: Option<oneshot::Sender<EncodedResult>>,
+    /// The actor of a one-way message, which has no sender.
+    message_to: Option<ActorId>,
 }
 
 impl EncodedReply {
@@ -285,6 +317,9 @@ impl EncodedReply {
     }
 
     fn on_failure(mut self, error: SystemError) {
+        if let Some(actor) = self.message_to {
+            return self.inner.dead_letter(&DeadLetter::new(actor.to_string(), self.method.name(), error));
+        }
         self.send(Err(CallError::System(self.inner.without_panic_text(error))));
     }
 }

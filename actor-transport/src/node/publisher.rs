@@ -5,10 +5,10 @@ use std::{
     fmt, mem,
     pin::Pin,
     sync::{Arc, Mutex},
-    task::{Context, Poll, Waker},
+    task::{Context, Poll, Waker, ready},
 };
 
-use actor_core::SystemError;
+use actor_core::{Outcome, PendingChange, SystemError};
 use futures_core::Stream;
 
 use super::streaming::Streaming;
@@ -21,6 +21,9 @@ use crate::lock::lock;
 /// it misses the oldest items, or loses its subscription: see [`SlowSubscriber`].
 ///
 /// When the publisher is dropped, with its actor for example, the streams end after the items in their queues.
+///
+/// In an entity, subscribers get an item when the change of its method is saved, and never if that is lost. When the entity
+/// is unloaded or moves, the streams end with the error `ActorStopped`: subscribe again. Mark the field `#[serde(skip)]`.
 ///
 /// # Examples
 /// ```
@@ -72,12 +75,20 @@ pub enum SlowSubscriber {
 }
 
 struct Queue<T> {
-    items: VecDeque<T>,
+    /// The items, each with the change of an entity that it has to wait for.
+    items: VecDeque<(T, Option<PendingChange>)>,
     waker: Option<Waker>,
-    /// `true` once no more items are added.
-    has_ended: bool,
-    /// `true` if it has ended because the subscriber was too slow.
-    was_slow: bool,
+    /// Set once no more items are added.
+    end: Option<End>,
+}
+
+enum End {
+    Finished,
+    /// A method of an entity has dropped the publisher.
+    FinishedIfSaved(PendingChange),
+    /// The entity goes on without this publisher.
+    Unloaded,
+    TooSlow,
 }
 
 impl<T> Publisher<T> {
@@ -98,7 +109,7 @@ impl<T> Publisher<T> {
     where
         T: Send + 'static,
     {
-        let queue = Queue { items: VecDeque::new(), waker: None, has_ended: false, was_slow: false };
+        let queue = Queue { items: VecDeque::new(), waker: None, end: None };
         let queue = Arc::new(Mutex::new(queue));
         let mut subscribers = lock(&self.subscribers);
         subscribers.retain(is_subscribed);
@@ -112,7 +123,8 @@ impl<T> Publisher<T> {
         T: Clone,
     {
         let mut subscribers = lock(&self.subscribers);
-        subscribers.retain(|queue| is_subscribed(queue) && self.push(queue, item.clone()));
+        let change = if subscribers.is_empty() { None } else { PendingChange::current() };
+        subscribers.retain(|queue| is_subscribed(queue) && self.push(queue, (item.clone(), change.clone())));
         subscribers.len()
     }
 
@@ -123,14 +135,13 @@ impl<T> Publisher<T> {
     }
 
     /// Adds an item to a queue. Returns `false` if the subscription has ended.
-    fn push(&self, queue: &Mutex<Queue<T>>, item: T) -> bool {
+    fn push(&self, queue: &Mutex<Queue<T>>, item: (T, Option<PendingChange>)) -> bool {
         let mut queue = lock(queue);
         if queue.items.len() >= self.queue_length_max {
             match self.slow {
                 SlowSubscriber::Skips => drop(queue.items.pop_front()),
                 SlowSubscriber::IsDropped => {
-                    queue.was_slow = true;
-                    queue.end();
+                    queue.end(End::TooSlow);
                     return false;
                 }
             }
@@ -146,8 +157,8 @@ fn is_subscribed<T>(queue: &Arc<Mutex<Queue<T>>>) -> bool {
 }
 
 impl<T> Queue<T> {
-    fn end(&mut self) {
-        self.has_ended = true;
+    fn end(&mut self, end: End) {
+        self.end = Some(end);
         self.wake();
     }
 
@@ -173,7 +184,11 @@ impl<T> fmt::Debug for Publisher<T> {
 impl<T> Drop for Publisher<T> {
     fn drop(&mut self) {
         for queue in mem::take(&mut *lock(&self.subscribers)) {
-            lock(&queue).end();
+            lock(&queue).end(match PendingChange::current() {
+                Some(change) => End::FinishedIfSaved(change),
+                None if PendingChange::is_unloading() => End::Unloaded,
+                None => End::Finished,
+            });
         }
     }
 }
@@ -186,15 +201,25 @@ impl<T> Stream for Subscription<T> {
 
     fn poll_next(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         let mut queue = lock(&self.0);
-        if let Some(item) = queue.items.pop_front() {
-            return Poll::Ready(Some(Ok(item)));
+        while let Some((_, change)) = queue.items.front() {
+            let is_saved = ready!(change.as_ref().map_or(Poll::Ready(true), |change| change.poll_saved(cx.waker())));
+            if let (Some((item, _)), true) = (queue.items.pop_front(), is_saved) {
+                return Poll::Ready(Some(Ok(item)));
+            }
         }
-        if !queue.has_ended {
-            queue.waker = Some(cx.waker().clone());
-            return Poll::Pending;
-        }
-        let what = || SystemError::Overloaded { what: "the subscriber was too slow".into() };
-        Poll::Ready(mem::take(&mut queue.was_slow).then(what).map(Err))
+        let stopped = SystemError::ActorStopped { outcome: Outcome::Unknown };
+        let error = match &queue.end {
+            None => {
+                queue.waker = Some(cx.waker().clone());
+                return Poll::Pending;
+            }
+            Some(End::Finished) => None,
+            Some(End::FinishedIfSaved(change)) => (!ready!(change.poll_saved(cx.waker()))).then_some(stopped),
+            Some(End::Unloaded) => Some(stopped),
+            Some(End::TooSlow) => Some(SystemError::Overloaded { what: "the subscriber was too slow".into() }),
+        };
+        queue.end = Some(End::Finished);
+        Poll::Ready(error.map(Err))
     }
 }
 

@@ -208,6 +208,14 @@ impl ResultHandler for NodeReply {
     fn on_failure(mut self, error: SystemError) {
         self.failed(error);
     }
+
+    fn is_one_way(&self) -> bool {
+        matches!(self.origin, Origin::Cast(_))
+    }
+
+    fn on_forwarded(mut self) {
+        self.done();
+    }
 }
 
 impl Drop for NodeReply {

@@ -242,7 +242,7 @@ impl Serving {
     fn call(&mut self, origin: Origin, call: InboundCall, budget: &Budget) {
         let InboundCall { instance, method, remaining, ancestry, body } = call;
         let reply = NodeReply::new(self.link.clone(), origin, instance, method);
-        if self.inner.stage() != NodeStage::Running {
+        if self.inner.stage() != NodeStage::Running && !self.inner.serves_while_leaving(instance, &reply, &body) {
             return reply.fail(SystemError::ShuttingDown);
         }
         if self.link.session.inbound.is_exceeded() {

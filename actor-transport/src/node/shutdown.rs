@@ -7,7 +7,7 @@ use std::{
 
 use actor_core::{AnyLocal, later};
 
-use super::{Inner, Link, NodeStage};
+use super::{Inner, Link, NodeStage, reply::NodeReply};
 use crate::{clock::now, lock::lock, protocol::Goodbye};
 
 /// Pause between checks whether the last accepted call has ended. This is the most by which a shutdown is late.
@@ -32,11 +32,14 @@ impl Inner {
         self.leave_cluster().await;
         self.stop_listening();
         let deadline = later(now(), self.limits.drain_time_max);
-        while now() < deadline && self.peers.links().iter().any(|link| link.serves_calls()) {
-            tokio::time::sleep(DRAIN_POLL).await;
-        }
         #[cfg(feature = "entities")]
-        let _ = tokio::time::timeout_at(deadline.into(), self.entities.save_all()).await;
+        let _ = tokio::time::timeout_at(deadline.into(), self.await_last_messages()).await;
+        self.drain(deadline).await;
+        #[cfg(feature = "entities")]
+        {
+            let _ = tokio::time::timeout_at(deadline.into(), self.save_entities()).await;
+            self.drain(deadline).await;
+        }
         self.stop_in_order(deadline).await;
         let links = self.stop_all();
         let _ = tokio::time::timeout(GOODBYE_TIME, async {
@@ -56,6 +59,24 @@ impl Inner {
         .await;
         for link in links {
             link.abort();
+        }
+    }
+
+    /// Returns `true` for a request of a peer that is served although the node is shutting down.
+    #[cold]
+    #[cfg_attr(not(feature = "entities"), allow(unused_variables, reason = "only entities need this"))]
+    pub(super) fn serves_while_leaving(&self, instance: u64, request: &NodeReply, body: &[u8]) -> bool {
+        #[cfg(feature = "entities")]
+        if self.concerns_moving_entity(instance, request, body) {
+            return true;
+        }
+        false
+    }
+
+    /// Waits until the calls of peers that were accepted have ended.
+    async fn drain(&self, deadline: Instant) {
+        while now() < deadline && self.peers.links().iter().any(|link| link.serves_calls()) {
+            tokio::time::sleep(DRAIN_POLL).await;
         }
     }
 

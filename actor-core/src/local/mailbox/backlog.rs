@@ -76,6 +76,8 @@ impl LongRuns {
 
 /// The first ticket of jobs that are not urgent.
 pub(super) const FIRST_TICKET: u64 = 1 << 63;
+/// The ticket of a job that cannot be withdrawn. It is below all others.
+pub(super) const NO_TICKET: u64 = 0;
 
 /// What the mailbox's lock guards.
 pub(super) struct MailboxState<J> {
@@ -83,7 +85,9 @@ pub(super) struct MailboxState<J> {
     pub(super) ended: bool,
     /// The number of the running call, if others can descend from it; 0 for none.
     pub(super) running: u64,
-    /// Created when something waits for the first time.
+    /// Where the tickets of the next backlog begin. Callers may still have tickets of the last one.
+    pub(super) tickets: u32,
+    /// Created when something waits.
     pub(super) backlog: Option<Box<Backlog<J>>>,
 }
 
@@ -129,7 +133,13 @@ impl<J: MailboxItem> MailboxState<J> {
     }
 
     pub(super) fn backlog(&mut self) -> &mut Backlog<J> {
-        self.backlog.get_or_insert_with(Box::default)
+        self.backlog.get_or_insert_with(|| Backlog::after(self.tickets.into()))
+    }
+
+    pub(super) fn take_unused_backlog(&mut self) -> Option<Box<Backlog<J>>> {
+        let unused = self.backlog.take_if(|backlog| backlog.is_unused())?;
+        self.tickets = (unused.next_ticket - FIRST_TICKET).max(unused.next_urgent) as u32;
+        Some(unused)
     }
 
     pub(super) fn sharing(&mut self) -> Option<&mut Sharing<J>> {
@@ -222,6 +232,25 @@ impl<J: MailboxItem> MailboxState<J> {
 }
 
 impl<J> Backlog<J> {
+    /// Creates a backlog that does not give out the first `used` tickets.
+    fn after(used: u64) -> Box<Self> {
+        Box::new(Self {
+            queue: VecDeque::new(),
+            aside: VecDeque::new(),
+            next_ticket: FIRST_TICKET + used,
+            next_urgent: NO_TICKET + 1 + used,
+            admitted: BTreeMap::new(),
+            sharing: None,
+            runs: LongRuns::default(),
+            activity: None,
+        })
+    }
+
+    fn is_unused(&self) -> bool {
+        let has_jobs = !self.queue.is_empty() || !self.aside.is_empty() || self.sharing.is_some();
+        !has_jobs && self.admitted.is_empty() && self.runs.is_empty() && self.activity.is_none()
+    }
+
     pub(super) fn waiting(&mut self, job: J, is_urgent: bool) -> QueuedJob<J> {
         let next = if is_urgent { &mut self.next_urgent } else { &mut self.next_ticket };
         let ticket = *next;
@@ -257,21 +286,6 @@ impl<J> Backlog<J> {
 /// Returns the place of the job with this ticket, or else the place where it would be.
 pub(super) fn find<J>(queue: &VecDeque<QueuedJob<J>>, ticket: u64) -> Result<usize, usize> {
     queue.binary_search_by(|waiting| waiting.ticket.cmp(&ticket))
-}
-
-impl<J> Default for Backlog<J> {
-    fn default() -> Self {
-        Self {
-            queue: VecDeque::new(),
-            aside: VecDeque::new(),
-            next_ticket: FIRST_TICKET,
-            next_urgent: 0,
-            admitted: BTreeMap::new(),
-            sharing: None,
-            runs: LongRuns::default(),
-            activity: None,
-        }
-    }
 }
 
 impl<J> Default for Sharing<J> {

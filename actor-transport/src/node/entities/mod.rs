@@ -1,30 +1,36 @@
 //! Entities: actors that are addressed by key. Their state is in a store, and outlives every process.
 
+mod leaving;
 pub(super) mod names;
 mod naming;
 pub(super) mod placement;
 mod reminders;
 mod route;
+mod search;
+mod stand_ins;
 pub(super) mod types;
 
-use std::{any::TypeId, sync::Arc};
+use std::{any::TypeId, sync::Arc, time::Duration};
 
 use actor_core::{ActorId, ActorRef, AnyLocal, DistributedActor, NodeId, SystemError};
 use actor_entity::{Entities as EntityOptions, EntityId, Host, kind_of};
 use serde::{Serialize, de::DeserializeOwned};
 
 use crate::node::{
-    Inner, Link, Node,
+    Inner, Link, Node, NodeStage,
     builder::NodeBuilder,
     entities::{
-        names::{PRIVATE, entity_named, label, not_hosted},
-        placement::{Owners, owner},
-        route::ASK_THERE,
+        names::{POOLED, PRIVATE, entity_named, label, not_hosted, read_store_news},
+        placement::Owners,
+        search::ASK_THERE,
         types::EntityType,
     },
     reply::NodeReply,
     state::entities::Route,
 };
+
+/// How long a look-up waits for an entity to leave. Then it fails with `ShuttingDown`, and the peer asks again.
+const LET_GO_WAIT_MAX: Duration = Duration::from_secs(1);
 
 impl NodeBuilder {
     /// Hosts entities of type `A`, whose state is kept in a store.
@@ -48,7 +54,7 @@ impl NodeBuilder {
         let options = store.into().with_former_kind(former_kind);
         // Only members that share the store share the entities.
         let is_shared = options.is_shared();
-        let store = if is_shared { "shared" } else { PRIVATE };
+        let store = if is_shared { POOLED } else { PRIVATE };
         if let Some(kind) = former_kind {
             self = self.label(label(kind), store);
         }
@@ -81,6 +87,9 @@ impl Link {
 
     /// Answers a peer that looks for an entity.
     pub(super) fn look_up_entity(self: &Arc<Self>, name: &str, reply: NodeReply) {
+        if let Some((kind, has_store)) = read_store_news(name) {
+            return reply.answer_with(self.inner.hear_of_store(self.peer(), kind, has_store));
+        }
         let Some(id) = entity_named(name) else {
             return reply.fail(SystemError::UnknownName { name: name.into() });
         };
@@ -98,19 +107,27 @@ impl Link {
 
 impl Inner {
     /// Returns the id under which peers call an entity, and its handle, which keeps it alive until the peer does.
-    /// Returns the node to ask instead if the entity does not run here. If it has to move, it is saved first.
+    /// Returns the node to ask instead if the entity does not run here. If it has to move, it is saved first, and the messages
+    /// that have followed it arrive first.
     async fn find_entity(self: &Arc<Self>, id: &EntityId) -> Result<(ActorId, Option<AnyLocal<Node>>), SystemError> {
         let host = self.entities.host(id.kind());
-        match (owner(&self.board.view(), id).unwrap_or(self.id), host) {
-            (owner, Some(host)) if owner == self.id => match host.entity(id.key()) {
-                Some(entity) => Ok((self.number(id, &entity), Some(entity))),
-                None => Err(SystemError::ShuttingDown),
-            },
+        match (self.owner_of(id).unwrap_or(self.id), host) {
+            (owner, Some(host)) if owner == self.id => {
+                let entity = host.entity(id.key()).filter(|_| self.stage() == NodeStage::Running);
+                let entity = entity.ok_or(SystemError::ShuttingDown)?;
+                self.entities.moves.note_found();
+                Ok((self.number(id, &entity), Some(entity)))
+            }
             // The only host may be starting again, so the caller goes on looking.
             (owner, None) if owner == self.id => Err(not_hosted(id)),
             (owner, host) => {
                 if let Some(host) = host {
-                    host.let_go(id.key()).await;
+                    let left = async {
+                        host.let_go(id.key()).await;
+                        // The entity's new node may be waiting for this answer before it gives its own.
+                        let _ = tokio::time::timeout(LET_GO_WAIT_MAX / 2, self.deliver_messages(id)).await;
+                    };
+                    tokio::time::timeout(LET_GO_WAIT_MAX, left).await.map_err(|_| SystemError::ShuttingDown)?;
                 }
                 Ok((ActorId::new(owner, ASK_THERE), None))
             }

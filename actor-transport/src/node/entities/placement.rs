@@ -5,33 +5,46 @@
 
 use std::{sync::Arc, time::Duration};
 
-use actor_core::{BoxFuture, NodeId, RemoteCall, SystemError};
+use actor_core::{BoxFuture, NodeId, Pauses, RemoteCall, SystemError};
 use actor_entity::{EntityId, Placement};
 
 use crate::{
+    clock::now,
     cluster::{ClusterView, Member},
     node::{
         Inner,
-        entities::names::{PRIVATE, label, look_up_name, refused},
+        entities::names::{PRIVATE, can_stand_in, label, look_up_name, refused},
         operation::Operation,
     },
 };
 
-/// How long a former owner may take to answer, before it counts as silent.
+/// How long a former owner may take to answer, before it is asked again.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(2);
+/// How long a former owner that is connected may take for the methods that run or wait there.
+const FINISH_TIME_MAX: Duration = Duration::from_secs(60);
+/// The pauses between questions to such an owner.
+const PAUSES: Pauses = Pauses::new(Duration::from_millis(5), Duration::from_millis(200));
 /// How long a node that has just started waits for its cluster, before it takes entities from nodes that it does not know.
 const JOIN_TIME_MAX: Duration = Duration::from_secs(5);
 
 /// Returns the member that runs an entity: the one with the highest hash of member and entity. If a member joins or
 /// leaves, only the entities that it wins or had move.
 pub(super) fn owner(view: &ClusterView, id: &EntityId) -> Option<NodeId> {
+    owner_among(view.members().iter(), id)
+}
+
+fn owner_among<'a>(members: impl Iterator<Item = &'a Member>, id: &EntityId) -> Option<NodeId> {
+    // A node that belongs to no cluster has no labels.
+    let mut members = members.filter(|member| !member.labels().is_empty()).peekable();
+    members.peek()?;
     let (label, entity) = (label(id.kind()), id.actor_id().node().to_bits() as u64);
-    let hosts = view.members().iter().filter(|member| member.labels().contains_key(&label)).map(Member::id);
+    let hosts = members.filter(|member| member.labels().contains_key(&label)).map(Member::id);
     hosts.max_by_key(|host| (mixed(host.to_bits() as u64 ^ entity), *host))
 }
 
 /// Returns an error text if several members host the kind, but cannot share a store.
 pub(super) fn conflict(view: &ClusterView, kind: &str) -> Option<String> {
+    view.others().next()?;
     let label = label(kind);
     let own = view.get(view.own_id())?;
     // A former incarnation of this node may still be a member.
@@ -66,8 +79,20 @@ pub(super) struct Owners(pub(super) Arc<Inner>);
 
 impl Placement for Owners {
     fn is_here(&self, id: &EntityId) -> bool {
-        // A node that belongs to no cluster has no labels.
-        owner(&self.0.board.view(), id).is_none_or(|owner| owner == self.0.id)
+        self.0.owner_of(id).is_none_or(|owner| owner == self.0.id)
+    }
+
+    fn is_settled(&self, id: &EntityId) -> bool {
+        let entities = &self.0.entities;
+        !entities.moves.has_searches() || entities.existing(id).is_none_or(|route| !route.line.lock().has_task)
+    }
+
+    fn has_stand_ins(&self, kind: &str) -> bool {
+        !self.0.stand_ins(kind).is_empty()
+    }
+
+    fn set_has_store(&self, kind: &str, has_store: bool) {
+        self.0.set_has_store(kind, has_store);
     }
 
     fn refusal(&self, id: &EntityId) -> Option<String> {
@@ -89,7 +114,28 @@ impl Placement for Owners {
 }
 
 impl Inner {
-    /// Asks the owner of an entity to save it and to let it go. Returns `false` if the owner needs more time.
+    /// Returns the member that runs an entity, or that stands in for it. Returns `None` if no member hosts its type.
+    pub(super) fn owner_of(&self, id: &EntityId) -> Option<NodeId> {
+        let current = self.board.view();
+        // A node that has left does not take entities from its former cluster, as long as it reaches that.
+        let left = self.board.left_view();
+        let counts = |member: &&Member| left.is_none() || self.peers.attached(member.id()).is_some();
+        let members = || left.unwrap_or(&current).members().iter().filter(counts);
+        let Some(first) = owner_among(members(), id) else { return left.and_then(|_| owner(&current, id)) };
+        let lacks_store = |node| self.entities.moves.lacks_store(node, id.kind());
+        if !lacks_store(first) {
+            return Some(first);
+        }
+        let stand_ins = members().filter(|member| can_stand_in(member, id.kind()) && !lacks_store(member.id()));
+        owner_among(stand_ins, id).or(Some(first))
+    }
+
+    /// Lets this node's references call an entity directly, if it runs here. Returns `true` if it does.
+    pub(super) fn arrive(&self, id: &EntityId) -> bool {
+        self.entities.host(id.kind()).is_some_and(|host| host.arrive(id.key()))
+    }
+
+    /// Asks the owner of an entity to save it and to let it go. Returns `false` if the owner does not agree yet.
     async fn lets_go(self: &Arc<Self>, id: &EntityId, owner: NodeId) -> bool {
         if owner == self.id {
             return true;
@@ -104,14 +150,23 @@ impl Inner {
         if self.board.view().get(owner).is_none() && self.peers.attached(owner).is_none() {
             return true;
         }
-        let Ok(link) = self.link_by_id(owner) else { return true };
-        let call = RemoteCall::new(ANSWER_TIME_MAX);
-        match link.ask_within::<_, actor_core::ActorId>(Operation::LookUp, &look_up_name(id), &call).await {
-            // It still runs the entity, or is saving it.
-            Ok(found) => found.node() != owner,
-            Err(SystemError::ShuttingDown) => false,
-            Err(_) => true,
+        let (patience_ends, mut pauses) = (now() + FINISH_TIME_MAX, PAUSES);
+        // An owner without its store cannot save anything.
+        while now() < patience_ends && !self.entities.moves.lacks_store(owner, id.kind()) {
+            if self.owner_of(id).is_some_and(|next| next != self.id) {
+                return false;
+            }
+            let Ok(link) = self.link_by_id(owner) else { break };
+            let call = RemoteCall::new(ANSWER_TIME_MAX);
+            match link.ask_within::<_, actor_core::ActorId>(Operation::LookUp, &look_up_name(id), &call).await {
+                Ok(found) => return found.node() != owner,
+                // It finishes its methods. If it is silent instead, its connection ends within seconds.
+                Err(SystemError::ShuttingDown | SystemError::Deadline { .. }) if link.is_attached() => {}
+                Err(_) => break,
+            }
+            tokio::time::sleep(pauses.take()).await;
         }
+        true
     }
 }
 

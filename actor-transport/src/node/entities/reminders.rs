@@ -6,13 +6,7 @@ use actor_core::{BoxFuture, NodeId, Postcard, RemoteCall, SystemError};
 use actor_entity::EntityId;
 
 use crate::{
-    cluster::ClusterView,
-    node::{
-        Inner, Link,
-        entities::{names::label, placement::owner},
-        operation::Operation,
-        reply::NodeReply,
-    },
+    node::{Inner, Link, entities::names::label, operation::Operation, reply::NodeReply},
     protocol::feature::REMINDERS,
 };
 
@@ -21,17 +15,17 @@ const ANSWER_TIME_MAX: Duration = Duration::from_secs(2);
 /// Maximum number of keys in one message.
 const KEYS_MAX: usize = 1024;
 
-/// Returns the member that reads the reminders of a kind.
-fn reader(view: &ClusterView, kind: &str) -> Option<NodeId> {
-    owner(view, &EntityId::new(kind, ""))
-}
-
 impl Inner {
+    /// Returns the member that reads the reminders of a kind.
+    fn reminder_reader(&self, kind: &str) -> Option<NodeId> {
+        self.owner_of(&EntityId::new(kind, ""))
+    }
+
     /// Returns `true` if this node reads the reminders of a kind for all members.
     pub(super) fn reads_reminders(&self, kind: &str) -> bool {
         let view = self.board.view();
         let is_joining = view.others().next().is_none() && !(self.contacts.is_empty() && self.discoveries.is_empty());
-        !is_joining && reader(&view, kind).is_none_or(|reader| reader == self.id)
+        !is_joining && self.reminder_reader(kind).is_none_or(|reader| reader == self.id)
     }
 
     /// Returns a request for each other member that hosts the kind, with those of `ids` that it runs.
@@ -43,7 +37,7 @@ impl Inner {
             return Vec::new();
         }
         for id in ids {
-            if let Some(keys) = owner(&view, id).and_then(|owner| keys.get_mut(&owner)) {
+            if let Some(keys) = self.owner_of(id).and_then(|owner| keys.get_mut(&owner)) {
                 keys.push(id.key().to_owned());
             }
         }
@@ -82,7 +76,7 @@ impl Link {
         let view = self.inner.board.view();
         let is_host = view.get(self.peer()).is_some_and(|member| member.labels().contains_key(&label(kind)));
         // If several members take the reader's place at once, one of them must go on.
-        let reads_for_all = self.peer() > self.inner.id || reader(&view, kind) == Some(self.peer());
+        let reads_for_all = self.peer() > self.inner.id || self.inner.reminder_reader(kind) == Some(self.peer());
         let ids = keys.iter().map(|key| EntityId::new(kind, key));
         match self.inner.entities.host(kind).filter(|_| is_host) {
             Some(host) => Ok(host.call_reminders(ids.collect(), reads_for_all)),

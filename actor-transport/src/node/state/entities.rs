@@ -9,13 +9,18 @@ use std::{
 use actor_core::{ActorId, ActorSystem, Callable, Local, NameTable, NodeId, SystemError};
 use actor_entity::{AnyHost, EntityId};
 
-use crate::{lock::lock, node::state::held::HeldActor, snapshot::EntityTypeSnapshot};
+use crate::{
+    lock::lock,
+    node::state::{line::Line, moves::Moves},
+    snapshot::EntityTypeSnapshot,
+};
 
 pub(crate) struct Entities<S: ActorSystem> {
     hosts: Mutex<Arc<[HostedType<S>]>>,
     routes: Arc<Routes>,
     /// The numbers under which other nodes call the entities of this one.
     numbers: Mutex<HashMap<ActorId, u64>>,
+    pub(crate) moves: Moves,
 }
 
 /// A type of entities that the node hosts.
@@ -30,7 +35,12 @@ pub(crate) struct HostedType<S: ActorSystem> {
 
 impl<S: ActorSystem> Entities<S> {
     pub(crate) fn new() -> Self {
-        Self { hosts: Mutex::new(Arc::new([])), routes: Arc::default(), numbers: Mutex::default() }
+        Self {
+            hosts: Mutex::new(Arc::new([])),
+            routes: Arc::default(),
+            numbers: Mutex::default(),
+            moves: Moves::default(),
+        }
     }
 
     pub(crate) fn host_types(&self, hosts: Vec<HostedType<S>>) {
@@ -48,6 +58,11 @@ impl<S: ActorSystem> Entities<S> {
     /// Returns what is known of an entity that may run elsewhere.
     pub(crate) fn route(&self, id: EntityId) -> Arc<Route> {
         self.routes.get_or_add(id)
+    }
+
+    /// Returns the route to an entity, if one is in use.
+    pub(crate) fn existing(&self, id: &EntityId) -> Option<Arc<Route>> {
+        self.routes.get(id.actor_id().node())
     }
 
     /// Returns what is known of the entity with this id.
@@ -132,12 +147,9 @@ struct Routes(Mutex<HashMap<NodeId, Weak<Route>>>);
 pub(crate) struct Route {
     pub(crate) id: EntityId,
     table: Arc<Routes>,
-    /// The entity's actor, and what keeps it known to its node.
-    pub(crate) at: Mutex<Option<(ActorId, Arc<HeldActor>)>>,
+    pub(crate) line: Line,
     /// The node that has sent a reference to the entity.
     pub(crate) via: Mutex<Option<NodeId>>,
-    /// Counts the nodes that were asked because none was known to host the entity.
-    pub(crate) attempts: AtomicUsize,
 }
 
 impl Routes {
@@ -152,8 +164,7 @@ impl Routes {
         if let Some(route) = routes.get(&node).and_then(Weak::upgrade) {
             return route;
         }
-        let (at, via, attempts) = (Mutex::new(None), Mutex::new(None), AtomicUsize::new(0));
-        let route = Arc::new(Route { id, table, at, via, attempts });
+        let route = Arc::new(Route { id, table, line: Line::default(), via: Mutex::new(None) });
         routes.insert(node, Arc::downgrade(&route));
         route
     }

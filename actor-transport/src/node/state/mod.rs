@@ -8,7 +8,11 @@ pub(super) mod entities;
 pub(super) mod foreign_actors;
 pub(super) mod held;
 pub(super) mod lent;
+#[cfg(feature = "entities")]
+pub(super) mod line;
 pub(crate) mod memory;
+#[cfg(feature = "entities")]
+pub(super) mod moves;
 pub(super) mod peers;
 pub(super) mod retained;
 pub(super) mod running;

@@ -1,0 +1,79 @@
+//! The memory of loaded entities.
+
+#![cfg(target_os = "linux")]
+
+use actor_testkit::in_own_process;
+use distributed_actor::{
+    BoxFuture, Node, NodeId,
+    entities::{Change, Claim, Claimed, EntityId, Epoch, Saved, StateStore, StoreError},
+};
+
+use crate::{bank::Account, journal::Journal};
+
+/// A store that takes no memory.
+struct Forgetful;
+
+impl StateStore for Forgetful {
+    fn claim(&self, _: NodeId, claims: Vec<Claim>) -> BoxFuture<'_, Result<Vec<Claimed>, StoreError>> {
+        Box::pin(async move { Ok(vec![Claimed::Won { epoch: Epoch::MIN, record: None }; claims.len()]) })
+    }
+
+    fn save(&self, changes: Vec<Change>) -> BoxFuture<'_, Result<Vec<Saved>, StoreError>> {
+        Box::pin(async move { Ok(vec![Saved::Written; changes.len()]) })
+    }
+
+    fn release(&self, _: Vec<(EntityId, Epoch)>) -> BoxFuture<'_, Result<(), StoreError>> {
+        Box::pin(async { Ok(()) })
+    }
+
+    fn due(&self, _: u64, _: usize) -> BoxFuture<'_, Result<Vec<EntityId>, StoreError>> {
+        Box::pin(async { Ok(Vec::new()) })
+    }
+}
+
+/// Returns the bytes of the process's own memory that are in use.
+fn resident() -> usize {
+    let status = std::fs::read_to_string("/proc/self/status").unwrap();
+    let kilobytes = status.lines().find_map(|line| line.strip_prefix("RssAnon:")).unwrap();
+    kilobytes.trim_end_matches("kB").trim().parse::<usize>().unwrap() * 1024
+}
+
+/// Returns by how much each call of `load` lets the memory grow.
+async fn growth(count: usize, load: impl AsyncFn(usize)) -> usize {
+    let load_all = async |keys: std::ops::Range<usize>| {
+        for key in keys {
+            load(key).await;
+        }
+    };
+    // What is needed only once comes first.
+    load_all(0..count / 8).await;
+    let before = resident();
+    load_all(count / 8..count).await;
+    (resident() - before) / (count - count / 8)
+}
+
+fn runtime() -> tokio::runtime::Runtime {
+    tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap()
+}
+
+#[test]
+fn a_loaded_entity_takes_little_memory_and_keeps_its_state_once() {
+    in_own_process(|| {
+        runtime().block_on(async {
+            let builder = Node::builder().entities::<Account>(Forgetful).entities::<Journal>(Forgetful);
+            let node = builder.start().await.unwrap();
+            let small = growth(6250, async |key| {
+                node.entity::<Account>(key.to_string()).deposit(1).await.unwrap();
+            });
+            let small = small.await - size_of::<Account>();
+            // Each of these entries takes 4 bytes in the state, and 5 in the store.
+            let large = growth(80, async |key| {
+                node.entity::<Journal>(key.to_string()).fill(4096).await.unwrap();
+            });
+            let large = large.await.saturating_sub(4 * 4096);
+            println!("{small} and {large} bytes");
+            assert!(small <= 1280, "{small} bytes");
+            assert!(large < 4 * 4096 / 2, "{large} bytes: the state is kept twice");
+        });
+    });
+}

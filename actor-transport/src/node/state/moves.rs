@@ -1,0 +1,63 @@
+//! What a node has to know when entities move between nodes.
+
+use std::{
+    collections::BTreeMap,
+    sync::{
+        Mutex,
+        atomic::{AtomicUsize, Ordering},
+    },
+    time::Instant,
+};
+
+use actor_core::NodeId;
+
+use crate::{clock::now, lock::lock};
+
+type HostOfKind = (NodeId, Box<str>);
+
+#[derive(Default)]
+pub(crate) struct Moves {
+    /// Members that have lost the store of a kind, and until when that counts. `None` for this node, which knows.
+    without_store: Mutex<BTreeMap<HostOfKind, Option<Instant>>>,
+    /// When this node has last told a peer that it runs an entity.
+    found_at: Mutex<Option<Instant>>,
+    /// The number of one-way messages that wait until their entity is found.
+    pub(crate) waiting_messages: AtomicUsize,
+    /// The number of tasks that look for entities.
+    pub(crate) searches: AtomicUsize,
+}
+
+impl Moves {
+    /// Returns `true` if the member has lost the store of this kind.
+    pub(crate) fn lacks_store(&self, node: NodeId, kind: &str) -> bool {
+        let without_store = lock(&self.without_store);
+        !without_store.is_empty()
+            && without_store.get(&(node, kind.into())).is_some_and(|until| until.is_none_or(|until| now() < until))
+    }
+
+    /// Returns `true` if this is news.
+    pub(crate) fn has_lost_store(&self, node: NodeId, kind: &str, until: Option<Instant>) -> bool {
+        lock(&self.without_store).insert((node, kind.into()), until).is_none()
+    }
+
+    /// Returns `true` if this is news.
+    pub(crate) fn has_store_again(&self, node: NodeId, kind: &str) -> bool {
+        lock(&self.without_store).remove(&(node, kind.into())).is_some()
+    }
+
+    pub(crate) fn note_found(&self) {
+        *lock(&self.found_at) = Some(now());
+    }
+
+    pub(crate) fn found_at(&self) -> Option<Instant> {
+        *lock(&self.found_at)
+    }
+
+    pub(crate) fn has_waiting_messages(&self) -> bool {
+        self.waiting_messages.load(Ordering::Acquire) > 0
+    }
+
+    pub(crate) fn has_searches(&self) -> bool {
+        self.searches.load(Ordering::Acquire) > 0
+    }
+}
