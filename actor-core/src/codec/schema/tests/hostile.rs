@@ -33,7 +33,7 @@ fn a_list_of_values_that_take_no_bytes_is_refused() {
     // In a field that this program passes over.
     let fields = vec![member("a", 3), member("z", 1)];
     let nodes = vec![Shape::Struct("Easy".into(), fields), Shape::List(2), Shape::Unit, Shape::U8];
-    assert!(refused::<Easy>(nodes, &[&[1], HUGE].concat()).contains("more memory"));
+    assert!(refused::<Easy>(nodes, &[&[1], HUGE].concat()).contains("take no bytes"));
 }
 
 #[test]
@@ -42,7 +42,7 @@ fn a_tower_of_pairs_that_takes_no_bytes_is_refused() {
     let mut nodes = vec![Shape::Struct("Easy".into(), vec![member("a", 61), member("z", 1)])];
     nodes.extend((1..60).map(|node| Shape::Tuple(vec![node + 1, node + 1])));
     nodes.extend([Shape::Unit, Shape::U8]);
-    assert!(refused::<Easy>(nodes, &[1]).contains("more memory"));
+    assert!(refused::<Easy>(nodes, &[1]).contains("take no bytes"));
 }
 
 #[test]
@@ -57,7 +57,7 @@ fn schemas_without_an_end_or_with_missing_parts_are_refused() {
     assert_eq!(refused::<u8>(vec![Shape::Enum("E".into(), vec![nameless])], &[]), invalid);
     // A struct that contains itself.
     let nodes = vec![Shape::Struct("Easy".into(), vec![member("a", 1), member("z", 0)]), Shape::U8];
-    assert!(refused::<Easy>(nodes, &[1; 200]).contains("nested too deep"));
+    assert!(refused::<Easy>(nodes, &[1; 10_000]).contains("nested too deep"));
     // An option of itself, where this program reads a number.
     assert!(!refused::<u8>(vec![Shape::Option(0)], &[1; 10_000]).is_empty());
 }

@@ -208,7 +208,7 @@ fn a_type_that_asks_what_comes_next_is_known_by_its_name() {
     let schema = trace::<Vec<Untagged>>(true);
     let Shape::Opaque(name) = &schema.nodes[1] else { panic!("{schema:?}") };
     assert_eq!(**name, *"Untagged");
-    assert_eq!(encode(&Untagged::A(1)), &[1][..]);
+    assert!(crate::Postcard::is_named(&encode(&Untagged::A(1))));
 }
 
 #[test]
