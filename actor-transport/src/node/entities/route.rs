@@ -56,7 +56,7 @@ struct EntityRequest<T, E> {
 type SendTo<T, E> = dyn Fn(Destination) -> BoxFuture<'static, Result<T, E>> + Send + Sync;
 
 /// A request that was sent.
-struct Sent<T, E> {
+struct SentRequest<T, E> {
     to: Destination,
     result: BoxFuture<'static, Result<T, E>>,
     in_flight: InFlight,
@@ -77,7 +77,7 @@ impl<T: Send + 'static, E: From<SystemError> + Send + 'static> EntityRequest<T, 
     async fn reach(self, call: &RemoteCall, system_error: fn(&E) -> Option<&SystemError>) -> Result<T, E> {
         let (request, mut number, mut refused) = (Arc::new(self), None, None);
         loop {
-            let Sent { to, result, in_flight } = request.send_in_turn(&mut number, refused.take(), call).await?;
+            let SentRequest { to, result, in_flight } = request.send_in_turn(&mut number, refused.take(), call).await?;
             let result = result.await;
             let mut line = request.route.line.lock();
             let moved = result.as_ref().err().and_then(system_error).filter(|error| error.may_have_moved());
@@ -103,7 +103,7 @@ impl<T: Send + 'static, E: From<SystemError> + Send + 'static> EntityRequest<T, 
         number: &mut Option<u64>,
         refused: Option<InFlight>,
         call: &RemoteCall,
-    ) -> Result<Sent<T, E>, SystemError> {
+    ) -> Result<SentRequest<T, E>, SystemError> {
         let turn = {
             let mut line = self.route.line.lock();
             let number = *number.get_or_insert_with(|| line.next_number());
@@ -160,7 +160,7 @@ impl<T: Send + 'static, E: From<SystemError> + Send + 'static> EntityRequest<T, 
         Ok(LinedUp { request: self, number, sent })
     }
 
-    fn send(&self, to: Destination) -> Sent<T, E> {
+    fn send(&self, to: Destination) -> SentRequest<T, E> {
         let mut result = (self.send)(to);
         if let Poll::Ready(ready) = result.as_mut().poll(&mut Context::from_waker(Waker::noop())) {
             result = Box::pin(std::future::ready(ready));
@@ -174,7 +174,7 @@ impl<T: Send + 'static, E: From<SystemError> + Send + 'static> EntityRequest<T, 
                 Search::start(&self.inner, &self.route);
             }
         }
-        Sent { to, result, in_flight: InFlight(self.route.clone()) }
+        SentRequest { to, result, in_flight: InFlight(self.route.clone()) }
     }
 }
 
@@ -182,11 +182,11 @@ impl<T: Send + 'static, E: From<SystemError> + Send + 'static> EntityRequest<T, 
 struct LinedUp<'a, T, E> {
     request: &'a EntityRequest<T, E>,
     number: u64,
-    sent: oneshot::Receiver<Result<Sent<T, E>, SystemError>>,
+    sent: oneshot::Receiver<Result<SentRequest<T, E>, SystemError>>,
 }
 
 impl<T, E> LinedUp<'_, T, E> {
-    async fn wait(mut self, call: &RemoteCall) -> Result<Sent<T, E>, SystemError> {
+    async fn wait(mut self, call: &RemoteCall) -> Result<SentRequest<T, E>, SystemError> {
         let EntityRequest { inner, route, .. } = self.request;
         let has_deadline = call.timeout < RemoteCall::UNLIMITED;
         let limit = if has_deadline { call.timeout } else { inner.settings.call_timeout };
