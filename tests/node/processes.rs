@@ -206,8 +206,8 @@ mod quic {
     }
 
     /// Nothing tells a QUIC client that the process is gone but the answer to the next packet: a ping after 1 s.
-    #[cfg(target_os = "linux")]
     #[tokio::test]
+    #[cfg_attr(not(target_os = "linux"), ignore = "only Linux reports that a port is closed")]
     async fn a_killed_process_is_noticed_over_quic_with_the_next_packet() {
         let ca = DevelopmentCa::new().unwrap();
         let directory = env::temp_dir().join(format!("killed-over-quic-{}", std::process::id()));

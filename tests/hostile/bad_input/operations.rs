@@ -53,12 +53,12 @@ fn operations<'a>(text: &'a str, before: &str) -> BTreeSet<&'a str> {
 
 #[test]
 fn the_documentation_lists_every_operation_that_needs_permission() {
-    let mut in_code = operations(include_str!("../../actor-transport/src/node/operation.rs"), "info(\"");
-    let security = include_str!("../../SECURITY.md");
+    let mut in_code = operations(include_str!("../../../actor-transport/src/node/operation.rs"), "info(\"");
+    let security = include_str!("../../../SECURITY.md");
     for free in ["holds", "release"] {
         assert!(in_code.remove(free) && security.contains(&format!("`{free}`")), "{free}");
     }
     assert!(in_code.contains("snapshot"));
     assert_eq!(operations(security, "| `"), in_code);
-    assert_eq!(operations(include_str!("../../actor-transport/src/node/builder.rs"), "| `"), in_code);
+    assert_eq!(operations(include_str!("../../../actor-transport/src/node/builder.rs"), "| `"), in_code);
 }
