@@ -1,7 +1,7 @@
 //! The names of the entities that encoded bytes refer to.
 //!
 //! A reference to an entity is encoded as a hash of its name, but a call needs the name. So the names follow the values
-//! in a message, and are stored beside a state. `docs/stored-format.md` describes the table.
+//! in a message, and are stored beside a state. `docs/protocol.md` describes the table.
 
 use std::{cell::RefCell, collections::BTreeMap, thread::LocalKey};
 

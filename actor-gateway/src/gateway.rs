@@ -94,6 +94,7 @@ impl Gateway {
     }
 
     /// Encrypts connections with TLS 1.3. `chain` and `key` are a certificate chain and its private key, in PEM.
+    /// TLS 1.2 is accepted, too, if the feature `etcd` or `postgres` has enabled it in rustls.
     ///
     /// Needs the feature `tls`.
     #[cfg(feature = "tls")]

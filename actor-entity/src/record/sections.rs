@@ -1,4 +1,4 @@
-//! The layout of a record in versions 1 and 2: a map of sections. `docs/stored-format.md` describes it.
+//! The layout of a record in versions 1 and 2: a map of sections. `docs/protocol.md` describes it.
 
 use actor_core::NameTable;
 use bytes::Bytes;
