@@ -4,7 +4,9 @@
 mod family;
 
 #[cfg(unix)]
-use family::main;
+fn main() -> Result<(), Box<dyn std::error::Error>> {
+    family::main()
+}
 
 #[cfg(not(unix))]
 fn main() -> Result<(), &'static str> {
