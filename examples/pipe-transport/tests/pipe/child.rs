@@ -2,7 +2,7 @@
 #![cfg(unix)]
 #![allow(missing_docs, clippy::unwrap_used, reason = "tests")]
 
-use std::process::Stdio;
+use std::{process::Stdio, time::Duration};
 
 use distributed_actor::{ActorRef, CallError, Node, SystemError, distributed_actor};
 use pipe_transport::{PipeTransport, start};
@@ -15,7 +15,7 @@ struct Office {
 /// The names are those of the program's, which is another crate: so its methods are found.
 #[distributed_actor]
 impl Office {
-    #[distributed(name = "pipe_transport::Office::join")]
+    #[distributed(name = "pipe_transport::family::Office::join")]
     fn join(&self, worker: ActorRef<Worker>) -> String {
         self.workers.send(worker).unwrap();
         "welcome".into()
@@ -26,7 +26,7 @@ struct Worker;
 
 #[distributed_actor]
 impl Worker {
-    #[distributed(name = "pipe_transport::Worker::add")]
+    #[distributed(name = "pipe_transport::family::Worker::add")]
     fn add(&self, one: u64, other: u64) -> u64 {
         one + other
     }
@@ -39,7 +39,7 @@ async fn office(name: &str) -> (Node, ActorRef<Office>, ActorRef<Worker>) {
     let mut program = Command::new(env!("CARGO_BIN_EXE_pipe-transport"));
     program.arg(office.id().to_string()).stderr(Stdio::null());
     start(program, node.address()).await.unwrap();
-    let worker = joined.recv().await.unwrap();
+    let worker = tokio::time::timeout(Duration::from_secs(60), joined.recv()).await.unwrap().unwrap();
     (node, office, worker)
 }
 
