@@ -59,7 +59,13 @@ fn workspace() -> PathBuf {
 async fn start_shop() -> (Child, SocketAddr) {
     // With these options, cargo uses what it has built for the tests.
     let build = ["build", "--quiet", "--profile", "test", "--workspace", "--example", "console"];
-    assert!(Command::new(env!("CARGO")).args(build).current_dir(workspace()).status().await.unwrap().success());
+    let mut cargo = Command::new(env!("CARGO"));
+    // Build scripts watch these variables, and would run again.
+    let is_of_package = |name: &str| name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_");
+    for (name, _) in std::env::vars().filter(|(name, _)| is_of_package(name)) {
+        cargo.env_remove(name);
+    }
+    assert!(cargo.args(build).current_dir(workspace()).status().await.unwrap().success());
     let mut shop = Command::new(std::env::current_exe().unwrap().with_file_name("../examples/console"));
     shop.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::piped());
     let mut shop = shop.kill_on_drop(true).spawn().unwrap();

@@ -77,7 +77,7 @@ impl Rows {
             }
             let is_torn = read_journal(path, |sequence, items| {
                 if !(lowest..=expected).contains(&sequence) {
-                    let why = format_args!("has batch {sequence} where {expected} is expected: changes are missing");
+                    let why = format!("has batch {sequence} where {expected} is expected: changes are missing");
                     return Err(damaged(path, why));
                 }
                 lowest = sequence.saturating_add(1);
