@@ -1,4 +1,4 @@
-# Three nodes of the example `orders`. Create the secrets first: see docs/guide/deployment.md.
+# Three nodes of the example `orders`. Create the secrets first: see docs/deployment.md.
 apiVersion: v1
 kind: Service
 metadata:

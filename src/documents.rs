@@ -1,37 +1,36 @@
-#[doc = include_str!("../README.md")]
-struct Readme;
+/// Runs the Rust blocks of each page as doc tests, if the features after `needs` are on. `.ci/documents` fails if a page
+/// with a Rust block is missing here.
+macro_rules! pages {
+    ($($name:ident: $path:literal $(needs $($feature:literal)+)?;)*) => {$(
+        #[cfg(all($($(feature = $feature),+)?))]
+        #[doc = include_str!($path)]
+        mod $name {}
+    )*};
+}
 
-#[doc = include_str!("../docs/guide/first-actor.md")]
-#[doc = include_str!("../docs/guide/errors.md")]
-#[doc = include_str!("../docs/guide/calls.md")]
-#[doc = include_str!("../docs/guide/lifecycle.md")]
-#[doc = include_str!("../docs/guide/two-processes.md")]
-#[doc = include_str!("../docs/guide/sessions.md")]
-#[doc = include_str!("../docs/guide/streaming.md")]
-#[doc = include_str!("../docs/guide/protocols.md")]
-#[doc = include_str!("../docs/guide/testing.md")]
-#[doc = include_str!("../docs/guide/types.md")]
-#[doc = include_str!("../docs/guide/upgrades.md")]
-#[doc = include_str!("../docs/guide/observability.md")]
-#[doc = include_str!("../docs/guide/slow-calls.md")]
-#[doc = include_str!("../docs/guide/coming-from.md")]
-#[cfg_attr(feature = "console", doc = include_str!("../docs/guide/console.md"))]
-#[cfg_attr(feature = "supervision", doc = include_str!("../docs/guide/supervision.md"))]
-#[cfg_attr(feature = "entities", doc = include_str!("../docs/guide/entities.md"))]
-#[cfg_attr(feature = "entities", doc = include_str!("../docs/guide/stored-state.md"))]
-#[cfg_attr(feature = "entities", doc = include_str!("../docs/guide/file-store.md"))]
-#[cfg_attr(feature = "etcd", doc = include_str!("../docs/guide/etcd.md"))]
-#[cfg_attr(all(feature = "gateway", feature = "cluster"), doc = include_str!("../docs/guide/gateway.md"))]
-#[cfg_attr(feature = "process", doc = include_str!("../docs/guide/processes.md"))]
-#[cfg_attr(feature = "cluster", doc = include_str!("../docs/guide/clusters.md"))]
-#[cfg_attr(feature = "cluster", doc = include_str!("../docs/guide/recipes.md"))]
-#[cfg_attr(all(feature = "quic", feature = "development-ca"), doc = include_str!("../docs/guide/security.md"))]
-#[cfg_attr(all(feature = "cluster", feature = "shared-secret"), doc = include_str!("../docs/guide/deployment.md"))]
-struct Guide;
-
-#[doc = include_str!("../docs/testing.md")]
-#[cfg_attr(feature = "supervision", doc = include_str!("../docs/supervision.md"))]
-struct Reference;
+pages! {
+    readme: "../README.md";
+    actors: "../docs/actors.md";
+    calls: "../docs/calls.md";
+    clusters: "../docs/clusters.md" needs "cluster";
+    coming_from: "../docs/coming-from.md";
+    deployment: "../docs/deployment.md" needs "cluster" "shared-secret";
+    entities: "../docs/entities.md" needs "entities";
+    gateway: "../docs/gateway.md" needs "cluster" "gateway";
+    grpc: "../docs/grpc.md" needs "cluster" "gateway";
+    observability: "../docs/observability.md" needs "console";
+    processes: "../docs/processes.md" needs "process";
+    protocols: "../docs/protocols.md";
+    recipes: "../docs/recipes.md" needs "cluster";
+    start: "../docs/start.md";
+    stored_state: "../docs/stored-state.md" needs "entities";
+    stores: "../docs/stores.md" needs "etcd" "postgres";
+    streams: "../docs/streams.md";
+    supervision: "../docs/supervision.md" needs "supervision";
+    testing: "../docs/testing.md";
+    types: "../docs/types.md";
+    upgrades: "../docs/upgrades.md";
+}
 
 /// Examples of items in crates that this one depends on. They cannot run there.
 #[cfg_attr(feature = "gateway", doc = include_str!("../actor-gateway/src/example.md"))]

@@ -33,7 +33,7 @@
 //! # }
 //! ```
 //!
-//! This page introduces the concepts, one after the other. The repository has a guide (`docs/guide`) and more examples.
+//! This page introduces the concepts, one after the other. The repository has a manual (`docs/`) and more examples.
 //!
 //! - [Actors](#actors)
 //! - [References](#references)

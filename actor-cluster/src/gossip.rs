@@ -7,7 +7,7 @@ use crate::{driver::Driver, times::Times};
 
 /// Finds the members of a cluster by gossip, without a coordinator.
 ///
-/// The protocol is SWIM with suspicion. See `docs/cluster.md`.
+/// The protocol is SWIM with suspicion. See `docs/clusters.md`.
 #[derive(Debug, Clone, Default)]
 #[non_exhaustive]
 pub struct Gossip {

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use actor_core::SystemError;
 
-/// Sets how often members check on one another, and how long they wait. See "Times" in `docs/cluster.md`.
+/// Sets how often members check on one another, and how long they wait. See "Times" in `docs/clusters.md`.
 ///
 /// Start from [`Times::default`], change fields, and pass the result to
 /// [`Gossip::with_times`](crate::Gossip::with_times). A node checks the values with [`validate`](Self::validate) when

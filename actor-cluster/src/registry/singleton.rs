@@ -76,7 +76,7 @@ impl Registry {
     /// No two nodes run it at the same time, whatever the network does. A node that has lost touch with half of the
     /// others stops its actor 1.5 s before another node can start one. Two can overlap only if a method takes longer
     /// than that to end, if the host's process was suspended, or if the cluster has more than `size` nodes. See
-    /// "Singletons" in `docs/cluster.md`.
+    /// "Singletons" in `docs/clusters.md`.
     ///
     /// `make` must not block: it runs where the node serves its connections. The returned offer counts as a handle of
     /// the node, so drop it if the node is to end with its last handle.

@@ -245,7 +245,7 @@ async fn the_time_until_a_member_is_declared_dead_is_configurable() {
     }
 }
 
-/// Uses the figures from `docs/cluster.md`. The node dies at different moments of a gossip period.
+/// Uses the figures from `docs/clusters.md`. The node dies at different moments of a gossip period.
 #[tokio::test(start_paused = true)]
 async fn with_the_times_of_the_guide_a_node_is_dead_within_a_second() {
     let mut times = Times::default();

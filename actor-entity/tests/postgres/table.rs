@@ -43,7 +43,7 @@ async fn a_table_of_the_first_release_works_unchanged() {
 #[tokio::test]
 #[ignore = "needs a PostgreSQL server: see .ci/servers"]
 async fn a_role_that_may_create_nothing_uses_the_table_of_the_guide() {
-    let guide = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/guide/postgres.md")).unwrap();
+    let guide = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/stores.md")).unwrap();
     let sql = guide.split("```sql").nth(1).unwrap().split("```").next().unwrap();
     let (address, other) = (Server::shared().database().await, Server::shared().database().await);
     let administrator = client(&address).await;

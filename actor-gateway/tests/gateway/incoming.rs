@@ -167,7 +167,7 @@ async fn grpc(
 
 /// Returns the tag of a field with this name. `kind` is 0 for a number, and 2 for a text.
 ///
-/// The field's number is the name's FNV-1a hash, folded to 25 bits, as `docs/guide/gateway.md` promises.
+/// The field's number is the name's FNV-1a hash, folded to 25 bits, as `docs/gateway.md` promises.
 fn tag(name: &str, kind: u32) -> Vec<u8> {
     let hash = name.bytes().fold(0x811c_9dc5_u32, |hash, byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193));
     let mut tag = ((hash >> 25) ^ (hash & 0x01ff_ffff)) << 3 | kind;

@@ -38,7 +38,7 @@ mod generated {
     tonic::include_proto!("greeter.Greeter");
 }
 
-/// The gateway derives the numbers from the names: see `docs/guide/gateway.md`.
+/// The gateway derives the numbers from the names: see `docs/gateway.md`.
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct HelloRequest {
     #[prost(string, tag = "20561312")]
