@@ -28,6 +28,7 @@ pages! {
     streams: "../docs/streams.md";
     supervision: "../docs/supervision.md" needs "supervision";
     testing: "../docs/testing.md";
+    transports: "../docs/transports.md" needs "cluster" "development-ca" "nats" "quic" "tls";
     types: "../docs/types.md";
     upgrades: "../docs/upgrades.md";
 }
