@@ -19,9 +19,9 @@ cargo run --release [-- OPTIONS]
   --write FILE   puts the figures between the marks in FILE, and benchmarks.svg beside the document of that name; may be
                  given again
 
-cargo run --release --no-default-features -- check FILE
+cargo run --release --no-default-features -- check
 
-  measures against the floors alone, and fails if it stays far below a ratio that FILE tells";
+  measures beside hand-written code alone, and fails if a row stays twice as bad as its floor in goals.txt";
 
 pub(crate) struct Arguments {
     pub(crate) command: Command,
@@ -33,9 +33,7 @@ pub(crate) struct Arguments {
 
 pub(crate) enum Command {
     Compare,
-    Check {
-        document: PathBuf,
-    },
+    Check,
     /// In a child process.
     Measure {
         row: &'static Row,
@@ -81,7 +79,7 @@ impl Arguments {
                 "--builds" => arguments.builds = true,
                 "--builds-only" => (arguments.builds, arguments.builds_alone) = (true, true),
                 "--write" => arguments.write.push(value()?.into()),
-                "check" => arguments.command = Command::Check { document: value()?.into() },
+                "check" => arguments.command = Command::Check,
                 "measure" => {
                     let (row, contender, time) = (value()?, value()?, value()?);
                     let row = row::all().find(|known| known.id == row).ok_or(format!("no row {row}"))?;

@@ -12,9 +12,6 @@ use crate::{machine, process, results::OURS, table::digits};
 
 /// How often each program is built. The shortest time counts.
 const BUILDS: usize = 2;
-/// The goal: our program takes at most the first number of seconds if the one with tokio alone takes the second.
-const GOAL: (f64, f64) = (12.0, 5.0);
-const CRATES_MAX: usize = 35;
 
 struct Hello {
     name: &'static str,
@@ -120,6 +117,18 @@ pub(crate) fn build() -> Builds {
     Builds { machine, builds }
 }
 
+impl Builds {
+    /// Returns a program's figure in a row of `goals.txt`.
+    pub(crate) fn figure(&self, row: &str, name: &str) -> Option<f64> {
+        let build = self.builds.iter().find(|build| build.name == name)?;
+        match row {
+            "build-seconds" => Some(build.seconds),
+            "build-crates" => Some(build.crates as f64),
+            _ => None,
+        }
+    }
+}
+
 impl Hello {
     fn write_to(&self, scratch: &Path) -> PathBuf {
         let folder = scratch.join(self.name.replace(' ', "-"));
@@ -170,7 +179,7 @@ fn cargo(folder: &Path, arguments: &[&str]) -> String {
 pub(crate) fn table(Builds { machine, builds }: &Builds) -> String {
     let floor = builds[0].seconds;
     let mut out = format!("{machine}; the shortest of {BUILDS} builds.\n\n");
-    out.push_str("| | seconds | x tokio alone | of processor time | crates |\n|---|---:|---:|---:|---:|\n");
+    out.push_str("| | seconds | x tokio alone | processor seconds | crates |\n|---|---:|---:|---:|---:|\n");
     for build in builds {
         let _ = writeln!(
             out,
@@ -182,18 +191,5 @@ pub(crate) fn table(Builds { machine, builds }: &Builds) -> String {
             build.crates
         );
     }
-    let Some(ours) = builds.iter().find(|build| build.name == OURS) else { return out };
-    let (bound, figure) = (GOAL.0 / GOAL.1, ours.seconds / floor);
-    let verdict = |met| if met { "met" } else { "**missed**" };
-    out.push_str("\n| goal | measured | |\n|---|---|---|\n");
-    let _ = writeln!(
-        out,
-        "| <= {bound} x tokio alone ({} s where it takes {} s) | {} | {} |",
-        GOAL.0,
-        GOAL.1,
-        digits(figure),
-        verdict(figure <= bound)
-    );
-    let _ = writeln!(out, "| <= {CRATES_MAX} crates | {} | {} |", ours.crates, verdict(ours.crates <= CRATES_MAX));
     out
 }

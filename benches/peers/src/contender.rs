@@ -185,6 +185,8 @@ impl Contender {
             Work::Streams(what) => {
                 let able = match what {
                     "versions" => self.kind == Kind::Ours,
+                    // remoc 0.18 delays each flush, so its times would measure that delay.
+                    _ if self.name == "remoc" => what == "memory",
                     _ => self.kind != Kind::Floor || what == "blocks",
                 };
                 return self.streams.filter(|_| able).map(|(measure, _)| measure);

@@ -8,7 +8,7 @@ use crate::processes;
 use crate::savina;
 use crate::{
     builds::{self, Builds},
-    chart,
+    chart, goals,
     results::Results,
     row, table,
 };
@@ -45,6 +45,9 @@ pub(crate) fn report(results: Option<&Results>, builds: Option<&Builds>, files: 
             println!("{text}");
         }
     }
+    goals::report(|row, name| {
+        results.and_then(|results| results.figure(row, name)).or_else(|| builds?.figure(row, name))
+    });
     for file in files {
         let mut document = std::fs::read_to_string(file).unwrap();
         for (name, text) in &sections {

@@ -10,7 +10,7 @@ mod contenders;
 mod document;
 #[path = "../../floors/mod.rs"]
 mod floors;
-mod goal;
+mod goals;
 mod load;
 mod local;
 mod machine;
@@ -41,7 +41,7 @@ fn main() -> std::process::ExitCode {
     match arguments.command {
         Command::Serve { contender } => process::serve(&contender),
         Command::Measure { row, contender, time } => run::measure(row, &contender, time),
-        Command::Check { document } => return check::check(&document).into(),
+        Command::Check => return check::check().into(),
         Command::Compare => {
             let results = (!arguments.builds_alone).then(|| run::compare(&arguments.options));
             let builds = arguments.builds.then(builds::build);

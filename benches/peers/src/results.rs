@@ -2,10 +2,11 @@
 
 use std::collections::HashMap;
 
+pub(crate) use crate::goals::OURS;
 use crate::{
     contender::{Contender, Kind},
     contenders, machine,
-    row::{Better, Row},
+    row::{self, Better, Row},
 };
 
 pub(crate) struct Results {
@@ -13,8 +14,6 @@ pub(crate) struct Results {
     pub(crate) machine: String,
     figures: HashMap<(&'static str, &'static str), Vec<f64>>,
 }
-
-pub(crate) const OURS: &str = "distributed-actor";
 
 impl Results {
     pub(crate) fn of_rounds(rounds: usize) -> Self {
@@ -32,6 +31,14 @@ impl Results {
 
     pub(crate) fn median(&self, row: &str, contender: &str) -> Option<f64> {
         median(self.each(row, contender).to_vec())
+    }
+
+    /// Returns the median of a contender, which may also be `fastest peer`.
+    pub(crate) fn figure(&self, row: &str, contender: &str) -> Option<f64> {
+        match contender {
+            "fastest peer" => Some(self.best(row::all().find(|known| known.id == row)?, Kind::Peer)?.1),
+            _ => self.median(row, contender),
+        }
     }
 
     /// Returns `true` if one of these rows was measured.

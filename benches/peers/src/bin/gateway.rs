@@ -5,6 +5,9 @@
 //! Each case greets a caller by name. Both sides of a row have the same client, and take turns. A server that may use one
 //! thread is measured, so that the client does not decide the result. NATS is also measured with two workers on each side.
 
+#[path = "../goals.rs"]
+mod goals;
+
 use std::{
     env,
     future::Future,
@@ -185,8 +188,8 @@ async fn http_round(senders: &[Arc<tokio::sync::Mutex<Sender>>]) -> f64 {
     .await
 }
 
-/// Prints the medians of both, and how they compare.
-fn row(name: &str, mut ours: Vec<f64>, mut peer: Vec<f64>, goal: f64) {
+/// Prints the medians of both, how they compare, and whether that meets the goal of the row `id`.
+fn row(name: &str, mut ours: Vec<f64>, mut peer: Vec<f64>, id: Option<&str>) {
     let mut ratios: Vec<_> = ours.iter().zip(&peer).map(|(ours, peer)| ours / peer).collect();
     let median = |values: &mut Vec<f64>| {
         values.sort_unstable_by(f64::total_cmp);
@@ -194,9 +197,8 @@ fn row(name: &str, mut ours: Vec<f64>, mut peer: Vec<f64>, goal: f64) {
     };
     let (ratio, ours, peer) = (median(&mut ratios), median(&mut ours), median(&mut peer));
     let (low, high) = (ratios[ROUNDS / 4], ratios[ROUNDS * 3 / 4]);
-    println!(
-        "{name}: {ours:.0} calls/s, peer {peer:.0}, ratio {ratio:.2}, quartiles {low:.2} and {high:.2} (goal {goal})"
-    );
+    println!("{name}: {ours:.0} calls/s, peer {peer:.0}, ratio {ratio:.2}, quartiles {low:.2} and {high:.2}");
+    goals::report(|row, _| (Some(row) == id).then_some(ratio));
 }
 
 fn main() {
@@ -222,7 +224,7 @@ fn main() {
                 a.push(grpc_round(&ours).await);
                 b.push(grpc_round(&peer).await);
             }
-            row("gRPC beside tonic", a, b, 0.9);
+            row("gRPC beside tonic", a, b, Some("gateway-grpc"));
         });
     }
     if is_wanted("http") {
@@ -235,7 +237,7 @@ fn main() {
                 a.push(http_round(&ours).await);
                 b.push(http_round(&peer).await);
             }
-            row("HTTP with JSON beside axum", a, b, 0.9);
+            row("HTTP with JSON beside axum", a, b, Some("gateway-http"));
         });
     }
     if is_wanted("nats") {
@@ -343,6 +345,6 @@ async fn nats(threads: usize) {
         b.push(peer_round(IN_FLIGHT).await);
         free.push(peer_round(1).await * IN_FLIGHT as f64);
     }
-    row(&format!("NATS beside async-nats, threads on each side: {threads}"), a, b.clone(), 3.0);
-    row("  if all calls in flight took as long as one request alone", free, b, 3.0);
+    row(&format!("NATS beside async-nats, threads on each side: {threads}"), a, b.clone(), Some("gateway-nats"));
+    row("  if all calls in flight took as long as one request alone", free, b, None);
 }

@@ -11,22 +11,13 @@ pub(crate) use self::{
     erlang::{measure as erlang, version as erlang_version},
     ours::measure as ours,
 };
-use crate::row::{Against, Better, Bound, Goal, Row, Work};
-
-const AS_FAST_AS_ERLANG: &[Goal] = &[Goal { bound: Bound::AtMost(1.0), against: Against::Contender("Erlang") }];
+use crate::row::{Better, Row, Work};
 
 pub(crate) const ROWS: &[Row] = &[
-    row("process-ping-pong", "a message between two processes", AS_FAST_AS_ERLANG),
-    row("process-ring", "a message in a ring of 100 processes", AS_FAST_AS_ERLANG),
-    row("process-request", "request to a process, and its reply", &[]),
-    row(
-        "process-selective",
-        "request and reply, while 10,000 other messages wait",
-        &[Goal {
-            bound: Bound::AtMost(2.0),
-            against: Against::Row("process-request", "its figure with an empty queue"),
-        }],
-    ),
+    row("process-ping-pong", "a message between two processes"),
+    row("process-ring", "a message in a ring of 100 processes"),
+    row("process-request", "request to a process, and its reply"),
+    row("process-selective", "request and reply, while 10,000 other messages wait"),
 ];
 
 /// How many messages go round a ring between two looks at the clock.
@@ -34,8 +25,8 @@ const MESSAGES: u64 = 10_000;
 /// How many requests are made between two looks at the clock.
 const REQUESTS: u64 = 1000;
 
-const fn row(id: &'static str, title: &'static str, goals: &'static [Goal]) -> Row {
-    Row { id, title, unit: "ns", better: Better::Less, work: Work::Processes(id), goals }
+const fn row(id: &'static str, title: &'static str) -> Row {
+    Row { id, title, unit: "ns", better: Better::Less, work: Work::Processes(id) }
 }
 
 /// The number of processes that pass a message on, or `None` for the rows with requests.

@@ -73,7 +73,7 @@ benchmarks! {
 }
 
 const fn row(id: &'static str, title: &'static str) -> Row {
-    Row { id, title, unit: "s", better: Better::Less, work: Work::Savina(id), goals: &[] }
+    Row { id, title, unit: "s", better: Better::Less, work: Work::Savina(id) }
 }
 
 pub(crate) fn measure_ours(work: Work, _: Duration) -> BoxFuture<'static, Figures> {

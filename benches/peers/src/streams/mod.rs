@@ -20,7 +20,7 @@ use crate::{
     load::{self, Call},
     process::Server,
     results::OURS,
-    row::{Against, Better, Bound, Figures, Row, Work, goal},
+    row::{Better, Figures, Row, Work},
 };
 
 /// Length of a long item, in bytes.
@@ -35,7 +35,6 @@ pub(crate) const ROWS: &[Row] = &[
         unit: "M/s",
         better: Better::More,
         work: Work::Streams("items"),
-        goals: &[goal(Bound::AtLeast(5.0), Against::Contender("tonic"))],
     },
     Row {
         id: "streams-blocks",
@@ -43,7 +42,6 @@ pub(crate) const ROWS: &[Row] = &[
         unit: "GB/s",
         better: Better::More,
         work: Work::Streams("blocks"),
-        goals: &[goal(Bound::AtLeast(1.0), Against::Contender("raw TCP"))],
     },
     Row {
         id: "streams-alone",
@@ -51,7 +49,6 @@ pub(crate) const ROWS: &[Row] = &[
         unit: "us",
         better: Better::Less,
         work: Work::Streams("beside"),
-        goals: &[],
     },
     Row {
         id: "streams-beside",
@@ -59,7 +56,6 @@ pub(crate) const ROWS: &[Row] = &[
         unit: "us",
         better: Better::Less,
         work: Work::Streams("beside"),
-        goals: &[goal(Bound::AtMost(2.0), Against::Row("streams-alone", "its figure without it"))],
     },
     Row {
         id: "streams-memory",
@@ -67,7 +63,6 @@ pub(crate) const ROWS: &[Row] = &[
         unit: "bytes",
         better: Better::Less,
         work: Work::Streams("memory"),
-        goals: &[],
     },
     Row {
         id: "versions-same",
@@ -75,7 +70,6 @@ pub(crate) const ROWS: &[Row] = &[
         unit: "us",
         better: Better::Less,
         work: Work::Streams("versions"),
-        goals: &[],
     },
     Row {
         id: "versions-other",
@@ -83,7 +77,6 @@ pub(crate) const ROWS: &[Row] = &[
         unit: "us",
         better: Better::Less,
         work: Work::Streams("versions"),
-        goals: &[goal(Bound::AtMost(2.0), Against::Row("versions-same", "the same version"))],
     },
 ];
 
