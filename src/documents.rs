@@ -13,9 +13,8 @@ pages! {
     actors: "../docs/actors.md";
     calls: "../docs/calls.md";
     clusters: "../docs/clusters.md" needs "cluster";
-    coming_from: "../docs/coming-from.md";
     deployment: "../docs/deployment.md" needs "cluster" "shared-secret";
-    entities: "../docs/entities.md" needs "entities";
+    entities: "../docs/entities.md" needs "postgres";
     gateway: "../docs/gateway.md" needs "cluster" "gateway";
     grpc: "../docs/grpc.md" needs "cluster" "gateway";
     observability: "../docs/observability.md" needs "console";
@@ -24,13 +23,12 @@ pages! {
     recipes: "../docs/recipes.md" needs "cluster";
     start: "../docs/start.md";
     stored_state: "../docs/stored-state.md" needs "entities";
-    stores: "../docs/stores.md" needs "etcd" "postgres";
+    stores: "../docs/stores.md" needs "etcd";
     streams: "../docs/streams.md";
     supervision: "../docs/supervision.md" needs "supervision";
-    testing: "../docs/testing.md";
+    testing: "../docs/testing.md" needs "entities";
     transports: "../docs/transports.md" needs "cluster" "development-ca" "nats" "quic" "tls";
-    types: "../docs/types.md";
-    upgrades: "../docs/upgrades.md";
+    testkit: "../actor-testkit/README.md";
 }
 
 /// Examples of items in crates that this one depends on. They cannot run there.
@@ -78,6 +76,10 @@ pages! {
 #[doc = include_str!("../actor-core/src/examples/dead_letter.md")]
 #[doc = include_str!("../actor-core/src/examples/overflow.md")]
 #[doc = include_str!("../actor-core/src/examples/timer.md")]
+#[doc = include_str!("../actor-core/src/examples/delegated.md")]
+#[doc = include_str!("../actor-core/src/examples/metadata.md")]
+#[doc = include_str!("../actor-core/src/examples/remind.md")]
+#[doc = include_str!("../actor-core/src/examples/transform.md")]
 #[cfg_attr(feature = "entities", doc = include_str!("../actor-core/src/examples/exactly_once.md"))]
 #[doc = include_str!("../actor-transport/src/examples/register.md")]
 #[doc = include_str!("../actor-transport/src/examples/spawn_with.md")]
