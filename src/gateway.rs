@@ -1,1 +1,1 @@
-pub use actor_gateway::{Client, Gateway, GatewayError, GatewayHandle, GrpcService};
+pub use actor_gateway::{Client, ErrorStatus, Gateway, GatewayError, GatewayHandle, GrpcService};

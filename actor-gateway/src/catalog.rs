@@ -78,7 +78,7 @@ impl Catalog {
     }
 
     /// Returns the exposed actor with this name.
-    fn actor(&self, name: &str) -> Option<NamedActor> {
+    pub(crate) fn actor(&self, name: &str) -> Option<NamedActor> {
         match self.references.get(name) {
             Some(find) => Some(self.node.referenced(&catch_panic(|| find()).ok()??)),
             None if self.exposed.as_ref().is_some_and(|exposed| !exposed.contains(name)) => None,
@@ -126,7 +126,7 @@ impl Catalog {
     }
 
     /// Returns the names of all exposed actors.
-    fn names(&self) -> Vec<String> {
+    pub(crate) fn names(&self) -> Vec<String> {
         let names = self.node.registered_names().into_iter();
         let exposed = names.filter(|name| self.exposed.as_ref().is_none_or(|exposed| exposed.contains(name)));
         exposed.chain(self.references.keys().cloned()).collect::<BTreeSet<_>>().into_iter().collect()

@@ -84,17 +84,29 @@ impl Access {
         catch_panic(|| authorize(client, actor, method)).unwrap_or(false)
     }
 
-    /// Returns the site of the web page that has made a request, if there is one.
-    ///
-    /// Pages of unknown sites are refused. Otherwise any page could use a gateway on its reader's machine.
-    pub(crate) fn site(&self, headers: &HeaderMap) -> Result<Option<Box<str>>, Failure> {
-        let Some(origin) = headers.get(header::ORIGIN) else { return Ok(None) };
+    /// Refuses web pages of unknown sites. Otherwise any page could use a gateway on its reader's machine.
+    pub(crate) fn check_site(&self, headers: &HeaderMap) -> Result<(), Failure> {
+        let Some(origin) = headers.get(header::ORIGIN) else { return Ok(()) };
         let origin = String::from_utf8_lossy(origin.as_bytes());
-        if self.origins.iter().any(|known| **known == *origin) {
-            return Ok(Some(origin.into()));
+        if self.origins.iter().any(|known| **known == *"*" || is_same_site(known, &origin)) {
+            return Ok(());
         }
         Err(Failure::new(Code::PermissionDenied, format_args!("the gateway is closed to web pages of {origin}")))
     }
+
+    /// Returns a site that no browser would send.
+    pub(crate) fn bad_site(&self) -> Option<&str> {
+        let is_host = |host: &str| !host.is_empty() && host.is_ascii() && !host.contains(['/', '*', '?', '#', ' ']);
+        let is_site = |site: &str| site.split_once("://").is_some_and(|(_, host)| is_host(host.trim_end_matches('/')));
+        self.origins.iter().map(|site| &**site).find(|site| !matches!(*site, "*" | "null") && !is_site(site))
+    }
+}
+
+/// Browsers send a site without a slash at its end, and without the usual port.
+fn is_same_site(known: &str, origin: &str) -> bool {
+    let known = known.trim_end_matches('/');
+    let usual_port = if known.starts_with("https:") { ":443" } else { ":80" };
+    [known, known.strip_suffix(usual_port).unwrap_or(known)].iter().any(|known| known.eq_ignore_ascii_case(origin))
 }
 
 /// Compares two tokens in a time that does not depend on where they differ.

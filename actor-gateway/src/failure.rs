@@ -1,73 +1,95 @@
 //! The errors of calls, as gRPC and HTTP report them.
 
-use actor_core::{CallError, Outcome, SystemError};
+use std::fmt::Display;
+
+use actor_core::{Outcome, SystemError};
 use actor_transport::Encoded;
 use axum::{
-    body::Body,
-    http::{HeaderValue, Response, StatusCode, header},
+    body::{Body, Bytes},
+    http::{HeaderName, HeaderValue, Response, StatusCode, header},
 };
-use serde_json::{Value, json};
+use serde_json::json;
 use tonic::{Code, Status};
 
 use crate::{
-    Invalid,
+    ErrorStatus, Invalid,
+    json::{Layout, Style},
     method::Method,
     postcard::Reader,
     protobuf::{VALUE, put_field, put_number},
+    settings::Settings,
 };
 
 /// The error of a request.
 #[derive(Debug)]
 pub(crate) struct Failure {
-    code: Code,
-    message: String,
-    outcome: Outcome,
-    /// The method's own error, as JSON.
-    error: Option<Value>,
+    pub(crate) code: Code,
+    /// The status in HTTP, if it is not the usual one for the code.
+    http: Option<StatusCode>,
+    pub(crate) message: String,
+    pub(crate) outcome: Outcome,
+    pub(crate) headers: Vec<(HeaderName, HeaderValue)>,
+    pub(crate) own: Option<Box<OwnError>>,
     /// The method's own error, as an encoded `google.rpc.Status`.
     details: Vec<u8>,
+}
+
+/// The error that a method has returned.
+#[derive(Debug)]
+pub(crate) struct OwnError {
+    /// The error in the form of its call.
+    pub(crate) encoded: Bytes,
+    json: String,
 }
 
 impl Failure {
     /// Creates the error of a request that did not reach its method.
     pub(crate) fn new(code: Code, message: impl ToString) -> Self {
-        Self { code, message: message.to_string(), outcome: Outcome::NotExecuted, error: None, details: Vec::new() }
+        let (message, outcome) = (message.to_string(), Outcome::NotExecuted);
+        Self { code, http: None, message, outcome, headers: Vec::new(), own: None, details: Vec::new() }
     }
 
     pub(crate) fn invalid(error: &Invalid) -> Self {
         Self::new(Code::InvalidArgument, error)
     }
 
+    /// Creates the error of a request with another HTTP method than those that are `allowed`.
+    pub(crate) fn wrong_verb(allowed: &'static str) -> Self {
+        let failure = Self::new(Code::Unimplemented, format_args!("this path takes {allowed}"));
+        failure.with_http(StatusCode::METHOD_NOT_ALLOWED, header::ALLOW, allowed)
+    }
+
+    /// Creates the error of a stream that is open when the gateway stops.
+    pub(crate) fn stopped(outcome: Outcome) -> Self {
+        Self { outcome, ..Self::new(Code::Unavailable, "the server is shutting down") }
+    }
+
     /// Creates the error of a method that ran, but whose result cannot be shown.
-    pub(crate) fn bad_result(error: &Invalid) -> Self {
-        let message = format!("the result could not be translated: {error}");
+    pub(crate) fn bad_result(why: impl Display) -> Self {
+        let message = format!("the result could not be translated: {why}");
         Self { outcome: Outcome::Executed, ..Self::new(Code::Internal, message) }
     }
 
-    /// `type_name` is the full name of the message for the method's own error.
-    pub(crate) fn of_call(error: CallError<Encoded>, method: &Method, type_name: &str) -> Self {
-        let error = match error {
-            CallError::System(error) => return Self::of_system(&error),
-            CallError::Actor(error) => error,
+    /// Reports the method's own error.
+    pub(crate) fn of_method(error: Encoded, layout: Option<&Layout>, style: Style) -> Self {
+        let (pieces, verdict) = error.report.map(|report| (report.json, report.verdict)).unwrap_or_default();
+        let json = match layout.unwrap_or(&Layout::default()).print(&pieces, style) {
+            Ok(json) if error.streams.is_empty() => json,
+            Ok(_) => return Self::bad_result("the error contains a stream"),
+            Err(why) => return Self::bad_result(why),
         };
-        let Some(ty) = &method.error else { return Self::new(Code::Internal, "the method has no error of its own") };
-        let (mut json, mut value) = (Vec::new(), Vec::new());
-        let translated = ty
-            .decode_json(0, &mut Reader(&error.body), &mut json)
-            .and_then(|()| ty.decode_field(0, VALUE, &mut Reader(&error.body), &mut value));
-        if let Err(error) = translated {
-            return Self::bad_result(&error);
+        let message = serde_json::from_str(&json).unwrap_or_else(|_| json.clone());
+        let own = Some(Box::new(OwnError { encoded: error.body, json }));
+        let failure = Self { outcome: Outcome::Executed, own, ..Self::new(Code::FailedPrecondition, message) };
+        failure.with_status(verdict.and_then(|verdict| verdict.downcast().ok()).map(|status| *status))
+    }
+
+    /// Reports the error that ends a stream. The method that has returned the stream ran.
+    pub(crate) fn of_stream(error: &SystemError, settings: &Settings) -> Self {
+        match error {
+            SystemError::ShuttingDown => Self::stopped(Outcome::Executed),
+            _ => Self { outcome: Outcome::Executed, ..Self::of_system(error) }.with_status(settings.statuses.of(error)),
         }
-        let json: Value = serde_json::from_slice(&json).unwrap_or_default();
-        let message = json.as_str().map_or_else(|| json.to_string(), Into::into);
-        let code = Code::FailedPrecondition;
-        let (mut any, mut details) = (Vec::new(), Vec::new());
-        put_field(1, format!("type.googleapis.com/{type_name}").as_bytes(), &mut any);
-        put_field(2, &value, &mut any);
-        put_number(1, code as u64, &mut details);
-        put_field(2, message.as_bytes(), &mut details);
-        put_field(3, &any, &mut details);
-        Self { code, message, outcome: Outcome::Executed, error: Some(json), details }
     }
 
     pub(crate) fn of_system(error: &SystemError) -> Self {
@@ -92,9 +114,36 @@ impl Failure {
         Self { outcome, ..Self::new(code, error) }
     }
 
+    /// Sets the status in HTTP, and the header that belongs to it.
+    pub(crate) fn with_http(mut self, status: StatusCode, name: HeaderName, value: &'static str) -> Self {
+        self.headers.push((name, HeaderValue::from_static(value)));
+        Self { http: Some(status), ..self }
+    }
+
+    fn with_status(self, status: Option<ErrorStatus>) -> Self {
+        let Some(ErrorStatus { code, http, message, headers }) = status else { return self };
+        Self { code, http: Some(http), message: message.unwrap_or(self.message), headers, ..self }
+    }
+
+    /// Adds the method's own error for gRPC. `type_name` is the full name of its message.
+    pub(crate) fn with_details(mut self, method: &Method, type_name: &str) -> Self {
+        let (Some(own), Some(ty)) = (&self.own, &method.error) else { return self };
+        let (mut value, mut any) = (Vec::new(), Vec::new());
+        if let Err(error) = ty.decode_field(0, VALUE, &mut Reader(&own.encoded), &mut value) {
+            return Self::bad_result(error);
+        }
+        put_field(1, format!("type.googleapis.com/{type_name}").as_bytes(), &mut any);
+        put_field(2, &value, &mut any);
+        put_number(1, self.code as u64, &mut self.details);
+        put_field(2, self.message.as_bytes(), &mut self.details);
+        put_field(3, &any, &mut self.details);
+        self
+    }
+
     pub(crate) fn to_status(&self) -> Status {
         let details = self.details.clone().into();
-        let mut status = Status::with_details(self.code, self.message.clone(), details);
+        let metadata = tonic::metadata::MetadataMap::from_headers(self.headers.iter().cloned().collect());
+        let mut status = Status::with_details_and_metadata(self.code, self.message.clone(), details, metadata);
         status.metadata_mut().insert("outcome", tonic::metadata::MetadataValue::from_static(self.outcome()));
         status
     }
@@ -108,16 +157,14 @@ impl Failure {
         }
     }
 
-    pub(crate) fn to_json(&self) -> Value {
-        let mut body = json!({ "message": self.message, "outcome": self.outcome() });
-        if let (Some(error), Some(body)) = (&self.error, body.as_object_mut()) {
-            body.insert("error".into(), error.clone());
-        }
-        body
+    pub(crate) fn to_json(&self) -> String {
+        // A `Value` would round the error's long integers.
+        let error = self.own.as_ref().map(|own| format!(r#""error":{},"#, own.json)).unwrap_or_default();
+        format!(r#"{{{error}"message":{},"outcome":"{}"}}"#, json!(self.message), self.outcome())
     }
 
     pub(crate) fn to_response(&self) -> Response<Body> {
-        let status = match self.code {
+        let status = self.http.unwrap_or(match self.code {
             Code::InvalidArgument => StatusCode::BAD_REQUEST,
             Code::Unauthenticated => StatusCode::UNAUTHORIZED,
             Code::PermissionDenied => StatusCode::FORBIDDEN,
@@ -129,13 +176,14 @@ impl Failure {
             Code::DeadlineExceeded => StatusCode::GATEWAY_TIMEOUT,
             Code::Cancelled => StatusCode::REQUEST_TIMEOUT,
             _ => StatusCode::INTERNAL_SERVER_ERROR,
-        };
-        let mut response = Response::new(Body::from(self.to_json().to_string()));
+        });
+        let mut response = Response::new(Body::from(self.to_json()));
         *response.status_mut() = status;
         response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
         if status == StatusCode::UNAUTHORIZED {
             response.headers_mut().insert(header::WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
         }
+        response.headers_mut().extend(axum::http::HeaderMap::from_iter(self.headers.iter().cloned()));
         response
     }
 }

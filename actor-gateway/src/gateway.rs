@@ -10,7 +10,7 @@ use tokio::{
     task::JoinHandle,
 };
 
-use crate::{Client, client::Access, server, settings::Settings, shared::Shared, tls::Tls};
+use crate::{Client, ErrorStatus, client::Access, server, settings::Settings, shared::Shared, tls::Tls};
 
 /// A server through which programs in other languages call the actors of a node: with gRPC, and with HTTP and JSON.
 ///
@@ -42,6 +42,9 @@ impl Gateway {
             references: BTreeMap::new(),
             body_max: 4 * 1024 * 1024,
             requests_max: 1000,
+            streams_max: None,
+            statuses: Default::default(),
+            style: Default::default(),
             access,
             passed: Vec::new(),
         };
@@ -93,8 +96,8 @@ impl Gateway {
         self
     }
 
-    /// Encrypts connections with TLS 1.3. `chain` and `key` are a certificate chain and its private key, in PEM.
-    /// TLS 1.2 is accepted, too, if the feature `etcd` or `postgres` has enabled it in rustls.
+    /// Encrypts connections with TLS 1.3 or 1.2. `chain` and `key` are a certificate chain and its private key, in PEM.
+    /// [`GatewayHandle::renew_certificate`] replaces them.
     ///
     /// Needs the feature `tls`.
     #[cfg(feature = "tls")]
@@ -126,6 +129,8 @@ impl Gateway {
 
     /// Passes a header of the requests on, such as `x-tenant`. Methods read it with `ctx.metadata("x-tenant")`, and so do all
     /// that they call. Other headers do not reach methods.
+    ///
+    /// A request is refused if the value is not printable ASCII. Several values are joined with commas.
     #[must_use]
     pub fn pass_header(mut self, name: &str) -> Self {
         self.settings.passed.push(name.to_ascii_lowercase().into());
@@ -133,9 +138,52 @@ impl Gateway {
     }
 
     /// Lets web pages of a site call, such as `https://app.example.com`. By default, no web page may.
+    ///
+    /// `*` stands for all sites. Any page that a user opens can then call what the user's machine reaches.
     #[must_use]
     pub fn allow_origin(mut self, origin: impl Into<String>) -> Self {
         self.settings.access.origins.push(origin.into().into());
+        self
+    }
+
+    /// Chooses the status codes for the errors of type `E` that methods return. Call it once for each type.
+    ///
+    /// Without a status, an error is `FAILED_PRECONDITION` in gRPC, and 422 in HTTP. The same holds if `choose` returns
+    /// `None` or panics. It runs on the gateway's node, wherever the actor lives.
+    ///
+    /// With [`SystemError`](actor_core::SystemError) as the type, it also applies to errors that end returned streams.
+    ///
+    /// # Examples
+    /// ```
+    /// use distributed_actor::{Gateway, Node, gateway::ErrorStatus};
+    ///
+    /// enum ShopError {
+    ///     NoSuchItem,
+    ///     Busy { seconds: u32 },
+    /// }
+    ///
+    /// fn gateway(node: &Node) -> Gateway {
+    ///     Gateway::new(node).error_status(|error: &ShopError| match error {
+    ///         ShopError::NoSuchItem => ErrorStatus::NOT_FOUND,
+    ///         ShopError::Busy { seconds } => ErrorStatus::RESOURCE_EXHAUSTED.header("retry-after", seconds),
+    ///     })
+    /// }
+    /// ```
+    #[must_use]
+    pub fn error_status<E: 'static, S: Into<Option<ErrorStatus>>>(
+        mut self,
+        choose: impl Fn(&E) -> S + Send + Sync + 'static,
+    ) -> Self {
+        self.settings.statuses.add(move |error| choose(error).into());
+        self
+    }
+
+    /// Writes integers of 64 and 128 bits as JSON strings. JavaScript rounds numbers above 2^53.
+    ///
+    /// Requests may have both forms, with or without this setting.
+    #[must_use]
+    pub fn long_integers_as_text(mut self) -> Self {
+        self.settings.style.has_long_integers_as_text = true;
         self
     }
 
@@ -147,10 +195,18 @@ impl Gateway {
     }
 
     /// Sets the maximum number of requests that are served at the same time. Further ones are refused. The default is
-    /// 1,000.
+    /// 1,000. Open streams do not count: see [`streams_max`](Self::streams_max).
     #[must_use]
     pub fn requests_max(mut self, requests: usize) -> Self {
         self.settings.requests_max = requests.min(tokio::sync::Semaphore::MAX_PERMITS);
+        self
+    }
+
+    /// Sets the maximum number of streams that are open at the same time. Further ones are refused. The default is 10,000,
+    /// or [`requests_max`](Self::requests_max) if that is more.
+    #[must_use]
+    pub fn streams_max(mut self, streams: usize) -> Self {
+        self.settings.streams_max = Some(streams.min(tokio::sync::Semaphore::MAX_PERMITS));
         self
     }
 
@@ -161,6 +217,7 @@ impl Gateway {
     /// - [`GatewayError::Listen`] if the address cannot be used.
     /// - [`GatewayError::Certificate`] if the certificate or its key cannot be used.
     /// - [`GatewayError::EmptyToken`] if a bearer token is empty.
+    /// - [`GatewayError::Origin`] if an [allowed origin](Self::allow_origin) is not a site.
     /// - [`GatewayError::NothingExposed`] if other machines can reach the address, and no name was
     ///   [exposed](Self::expose).
     ///
@@ -170,9 +227,14 @@ impl Gateway {
         if self.settings.access.tokens.iter().any(|token| token.is_empty()) {
             return Err(GatewayError::EmptyToken);
         }
+        if let Some(origin) = self.settings.access.bad_site() {
+            return Err(GatewayError::Origin { origin: origin.into() });
+        }
         #[cfg(feature = "tls")]
         let tls = match &self.certificate {
-            Some((chain, key)) => Tls::new(chain, key).map_err(|why| GatewayError::Certificate { why })?,
+            Some((chain, key)) => {
+                Tls::On(crate::tls::Acceptor::new(chain, key).map_err(|why| GatewayError::Certificate { why })?)
+            }
             None => Tls::Off,
         };
         #[cfg(not(feature = "tls"))]
@@ -183,8 +245,8 @@ impl Gateway {
             return Err(GatewayError::NothingExposed { address });
         }
         let (stop, stopping) = watch::channel(false);
-        let task = tokio::spawn(server::serve(listener, tls, Shared::new(self.node, self.settings), stopping));
-        Ok(GatewayHandle { address, stop, task })
+        let task = tokio::spawn(server::serve(listener, tls.clone(), Shared::new(self.node, self.settings), stopping));
+        Ok(GatewayHandle { address, stop, task, tls })
     }
 }
 
@@ -203,6 +265,8 @@ pub struct GatewayHandle {
     address: SocketAddr,
     stop: watch::Sender<bool>,
     task: JoinHandle<()>,
+    #[cfg_attr(not(feature = "tls"), allow(dead_code, reason = "there is no certificate to renew"))]
+    tls: Tls,
 }
 
 impl GatewayHandle {
@@ -212,7 +276,25 @@ impl GatewayHandle {
         self.address
     }
 
+    /// Replaces the certificate of [`Gateway::tls`]. New connections get the new one, and open ones go on.
+    ///
+    /// Needs the feature `tls`.
+    ///
+    /// # Errors
+    /// [`GatewayError::Certificate`] if the certificate or its key cannot be used, or the gateway was started without TLS.
+    /// The former certificate then stays in use.
+    #[cfg(feature = "tls")]
+    pub fn renew_certificate(&self, chain: impl AsRef<[u8]>, key: impl AsRef<[u8]>) -> Result<(), GatewayError> {
+        let renewed = match &self.tls {
+            Tls::On(acceptor) => acceptor.renew(chain.as_ref(), key.as_ref()),
+            Tls::Off => Err("the gateway was started without `tls`".into()),
+        };
+        renewed.map_err(|why| GatewayError::Certificate { why })
+    }
+
     /// Stops listening, and waits for the requests in flight, for at most 10 s.
+    ///
+    /// Open streams end at once: with the event `error`, or with the status `UNAVAILABLE`.
     pub async fn stop(self) {
         self.stop.send_replace(true);
         // It fails if the runtime is shutting down, and then the gateway has stopped, too.
@@ -241,6 +323,12 @@ pub enum GatewayError {
     Certificate {
         /// The reason, in words.
         why: String,
+    },
+    /// No browser would send this origin.
+    #[error("`{origin}` is not an origin: expected `*`, or a site such as `https://app.example.com`")]
+    Origin {
+        /// The text that was passed to [`Gateway::allow_origin`].
+        origin: String,
     },
     /// Other machines can reach the address, so the actors have to be chosen by name.
     #[error("other machines can reach {address}: call `expose` with the name of each actor that they may use")]

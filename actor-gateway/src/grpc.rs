@@ -11,7 +11,6 @@ use actor_transport::EncodedItems;
 use axum::http::{Request, Response};
 use bytes::{Buf, BufMut, Bytes};
 use futures_core::Stream;
-use hyper::body::Incoming;
 use tokio::sync::OwnedSemaphorePermit;
 use tonic::{
     Status, Streaming,
@@ -36,7 +35,7 @@ use crate::{
 type Answers = Pin<Box<dyn Stream<Item = Result<Bytes, Status>> + Send>>;
 
 /// Answers one request.
-pub(crate) async fn serve(shared: Arc<Shared>, client: Client, request: Request<Incoming>) -> Response<Body> {
+pub(crate) async fn serve(shared: Arc<Shared>, client: Client, request: Request<Body>) -> Response<Body> {
     match begin(&shared, &client, &request) {
         Ok(GrpcRequest::Call(call)) => {
             Grpc::new(Plain).max_decoding_message_size(shared.settings.body_max).streaming(call, request).await
@@ -51,14 +50,14 @@ enum GrpcRequest {
     Reflection,
 }
 
-fn begin(shared: &Arc<Shared>, client: &Client, request: &Request<Incoming>) -> Result<GrpcRequest, Failure> {
+fn begin(shared: &Arc<Shared>, client: &Client, request: &Request<Body>) -> Result<GrpcRequest, Failure> {
     let path = request.uri().path().trim_start_matches('/');
     if path.rsplit_once('/').is_some_and(|(service, _)| reflection::is_service(service)) {
         return Ok(GrpcRequest::Reflection);
     }
     let target = shared.catalog.target(client, path, true)?;
     let options = Options::read(client, request.headers(), &shared.settings.passed)?;
-    let permit = shared.admit()?;
+    let permit = shared.admit(target.method.is_streaming())?;
     Ok(GrpcRequest::Call(Call(Some(Box::new(Admitted { shared: shared.clone(), target, options, permit })))))
 }
 
@@ -91,12 +90,12 @@ impl StreamingService<Bytes> for Call {
                 let first = Some(first).filter(|first| !first.is_empty());
                 Box::pin(RequestItems { messages, method: method.clone(), position, first }) as EncodedItems
             });
-            let result = target.call(&shared.node, arguments, stream, options).await;
+            let result = target.call(&shared, arguments, stream, options).await;
             let mut result = result.map_err(|failure| failure.to_status())?;
             let answers: Answers = match method.value.item() {
                 Some(item) => {
                     let items = result.streams.pop().ok_or_else(|| Status::internal("the result has no stream"))?;
-                    Box::pin(Results { items, method, item, _permit: permit })
+                    Box::pin(Results { items, method, item, shared, _permit: permit })
                 }
                 None => {
                     let answer = message(&method, 0, &result.body).map_err(|failure| failure.to_status());
@@ -187,6 +186,7 @@ struct Results {
     items: EncodedItems,
     method: Arc<Method>,
     item: u32,
+    shared: Arc<Shared>,
     _permit: OwnedSemaphorePermit,
 }
 
@@ -196,7 +196,7 @@ impl Stream for Results {
     fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         let item = ready!(self.items.as_mut().poll_next(cx));
         Poll::Ready(item.map(|item| {
-            let item = item.map_err(|error| Failure::of_system(&error));
+            let item = item.map_err(|error| Failure::of_stream(&error, &self.shared.settings));
             item.and_then(|item| message(&self.method, self.item, &item)).map_err(|failure| failure.to_status())
         }))
     }

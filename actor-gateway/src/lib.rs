@@ -6,12 +6,15 @@ mod call;
 mod catalog;
 mod client;
 mod descriptor;
+mod endpoint;
+mod error_status;
 mod failure;
 mod gateway;
 mod grpc;
 mod http;
 mod invalid;
 mod json;
+mod json_schema;
 mod method;
 mod named;
 mod names;
@@ -20,6 +23,7 @@ mod outgoing;
 mod postcard;
 mod protobuf;
 mod reflection;
+mod router;
 mod server;
 mod settings;
 mod shared;
@@ -29,9 +33,16 @@ mod types;
 pub(crate) use self::invalid::Invalid;
 pub use self::{
     client::Client,
+    error_status::ErrorStatus,
     gateway::{Gateway, GatewayError, GatewayHandle},
     outgoing::GrpcService,
 };
+
+/// Entry points for the fuzzer. Not for use by hand.
+#[doc(hidden)]
+pub mod __fuzz {
+    pub use crate::json::fuzz as json;
+}
 
 #[cfg(test)]
 mod tests;

@@ -54,10 +54,6 @@ impl<'a> Reader<'a> {
         let length = self.length()?;
         self.take(length)
     }
-
-    pub(crate) fn text(&mut self) -> Result<&'a str, Invalid> {
-        std::str::from_utf8(self.bytes()?).map_err(|_| Invalid::new("a text is not UTF-8"))
-    }
 }
 
 pub(crate) fn put_varint(mut number: u128, out: &mut Vec<u8>) {

@@ -8,7 +8,7 @@ use std::{
 use actor_core::AnyRef;
 use actor_transport::Node;
 
-use crate::client::Access;
+use crate::{client::Access, error_status::Statuses, json::Style};
 
 #[derive(Clone)]
 pub(crate) struct Settings {
@@ -18,9 +18,19 @@ pub(crate) struct Settings {
     pub(crate) references: BTreeMap<String, Find>,
     pub(crate) body_max: usize,
     pub(crate) requests_max: usize,
+    /// `None` for the default, which depends on `requests_max`.
+    pub(crate) streams_max: Option<usize>,
+    pub(crate) statuses: Statuses,
+    pub(crate) style: Style,
     pub(crate) access: Access,
     /// Headers of requests that methods can read, in lower case.
     pub(crate) passed: Vec<Box<str>>,
+}
+
+impl Settings {
+    pub(crate) fn streams_max(&self) -> usize {
+        self.streams_max.unwrap_or(self.requests_max.max(10_000))
+    }
 }
 
 /// Finds the actor that has a name at the moment.

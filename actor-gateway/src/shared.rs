@@ -1,11 +1,12 @@
 //! What all connections of a gateway share.
 
-use std::{sync::Arc, time::Duration};
+use std::{any::Any, sync::Arc, time::Duration};
 
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use actor_transport::__private::ErrorJudge;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tonic::Code;
 
-use crate::{catalog::Catalog, failure::Failure, settings::Settings};
+use crate::{catalog::Catalog, endpoint::Endpoints, failure::Failure, settings::Settings};
 
 /// The rest of a request that is not a stream has to arrive within this time.
 pub(crate) const BODY_TIME_MAX: Duration = Duration::from_secs(30);
@@ -14,22 +15,42 @@ pub(crate) const BODY_TIME_MAX: Duration = Duration::from_secs(30);
 pub(crate) struct Shared {
     pub(crate) node: actor_transport::Node,
     pub(crate) catalog: Catalog,
+    pub(crate) endpoints: Endpoints,
     pub(crate) settings: Settings,
+    /// Chooses the statuses of the methods' own errors.
+    pub(crate) judge: Option<ErrorJudge>,
+    /// `true` once the gateway stops.
+    pub(crate) stop: watch::Sender<bool>,
     requests: Arc<Semaphore>,
+    streams: Arc<Semaphore>,
 }
 
 impl Shared {
     pub(crate) fn new(node: actor_transport::Node, settings: Settings) -> Arc<Self> {
-        let requests = Arc::new(Semaphore::new(settings.requests_max));
+        let [requests, streams] = [settings.requests_max, settings.streams_max()].map(Semaphore::new).map(Arc::new);
         let catalog = Catalog::new(node.clone(), &settings);
-        Arc::new(Self { node, catalog, settings, requests })
+        let judge = (!settings.statuses.is_empty()).then(|| {
+            let statuses = settings.statuses.clone();
+            Arc::new(move |error: &dyn Any| Some(Box::new(statuses.of(error)?) as Box<dyn Any + Send>)) as ErrorJudge
+        });
+        let (endpoints, stop) = Default::default();
+        Arc::new(Self { node, catalog, endpoints, settings, judge, stop, requests, streams })
     }
 
-    /// Counts a request. It is over when the permit is dropped.
-    pub(crate) fn admit(&self) -> Result<OwnedSemaphorePermit, Failure> {
-        self.requests.clone().try_acquire_owned().map_err(|_| {
-            let limit = self.settings.requests_max;
-            Failure::new(Code::ResourceExhausted, format_args!("the gateway serves {limit} requests already"))
-        })
+    /// Counts a request, or one that lasts as long as a stream does. It is over when the permit is dropped.
+    pub(crate) fn admit(&self, is_stream: bool) -> Result<OwnedSemaphorePermit, Failure> {
+        let (permits, limit, what) = if is_stream {
+            (&self.streams, self.settings.streams_max(), "streams")
+        } else {
+            (&self.requests, self.settings.requests_max, "requests")
+        };
+        let full = |_| Failure::new(Code::ResourceExhausted, format_args!("the gateway serves {limit} {what} already"));
+        permits.clone().try_acquire_owned().map_err(full)
+    }
+
+    /// Waits until the gateway stops.
+    pub(crate) fn stopping(&self) -> impl Future<Output = ()> + Send + use<> {
+        let mut stop = self.stop.subscribe();
+        async move { drop(stop.wait_for(|stop| *stop).await) }
     }
 }

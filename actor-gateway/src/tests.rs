@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 
 use crate::{
+    json::{FORMS, Parameter, arguments},
     postcard::Reader,
     protobuf::{Fields, VALUE},
     types::Type,
@@ -21,15 +22,24 @@ where
     Type::new(&<Postcard as Codec<T>>::schema(false)).unwrap()
 }
 
+fn from_json<T: DeserializeOwned + Serialize + 'static>(value: &Value) -> Result<T, String> {
+    let parameters = [Parameter { name: "v", is_optional: false }];
+    let mut pieces = arguments(&parameters, json!({ "v": value }).to_string().as_bytes(), None)?.into();
+    Postcard::decode(&mut pieces, &DecodeContext::new(()).with_json(Some(&FORMS))).map_err(|error| error.to_string())
+}
+
+fn encode<T: DeserializeOwned + Serialize + 'static>(value: &T, is_json: bool) -> Vec<u8> {
+    let mut encoded = actor_core::EncodeBuffer::new();
+    encoded.set_json(is_json);
+    Postcard::encode(value, &mut encoded).unwrap();
+    encoded.into_bytes().into()
+}
+
 /// Returns the value that an actor gets for this JSON, and checks that both protocols carry it.
 async fn through<T: DeserializeOwned + Serialize + 'static>(value: Value) -> T {
-    let ty = type_of::<T>();
-    let mut encoded = Vec::new();
-    ty.encode_json(0, &value, &mut encoded).unwrap();
-
-    let mut json = Vec::new();
-    ty.decode_json(0, &mut Reader(&encoded), &mut json).unwrap();
-    assert_eq!(serde_json::from_slice::<Value>(&json).unwrap(), value);
+    let (ty, read) = (type_of::<T>(), from_json::<T>(&value).unwrap());
+    let (encoded, json) = (encode(&read, false), (FORMS.text)(&encode(&read, true)).unwrap());
+    assert_eq!(serde_json::from_str::<Value>(&json).unwrap(), value);
 
     let (mut message, mut again) = (Vec::new(), Vec::new());
     ty.decode_field(0, VALUE, &mut Reader(&encoded), &mut message).unwrap();
@@ -135,14 +145,13 @@ async fn nested_values_arrive_as_they_were_sent() {
 
 #[test]
 fn an_error_names_the_place_and_what_was_expected() {
-    let error = |value: Value| type_of::<Numbers>().encode_json(0, &value, &mut Vec::new()).unwrap_err().to_string();
-    assert_eq!(error(json!({})), "`small`: it is missing");
-    assert_eq!(error(json!({ "small": 256 })), "`small`: 256 does not fit into 8 bits");
-    assert_eq!(error(json!({ "small": 1, "tiny": 128 })), "`tiny`: 128 does not fit into 8 bits");
-    assert_eq!(error(json!([1])), "expected an object (`Numbers`), found an array of 1");
-    let matrix = type_of::<Vec<Vec<u8>>>();
-    let error = matrix.encode_json(0, &json!(["", 5]), &mut Vec::new()).unwrap_err();
-    assert_eq!(error.to_string(), "`1`: expected a text in base64, found `5`");
+    let error = |value: Value| from_json::<Numbers>(&value).unwrap_err();
+    assert_eq!(error(json!({})), "`v.small`: it is missing");
+    assert_eq!(error(json!({ "small": 256 })), "`v.small`: invalid value: integer `256`, expected u8");
+    assert_eq!(error(json!({ "small": 1, "tiny": 128 })), "`v.tiny`: invalid value: integer `128`, expected i8");
+    assert_eq!(error(json!([1])), "`v`: invalid length 1, expected struct Numbers with 8 elements");
+    let error = from_json::<Vec<Vec<u8>>>(&json!(["", 5])).unwrap_err();
+    assert_eq!(error, "`v.1`: invalid type: a number, expected a sequence");
 }
 
 #[test]
@@ -187,11 +196,9 @@ fn a_result_with_a_skipped_field_or_variant_is_translated_by_its_names() {
         address: std::net::Ipv4Addr,
     }
     let basket = Basket { discount: None, items: vec![1, -7], access: Access::Write, address: [1, 2, 3, 4].into() };
-    let (ty, mut encoded) = (type_of::<Basket>(), actor_core::EncodeBuffer::new());
-    Postcard::encode(&basket, &mut encoded).unwrap();
-    let (encoded, mut json, mut message, mut compact) = (encoded.into_bytes(), Vec::new(), Vec::new(), Vec::new());
-    ty.decode_json(0, &mut Reader(&encoded), &mut json).unwrap();
-    assert_eq!(String::from_utf8(json).unwrap(), r#"{"items":[1,-7],"access":"Write","address":[1,2,3,4]}"#);
+    let (ty, encoded, mut message, mut compact) = (type_of::<Basket>(), encode(&basket, false), Vec::new(), Vec::new());
+    let json = (FORMS.text)(&encode(&basket, true)).unwrap();
+    assert_eq!(json, r#"{"items":[1,-7],"access":"Write","address":"1.2.3.4"}"#);
     ty.decode_field(0, VALUE, &mut Reader(&encoded), &mut message).unwrap();
     ty.encode_field_of(0, VALUE, &Fields::read(&message).unwrap(), &mut compact).unwrap();
     assert_eq!(compact, [0, 2, 2, 13, 0, 1, 2, 3, 4]);

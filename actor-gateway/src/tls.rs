@@ -1,7 +1,10 @@
 //! Encryption between clients and the gateway, and between this program and gRPC servers.
 
 #[cfg(feature = "tls")]
-use std::{io, sync::Arc};
+use std::{
+    io,
+    sync::{Arc, PoisonError, RwLock},
+};
 
 #[cfg(feature = "tls")]
 use tokio::net::TcpStream;
@@ -21,23 +24,43 @@ use tokio_rustls::{
 pub(crate) enum Tls {
     Off,
     #[cfg(feature = "tls")]
-    On(TlsAcceptor),
+    On(Acceptor),
+}
+
+/// The server's side. Clones share the certificate.
+#[cfg(feature = "tls")]
+#[derive(Clone)]
+pub(crate) struct Acceptor(Arc<RwLock<TlsAcceptor>>);
+
+#[cfg(feature = "tls")]
+impl Acceptor {
+    /// Takes a certificate chain and its key, both in PEM.
+    pub(crate) fn new(chain: &[u8], key: &[u8]) -> Result<Self, String> {
+        Ok(Self(Arc::new(acceptor(chain, key)?.into())))
+    }
+
+    /// Replaces the certificate for later connections.
+    pub(crate) fn renew(&self, chain: &[u8], key: &[u8]) -> Result<(), String> {
+        *self.0.write().unwrap_or_else(PoisonError::into_inner) = acceptor(chain, key)?;
+        Ok(())
+    }
+
+    pub(crate) fn accept(&self, stream: TcpStream) -> tokio_rustls::Accept<TcpStream> {
+        self.0.read().unwrap_or_else(PoisonError::into_inner).accept(stream)
+    }
 }
 
 #[cfg(feature = "tls")]
-impl Tls {
-    /// Creates the server's side from a certificate chain and its key, both in PEM.
-    pub(crate) fn new(chain: &[u8], key: &[u8]) -> Result<Self, String> {
-        let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(chain).collect();
-        let chain = chain.map_err(|error| format!("the certificate chain cannot be read: {error}"))?;
-        let key = PrivateKeyDer::from_pem_slice(key).map_err(|error| format!("the key cannot be read: {error}"))?;
-        let config = ServerConfig::builder_with_provider(provider())
-            .with_safe_default_protocol_versions()
-            .and_then(|config| config.with_no_client_auth().with_single_cert(chain, key));
-        let mut config = config.map_err(|error| error.to_string())?;
-        config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
-        Ok(Self::On(TlsAcceptor::from(Arc::new(config))))
-    }
+fn acceptor(chain: &[u8], key: &[u8]) -> Result<TlsAcceptor, String> {
+    let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(chain).collect();
+    let chain = chain.map_err(|error| format!("the certificate chain cannot be read: {error}"))?;
+    let key = PrivateKeyDer::from_pem_slice(key).map_err(|error| format!("the key cannot be read: {error}"))?;
+    let config = ServerConfig::builder_with_provider(provider())
+        .with_protocol_versions(&[&rustls::version::TLS13, &rustls::version::TLS12])
+        .and_then(|config| config.with_no_client_auth().with_single_cert(chain, key));
+    let mut config = config.map_err(|error| error.to_string())?;
+    config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
+    Ok(Arc::new(config).into())
 }
 
 /// Connects to servers whose certificates are trusted.

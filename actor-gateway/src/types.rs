@@ -138,11 +138,6 @@ impl Type {
         position
     }
 
-    /// Returns `true` if a map with such keys is an object in JSON.
-    pub(crate) fn is_name(&self, at: u32) -> bool {
-        matches!(self.node(at), Node::String | Node::Char | Node::Bool | Node::Unsigned(_) | Node::Signed(_))
-    }
-
     /// Returns `true` if all variants of an enum are names alone.
     pub(crate) fn is_plain(&self, variants: &[Member]) -> bool {
         variants.iter().all(|variant| *self.node(variant.node) == Node::Unit)

@@ -33,4 +33,6 @@ pub use self::{
 #[doc(hidden)]
 pub mod __private {
     pub use inventory;
+
+    pub use crate::node::{ErrorJudge, ErrorReport};
 }

@@ -26,6 +26,7 @@ pub struct EncodeBuffer {
     /// The position of the stack at which the latest value was first written in an unexpected way, or 0.
     pub(super) doubted_at: usize,
     pub(super) is_compact_only: bool,
+    pub(super) is_json: bool,
 }
 
 impl EncodeBuffer {
@@ -34,12 +35,23 @@ impl EncodeBuffer {
     #[inline]
     pub fn new() -> Self {
         let bytes = POOL.try_with(|pool| pool.borrow_mut().pop()).ok().flatten().unwrap_or_default();
-        Self { bytes, chained: Vec::new(), chained_length: 0, doubted_at: 0, is_compact_only: false }
+        Self { bytes, chained: Vec::new(), chained_length: 0, doubted_at: 0, is_compact_only: false, is_json: false }
     }
 
     /// Makes [`Postcard`](crate::Postcard) refuse values that need names, for a reader that does not know them.
     pub fn set_compact_only(&mut self, is_compact_only: bool) {
         self.is_compact_only = is_compact_only;
+    }
+
+    /// Makes [`Postcard`](crate::Postcard) write the pieces of JSON, for a gateway.
+    #[doc(hidden)]
+    pub fn set_json(&mut self, is_json: bool) {
+        self.is_json = is_json;
+    }
+
+    /// Returns the bytes that were copied, to append to them.
+    pub(super) fn copied_mut(&mut self) -> &mut Vec<u8> {
+        &mut self.bytes
     }
 
     /// Makes room for this many more bytes.
@@ -359,6 +371,7 @@ mod tests {
                     chained_length: 0,
                     doubted_at: 0,
                     is_compact_only: false,
+                    is_json: false,
                 });
                 drop(buffers.collect::<Vec<_>>());
                 POOL.with(|pool| pool.borrow().iter().map(Vec::capacity).collect::<Vec<_>>())

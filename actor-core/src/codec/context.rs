@@ -17,6 +17,16 @@ pub struct DecodeContext {
     memory: Option<Arc<dyn DecodeMemory>>,
     written: Option<Arc<Schema>>,
     is_named: bool,
+    json: Option<&'static JsonForms>,
+}
+
+/// The forms of JSON that only a gateway knows.
+#[derive(Debug)]
+pub struct JsonForms {
+    /// Decodes base64. With `is_strict`, only the standard alphabet with padding is accepted.
+    pub bytes: fn(text: &str, is_strict: bool) -> Result<Vec<u8>, String>,
+    /// Prints the pieces of one value.
+    pub text: fn(pieces: &[u8]) -> Result<String, String>,
 }
 
 thread_local! {
@@ -30,7 +40,7 @@ impl DecodeContext {
     }
 
     pub(super) fn of(system: Arc<dyn Any + Send + Sync>) -> Self {
-        Self { system, limits: DecodeLimits::default(), memory: None, written: None, is_named: false }
+        Self { system, limits: DecodeLimits::default(), memory: None, written: None, is_named: false, json: None }
     }
 
     /// Returns the context for the parts of a value that is written with names.
@@ -41,6 +51,26 @@ impl DecodeContext {
     /// Returns `true` if the innermost scope is that of a value with names.
     pub(super) fn is_in_named_value() -> bool {
         CURRENT.with_borrow(|current| current.as_ref().is_some_and(|context| context.is_named))
+    }
+
+    /// Makes [`Postcard`](crate::Postcard) read a gateway's JSON, and describe the human-readable forms of types.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_json(mut self, forms: Option<&'static JsonForms>) -> Self {
+        self.json = forms;
+        self
+    }
+
+    #[inline]
+    pub(super) fn json(&self) -> Option<&'static JsonForms> {
+        self.json
+    }
+
+    /// Returns `true` if the innermost scope reads or describes a gateway's JSON.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_in_json() -> bool {
+        CURRENT.with_borrow(|current| current.as_ref().is_some_and(|context| context.json.is_some()))
     }
 
     /// Sets the limits for decoded values.
@@ -102,13 +132,15 @@ impl DecodeContext {
     /// Returns the context of the innermost [`scope`](Self::scope), for a `Deserialize` impl that decodes nested bytes.
     #[must_use]
     pub fn current() -> Option<Self> {
-        CURRENT.with_borrow(Clone::clone)
+        CURRENT.with_borrow(Clone::clone).map(|context| context.with_json(None))
     }
 
     /// Returns the system of the innermost scope.
     pub(crate) fn current_system<S: Clone + 'static>() -> Result<S, &'static str> {
         CURRENT.with(|current| match &*current.borrow() {
             None => Err("a reference can only be decoded by an actor system; open a `DecodeContext::scope`"),
+            // A client could otherwise reach actors that the gateway does not expose.
+            Some(Self { json: Some(_), is_named: true, .. }) => Err("only nodes can pass a reference to an actor"),
             Some(context) => context
                 .system
                 .downcast_ref::<S>()

@@ -20,8 +20,9 @@ pub use self::protobuf::Protobuf;
 pub(crate) use self::schema::Described;
 pub use self::{
     buffer::{EncodeBuffer, Segments},
-    context::DecodeContext,
+    context::{DecodeContext, JsonForms},
     memory::DecodeMemory,
+    named::Piece,
     postcard::{DecodeLimits, Postcard},
     schema::{Follows, Member, MethodSchema, MethodTypes, Mismatch, Results, Schema, Shape},
     trial::Trial,

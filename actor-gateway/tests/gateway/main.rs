@@ -7,5 +7,8 @@ mod store;
 
 mod clients;
 mod incoming;
+mod json;
 mod outgoing;
 mod prost_store;
+mod server;
+mod web;

@@ -1,6 +1,7 @@
 //! Calls of actors whose type is not known when the program is compiled.
 
 use std::{
+    any::Any,
     fmt,
     pin::Pin,
     sync::Arc,
@@ -8,8 +9,8 @@ use std::{
 };
 
 use actor_core::{
-    ActorId, AnyLocal, AnyRef, BoxFuture, CallError, CancelToken, Codec, DeadLetter, EncodeBuffer, IncomingCall,
-    MethodInfo, MethodSchema, MethodTypes, Outcome, Postcard, ResultHandler, SystemError,
+    __json::JsonForms, ActorId, AnyLocal, AnyRef, BoxFuture, CallError, CancelToken, Codec, CodecError, DeadLetter,
+    EncodeBuffer, IncomingCall, MethodInfo, MethodSchema, MethodTypes, Outcome, Postcard, ResultHandler, SystemError,
 };
 use bytes::Bytes;
 use futures_core::Stream;
@@ -18,7 +19,7 @@ use tokio::sync::oneshot;
 use super::{
     Inner, Node, NodeStage,
     arguments::NodeDecoder,
-    encoded::{Encoded, EncodedItems, WrittenArguments},
+    encoded::{Encoded, EncodedItems, ErrorJudge, ErrorReport, WrittenArguments},
     error_policy::opaque_text,
     passing::{ItemBatch, ItemSource, Passed, noting},
     reply::NodeReply,
@@ -31,12 +32,17 @@ use crate::{
 impl Encoded {
     /// Takes the streams out of a message that was just encoded.
     pub(super) fn departing(body: EncodeBuffer, passed: Vec<Passed>) -> Self {
+        Self::departing_as(body, passed, false)
+    }
+
+    fn departing_as(body: EncodeBuffer, passed: Vec<Passed>, is_json: bool) -> Self {
         let streams = passed.into_iter().filter_map(|passed| match passed {
-            Passed::Departing(stream) => Some(Box::pin(ReturnedItems(Some(stream.into_source()))) as EncodedItems),
+            Passed::Departing(stream) => {
+                Some(Box::pin(ReturnedItems { source: Some(stream.into_source()), is_json }) as EncodedItems)
+            }
             Passed::Actor { .. } | Passed::Arriving(_) => None,
         });
-        let streams = streams.collect();
-        Self { body: body.into_bytes(), streams }
+        Self::new(body.into_bytes(), streams.collect())
     }
 }
 
@@ -87,6 +93,13 @@ impl Node {
         types.schema(&self.inner.decode_context())
     }
 
+    /// Returns the structure of a method's types in JSON.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn json_schema(&self, types: MethodTypes, forms: &'static JsonForms) -> MethodSchema {
+        types.schema(&self.inner.decode_context().with_json(Some(forms)))
+    }
+
     /// Waits until the node is closed.
     pub async fn closed(&self) {
         self.inner.unless_closed(std::future::pending::<()>()).await;
@@ -115,15 +128,30 @@ impl NamedActor {
         method: &'static MethodInfo,
         arguments: Encoded,
         written: Option<WrittenArguments>,
+        call: IncomingCall,
+    ) -> EncodedCall {
+        self.call_with(method, arguments, written, call, None, None)
+    }
+
+    /// Calls a method like [`call`](Self::call). With `json`, arguments, results and items are the pieces of JSON.
+    #[doc(hidden)]
+    pub fn call_with(
+        &self,
+        method: &'static MethodInfo,
+        arguments: Encoded,
+        written: Option<WrittenArguments>,
         mut call: IncomingCall,
+        json: Option<&'static JsonForms>,
+        judge: Option<ErrorJudge>,
     ) -> EncodedCall {
         let (sender, reply) = oneshot::channel();
-        let handler = EncodedReply { inner: self.inner.clone(), method, sender: Some(sender), message_to: None };
+        let (inner, sender, is_json) = (self.inner.clone(), Some(sender), json.is_some());
+        let handler = EncodedReply { inner, method, sender, message_to: None, is_json, judge: judge.map(Box::new) };
         if self.inner.stage() != NodeStage::Running {
             handler.on_failure(SystemError::ShuttingDown);
             return EncodedCall { reply, running: None };
         }
-        let mut decoder = NodeDecoder::new(arguments.body, self.inner.decode_context());
+        let mut decoder = NodeDecoder::new(arguments.body, self.inner.decode_context().with_json(json));
         decoder.set_streams(arguments.streams);
         decoder.set_written(written);
         let handler = NodeHandler::Encoded(handler);
@@ -259,7 +287,8 @@ impl Inner {
         arguments: Encoded,
         call: IncomingCall,
     ) {
-        let handler = EncodedReply { inner: self.clone(), method, sender: None, message_to: Some(id) };
+        let (inner, message_to) = (self.clone(), Some(id));
+        let handler = EncodedReply { inner, method, sender: None, message_to, is_json: false, judge: None };
         let mut decoder = NodeDecoder::new(arguments.body, self.decode_context());
         decoder.set_streams(arguments.streams);
         actor.execute(method, decoder, NodeHandler::Encoded(handler), call);
@@ -273,20 +302,40 @@ pub struct EncodedReply {
     sender: Option<oneshot::Sender<EncodedResult>>,
     /// The actor of a one-way message, which has no sender.
     message_to: Option<ActorId>,
+    is_json: bool,
+    /// Boxed, so that the handler of a peer's call is cheap to move.
+    judge: Option<Box<ErrorJudge>>,
 }
 
+type Encode<'a> = &'a dyn Fn(&mut EncodeBuffer) -> Result<(), CodecError>;
+
+const NO_JSON: &str = "it contains a reference to an actor or a stream, which JSON cannot carry";
+
 impl EncodedReply {
-    fn encode<T>(&self, value: &T) -> Result<Encoded, SystemError>
-    where
-        Postcard: Codec<T>,
-    {
+    fn encode(&self, encode: Encode<'_>, is_json: bool) -> Result<Encoded, SystemError> {
         let mut buffer = EncodeBuffer::new();
-        let (encoded, passed) = noting(|| Postcard::encode(value, &mut buffer));
+        buffer.set_json(is_json);
+        let (mut encoded, passed) = noting(|| encode(&mut buffer));
+        if is_json && passed.iter().any(|passed| matches!(passed, Passed::Actor { .. })) {
+            encoded = Err(CodecError::new(NO_JSON));
+        }
         encoded.map_err(|error| SystemError::BadReply {
             method: self.method.name().into(),
             why: format!("it could not be encoded: {error}").into(),
         })?;
-        Ok(Encoded::departing(buffer, passed))
+        Ok(Encoded::departing_as(buffer, passed, is_json))
+    }
+
+    /// Encodes the method's own error. Gateways show its JSON in every protocol.
+    fn encode_error(&self, error: &dyn Any, encode: Encode<'_>) -> Result<Encoded, SystemError> {
+        let mut encoded = self.encode(encode, self.is_json)?;
+        if self.sender.is_some() {
+            let json =
+                if self.is_json { encoded.body.clone() } else { self.encode(encode, true).unwrap_or_default().body };
+            let verdict = self.judge.as_ref().and_then(|judge| judge(error));
+            encoded.report = Some(Box::new(ErrorReport { json, verdict }));
+        }
+        Ok(encoded)
     }
 
     fn send(&mut self, result: EncodedResult) {
@@ -300,7 +349,7 @@ impl EncodedReply {
     where
         Postcard: Codec<T>,
     {
-        let result = self.encode(value).map_err(CallError::System);
+        let result = self.encode(&|out| Postcard::encode(value, out), self.is_json).map_err(CallError::System);
         self.send(result);
     }
 
@@ -309,7 +358,8 @@ impl EncodedReply {
         Postcard: Codec<E>,
     {
         let error = if self.inner.errors.allows::<E>() {
-            self.encode(error).map_or_else(CallError::System, CallError::Actor)
+            self.encode_error(error, &|out| Postcard::encode(error, out))
+                .map_or_else(CallError::System, CallError::Actor)
         } else {
             CallError::System(SystemError::Opaque { text: opaque_text(error) })
         };
@@ -337,25 +387,34 @@ impl Drop for EncodedReply {
     }
 }
 
-/// The items of a stream that a method has returned. `None` after the end.
-struct ReturnedItems(Option<Box<dyn ItemSource>>);
+/// The items of a stream that a method has returned.
+struct ReturnedItems {
+    /// `None` after the end.
+    source: Option<Box<dyn ItemSource>>,
+    is_json: bool,
+}
 
 impl Stream for ReturnedItems {
     type Item = Result<Bytes, SystemError>;
 
     fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
-        let Some(source) = &mut self.0 else { return Poll::Ready(None) };
+        let is_json = self.is_json;
+        let Some(source) = &mut self.source else { return Poll::Ready(None) };
         let mut items = OutgoingItems::default();
+        items.body.set_json(is_json);
         let room = ItemsRoom { count: 1, bytes: u64::MAX, item_bytes_max: u64::MAX };
-        let (polled, _) = noting(|| ItemBatch::fill(&mut items, &mut **source, cx, room, now()));
+        let (polled, passed) = noting(|| ItemBatch::fill(&mut items, &mut **source, cx, room, now()));
         let next = match polled {
             Ok(Poll::Pending) => return Poll::Pending,
+            Ok(Poll::Ready(())) if is_json && !passed.is_empty() => {
+                Some(Err(SystemError::Unencodable { method: source.name().into(), why: NO_JSON.into() }))
+            }
             Ok(Poll::Ready(())) if items.count > 0 => Some(Ok(items.body.into_bytes())),
             Ok(Poll::Ready(())) => items.end.and_then(Result::err).map(Err),
             Err(_) => Some(Err(SystemError::Panicked { method: source.name().into(), message: None })),
         };
         if !matches!(next, Some(Ok(_))) {
-            self.0 = None;
+            self.source = None;
         }
         Poll::Ready(next)
     }

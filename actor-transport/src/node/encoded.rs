@@ -1,6 +1,6 @@
 //! Values in the encoding that nodes use.
 
-use std::{fmt, pin::Pin, sync::Arc};
+use std::{any::Any, fmt, pin::Pin, sync::Arc};
 
 use actor_core::{Schema, SystemError};
 use bytes::Bytes;
@@ -14,7 +14,24 @@ pub struct Encoded {
     pub body: Bytes,
     /// The streams among them. A stream is written as its position in this list.
     pub streams: Vec<EncodedItems>,
+    /// Set for a method's own error.
+    #[doc(hidden)]
+    pub report: Option<Box<ErrorReport>>,
 }
+
+/// What a gateway needs to report a method's own error.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct ErrorReport {
+    /// The pieces of the error's JSON.
+    pub json: Bytes,
+    /// What the call's [`ErrorJudge`] has returned.
+    pub verdict: Option<Box<dyn Any + Send>>,
+}
+
+/// Looks at a method's own error while that still has its type.
+#[doc(hidden)]
+pub type ErrorJudge = Arc<dyn Fn(&dyn Any) -> Option<Box<dyn Any + Send>> + Send + Sync>;
 
 /// The encoded items of a stream.
 pub type EncodedItems = Pin<Box<dyn Stream<Item = Result<Bytes, SystemError>> + Send>>;
@@ -23,7 +40,7 @@ impl Encoded {
     /// Creates a message from encoded values, and the streams that they refer to.
     #[must_use]
     pub fn new(body: Bytes, streams: Vec<EncodedItems>) -> Self {
-        Self { body, streams }
+        Self { body, streams, report: None }
     }
 }
 

@@ -115,7 +115,7 @@ pub use self::{
         transports::DefaultTransport,
     },
     dynamic::{EncodedCall, NamedActor},
-    encoded::{Encoded, EncodedItems, WrittenArguments},
+    encoded::{Encoded, EncodedItems, ErrorJudge, ErrorReport, WrittenArguments},
     error_policy::ErrorPolicy,
     publisher::{Publisher, SlowSubscriber},
     state::{

@@ -94,6 +94,9 @@ enum Items<T> {
     Results(Boxed<Result<T, SystemError>>),
     /// The last field has items that have arrived with an earlier one, the next one last.
     Remote(Reading, DecodeItems<T>, Vec<T>),
+    /// The items of an array in a gateway's JSON.
+    #[cfg(feature = "gateway")]
+    Listed(std::vec::IntoIter<T>),
     /// The stream was sent to another node.
     Sent(Box<Sent>),
     Ended,
@@ -167,6 +170,8 @@ impl<T> Items<T> {
             Self::Plain(stream) => ready!(stream.as_mut().poll_next(cx)).map(Ok),
             Self::Results(stream) => ready!(stream.as_mut().poll_next(cx)),
             Self::Remote(reading, decode, more) => ready!(reading.poll_next(cx, *decode, more)),
+            #[cfg(feature = "gateway")]
+            Self::Listed(items) => items.next().map(Ok),
             Self::Sent(_) | Self::Ended => None,
         };
         if !matches!(next, Some(Ok(_))) {
@@ -212,6 +217,9 @@ impl<T: Serialize + DeserializeOwned + Send + 'static> Serialize for Streaming<T
                 return (sent.position, Follows::<T>::new()).serialize(serializer);
             }
             Items::Sent(_) => return Err(S::Error::custom("the stream was sent already")),
+            // A made-up stream shows how its items are written.
+            #[cfg(feature = "gateway")]
+            Items::Listed(items) if Trial::is_running() => return items.as_slice().serialize(serializer),
             _ if Trial::is_running() => return Err(only_sent()),
             _ => {}
         }
@@ -229,6 +237,11 @@ impl<T: Serialize + DeserializeOwned + Send + 'static> Serialize for Streaming<T
 
 impl<'de, T: Serialize + DeserializeOwned + Send + 'static> Deserialize<'de> for Streaming<T> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        // All items are there, so a bad one is refused before the method runs.
+        #[cfg(feature = "gateway")]
+        if actor_core::DecodeContext::is_in_json() {
+            return Vec::deserialize(deserializer).map(|items| Self::of(Items::Listed(items.into_iter())));
+        }
         let (position, items) = <(usize, Follows<T>)>::deserialize(deserializer)?;
         if items.is_made_up() {
             return Ok(Self::of(Items::Ended));

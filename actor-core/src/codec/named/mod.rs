@@ -10,9 +10,12 @@
 
 mod deserializer;
 mod difference;
+mod json_input;
+mod piece;
 mod serializer;
 mod token;
 
+pub use self::piece::Piece;
 pub(super) use self::{
     deserializer::deserialize,
     difference::difference,

@@ -1,10 +1,13 @@
 //! Writes serde types with the names of their fields and variants.
 
-use std::{cell::Cell, fmt::Display};
+use std::{any::type_name, cell::Cell, fmt::Display};
 
 use serde::{Serialize, ser};
 
-use super::token::{Dialect, Token, tag};
+use super::{
+    piece::put_length,
+    token::{Dialect, Token, tag},
+};
 use crate::{
     codec::{
         postcard::{Fault, Reader},
@@ -35,14 +38,20 @@ pub(in crate::codec) struct Writer {
     dialect: Dialect,
     depth: u32,
     stack_start: usize,
+    /// Where the list of bytes begins that is being written as a byte string.
+    bytes_from: Option<usize>,
 }
 
 type Written = Result<(), Unwritable>;
 
 impl Writer {
     pub(in crate::codec) fn new(dialect: Dialect) -> Self {
-        let (bytes, was_asked) = (Vec::with_capacity(256), Cell::new(false));
-        Self { bytes, types: 0, was_asked, dialect, depth: 0, stack_start: stack::position() }
+        Self::appending(Vec::with_capacity(256), dialect)
+    }
+
+    pub(in crate::codec) fn appending(bytes: Vec<u8>, dialect: Dialect) -> Self {
+        let (was_asked, stack_start) = (Cell::new(false), stack::position());
+        Self { bytes, types: 0, was_asked, dialect, depth: 0, stack_start, bytes_from: None }
     }
 
     /// Describes what was written, for an error. A variant without content is its name.
@@ -66,6 +75,9 @@ impl Writer {
     }
 
     fn unsigned(&mut self, tag: u8, value: u128) -> Written {
+        if self.bytes_from.is_some() {
+            return self.put(value as u8);
+        }
         let is_widened = self.dialect == Dialect::Json && u64::try_from(value).is_ok();
         self.varint(if is_widened { tag::U64 } else { tag }, value)
     }
@@ -87,7 +99,9 @@ impl Writer {
     }
 
     fn note_type(&mut self, name: &str) {
-        self.types = self.types.wrapping_add(hash_name(name));
+        if self.dialect != Dialect::Gateway {
+            self.types = self.types.wrapping_add(hash_name(name));
+        }
     }
 
     fn enter(&mut self) -> Written {
@@ -118,6 +132,25 @@ impl Writer {
         self.put(tag::END)
     }
 
+    /// Begins a collection with elements of this type. Gateways have a form of their own for bytes.
+    fn open_collection(&mut self, element: &str) -> Written {
+        if self.dialect == Dialect::Gateway && matches!(element, "&u8" | "u8") {
+            self.bytes_from = Some(self.bytes.len());
+            return Ok(());
+        }
+        self.open(tag::LIST).map(drop)
+    }
+
+    fn close_collection(&mut self) -> Written {
+        let Some(start) = self.bytes_from.take() else { return self.close() };
+        let end = self.bytes.len();
+        self.bytes.push(tag::BYTES);
+        put_length(end.saturating_sub(start), &mut self.bytes);
+        let header = self.bytes.len().saturating_sub(end);
+        self.bytes.get_mut(start..).unwrap_or_default().rotate_right(header);
+        Ok(())
+    }
+
     /// Begins a variant with content: a map of one entry.
     fn open_variant(&mut self, name: &str, variant: &str) -> Result<&mut Self, Unwritable> {
         self.note_type(name);
@@ -128,8 +161,8 @@ impl Writer {
     /// Ends the content of an option, which begins at `start`.
     fn end_some(&mut self, start: usize) {
         self.leave();
-        if self.dialect != Dialect::Json && matches!(self.bytes.get(start), Some(&(tag::UNIT | tag::NONE | tag::SOME)))
-        {
+        let is_marked = matches!(self.dialect, Dialect::Readable | Dialect::Binary);
+        if is_marked && matches!(self.bytes.get(start), Some(&(tag::UNIT | tag::NONE | tag::SOME))) {
             self.bytes.insert(start, tag::SOME);
         }
     }
@@ -257,8 +290,16 @@ impl ser::Serializer for &mut Writer {
         self.open(tag::LIST)
     }
 
+    fn collect_seq<I: IntoIterator<Item: Serialize>>(self, elements: I) -> Written {
+        self.open_collection(type_name::<I::Item>())?;
+        for element in elements {
+            element.serialize(&mut *self)?;
+        }
+        self.close_collection()
+    }
+
     fn serialize_map(self, _: Option<usize>) -> Result<Self, Unwritable> {
-        self.open(tag::MAP)
+        self.open(if self.dialect == Dialect::Gateway { tag::ENTRIES } else { tag::MAP })
     }
 
     fn serialize_tuple(self, _: usize) -> Result<Self, Unwritable> {
@@ -272,6 +313,10 @@ impl ser::Serializer for &mut Writer {
 
     fn serialize_struct(self, name: &'static str, _: usize) -> Result<Self, Unwritable> {
         self.note_type(name);
+        // serde_json's `RawValue`, and its `Number` with the feature `arbitrary_precision`.
+        if self.dialect == Dialect::Gateway && name.starts_with("$serde_json::private::") {
+            self.bytes.push(tag::VERBATIM);
+        }
         self.open(tag::MAP)
     }
 

@@ -13,6 +13,8 @@ pub(in crate::codec) enum Dialect {
     Binary = 1,
     /// Human-readable, and with the forms of JSON alone: keys are text, bytes are lists, numbers have no width.
     Json = 2,
+    /// Human-readable, for a gateway that prints it as JSON. It is never sent to a node.
+    Gateway = 3,
 }
 
 impl Dialect {
@@ -46,6 +48,12 @@ pub(super) mod tag {
     pub(crate) const MAP: u8 = 22;
     /// Ends a list, a tuple or a map.
     pub(crate) const END: u8 = 23;
+
+    // For gateways alone.
+    /// Begins a map that is not a struct or a variant.
+    pub(crate) const ENTRIES: u8 = 24;
+    /// Stands before text that is JSON already. JSON has no use for `SOME`.
+    pub(crate) const VERBATIM: u8 = SOME;
 }
 
 #[derive(Debug, Clone, Copy, PartialEq)]

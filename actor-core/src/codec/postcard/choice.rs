@@ -89,6 +89,15 @@ pub(super) fn choose(
     })
 }
 
+/// Appends the pieces of a value's JSON. Nothing reads them as this type again, so they need no check.
+#[inline(never)]
+pub(super) fn write_json(value: &dyn Subject, out: &mut EncodeBuffer) -> Result<(), CodecError> {
+    let mut writer = Writer::appending(std::mem::take(out.copied_mut()), Dialect::Gateway);
+    let written = value.write(&mut writer);
+    *out.copied_mut() = writer.bytes;
+    written.map_err(CodecError::new)
+}
+
 /// Returns the error for a value with names whose receiver does not read them.
 pub(super) fn no_names(value: impl Display) -> CodecError {
     CodecError::new(format_args!(

@@ -31,7 +31,7 @@ pub(super) use self::{
     reader::Reader,
 };
 use self::{
-    choice::{Compact, choose},
+    choice::{Compact, Subject, choose, write_json},
     deserializer::deserialize_many,
     plan::Plan,
 };
@@ -138,6 +138,9 @@ fn is_marked(input: &[u8]) -> bool {
 impl<T: Serialize + DeserializeOwned + 'static> Codec<T> for Postcard {
     #[inline]
     fn encode(value: &T, out: &mut EncodeBuffer) -> Result<(), CodecError> {
+        if out.is_json {
+            return write_json(value, out);
+        }
         if top_level::encode(value, out) {
             return Ok(());
         }
@@ -157,6 +160,9 @@ impl<T: Serialize + DeserializeOwned + 'static> Codec<T> for Postcard {
     /// Bytes that follow the value stay in `input`. After the last value, the caller must check that nothing is left.
     #[inline]
     fn decode(input: &mut Bytes, context: &DecodeContext) -> Result<T, CodecError> {
+        if context.json().is_some() {
+            return named::deserialize(input, context);
+        }
         if let Some(written) = context.written() {
             if is_marked(input) && !written.takes_no_bytes() {
                 return named::deserialize(input, context);
@@ -176,6 +182,6 @@ impl<T: Serialize + DeserializeOwned + 'static> Codec<T> for Postcard {
     }
 
     fn schema(with_defaults: bool) -> Schema {
-        schema::trace::<T>(with_defaults)
+        schema::trace_with::<T>(with_defaults, Some(Subject::write))
     }
 }

@@ -24,4 +24,8 @@ pub use self::{
     method::{MethodSchema, MethodTypes, Results},
     shape::{Member, Schema, Shape},
 };
-pub(super) use self::{read::read, shape::Quirk, trace::trace};
+pub(super) use self::{
+    read::read,
+    shape::Quirk,
+    trace::{trace, trace_with},
+};

@@ -20,6 +20,8 @@ pub struct Schema {
     /// Known only in the process that has the type.
     #[serde(skip)]
     pub(super) quirks: Vec<(u32, Quirk)>,
+    #[serde(skip)]
+    pub(super) samples: Vec<Vec<u8>>,
 }
 
 /// What the shape of a node does not say about its `Deserialize`.
@@ -31,6 +33,10 @@ pub(crate) enum Quirk {
     AsksSometimes,
     /// It is a struct whose visitor is not derived.
     ByHand,
+    /// It is a struct, and this is the name of one of its fields that have aliases.
+    OwnName(&'static str),
+    /// It is this type of Rust. Noted for JSON alone.
+    Type(&'static str),
 }
 
 impl PartialEq for Schema {
@@ -123,13 +129,45 @@ impl Schema {
     }
 
     pub(super) fn of(nodes: Vec<Shape>) -> Self {
-        Self { nodes, findings: Vec::new(), quirks: Vec::new() }
+        Self { nodes, findings: Vec::new(), quirks: Vec::new(), samples: Vec::new() }
     }
 
     /// Returns one node. The whole value is at 0.
     #[must_use]
     pub fn shape(&self, node: u32) -> &Shape {
         self.nodes.get(node as usize).unwrap_or(&Shape::Unit)
+    }
+
+    /// Returns all nodes, in the order of their positions.
+    #[must_use]
+    pub fn shapes(&self) -> &[Shape] {
+        &self.nodes
+    }
+
+    /// Returns the name of a field of the struct at `node` that is not an alias. Known in the process that has the type.
+    #[must_use]
+    pub fn own_name<'a>(&self, node: u32, field: &'a Member) -> &'a str {
+        let is_own = |name: &&str| {
+            self.quirks.iter().any(|(at, quirk)| *at == node && matches!(quirk, Quirk::OwnName(own) if own == name))
+        };
+        field.names().find(is_own).unwrap_or(field.name())
+    }
+
+    /// Returns the full name of the struct, enum or newtype at `node`, in a schema for JSON.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn type_name(&self, node: u32) -> Option<&'static str> {
+        self.quirks.iter().find_map(|(at, quirk)| match quirk {
+            Quirk::Type(name) if *at == node => Some(*name),
+            _ => None,
+        })
+    }
+
+    /// Returns the pieces that `Serialize` has written for made-up values, in a schema for JSON.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn samples(&self) -> &[Vec<u8>] {
+        &self.samples
     }
 
     pub(crate) fn has(&self, node: u32, quirk: Quirk) -> bool {
@@ -274,7 +312,8 @@ impl Shape {
     }
 
     /// Returns whether an integer is signed, and its number of bits.
-    pub(super) fn integer(&self) -> Option<(bool, u32)> {
+    #[must_use]
+    pub fn integer(&self) -> Option<(bool, u32)> {
         Some(match self {
             Self::U8 => (false, 8),
             Self::U16 => (false, 16),
@@ -331,6 +370,12 @@ impl Member {
     #[must_use]
     pub fn has_default(&self) -> bool {
         self.default == HasDefault::Yes
+    }
+
+    /// Returns `true` if it is known that a value cannot be read without this field.
+    #[must_use]
+    pub fn is_required(&self) -> bool {
+        self.default == HasDefault::No
     }
 
     /// Returns `true` for a variant of an enum with aliases: which names it has is not known.

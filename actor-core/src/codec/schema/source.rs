@@ -52,6 +52,14 @@ pub(super) trait Source<'de> {
     fn needs_names(&mut self, at: u32) -> Fault {
         self.refuse(at)
     }
+    /// Returns a value for a type that asks what comes next.
+    fn any(&mut self, at: u32) -> Result<&'de str, Fault> {
+        Err(self.needs_names(at))
+    }
+    /// Returns `true` if types are to use their human-readable forms.
+    fn is_readable(&self) -> bool {
+        false
+    }
 }
 
 /// The name of a struct or an enum, and those of its fields or variants.
@@ -157,10 +165,14 @@ impl<'de> Deserializer<'de> for Place<'_, 'de> {
         deserialize_i128 I128 visit_i128 i128,
     }
 
-    refused!(deserialize_any deserialize_ignored_any deserialize_identifier);
+    refused!(deserialize_ignored_any deserialize_identifier);
 
     fn is_human_readable(&self) -> bool {
-        false
+        self.source.is_readable()
+    }
+
+    fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Fault> {
+        visitor.visit_borrowed_str(self.source.any(self.at)?)
     }
 
     fn deserialize_bool<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Fault> {

@@ -13,9 +13,16 @@ use super::{
 };
 use crate::{
     catch_panic,
-    codec::postcard::{Deserializer, Fault, Outer},
+    codec::{
+        DecodeContext,
+        named::{Dialect, Unwritable, Writer},
+        postcard::{Deserializer, Fault, Outer},
+        trial::Trial,
+    },
 };
 
+/// The place of the whole value.
+const ROOT: u32 = 0;
 const RUNS_MAX: usize = 4000;
 const STEPS_MAX: u32 = 200_000;
 const DEPTH_MAX: usize = 64;
@@ -34,10 +41,20 @@ const BYTES: [&[u8]; 10] = [&[1], &[], &[1; 16], &[1; 4], &[1; 8], &[1; 12], &[1
 /// Returns the structure of `T`. `with_defaults` also finds out which fields a value can do without, which takes one
 /// more run for each field.
 pub(in crate::codec) fn trace<T: DeserializeOwned>(with_defaults: bool) -> Schema {
-    let mut tracer = Tracer { with_defaults, ..Tracer::default() };
-    let root = tracer.node();
-    tracer.at(root).ty = type_name::<T>();
-    tracer.run(root, &mut |tracer| read(tracer, root, |place| T::deserialize(place).map(drop)))
+    trace_with::<T>(with_defaults, None)
+}
+
+type Write<T> = fn(&T, &mut Writer) -> Result<(), Unwritable>;
+
+/// Returns the structure of `T`, like [`trace`]. For a gateway's JSON, `write` shows what `Serialize` makes of the values.
+pub(in crate::codec) fn trace_with<T: DeserializeOwned>(with_defaults: bool, write: Option<Write<T>>) -> Schema {
+    Tracer::new(with_defaults, type_name::<T>()).run(ROOT, &mut |tracer| {
+        let value = read(tracer, ROOT, |place| T::deserialize(place))?;
+        if let Some(write) = write {
+            tracer.sample(&|writer| write(&value, writer));
+        }
+        Ok(())
+    })
 }
 
 #[derive(Default)]
@@ -46,6 +63,9 @@ struct Tracer {
     /// The nodes of named types, by the type's path, its name and its number of members.
     types: HashMap<(&'static str, &'static str, usize), u32>,
     with_defaults: bool,
+    /// `true` if the structure is that of a gateway's JSON.
+    is_json: bool,
+    samples: Vec<Vec<u8>>,
     /// Counts everything that was found out.
     learned: u32,
     steps: u32,
@@ -87,6 +107,8 @@ struct Node {
     /// `true` if the type asks what comes next.
     needs_names: bool,
     is_by_hand: bool,
+    /// The names of the fields that have aliases.
+    own_names: Vec<&'static str>,
 }
 
 struct Step {
@@ -106,6 +128,13 @@ enum Given {
 type Attempt<'a> = &'a mut dyn FnMut(&mut Tracer) -> Result<(), Fault>;
 
 impl Tracer {
+    fn new(with_defaults: bool, ty: &'static str) -> Self {
+        let mut tracer = Self { with_defaults, is_json: DecodeContext::is_in_json(), ..Self::default() };
+        let root = tracer.node();
+        tracer.at(root).ty = ty;
+        tracer
+    }
+
     fn run(mut self, root: u32, attempt: Attempt<'_>) -> Schema {
         for _ in 0..RUNS_MAX {
             self.begin();
@@ -123,8 +152,37 @@ impl Tracer {
             }
         }
         let mut schema = Schema::of(Vec::new());
+        if self.is_json {
+            self.forget_tagged_contents();
+        }
         self.copy(root, &mut HashMap::new(), &mut schema);
-        schema
+        Schema { samples: self.samples, ..schema }
+    }
+
+    fn sample(&mut self, write: &dyn Fn(&mut Writer) -> Result<(), Unwritable>) {
+        if self.is_json {
+            let mut writer = Writer::new(Dialect::Gateway);
+            if matches!(catch_panic(|| Trial::run(|| write(&mut writer))), Ok(Ok(()))) {
+                self.samples.push(writer.bytes);
+            }
+        }
+    }
+
+    /// An adjacently tagged enum is read as a struct with a field of its own type. That place has another shape for each
+    /// variant, and only the first was noted.
+    fn forget_tagged_contents(&mut self) {
+        for at in 0..self.nodes.len() {
+            let (ty, mut shape) = (self.nodes[at].ty, self.nodes[at].shape.take());
+            if let Some(Shape::Struct(_, fields)) = &mut shape {
+                for field in fields {
+                    if !ty.is_empty() && self.at(field.node).ty == ty {
+                        *self.at(field.node) = Node { ty, ..Node::default() };
+                        field.default = HasDefault::Unknown;
+                    }
+                }
+            }
+            self.nodes[at].shape = shape;
+        }
     }
 
     /// Marks the places where there is more to learn.
@@ -197,13 +255,14 @@ impl Tracer {
                 }
             }
             (Given::Field(at, alias), Fault::DuplicateField(name)) => self.merge(at, alias, name),
-            (Given::Variant(at, count), _) => self.hide_aliases(at, count),
+            (Given::Variant(at, count), _) if !self.is_json => self.hide_aliases(at, count),
             _ => {}
         }
     }
 
     /// serde lists the aliases of a field among the fields, next to its name.
-    fn merge(&mut self, at: u32, alias: usize, name: &str) {
+    fn merge(&mut self, at: u32, alias: usize, name: &'static str) {
+        self.at(at).own_names.push(name);
         if let Some(Shape::Struct(_, fields)) = &mut self.at(at).shape {
             let same = fields.iter().position(|field| field.has_name(name)).filter(|same| *same != alias);
             let into = same.unwrap_or(if alias > 0 { alias - 1 } else { 1 });
@@ -325,6 +384,9 @@ impl Tracer {
         if matches!(schema.nodes[position], Shape::Opaque(_)) && self.needs_names(node, DEPTH_MAX) {
             schema.quirks.push((position as u32, Quirk::AsksAlways));
         }
+        let own_names = self.nodes[node as usize].own_names.iter().map(|name| Quirk::OwnName(name));
+        let quirks = own_names.chain(self.is_json.then_some(Quirk::Type(ty)));
+        schema.quirks.extend(quirks.map(|quirk| (position as u32, quirk)));
         if self.nodes[node as usize].is_by_hand {
             schema.quirks.push((position as u32, Quirk::ByHand));
         }
@@ -512,7 +574,9 @@ impl<'de> Source<'de> for Tracer {
         self.open(node);
         self.open(content);
         self.given = Given::Variant(node, index);
-        Ok((Variant::Index(index as u32), content))
+        // JSON names variants, and so each alias counts as one.
+        let name = of.members.get(index).filter(|_| self.is_json);
+        Ok((name.map_or(Variant::Index(index as u32), |name| Variant::Name(name)), content))
     }
 
     fn follows(&mut self, at: u32) -> Result<Following, Fault> {
@@ -525,6 +589,19 @@ impl<'de> Source<'de> for Tracer {
     fn needs_names(&mut self, at: u32) -> Fault {
         self.at(at).needs_names = true;
         self.refuse(at)
+    }
+
+    /// Many such types take a text, and then the value around them is complete.
+    fn any(&mut self, at: u32) -> Result<&'de str, Fault> {
+        if !self.is_json {
+            return Err(self.needs_names(at));
+        }
+        let shape = Shape::opaque(self.at(at).ty);
+        self.value(at, shape).map(|value| STRINGS[value])
+    }
+
+    fn is_readable(&self) -> bool {
+        self.is_json
     }
 
     fn refuse(&mut self, at: u32) -> Fault {

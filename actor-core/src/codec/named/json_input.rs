@@ -1,0 +1,225 @@
+//! Gives JSON the meaning that a type asks for: a text may be a number or bytes, and a number has no width.
+
+use std::cell::{Cell, OnceCell};
+
+use serde::de::{self, DeserializeSeed, Error as _, SeqAccess, Visitor};
+
+use super::{
+    piece::{Piece, verbatim},
+    token::{Token, take_end},
+};
+use crate::codec::{
+    CodecError, JsonForms,
+    postcard::{Fault, Reader},
+};
+
+/// The name by which serde_json's `RawValue` asks for its text, and that of the only field which it is written with.
+pub(super) const RAW_VALUE: &str = "$serde_json::private::RawValue";
+
+/// An error keeps this many characters of its beginning, and of its end. It may repeat the input.
+const QUOTED_MAX: usize = 300;
+
+/// What a type asks for.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Want {
+    Any,
+    Unit,
+    Bool,
+    Integer,
+    F32,
+    F64,
+    Text,
+    Bytes,
+    List,
+}
+
+/// An argument that a gateway has received as JSON: the parameter's name, followed by the value's [`Piece`]s.
+pub(super) struct JsonInput<'de> {
+    forms: &'static JsonForms,
+    name: &'de str,
+    /// Where the value begins.
+    pub(super) start: Reader<'de>,
+    kept: &'de Kept,
+    /// `true` if a type has asked whether the format is human-readable.
+    pub(super) was_asked: Cell<bool>,
+    /// Why the human-readable form was refused, while the binary one is tried.
+    pub(super) refusal: Option<CodecError>,
+}
+
+impl<'de> JsonInput<'de> {
+    pub(super) fn new(input: &'de [u8], forms: &'static JsonForms, kept: &'de Kept) -> Result<Self, CodecError> {
+        let mut start = Reader::new(input);
+        let Ok(Token::Text(name)) = Token::read(&mut start) else { return Err(CodecError::new("expected a name")) };
+        Ok(Self { forms, name, start, kept, was_asked: Cell::new(false), refusal: None })
+    }
+
+    /// Reads the beginning of a value. What does not fit is passed on, because the type describes what it expects.
+    pub(super) fn token(&mut self, reader: &mut Reader<'de>, want: Want, is_key: bool) -> Result<Token<'de>, Fault> {
+        Ok(match (Token::read(reader)?, want) {
+            (Token::Some, _) => number(verbatim(reader).ok_or(Fault::CutOff)?, want)?,
+            // JavaScript cannot write long integers as numbers.
+            (Token::Text(text), Want::Integer) => integer(text).unwrap_or(Token::Text(text)),
+            (Token::Text("NaN"), Want::F32 | Want::F64) => Token::F64(f64::NAN),
+            (Token::Text("Infinity"), Want::F32 | Want::F64) => Token::F64(f64::INFINITY),
+            (Token::Text("-Infinity"), Want::F32 | Want::F64) => Token::F64(f64::NEG_INFINITY),
+            (Token::Text(text), Want::F32 | Want::F64) if is_key => number(text, want)?,
+            (Token::Text(text @ ("true" | "false")), Want::Bool) if is_key => Token::Bool(text == "true"),
+            (Token::Text(text), Want::Bytes | Want::List) => {
+                let bytes = (self.forms.bytes)(text, self.refusal.is_some());
+                let expected = |why| Fault::custom(format_args!("expected an array, or bytes in base64: {why}"));
+                Token::Bytes(self.keep(bytes.map_err(expected)?))
+            }
+            (Token::List, Want::Bytes) => {
+                let mut bytes = Vec::new();
+                while !take_end(reader) {
+                    match self.token(reader, Want::Integer, false)? {
+                        Token::U64(byte @ ..256) => bytes.push(byte as u8),
+                        _ => return Err(Fault::custom("expected bytes: integers from 0 to 255")),
+                    }
+                }
+                Token::Bytes(self.keep(bytes))
+            }
+            (Token::Map, Want::Unit) if take_end(reader) => Token::Unit,
+            (token, _) => token,
+        })
+    }
+
+    /// Takes one value, and returns the tokens from which a `RawValue` reads its text.
+    pub(super) fn raw_value(&mut self, reader: &mut Reader<'de>) -> Result<Reader<'de>, Fault> {
+        let mut rest = reader.rest();
+        let value = Piece::take_value(&mut rest).ok_or(Fault::CutOff)?;
+        *reader = Reader::new(rest);
+        let (text, mut tokens) = ((self.forms.text)(value).map_err(Fault::custom)?, Vec::new());
+        for piece in [Piece::Object, Piece::Text(RAW_VALUE), Piece::Text(&text), Piece::End] {
+            piece.put(&mut tokens);
+        }
+        Ok(Reader::new(self.keep(tokens)))
+    }
+
+    /// Describes a fault in the terms of JSON. `path` has the keys and indexes that lead to it, the innermost first.
+    pub(super) fn describe(&self, fault: &Fault, path: &[String]) -> CodecError {
+        let (field, why) = match fault {
+            Fault::MissingField(field) => (Some(*field), "it is missing".into()),
+            Fault::DuplicateField(field) => (Some(*field), "it occurs twice".into()),
+            Fault::Tag(_) => (None, "the array or object has too few elements".into()),
+            fault => (None, fault.to_string()),
+        };
+        let path: Vec<_> = [self.name].into_iter().chain(path.iter().rev().map(String::as_str)).chain(field).collect();
+        let why = match (why.char_indices().nth(QUOTED_MAX), why.char_indices().nth_back(QUOTED_MAX)) {
+            (Some((head, _)), Some((tail, _))) if head < tail => format!("{}..{}", &why[..head], &why[tail..]),
+            _ => why,
+        };
+        CodecError::new(format_args!("`{}`: {why}", path.join(".")))
+    }
+
+    fn keep(&mut self, bytes: Vec<u8>) -> &'de [u8] {
+        let (bytes, next) = &**self.kept.0.get_or_init(|| Box::new((bytes, Kept::default())));
+        self.kept = next;
+        bytes
+    }
+}
+
+/// Parses a number. A type that takes any value gets what serde_json would give it.
+fn number(text: &str, want: Want) -> Result<Token<'static>, Fault> {
+    let float = || text.parse().ok().filter(|value: &f64| value.is_finite()).map(Token::F64);
+    let token = match want {
+        // Identifiers would take it for the position of a variant.
+        Want::Text => return Err(Fault::custom(format_args!("expected a text, found the number {text}"))),
+        Want::F32 => text.parse().ok().filter(|value: &f32| value.is_finite()).map(Token::F32),
+        Want::F64 => float(),
+        Want::Integer => integer(text).or_else(|| integer(&without_point(text)?)).or_else(float),
+        _ => integer(text).filter(|token| matches!(token, Token::U64(_) | Token::I64(..0))).or_else(float),
+    };
+    token.ok_or_else(|| Fault::custom(format_args!("`{text}` is not a number in the range of its type")))
+}
+
+fn integer(text: &str) -> Option<Token<'static>> {
+    (text.parse().map(Token::U64).ok())
+        .or_else(|| text.parse().map(Token::I64).ok())
+        .or_else(|| text.parse().map(Token::U128).ok())
+        .or_else(|| text.parse().map(Token::I128).ok())
+}
+
+/// Returns the digits of a number such as `5.0` or `1e3`, if it is an integer. A float could round it.
+fn without_point(number: &str) -> Option<String> {
+    let (mantissa, exponent) = number.split_once(['e', 'E']).unwrap_or((number, "0"));
+    let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
+    let digits = [whole, fraction].concat();
+    let significant = digits.trim_end_matches('0');
+    if matches!(significant, "" | "-") {
+        return Some("0".into());
+    }
+    let length = whole.len().checked_add_signed(exponent.parse().ok()?)?;
+    let zeros = length.checked_sub(significant.len()).filter(|zeros| *zeros < 40)?;
+    Some([significant, &"0".repeat(zeros)].concat())
+}
+
+/// Owns bytes that were made while a value is read, so that the value's visitors can borrow them like the input.
+#[derive(Default)]
+pub(super) struct Kept(OnceCell<Box<(Vec<u8>, Kept)>>);
+
+impl Drop for Kept {
+    /// Frees the list without recursion.
+    fn drop(&mut self) {
+        let mut next = self.0.take();
+        while let Some(mut link) = next {
+            next = link.1.0.take();
+        }
+    }
+}
+
+/// A byte string, for a type that asks for a list.
+pub(super) struct ByteList<'de> {
+    pub(super) bytes: &'de [u8],
+    /// `true` if it was a text, which must not become a list of other numbers.
+    pub(super) was_text: bool,
+}
+
+impl<'de> SeqAccess<'de> for ByteList<'de> {
+    type Error = Fault;
+
+    fn next_element_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<Option<S::Value>, Fault> {
+        match self.next(size_of::<S::Value>())? {
+            Some(byte) => seed.deserialize(byte).map(Some),
+            None => Ok(None),
+        }
+    }
+
+    fn size_hint(&self) -> Option<usize> {
+        Some(self.bytes.len())
+    }
+}
+
+impl ByteList<'_> {
+    #[inline]
+    fn next(&mut self, size: usize) -> Result<Option<Byte>, Fault> {
+        if self.was_text && size != 1 {
+            return Err(Fault::custom("expected an array, found a text"));
+        }
+        Ok(self.bytes.split_off_first().map(|byte| Byte(*byte)))
+    }
+
+    /// Fails if the visitor has left something unread.
+    pub(super) fn end(&self) -> Result<(), Fault> {
+        if self.bytes.is_empty() { Ok(()) } else { Err(Fault::Unread(self.bytes.len())) }
+    }
+}
+
+struct Byte(u8);
+
+impl<'de> de::Deserializer<'de> for Byte {
+    type Error = Fault;
+
+    fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Fault> {
+        visitor.visit_u8(self.0)
+    }
+
+    fn deserialize_newtype_struct<V: Visitor<'de>>(self, _: &'static str, visitor: V) -> Result<V::Value, Fault> {
+        visitor.visit_newtype_struct(self)
+    }
+
+    serde::forward_to_deserialize_any! {
+        bool i8 i16 i32 i64 i128 u8 u16 u32 u64 u128 f32 f64 char str string bytes byte_buf option unit unit_struct seq
+        tuple tuple_struct map struct enum identifier ignored_any
+    }
+}

@@ -1,0 +1,102 @@
+//! The methods of actors, as clients of HTTP see them.
+
+use std::{
+    collections::HashMap,
+    sync::{Arc, PoisonError, RwLock},
+};
+
+use actor_core::{ActorId, MethodInfo, MethodSchema, MethodTypes, Schema, Shape};
+use actor_transport::{NamedActor, Node};
+
+use crate::json::{FORMS, Layout, Parameter};
+
+/// Endpoints that are kept. If there are more, all are forgotten, and made again when they are needed.
+const KNOWN_MAX: usize = 10_000;
+
+/// The endpoints that were used, by their paths, each with the actor that had the name then.
+#[derive(Default)]
+pub(crate) struct Endpoints(RwLock<HashMap<Box<str>, Known>>);
+
+type Known = (ActorId, Arc<Endpoint>);
+
+impl Endpoints {
+    /// Returns the method at `path`, which is the name of `actor`, a slash, and `method`.
+    pub(crate) fn find(&self, node: &Node, actor: &NamedActor, path: &str, method: &str) -> Option<Arc<Endpoint>> {
+        if let Some((id, endpoint)) = self.0.read().unwrap_or_else(PoisonError::into_inner).get(path)
+            && *id == actor.id()
+        {
+            return Some(endpoint.clone());
+        }
+        // The actor's own method is the first one.
+        let (info, types) = actor.methods().into_iter().find(|(info, _)| info.method() == method)?;
+        let endpoint = Arc::new(Endpoint::new(node, info, types));
+        let mut known = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        if known.len() >= KNOWN_MAX {
+            known.clear();
+        }
+        known.insert(path.into(), (actor.id(), endpoint.clone()));
+        Some(endpoint)
+    }
+}
+
+pub(crate) struct Endpoint {
+    pub(crate) info: &'static MethodInfo,
+    /// Why JSON cannot carry the method's types.
+    pub(crate) refusal: Option<&'static str>,
+    /// The types in their human-readable forms, in which a stream is a list.
+    pub(crate) schema: MethodSchema,
+    pub(crate) parameters: Vec<Parameter>,
+    /// For each parameter that is a stream, the node of its items.
+    pub(crate) items_in: Vec<Option<u32>>,
+    /// The node of the items, if the result is a stream.
+    pub(crate) item_out: Option<u32>,
+    /// The layout of the result, or of its items.
+    pub(crate) value: Layout,
+    pub(crate) error: Option<Layout>,
+}
+
+impl Endpoint {
+    fn new(node: &Node, info: &'static MethodInfo, types: MethodTypes) -> Self {
+        let (compact, schema) = (node.schema(types), node.json_schema(types, &FORMS));
+        let both = || compact.parameters().zip(schema.parameters()).map(|((_, compact), (_, json))| (compact, json));
+        let items_in = both().map(|(compact, json)| item(compact, json)).collect();
+        let is_optional = |schema| matches!(whole(schema), Shape::Option(_) | Shape::Unit);
+        let parameters = (info.parameters().iter().zip(both()))
+            .map(|(parameter, (compact, json))| Parameter {
+                name: parameter.name,
+                is_optional: is_optional(json) || is_optional(compact),
+            })
+            .collect();
+        let item_out = item(compact.value(), schema.value());
+
+        let results = [compact.value(), compact.error()];
+        let mut shapes = compact.parameters().map(|(_, schema)| schema).chain(results).flat_map(Schema::shapes);
+        let streams = results.into_iter().flat_map(Schema::shapes).filter(|shape| matches!(shape, Shape::Follows(_)));
+        let refusal = if shapes.any(|shape| matches!(shape, Shape::Struct(name, _) if **name == *"ActorId")) {
+            Some("it contains a reference to an actor, which only nodes can use")
+        } else {
+            (streams.count() > item_out.iter().len()).then_some("its result contains a stream inside another value")
+        };
+        let has_error = !matches!(compact.error().shape(0), Shape::Opaque(name) if **name == *"Never");
+        let error = has_error.then(|| Layout::new(schema.error(), 0));
+        let value = Layout::new(schema.value(), item_out.unwrap_or(0));
+        Self { info, refusal, schema, parameters, items_in, item_out, value, error }
+    }
+}
+
+/// Returns the node of the items in `json`, if the type is a stream.
+fn item(compact: &Schema, json: &Schema) -> Option<u32> {
+    let Shape::Tuple(parts) = whole(compact) else { return None };
+    let is_stream = matches!(parts[..], [_, items] if matches!(compact.shape(items), Shape::Follows(_)));
+    is_stream.then(|| if let Shape::List(item) = whole(json) { *item } else { 0 })
+}
+
+/// Returns the shape of a type, without the newtypes around it.
+fn whole(schema: &Schema) -> &Shape {
+    let mut shape = schema.shape(0);
+    for _ in schema.shapes() {
+        let Shape::Newtype(_, inner) = shape else { break };
+        shape = schema.shape(*inner);
+    }
+    shape
+}

@@ -1,0 +1,31 @@
+//! JSON text and its [`Piece`](actor_core::__json::Piece)s, which the serde impls of a method's types read and write.
+
+mod read;
+mod write;
+
+use actor_core::__json::JsonForms;
+
+pub(crate) use self::{
+    read::{Parameter, arguments},
+    write::{Layout, Style},
+};
+
+pub(crate) static FORMS: JsonForms = JsonForms { bytes: read::bytes, text };
+
+fn text(pieces: &[u8]) -> Result<String, String> {
+    Layout::default().print(pieces, Style::default())
+}
+
+/// Reads `data` as the body of a request, and prints its values again.
+///
+/// # Panics
+/// If serde_json does not accept the same text, or reads other values.
+pub fn fuzz(data: &[u8]) {
+    let parse = |json: &[u8]| serde_json::from_slice::<serde_json::Value>(json);
+    let printed = read::pieces(data).and_then(|pieces| text(&pieces));
+    if let Ok(expected) = parse(data) {
+        assert_eq!(printed.map(|text| parse(text.as_bytes()).ok()), Ok(Some(expected)));
+    }
+    let parameter = Parameter { name: "name", is_optional: true };
+    drop(arguments(&[parameter], data, std::str::from_utf8(data).ok()));
+}

@@ -1,0 +1,124 @@
+//! Reads the body of a request.
+
+use std::borrow::Cow;
+
+use actor_core::__json::Piece;
+use base64::{
+    Engine as _, alphabet,
+    engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig, general_purpose::STANDARD},
+};
+use serde::{Deserialize, de::IgnoredAny};
+
+/// Arrays and objects may be nested this deep, as in serde_json.
+const DEPTH_MAX: usize = 128;
+
+pub(crate) struct Parameter {
+    pub(crate) name: &'static str,
+    /// `true` if it is `null` when it is left out.
+    pub(crate) is_optional: bool,
+}
+
+/// Returns the name and the pieces of each argument, in the order of the parameters.
+pub(crate) fn arguments(parameters: &[Parameter], body: &[u8], query: Option<&str>) -> Result<Vec<u8>, String> {
+    const EXPECTED: &str = "expected a JSON object with the parameters";
+    let body = body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(body);
+    let pieces = pieces(if body.is_empty() { b"{}" } else { body }).map_err(|why| format!("{EXPECTED}: {why}"))?;
+    let mut object = &pieces[..];
+    if Piece::take(&mut object) != Some(Piece::Object) {
+        return Err(EXPECTED.into());
+    }
+    let (mut values, mut others) = (vec![None; parameters.len()], Vec::new());
+    while let (Some(Piece::Text(name)), Some(value)) = (Piece::take(&mut object), Piece::take_value(&mut object)) {
+        match parameters.iter().zip(&mut values).find(|(parameter, _)| parameter.name == name) {
+            Some((_, Some(_))) => return Err(format!("`{name}`: it occurs twice")),
+            Some((_, slot)) => *slot = Some(value),
+            None => others.push(name),
+        }
+    }
+    let mut arguments = Vec::with_capacity(pieces.len());
+    for (parameter, value) in parameters.iter().zip(values) {
+        Piece::Text(parameter.name).put(&mut arguments);
+        match value {
+            Some(value) => arguments.extend_from_slice(value),
+            None => absent(parameter, &others, query)?.put(&mut arguments),
+        }
+    }
+    Ok(arguments)
+}
+
+/// Returns the value of a parameter that is not in the body, unless the client has meant to send one.
+fn absent(parameter: &Parameter, other_fields: &[&str], query: Option<&str>) -> Result<Piece<'static>, String> {
+    fn letters(name: &str) -> impl Iterator<Item = char> {
+        name.chars().filter(|letter| letter.is_alphanumeric()).flat_map(char::to_lowercase)
+    }
+    let name = parameter.name;
+    let is_meant = |other: &str| letters(other).eq(letters(name));
+    if let Some(other) = other_fields.iter().find(|other| is_meant(other)) {
+        return Err(format!("`{other:.64}`: the parameter is spelled `{name}`"));
+    }
+    let keys = query.unwrap_or_default().split('&').filter_map(|pair| pair.split('=').next());
+    let mut keys = keys.map(|key| percent_encoding::percent_decode_str(key).decode_utf8_lossy());
+    if let Some(key) = keys.find(|key| !key.is_empty() && is_meant(key)) {
+        return Err(format!("`{key:.64}`: the query is not read; send `{name}` in the JSON body"));
+    }
+    if parameter.is_optional { Ok(Piece::Null) } else { Err(format!("`{name}`: it is missing")) }
+}
+
+/// Splits JSON into pieces. Numbers stay text, which serde_json's visitors would round beyond 64 bits.
+pub(super) fn pieces(json: &[u8]) -> Result<Vec<u8>, String> {
+    #[derive(Deserialize)]
+    struct Text<'a>(#[serde(borrow)] Cow<'a, str>);
+
+    let mut rest = std::str::from_utf8(json).map_err(|error| error.to_string())?;
+    // From here on, the syntax is known to be right.
+    serde_json::from_str::<IgnoredAny>(rest).map_err(|error| error.to_string())?;
+    let (mut pieces, mut depth) = (Vec::with_capacity(json.len() + 16), 0_usize);
+    while let Some(first) = rest.bytes().next() {
+        let text;
+        let mut length = 1;
+        let piece = match first {
+            b'[' | b'{' if depth == DEPTH_MAX => return Err(format!("it is nested more than {DEPTH_MAX} levels deep")),
+            b'[' | b'{' => {
+                depth += 1;
+                Some(if first == b'[' { Piece::List } else { Piece::Object })
+            }
+            b']' | b'}' => {
+                depth = depth.saturating_sub(1);
+                Some(Piece::End)
+            }
+            b'"' => {
+                let mut texts = serde_json::Deserializer::from_str(rest).into_iter::<Text<'_>>();
+                text = texts.next().transpose().map_err(|error| format!("in a text: {error}"))?;
+                length = texts.byte_offset();
+                text.as_ref().map(|text| Piece::Text(&text.0))
+            }
+            b'-' | b'0'..=b'9' => {
+                length = rest.bytes().take_while(|byte| b"0123456789+-.eE".contains(byte)).count();
+                rest.get(..length).map(Piece::Verbatim)
+            }
+            // The other letters of these words begin nothing.
+            b't' | b'f' => Some(Piece::Bool(first == b't')),
+            b'n' => Some(Piece::Null),
+            _ => None,
+        };
+        if let Some(piece) = piece {
+            piece.put(&mut pieces);
+        }
+        rest = rest.get(length..).unwrap_or_default();
+    }
+    Ok(pieces)
+}
+
+/// Decodes base64. Unless it `is_strict`, the text may have the URL-safe alphabet, and may lack its padding.
+pub(super) fn bytes(text: &str, is_strict: bool) -> Result<Vec<u8>, String> {
+    const CONFIG: GeneralPurposeConfig =
+        GeneralPurposeConfig::new().with_decode_padding_mode(DecodePaddingMode::Indifferent);
+    static LENIENT: GeneralPurpose = GeneralPurpose::new(&alphabet::STANDARD, CONFIG);
+    static URL_SAFE: GeneralPurpose = GeneralPurpose::new(&alphabet::URL_SAFE, CONFIG);
+    let bytes = if is_strict {
+        STANDARD.decode(text)
+    } else {
+        LENIENT.decode(text).or_else(|error| URL_SAFE.decode(text).or(Err(error)))
+    };
+    bytes.map_err(|error| error.to_string())
+}

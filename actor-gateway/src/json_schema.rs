@@ -1,0 +1,248 @@
+//! Describes the JSON of types as JSON Schema.
+//!
+//! The structure is what a type's `Deserialize` asks for. Samples show where its `Serialize` writes something else.
+
+use std::collections::{BTreeMap, HashMap};
+
+use actor_core::{Member, Schema, Shape};
+use serde_json::{Map, Value, json};
+
+use crate::{
+    json::{Layout, Style},
+    names::pascal,
+};
+
+/// The types that have names.
+pub(crate) struct Components {
+    style: Style,
+    /// The names of the components, by the full name of their type and its name in serde.
+    names: HashMap<(String, Box<str>), String>,
+    pub(crate) named: Map<String, Value>,
+}
+
+/// A type, and what was written at each of its nodes.
+struct Sampled<'a> {
+    schema: &'a Schema,
+    fitting: Vec<Vec<&'a Value>>,
+    others: Vec<Vec<&'a Value>>,
+    /// The newtypes that are being described.
+    open: Vec<u32>,
+}
+
+impl Components {
+    /// Creates the components. `named` are those that the document has already.
+    pub(crate) fn new(style: Style, named: Map<String, Value>) -> Self {
+        Self { style, names: HashMap::new(), named }
+    }
+
+    /// Returns the JSON Schema of the node `at`.
+    pub(crate) fn describe(&mut self, schema: &Schema, at: u32) -> Value {
+        let layout = Layout::new(schema, 0);
+        let parse = |pieces: &Vec<u8>| serde_json::from_str(&layout.print(pieces, self.style).ok()?).ok();
+        let samples: Vec<Value> = schema.samples().iter().filter_map(parse).collect();
+        let none = vec![Vec::new(); schema.shapes().len()];
+        let mut ty = Sampled { schema, fitting: none.clone(), others: none, open: Vec::new() };
+        samples.iter().for_each(|sample| ty.add(0, sample, self.style, 0));
+        self.reference(&mut ty, at)
+    }
+
+    /// Returns the schema of a node, or a reference to it if its type has a name.
+    fn reference(&mut self, ty: &mut Sampled<'_>, at: u32) -> Value {
+        let name = match ty.schema.shape(at) {
+            Shape::Struct(name, _) | Shape::Enum(name, _) if !name.is_empty() => name,
+            Shape::Newtype(name, _) if ty.open.contains(&at) => name,
+            _ => return self.schema(ty, at),
+        };
+        let key = (ty.schema.type_name(at).unwrap_or_default().to_owned(), name.clone());
+        if !self.names.contains_key(&key) {
+            let name = unused(&pascal(name), |name| self.named.contains_key(name));
+            self.names.insert(key.clone(), name.clone());
+            self.named.insert(name.clone(), Value::Null);
+            let schema = self.schema(ty, at);
+            self.named.insert(name, schema);
+        }
+        json!({ "$ref": format!("#/components/schemas/{}", self.names[&key]) })
+    }
+
+    fn schema(&mut self, ty: &mut Sampled<'_>, at: u32) -> Value {
+        let schema = ty.schema;
+        let read = match schema.shape(at) {
+            Shape::Unit => json!({ "type": "null" }),
+            Shape::Bool => json!({ "type": "boolean" }),
+            Shape::F32 | Shape::F64 => {
+                json!({ "anyOf": [{ "type": "number" }, { "enum": ["NaN", "Infinity", "-Infinity"] }] })
+            }
+            Shape::Char => json!({ "type": "string", "minLength": 1, "maxLength": 1 }),
+            Shape::String => json!({ "type": "string" }),
+            shape if is_bytes(schema, shape) => json!({ "type": "string", "contentEncoding": "base64" }),
+            Shape::Option(inner) => json!({ "anyOf": [self.reference(ty, *inner), { "type": "null" }] }),
+            Shape::Newtype(_, inner) => {
+                ty.open.push(at);
+                let inner = self.reference(ty, *inner);
+                ty.open.pop();
+                inner
+            }
+            Shape::List(element) => json!({ "type": "array", "items": self.reference(ty, *element) }),
+            Shape::Tuple(parts) => self.tuple(ty, parts),
+            Shape::Map(key, value) => {
+                let (names, others) = key_kinds(schema, *key, 0);
+                let object =
+                    names.then(|| json!({ "type": "object", "additionalProperties": self.reference(ty, *value) }));
+                let pairs = others.then(|| json!({ "type": "array", "items": self.tuple(ty, &[*key, *value]) }));
+                choice("anyOf", object.into_iter().chain(pairs).collect())
+            }
+            Shape::Struct(_, fields) => self.fields(ty, at, fields),
+            Shape::Enum(_, variants) => self.variants(ty, variants),
+            Shape::Opaque(name) => json!({ "description": format!("`{name}`, as serde_json writes it.") }),
+            shape => integer(shape, self.style).unwrap_or_else(|| json!({})),
+        };
+        let written = kinds(&ty.others[at as usize]);
+        choice("anyOf", [read].into_iter().chain(written).collect())
+    }
+
+    fn tuple(&mut self, ty: &mut Sampled<'_>, parts: &[u32]) -> Value {
+        let items: Vec<_> = parts.iter().map(|part| self.reference(ty, *part)).collect();
+        let mut tuple = json!({ "type": "array", "minItems": parts.len(), "maxItems": parts.len() });
+        if !items.is_empty() {
+            tuple["prefixItems"] = items.into();
+        }
+        tuple
+    }
+
+    fn fields(&mut self, ty: &mut Sampled<'_>, at: u32, fields: &[Member]) -> Value {
+        let samples: Vec<_> = ty.fitting[at as usize].iter().copied().filter_map(Value::as_object).collect();
+        let (mut properties, mut required) = (Map::new(), Vec::new());
+        for field in fields {
+            let (name, mut schema) = (ty.schema.own_name(at, field), self.reference(ty, field.node()));
+            let written = samples.iter().filter(|sample| sample.contains_key(name)).count();
+            if field.is_required() && written == samples.len() {
+                required.push(name);
+            } else if field.is_required() && written == 0 {
+                schema["writeOnly"] = true.into();
+            }
+            properties.insert(name.into(), schema);
+        }
+        let mut unread = BTreeMap::<_, Vec<_>>::new();
+        for (name, value) in samples.into_iter().flatten().filter(|(name, _)| !properties.contains_key(*name)) {
+            unread.entry(name).or_default().push(value);
+        }
+        for (name, values) in unread {
+            // `None` does not show what `Some` holds.
+            let is_open = values.iter().any(|value| value.is_null());
+            let mut schema = if is_open { json!({}) } else { choice("anyOf", kinds(&values)) };
+            schema["readOnly"] = true.into();
+            properties.insert(name.clone(), schema);
+        }
+        json!({ "type": "object", "properties": properties, "required": required })
+    }
+
+    fn variants(&mut self, ty: &mut Sampled<'_>, variants: &[Member]) -> Value {
+        let (plain, others): (Vec<_>, Vec<_>) =
+            variants.iter().partition(|variant| *ty.schema.shape(variant.node()) == Shape::Unit);
+        let plain: Vec<_> = plain.into_iter().map(Member::name).collect();
+        let mut choices = Vec::from_iter((!plain.is_empty()).then(|| json!({ "type": "string", "enum": plain })));
+        for variant in others {
+            let (name, content) = (variant.name(), self.reference(ty, variant.node()));
+            choices.push(json!({ "type": "object", "properties": { name: content }, "required": [name] }));
+        }
+        choice("oneOf", choices)
+    }
+}
+
+impl<'a> Sampled<'a> {
+    /// Notes a value that was written at the node `at`, and its parts.
+    fn add(&mut self, at: u32, value: &'a Value, style: Style, depth: usize) {
+        let find = |members: &[Member], name: &str| {
+            members.iter().find(|member| member.names().any(|known| known == name)).map(Member::node)
+        };
+        let shape = self.schema.shape(at);
+        let parts: Option<Vec<(u32, &Value)>> = match (shape, value) {
+            (Shape::Opaque(_), _) | (Shape::Unit | Shape::Option(_), Value::Null) => Some(Vec::new()),
+            (Shape::Option(inner) | Shape::Newtype(_, inner), _) => (depth < 256).then(|| vec![(*inner, value)]),
+            _ if is_bytes(self.schema, shape) => value.is_string().then(Vec::new),
+            (Shape::List(element), Value::Array(all)) => Some(all.iter().map(|value| (*element, value)).collect()),
+            (Shape::Tuple(parts), Value::Array(all)) if parts.len() == all.len() => {
+                Some(parts.iter().copied().zip(all).collect())
+            }
+            (Shape::Map(_, part), Value::Object(all)) => Some(all.values().map(|value| (*part, value)).collect()),
+            (Shape::Map(key, _), Value::Array(_)) => key_kinds(self.schema, *key, 0).1.then(Vec::new),
+            (Shape::Struct(_, fields), Value::Object(all)) => {
+                Some(all.iter().filter_map(|(name, value)| Some((find(fields, name)?, value))).collect())
+            }
+            (Shape::Enum(_, variants), Value::String(name)) => find(variants, name).map(|_| Vec::new()),
+            (Shape::Enum(_, variants), Value::Object(all)) => {
+                all.iter().map(|(name, value)| Some((find(variants, name)?, value))).collect()
+            }
+            (Shape::Bool, Value::Bool(_))
+            | (Shape::F32 | Shape::F64, Value::Number(_))
+            | (Shape::Char | Shape::String, Value::String(_)) => Some(Vec::new()),
+            _ => integer(shape, style).filter(|integer| integer["type"] == kind(value)).map(|_| Vec::new()),
+        };
+        let noted = if parts.is_some() { &mut self.fitting } else { &mut self.others };
+        noted[at as usize].push(value);
+        parts.into_iter().flatten().for_each(|(at, value)| self.add(at, value, style, depth + 1));
+    }
+}
+
+fn integer(shape: &Shape, style: Style) -> Option<Value> {
+    let (is_signed, bits) = shape.integer()?;
+    let format = format!("{}int{bits}", if is_signed { "" } else { "u" });
+    Some(match (bits, is_signed) {
+        (64.., _) if style.has_long_integers_as_text => {
+            json!({ "type": "string", "format": format, "pattern": if is_signed { "^-?[0-9]+$" } else { "^[0-9]+$" } })
+        }
+        (64.., true) => json!({ "type": "integer", "format": format }),
+        (64.., false) => json!({ "type": "integer", "format": format, "minimum": 0 }),
+        _ => {
+            let minimum = if is_signed { -(1_i64 << (bits - 1)) } else { 0 };
+            json!({ "type": "integer", "format": format, "minimum": minimum, "maximum": minimum + (1 << bits) - 1 })
+        }
+    })
+}
+
+fn is_bytes(schema: &Schema, shape: &Shape) -> bool {
+    *shape == Shape::Bytes || matches!(shape, Shape::List(element) if *schema.shape(*element) == Shape::U8)
+}
+
+/// Returns whether a map with such keys can be an object, and whether it can be an array of pairs.
+fn key_kinds(schema: &Schema, key: u32, depth: usize) -> (bool, bool) {
+    match schema.shape(key) {
+        Shape::Newtype(_, inner) if depth < 64 => key_kinds(schema, *inner, depth + 1),
+        Shape::Enum(_, variants) => (true, variants.iter().any(|variant| *schema.shape(variant.node()) != Shape::Unit)),
+        Shape::Bytes | Shape::List(_) | Shape::Map(..) | Shape::Tuple(_) | Shape::Struct(..) => (false, true),
+        Shape::Opaque(_) | Shape::Option(_) | Shape::Unit => (true, true),
+        _ => (true, false),
+    }
+}
+
+/// Returns a schema for each kind of value among `values`.
+fn kinds(values: &[&Value]) -> Vec<Value> {
+    let kinds: std::collections::BTreeSet<_> = values.iter().copied().map(kind).collect();
+    kinds.into_iter().map(|kind| json!({ "type": kind })).collect()
+}
+
+fn kind(value: &Value) -> &'static str {
+    match value {
+        Value::Null => "null",
+        Value::Bool(_) => "boolean",
+        Value::Number(number) if number.is_f64() => "number",
+        Value::Number(_) => "integer",
+        Value::String(_) => "string",
+        Value::Array(_) => "array",
+        Value::Object(_) => "object",
+    }
+}
+
+fn choice(keyword: &str, mut choices: Vec<Value>) -> Value {
+    match choices.len() {
+        0 => json!({ "not": {} }),
+        1 => choices.swap_remove(0),
+        _ => json!({ keyword: choices }),
+    }
+}
+
+/// Returns `name`, with a number after it if it is taken.
+pub(crate) fn unused(name: &str, is_taken: impl Fn(&str) -> bool) -> String {
+    let numbered = (2..).map(|number| format!("{name}{number}"));
+    [name.to_owned()].into_iter().chain(numbered).find(|name| !is_taken(name)).unwrap_or_default()
+}

@@ -1,0 +1,133 @@
+//! Decides which protocol a request speaks, and whether it is served.
+
+use std::{convert::Infallible, sync::Arc};
+
+use axum::{
+    body::{Body, HttpBody as _},
+    http::{HeaderName, HeaderValue, Method as Verb, Request, Response, StatusCode, header},
+};
+use hyper::body::Incoming;
+use tonic::Code;
+use tonic_web::GrpcWebLayer;
+use tower::{Layer as _, ServiceExt as _, service_fn};
+use tower_http::cors::{AllowOrigin, CorsLayer};
+
+use crate::{Client, failure::Failure, grpc, http, shared::Shared};
+
+/// Answers the requests of one connection.
+#[derive(Clone)]
+pub(crate) struct Router {
+    pub(crate) shared: Arc<Shared>,
+    pub(crate) client: Client,
+}
+
+impl Router {
+    pub(crate) async fn answer(self, request: Request<Incoming>) -> Result<Response<Body>, Infallible> {
+        let is_head = *request.method() == Verb::HEAD;
+        // Rare and large futures are boxed, because hyper moves the future of each request several times.
+        let mut response = match probe(&self.shared, &request) {
+            Some(response) => response,
+            None if request.headers().contains_key(header::ORIGIN) => Box::pin(self.answer_page(request)).await,
+            None => self.route(request).await,
+        };
+        if is_head && let Some(length) = std::mem::take(response.body_mut()).size_hint().exact() {
+            response.headers_mut().insert(header::CONTENT_LENGTH, length.into());
+        }
+        Ok(response)
+    }
+
+    /// Answers a web page, or the browser that asks which requests the page may make.
+    async fn answer_page(self, request: Request<Incoming>) -> Response<Body> {
+        if let Err(failure) = self.shared.settings.access.check_site(request.headers()) {
+            return failure.to_response();
+        }
+        let exposed = ["grpc-status", "grpc-message", "grpc-status-details-bin", "outcome", "*"];
+        let cors = CorsLayer::new()
+            .allow_origin(AllowOrigin::mirror_request())
+            .allow_methods([Verb::GET, Verb::POST])
+            .expose_headers(exposed.map(HeaderName::from_static))
+            .max_age(std::time::Duration::from_secs(3600));
+        let is_preflight = *request.method() == Verb::OPTIONS;
+        let route = |request| {
+            let router = self.clone();
+            async move { Ok::<_, Infallible>(router.route(request).await) }
+        };
+        let Ok(mut response) = cors.layer(service_fn(route)).oneshot(request).await;
+        if is_preflight {
+            *response.status_mut() = StatusCode::NO_CONTENT;
+            let passed = self.shared.settings.passed.iter().map(|name| &**name);
+            let names: Vec<_> = PAGE_HEADERS.split(' ').chain(passed).collect();
+            let names = HeaderValue::try_from(names.join(", "));
+            response.headers_mut().extend(names.map(|names| (header::ACCESS_CONTROL_ALLOW_HEADERS, names)));
+        }
+        response
+    }
+
+    async fn route(self, request: Request<Incoming>) -> Response<Body> {
+        let Self { shared, client } = self;
+        let client = client.with_token(request.headers());
+        let content = request.headers().get(header::CONTENT_TYPE).map_or(&[][..], HeaderValue::as_bytes);
+        let essence = content.split(|byte| *byte == b';').next().unwrap_or_default().trim_ascii();
+        match essence.strip_prefix(b"application/grpc") {
+            None => match shared.settings.access.authenticate(&client) {
+                Ok(()) => http::serve(&shared, &client, request).await,
+                Err(failure) => failure.to_response(),
+            },
+            Some(b"" | b"+proto") => {
+                Box::pin(grpc(shared, client, request.map(tonic::body::Body::new))).await.map(Body::new)
+            }
+            Some(b"-web" | b"-web+proto") => Box::pin(grpc_web(shared, client, request, false)).await,
+            Some(b"-web-text" | b"-web-text+proto") => Box::pin(grpc_web(shared, client, request, true)).await,
+            Some(_) => {
+                let failure = Failure::new(Code::Unimplemented, "the messages of gRPC have to be Protocol Buffers");
+                failure.with_http(StatusCode::UNSUPPORTED_MEDIA_TYPE, header::ACCEPT, "application/grpc").to_response()
+            }
+        }
+    }
+}
+
+/// The headers that web pages may send, besides those that methods can read.
+const PAGE_HEADERS: &str = "authorization content-type content-encoding grpc-timeout traceparent tracestate \
+                            x-grpc-web x-user-agent grpc-encoding grpc-accept-encoding";
+
+async fn grpc(shared: Arc<Shared>, client: Client, request: Request<tonic::body::Body>) -> Response<tonic::body::Body> {
+    match shared.settings.access.authenticate(&client) {
+        Ok(()) => grpc::serve(shared, client, request).await,
+        Err(failure) => failure.to_status().into_http(),
+    }
+}
+
+async fn grpc_web(
+    shared: Arc<Shared>,
+    client: Client,
+    mut request: Request<Incoming>,
+    is_text: bool,
+) -> Response<Body> {
+    // tonic-web knows the types only without parameters, and answers in base64 only if `accept` says so.
+    let content = HeaderValue::from_static(if is_text { "application/grpc-web-text" } else { "application/grpc-web" });
+    let headers = request.headers_mut();
+    if !headers.get(header::ACCEPT).is_some_and(|accept| accept.as_bytes().starts_with(b"application/grpc-web")) {
+        headers.insert(header::ACCEPT, content.clone());
+    }
+    headers.insert(header::CONTENT_TYPE, content);
+    let serve = |request| {
+        let answer = grpc(shared.clone(), client.clone(), request);
+        async move { Ok::<_, Infallible>(answer.await) }
+    };
+    let Ok(response) = GrpcWebLayer::new().layer(service_fn(serve)).oneshot(request).await;
+    response.map(Body::new)
+}
+
+/// Answers the probes of Kubernetes and of load balancers, which have no token.
+fn probe(shared: &Shared, request: &Request<Incoming>) -> Option<Response<Body>> {
+    let (status, text) = match request.uri().path() {
+        _ if !matches!(*request.method(), Verb::GET | Verb::HEAD) => return None,
+        "/livez" => (StatusCode::OK, "alive"),
+        "/readyz" if shared.node.is_running() => (StatusCode::OK, "ready"),
+        "/readyz" => (StatusCode::SERVICE_UNAVAILABLE, "the node is shutting down"),
+        _ => return None,
+    };
+    let mut response = Response::new(Body::from(text));
+    *response.status_mut() = status;
+    Some(response)
+}
