@@ -224,6 +224,8 @@ impl Tracer {
             && match &node.shape {
                 None => node.named.is_none_or(is_wanted),
                 Some(Shape::Struct(_, fields)) if fields.iter().any(is_untried) => true,
+                // Samples need a value that the type accepts.
+                Some(shape) if self.is_json && !node.was_read && shape.parts().next().is_none() => true,
                 Some(shape) => shape.parts().any(is_wanted),
             }
     }
@@ -526,7 +528,9 @@ impl<'de> Source<'de> for Tracer {
         let shape = self.shape(node, |tracer| Shape::Struct(name.into(), tracer.members(members)));
         self.open(node);
         let is_known = !shape.parts().any(|part| self.nodes[self.named(part) as usize].is_incomplete);
-        if self.with_defaults && is_known && self.omitted.is_none() && self.at(node).open == 1 {
+        // The fields of a variant are open as its content, too. Between nodes, they count as having no defaults.
+        let outermost = if self.is_json && ty.is_none() { 2 } else { 1 };
+        if self.with_defaults && is_known && self.omitted.is_none() && self.at(node).open == outermost {
             let untried = shape.members().iter().position(|field| field.default == HasDefault::Unknown);
             self.omitted = untried.map(|field| (node, field));
         }

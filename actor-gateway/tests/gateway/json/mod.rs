@@ -60,14 +60,14 @@ async fn compare(site: &Site, refused: &[&str]) {
                     let schema = result_schema(&document, case.method);
                     answer == expected && fits(&document, schema, &serde_json::from_str(&answer).unwrap())
                 }
-                None => status == 400 && answer.contains("`value") && answer.contains("not-executed"),
+                None => status == 400 && answer.contains("not-executed"),
             };
-            if !is_right && !(input.contains("\\ud83d\"") && status == 400) {
+            if !is_right {
                 wrong.push(format!("{} {input}: {status} {answer}, and not {:?}", case.method, (case.expected)(input)));
             }
         }
     }
-    assert!(wrong.is_empty(), "{}\n{}", wrong.join("\n"), document["components"]);
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
 
 #[tokio::test]
@@ -77,7 +77,7 @@ async fn a_local_actor_reads_and_writes_what_serde_json_does() {
 
 #[tokio::test]
 async fn a_remote_actor_does_the_same_or_refuses_what_cannot_travel_between_nodes() {
-    compare(&remote().await, &["login"]).await;
+    compare(&remote().await, &["login", "shown"]).await;
 }
 
 #[tokio::test]
@@ -215,6 +215,8 @@ async fn the_document_has_the_names_and_fields_that_are_written() {
         ("keys", json!([[["Red", 1]], {}, {}, {}, {}])),
         ("pages", json!([{ "items": [1] }, { "items": ["a"] }])),
         ("level", json!("VeryLow")),
+        ("forms", json!([{ "Box": {} }])),
+        ("invoice", json!({ "price": "1" })),
         ("adjacent", json!({ "t": "Other" })),
         ("recursive", json!([[[1]], {}])),
     ] {

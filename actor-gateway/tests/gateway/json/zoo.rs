@@ -179,7 +179,7 @@ zoo! {
         r#"[{"Red":1},{"-5":true},{"true":1},{"7":1},{"67e55044-10b1-426f-9247-bb680e5fe0c8":1}]"#, "[{},{},{},{},{}]",
         r#"[{"Blue":1},{},{},{},{}]"#, r#"[{},{"a":true},{},{},{}]"#
     ];
-    by_name: BTreeMap<String, String> = [r#"{"$serde_json::private::RawValue":"}"}"#, r#"{"a":"1","a":"2"}"#];
+    by_name: BTreeMap<String, String> = [r#"{"!":"","$serde_json::private::RawValue":"}"}"#, r#"{"a":"1","a":"2"}"#];
     point: Point = [r#"{"y":2,"x":1,"z":[{"w":3}]}"#, "[1,2]", r#"{"x":1}"#, r#"{"x":1,"x":2,"y":3}"#];
     aliased: Aliased = [r#"{"cents":5,"name":"a"}"#, r#"{"amount":5,"z":"a"}"#];
     query: Query = [r#"{"pageSize":1}"#, r#"{"pageSize":1,"limt":5}"#, r#"{"page_size":1}"#];
