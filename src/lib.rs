@@ -447,3 +447,8 @@ actor_transport::__private::inventory::submit! {
 actor_transport::__private::inventory::submit! {
     actor_transport::cluster::DefaultMembership(|| std::sync::Arc::new(cluster::Gossip::new()))
 }
+
+#[cfg(feature = "cluster")]
+actor_transport::__private::inventory::submit! {
+    actor_transport::__private::DiscoveryFromEnv(|address| Ok(std::sync::Arc::new(cluster::DnsName::new(address)?)))
+}

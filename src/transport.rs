@@ -1,6 +1,6 @@
 pub use actor_transport::{
-    Address, Connection, IntoAddress, Listener, Proof, Receiver, Refusal, Sender, SessionStats, Transport,
-    TransportError, stream_connection,
+    Address, Connection, DialTarget, IntoAddress, Listener, Proof, Receiver, Refusal, Sender, SessionStats, Transport,
+    TransportError, connect_to_any, stream_connection,
 };
 #[cfg(feature = "memory")]
 pub use transport_memory::MemoryTransport;

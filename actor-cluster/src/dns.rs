@@ -5,7 +5,8 @@ use actor_transport::{Address, IntoAddress, cluster::Discovery};
 
 /// Discovers members at all addresses of a domain name, as in `tcp://nodes.example:5301`.
 ///
-/// The name can be a headless service of Kubernetes, for example.
+/// The name can be a headless service of Kubernetes, for example. On an encrypted transport, the certificates of the
+/// members must contain the name, or their IP addresses.
 #[derive(Debug, Clone)]
 pub struct DnsName {
     address: Address,
@@ -42,6 +43,10 @@ impl Discovery for DnsName {
             })?;
             found.map(|socket| format!("{}://{socket}{}", self.address.scheme(), self.rest).into_address()).collect()
         })
+    }
+
+    fn service_name(&self) -> Option<&str> {
+        self.authority.rsplit_once(':').map(|(host, _)| host)
     }
 }
 

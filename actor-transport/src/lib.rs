@@ -19,14 +19,14 @@ pub use self::transport::PeerCertificate;
 pub use self::{
     limits::{Limits, LimitsError},
     node::{
-        DefaultTransport, Encoded, EncodedCall, EncodedItems, ErrorPolicy, Foreign, ForeignCall, NamedActor, Node,
-        NodeBuilder, PeerIdentity, PeerInfo, Publisher, RefusedConnection, RefusedReason, SlowSubscriber, Streaming,
-        WrittenArguments,
+        DefaultTransport, Encoded, EncodedCall, EncodedItems, EnvError, ErrorPolicy, Foreign, ForeignCall, NamedActor,
+        Node, NodeBuilder, PeerIdentity, PeerInfo, Publisher, RefusedConnection, RefusedReason, SlowSubscriber,
+        Streaming, WrittenArguments,
     },
     protocol::SessionStats,
     transport::{
-        Address, Connection, IntoAddress, Listener, Proof, Receiver, Refusal, Sender, Transport, TransportError,
-        stream_connection,
+        Address, Connection, DialTarget, IntoAddress, Listener, Proof, Receiver, Refusal, Sender, Transport,
+        TransportError, connect_to_any, stream_connection,
     },
 };
 
@@ -34,5 +34,5 @@ pub use self::{
 pub mod __private {
     pub use inventory;
 
-    pub use crate::node::{ErrorJudge, ErrorReport};
+    pub use crate::node::{DiscoveryFromEnv, ErrorJudge, ErrorReport, TlsFiles, TlsFilesError, TransportFromEnv};
 }

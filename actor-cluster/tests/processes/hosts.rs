@@ -1,5 +1,7 @@
 //! Members on several hosts, between which packets are lost. `.ci/hosts` makes the hosts, as network namespaces.
 
+mod addresses;
+
 use std::{
     env,
     process::Command,

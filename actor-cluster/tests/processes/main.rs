@@ -2,6 +2,10 @@
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a test that cannot go on has failed")]
 
+mod addresses;
+mod authority;
+mod certificates;
+mod environment;
 mod hosts;
 mod members;
 mod support;

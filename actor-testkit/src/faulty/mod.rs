@@ -5,7 +5,7 @@ mod halves;
 
 use std::{fmt, sync::Arc};
 
-use actor_transport::{Address, Connection, Listener, Proof, Receiver, Sender, Transport, TransportError};
+use actor_transport::{Address, Connection, DialTarget, Listener, Proof, Receiver, Sender, Transport, TransportError};
 use async_trait::async_trait;
 
 pub use self::faults::{Fault, Faults, Way};
@@ -78,6 +78,15 @@ impl Transport for Faulty {
     async fn connect(&self, address: &Address) -> Result<Box<dyn Connection>, TransportError> {
         self.faults.reach().await?;
         Ok(FaultyConnection::over(self.transport.connect(address).await?, &self.faults))
+    }
+
+    async fn sockets_of(&self, address: &Address) -> Result<Vec<std::net::SocketAddr>, TransportError> {
+        self.transport.sockets_of(address).await
+    }
+
+    async fn connect_to(&self, address: &Address, target: &DialTarget) -> Result<Box<dyn Connection>, TransportError> {
+        self.faults.reach().await?;
+        Ok(FaultyConnection::over(self.transport.connect_to(address, target).await?, &self.faults))
     }
 
     fn is_exposed(&self, address: &Address) -> bool {

@@ -16,6 +16,13 @@ pub trait Discovery: Send + Sync + 'static {
     /// # Errors
     /// Fails if there is no answer, for any reason. A panic counts as an error. The node asks again later.
     fn addresses(&self) -> BoxFuture<'_, Result<Vec<Address>, SystemError>>;
+
+    /// Returns the domain name that the certificates of all members contain, if the discovery finds IP addresses.
+    ///
+    /// The node accepts a certificate for this name at any IP address.
+    fn service_name(&self) -> Option<&str> {
+        None
+    }
 }
 
 /// A fixed list.
@@ -36,6 +43,10 @@ impl<D: Discovery> Discovery for Contained<D> {
             let mut asked = catch_panic(|| self.0.addresses()).map_err(|_| panicked())?;
             poll_fn(|cx| catch_panic(|| asked.as_mut().poll(cx)).unwrap_or_else(|_| Poll::Ready(Err(panicked())))).await
         })
+    }
+
+    fn service_name(&self) -> Option<&str> {
+        catch_panic(|| self.0.service_name()).ok().flatten()
     }
 }
 

@@ -27,6 +27,9 @@ pub struct NodeBuilder {
     pub(super) id: Option<NodeId>,
     pub(super) name: String,
     pub(super) listen: Vec<Result<Address, SystemError>>,
+    pub(super) advertise: Vec<Result<Address, SystemError>>,
+    /// The environment variables that addresses come from, for errors.
+    pub(super) sources: Vec<(Address, String)>,
     pub(super) transports: Vec<Arc<dyn Transport>>,
     pub(super) limits: Limits,
     pub(super) errors: ErrorPolicy,
@@ -61,6 +64,8 @@ impl NodeBuilder {
             id: None,
             name: String::new(),
             listen: Vec::new(),
+            advertise: Vec::new(),
+            sources: Vec::new(),
             transports: Vec::new(),
             limits: Limits::default(),
             errors: ErrorPolicy::All,
@@ -81,8 +86,8 @@ impl NodeBuilder {
 
     /// Sets a human-readable name. Only the first 255 bytes are sent to peers.
     ///
-    /// If the node shows certificates to its peers, the name must be one of those in the certificates. The default is
-    /// the first of them.
+    /// If the node shows certificates to its peers, the name must be one of those in the certificates, or match one
+    /// with a wildcard. The default is the first of them.
     #[must_use]
     pub fn name(mut self, name: impl Into<String>) -> Self {
         self.name = name.into();
@@ -91,10 +96,26 @@ impl NodeBuilder {
 
     /// Listens on this address. Can be called several times.
     ///
-    /// With port 0, the system chooses a free port.
+    /// With port 0, the system chooses a free port. The node announces the address to its peers, with the host as it is
+    /// given here, unless it [advertises](Self::advertise) another one.
     #[must_use]
     pub fn listen(mut self, address: impl IntoAddress) -> Self {
         self.listen.push(address.into_address());
+        self
+    }
+
+    /// Announces this address to other nodes, in place of those on which the node listens with the same scheme.
+    ///
+    /// Use it for a node that listens on `0.0.0.0`, or is behind NAT or a published port. Can be called several times.
+    /// Port 0 stands for the port of the listener. A `wss` address can stand for a `ws` listener behind a proxy.
+    ///
+    /// ```
+    /// # use actor_transport::Node;
+    /// let builder = Node::builder().listen("tls://0.0.0.0:5301").advertise("tls://shop-0.shop:5301");
+    /// ```
+    #[must_use]
+    pub fn advertise(mut self, address: impl IntoAddress) -> Self {
+        self.advertise.push(address.into_address());
         self
     }
 
@@ -269,9 +290,9 @@ impl NodeBuilder {
     ///
     /// Can be called several times. With an empty list or `None`, the node is the first of its cluster.
     ///
-    /// The node must [`listen`](Self::listen) on an address that the other members can reach. `0.0.0.0` is not such an
-    /// address, and is refused. The node does not start if a contact can never answer, because no transport serves its
-    /// scheme or because it is `0.0.0.0`.
+    /// The node must [`listen`](Self::listen) on an address that the other members can reach, or
+    /// [`advertise`](Self::advertise) one. `0.0.0.0` is not such an address. The node does not start if a contact can
+    /// never answer, because no transport serves its scheme or because it is `0.0.0.0`.
     ///
     /// On a runtime with several threads, the node serves its connections on two threads of its own, so that busy user
     /// code cannot make it look dead; see [`share_threads`](Self::share_threads).

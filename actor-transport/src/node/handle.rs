@@ -54,7 +54,7 @@ impl Node {
         &self.inner.name
     }
 
-    /// Returns the address of the first listener.
+    /// Returns the first of the node's [addresses](Self::addresses).
     ///
     /// Without a listener, this is an address with the scheme `none`, to which no node can connect.
     #[must_use]
@@ -62,7 +62,8 @@ impl Node {
         self.addresses().first().unwrap_or(&self.inner.nowhere)
     }
 
-    /// Returns the addresses of all listeners.
+    /// Returns the addresses that the node announces: those of its listeners, or those that it
+    /// [advertises](crate::NodeBuilder::advertise) in their place.
     #[must_use]
     pub fn addresses(&self) -> &[Address] {
         &self.inner.addresses

@@ -39,6 +39,9 @@ pub(super) struct Joined {
 impl Joining {
     /// Checks the settings. Returns `None` if the node joins no cluster.
     pub(super) fn prepare(self, listens: bool) -> Result<Option<Joined>, SystemError> {
+        if self.contacts.is_some() {
+            self.check_labels()?;
+        }
         let Some(contacts) = self.contacts else { return Ok(None) };
         let contacts = contacts.into_iter().collect::<Result<Vec<_>, _>>()?;
         // These errors are not about a particular contact.
@@ -51,13 +54,17 @@ impl Joining {
         if !listens {
             return Err(refused("a member of a cluster needs an address for the others: call `listen`, too"));
         }
+        let (labels, discoveries, shares_threads) = (self.labels, self.discoveries, self.shares_threads);
+        Ok(Some(Joined { contacts, labels, discoveries, membership, shares_threads }))
+    }
+
+    pub(super) fn check_labels(&self) -> Result<(), SystemError> {
         let label_bytes: usize = self.labels.iter().map(|(key, value)| key.len() + value.len()).sum();
         if label_bytes > LABEL_BYTES_MAX {
             let why = format!("the node's labels have {label_bytes} bytes, and the limit is {LABEL_BYTES_MAX}");
             return Err(SystemError::BadLimits { why: why.into() });
         }
-        let (labels, discoveries, shares_threads) = (self.labels, self.discoveries, self.shares_threads);
-        Ok(Some(Joined { contacts, labels, discoveries, membership, shares_threads }))
+        Ok(())
     }
 }
 
@@ -66,7 +73,7 @@ impl Joined {
     pub(super) fn check_listen(address: &Address) -> Result<(), SystemError> {
         refuse_unspecified(
             address,
-            "other members cannot connect to this address; listen on one of this machine's own addresses",
+            "other members cannot connect to this address; listen on one of this machine's own addresses, or `advertise` one",
         )
     }
 

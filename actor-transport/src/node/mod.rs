@@ -10,6 +10,7 @@
 mod builder;
 mod dynamic;
 mod encoded;
+mod env;
 mod foreign;
 mod handle;
 #[cfg(feature = "metrics")]
@@ -116,6 +117,7 @@ pub use self::{
     },
     dynamic::{EncodedCall, NamedActor},
     encoded::{Encoded, EncodedItems, ErrorJudge, ErrorReport, WrittenArguments},
+    env::{DiscoveryFromEnv, EnvError, TlsFiles, TlsFilesError, TransportFromEnv},
     error_policy::ErrorPolicy,
     publisher::{Publisher, SlowSubscriber},
     state::{

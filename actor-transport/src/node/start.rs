@@ -20,7 +20,7 @@ use super::state::entities::Entities;
 use super::{
     Inner, Node, NodeStage,
     builder::NodeBuilder,
-    connections::{accept, identity::mint_id, transports::Transports},
+    connections::{accept, announced::Advertised, identity::mint_id, transports::Transports},
     join::Joined,
     own_runtime::OwnRuntime,
     state::{
@@ -54,6 +54,7 @@ impl NodeBuilder {
     ///   cannot connect to the address, or if the node does not listen at all.
     /// - [`SystemError::BadAddress`] if a contact can never answer, because no transport serves its scheme or because
     ///   it is `0.0.0.0`.
+    /// - [`SystemError::BadAddress`] if an advertised address is `0.0.0.0`, or has the scheme of no listener.
     /// - [`SystemError::BadLimits`] if the limits contradict each other, or if the cluster's name or labels have an
     ///   invalid length.
     /// - [`SystemError::Unauthorized`] if the node's name is not in the certificates that it shows.
@@ -65,8 +66,9 @@ impl NodeBuilder {
     }
 
     /// Boxed for the reason given at [`Inner::serve`].
-    fn starting(self) -> BoxFuture<'static, Result<Node, SystemError>> {
-        Box::pin(self.begin())
+    fn starting(mut self) -> BoxFuture<'static, Result<Node, SystemError>> {
+        let sources = mem::take(&mut self.sources);
+        Box::pin(async move { self.begin().await.map_err(|error| with_source(error, &sources)) })
     }
 
     async fn begin(mut self) -> Result<Node, SystemError> {
@@ -77,28 +79,30 @@ impl NodeBuilder {
             let why = format!("the cluster's name has {length} bytes, but must have 1 to {most}");
             return Err(SystemError::BadLimits { why: why.into() });
         }
-        let (name, proven) = transports.name_in_certificates(mem::take(&mut self.name))?;
+        let listen = mem::take(&mut self.listen).into_iter().collect::<Result<Vec<_>, _>>()?;
+        let advertised =
+            Advertised::new(mem::take(&mut self.advertise).into_iter().collect::<Result<_, _>>()?, &listen)?;
+        let (name, proven) = transports.name_in_certificates(mem::take(&mut self.name), advertised.addresses())?;
         self.name = name;
-        let joined = mem::take(&mut self.joining).prepare(!self.listen.is_empty())?;
+        let joined = mem::take(&mut self.joining).prepare(!listen.is_empty())?;
         if let Some(joined) = &joined {
             joined.check_contacts(&transports)?;
         }
         let own_runtime = joined.as_ref().and_then(Joined::own_runtime);
         let mut listeners = Vec::new();
-        for address in mem::take(&mut self.listen) {
-            let address = address?;
-            if joined.is_some() {
-                Joined::check_listen(&address)?;
+        for address in &listen {
+            if joined.is_some() && !advertised.replaces(address, &listen) {
+                Joined::check_listen(address)?;
             }
             let wrong = |why: String| SystemError::BadAddress { address: address.to_string().into(), why: why.into() };
-            let transport = transports.serving(&address)?;
-            if transport.is_exposed(&address) && !self.plaintext {
+            let transport = transports.serving(address)?;
+            if transport.is_exposed(address) && !self.plaintext {
                 return Err(wrong(
                     "it is not encrypted, and other machines can reach it; use a transport with encryption, or build the node with `danger_allow_plaintext()`"
                         .into(),
                 ));
             }
-            let listener = OwnRuntime::listen(own_runtime.as_ref(), transport, &address).await;
+            let listener = OwnRuntime::listen(own_runtime.as_ref(), transport, address).await;
             listeners.push(listener.map_err(|error| match error {
                 // The full text of this error would repeat the address.
                 TransportError::Address { why, .. } => wrong(why),
@@ -106,7 +110,9 @@ impl NodeBuilder {
             })?);
         }
         let id = self.id.map_or_else(|| mint_id(&proven), Ok)?;
-        let addresses = listeners.iter().map(|listener| listener.address()).collect();
+        let addresses =
+            advertised.announced(&listeners.iter().map(|listener| listener.address()).collect::<Vec<_>>())?;
+        transports.warn_of_uncertified_hosts(&addresses);
         #[cfg(feature = "entities")]
         let entity_types = mem::take(&mut self.entity_types);
         let inner = self.build(id, addresses, transports, own_runtime, joined.as_ref());
@@ -195,6 +201,16 @@ impl NodeBuilder {
             begun: now(),
         })
     }
+}
+
+/// Adds the environment variable that an address comes from to an error about that address.
+fn with_source(mut error: SystemError, sources: &[(Address, String)]) -> SystemError {
+    if let SystemError::BadAddress { address, why } = &mut error
+        && let Some((_, variable)) = sources.iter().find(|(source, _)| source.as_str() == &**address)
+    {
+        *why = format!("{why} (the address is from {variable})").into();
+    }
+    error
 }
 
 fn nowhere(id: NodeId) -> Address {

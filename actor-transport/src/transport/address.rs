@@ -1,6 +1,6 @@
 //! Addresses of nodes.
 
-use std::{fmt, str::FromStr};
+use std::{fmt, net::SocketAddr, str::FromStr};
 
 use actor_core::SystemError;
 
@@ -39,7 +39,7 @@ impl Address {
     #[must_use]
     pub fn is_loopback(&self) -> bool {
         let host = self.host();
-        host.parse::<std::net::IpAddr>().map_or(host == "localhost", |ip| ip.is_loopback())
+        host.parse::<std::net::IpAddr>().map_or(host.eq_ignore_ascii_case("localhost"), |ip| ip.is_loopback())
     }
 
     /// Returns `true` if the host stands for all addresses of a machine, such as `0.0.0.0`. Peers cannot connect to it.
@@ -47,8 +47,13 @@ impl Address {
         self.host().parse::<std::net::IpAddr>().is_ok_and(|ip| ip.is_unspecified())
     }
 
+    /// Returns `true` if the host is an IP address, and not a name.
+    pub(crate) fn is_numeric(&self) -> bool {
+        self.host().parse::<std::net::IpAddr>().is_ok()
+    }
+
     /// Returns the host, if the address names one, without the brackets of an IPv6 address.
-    fn host(&self) -> &str {
+    pub(crate) fn host(&self) -> &str {
         let authority = self.rest().split('/').next().unwrap_or_default();
         let host = authority.rsplit_once(':').map_or(authority, |(host, _)| host);
         host.trim_start_matches('[').trim_end_matches(']')
@@ -86,6 +91,29 @@ impl Address {
         } else {
             Err(self.is_not("host:port` and nothing behind the port"))
         }
+    }
+
+    /// Returns the address of a listener that was asked for this address, and is bound to `local`.
+    ///
+    /// It has the port that the system chose. A host name stays, because certificates are issued for names.
+    ///
+    /// # Errors
+    /// [`TransportError::Address`] if this address has no host and port.
+    pub fn bound_to(&self, local: SocketAddr) -> Result<Self, TransportError> {
+        self.authority()?;
+        let is_numeric = self.is_numeric() || self.host().contains(':') || local.ip().is_unspecified();
+        let bound = if is_numeric { self.with_authority(local) } else { self.with_port(local.port()) };
+        bound.map_err(|error| TransportError::Other(error.to_string()))
+    }
+
+    pub(crate) fn with_port(&self, port: u16) -> Result<Self, SystemError> {
+        let host = self.authority().ok().and_then(|authority| authority.rsplit_once(':')).map_or("", |(host, _)| host);
+        self.with_authority(format_args!("{host}:{port}"))
+    }
+
+    fn with_authority(&self, authority: impl fmt::Display) -> Result<Self, SystemError> {
+        let path = self.rest().find('/').and_then(|start| self.rest().get(start..)).unwrap_or_default();
+        format!("{}://{authority}{path}", self.scheme()).parse()
     }
 
     fn is_not(&self, expected: &str) -> TransportError {

@@ -2,12 +2,16 @@
 
 mod address;
 mod error;
+pub(crate) mod names;
 mod proof;
 mod refusal;
+pub(crate) mod sockets;
 mod stream;
 
 use std::{
     collections::VecDeque,
+    io::ErrorKind,
+    net::SocketAddr,
     task::{Context, Poll},
 };
 
@@ -21,6 +25,7 @@ pub use self::{
     error::TransportError,
     proof::Proof,
     refusal::Refusal,
+    sockets::DialTarget,
     stream::stream_connection,
 };
 
@@ -45,6 +50,27 @@ pub trait Transport: Send + Sync + 'static {
     /// Fails if no connection can be made.
     async fn connect(&self, address: &Address) -> Result<Box<dyn Connection>, TransportError>;
 
+    /// Returns the IP addresses of the host in an address, for [`connect_to`](Self::connect_to).
+    ///
+    /// The node tries one after the other, and does not wait for one that is silent. If there are none, as by default,
+    /// it calls [`connect`](Self::connect) instead.
+    ///
+    /// # Errors
+    /// Fails if the address is invalid, or its host is unknown.
+    async fn sockets_of(&self, address: &Address) -> Result<Vec<SocketAddr>, TransportError> {
+        let _ = address;
+        Ok(Vec::new())
+    }
+
+    /// Connects to one of the IP addresses that [`sockets_of`](Self::sockets_of) has returned for `address`.
+    ///
+    /// # Errors
+    /// Fails if no connection can be made.
+    async fn connect_to(&self, address: &Address, target: &DialTarget) -> Result<Box<dyn Connection>, TransportError> {
+        let _ = target;
+        self.connect(address).await
+    }
+
     /// Returns `true` if traffic on this address is unencrypted and can leave the machine.
     ///
     /// A node listens on such an address only if the user has explicitly allowed it.
@@ -60,12 +86,33 @@ pub trait Transport: Send + Sync + 'static {
         false
     }
 
-    /// Returns the DNS names in the certificate that this transport shows to peers, or none if it shows no certificate.
+    /// Returns the DNS names and the SPIFFE ID in the certificate that this transport shows to peers, if it shows one.
     ///
     /// The name of a node with a certificate must be one of them.
     fn own_names(&self) -> Vec<String> {
         Vec::new()
     }
+}
+
+/// Connects to the first IP address of a host that answers.
+///
+/// This is [`Transport::connect`] for transports that implement [`sockets_of`](Transport::sockets_of) and
+/// [`connect_to`](Transport::connect_to).
+///
+/// # Errors
+/// Fails if no connection can be made to any of the addresses.
+pub async fn connect_to_any(
+    transport: &dyn Transport,
+    address: &Address,
+) -> Result<Box<dyn Connection>, TransportError> {
+    let attempt = |socket| async move { transport.connect_to(address, &DialTarget::new(socket, None)).await };
+    let attempts = transport.sockets_of(address).await?.into_iter().map(attempt).collect();
+    sockets::first_success(attempts, sockets::HEAD_START).await.map_err(|errors| {
+        let is_closed =
+            |error: &_| matches!(error, TransportError::Io(io) if io.kind() == ErrorKind::ConnectionRefused);
+        let none = || TransportError::Address { address: address.to_string(), why: "the host has no address".into() };
+        errors.into_iter().min_by_key(is_closed).unwrap_or_else(none)
+    })
 }
 
 /// Accepts connections on one address. Dropping the listener stops it.

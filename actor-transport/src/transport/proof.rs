@@ -43,11 +43,17 @@ impl PeerCertificate {
         Self { names, der: der.into() }
     }
 
-    /// Returns the DNS names that the issuer vouches for (subject alternative names). The peer's node name is one of
-    /// them.
+    /// Returns the DNS names that the issuer vouches for (subject alternative names), followed by the SPIFFE ID if there
+    /// is one. The peer's node name is one of them, or matches one with a wildcard.
     #[must_use]
     pub fn names(&self) -> &[String] {
         &self.names
+    }
+
+    /// Returns the SPIFFE ID in the certificate, such as `spiffe://example.org/shop`.
+    #[must_use]
+    pub fn spiffe_id(&self) -> Option<&str> {
+        self.names.iter().map(String::as_str).find(|name| name.starts_with("spiffe://"))
     }
 
     /// Returns the certificate in DER encoding.

@@ -2,15 +2,15 @@
 
 use std::{sync::Arc, time::Duration};
 
-use actor_transport::TransportError;
+use actor_transport::{DialTarget, TransportError};
 use quinn::{
     ClientConfig, ServerConfig, TransportConfig, VarInt,
     crypto::rustls::{QuicClientConfig, QuicServerConfig},
 };
 use transport_security::{Alpn, Tls};
 
-pub(crate) fn client(tls: &Tls) -> Result<ClientConfig, TransportError> {
-    let crypto = QuicClientConfig::try_from(tls.client_config(Alpn::Node)).map_err(unusable)?;
+pub(crate) fn client(tls: &Tls, target: &DialTarget) -> Result<ClientConfig, TransportError> {
+    let crypto = QuicClientConfig::try_from(tls.client_config_for(Alpn::Node, target)).map_err(unusable)?;
     let mut config = ClientConfig::new(Arc::new(crypto));
     config.transport_config(transport());
     Ok(config)

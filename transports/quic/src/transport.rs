@@ -6,7 +6,7 @@ use std::{
     sync::Arc,
 };
 
-use actor_transport::{Address, Connection, Listener, Transport, TransportError};
+use actor_transport::{Address, Connection, DialTarget, Listener, Transport, TransportError, connect_to_any};
 use async_trait::async_trait;
 use quinn::Endpoint;
 #[cfg(any(target_os = "linux", target_os = "android"))]
@@ -40,19 +40,6 @@ impl QuicTransport {
     pub fn new(tls: Tls) -> Self {
         Self { tls }
     }
-
-    /// Connects to one address, with a new socket for each connection.
-    async fn connect_to(&self, remote: SocketAddr, name: &str) -> Result<Box<dyn Connection>, TransportError> {
-        let any = if remote.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
-        let (endpoint, is_refused) = endpoint_for(SocketAddr::new(any, 0), remote)?;
-        let connecting = endpoint
-            .connect_with(client(&self.tls)?, remote, name)
-            .map_err(|error| TransportError::Other(error.to_string()))?;
-        let connection =
-            connecting.await.map_err(|error| if is_refused() { port_closed() } else { transport_error(error) })?;
-        let (sender, receiver) = connection.open_bi().await.map_err(transport_error)?;
-        Ok(Box::new(QuicConnection::established(connection, sender, receiver)))
-    }
 }
 
 /// Returns an endpoint for one connection, and a function that returns `true` if the peer's port is known to be closed.
@@ -82,8 +69,7 @@ impl Transport for QuicTransport {
         for local in lookup_host(address.host_and_port()?).await? {
             match Endpoint::server(config.clone(), local) {
                 Ok(endpoint) => {
-                    let text = format!("quic://{}", endpoint.local_addr()?);
-                    let address = text.parse().map_err(|error| TransportError::Other(format!("{error}")))?;
+                    let address = address.bound_to(endpoint.local_addr()?)?;
                     return Ok(Box::new(Accepting { endpoint, address, tls: self.tls.clone() }));
                 }
                 Err(error) => last = error.into(),
@@ -94,15 +80,26 @@ impl Transport for QuicTransport {
 
     /// Connects, and checks that the server's certificate names the host of the address.
     async fn connect(&self, address: &Address) -> Result<Box<dyn Connection>, TransportError> {
+        connect_to_any(self, address).await
+    }
+
+    async fn sockets_of(&self, address: &Address) -> Result<Vec<SocketAddr>, TransportError> {
         server_name(address.host_and_port()?)?;
-        let mut last = no_address(address);
-        for remote in lookup_host(address.host_and_port()?).await? {
-            match self.connect_to(remote, host(address.rest())).await {
-                Ok(connection) => return Ok(connection),
-                Err(error) => last = error,
-            }
-        }
-        Err(last)
+        Ok(lookup_host(address.host_and_port()?).await?.collect())
+    }
+
+    async fn connect_to(&self, address: &Address, target: &DialTarget) -> Result<Box<dyn Connection>, TransportError> {
+        // Each connection has a socket of its own.
+        let remote = target.socket();
+        let any = if remote.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
+        let (endpoint, is_refused) = endpoint_for(SocketAddr::new(any, 0), remote)?;
+        let connecting = endpoint
+            .connect_with(client(&self.tls, target)?, remote, host(address.rest()))
+            .map_err(|error| TransportError::Other(error.to_string()))?;
+        let connection =
+            connecting.await.map_err(|error| if is_refused() { port_closed() } else { transport_error(error) })?;
+        let (sender, receiver) = connection.open_bi().await.map_err(transport_error)?;
+        Ok(Box::new(QuicConnection::established(connection, sender, receiver)))
     }
 
     fn own_names(&self) -> Vec<String> {
@@ -112,6 +109,10 @@ impl Transport for QuicTransport {
 
 fn no_address(address: &Address) -> TransportError {
     TransportError::Address { address: address.to_string(), why: "the host has no address".into() }
+}
+
+actor_transport::__private::inventory::submit! {
+    actor_transport::__private::TransportFromEnv(|files| Ok(Arc::new(QuicTransport::new(Tls::from_files(files)?))))
 }
 
 struct Accepting {

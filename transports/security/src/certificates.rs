@@ -10,6 +10,7 @@ use crate::{
         RootCertStore,
         pki_types::{CertificateDer, CertificateRevocationListDer, PrivateKeyDer, pem::PemObject},
     },
+    spiffe::trust_domain,
 };
 
 /// The certificate that a node presents to its peers, with its intermediate certificates and its private key.
@@ -37,7 +38,7 @@ impl Identity {
     }
 
     /// Reads an identity from PEM files. Later changes to the files have no effect: see
-    /// [`Tls::set_identity`](crate::Tls::set_identity).
+    /// [`Tls::mutual_from_files`](crate::Tls::mutual_from_files) and [`Tls::set_identity`](crate::Tls::set_identity).
     ///
     /// # Errors
     /// If one of them cannot be read.
@@ -45,7 +46,8 @@ impl Identity {
         Self::from_pem(read(chain.as_ref())?, read(key.as_ref())?)
     }
 
-    /// Returns the DNS names in the certificate. A node with this identity must be named after one of them.
+    /// Returns the DNS names in the certificate, followed by its SPIFFE ID. A node with this identity must be named after
+    /// one of them.
     #[must_use]
     pub fn names(&self) -> &[String] {
         &self.names
@@ -132,12 +134,13 @@ impl Trust {
     }
 }
 
-/// Returns the DNS names that a certificate contains.
+/// Returns the DNS names that a certificate contains, followed by its SPIFFE ID.
 pub(crate) fn names(certificate: &CertificateDer<'_>) -> Vec<String> {
-    match EndEntityCert::try_from(certificate) {
-        Ok(certificate) => certificate.valid_dns_names().map(str::to_owned).collect(),
-        Err(_) => Vec::new(),
-    }
+    let Ok(certificate) = EndEntityCert::try_from(certificate) else { return Vec::new() };
+    // SPIFFE allows exactly one URI.
+    let mut uris = certificate.valid_uri_names();
+    let id = uris.next().filter(|id| trust_domain(id).is_some() && uris.next().is_none());
+    certificate.valid_dns_names().chain(id).map(str::to_owned).collect()
 }
 
 pub(crate) fn certificates(pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, CertificateError> {

@@ -2,7 +2,13 @@
 
 use std::{
     fmt,
-    sync::{Arc, RwLock},
+    path::Path,
+    sync::{Arc, Mutex, PoisonError, RwLock},
+};
+
+use actor_transport::{
+    __private::{TlsFiles, TlsFilesError},
+    DialTarget,
 };
 
 use crate::{
@@ -16,6 +22,9 @@ use crate::{
             version::TLS13,
         },
     },
+    files::WatchedFiles,
+    spiffe::SpiffeServers,
+    verifier::Verifier,
 };
 
 /// The TLS configuration of a node, for `tls`, `wss` and `quic`.
@@ -33,18 +42,21 @@ use crate::{
 #[derive(Clone)]
 pub struct Tls {
     shared: Arc<RwLock<State>>,
+    files: Option<Arc<Mutex<WatchedFiles>>>,
 }
 
+#[derive(Clone)]
 struct State {
     identity: Option<Identity>,
     trust: Trust,
     takes_anonymous: bool,
+    spiffe: SpiffeServers,
     current: Arc<Current>,
 }
 
 /// The configurations for the next connection.
 struct Current {
-    names: Vec<String>,
+    verifier: Verifier,
     client: Configs<ClientConfig>,
     /// `None` without an identity: a server needs a certificate.
     server: Option<Configs<ServerConfig>>,
@@ -83,10 +95,68 @@ impl Tls {
         Self::new(None, trust)
     }
 
+    /// Requires a certificate from both sides, like [`mutual`](Self::mutual), and follows renewals of the PEM files.
+    ///
+    /// The files are checked for each new connection. While they cannot be used, for example because the certificate is
+    /// renewed and the key is not yet, the earlier ones stay in use.
+    ///
+    /// # Errors
+    /// If a file cannot be read, or the certificates cannot be used.
+    ///
+    /// # Examples
+    /// ```no_run
+    /// # use transport_security::{CertificateError, Tls};
+    /// let tls = Tls::mutual_from_files("/tls/tls.crt", "/tls/tls.key", "/tls/ca.crt")?;
+    /// # Ok::<(), CertificateError>(())
+    /// ```
+    pub fn mutual_from_files(
+        chain: impl AsRef<Path>,
+        key: impl AsRef<Path>,
+        authorities: impl AsRef<Path>,
+    ) -> Result<Self, CertificateError> {
+        let (identity, authorities) = (Some((chain.as_ref().into(), key.as_ref().into())), authorities.as_ref().into());
+        Self::from_files(&TlsFiles { identity, authorities, revocations: None, spiffe_ids: None }).map_err(unusable)
+    }
+
+    /// For transports that `NodeBuilder::from_env` creates.
+    #[doc(hidden)]
+    pub fn from_files(files: &TlsFiles) -> Result<Self, TlsFilesError> {
+        let watched = WatchedFiles::new(files.clone());
+        let (identity, trust) = watched.load()?;
+        let mut tls = Self::client(trust).map_err(|error| TlsFilesError::Revocations(error.to_string()))?;
+        tls.change(|state| state.identity = identity).map_err(|error| TlsFilesError::Pair(error.to_string()))?;
+        if let Some(ids) = &files.spiffe_ids {
+            tls = tls.accept_spiffe_ids(ids).map_err(|error| TlsFilesError::SpiffeIds(error.to_string()))?;
+        }
+        Ok(Self { files: Some(Arc::new(Mutex::new(watched))), ..tls })
+    }
+
     fn new(identity: Option<Identity>, trust: Trust) -> Result<Self, CertificateError> {
-        let current = Arc::new(Current::new(identity.as_ref(), &trust, false)?);
-        let state = State { identity, trust, takes_anonymous: false, current };
-        Ok(Self { shared: Arc::new(RwLock::new(state)) })
+        let spiffe = SpiffeServers::default();
+        let current = Arc::new(Current::new(identity.as_ref(), &trust, false, &spiffe)?);
+        let state = State { identity, trust, takes_anonymous: false, spiffe, current };
+        Ok(Self { shared: Arc::new(RwLock::new(state)), files: None })
+    }
+
+    /// Accepts servers with these SPIFFE IDs at any host. An ID without a path stands for its whole trust domain.
+    ///
+    /// By default, a node with a SPIFFE ID accepts all servers of its own trust domain whose certificates have no DNS
+    /// name. Use [`NodeBuilder::authorize`](actor_transport::NodeBuilder::authorize) to limit what peers may do.
+    ///
+    /// # Errors
+    /// If one of the texts is not a SPIFFE ID.
+    ///
+    /// # Examples
+    /// ```no_run
+    /// # use transport_security::{CertificateError, Tls};
+    /// let tls = Tls::mutual_from_files("svid.pem", "svid_key.pem", "bundle.pem")?;
+    /// let tls = tls.accept_spiffe_ids(["spiffe://example.org/shop"])?;
+    /// # Ok::<(), CertificateError>(())
+    /// ```
+    pub fn accept_spiffe_ids(self, ids: impl IntoIterator<Item = impl Into<String>>) -> Result<Self, CertificateError> {
+        let spiffe = SpiffeServers::listed(ids.into_iter().map(Into::into).collect())?;
+        self.change(|state| state.spiffe = spiffe)?;
+        Ok(self)
     }
 
     /// Accepts clients without a certificate, too, for public services.
@@ -127,16 +197,26 @@ impl Tls {
         self.change(|state| state.trust = trust)
     }
 
-    /// Returns the DNS names in the node's certificate. Empty if it has none.
+    /// Returns the DNS names and the SPIFFE ID in the node's certificate. Empty if it has none.
     #[must_use]
     pub fn names(&self) -> Vec<String> {
-        self.current().names.clone()
+        self.current().verifier.own_names.clone()
     }
 
     /// Returns the rustls configuration for the next outgoing connection.
     #[must_use]
     pub fn client_config(&self, alpn: Alpn) -> Arc<ClientConfig> {
         self.current().client.get(alpn)
+    }
+
+    /// Returns the rustls configuration for a connection to `target`, which may accept more names than the host's.
+    #[must_use]
+    pub fn client_config_for(&self, alpn: Alpn, target: &DialTarget) -> Arc<ClientConfig> {
+        let current = self.current();
+        let mut config = ClientConfig::clone(&current.client.get(alpn));
+        let verifier = Verifier { target: Some(target.clone()), ..current.verifier.clone() };
+        config.dangerous().set_certificate_verifier(Arc::new(verifier));
+        Arc::new(config)
     }
 
     /// Returns the rustls configuration for the next incoming connection, or `None` without an identity.
@@ -147,20 +227,36 @@ impl Tls {
 
     fn change(&self, change: impl FnOnce(&mut State)) -> Result<(), CertificateError> {
         let mut state = self.shared.write().unwrap_or_else(|poisoned| poisoned.into_inner());
-        let mut next = State {
-            identity: state.identity.clone(),
-            trust: state.trust.clone(),
-            takes_anonymous: state.takes_anonymous,
-            current: state.current.clone(),
-        };
+        let mut next = state.clone();
         change(&mut next);
-        next.current = Arc::new(Current::new(next.identity.as_ref(), &next.trust, next.takes_anonymous)?);
+        next.current = Arc::new(Current::new(next.identity.as_ref(), &next.trust, next.takes_anonymous, &next.spiffe)?);
         *state = next;
         Ok(())
     }
 
     fn current(&self) -> Arc<Current> {
+        self.follow_files();
         self.shared.read().unwrap_or_else(|poisoned| poisoned.into_inner()).current.clone()
+    }
+
+    fn follow_files(&self) {
+        let Some(files) = &self.files else { return };
+        let mut files = files.lock().unwrap_or_else(PoisonError::into_inner);
+        if !files.have_changed() {
+            return;
+        }
+        let renewed = files
+            .load()
+            .map_err(unusable)
+            .and_then(|(identity, trust)| self.change(|state| (state.identity, state.trust) = (identity, trust)));
+        // The subscriber of the log may print this configuration.
+        drop(files);
+        match renewed {
+            Ok(()) => tracing::info!("renewed certificates are in use"),
+            Err(error) => {
+                tracing::warn!(%error, "the certificate files have changed, but the earlier ones stay in use")
+            }
+        }
     }
 }
 
@@ -171,11 +267,18 @@ impl fmt::Debug for Tls {
 }
 
 impl Current {
-    fn new(identity: Option<&Identity>, trust: &Trust, takes_anonymous: bool) -> Result<Self, CertificateError> {
-        let client = client(identity, trust)?;
+    fn new(
+        identity: Option<&Identity>,
+        trust: &Trust,
+        takes_anonymous: bool,
+        spiffe: &SpiffeServers,
+    ) -> Result<Self, CertificateError> {
+        let own_names = identity.map(|identity| identity.names().to_vec()).unwrap_or_default();
+        let verifier = Verifier { usual: verifier(trust)?, own_names, spiffe: spiffe.clone(), target: None };
+        let client = client(identity, verifier.clone())?;
         let server = identity.map(|identity| server(identity, trust, takes_anonymous)).transpose()?;
         Ok(Self {
-            names: identity.map(|identity| identity.names().to_vec()).unwrap_or_default(),
+            verifier,
             client: Configs::new(client, |config, protocols| config.alpn_protocols = protocols),
             server: server.map(|server| Configs::new(server, |config, protocols| config.alpn_protocols = protocols)),
         })
@@ -200,7 +303,7 @@ impl<C: Clone> Configs<C> {
     }
 }
 
-fn client(identity: Option<&Identity>, trust: &Trust) -> Result<ClientConfig, CertificateError> {
+fn verifier(trust: &Trust) -> Result<Arc<WebPkiServerVerifier>, CertificateError> {
     let mut verifier = WebPkiServerVerifier::builder_with_provider(trust.roots.clone(), provider());
     if !trust.revoked.is_empty() {
         verifier = verifier.with_crls(trust.revoked.clone()).allow_unknown_revocation_status();
@@ -208,11 +311,15 @@ fn client(identity: Option<&Identity>, trust: &Trust) -> Result<ClientConfig, Ce
     if trust.enforces_dates {
         verifier = verifier.enforce_revocation_expiration();
     }
-    let verifier = verifier.build().map_err(unusable)?;
+    verifier.build().map_err(unusable)
+}
+
+fn client(identity: Option<&Identity>, verifier: Verifier) -> Result<ClientConfig, CertificateError> {
     let builder = ClientConfig::builder_with_provider(provider())
         .with_protocol_versions(&[&TLS13])
         .map_err(unusable)?
-        .with_webpki_verifier(verifier);
+        .dangerous()
+        .with_custom_certificate_verifier(Arc::new(verifier));
     let mut config = match identity {
         Some(identity) => {
             builder.with_client_auth_cert(identity.chain.clone(), identity.key.clone_key()).map_err(unusable)?

@@ -10,10 +10,13 @@ mod crypto;
 #[cfg(feature = "development-ca")]
 mod development;
 mod error;
+mod files;
 mod halves;
 mod host;
 mod refusal;
+mod spiffe;
 mod stream;
+mod verifier;
 
 pub use actor_transport::PeerCertificate;
 pub use tokio_rustls::TlsStream;

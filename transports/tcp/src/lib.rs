@@ -3,11 +3,16 @@
 //! Meant for use within one machine. A node refuses to listen on addresses other than loopback, unless it is built with
 //! `danger_allow_plaintext()`.
 
-use std::{io, net::IpAddr};
+use std::{
+    io,
+    net::{IpAddr, SocketAddr},
+};
 
-use actor_transport::{Address, Connection, Listener, Transport, TransportError, stream_connection};
+use actor_transport::{
+    Address, Connection, DialTarget, Listener, Transport, TransportError, connect_to_any, stream_connection,
+};
 use async_trait::async_trait;
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::{TcpListener, TcpStream, lookup_host};
 
 /// A transport over TCP, without Nagle's delay.
 #[derive(Debug, Clone, Copy, Default)]
@@ -30,13 +35,20 @@ impl Transport for TcpTransport {
 
     async fn listen(&self, address: &Address) -> Result<Box<dyn Listener>, TransportError> {
         let listener = TcpListener::bind(address.host_and_port()?).await?;
-        let local = listener.local_addr()?;
-        let address = format!("tcp://{local}").parse().map_err(|error| TransportError::Other(format!("{error}")))?;
+        let address = address.bound_to(listener.local_addr()?)?;
         Ok(Box::new(Accepting { listener, address }))
     }
 
     async fn connect(&self, address: &Address) -> Result<Box<dyn Connection>, TransportError> {
-        let stream = TcpStream::connect(address.host_and_port()?).await?;
+        connect_to_any(self, address).await
+    }
+
+    async fn sockets_of(&self, address: &Address) -> Result<Vec<SocketAddr>, TransportError> {
+        Ok(lookup_host(address.host_and_port()?).await?.collect())
+    }
+
+    async fn connect_to(&self, _: &Address, target: &DialTarget) -> Result<Box<dyn Connection>, TransportError> {
+        let stream = TcpStream::connect(target.socket()).await?;
         let remote = stream.peer_addr()?.ip();
         connection(stream, remote)
     }

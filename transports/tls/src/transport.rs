@@ -1,8 +1,10 @@
 //! The TLS transport and its listener.
 
-use actor_transport::{Address, Connection, Listener, Transport, TransportError};
+use std::{net::SocketAddr, sync::Arc};
+
+use actor_transport::{Address, Connection, DialTarget, Listener, Transport, TransportError, connect_to_any};
 use async_trait::async_trait;
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::{TcpListener, TcpStream, lookup_host};
 use transport_security::{Alpn, Tls, connect, server_name};
 
 use crate::connection::TlsConnection;
@@ -32,24 +34,36 @@ impl Transport for TlsTransport {
             return Err(TransportError::Other("a node needs its own certificate to listen".into()));
         }
         let listener = TcpListener::bind(address.host_and_port()?).await?;
-        let text = format!("tls://{}", listener.local_addr()?);
-        let address = text.parse().map_err(|error| TransportError::Other(format!("{error}")))?;
+        let address = address.bound_to(listener.local_addr()?)?;
         Ok(Box::new(Accepting { listener, address, tls: self.tls.clone() }))
     }
 
     /// Connects, and checks that the server's certificate names the host of the address.
     async fn connect(&self, address: &Address) -> Result<Box<dyn Connection>, TransportError> {
+        connect_to_any(self, address).await
+    }
+
+    async fn sockets_of(&self, address: &Address) -> Result<Vec<SocketAddr>, TransportError> {
+        server_name(address.host_and_port()?)?;
+        Ok(lookup_host(address.host_and_port()?).await?.collect())
+    }
+
+    async fn connect_to(&self, address: &Address, target: &DialTarget) -> Result<Box<dyn Connection>, TransportError> {
         let name = server_name(address.host_and_port()?)?;
-        let stream = TcpStream::connect(address.rest()).await?;
+        let stream = TcpStream::connect(target.socket()).await?;
         stream.set_nodelay(true)?;
         let remote = stream.peer_addr()?.ip().to_string();
-        let stream = connect(self.tls.client_config(Alpn::Node), name, stream).await?;
+        let stream = connect(self.tls.client_config_for(Alpn::Node, target), name, stream).await?;
         Ok(Box::new(TlsConnection::established(stream, remote)))
     }
 
     fn own_names(&self) -> Vec<String> {
         self.tls.names()
     }
+}
+
+actor_transport::__private::inventory::submit! {
+    actor_transport::__private::TransportFromEnv(|files| Ok(Arc::new(TlsTransport::new(Tls::from_files(files)?))))
 }
 
 struct Accepting {

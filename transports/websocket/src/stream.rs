@@ -2,7 +2,7 @@
 
 use std::io;
 
-use actor_transport::{Proof, TransportError};
+use actor_transport::{DialTarget, Proof, TransportError};
 use tokio::{
     io::{AsyncRead, AsyncWrite},
     net::TcpStream,
@@ -45,17 +45,18 @@ impl Security {
     pub(crate) async fn connect(
         &self,
         authority: &str,
+        target: &DialTarget,
         stream: TcpStream,
     ) -> Result<(Box<dyn Stream>, Proven), TransportError> {
         match self {
             Self::None => {
-                let _ = authority;
+                let _ = (authority, target);
                 Ok((Box::new(stream), Proven::default()))
             }
             #[cfg(feature = "tls")]
             Self::Tls(tls) => {
                 let name = transport_security::server_name(authority)?;
-                let config = tls.client_config(transport_security::Alpn::Web);
+                let config = tls.client_config_for(transport_security::Alpn::Web, target);
                 Ok(proven(transport_security::connect(config, name, stream).await?))
             }
         }

@@ -1,9 +1,13 @@
 //! The WebSocket transport and its listener.
 
-use actor_transport::{Address, Connection, Listener, Transport, TransportError};
+use std::net::SocketAddr;
+
+use actor_transport::{Address, Connection, DialTarget, Listener, Transport, TransportError, connect_to_any};
 use async_trait::async_trait;
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::{TcpListener, TcpStream, lookup_host};
 use tokio_tungstenite::client_async_with_config;
+#[cfg(feature = "tls")]
+use transport_security::Tls;
 
 use crate::{
     connection::WebSocketConnection,
@@ -30,7 +34,7 @@ impl WebSocketTransport {
     /// Needs the feature `tls`.
     #[cfg(feature = "tls")]
     #[must_use]
-    pub fn secure(tls: transport_security::Tls) -> Self {
+    pub fn secure(tls: Tls) -> Self {
         Self { security: Security::Tls(tls), origins: Origins::default() }
     }
 
@@ -58,20 +62,26 @@ impl Transport for WebSocketTransport {
 
     /// Listens on `host:port`. The path only becomes part of the node's address: clients can request any path.
     async fn listen(&self, address: &Address) -> Result<Box<dyn Listener>, TransportError> {
-        let (authority, path) = parts(address)?;
+        let authority = address.authority()?;
         self.security.can_listen()?;
         let listener = TcpListener::bind(authority).await?;
-        let text = format!("{}://{}{path}", self.scheme(), listener.local_addr()?);
-        let address = text.parse().map_err(|error| TransportError::Other(format!("{error}")))?;
+        let address = address.bound_to(listener.local_addr()?)?;
         Ok(Box::new(Accepting { listener, address, security: self.security.clone(), origins: self.origins.clone() }))
     }
 
     async fn connect(&self, address: &Address) -> Result<Box<dyn Connection>, TransportError> {
-        let (authority, _) = parts(address)?;
-        let stream = TcpStream::connect(authority).await?;
+        connect_to_any(self, address).await
+    }
+
+    async fn sockets_of(&self, address: &Address) -> Result<Vec<SocketAddr>, TransportError> {
+        Ok(lookup_host(address.authority()?).await?.collect())
+    }
+
+    async fn connect_to(&self, address: &Address, target: &DialTarget) -> Result<Box<dyn Connection>, TransportError> {
+        let stream = TcpStream::connect(target.socket()).await?;
         stream.set_nodelay(true)?;
         let remote = stream.peer_addr()?.ip().to_string();
-        let (stream, proven) = self.security.connect(authority, stream).await?;
+        let (stream, proven) = self.security.connect(address.authority()?, target, stream).await?;
         // The WebSocket request is the same with and without TLS.
         let request = format!("ws://{}", address.rest());
         let (stream, _) = client_async_with_config(request, stream, Some(config())).await.map_err(transport_error)?;
@@ -91,9 +101,9 @@ impl Transport for WebSocketTransport {
     }
 }
 
-/// Splits an address into `host:port` and the path, which keeps its leading slash.
-fn parts(address: &Address) -> Result<(&str, &str), TransportError> {
-    Ok(address.rest().split_at(address.authority()?.len()))
+#[cfg(feature = "tls")]
+actor_transport::__private::inventory::submit! {
+    actor_transport::__private::TransportFromEnv(|files| Ok(std::sync::Arc::new(WebSocketTransport::secure(Tls::from_files(files)?))))
 }
 
 struct Accepting {

@@ -24,6 +24,7 @@ use crate::{
     node::{
         Inner, Link, NodeStage,
         connections::{
+            announced::retain_meaningful,
             dial::{receive, send},
             identity::check,
             network::{network_of, site_of},
@@ -188,9 +189,11 @@ async fn shake_hands(
     let (proof, carries) = (connection.proof(), Carries::of(&*connection));
     let secret = inner.secret(&*connection).ok()?;
     let (mut receiver, mut sender) = connection.split();
-    let mut handshake = Handshake::listen(HelloConfig { secret, ..inner.hello(None, 0) });
+    let mut own = HelloConfig { secret, ..inner.hello(None, 0) };
+    retain_meaningful(&mut own.addresses, &inbound.remote, &proof);
+    let mut handshake = Handshake::listen(own);
     let mut input = BytesMut::new();
-    let hello = loop {
+    let mut hello = loop {
         match handshake.receive(&mut input) {
             Ok(Some(Progress::Offered(hello))) => break hello,
             Ok(Some(Progress::Rejected(reject))) => {
@@ -216,6 +219,7 @@ async fn shake_hands(
             }
         }
     };
+    retain_meaningful(&mut hello.addresses, &inbound.remote, &proof);
     // `accept` takes effect at once, so it comes last.
     let room = if admitted { Ok(()) } else { Err(Reject::TooManyConnections) };
     let decision = room.and_then(|()| check(&proof, &hello)).and_then(|()| inner.accept(&hello));

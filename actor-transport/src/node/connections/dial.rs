@@ -11,19 +11,37 @@ use crate::{
     clock::now,
     node::{
         Inner, Link,
-        connections::{identity::check, relay},
+        connections::{
+            announced::retain_meaningful,
+            identity::{check, is_id_for},
+            relay,
+        },
         link::Carries,
         link_guard::{LinkGuard, LinkTask},
         reader,
-        state::peers::relay_in,
+        state::peers::{Ownership, relay_in},
         writer,
     },
-    protocol::{Agreed, CloseReason, Goodbye, Handshake, HandshakeError, HelloConfig, Progress, Reject, Session},
-    transport::{Connection, Receiver, Sender, TransportError},
+    protocol::{
+        Agreed, CloseReason, Goodbye, Handshake, HandshakeError, HelloConfig, PeerHello, Progress, Reject, Session,
+    },
+    transport::{
+        Connection, DialTarget, Receiver, Sender, TransportError,
+        names::covers_host,
+        sockets::{HEAD_START, IsExpected, first_success},
+    },
 };
 
 /// How long to wait for the connection that the peer prefers, before dialing again.
 const DUPLICATE_WAIT: Duration = Duration::from_secs(1);
+/// The id that a dialer expects in order to learn which node is at an address. No node has it.
+const NO_NODE: NodeId = NodeId::from_bits(0);
+/// How often in a row the same other node has to answer before it counts as a replacement: at an address that the
+/// expected node has announced, and at any other. A load balancer would have chosen differently by then.
+const ANSWERS_AT_OWN_ADDRESS: usize = 2;
+const ANSWERS_AT_ANY_ADDRESS: usize = 8;
+/// Maximum number of connections through a load balancer in one dial.
+const BALANCED_ATTEMPTS_MAX: usize = 64;
 
 /// Starts a task that dials the peer of a link without a connection.
 fn start(link: &Arc<Link>) {
@@ -47,12 +65,15 @@ async fn dial(link: &Arc<Link>) {
     let mut refused = false;
     // Stays `true` if no address has a listener.
     let mut is_gone = true;
-    let addresses = inner.by_preference(inner.peers.addresses(node));
+    let mut addresses = inner.by_preference(inner.peers.addresses(node));
+    if addresses.iter().any(|address| !address.is_unspecified()) {
+        addresses.retain(|address| !(address.is_unspecified() && inner.addresses.contains(address)));
+    }
     for address in addresses {
         let until = later(now(), inner.limits.handshake_time_max);
         let attempt = loop {
             let attempt = match inner.peers.begin_dial(link) {
-                Some(sessions) => before_it_settles(link, connect(inner, &address, node, sessions)).await,
+                Some(sessions) => before_it_settles(link, reach(inner, &address, node, sessions)).await,
                 // This node has accepted the peer's connection.
                 None => Some(Err(Failure::Duplicate)),
             };
@@ -69,14 +90,14 @@ async fn dial(link: &Arc<Link>) {
         is_gone &= matches!(attempt, Err(Failure::Gone(_)));
         match attempt {
             Ok(connection) => {
-                inner.peers.connected(connection.agreed.peer());
+                inner.peers.connected(&connection.hello());
                 connection.begin(link);
                 return;
             }
             // The expected node may still answer at another address.
             Err(Failure::Replaced(new)) => {
                 last = format!("node {new} answers there");
-                if !inner.is_of_another_machine(&address, node) {
+                if inner.proves_replacement(&address, node, new) {
                     replaced = Some(new);
                 }
             }
@@ -99,6 +120,34 @@ async fn dial(link: &Arc<Link>) {
     let error = not_connected(&tried, refused, last);
     inner.peers.failed(node, is_gone.then(|| error.clone()), |failures| backoff(inner, failures));
     link.fail(error);
+}
+
+/// Connects to a node. If another one answers, tries again: the address may be that of a load balancer.
+async fn reach(inner: &Arc<Inner>, address: &Address, node: NodeId, sessions: u64) -> Result<Connected, Failure> {
+    let until = later(now(), inner.limits.dial_time_max);
+    let answers_max = match inner.peers.ownership(node, address) {
+        // The member's own addresses are tried next.
+        Ownership::NotOfMember => return connect(inner, address, Some(node), sessions).await,
+        Ownership::OfMember | Ownership::Announced => ANSWERS_AT_OWN_ADDRESS,
+        Ownership::Unknown => ANSWERS_AT_ANY_ADDRESS,
+    };
+    let (mut other, mut attempts) = (None, 0);
+    loop {
+        let attempt = connect(inner, address, Some(node), sessions).await;
+        attempts += 1;
+        let answered = match &attempt {
+            Ok(_) | Err(Failure::Duplicate) => node,
+            Err(Failure::Replaced(new)) => *new,
+            Err(_) => return attempt,
+        };
+        if other.replace(answered).is_some_and(|before| before != answered) {
+            inner.known_at.set_shared(address);
+        }
+        let attempts_max = if inner.known_at.is_shared(address) { BALANCED_ATTEMPTS_MAX } else { answers_max };
+        if answered == node || attempts >= attempts_max || now() >= until {
+            return attempt;
+        }
+    }
 }
 
 /// Returns the error for calls that wait for a connection. `refused` is `true` if one side did not accept the other's
@@ -145,6 +194,13 @@ pub(crate) struct Connected {
 }
 
 impl Connected {
+    /// Returns the peer's hello, without the addresses that are of no use here.
+    fn hello(&self) -> PeerHello {
+        let mut hello = self.agreed.peer().clone();
+        retain_meaningful(&mut hello.addresses, &self.remote, &self.proof);
+        hello
+    }
+
     /// Begins the session on this connection, unless the link has got another connection in the meantime.
     pub(crate) fn begin(self, link: &Arc<Link>) {
         if link.attach(self.agreed, self.proof, self.remote, self.carries) {
@@ -264,7 +320,30 @@ impl Inner {
         self.peers.answered(node, address);
         let link = self.link_by_id(node)?;
         link.settled().await;
+        let found_others = match link.failure() {
+            Some(SystemError::NodeReplaced { .. }) => true,
+            Some(_) => self.known_at.is_shared(address),
+            None => false,
+        };
+        if found_others && let Some(link) = self.link_to_any_at(address).await {
+            return Ok(link);
+        }
         Ok(link)
+    }
+
+    /// Begins a session with whichever node answers, for a load balancer that does not lead to the same node again.
+    async fn link_to_any_at(self: &Arc<Self>, address: &Address) -> Option<Arc<Link>> {
+        let connection = connect(self, address, None, 0).await.ok()?;
+        let hello = connection.hello();
+        self.known_at.set(address, hello.node);
+        self.peers.answered(hello.node, address);
+        // The link was not dialed, so the connection competes with others as an incoming one does.
+        let accepted = self.peers.decide(self.id, &hello, |order| Link::new(self, hello.node, order)).ok()?;
+        if accepted.is_new {
+            writer::start(&accepted.link);
+        }
+        connection.begin(&accepted.link);
+        Some(accepted.link)
     }
 
     /// Puts addresses that do not leave the machine first. Otherwise the order stays.
@@ -275,6 +354,33 @@ impl Inner {
 
     fn is_local(&self, address: &Address) -> bool {
         self.transports.get(address).is_some_and(|transport| transport.is_local())
+    }
+
+    /// Returns `true` if `node` must have ended, given that `new` answers at `address`.
+    fn proves_replacement(&self, address: &Address, node: NodeId, new: NodeId) -> bool {
+        if self.known_at.is_shared(address) || self.is_of_another_machine(address, node) {
+            return false;
+        }
+        // The node may be on another machine, behind a proxy on this one.
+        let has_others = || self.peers.addresses(node).len() > 1;
+        match self.peers.ownership(node, address) {
+            Ownership::OfMember => true,
+            Ownership::NotOfMember => false,
+            _ if address.is_unspecified() => new != self.id && !has_others(),
+            _ => !(address.is_loopback() && new == self.id && has_others()),
+        }
+    }
+
+    /// Returns the test for the names that a certificate at an IP address may have in place of that address.
+    fn expected_names(&self, address: &Address, expected: Option<NodeId>) -> Option<IsExpected> {
+        if !address.is_numeric() {
+            return None;
+        }
+        let services: Vec<String> =
+            self.discoveries.iter().filter_map(|at| at.service_name()).map(Into::into).collect();
+        Some(Arc::new(move |name| {
+            expected.is_some_and(|node| is_id_for(node, name)) || services.iter().any(|host| covers_host(name, host))
+        }))
     }
 
     /// Returns `true` if `node` may use this address only locally on another machine. On this machine, the address then
@@ -290,7 +396,7 @@ impl Inner {
 
     /// Asks for the id of the node at `address`. A node reveals its id when a dialer expects another one.
     async fn who_is_at(self: &Arc<Self>, address: &Address) -> Result<NodeId, SystemError> {
-        let (refused, why) = match connect(self, address, NodeId::from_bits(0), 0).await {
+        let (refused, why) = match connect(self, address, Some(NO_NODE), 0).await {
             Ok(connection) => return Ok(connection.agreed.peer().node),
             Err(Failure::Replaced(node)) => return Ok(node),
             Err(Failure::Duplicate) => (false, Reject::Duplicate.to_string()),
@@ -306,34 +412,73 @@ impl Inner {
 
 /// Connects and performs the handshake, within the time limit of a dial. `sessions` is the number of earlier sessions
 /// at the time of the decision to dial.
-async fn connect(inner: &Arc<Inner>, address: &Address, expected: NodeId, sessions: u64) -> Result<Connected, Failure> {
-    let attempt = async {
-        let connection = match relay_in(address) {
-            Some(relay) => Box::new(relay::connect(inner, relay, expected).await?),
-            None => match inner.transports.get(address) {
-                Some(transport) => transport.connect(address).await?,
-                None => return Err(Failure::Other(inner.transports.none_fits())),
-            },
+async fn connect(
+    inner: &Arc<Inner>,
+    address: &Address,
+    expected: Option<NodeId>,
+    sessions: u64,
+) -> Result<Connected, Failure> {
+    let time = inner.limits.dial_time_max;
+    let until = later(now(), time).into();
+    let silent = |_| Failure::Other(format!("no reply within {} ms", time.as_millis()));
+    if let Some(relay) = relay_in(address) {
+        let attempt = async {
+            let tunnel = relay::connect(inner, relay, expected.unwrap_or(NO_NODE)).await?;
+            shake_hands(inner, Box::new(tunnel), expected, sessions).await
         };
-        shake_hands(inner, connection, expected, sessions).await
-    };
-    match timeout(inner.limits.dial_time_max, attempt).await {
-        Ok(result) => result,
-        Err(_) => Err(Failure::Other(format!("no reply within {} ms", inner.limits.dial_time_max.as_millis()))),
+        return timeout_at(until, attempt).await.map_err(silent)?;
     }
+    let transport = inner.transports.get(address).ok_or_else(|| Failure::Other(inner.transports.none_fits()))?;
+    let sockets = timeout_at(until, transport.sockets_of(address)).await.map_err(silent)??;
+    let is_asking = expected == Some(NO_NODE);
+    // The outer error lets the next IP address be tried.
+    let attempt = |target: Option<DialTarget>| async move {
+        let attempt = async {
+            let connection = match &target {
+                Some(target) => transport.connect_to(address, target).await?,
+                None => transport.connect(address).await?,
+            };
+            shake_hands(inner, connection, expected, sessions).await
+        };
+        match timeout_at(until, attempt).await.map_err(silent)? {
+            Err(Failure::Replaced(node)) if is_asking && node != inner.id => Ok(Err(Failure::Replaced(node))),
+            result => result.map(Ok),
+        }
+    };
+    let names = inner.expected_names(address, expected);
+    let mut attempts: Vec<_> = sockets.iter().map(|at| attempt(Some(DialTarget::new(*at, names.clone())))).collect();
+    if attempts.is_empty() {
+        attempts.push(attempt(None));
+    }
+    // Even the last address gets half of the time.
+    let head_start = HEAD_START.min(time / 2 / u32::try_from(attempts.len()).unwrap_or(u32::MAX));
+    first_success(attempts, head_start).await.map_err(|failures| {
+        let telling = failures.into_iter().min_by_key(|failure| match failure {
+            Failure::Duplicate => 0,
+            Failure::Refused(_) => 1,
+            Failure::Replaced(_) if is_asking => 2,
+            // The expected node may be at an address that is silent.
+            Failure::Address(_) | Failure::Other(_) => 3,
+            Failure::Replaced(_) => 4,
+            Failure::Gone(_) => 5,
+        });
+        telling.unwrap_or_else(|| Failure::Other("the host has no address".into()))
+    })?
 }
 
 async fn shake_hands(
     inner: &Arc<Inner>,
     mut connection: Box<dyn Connection>,
-    expected: NodeId,
+    expected: Option<NodeId>,
     sessions: u64,
 ) -> Result<Connected, Failure> {
     connection.establish().await?;
     let (proof, remote, carries) = (connection.proof(), connection.remote(), Carries::of(&*connection));
     let secret = inner.secret(&*connection)?;
     let (mut receiver, mut sender) = connection.split();
-    let mut handshake = Handshake::dial(HelloConfig { secret, ..inner.hello(Some(expected), sessions) });
+    let mut own = HelloConfig { secret, ..inner.hello(expected, sessions) };
+    retain_meaningful(&mut own.addresses, &remote, &proof);
+    let mut handshake = Handshake::dial(own);
     let mut rest = BytesMut::new();
     loop {
         // Look for an answer even if sending failed: an acceptor that refuses this node may say why without reading.

@@ -107,7 +107,7 @@ pub(crate) type Authorize = Box<dyn Fn(&PeerIdentity, &MethodInfo) -> bool + Sen
 
 /// Checks that a hello agrees with what the connection has proven.
 ///
-/// A peer with a certificate must use a name from it, and an id made for that name. A peer without a certificate must
+/// A peer with a certificate must use a name from it, and an id made for that name or its wildcard. A peer without a certificate must
 /// not use an id made for a name.
 pub(crate) fn check(proof: &Proof, hello: &PeerHello) -> Result<(), Reject> {
     let holds = match proof {
@@ -117,7 +117,8 @@ pub(crate) fn check(proof: &Proof, hello: &PeerHello) -> Result<(), Reject> {
         Proof::Anonymous => is_id_for(hello.node, ""),
         #[cfg(feature = "proofs")]
         Proof::Certificate(certificate) => {
-            certificate.names().contains(&hello.name) && is_id_for(hello.node, &hello.name)
+            let covers = |name: &str| crate::transport::names::covers(name, &hello.name);
+            certificate.names().iter().any(|name| covers(name) && is_id_for(hello.node, name))
         }
     };
     if holds { Ok(()) } else { Err(Reject::NotItsName) }
@@ -150,8 +151,13 @@ fn commit(bits: [u8; 16], name: &str) -> NodeId {
 }
 
 #[cfg(feature = "proofs")]
-fn is_id_for(node: NodeId, name: &str) -> bool {
+pub(crate) fn is_id_for(node: NodeId, name: &str) -> bool {
     commit(node.to_bits().to_be_bytes(), name) == node
+}
+
+#[cfg(not(feature = "proofs"))]
+pub(crate) fn is_id_for(_: NodeId, _: &str) -> bool {
+    false
 }
 
 /// Without proofs, there is no name to bind the id to, so all bits are random.

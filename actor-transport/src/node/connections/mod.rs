@@ -1,6 +1,7 @@
 //! How connections to other nodes begin: dialed, accepted, or relayed by other nodes.
 
 pub(super) mod accept;
+pub(super) mod announced;
 pub(super) mod dial;
 pub(super) mod identity;
 pub(super) mod network;

@@ -18,7 +18,10 @@ use crate::{
     Address,
     node::{
         Inner, Link,
-        connections::tunnel::{Packet, Tunnel},
+        connections::{
+            announced::retain_meaningful,
+            tunnel::{Packet, Tunnel},
+        },
         operation::Operation,
         reply::NodeReply,
         state::{
@@ -89,6 +92,10 @@ impl Link {
     /// Returns the addresses that the peer gives for a node. If none of them can be dialed, adds the peer itself as a
     /// relay.
     pub(crate) fn ways_to(&self, addresses: &[String]) -> Vec<Address> {
+        let mut addresses = addresses.to_vec();
+        if let Some(peer) = self.identity.get() {
+            retain_meaningful(&mut addresses, peer.remote(), peer.proof());
+        }
         let mut ways: Vec<Address> = addresses.iter().filter_map(|address| address.parse().ok()).collect();
         ways.retain(|address| relay_in(address) != Some(self.inner.id));
         if ways.iter().all(|address| relay_in(address).is_some()) && !self.is_relayed() {

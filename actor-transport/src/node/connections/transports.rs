@@ -4,7 +4,10 @@ use std::{collections::HashMap, sync::Arc};
 
 use actor_core::SystemError;
 
-use crate::{Address, Transport};
+use crate::{
+    Address, Transport,
+    transport::names::{covers, covers_host},
+};
 
 /// A transport that every node has by default.
 ///
@@ -45,18 +48,40 @@ impl Transports {
         format!("no transport of this node has that scheme; it has: {}", schemes.join(", "))
     }
 
-    /// Returns the node's name, and the name that its certificates prove. The latter is empty without certificates.
+    /// Warns if a certificate does not name the host that the node announces with it.
+    pub(crate) fn warn_of_uncertified_hosts(&self, addresses: &[Address]) {
+        // An address with a path may name a proxy or a broker.
+        for address in addresses.iter().filter(|address| address.host_and_port().is_ok() && !address.is_numeric()) {
+            let mut names = self.get(address).map(|transport| transport.own_names()).unwrap_or_default();
+            names.retain(|name| !name.contains("://"));
+            if !names.is_empty() && !names.iter().any(|name| covers_host(name, address.host())) {
+                let names = names.join(", ");
+                tracing::warn!(%address, %names, "peers will refuse this node: its certificate does not name its host");
+            }
+        }
+    }
+
+    /// Returns the node's name, and the name in its certificates that proves it. The latter is empty without
+    /// certificates.
     ///
     /// `name` is what the user has called the node.
-    pub(crate) fn name_in_certificates(&self, name: String) -> Result<(String, String), SystemError> {
+    pub(crate) fn name_in_certificates(
+        &self,
+        name: String,
+        advertised: &[Address],
+    ) -> Result<(String, String), SystemError> {
         let certificates: Vec<_> =
             self.0.values().map(|transport| transport.own_names()).filter(|names| !names.is_empty()).collect();
         let Some(first) = certificates.first().and_then(|names| names.first()) else {
             return Ok((name, String::new()));
         };
-        let name = if name.is_empty() { first.clone() } else { name };
-        match certificates.iter().find(|names| !names.contains(&name)) {
-            None => Ok((name.clone(), name)),
+        // A wildcard would be the same name for all nodes.
+        let host = advertised.iter().map(Address::host).find(|host| covers(first, host));
+        let name = if name.is_empty() { host.unwrap_or(first).to_owned() } else { name };
+        let all = || certificates.iter().flatten();
+        let proven = all().find(|own| **own == name).or_else(|| all().find(|own| covers(own, &name))).unwrap_or(&name);
+        match certificates.iter().find(|names| !names.contains(proven)) {
+            None => Ok((name.clone(), proven.clone())),
             Some(names) => {
                 let why = format!("the node is called `{name}`, and its certificate is for {}", names.join(", "));
                 Err(SystemError::Unauthorized { why: why.into() })

@@ -1,7 +1,7 @@
 //! The nodes that are known, the links to them, and their addresses.
 
 use std::{
-    collections::{BTreeMap, HashMap},
+    collections::{BTreeMap, HashMap, HashSet},
     sync::{Arc, Mutex},
     time::{Duration, Instant},
 };
@@ -52,6 +52,8 @@ struct PeerTable<L> {
 
 struct KnownNode<L> {
     addresses: Vec<Address>,
+    /// The addresses that the peer, the membership or the user has called the peer's own. Others may be shared.
+    announced: Vec<Address>,
     link: Option<Arc<L>>,
     /// `true` if this node has a reason of its own to know the peer. Otherwise, the peer is hearsay.
     is_wanted: bool,
@@ -78,6 +80,19 @@ enum Dial {
     UnderWay,
     /// The peer's connection was accepted, so none has to be made.
     Accepted,
+}
+
+/// What is known about the relation of a node to one of its addresses.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Ownership {
+    /// The node is a member, and announces the address.
+    OfMember,
+    /// The node is a member, and announces other addresses.
+    NotOfMember,
+    /// The node announces the address.
+    Announced,
+    /// The node has answered there, or is said to. It may be the address of a load balancer.
+    Unknown,
 }
 
 /// The link for a connection that was accepted.
@@ -277,6 +292,16 @@ impl<L: PeerLink> Peers<L> {
         lock(&self.table).peers.get(&node).map(|peer| peer.addresses.clone()).unwrap_or_default()
     }
 
+    /// Returns whose address this is, as far as this node can tell.
+    pub(crate) fn ownership(&self, node: NodeId, address: &Address) -> Ownership {
+        match lock(&self.table).peers.get(&node) {
+            Some(peer) if peer.announced.contains(address) && peer.is_member => Ownership::OfMember,
+            Some(peer) if peer.announced.contains(address) => Ownership::Announced,
+            Some(peer) if peer.is_member && !peer.announced.is_empty() => Ownership::NotOfMember,
+            _ => Ownership::Unknown,
+        }
+    }
+
     /// Returns `true` if the node is known. The caller makes a reference to it, so the node is no longer hearsay.
     pub(crate) fn knows(&self, node: NodeId) -> bool {
         let mut table = lock(&self.table);
@@ -289,7 +314,7 @@ impl<L: PeerLink> Peers<L> {
 
     /// Adds addresses of a node that the user or the membership has named. Known addresses stay.
     pub(crate) fn learn(&self, node: NodeId, addresses: impl IntoIterator<Item = Address>) {
-        lock(&self.table).wanted(node).learn(addresses);
+        lock(&self.table).wanted(node).learn_own(addresses);
     }
 
     /// Records whether the node is a member of the cluster.
@@ -386,6 +411,7 @@ impl<L> Default for KnownNode<L> {
     fn default() -> Self {
         Self {
             addresses: Vec::new(),
+            announced: Vec::new(),
             link: None,
             is_wanted: false,
             is_member: false,
@@ -405,7 +431,16 @@ impl<L> KnownNode<L> {
         self.failures = 0;
         self.retry_at = None;
         self.replaced_by = None;
-        self.learn(hello.addresses.iter().filter_map(|address| address.parse().ok()));
+        self.learn_own(hello.addresses.iter().filter_map(|address| address.parse().ok()));
+    }
+
+    fn learn_own(&mut self, addresses: impl IntoIterator<Item = Address>) {
+        for address in addresses {
+            if self.announced.len() < ADDRESSES_MAX && !self.announced.contains(&address) {
+                self.announced.push(address.clone());
+            }
+            self.learn([address]);
+        }
     }
 
     fn learn(&mut self, addresses: impl IntoIterator<Item = Address>) {
@@ -431,6 +466,8 @@ pub(crate) struct KnownAddresses(Mutex<Known>);
 #[derive(Default)]
 struct Known {
     nodes: HashMap<Address, NodeId>,
+    /// Addresses at which several nodes answer in turn, as behind a load balancer.
+    shared: HashSet<Address>,
     /// Locked by the task that asks which node is at an address. Other tasks wait for the answer.
     asking: HashMap<Address, Arc<tokio::sync::Mutex<()>>>,
 }
@@ -446,6 +483,18 @@ impl KnownAddresses {
             known.nodes.clear();
         }
         known.nodes.insert(address.clone(), node);
+    }
+
+    pub(crate) fn is_shared(&self, address: &Address) -> bool {
+        lock(&self.0).shared.contains(address)
+    }
+
+    pub(crate) fn set_shared(&self, address: &Address) {
+        let mut known = lock(&self.0);
+        if known.shared.len() >= KNOWN_MAX {
+            known.shared.clear();
+        }
+        known.shared.insert(address.clone());
     }
 
     pub(crate) fn asking(&self, address: &Address) -> Arc<tokio::sync::Mutex<()>> {

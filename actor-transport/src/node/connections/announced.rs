@@ -1,0 +1,77 @@
+//! The addresses that nodes announce to each other.
+
+use std::net::IpAddr;
+
+use actor_core::SystemError;
+
+use crate::{Address, Proof};
+
+/// The addresses that the user has given to [`advertise`](crate::NodeBuilder::advertise).
+pub(crate) struct Advertised(Vec<Address>);
+
+impl Advertised {
+    /// Checks that each address could lead to one of the listeners.
+    pub(crate) fn new(advertised: Vec<Address>, listeners: &[Address]) -> Result<Self, SystemError> {
+        for address in &advertised {
+            let wrong = |why: &str| SystemError::BadAddress { address: address.to_string().into(), why: why.into() };
+            let Some(listener) = listeners.iter().find(|listener| leads_to(address, listener, listeners)) else {
+                return Err(wrong("it is advertised, but the node listens on no address with this scheme"));
+            };
+            if address.is_unspecified() {
+                return Err(wrong("other nodes cannot connect to it; advertise a host name or an IP address"));
+            }
+            if listener.authority().is_ok() && address.authority().is_err() {
+                return Err(wrong("expected `host:port` after the scheme, with a port from 0 to 65535"));
+            }
+        }
+        Ok(Self(advertised))
+    }
+
+    pub(crate) fn addresses(&self) -> &[Address] {
+        &self.0
+    }
+
+    /// Returns `true` if another address is announced in place of a listener's own.
+    pub(crate) fn replaces(&self, listener: &Address, listeners: &[Address]) -> bool {
+        self.0.iter().any(|address| leads_to(address, listener, listeners))
+    }
+
+    /// Returns the addresses to announce, in the order of the listeners.
+    pub(crate) fn announced(&self, listeners: &[Address]) -> Result<Vec<Address>, SystemError> {
+        let mut announced = Vec::new();
+        for (place, listener) in listeners.iter().enumerate() {
+            if !self.replaces(listener, listeners) {
+                announced.push(listener.clone());
+                continue;
+            }
+            // The first address of a scheme belongs to its first listener, and so on. The last listener takes the rest.
+            let count = |others: &[Address]| others.iter().filter(|other| other.scheme() == listener.scheme()).count();
+            let (before, rest) = listeners.split_at(place);
+            let own = self.0.iter().filter(|address| leads_to(address, listener, listeners)).skip(count(before));
+            for address in own.take(if count(rest) == 1 { usize::MAX } else { 1 }) {
+                announced.push(match (address.server().1, listener.server().1) {
+                    (Some(0), Some(port)) => address.with_port(port)?,
+                    _ => address.clone(),
+                });
+            }
+        }
+        Ok(announced)
+    }
+}
+
+/// Returns `true` if an advertised address can stand for a listener. A proxy may end TLS in front of a `ws` listener.
+fn leads_to(address: &Address, listener: &Address, listeners: &[Address]) -> bool {
+    address.scheme() == listener.scheme()
+        || (address.scheme(), listener.scheme()) == ("wss", "ws")
+            && listeners.iter().all(|listener| listener.scheme() != "wss")
+}
+
+/// Removes the addresses that mean something else at the other end of a connection. Between two machines, these are
+/// `0.0.0.0` and `localhost`, at which each machine finds only its own nodes.
+pub(crate) fn retain_meaningful(addresses: &mut Vec<String>, remote: &str, proof: &Proof) {
+    let is_far = matches!(proof, Proof::Relayed { .. })
+        || remote.parse::<IpAddr>().is_ok_and(|remote| !remote.to_canonical().is_loopback());
+    if is_far {
+        addresses.retain(|text| !text.parse().is_ok_and(|at: Address| at.is_unspecified() || at.is_loopback()));
+    }
+}

@@ -1,0 +1,103 @@
+//! Parses the values of environment variables.
+
+use std::{net::IpAddr, time::Duration};
+
+use crate::Address;
+
+/// The built-in schemes whose addresses are a host and a port, and those that may have a path, too.
+const WITH_PORT: [&str; 3] = ["tcp", "tls", "quic"];
+const WITH_PATH: [&str; 2] = ["ws", "wss"];
+
+pub(super) fn address(text: &str) -> Result<Address, String> {
+    let lower = text.split_once("://").map(|(scheme, rest)| format!("{}://{rest}", scheme.to_ascii_lowercase()));
+    let address: Address = lower.as_deref().unwrap_or(text).parse().map_err(|error| format!("{error}"))?;
+    let authority = match address.scheme() {
+        scheme if WITH_PORT.contains(&scheme) => address.host_and_port(),
+        scheme if WITH_PATH.contains(&scheme) => address.authority(),
+        _ => return Ok(address),
+    };
+    authority.map_err(|error| error.to_string())?;
+    // Finds a reference such as `$(POD_IP)` that was not replaced, or was replaced with nothing.
+    let host = address.host();
+    let is_name = !host.is_empty()
+        && !host.starts_with('.')
+        && !host.contains("..")
+        && host.chars().all(|letter| letter.is_ascii_alphanumeric() || "-._".contains(letter));
+    let is_ip = host.split('%').next().is_some_and(|ip| ip.parse::<IpAddr>().is_ok());
+    if !is_name && !is_ip {
+        return Err(format!("`{}` is neither a host name nor an IP address", host.escape_debug()));
+    }
+    if text.contains(char::is_whitespace) {
+        return Err(format!("`{}` contains a space; separate addresses with commas", text.escape_debug()));
+    }
+    Ok(address)
+}
+
+pub(super) fn ip_address(text: &str) -> Result<IpAddr, String> {
+    text.parse().map(|ip: IpAddr| ip.to_canonical()).map_err(|_| expected("an IP address", text))
+}
+
+pub(super) fn label(text: &str) -> Result<(String, String), String> {
+    let label = text.split_once('=').filter(|(key, _)| !key.trim().is_empty());
+    label.map(|(key, value)| (key.trim().into(), value.trim().into())).ok_or_else(|| expected("`key=value`", text))
+}
+
+pub(super) fn boolean(text: &str) -> Result<bool, String> {
+    match &*text.to_ascii_lowercase() {
+        "true" | "yes" | "on" | "1" => Ok(true),
+        "false" | "no" | "off" | "0" => Ok(false),
+        _ => Err(expected("`true` or `false`", text)),
+    }
+}
+
+pub(super) fn duration(text: &str) -> Result<Duration, String> {
+    let wrong = || expected("a time such as `500ms`, `10s` or `2m`", text);
+    let (number, unit) = text.split_at(text.find(char::is_alphabetic).ok_or_else(wrong)?);
+    let seconds = match &*unit.to_ascii_lowercase() {
+        "ms" => 0.001,
+        "s" => 1.0,
+        "m" | "min" => 60.0,
+        "h" => 3600.0,
+        _ => return Err(wrong()),
+    };
+    let number: f64 = number.trim().parse().map_err(|_| wrong())?;
+    Duration::try_from_secs_f64(number * seconds).map_err(|_| wrong())
+}
+
+/// Reads a shared secret. The errors repeat neither the file's content nor its path, which may be the secret itself.
+#[cfg(feature = "proofs")]
+pub(super) fn secret_in_file(path: &str) -> Result<[u8; 32], String> {
+    use std::{fs::File, io::Read};
+
+    use base64::{Engine, prelude::BASE64_STANDARD};
+
+    let mut bytes = Vec::new();
+    let read = File::open(path).and_then(|file| file.take(1024).read_to_end(&mut bytes));
+    read.map_err(|error| format!("the file cannot be read: {error}"))?;
+    let text = bytes.trim_ascii();
+    let digit = |byte: u8| char::from(byte).to_digit(16);
+    let hexadecimal = text.chunks(2).map(|pair| match pair {
+        [high, low] => u8::try_from(digit(*high)? * 16 + digit(*low)?).ok(),
+        _ => None,
+    });
+    let readings = [
+        Some(bytes.clone()),
+        bytes.strip_suffix(b"\n").map(<[u8]>::to_vec),
+        Some(text.to_vec()),
+        hexadecimal.collect(),
+        BASE64_STANDARD.decode(text).ok(),
+    ];
+    let secret = readings.into_iter().flatten().find_map(|reading| reading.try_into().ok());
+    secret.ok_or_else(|| {
+        "the file must contain 32 bytes: raw, in hexadecimal or in base64, as `openssl rand -hex 32` writes them".into()
+    })
+}
+
+#[cfg(not(feature = "proofs"))]
+pub(super) fn secret_in_file(_: &str) -> Result<[u8; 32], String> {
+    Err("a shared secret needs the feature `shared-secret`".into())
+}
+
+fn expected(what: &str, text: &str) -> String {
+    format!("expected {what}, found `{}`", text.escape_debug())
+}

@@ -1,0 +1,197 @@
+//! The names of the environment variables, and their misspellings.
+
+use std::{collections::BTreeMap, ffi::OsString, fmt::Display, path::Path};
+
+use actor_core::SystemError;
+
+/// An environment variable that is missing, misspelt or malformed: see [`from_env`](crate::NodeBuilder::from_env).
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{variable}: {why}")]
+pub struct EnvError {
+    variable: String,
+    why: String,
+}
+
+impl EnvError {
+    /// Returns the name of the variable, with its prefix.
+    #[must_use]
+    pub fn variable(&self) -> &str {
+        &self.variable
+    }
+}
+
+/// Lets `?` pass this error on together with those of [`start`](crate::NodeBuilder::start). The text stays the same.
+impl From<EnvError> for SystemError {
+    fn from(error: EnvError) -> Self {
+        Self::BadAddress { address: "".into(), why: error.to_string().into() }
+    }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Variable {
+    Listen,
+    Advertise,
+    Join,
+    Discover,
+    Name,
+    ClusterName,
+    Labels,
+    TlsCert,
+    TlsKey,
+    TlsCa,
+    TlsCrl,
+    TlsSpiffeIds,
+    SecretFile,
+    TrustedProxies,
+    CallTimeout,
+    DrainTime,
+    DangerAllowPlaintext,
+}
+
+const NAMES: [(Variable, &str); 17] = [
+    (Variable::Listen, "LISTEN"),
+    (Variable::Advertise, "ADVERTISE"),
+    (Variable::Join, "JOIN"),
+    (Variable::Discover, "DISCOVER"),
+    (Variable::Name, "NAME"),
+    (Variable::ClusterName, "CLUSTER_NAME"),
+    (Variable::Labels, "LABELS"),
+    (Variable::TlsCert, "TLS_CERT"),
+    (Variable::TlsKey, "TLS_KEY"),
+    (Variable::TlsCa, "TLS_CA"),
+    (Variable::TlsCrl, "TLS_CRL"),
+    (Variable::TlsSpiffeIds, "TLS_SPIFFE_IDS"),
+    (Variable::SecretFile, "SECRET_FILE"),
+    (Variable::TrustedProxies, "TRUSTED_PROXIES"),
+    (Variable::CallTimeout, "CALL_TIMEOUT"),
+    (Variable::DrainTime, "DRAIN_TIME"),
+    (Variable::DangerAllowPlaintext, "DANGER_ALLOW_PLAINTEXT"),
+];
+
+/// The variables that are set, without spaces around their values.
+pub(super) struct Variables {
+    /// Ends with an underscore, unless it is empty.
+    prefix: String,
+    values: BTreeMap<Variable, String>,
+}
+
+impl Variables {
+    pub(super) fn new(prefix: &str, mut all: Vec<(OsString, OsString)>) -> Result<Self, EnvError> {
+        let prefix = prefix.trim().trim_end_matches('_');
+        let prefix = if prefix.is_empty() { String::new() } else { format!("{prefix}_") };
+        let mut variables = Self { prefix, values: BTreeMap::new() };
+        let mut others = Vec::new();
+        all.sort_by(|one, other| one.0.cmp(&other.0));
+        for (name, value) in &all {
+            let name = name.to_string_lossy();
+            let Some((variable, _)) = NAMES.into_iter().find(|(variable, _)| variables.name(*variable) == name) else {
+                others.push((name, value.to_string_lossy()));
+                continue;
+            };
+            let value = value.to_str().ok_or_else(|| variables.error(variable, "it is not valid Unicode"))?.trim();
+            // The first member of a cluster has no contacts.
+            if value.is_empty() && variable != Variable::Join {
+                return Err(variables.error(variable, "it is empty; give it a value, or remove it"));
+            }
+            variables.values.insert(variable, value.into());
+        }
+        for (name, value) in others {
+            if let Some(meant) = variables.meant_by(&name, value.trim()) {
+                let why = format!("there is no such setting; did you mean {}?", variables.name(meant));
+                return Err(EnvError { variable: name.escape_debug().to_string(), why });
+            }
+        }
+        Ok(variables)
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.values.is_empty()
+    }
+
+    /// Returns the full name of a variable.
+    pub(super) fn name(&self, variable: Variable) -> String {
+        let name = NAMES.iter().find(|(known, _)| *known == variable).map_or("", |(_, name)| name);
+        format!("{}{name}", self.prefix)
+    }
+
+    pub(super) fn text(&self, variable: Variable) -> Option<&str> {
+        self.values.get(&variable).map(String::as_str)
+    }
+
+    pub(super) fn one<T>(
+        &self,
+        variable: Variable,
+        parse: impl Fn(&str) -> Result<T, String>,
+    ) -> Result<Option<T>, EnvError> {
+        self.text(variable).map(parse).transpose().map_err(|why| self.error(variable, why))
+    }
+
+    pub(super) fn list<T>(
+        &self,
+        variable: Variable,
+        parse: impl Fn(&str) -> Result<T, String>,
+    ) -> Result<Option<Vec<T>>, EnvError> {
+        self.one(variable, |text| {
+            let items = text.split([',', '\n']).map(str::trim).filter(|item| !item.is_empty());
+            let items = items.map(&parse).collect::<Result<Vec<_>, _>>()?;
+            if items.is_empty() && !text.is_empty() { Err("the list is empty".into()) } else { Ok(items) }
+        })
+    }
+
+    pub(super) fn error(&self, variable: Variable, why: impl Display) -> EnvError {
+        EnvError { variable: self.name(variable), why: why.to_string() }
+    }
+
+    pub(super) fn missing(&self, needed: Variable, by: Variable) -> EnvError {
+        self.error(needed, format!("it is not set, but {} needs it", self.name(by)))
+    }
+
+    /// Returns the variable of which an unknown name is a misspelling. The application has variables of its own with the
+    /// same prefix, so only close matches count.
+    fn meant_by(&self, name: &str, value: &str) -> Option<Variable> {
+        let name = name.trim().to_ascii_uppercase().replace('-', "_");
+        let name = name.strip_prefix(&self.prefix.to_ascii_uppercase().replace('-', "_"))?.trim_start_matches('_');
+        // Kubernetes sets such variables for each service, for example `SHOP_TLS_PORT` for the service `shop-tls`.
+        if name.is_empty() || name.split('_').any(|word| matches!(word, "PORT" | "SERVICE")) {
+            return None;
+        }
+        let is_close = |known: &str| {
+            // `GAME` and `COIN` are words of their own.
+            let may_differ = known.len() > 4 || name.as_bytes().first() == known.as_bytes().first();
+            let edits_max = if known.len() < 8 { 1 } else { 2 };
+            (0..=edits_max).find(|edits| may_differ && is_within(name.as_bytes(), known.as_bytes(), *edits))
+        };
+        let closest = NAMES.into_iter().filter_map(|(variable, known)| Some((is_close(known)?, variable))).min();
+        // A longer or shorter name, such as `TLS_CA_FILE`, counts if it has the value that an unset variable would have.
+        let stands_in = |(variable, known): &(Variable, &str)| {
+            (name.starts_with(known) || known.starts_with(name))
+                && self.text(*variable).is_none()
+                && match variable {
+                    Variable::Listen | Variable::Advertise | Variable::Join | Variable::Discover => {
+                        let scheme = value.split_once("://").map(|(scheme, _)| scheme.to_ascii_lowercase());
+                        matches!(scheme.as_deref(), Some("tcp" | "tls" | "quic"))
+                    }
+                    Variable::TlsCert
+                    | Variable::TlsKey
+                    | Variable::TlsCa
+                    | Variable::TlsCrl
+                    | Variable::SecretFile => Path::new(value).is_file(),
+                    _ => false,
+                }
+        };
+        closest
+            .map(|(_, variable)| variable)
+            .or_else(|| NAMES.into_iter().find(stands_in).map(|(variable, _)| variable))
+    }
+}
+
+/// Returns `true` if at most `edits` letters have to be added, removed, replaced or swapped to turn one name into the
+/// other.
+fn is_within(one: &[u8], other: &[u8], edits: usize) -> bool {
+    let same = one.iter().zip(other).take_while(|(one, other)| one == other).count();
+    let (one, other) = (one.split_at(same).1, other.split_at(same).1);
+    let Some(edits) = edits.checked_sub(1) else { return one == other };
+    let skipping = |here, there| one.get(here..).zip(other.get(there..)).is_some_and(|(a, b)| is_within(a, b, edits));
+    let is_swap = matches!((one, other), ([a, b, ..], [c, d, ..]) if a == d && b == c);
+    one == other || skipping(1, 0) || skipping(0, 1) || skipping(1, 1) || is_swap && skipping(2, 2)
+}

@@ -1,0 +1,92 @@
+//! Connects to a host that has several IP addresses.
+
+use std::{fmt, future::poll_fn, net::SocketAddr, pin::Pin, sync::Arc, task::Poll, time::Duration};
+
+use tokio::time::{Sleep, sleep};
+
+/// How long an attempt has to itself before the next address is tried as well (RFC 8305).
+pub(crate) const HEAD_START: Duration = Duration::from_millis(250);
+
+/// Decides whether a name in a certificate identifies the node that is dialed.
+pub(crate) type IsExpected = Arc<dyn Fn(&str) -> bool + Send + Sync>;
+
+/// One of the IP addresses of a host, as passed to [`Transport::connect_to`](crate::Transport::connect_to).
+#[derive(Clone)]
+pub struct DialTarget {
+    socket: SocketAddr,
+    is_expected: Option<IsExpected>,
+}
+
+impl DialTarget {
+    pub(crate) fn new(socket: SocketAddr, is_expected: Option<IsExpected>) -> Self {
+        Self { socket, is_expected }
+    }
+
+    /// Returns the IP address and port to connect to.
+    #[must_use]
+    pub fn socket(&self) -> SocketAddr {
+        self.socket
+    }
+
+    /// Returns `true` if a trusted certificate with this name is acceptable, even if it does not name the host.
+    ///
+    /// Ordinary certificates contain no IP addresses. So at an IP address, a node also accepts the name of the peer that
+    /// it expects there, and the names of the services by which it discovers members.
+    #[must_use]
+    pub fn accepts(&self, name: &str) -> bool {
+        self.is_expected.as_ref().is_some_and(|is_expected| is_expected(name))
+    }
+}
+
+impl fmt::Debug for DialTarget {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("DialTarget").field("socket", &self.socket).finish_non_exhaustive()
+    }
+}
+
+/// Returns the result of the first attempt that succeeds, or the errors of all.
+///
+/// The attempts start in order: each one when another has failed, or `head_start` after the one before it.
+pub(crate) async fn first_success<T, E, F: Future<Output = Result<T, E>>>(
+    attempts: Vec<F>,
+    head_start: Duration,
+) -> Result<T, Vec<E>> {
+    let mut waiting = attempts.into_iter();
+    let (mut running, mut errors) = (Vec::new(), Vec::new());
+    // `None` if the next attempt is due.
+    let mut pause: Option<Pin<Box<Sleep>>> = None;
+    poll_fn(|cx| {
+        loop {
+            let is_due = pause.as_mut().is_none_or(|pause| pause.as_mut().poll(cx).is_ready());
+            let has_started = is_due && waiting.len() > 0;
+            if has_started {
+                running.extend(waiting.next().map(Box::pin));
+                pause = (waiting.len() > 0).then(|| Box::pin(sleep(head_start)));
+            }
+            let (failed, mut success) = (errors.len(), None);
+            running.retain_mut(|attempt| {
+                if success.is_some() {
+                    return false;
+                }
+                let Poll::Ready(result) = attempt.as_mut().poll(cx) else { return true };
+                match result {
+                    Ok(value) => success = Some(value),
+                    Err(error) => errors.push(error),
+                }
+                false
+            });
+            if let Some(value) = success {
+                return Poll::Ready(Ok(value));
+            }
+            if running.is_empty() && waiting.len() == 0 {
+                return Poll::Ready(Err(std::mem::take(&mut errors)));
+            }
+            if errors.len() > failed {
+                pause = None;
+            } else if !has_started || waiting.len() == 0 {
+                return Poll::Pending;
+            }
+        }
+    })
+    .await
+}

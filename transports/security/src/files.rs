@@ -1,0 +1,67 @@
+//! Certificate files that are read again when they are renewed.
+
+use std::path::Path;
+
+use actor_transport::__private::{TlsFiles, TlsFilesError};
+
+use crate::{
+    CertificateError, Identity, Trust,
+    certificates::{certificates, read},
+};
+
+/// Certificate files, and what they contained when they were last read.
+pub(crate) struct WatchedFiles {
+    files: TlsFiles,
+    /// `None` for a file that could not be read.
+    contents: Vec<Option<Vec<u8>>>,
+}
+
+impl WatchedFiles {
+    pub(crate) fn new(files: TlsFiles) -> Self {
+        Self { contents: contents(&files), files }
+    }
+
+    /// Returns `true` once after each change. Compares the contents, because a renewal may keep times and lengths.
+    pub(crate) fn have_changed(&mut self) -> bool {
+        let contents = contents(&self.files);
+        contents != std::mem::replace(&mut self.contents, contents.clone())
+    }
+
+    pub(crate) fn load(&self) -> Result<(Option<Identity>, Trust), TlsFilesError> {
+        let identity = self.files.identity.as_ref().map(|(chain, key)| identity(chain, key)).transpose()?;
+        let mut trust = parse(&self.files.authorities, Trust::from_pem).map_err(TlsFilesError::Authorities)?;
+        if let Some(path) = &self.files.revocations {
+            trust = parse(path, |lists| trust.with_revocations(lists)).map_err(TlsFilesError::Revocations)?;
+            if trust.revoked.is_empty() {
+                return Err(TlsFilesError::Revocations(format!("{} contains no revocation list", path.display())));
+            }
+        }
+        Ok((identity, trust))
+    }
+}
+
+fn contents(files: &TlsFiles) -> Vec<Option<Vec<u8>>> {
+    let identity = files.identity.iter().flat_map(|(chain, key)| [chain, key]);
+    identity.chain([&files.authorities]).chain(&files.revocations).map(|path| read(path).ok()).collect()
+}
+
+fn identity(chain: &Path, key: &Path) -> Result<Identity, TlsFilesError> {
+    let pem = parse(chain, |pem| certificates(&pem).map(|_| pem)).map_err(TlsFilesError::Certificate)?;
+    let identity = parse(key, |key| Identity::from_pem(pem, key)).map_err(TlsFilesError::Key)?;
+    if identity.names().is_empty() {
+        return Err(TlsFilesError::Certificate(format!(
+            "the first certificate in {} has neither a DNS name nor a SPIFFE ID among its subject alternative names",
+            chain.display()
+        )));
+    }
+    Ok(identity)
+}
+
+/// Reads a file and parses it. The error names the file.
+fn parse<T>(path: &Path, parse: impl FnOnce(Vec<u8>) -> Result<T, CertificateError>) -> Result<T, String> {
+    // The text may be a private key, which must not get into a log.
+    if path.to_string_lossy().contains("-----BEGIN") {
+        return Err("expected the path of a file, found PEM text".into());
+    }
+    parse(read(path).map_err(|error| error.to_string())?).map_err(|error| format!("{}: {error}", path.display()))
+}

@@ -1,0 +1,75 @@
+//! Verifies the certificates of servers.
+
+use std::sync::Arc;
+
+use actor_transport::DialTarget;
+
+use crate::{
+    certificates::names,
+    crypto::rustls::{
+        CertificateError, DigitallySignedStruct, Error, SignatureScheme,
+        client::{
+            WebPkiServerVerifier,
+            danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
+        },
+        pki_types::{CertificateDer, ServerName, UnixTime},
+    },
+    spiffe::SpiffeServers,
+};
+
+/// Verifies a certificate as usual, except that the server may prove its identity by another name than its host's.
+#[derive(Debug, Clone)]
+pub(crate) struct Verifier {
+    pub(crate) usual: Arc<WebPkiServerVerifier>,
+    pub(crate) own_names: Vec<String>,
+    pub(crate) spiffe: SpiffeServers,
+    pub(crate) target: Option<DialTarget>,
+}
+
+impl Verifier {
+    fn accepts(&self, names: &[String]) -> bool {
+        self.spiffe.accept(&self.own_names, names)
+            || self.target.as_ref().is_some_and(|target| names.iter().any(|name| target.accepts(name)))
+    }
+}
+
+impl ServerCertVerifier for Verifier {
+    fn verify_server_cert(
+        &self,
+        certificate: &CertificateDer<'_>,
+        intermediates: &[CertificateDer<'_>],
+        host: &ServerName<'_>,
+        ocsp: &[u8],
+        now: UnixTime,
+    ) -> Result<ServerCertVerified, Error> {
+        match self.usual.verify_server_cert(certificate, intermediates, host, ocsp, now) {
+            // rustls checks the name last: the issuer, dates, usage and revocations have passed.
+            Err(Error::InvalidCertificate(
+                CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },
+            )) if self.accepts(&names(certificate)) => Ok(ServerCertVerified::assertion()),
+            verified => verified,
+        }
+    }
+
+    fn verify_tls12_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        self.usual.verify_tls12_signature(message, certificate, signature)
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        self.usual.verify_tls13_signature(message, certificate, signature)
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        self.usual.supported_verify_schemes()
+    }
+}
