@@ -6,7 +6,7 @@
 FROM rust:1.88 AS build
 WORKDIR /app
 COPY . .
-RUN cargo build --locked --release --example orders --features gateway,postgres,shared-secret
+RUN cargo build --locked --release --example orders --features gateway,postgres,tls
 
 FROM debian:trixie-slim
 COPY --from=build /app/target/release/examples/orders /usr/local/bin/

@@ -1,4 +1,4 @@
-# Three nodes of the example `orders`. Create the secrets first: see docs/deployment.md.
+# Three nodes of the example `orders`. They need `certificates.yaml` and a password: see docs/deployment.md.
 apiVersion: v1
 kind: Service
 metadata:
@@ -43,11 +43,20 @@ spec:
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
             - name: POD_IP
               valueFrom: { fieldRef: { fieldPath: status.podIP } }
-            - { name: CLUSTER_NODES, value: "tcp://orders-nodes:5301" }
-            - { name: CLUSTER_SECRET, value: /secrets/cluster }
+            - { name: ORDERS_CLUSTER_NAME, value: orders }
+            # The wildcard in the certificate covers this name. It needs no entry in DNS.
+            - { name: ORDERS_NAME, value: $(POD_NAME).orders.internal }
+            - { name: ORDERS_LISTEN, value: "tls://0.0.0.0:5301" }
+            - { name: ORDERS_ADVERTISE, value: "tls://$(POD_IP):5301" }
+            - { name: ORDERS_DISCOVER, value: "tls://orders-nodes:5301" }
+            - { name: ORDERS_TLS_CERT, value: /run/tls/tls.crt }
+            - { name: ORDERS_TLS_KEY, value: /run/tls/tls.key }
+            - { name: ORDERS_TLS_CA, value: /run/tls/ca.crt }
             - { name: GATEWAY_ADDRESS, value: "0.0.0.0:8080" }
+            - name: DATABASE_PASSWORD
+              valueFrom: { secretKeyRef: { name: orders, key: database-password } }
             - name: DATABASE_URL
-              valueFrom: { secretKeyRef: { name: orders, key: database } }
+              value: postgres://orders:$(DATABASE_PASSWORD)@orders-database/orders?sslmode=verify-full&sslrootcert=/run/tls/ca.crt
           startupProbe: { httpGet: { path: /livez, port: http }, periodSeconds: 1, failureThreshold: 60 }
           livenessProbe: { httpGet: { path: /livez, port: http }, periodSeconds: 10, failureThreshold: 6 }
           readinessProbe: { httpGet: { path: /readyz, port: http }, periodSeconds: 2 }
@@ -55,10 +64,11 @@ spec:
           lifecycle: { preStop: { sleep: { seconds: 5 } } }
           resources: { requests: { cpu: 250m, memory: 128Mi }, limits: { memory: 512Mi } }
           securityContext: { allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: { drop: [ALL] } }
-          volumeMounts: [{ name: secrets, mountPath: /secrets, readOnly: true }]
+          volumeMounts: [{ name: tls, mountPath: /run/tls, readOnly: true }]
       volumes:
-        - name: secrets
-          secret: { secretName: orders, items: [{ key: cluster, path: cluster }] }
+        # Kubernetes replaces these files when the certificate is renewed, and the node reads them again.
+        - name: tls
+          secret: { secretName: orders-tls, defaultMode: 0440 }
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget

@@ -19,9 +19,14 @@ spec:
   template:
     metadata: { labels: { app: orders-database } }
     spec:
+      securityContext: { fsGroup: 999 }    # the group `postgres` of the image, which has to read the key
       containers:
         - name: postgres
           image: postgres:17
+          args:
+            - --ssl=on
+            - --ssl_cert_file=/run/tls/tls.crt
+            - --ssl_key_file=/run/tls/tls.key
           ports: [{ name: postgres, containerPort: 5432 }]
           env:
             - { name: POSTGRES_USER, value: orders }
@@ -30,7 +35,11 @@ spec:
             - name: POSTGRES_PASSWORD
               valueFrom: { secretKeyRef: { name: orders, key: database-password } }
           readinessProbe: { exec: { command: [pg_isready, -U, orders] }, periodSeconds: 5 }
-          volumeMounts: [{ name: data, mountPath: /data }]
+          volumeMounts: [{ name: data, mountPath: /data }, { name: tls, mountPath: /run/tls, readOnly: true }]
+      volumes:
+        # PostgreSQL reads a renewed certificate when it restarts, or on `SELECT pg_reload_conf()`.
+        - name: tls
+          secret: { secretName: orders-database-tls, defaultMode: 0440 }
   volumeClaimTemplates:
     - metadata: { name: data }
       spec:

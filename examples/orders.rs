@@ -1,16 +1,15 @@
 //! A service as it runs in a cluster: orders in PostgreSQL, calls over HTTP and gRPC, and an orderly end.
 //!
-//!     cargo run --example orders --features gateway,postgres,shared-secret
+//!     cargo run --example orders --features gateway,postgres
 //!     curl 127.0.0.1:8080/orders/add -d '{"order": "7", "item": "tea"}'
 //!
-//! `deploy/` has the Dockerfile and the manifests with which it runs on Kubernetes. They set the environment variables that
-//! `main` reads. Without them, it is a cluster of one node that keeps the orders in memory.
+//! `deploy/` has the Dockerfile and the manifests with which it runs on Kubernetes. They set `DATABASE_URL`,
+//! `GATEWAY_ADDRESS` and the variables that begin with `ORDERS_`. Without them, it is a cluster of one node that keeps the
+//! orders in memory.
 
-use std::{env, error::Error, fs, net::SocketAddr};
+use std::{env, error::Error, io, net::SocketAddr, process::ExitCode};
 
-use distributed_actor::{
-    Context, Gateway, MemoryStore, Node, PostgresStore, cluster::DnsName, distributed_actor, signal,
-};
+use distributed_actor::{Context, Gateway, MemoryStore, Node, PostgresStore, distributed_actor, signal};
 use serde::{Deserialize, Serialize};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
@@ -57,26 +56,23 @@ impl Orders {
 }
 
 #[tokio::main]
-async fn main() -> Result<(), Box<dyn Error>> {
+async fn main() -> ExitCode {
+    tracing_subscriber::fmt().with_writer(io::stderr).init();
+    match run().await {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(error) => {
+            tracing::error!("{error}");
+            ExitCode::FAILURE
+        }
+    }
+}
+
+async fn run() -> Result<(), Box<dyn Error>> {
     let exit = signal::wait_for_exit(); // from here on, no signal is missed
-    let (ip, port) = match env::var("POD_IP") {
-        Ok(ip) => (ip, 5301),
-        Err(_) => ("127.0.0.1".into(), 0),
-    };
-    let mut builder = Node::builder().cluster_name("orders").listen(format!("tcp://{ip}:{port}"));
-    if let Ok(name) = env::var("POD_NAME") {
-        builder = builder.name(name);
-    }
-    if let Ok(file) = env::var("CLUSTER_SECRET") {
-        let secret = fs::read(file)?.try_into().map_err(|_| "the secret must have 32 bytes")?;
-        // Only in a pod network that encrypts. Otherwise use certificates.
-        builder = builder.shared_secret(secret).danger_allow_plaintext();
-    }
-    builder = match env::var("CLUSTER_NODES") {
-        Ok(name) => builder.discover(DnsName::new(&*name)?),
-        Err(_) => builder.join(None::<&str>),
-    };
-    builder = match env::var("DATABASE_URL") {
+
+    // The environment replaces this address, and adds certificates and the other members.
+    let builder = Node::builder().listen("tcp://127.0.0.1:0").join(None::<&str>).from_env("ORDERS")?;
+    let builder = match env::var("DATABASE_URL") {
         Ok(address) => builder.entities::<Order>(PostgresStore::connect(&address).await?),
         Err(_) => builder.entities::<Order>(MemoryStore::new()),
     };
