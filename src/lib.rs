@@ -391,6 +391,8 @@ mod former;
 /// round.
 #[cfg(feature = "gateway")]
 pub mod gateway;
+/// What is wrong with a node: see [`Node::health`].
+pub use actor_transport::health;
 /// Processes: async functions with typed mailboxes and selective receive.
 #[cfg(feature = "process")]
 pub mod process;

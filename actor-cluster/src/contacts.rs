@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use actor_core::{NodeId, SystemError};
+use actor_core::{NodeId, OneLine};
 use actor_transport::{
     Address,
     cluster::{Discovery, Host},
@@ -69,7 +69,7 @@ async fn try_contact(
     if host.own().addresses().contains(&contact) {
         return;
     }
-    let (mut has_answered, mut was_refused) = (false, false);
+    let mut has_answered = false;
     let mut pause = PAUSE_MIN;
     loop {
         if !has_answered || is_alone.load(Ordering::Relaxed) {
@@ -80,13 +80,7 @@ async fn try_contact(
                         return;
                     }
                 }
-                // A refusal lasts until a configuration is changed, so it deserves a warning. A contact that has not
-                // started yet does not.
-                Err(error @ SystemError::Unauthorized { .. }) if !was_refused => {
-                    was_refused = true;
-                    tracing::warn!(%contact, %error, "a contact refuses this node, or is refused by it");
-                }
-                Err(error) => tracing::debug!(%contact, %error, "a contact has not answered"),
+                Err(error) => tracing::debug!(%contact, error = %OneLine(error), "a contact has not answered"),
             }
         }
         let is_hurried = !has_answered && is_alone.load(Ordering::Relaxed);
@@ -101,7 +95,7 @@ async fn try_contact(
 /// Asks a discovery again and again, and tries all addresses that it finds at the same time.
 async fn discover(host: Host, discovery: Arc<dyn Discovery>, answers: mpsc::Sender<NodeId>, is_alone: Arc<AtomicBool>) {
     loop {
-        match discovery.addresses().await {
+        match host.discover(&discovery).await {
             Ok(addresses) => {
                 for address in addresses.into_iter().take(DISCOVERED_MAX) {
                     let (host, answers) = (host.clone(), answers.clone());
@@ -112,7 +106,7 @@ async fn discover(host: Host, discovery: Arc<dyn Discovery>, answers: mpsc::Send
                     });
                 }
             }
-            Err(error) => tracing::debug!(%error, "nothing was discovered"),
+            Err(error) => tracing::debug!(error = %OneLine(error), "nothing was discovered"),
         }
         let is_alone = is_alone.load(Ordering::Relaxed);
         let pause = if is_alone { DISCOVERY_PAUSE } else { DISCOVERY_PAUSE_OF_A_MEMBER };

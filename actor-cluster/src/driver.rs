@@ -10,7 +10,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use actor_core::{NodeId, SystemError};
+use actor_core::{NodeId, OneLine, SystemError};
 use actor_transport::{
     Address,
     cluster::{Host, Member, MemberState, News},
@@ -237,7 +237,7 @@ impl Driver {
         match self.host.send(node, message.encode()) {
             Ok(()) => {}
             Err(SystemError::NodeReplaced { .. }) => self.replaced(node),
-            Err(error) => tracing::debug!(%node, %error, "a message to a member could not be sent"),
+            Err(error) => tracing::debug!(%node, error = %OneLine(error), "a message to a member could not be sent"),
         }
     }
 

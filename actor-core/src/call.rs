@@ -1,6 +1,7 @@
 //! Calls: futures that send nothing until they are awaited.
 
 use std::{
+    borrow::Cow,
     fmt,
     pin::Pin,
     sync::Arc,
@@ -12,9 +13,9 @@ use tokio::task::coop;
 use tracing::Span;
 
 use crate::{
-    ActorSystem, Arguments, BoxFuture, CallError, CallResult, CallScope, CallSide, Callable, Delegated, FailureOf,
-    IdOf, InvocationEncoder, Local, Method, MethodInfo, MethodTypes, Outcome, RemoteCall, Reply, RequirementOf,
-    Settings, SystemError, SystemFailure, Target, ThrownOf, TraceParent,
+    ActorSystem, Arguments, BoxFuture, CallError, CallResult, CallScope, CallSide, Callable, Delegated, ErrorType,
+    FailureOf, IdOf, InvocationEncoder, Local, Method, MethodInfo, MethodTypes, Outcome, RemoteCall, Reply,
+    RequirementOf, Settings, SystemError, SystemFailure, Target, ThrownOf, TraceParent,
     call_parts::{Opened, Unsent},
     clock::{FOR_EVER, now},
     delegated::ReplySource,
@@ -28,7 +29,7 @@ use crate::{
     spans::{caller_span, in_span, note_reply, note_returned},
     surroundings::{current_metadata, current_trace, has_metadata, has_own_budget, has_trace_or_metadata, may_go_on},
     system::{Enqueued, Job},
-    trace::spans_are_wanted,
+    trace::{TRACE_STATE, checked_trace_state, spans_are_wanted, trace_state_in},
     yielding::may_exceed_budget,
 };
 
@@ -95,8 +96,24 @@ impl<'a, M: Method<A>, A: ?Sized + Callable> Call<'a, M, A> {
 
     /// Makes the call part of the given trace. Without it, the call belongs to the trace of the method that makes it.
     pub fn trace_parent(mut self, parent: TraceParent) -> Self {
-        self.options.extras.get_or_insert_default().trace = Some(parent);
+        let extras = self.options.extras.get_or_insert_default();
+        extras.trace = Some(parent);
+        // The state of the running method's trace does not belong to another trace.
+        if current_metadata().is_some_and(|inherited| inherited.get(TRACE_STATE).is_some())
+            && current_trace().is_none_or(|own| own.trace_id() != parent.trace_id())
+            && extras.metadata.get(TRACE_STATE).is_none()
+        {
+            extras.metadata.set(TRACE_STATE, "");
+        }
         self
+    }
+
+    /// Sends a W3C `tracestate` with the call's [trace](Self::trace_parent), in the format of the HTTP header.
+    ///
+    /// All calls and messages that follow from this call carry it, too. As W3C requires, a malformed state is dropped, and
+    /// one above 1,024 bytes loses whole entries. It counts as [metadata](Self::metadata).
+    pub fn trace_state(self, state: &str) -> Self {
+        self.metadata(TRACE_STATE, &checked_trace_state(state))
     }
 
     /// Sends a value of your own with the call, such as a tenant or the id of a request.
@@ -157,7 +174,7 @@ impl CallOptions {
             return Err(SystemError::ChainTooLong { limit });
         }
         let trace = self.trace(parent.as_ref().and_then(CallScope::trace), system);
-        let parent = match self.own_metadata() {
+        let parent = match self.added_metadata(trace, system) {
             Some(own) => {
                 let metadata = own.inherit(parent.as_ref().and_then(CallScope::metadata))?;
                 Some(CallScope::with_metadata(parent, metadata))
@@ -186,8 +203,9 @@ impl CallOptions {
     /// to it.
     pub(crate) fn open_one_way(&self, system: &impl ActorSystem) -> Result<Opened, SystemError> {
         let trace = self.trace(current_trace(), system);
-        let parent = if self.has_metadata() {
-            let own = self.own_metadata().cloned().unwrap_or_default();
+        let own = self.added_metadata(trace, system);
+        let parent = if own.is_some() || has_metadata() {
+            let own = own.unwrap_or_default();
             Some(CallScope::with_metadata(None, own.inherit(current_metadata().as_deref())?))
         } else {
             None
@@ -223,7 +241,8 @@ impl CallOptions {
         actor: &dyn fmt::Display,
     ) -> Option<Span> {
         let mut trace = self.extras.as_ref().and_then(|extras| extras.trace);
-        let span = caller_span(settings, method, actor, &mut trace);
+        let state = self.own_metadata().and_then(|own| own.get(TRACE_STATE)).filter(|state| !state.is_empty());
+        let span = caller_span(settings, method, actor, &mut trace, state);
         if span.is_some() {
             self.extras.get_or_insert_default().trace = trace;
         }
@@ -251,6 +270,20 @@ impl CallOptions {
 
     fn own_metadata(&self) -> Option<&Metadata> {
         self.extras.as_ref().map(|extras| &extras.metadata).filter(|metadata| !metadata.is_empty())
+    }
+
+    /// Returns the caller's own metadata, and the `tracestate` of an exported span.
+    #[inline]
+    fn added_metadata(&self, trace: Option<TraceParent>, system: &impl ActorSystem) -> Option<Cow<'_, Metadata>> {
+        let own = self.own_metadata();
+        let Some(state) = trace.and_then(|trace| trace_state_in(system.settings().propagator()?, trace)) else {
+            return own.map(Cow::Borrowed);
+        };
+        let mut added = own.cloned().unwrap_or_default();
+        if added.get(TRACE_STATE).is_none() {
+            added.set(TRACE_STATE, &state);
+        }
+        Some(Cow::Owned(added))
     }
 
     fn trace(&self, inherited: Option<TraceParent>, system: &impl ActorSystem) -> Option<TraceParent> {
@@ -478,7 +511,7 @@ fn count_failure<S: ActorSystem, E>(
 ) {
     let Some(statistics) = system.statistics() else { return };
     let side = if is_local { CallSide::Callee } else { CallSide::Caller };
-    statistics.failed(method, side, actor, matches!(error, CallError::Actor(_)), &|| match error {
+    statistics.failed_with(method, side, actor, ErrorType::of_call(error), &|| match error {
         CallError::Actor(_) => format!("an error of type {}", std::any::type_name::<E>()),
         CallError::System(error) => error.to_string(),
     });

@@ -154,6 +154,11 @@ impl<A: ?Sized + Callable> Context<A> {
         self.scope.as_ref()?.trace()
     }
 
+    /// Returns the W3C `tracestate` of the running call: see [`Call::trace_state`](crate::Call::trace_state).
+    pub fn trace_state(&self) -> Option<&str> {
+        self.scope.as_ref()?.trace_state()
+    }
+
     /// Returns the value that the caller has sent with the running call, or with one that led to it, under this key.
     ///
     /// See [`Call::metadata`](crate::Call::metadata). A caller can send anything. To know who it is, use

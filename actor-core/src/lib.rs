@@ -13,6 +13,7 @@ mod future_set;
 mod hash;
 mod lend;
 mod lock;
+mod log;
 mod panics;
 mod pauses;
 mod pool;
@@ -121,6 +122,7 @@ pub use self::{
         ReminderTime, RestartableActor, Spawn, SpawnOptions, SpawnSystem, Started, Storage, TerminationHandler, Timer,
         Transform, calendar_time, execute_distributed_target, spawn, spawn_stored, spawn_with, try_spawn_with,
     },
+    log::{LogLimit, LogLine, OneLine},
     metadata::ChainLink,
     method::{CallResult, DeclaredOf, Method, Returned, ThrownOf, ValueOf},
     method_info::{MethodInfo, Parameter},
@@ -136,8 +138,9 @@ pub use self::{
     scope::CallScope,
     settings::Settings,
     statistics::{
-        CallSide, Calling, ChildReport, DescribeSupervisor, ExitEvent, FailureEvent, FlowTotals, LATENCY_BOUNDS,
-        LATENCY_BUCKETS, Measured, MethodTotals, Shown, Statistics, SupervisorReport, Supervisors,
+        CallSide, Calling, ChildReport, DescribeSupervisor, DurationTotals, ErrorType, ExitEvent, FailureEvent,
+        FlowTotals, LATENCY_BOUNDS, LATENCY_BUCKETS, Measured, MethodTotals, Shown, Statistics, SupervisorReport,
+        Supervisors,
     },
     system::{
         ActorSystem, AnyLocal, Callable, Context, DecoderOf, DistributedActor, Entry, FailureOf, HandlerOf, Hold, IdOf,

@@ -3,7 +3,8 @@
 use std::{fmt, sync::Arc};
 
 use crate::{
-    ActorSystem, CallError, Permit, Reply, peer_answer::PeerAnswer, reply_cell::ReplyCell, spans::note_returned,
+    ActorSystem, CallError, ErrorType, Permit, Reply, peer_answer::PeerAnswer, reply_cell::ReplyCell,
+    spans::note_returned,
 };
 
 /// Where the result of a method goes.
@@ -31,6 +32,8 @@ impl<R: Reply<S::Requirement>, S: ActorSystem> ResultTo<R, S> {
     #[inline]
     pub(crate) fn send(self, returned: Result<R::Value, R::Error>) {
         note_returned(&returned);
+        let has_failed = returned.is_err() && !matches!(self.0, Receiver::OneWay);
+        ErrorType::set_latest(has_failed.then(ErrorType::own::<R::Error>));
         match self.0 {
             Receiver::OneWay => {}
             Receiver::Caller(cell) => cell.fill(returned.map_err(CallError::Actor)),

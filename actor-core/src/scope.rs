@@ -8,7 +8,11 @@ use std::{
     time::Instant,
 };
 
-use crate::{BoxFuture, ChainLink, MethodInfo, Peer, SystemError, TraceParent, metadata::Metadata};
+use crate::{
+    BoxFuture, ChainLink, MethodInfo, Peer, SystemError, TraceParent,
+    metadata::Metadata,
+    trace::{TRACE_STATE, checked_trace_state},
+};
 
 /// A running call, with the chain of calls that led to it.
 #[derive(Clone)]
@@ -156,6 +160,21 @@ impl CallScope {
         added.set(key, value);
         let all = added.inherit(self.metadata())?;
         Ok(Self::with_metadata(Some(self), all))
+    }
+
+    /// Returns this scope with a W3C `tracestate` for the calls that are made with it. For gateways to other protocols.
+    ///
+    /// A state that is malformed, or does not fit beside the metadata, is dropped.
+    #[must_use]
+    pub fn and_trace_state(self, state: &str) -> Self {
+        let state = checked_trace_state(state);
+        if state.is_empty() { self } else { self.clone().and_metadata(TRACE_STATE, &state).unwrap_or(self) }
+    }
+
+    /// Returns the W3C `tracestate` that travels with the call, if there is one.
+    #[must_use]
+    pub fn trace_state(&self) -> Option<&str> {
+        self.metadata_value(TRACE_STATE).filter(|state| !state.is_empty())
     }
 
     /// Returns the value that travels with the call under this key, if there is one.

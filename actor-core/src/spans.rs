@@ -5,8 +5,9 @@ use std::{any::type_name, fmt};
 use tracing::{Instrument, Span, field::Empty};
 
 use crate::{
-    BoxFuture, CallError, MethodInfo, Settings, SystemError, SystemFailure, TraceParent, error::system_error,
-    trace::spans_are_wanted,
+    BoxFuture, CallError, CallScope, ErrorType, MethodInfo, OneLine, Settings, SystemError, SystemFailure, TraceParent,
+    error::system_error,
+    trace::{TracePropagator, spans_are_wanted, trace_state_in},
 };
 
 /// Returns the span of a method that runs, or `None` if no subscriber can want it. `trace` is called only if one does.
@@ -18,9 +19,10 @@ pub(crate) fn callee_span(
     settings: &Settings,
     method: &'static MethodInfo,
     actor: &dyn fmt::Display,
+    scope: Option<&CallScope>,
     trace: impl FnOnce() -> Option<TraceParent>,
 ) -> Option<Span> {
-    if spans_are_wanted() { Some(new_callee_span(settings, method, actor, trace())) } else { None }
+    if spans_are_wanted() { Some(new_callee_span(settings, method, actor, scope, trace())) } else { None }
 }
 
 #[cold]
@@ -28,6 +30,7 @@ fn new_callee_span(
     settings: &Settings,
     method: &'static MethodInfo,
     actor: &dyn fmt::Display,
+    scope: Option<&CallScope>,
     trace: Option<TraceParent>,
 ) -> Span {
     let span = tracing::debug_span!(
@@ -44,18 +47,26 @@ fn new_callee_span(
         traceparent = Empty,
     );
     if !span.is_disabled() {
-        set_trace(settings, &span, trace);
+        set_trace(settings, &span, scope, trace);
     }
     span
 }
 
 #[cold]
-fn set_trace(settings: &Settings, span: &Span, trace: Option<TraceParent>) {
+fn set_trace(settings: &Settings, span: &Span, scope: Option<&CallScope>, trace: Option<TraceParent>) {
     if let Some(trace) = trace {
         span.record("traceparent", tracing::field::display(trace));
         if let Some(propagator) = settings.propagator() {
-            propagator.set_parent(span, trace);
+            set_parent(propagator, span, trace, scope.and_then(CallScope::trace_state));
         }
+    }
+}
+
+/// Gives a span its parent. Without a state of its own, it keeps that of the current span, if both are in one trace.
+fn set_parent(propagator: &dyn TracePropagator, span: &Span, parent: TraceParent, state: Option<&str>) {
+    match state.map(Into::into).or_else(|| trace_state_in(propagator, parent)) {
+        Some(state) => propagator.set_parent_and_state(span, parent, &state),
+        None => propagator.set_parent(span, parent),
     }
 }
 
@@ -67,8 +78,9 @@ pub(crate) fn caller_span(
     method: &'static MethodInfo,
     actor: &dyn fmt::Display,
     trace: &mut Option<TraceParent>,
+    state: Option<&str>,
 ) -> Option<Span> {
-    if spans_are_wanted() { wanted_caller_span(settings, method, actor, trace) } else { None }
+    if spans_are_wanted() { wanted_caller_span(settings, method, actor, trace, state) } else { None }
 }
 
 #[cold]
@@ -77,6 +89,7 @@ fn wanted_caller_span(
     method: &'static MethodInfo,
     actor: &dyn fmt::Display,
     trace: &mut Option<TraceParent>,
+    state: Option<&str>,
 ) -> Option<Span> {
     let span = tracing::debug_span!(
         target: "distributed_actor",
@@ -97,7 +110,7 @@ fn wanted_caller_span(
     }
     if let Some(propagator) = settings.propagator() {
         if let Some(trace) = trace.take() {
-            propagator.set_parent(&span, trace);
+            set_parent(propagator, &span, trace, state);
         }
         *trace = span.in_scope(|| propagator.current());
     }
@@ -140,10 +153,7 @@ pub(crate) fn note_reply<E, F: SystemFailure>(error: &CallError<E, F>) {
 /// Marks the current span as failed with an error of the system.
 pub(crate) fn note_failure<F: SystemFailure>(error: &F) {
     let error = system_error(error);
-    // The name of the variant, which the derived `Debug` prints first.
-    let text = format!("{error:?}");
-    let kind = text.split(|c: char| !c.is_alphanumeric()).next().unwrap_or_default();
-    note_error(kind, Some(&error));
+    note_error(ErrorType::of(&error).name(), Some(&error));
 }
 
 #[cold]
@@ -152,6 +162,6 @@ fn note_error(kind: &str, error: Option<&SystemError>) {
     span.record("error.type", kind);
     span.record("otel.status_code", "error");
     if let Some(error) = error {
-        span.record("otel.status_description", tracing::field::display(error));
+        span.record("otel.status_description", tracing::field::display(OneLine(error)));
     }
 }

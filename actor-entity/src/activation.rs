@@ -7,7 +7,7 @@ use std::{
 
 use actor_core::{ActorSystem, HeldReply, Outcome, SystemError, WeakAnyLocal};
 
-use crate::{EntityId, Epoch, Record, record::Notes};
+use crate::{EntityId, EntityReport, Epoch, Record, record::Notes};
 
 /// A loaded entity. It ends when the entity is unloaded, or when a change could not be saved.
 pub(crate) struct Activation<S: ActorSystem> {
@@ -22,6 +22,8 @@ struct Unsaved {
     epoch: Epoch,
     /// The [`digest`] of the latest state. A method that does not change it causes no write.
     latest: u64,
+    /// The length of the latest state.
+    length: u32,
     /// Set while the committer has this activation in its queue. Boxed, because most entities are idle.
     next: Option<Box<Commit>>,
     /// `true` once a change could not be saved. No later one may be, because it would contain that change.
@@ -45,13 +47,25 @@ impl<S: ActorSystem> Activation<S> {
         loaded: Option<&Record>,
         notes: Notes,
     ) -> Arc<Self> {
-        let unsaved = Unsaved { epoch, latest: digest(loaded), next: None, is_lost: false, is_leaving: false };
+        let unsaved = Unsaved {
+            epoch,
+            latest: digest(loaded),
+            length: loaded.map_or(0, length),
+            next: None,
+            is_lost: false,
+            is_leaving: false,
+        };
         let notes = (!notes.is_empty()).then(|| Box::new(notes));
         Arc::new(Self { id, actor, unsaved: Mutex::new(unsaved), notes: Mutex::new(notes) })
     }
 
     pub(crate) fn epoch(&self) -> Epoch {
         self.lock().epoch
+    }
+
+    pub(crate) fn report(&self) -> EntityReport {
+        let bytes = self.lock().length.into();
+        EntityReport { id: self.id.clone(), bytes, reminder: self.with_notes(|notes| notes.reminders.first()) }
     }
 
     /// Continues in an epoch that this node has claimed again.
@@ -82,6 +96,9 @@ impl<S: ActorSystem> Activation<S> {
             return false;
         }
         let changed = state.filter(|(digest, _)| std::mem::replace(&mut unsaved.latest, *digest) != *digest);
+        if let Some((_, record)) = &changed {
+            unsaved.length = length(record);
+        }
         let is_queued = unsaved.next.is_some();
         let next = unsaved.next.get_or_insert_default();
         if let Some((_, record)) = changed {
@@ -146,6 +163,10 @@ impl<S: ActorSystem> Activation<S> {
     fn lock(&self) -> MutexGuard<'_, Unsaved> {
         self.unsaved.lock().unwrap_or_else(|poisoned| poisoned.into_inner())
     }
+}
+
+fn length(record: &Record) -> u32 {
+    record.bytes.len().try_into().unwrap_or(u32::MAX)
 }
 
 /// Returns a hash of a state, which stands in for a second copy of it. Its key is random, so that no input can make two

@@ -2,7 +2,7 @@
 
 use actor_core::{ActorSystem, AnyLocal, BoxFuture, NodeId};
 
-use crate::EntityId;
+use crate::{EntityId, EntityReport, StoreReport};
 
 /// A [`Host`](crate::Host) without its type.
 pub trait AnyHost<S: ActorSystem>: Send + Sync {
@@ -17,6 +17,17 @@ pub trait AnyHost<S: ActorSystem>: Send + Sync {
 
     /// Returns the number of entities that are loaded.
     fn loaded(&self) -> usize;
+
+    /// Returns the state of the store.
+    fn store_report(&self) -> StoreReport {
+        StoreReport::default()
+    }
+
+    /// Returns at most `limit` loaded entities whose keys contain `text`. The one with this very key is the first.
+    fn search(&self, text: &str, limit: usize) -> Vec<EntityReport> {
+        let _ = (text, limit);
+        Vec::new()
+    }
 
     /// Decides again which entities run here. Called when the placement has changed.
     fn rebalance(&self);

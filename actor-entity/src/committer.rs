@@ -5,22 +5,23 @@ use std::{
     mem,
     ops::RangeInclusive,
     pin::pin,
-    sync::{Arc, Mutex, MutexGuard},
+    sync::{Arc, Mutex, MutexGuard, Weak},
     time::Duration,
 };
 
-use actor_core::{ActorSystem, BoxFuture, HeldReply, NodeId, Outcome};
+use actor_core::{ActorSystem, BoxFuture, HeldReply, NodeId, OneLine, Outcome};
 use bytes::Bytes;
 use tokio::{
     sync::{Notify, oneshot},
-    time::timeout,
+    time::{Instant, timeout},
 };
 
 use crate::{
-    Change, Claim, Claimed, DuePage, EntityId, Epoch, Record, Saved, StateStore, StoreError,
+    Change, Claim, Claimed, DuePage, EntityId, Epoch, Placement, Record, Saved, StateStore, StoreError,
     activation::Activation,
     batches::{Batch, Batches, LENGTH_MAX},
     reminders::Alarm,
+    report::StoreMeter,
 };
 
 /// Maximum number of entities in one batch.
@@ -35,6 +36,8 @@ pub(crate) struct Committer<S: ActorSystem> {
     store: Mutex<Option<Arc<dyn StateStore>>>,
     owner: NodeId,
     system: S,
+    placement: Arc<dyn Placement>,
+    pub(crate) meter: StoreMeter,
     /// Time limit for each request to the store.
     timeout: Duration,
     queue: Mutex<Queue<S>>,
@@ -51,6 +54,8 @@ struct Queue<S: ActorSystem> {
     /// Dropped when the changes that were queued before them are saved.
     flushes: Vec<oneshot::Sender<()>>,
     is_running: bool,
+    /// The entity that was saved last.
+    saved: Weak<Activation<S>>,
 }
 
 type Claiming = (Claim, oneshot::Sender<Result<Claimed, StoreError>>);
@@ -63,18 +68,27 @@ struct Saving<S: ActorSystem> {
 }
 
 impl<S: ActorSystem> Committer<S> {
-    pub(crate) fn new(store: Option<Arc<dyn StateStore>>, owner: NodeId, system: S, timeout: Duration) -> Arc<Self> {
+    pub(crate) fn new(
+        store: Option<Arc<dyn StateStore>>,
+        owner: NodeId,
+        system: S,
+        placement: Arc<dyn Placement>,
+        timeout: Duration,
+    ) -> Arc<Self> {
         let queue = Queue {
             changed: VecDeque::new(),
             released: Vec::new(),
             claims: VecDeque::new(),
             flushes: Vec::new(),
             is_running: false,
+            saved: Weak::new(),
         };
         Arc::new(Self {
             store: Mutex::new(store),
             owner,
             system,
+            placement,
+            meter: StoreMeter::new(),
             timeout,
             queue: Mutex::new(queue),
             alarm: Arc::default(),
@@ -109,13 +123,37 @@ impl<S: ActorSystem> Committer<S> {
     /// Returns `true` if the answer to a claim that replaces nothing shows that the activation is still the owner.
     pub(crate) fn still_owns(self: &Arc<Self>, activation: &Activation<S>, claimed: &Claimed) -> bool {
         match claimed {
-            Claimed::Held { epoch, .. } => *epoch == activation.epoch(),
+            Claimed::Held { epoch, owner } => {
+                if *owner != self.owner {
+                    self.placement.was_taken(&activation.id, *owner);
+                }
+                *epoch == activation.epoch()
+            }
             // Another node has had the entity, and has given it up.
             Claimed::Won { epoch, .. } => {
                 drop(self.release(activation.id.clone(), *epoch));
                 false
             }
         }
+    }
+
+    /// Checks that the store answers. Asks who owns the entity that was saved last, so that another cluster in the same
+    /// store is noticed without calls.
+    pub(crate) async fn check(self: &Arc<Self>, kind: &str) -> Result<(), StoreError> {
+        let saved = self.lock().saved.upgrade();
+        match saved.filter(|activation| !activation.is_lost()) {
+            Some(activation) => self.ask_for_owner(&activation).await,
+            None => self.due(kind, 0, None, 1).await.map(|_| self.meter.has_answered()),
+        }
+    }
+
+    async fn ask_for_owner(self: &Arc<Self>, activation: &Activation<S>) -> Result<(), StoreError> {
+        for claimed in self.claim_now(vec![Claim { id: activation.id.clone(), replaces: None }]).await? {
+            if !self.still_owns(activation, &claimed) {
+                self.lock().saved = Weak::new();
+            }
+        }
+        Ok(())
     }
 
     /// Checks that the store can be written, with a row that is no entity's.
@@ -165,7 +203,8 @@ impl<S: ActorSystem> Committer<S> {
         limit: usize,
     ) -> Result<DuePage, StoreError> {
         let kind = kind.to_owned();
-        self.within_limit(|store| Box::pin(async move { store.due_of_kind(&kind, now, after, limit).await })).await
+        // Looks for reminders never pause, and must not put off the check.
+        self.request(|store| Box::pin(async move { store.due_of_kind(&kind, now, after, limit).await })).await
     }
 
     /// Gives the store up. Later requests fail.
@@ -219,25 +258,35 @@ impl<S: ActorSystem> Committer<S> {
                 activation.reply_unwritten(replies).map(|replies| (activation, replies))
             })
             .collect();
+        if let Some(row) = saving.last() {
+            self.lock().saved = Arc::downgrade(&row.activation);
+        }
+        let mut fenced = None;
         let mut batches = Batches::new(saving, |row| row.change.record.bytes.len(), self.timeout);
         while let Some((Batch { rows, was_sent }, given_up)) = batches.take() {
             if let Some(error) = given_up {
-                lose_all(rows, &error, if was_sent { Outcome::Unknown } else { Outcome::NotExecuted });
+                self.lose_all(rows, &error, if was_sent { Outcome::Unknown } else { Outcome::NotExecuted });
                 continue;
             }
             let changes = rows.iter().map(|row| row.change.clone()).collect();
             match one_each(self.within_limit(|store| store.save(changes)).await, rows.len()) {
                 Ok(results) => {
+                    let first = rows.iter().zip(&results).find(|(_, saved)| **saved == Saved::Fenced);
+                    fenced = fenced.or(first.map(|(row, _)| row.activation.clone()));
                     let written = self.reply(rows, results, was_sent);
                     if was_sent {
                         self.renew(written).await;
                     }
                     batches.succeeded();
                 }
-                Err(error) => lose_all(batches.failed(rows, &error), &error, Outcome::Unknown),
+                Err(error) => self.lose_all(batches.failed(rows, &error), &error, Outcome::Unknown),
             }
         }
         self.confirm_all(unconfirmed).await;
+        if let Some(activation) = fenced {
+            // Only to report the new owner.
+            let _ = self.ask_for_owner(&activation).await;
+        }
     }
 
     /// Sends the replies of methods that could have changed their states and have not, if this node still owns those.
@@ -286,7 +335,7 @@ impl<S: ActorSystem> Committer<S> {
         let claim = |Saving { change, .. }: &Saving<S>| Claim { id: change.id.clone(), replaces: Some(change.epoch) };
         let results = match one_each(self.claim_now(written.iter().map(claim).collect()).await, written.len()) {
             Ok(results) => results,
-            Err(error) => return lose_all(written, &error, Outcome::NotExecuted),
+            Err(error) => return self.lose_all(written, &error, Outcome::NotExecuted),
         };
         for (Saving { change, activation, replies }, claimed) in written.into_iter().zip(results) {
             match claimed {
@@ -305,7 +354,7 @@ impl<S: ActorSystem> Committer<S> {
         for some in released.chunks(BATCH_MAX) {
             // If this fails, the next owner takes the entities over.
             if let Err(error) = self.within_limit(|store| store.release(some.to_vec())).await {
-                return tracing::debug!(%error, "entities could not be released");
+                return tracing::debug!(error = %OneLine(error), "entities could not be released");
             }
         }
     }
@@ -335,7 +384,10 @@ impl<S: ActorSystem> Committer<S> {
                     }
                 }
             };
-            for (_, sender) in failed {
+            for (claim, sender) in failed {
+                if self.is_open() {
+                    self.meter.not_loaded(&claim.id, &error);
+                }
                 let _ = sender.send(Err(error.clone()));
             }
         }
@@ -346,11 +398,32 @@ impl<S: ActorSystem> Committer<S> {
         &self,
         request: impl for<'a> FnOnce(&'a dyn StateStore) -> BoxFuture<'a, Result<T, StoreError>>,
     ) -> Result<T, StoreError> {
+        self.request(request).await.inspect(|_| self.meter.has_answered())
+    }
+
+    async fn request<T>(
+        &self,
+        request: impl for<'a> FnOnce(&'a dyn StateStore) -> BoxFuture<'a, Result<T, StoreError>>,
+    ) -> Result<T, StoreError> {
         let store = self.store.lock().unwrap_or_else(|poisoned| poisoned.into_inner()).clone();
         let store = store.ok_or_else(|| StoreError::new("the node is shutting down"))?;
         let late =
             || StoreError::new(format_args!("the store has not answered within {} ms", self.timeout.as_millis()));
-        timeout(self.timeout, request(&*store)).await.unwrap_or_else(|_| Err(late()))
+        let begun = Instant::now();
+        let result = timeout(self.timeout, request(&*store)).await.unwrap_or_else(|_| Err(late()));
+        self.meter.count(begun, result.as_ref().err());
+        result
+    }
+
+    fn lose_all(&self, rows: Vec<Saving<S>>, error: &StoreError, outcome: Outcome) {
+        if rows.is_empty() {
+            return;
+        }
+        let why = error.to_string();
+        self.meter.not_saved(rows.len(), &why);
+        for Saving { activation, replies, .. } in rows {
+            activation.lose(replies, &why, outcome);
+        }
     }
 
     fn lock(&self) -> MutexGuard<'_, Queue<S>> {
@@ -367,17 +440,6 @@ fn one_each<T>(results: Result<Vec<T>, StoreError>, count: usize) -> Result<Vec<
     }
 }
 
-fn lose_all<S: ActorSystem>(rows: Vec<Saving<S>>, error: &StoreError, outcome: Outcome) {
-    if rows.is_empty() {
-        return;
-    }
-    let why = error.to_string();
-    tracing::warn!(%why, "changes of {} entities could not be saved", rows.len());
-    for Saving { activation, replies, .. } in rows {
-        activation.lose(replies, &why, outcome);
-    }
-}
-
 /// Stands for the committer's task. If that is dropped before its end, all requests fail.
 struct Running<S: ActorSystem> {
     committer: Arc<Committer<S>>,
@@ -390,7 +452,7 @@ async fn run<S: ActorSystem>(mut running: Running<S>) {
     loop {
         let (batches, released, claims, flushes) = {
             let mut queue = committer.lock();
-            let Queue { changed, released, claims, flushes, is_running } = &mut *queue;
+            let Queue { changed, released, claims, flushes, is_running, .. } = &mut *queue;
             let flushes = mem::take(flushes);
             if changed.is_empty() && released.is_empty() && claims.is_empty() {
                 *is_running = false;

@@ -25,7 +25,7 @@ use tokio::{
 };
 
 use crate::{
-    Claim, Claimed, Entities, EntityId, Epoch, Placement, Record, StoreError,
+    Claim, Claimed, Entities, EntityId, EntityReport, Epoch, Placement, Record, StoreError, StoreReport,
     activation::Activation,
     any_host::AnyHost,
     committer::Committer,
@@ -59,7 +59,7 @@ pub struct Host<A: DistributedActor> {
     known: Mutex<Known<A>>,
     loaded: Mutex<LoadedEntities<Entity<A>>>,
     all_unloaded: Notify,
-    store_watch: Arc<StoreWatch>,
+    store_watch: Arc<StoreWatch<A::System>>,
     is_closed: AtomicBool,
     node: NodeId,
 }
@@ -89,10 +89,18 @@ where
         placement: Arc<dyn Placement>,
     ) -> Arc<Self> {
         let system = system.unguarded();
-        if !options.is_shared() {
+        let is_shared = options.is_shared();
+        if !is_shared {
             options.stale_max = Duration::MAX;
         }
-        let committer = Committer::new(options.store.take(), node, system.clone(), options.store_timeout);
+        let committer =
+            Committer::new(options.store.take(), node, system.clone(), placement.clone(), options.store_timeout);
+        let store_watch = StoreWatch::new(&committer, placement.clone(), kind_of::<A>().into());
+        // A store of this process alone does not go away by itself.
+        if is_shared {
+            let checking = StoreWatch::check_regularly(Arc::downgrade(&store_watch));
+            drop(system.execute(Box::pin(async move { checking.await.unwrap_or_default() })));
+        }
         Arc::new_cyclic(|me| Self {
             me: me.clone(),
             kind: kind_of::<A>().into(),
@@ -104,7 +112,7 @@ where
             known: Mutex::new(Known { entities: HashMap::new(), by_id: HashMap::new() }),
             loaded: Mutex::new(LoadedEntities::new()),
             all_unloaded: Notify::new(),
-            store_watch: Arc::default(),
+            store_watch,
             is_closed: AtomicBool::new(false),
             node,
         })
@@ -240,10 +248,8 @@ impl<A: DistributedActor> Host<A> {
 
     /// Called after an error of the store. If this node has lost it, others run its entities.
     fn watch_store(&self) {
-        if !self.is_closed() && self.placement.has_stand_ins(&self.kind) && self.store_watch.begins() {
-            let committer = Arc::downgrade(&self.committer);
-            let probing = self.store_watch.clone().probe(committer, self.placement.clone(), self.kind.clone());
-            drop(self.system.execute(Box::pin(probing)));
+        if !self.is_closed() && self.store_watch.begins() {
+            drop(self.system.execute(Box::pin(self.store_watch.clone().probe())));
         }
     }
 
@@ -314,6 +320,16 @@ where
 
     fn loaded(&self) -> usize {
         lock(&self.loaded).count
+    }
+
+    fn store_report(&self) -> StoreReport {
+        self.committer.meter.report()
+    }
+
+    fn search(&self, text: &str, limit: usize) -> Vec<EntityReport> {
+        let (exact, loaded) = (self.known(text).map(|(entity, _)| entity), lock(&self.loaded).all());
+        let others = loaded.into_iter().filter(|entity| entity.id.key() != text && entity.id.key().contains(text));
+        exact.into_iter().chain(others).filter_map(|entity| Some(entity.activation()?.report())).take(limit).collect()
     }
 
     fn rebalance(&self) {
@@ -526,8 +542,9 @@ where
             Some(record) => self.host.read(record),
             None => Ok((A::default(), Notes::default())),
         });
-        let (state, notes) =
-            read.unwrap_or_else(|_| Err("reading its state panicked".into())).map_err(|why| failed(&why))?;
+        let read = read.unwrap_or_else(|_| Err("reading its state panicked".into()));
+        self.host.committer.meter.was_read(&self.id, read.as_ref().err().map(|why| &**why));
+        let (state, notes) = read.map_err(|why| failed(&why))?;
         let activation = Activation::new(self.id.clone(), epoch, actor.erase().downgrade(), record.as_ref(), notes);
         self.presence.confirm(asked_at.into_std());
         self.presence.note_call();
@@ -574,7 +591,10 @@ where
         let Some(activation) = self.activation() else { return };
         let record = match state.map(|state| activation.with_notes(|notes| self.host.write(state, notes))).transpose() {
             Ok(record) => record,
-            Err(why) => return activation.refuse(reply, &format!("its state cannot be written: {why}")),
+            Err(why) => {
+                self.host.committer.meter.bad_state(&self.id, &why, "written");
+                return activation.refuse(reply, &format!("its state cannot be written: {why}"));
+            }
         };
         if activation.add(record, reply) {
             self.host.committer().save(activation);

@@ -26,6 +26,7 @@ mod postgres_store;
 mod record;
 mod reminder_calls;
 mod reminders;
+mod report;
 mod results;
 mod row;
 mod store;
@@ -46,6 +47,7 @@ pub use self::{
     memory_store::MemoryStore,
     options::Entities,
     placement::Placement,
+    report::{EntityReport, StoreReport},
     store::{Change, Claim, Claimed, DuePage, EntityId, Epoch, Record, Saved, StateStore, StoreError},
 };
 

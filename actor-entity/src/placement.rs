@@ -27,6 +27,11 @@ pub trait Placement: Send + Sync + 'static {
         let _ = (kind, has_store);
     }
 
+    /// Reports that `owner` has taken an entity that this node had loaded, without waiting for this node to let it go.
+    fn was_taken(&self, id: &EntityId, owner: NodeId) {
+        let _ = (id, owner);
+    }
+
     /// Returns why this node must not load the entity, or `None` if it may.
     fn refusal(&self, id: &EntityId) -> Option<String>;
 

@@ -9,7 +9,9 @@ use std::{
     time::Duration,
 };
 
-use actor_core::{ActorId, ActorSystem, DistributedActor, NodeId, Pauses, calendar_time};
+use actor_core::{
+    ActorId, ActorSystem, DistributedActor, LogLimit, NodeId, OneLine, Pauses, SystemError, calendar_time,
+};
 use serde::{Serialize, de::DeserializeOwned};
 use tokio::{
     sync::mpsc,
@@ -38,7 +40,8 @@ where
     pub fn new(system: &A::System, node: NodeId, options: Entities<A>, placement: Arc<dyn Placement>) -> Arc<Self> {
         let host = Self::without_reminders(system, node, options, placement);
         if A::HAS_ON_REMINDER {
-            let calls = ReminderCalls { host: Arc::downgrade(&host), called: Arc::default() };
+            let calls =
+                ReminderCalls { host: Arc::downgrade(&host), called: Arc::default(), failure_lines: Arc::default() };
             drop(host.system().execute(Box::pin(calls.clone().follow_alarm())));
             drop(host.system().execute(Box::pin(calls.look_regularly())));
         }
@@ -51,6 +54,7 @@ struct ReminderCalls<A: DistributedActor> {
     host: Weak<Host<A>>,
     /// The entities whose reminders are being called. `true` if another one has become due meanwhile.
     called: Arc<Mutex<HashMap<EntityId, bool>>>,
+    failure_lines: Arc<LogLimit>,
 }
 
 impl<A> ReminderCalls<A>
@@ -84,7 +88,8 @@ where
         loop {
             let host = self.open()?;
             let page = host.committer().due(host.kind(), now, after, PAGE).await;
-            let mut page = page.inspect_err(|error| tracing::debug!(%error, "cannot look for reminders")).ok()?;
+            let mut page =
+                page.inspect_err(|error| tracing::debug!(error = %OneLine(error), "cannot look for reminders")).ok()?;
             page.ids.retain(|id| id.kind() == host.kind());
             drop(host);
             // An empty group tells the other members that this one reads.
@@ -137,7 +142,7 @@ where
             drop((host, awaited.take()));
             let has_tried_another = lock(&tried).len() > count;
             if let Err(error) = &result {
-                tracing::warn!(%error, "a reminder of {id} has failed, and will be called again");
+                self.log_failure(&id, error);
                 again_at.get_or_insert_with(|| Instant::now() + pauses.take());
             }
             if has_tried_another {
@@ -157,6 +162,16 @@ where
         }
     }
 
+    fn log_failure(&self, id: &EntityId, error: &SystemError) {
+        // The next node calls the reminder of an entity that moves.
+        let moves = matches!(error, SystemError::WrongNode { .. } | SystemError::ShuttingDown)
+            || self.open().is_none_or(|host| !host.placement().is_here(id));
+        if !moves && let Some(line) = self.failure_lines.admit(id) {
+            let (id, error) = (OneLine(id), OneLine(error));
+            tracing::warn!(%error, skipped = line.skipped, "a reminder of {id} has failed, and will be called again");
+        }
+    }
+
     fn open(&self) -> Option<Arc<Host<A>>> {
         self.host.upgrade().filter(|host| !host.is_closed())
     }
@@ -164,6 +179,6 @@ where
 
 impl<A: DistributedActor> Clone for ReminderCalls<A> {
     fn clone(&self) -> Self {
-        Self { host: self.host.clone(), called: self.called.clone() }
+        Self { host: self.host.clone(), called: self.called.clone(), failure_lines: self.failure_lines.clone() }
     }
 }

@@ -45,6 +45,11 @@ impl Reminders {
         Ok(self.0.values().min().copied())
     }
 
+    /// Returns the name and the time of the next reminder.
+    pub(crate) fn first(&self) -> Option<(Box<str>, u64)> {
+        self.0.iter().min_by_key(|(_, at)| **at).map(|(name, at)| (name.clone(), *at))
+    }
+
     /// Removes the earliest reminder that is due and was not tried yet. Returns its name.
     pub(crate) fn take_due(&mut self, tried: &mut HashSet<Box<str>>) -> Option<Box<str>> {
         let now = milliseconds(calendar_time());

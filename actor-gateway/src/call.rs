@@ -23,8 +23,6 @@ use crate::{
     shared::Shared,
 };
 
-static TRACEPARENT: HeaderName = HeaderName::from_static("traceparent");
-
 /// The time and the trace of a call.
 pub(crate) struct Options {
     scope: CallScope,
@@ -52,7 +50,7 @@ impl Options {
                 scope = longer.map_err(|error| Failure::new(tonic::Code::InvalidArgument, error))?;
             }
         }
-        let trace = headers.get(&TRACEPARENT).and_then(|text| text.to_str().ok()?.parse().ok());
+        let (trace, scope) = crate::trace::read(headers, scope);
         Ok(Self { scope, timeout, trace, reads_stream: false })
     }
 }

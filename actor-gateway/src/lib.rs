@@ -28,6 +28,7 @@ mod server;
 mod settings;
 mod shared;
 mod tls;
+mod trace;
 mod types;
 
 pub(crate) use self::invalid::Invalid;

@@ -123,8 +123,10 @@ fn probe(shared: &Shared, request: &Request<Incoming>) -> Option<Response<Body>>
     let (status, text) = match request.uri().path() {
         _ if !matches!(*request.method(), Verb::GET | Verb::HEAD) => return None,
         "/livez" => (StatusCode::OK, "alive"),
-        "/readyz" if shared.node.is_running() => (StatusCode::OK, "ready"),
-        "/readyz" => (StatusCode::SERVICE_UNAVAILABLE, "the node is shutting down"),
+        "/readyz" => match shared.node.readiness() {
+            Ok(()) => (StatusCode::OK, "ready"),
+            Err(why) => (StatusCode::SERVICE_UNAVAILABLE, why),
+        },
         _ => return None,
     };
     let mut response = Response::new(Body::from(text));

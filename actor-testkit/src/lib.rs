@@ -9,6 +9,7 @@
 //!   stalls and delays connections, [`poll_then_drop`] to cancel a future at each of its steps, a count of the
 //!   [`Heap`], and the [`Invariants`] that must hold after all of this.
 
+mod captured_log;
 pub mod conformance;
 pub mod contract;
 mod faulty;
@@ -29,6 +30,7 @@ pub mod stores;
 pub use actor_transport::protocol;
 
 pub use self::{
+    captured_log::CapturedLog,
     conformance::TransportUnderTest,
     contract::SystemUnderTest,
     faulty::{Fault, Faults, Faulty, Way},

@@ -6,6 +6,7 @@
 
 mod clock;
 pub mod cluster;
+pub mod health;
 mod limits;
 mod lock;
 mod message_buffer;

@@ -6,9 +6,18 @@
 use serde::{Deserialize, Serialize};
 
 mod convert;
+mod diagnosis;
 mod histogram;
+mod side;
 
-pub use self::histogram::Histogram;
+pub use self::{
+    diagnosis::{DeadMember, Diagnosis, DurationSnapshot, EntitySnapshot, StoreSnapshot},
+    histogram::Histogram,
+    side::Side,
+};
+
+/// The maximum number of actors or entities that one report lists.
+const LISTED_MAX: usize = 10_000;
 
 /// Selects what a snapshot lists.
 ///
@@ -50,6 +59,10 @@ impl SnapshotRequest {
     pub fn without_recording(mut self) -> Self {
         self.record = false;
         self
+    }
+
+    pub(crate) fn listed_max(&self) -> usize {
+        self.limit.min(LISTED_MAX)
     }
 }
 
@@ -119,7 +132,7 @@ pub struct ConnectionSnapshot {
     pub connected: bool,
     /// How long there has been a connection, or an attempt to make one.
     pub age_seconds: f64,
-    /// The latest measured time from a ping to its answer. Only quiet connections are pinged.
+    /// The latest measured time from a ping to its answer. Each snapshot that records has it measured anew, for the next one.
     pub round_trip_seconds: Option<f64>,
     /// Calls to the peer that are in flight.
     pub calls_out: u64,
@@ -224,17 +237,6 @@ pub struct MethodSnapshot {
     pub failures: u64,
     /// How long the calls took.
     pub latency: Histogram,
-}
-
-/// A side of a call.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Side {
-    /// Calls that ran on this node, wherever they came from. The latency is the run time of the method.
-    #[default]
-    Callee,
-    /// Calls from this node to actors on other nodes. The latency is the time until the reply has arrived.
-    Caller,
 }
 
 /// A supervisor and its children.

@@ -7,7 +7,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-use actor_core::{ActorId, ActorRef, Callable, DistributedActor, NodeId, Outcome, SystemError, catch_panic};
+use actor_core::{
+    ActorId, ActorRef, Callable, DistributedActor, LogLimit, NodeId, OneLine, Outcome, SystemError, catch_panic,
+};
 use actor_entity::{Claim as StoreClaim, Claimed, EntityId, Epoch, StateStore, StoreError};
 use actor_transport::Node;
 use tokio::{
@@ -186,6 +188,7 @@ struct Lease {
     until: Option<Instant>,
     asked: Option<Instant>,
     created: Instant,
+    failure_lines: LogLimit,
 }
 
 impl Lease {
@@ -200,6 +203,7 @@ impl Lease {
             until: None,
             asked: None,
             created: now(),
+            failure_lines: LogLimit::default(),
         }
     }
 
@@ -215,8 +219,10 @@ impl Lease {
     async fn renew(&mut self) {
         if self.asked.is_none_or(|asked| now().saturating_duration_since(asked) >= PERIOD)
             && let Err(error) = self.ask().await
+            && let Some(line) = self.failure_lines.admit(())
         {
-            tracing::warn!(%error, "the lease of {} could not be renewed", self.id);
+            let (id, error) = (OneLine(&self.id), OneLine(error));
+            tracing::warn!(%error, skipped = line.skipped, "the lease of {id} could not be renewed");
         }
     }
 

@@ -219,7 +219,15 @@ impl<A: DistributedActor<System = Node>, M: Fn() -> A + Send> ElectedSingleton<A
         let made = catch_panic(|| Some((self.make)()).filter(|_| is_holder()));
         let Ok(Some(actor)) = made else { return self.withdraw(RETRY_PAUSE) };
         let alive = self.registry.node().cluster().view().alive();
-        if alive > self.size {
+        if alive.checked_sub(1) == Some(self.size) {
+            // A rolling restart may start a node before it stops one.
+            tracing::info!(
+                name = self.name,
+                size = self.size,
+                alive,
+                "a singleton starts with one node above its `size`"
+            );
+        } else if alive > self.size {
             tracing::warn!(
                 name = self.name,
                 size = self.size,

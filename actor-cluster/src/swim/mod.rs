@@ -359,7 +359,7 @@ impl Swim {
     /// Handles the results of an operation of `foca`.
     fn settle(&mut self, now: Instant, result: Result<(), foca::Error>) {
         if let Err(error) = result {
-            tracing::debug!(%error, "a message or a timer of the cluster came to nothing");
+            tracing::debug!(error = %actor_core::OneLine(error), "a message or a timer of the cluster came to nothing");
         }
         while let Some((after, timer)) = self.runtime.to_schedule() {
             self.schedule(now + after, Event::Foca(timer));

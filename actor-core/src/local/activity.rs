@@ -23,8 +23,8 @@ use super::{
     spare,
 };
 use crate::{
-    ActorSystem, Context, DistributedActor, Measured, MethodInfo, Outcome, SystemError, Terminated, TraceParent,
-    catch_panic,
+    ActorSystem, Context, DistributedActor, ErrorType, Measured, MethodInfo, Outcome, SystemError, Terminated,
+    TraceParent, catch_panic,
     clock::now,
     panics::drop_safely,
     pool::{Ready, waited},
@@ -329,7 +329,7 @@ impl<A: DistributedActor> ActorCell<A> {
         trace: impl FnOnce() -> Option<TraceParent>,
         run: impl FnOnce() -> R,
     ) -> R {
-        match callee_span(self.system.settings(), method, &self.id, trace) {
+        match callee_span(self.system.settings(), method, &self.id, None, trace) {
             None => run(),
             Some(span) => run_in(&span, run),
         }
@@ -356,6 +356,7 @@ impl<A: DistributedActor> ActorCell<A> {
     /// Runs a `fn` and measures it. A long one does not keep other actors waiting.
     fn timed(&self, method: Option<&'static MethodInfo>, estimate: Estimate, run: &mut dyn FnMut()) {
         let away = self.step_aside_if_long(estimate);
+        ErrorType::set_latest(None);
         let started = now();
         run();
         let elapsed = now().saturating_duration_since(started);

@@ -520,7 +520,7 @@ impl<A: DistributedActor> ActorCell<A> {
         state.context.scope.clone_from(&scope);
         let mut scope = scope.into();
         let StateParts { actor, context, .. } = &mut **state;
-        let span = callee_span(self.system.settings(), method, &self.id, || trace);
+        let span = callee_span(self.system.settings(), method, &self.id, context.scope.as_ref(), || trace);
         let _entered = span.as_ref().map(Span::enter);
         let ran = catch_within(&mut scope, &mut || run(actor, context));
         if ran.is_err() {

@@ -262,8 +262,8 @@ async fn build<A: DistributedActor, M: Constructor<A>>(
     pace: Option<Pace>,
 ) -> Result<Result<A, M::Error>, SystemError> {
     let trace = opened.trace;
-    let span =
-        callee_span(context.system().settings(), M::INFO, context.id(), || trace).unwrap_or_else(tracing::Span::none);
+    let span = callee_span(context.system().settings(), M::INFO, context.id(), opened.parent.as_ref(), || trace)
+        .unwrap_or_else(tracing::Span::none);
     run_constructor(context, M::INFO.name(), span, opened, cancel, pace, |context| {
         Box::pin(async move { M::construct(context, args).await })
     })

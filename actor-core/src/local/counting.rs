@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use super::actor_cell::ActorCell;
 use crate::{
-    ActorSystem, CallSide, Calling, DistributedActor, ExitReason, Measured, MethodInfo, statistics::CallOrigin,
+    ActorSystem, CallSide, Calling, DistributedActor, ErrorType, ExitReason, Measured, MethodInfo,
+    statistics::CallOrigin,
 };
 
 impl<A: DistributedActor> ActorCell<A> {
@@ -62,5 +63,10 @@ pub(super) fn note_running(system: &impl ActorSystem, method: &'static MethodInf
 pub(super) fn took(system: &impl ActorSystem, method: &'static MethodInfo, elapsed: Duration, measured: Measured) {
     if let Some(statistics) = system.statistics() {
         statistics.took(method, CallSide::Callee, elapsed, measured);
+        if measured == Measured::Always
+            && let Some(error) = ErrorType::take_latest()
+        {
+            statistics.failed_after(method, CallSide::Callee, error, elapsed);
+        }
     }
 }

@@ -11,8 +11,8 @@ use super::{
     mailbox::{LongRun, MailboxItem},
 };
 use crate::{
-    ActorSystem, BoxFuture, CallScope, CancelToken, Context, DeadLetter, DistributedActor, Measured, MethodInfo,
-    Outcome, SystemError,
+    ActorSystem, BoxFuture, CallScope, CancelToken, Context, DeadLetter, DistributedActor, ErrorType, Measured,
+    MethodInfo, Outcome, SystemError,
     call_parts::CallParts,
     catch_panic,
     clock::now,
@@ -162,7 +162,7 @@ impl<'a, S: ActorSystem> RunningJob<'a, S> {
             {
                 self.surroundings = cell.open_scope(method, deadline, trace, parent).into();
             }
-            self.span = callee_span(cell.system.settings(), method, &cell.id, || trace).map(Box::new);
+            self.span = callee_span(cell.system.settings(), method, &cell.id, self.scope(), || trace).map(Box::new);
         }
         Some(mail)
     }
@@ -196,6 +196,7 @@ impl<'a, S: ActorSystem> RunningJob<'a, S> {
         }
         let first = !std::mem::replace(&mut self.begun, true);
         let started = (first && self.measured.is_some()).then(now);
+        ErrorType::set_latest(None);
         let polled = self.surround(|| future.as_mut().poll(cx));
         if let Some(started) = started {
             let elapsed = self.measured(started);
@@ -301,12 +302,20 @@ impl<'a, S: ActorSystem> RunningJob<'a, S> {
         self.time = Time::Since(since);
         let run = LongRun { method: self.method, since: Some(since), scope: self.scope().cloned() };
         self.long = Some(self.cell.begin_long(run));
+        self.set_waiting(true);
+    }
+
+    fn set_waiting(&self, is_waiting: bool) {
+        if let Some((method, statistics)) = self.method.zip(self.system.statistics()) {
+            statistics.set_waiting(method, is_waiting);
+        }
     }
 
     /// Records how long the call has taken.
     fn took(&mut self) {
         if let Some(number) = self.long.take() {
             self.cell.end_long(number);
+            self.set_waiting(false);
         }
         let (Some(method), Some(measured)) = (self.method, self.measured) else { return };
         let elapsed = match self.time {
@@ -342,6 +351,7 @@ impl<'a, S: ActorSystem> RunningJob<'a, S> {
     /// Reports that the job has failed.
     fn fail(&mut self, error: SystemError) {
         self.is_over = true;
+        ErrorType::set_latest(Some(ErrorType::of(&error)));
         self.took();
         if let Some(span) = &self.span {
             span.in_scope(|| note_failure(&error));

@@ -1,6 +1,9 @@
 //! What an actor system knows about its calls and actors: counters, latencies, and the latest failures and exits.
 
+mod durations;
+mod errors;
 mod flows;
+mod latency;
 mod recent;
 mod supervisors;
 mod table;
@@ -17,17 +20,21 @@ use std::{
 };
 
 pub(crate) use self::flows::CallOrigin;
+pub use self::{
+    durations::DurationTotals,
+    errors::ErrorType,
+    flows::{Calling, FlowTotals},
+    latency::{CallSide, LATENCY_BOUNDS, LATENCY_BUCKETS, Measured},
+    recent::{ExitEvent, FailureEvent, Shown},
+    supervisors::{ChildReport, DescribeSupervisor, SupervisorReport, Supervisors},
+    table::MethodTotals,
+};
 use self::{
+    durations::Reported,
     flows::caller,
     recent::Recent,
     table::{MethodCounters, Table},
     thread::THREADS_MAX,
-};
-pub use self::{
-    flows::{Calling, FlowTotals},
-    recent::{ExitEvent, FailureEvent, Shown},
-    supervisors::{ChildReport, DescribeSupervisor, SupervisorReport, Supervisors},
-    table::{CallSide, LATENCY_BOUNDS, LATENCY_BUCKETS, Measured, MethodTotals},
 };
 use crate::{ExitReason, MethodInfo, NodeId, clock::now, lock::lock};
 
@@ -43,6 +50,7 @@ pub struct Statistics {
     tables: [OnceLock<Box<Table>>; THREADS_MAX],
     /// For threads beyond [`THREADS_MAX`], and for those that are ending.
     shared: Table,
+    reported: Reported,
     exits: Recent<ExitEvent>,
     failures: Recent<FailureEvent>,
     /// By type, how many actors have failed.
@@ -106,6 +114,19 @@ impl Statistics {
         entry.took(nanos(time), measured, is_own);
     }
 
+    /// Records that a call has failed whose time was [measured](Measured::Always). It has to be counted as
+    /// [failed](Self::failed_with), too.
+    #[cold]
+    pub fn failed_after(&self, method: &'static MethodInfo, side: CallSide, error: ErrorType, time: Duration) {
+        self.table().errors.took(method, side, error, nanos(time));
+    }
+
+    /// Notes that a running method has begun to wait for something, or that such a method has ended.
+    pub(crate) fn set_waiting(&self, method: &'static MethodInfo, is_waiting: bool) {
+        let (entry, is_own) = self.entry(method, CallSide::Callee);
+        entry.set_waiting(is_waiting, is_own);
+    }
+
     /// Counts a failed call. `error` is called only if the error is to be recorded.
     ///
     /// At most 100 errors are recorded in a second. Errors of methods are part of their normal work, and are recorded
@@ -118,9 +139,22 @@ impl Statistics {
         is_own_error: bool,
         error: &dyn Fn() -> String,
     ) {
+        self.failed_with(method, side, actor, ErrorType::other(is_own_error), error);
+    }
+
+    /// Counts a failed call whose type of error is known: see [`failed`](Self::failed).
+    pub fn failed_with<I: Shown>(
+        &self,
+        method: &'static MethodInfo,
+        side: CallSide,
+        actor: &I,
+        error_type: ErrorType,
+        error: &dyn Fn() -> String,
+    ) {
         let (entry, is_own) = self.entry(method, side);
         entry.fail(is_own);
-        if !is_own_error || self.is_watched() {
+        self.table().errors.count(method, side, error_type);
+        if !error_type.is_own() || self.is_watched() {
             self.note_failure(actor, method.name(), false, error);
         }
     }
@@ -212,6 +246,16 @@ impl Statistics {
         sums.into_values().map(table::Sum::complete).collect()
     }
 
+    /// Adds up the calls that have ended, apart for each method and type of error.
+    #[must_use]
+    pub fn durations(&self) -> Vec<DurationTotals> {
+        let (mut sums, mut errors) = (BTreeMap::new(), BTreeMap::new());
+        // In this order, a call that fails meanwhile is not taken for a success.
+        self.all_tables().for_each(|table| table.add_to(&mut sums));
+        self.all_tables().for_each(|table| table.errors.add_to(&mut errors));
+        self.reported.update(sums.into_values().map(|sum| sum.ended().complete()).collect(), &errors)
+    }
+
     /// Returns which methods have called which others since a tool began to [watch](Self::watch).
     #[must_use]
     pub fn flows(&self) -> Vec<FlowTotals> {
@@ -249,6 +293,10 @@ impl Statistics {
         &self.supervisors
     }
 
+    fn table(&self) -> &Table {
+        self.own_table().or_else(|| self.make_own_table()).unwrap_or(&self.shared)
+    }
+
     #[inline]
     fn own_table(&self) -> Option<&Table> {
         self.tables.get(thread::place())?.get().map(|table| &**table)
@@ -271,6 +319,7 @@ impl Default for Statistics {
         Self {
             tables: [const { OnceLock::new() }; THREADS_MAX],
             shared: Table::default(),
+            reported: Reported::default(),
             exits: Recent::default(),
             failures: Recent::default(),
             failed_actors: Mutex::default(),

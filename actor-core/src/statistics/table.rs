@@ -8,56 +8,12 @@ use std::{
     },
 };
 
-use super::flows::Flows;
+use super::{
+    errors::Errors,
+    flows::Flows,
+    latency::{CallSide, LATENCY_BUCKETS, Measured, bucket_of},
+};
 use crate::MethodInfo;
-
-/// A side of a call.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum CallSide {
-    /// The call runs on this system.
-    Callee,
-    /// The call was sent to another system.
-    Caller,
-}
-
-/// How a latency was measured.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Measured {
-    /// Each call of this kind is measured.
-    Always,
-    /// The measured call stands for other short ones, which were only counted.
-    Sample,
-}
-
-/// The number of latency buckets. The last one holds what took longer than all bounds.
-pub const LATENCY_BUCKETS: usize = LATENCY_BOUNDS.len() + 1;
-
-/// The upper bounds of the latency buckets, in nanoseconds.
-pub const LATENCY_BOUNDS: [u64; 23] = [
-    1_000,
-    2_000,
-    5_000,
-    10_000,
-    20_000,
-    50_000,
-    100_000,
-    200_000,
-    500_000,
-    1_000_000,
-    2_000_000,
-    5_000_000,
-    10_000_000,
-    20_000_000,
-    50_000_000,
-    100_000_000,
-    200_000_000,
-    500_000_000,
-    1_000_000_000,
-    2_000_000_000,
-    5_000_000_000,
-    10_000_000_000,
-    60_000_000_000,
-];
 
 /// The number of entries in a table.
 const ENTRIES: usize = 64;
@@ -69,6 +25,7 @@ pub(super) struct Table {
     entries: [MethodCounters; ENTRIES],
     next: OnceLock<Box<Table>>,
     pub(super) flows: Flows,
+    pub(super) errors: Errors,
 }
 
 /// The counters of one method, on one side of its calls. Fills one line of the processor's cache.
@@ -79,6 +36,8 @@ pub(super) struct MethodCounters {
     key: AtomicU64,
     calls: AtomicU64,
     failures: AtomicU64,
+    /// The calls that wait for something. One may end on another thread, so only the sum of all threads has a meaning.
+    waiting: AtomicU64,
     method: OnceLock<&'static MethodInfo>,
     latencies: OnceLock<Box<Latencies>>,
 }
@@ -109,7 +68,7 @@ pub struct MethodTotals {
     pub calls: u64,
     /// The number of calls that have failed.
     pub failures: u64,
-    /// The number of calls in each latency bucket: see [`LATENCY_BOUNDS`]. Their sum is `calls`. Short calls are only
+    /// The number of calls in each latency bucket: see [`LATENCY_BOUNDS`](crate::LATENCY_BOUNDS). Their sum is `calls`. Short calls are only
     /// sampled, and spread over the buckets like the samples.
     pub latencies: [u64; LATENCY_BUCKETS],
     /// The sum of all latencies, in seconds.
@@ -122,6 +81,7 @@ pub(super) struct Sum {
     side: CallSide,
     calls: u64,
     failures: u64,
+    waiting: u64,
     always: Spread,
     samples: Spread,
 }
@@ -180,6 +140,7 @@ impl Table {
             let sum = sums.entry((method.name(), side)).or_insert_with(|| Sum::new(method, side));
             sum.calls += entry.calls.load(Relaxed);
             sum.failures += entry.failures.load(Relaxed);
+            sum.waiting = sum.waiting.wrapping_add(entry.waiting.load(Relaxed));
             if let Some(latencies) = entry.latencies.get() {
                 latencies.always.add_to(&mut sum.always);
                 latencies.samples.add_to(&mut sum.samples);
@@ -197,6 +158,7 @@ impl Default for Table {
             entries: std::array::from_fn(|_| MethodCounters::default()),
             next: OnceLock::new(),
             flows: Flows::default(),
+            errors: Errors::default(),
         }
     }
 }
@@ -212,14 +174,17 @@ impl MethodCounters {
         add(&self.failures, 1, is_own);
     }
 
+    pub(super) fn set_waiting(&self, is_waiting: bool, is_own: bool) {
+        add(&self.waiting, if is_waiting { 1 } else { 1_u64.wrapping_neg() }, is_own);
+    }
+
     pub(super) fn took(&self, nanos: u64, measured: Measured, is_own: bool) {
         let latencies = self.latencies.get_or_init(Box::default);
         let buckets = match measured {
             Measured::Always => &latencies.always,
             Measured::Sample => &latencies.samples,
         };
-        let bucket = LATENCY_BOUNDS.partition_point(|bound| *bound < nanos);
-        if let Some(count) = buckets.counts.get(bucket) {
+        if let Some(count) = buckets.counts.get(bucket_of(nanos)) {
             add(count, 1, is_own);
         }
         add(&buckets.nanos, nanos, is_own);
@@ -246,12 +211,18 @@ impl Buckets {
 
 impl Sum {
     fn new(method: &'static MethodInfo, side: CallSide) -> Self {
-        Self { method, side, calls: 0, failures: 0, always: Spread::default(), samples: Spread::default() }
+        Self { method, side, calls: 0, failures: 0, waiting: 0, always: Spread::default(), samples: Spread::default() }
+    }
+
+    /// Leaves out the calls that have not ended.
+    pub(super) fn ended(self) -> Self {
+        // The end of a call may have been read, and not its beginning.
+        Self { calls: self.calls.checked_sub(self.waiting).unwrap_or(self.calls), ..self }
     }
 
     /// Spreads the calls that were not measured over the buckets, like the samples.
     pub(super) fn complete(self) -> MethodTotals {
-        let Self { method, side, calls, failures, always, samples } = self;
+        let Self { method, side, calls, failures, always, samples, .. } = self;
         let measured: u64 = always.counts.iter().sum();
         // A call may have been measured and not counted yet.
         let calls = calls.max(measured);

@@ -74,7 +74,7 @@ impl Connection {
         let cancelling = async {
             loop {
                 if let Err(error) = endpoint.cancel(&token).await {
-                    tracing::debug!(%error, "cannot cancel a query");
+                    tracing::debug!(error = %actor_core::OneLine(error), "cannot cancel a query");
                 }
                 // A proxy passes the request on only while its client is there.
                 drop(client.take());

@@ -67,6 +67,9 @@ impl ForeignService {
         }
         if let Some(trace) = options.trace {
             set("traceparent", &trace.to_string());
+            if let Some(state) = options.parent.as_ref().and_then(|parent| parent.trace_state()) {
+                set("tracestate", state);
+            }
         }
         for key in &self.passed {
             if let Some(value) = options.parent.as_ref().and_then(|parent| parent.metadata_value(key)) {

@@ -290,3 +290,16 @@ async fn all_formats_of_protocol_buffers_are_written_and_read() {
         assert!((1..=5000).contains(&left), "{left}");
     }
 }
+
+#[tokio::test]
+async fn a_service_receives_the_trace_and_its_state() {
+    let (address, mut calls) = echo().await;
+    let node = Node::builder().start().await.unwrap();
+    let service = GrpcService::new(format!("http://{address}"), "store.v1.Store").descriptors(DESCRIPTORS);
+    let store: ActorRef<dyn Store> = service.connect(&node).await.unwrap();
+    let parent = "01-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01-later".parse().unwrap();
+    store.describe(Item::lamp()).trace_parent(parent).trace_state("rojo=1, congo=2").await.unwrap();
+    let (headers, _) = calls.recv().await.unwrap();
+    assert!(headers["traceparent"].as_bytes().starts_with(b"00-4bf92f3577b34da6a3ce929d0e0e4736-"), "{headers:?}");
+    assert_eq!(headers["tracestate"], "rojo=1,congo=2");
+}

@@ -10,8 +10,11 @@ use tokio::sync::watch;
 
 use crate::{
     Address,
+    clock::now,
     cluster::{
+        attempts::Attempts,
         member::{Labels, Member, MemberState},
+        missing::Missing,
         view::ClusterView,
     },
     lock::lock,
@@ -29,8 +32,8 @@ pub(crate) struct Board {
     views: watch::Receiver<ClusterView>,
     /// The last view with other members, once the node has left.
     left: OnceLock<ClusterView>,
-    /// Why the contact that was tried last has not answered.
-    contact_failure: Mutex<Option<SystemError>>,
+    pub(crate) attempts: Attempts,
+    missing: Mutex<Missing>,
 }
 
 impl Board {
@@ -38,20 +41,21 @@ impl Board {
         let own = Member::new(own, name, addresses, labels, MemberState::Alive);
         let (sender, views) = watch::channel(ClusterView::new(own.id(), vec![own.clone()], Vec::new()));
         let (lent, left, sender) = (OnceLock::new(), OnceLock::new(), Mutex::new(Some(sender)));
-        Self { own, lent, sender, views, left, contact_failure: Mutex::default() }
+        Self { own, lent, sender, views, left, attempts: Attempts::default(), missing: Mutex::default() }
     }
 
     pub(crate) fn own(&self) -> &Member {
         &self.own
     }
 
-    /// Records the result of an attempt to reach a contact: `None` if it answered, otherwise the reason.
-    pub(crate) fn contacted(&self, failure: Option<SystemError>) {
-        *lock(&self.contact_failure) = failure;
+    /// Returns the members that have died lately, and whose places no others have taken.
+    pub(crate) fn dead(&self) -> Vec<Member> {
+        lock(&self.missing).dead(now())
     }
 
+    /// Returns why the contact that was tried last has not answered.
     pub(crate) fn contact_failure(&self) -> Option<SystemError> {
-        lock(&self.contact_failure).clone()
+        self.attempts.latest_failure()
     }
 
     pub(crate) fn view(&self) -> ClusterView {
@@ -84,6 +88,7 @@ impl Board {
         sender.send_if_modified(|posted| {
             let is_new = *posted != view;
             if is_new {
+                lock(&self.missing).update(posted, &view, now());
                 *posted = view;
             }
             is_new
@@ -94,6 +99,7 @@ impl Board {
     pub(crate) fn leave(&self) {
         if let Some(sender) = &*lock(&self.sender) {
             self.left.get_or_init(|| self.view());
+            *lock(&self.missing) = Missing::default();
             sender.send_modify(|view| *view = ClusterView::of_leaver(self.own.clone(), view.departed().to_vec()));
         }
     }

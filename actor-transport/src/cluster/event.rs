@@ -51,7 +51,7 @@ pub struct ClusterEvents {
 }
 
 impl ClusterEvents {
-    pub(super) fn new(views: watch::Receiver<ClusterView>) -> Self {
+    pub(crate) fn new(views: watch::Receiver<ClusterView>) -> Self {
         let mut views = Watched::new(views);
         let told = views.latest();
         Self { events: VecDeque::from([ClusterEvent::Snapshot(told.clone())]), views, told }
@@ -99,8 +99,7 @@ impl Stream for ClusterEvents {
 fn difference(old: &ClusterView, new: &ClusterView) -> VecDeque<ClusterEvent> {
     let mut events = VecDeque::new();
     for gone in old.members().iter().filter(|member| new.get(member.id()).is_none()) {
-        let departed = new.departed().iter().rfind(|departed| departed.id() == gone.id());
-        let departed = departed.cloned().unwrap_or_else(|| gone.with_state(MemberState::Dead));
+        let departed = new.departure_of(gone.id()).cloned().unwrap_or_else(|| gone.with_state(MemberState::Dead));
         events.push_back(ClusterEvent::Departed(departed));
     }
     for member in new.members() {

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, fmt, sync::Arc};
 
-use actor_core::NodeId;
+use actor_core::{NodeId, OneLine};
 
 use crate::Address;
 
@@ -91,6 +91,22 @@ impl Member {
     pub fn is_alive(&self) -> bool {
         self.state == MemberState::Alive
     }
+
+    /// Returns the name for a log line, or the beginning of the id.
+    pub(crate) fn short_name(&self) -> String {
+        if self.name().is_empty() { short_id(self.id()) } else { OneLine(self.name()).to_string() }
+    }
+
+    /// Returns the name and the addresses, for a log line.
+    pub(crate) fn title(&self) -> String {
+        let (name, addresses) = (self.short_name(), self.addresses().iter().map(Address::as_str).collect::<Vec<_>>());
+        if addresses.is_empty() { name } else { format!("{name} at {}", OneLine(addresses.join(", "))) }
+    }
+}
+
+/// Returns the beginning of an id, as the console shows it.
+pub(crate) fn short_id(id: NodeId) -> String {
+    id.to_string().chars().take(8).collect()
 }
 
 impl fmt::Display for MemberState {
@@ -111,7 +127,7 @@ impl fmt::Display for Member {
         if self.name().is_empty() {
             write!(f, "{} ({})", self.id(), self.state)
         } else {
-            write!(f, "{} ({})", self.name(), self.state)
+            write!(f, "{} ({})", OneLine(self.name()), self.state)
         }
     }
 }

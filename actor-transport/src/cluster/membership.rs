@@ -106,8 +106,21 @@ impl Host {
     pub async fn connect(&self, address: &Address) -> Result<NodeId, SystemError> {
         let linked = self.inner.link_at(address).await;
         let connected = linked.and_then(|link| link.failure().map_or(Ok(link.peer()), Err));
-        self.inner.board.contacted(connected.as_ref().err().cloned());
+        self.inner.board.attempts.connected(address, connected.clone().map(drop));
         connected
+    }
+
+    /// Asks one of the [discoveries](Self::discoveries), and notes the result for the node's
+    /// [health](crate::Node::health).
+    ///
+    /// # Errors
+    /// See [`Discovery::addresses`].
+    pub async fn discover(&self, discovery: &Arc<dyn Discovery>) -> Result<Vec<Address>, SystemError> {
+        let position = self.discoveries().iter().position(|known| Arc::ptr_eq(known, discovery)).unwrap_or(usize::MAX);
+        self.inner.board.attempts.discovers(position);
+        let found = discovery.addresses().await;
+        self.inner.board.attempts.discovered(position, &found);
+        found
     }
 
     /// Returns `true` if there is a connection to that node.

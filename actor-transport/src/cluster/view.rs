@@ -64,6 +64,11 @@ impl ClusterView {
         &self.content.departed
     }
 
+    /// Returns a former member in the state in which it last departed.
+    pub(crate) fn departure_of(&self, id: NodeId) -> Option<&Member> {
+        self.departed().iter().rfind(|member| member.id() == id)
+    }
+
     /// Returns the member with that id.
     #[must_use]
     pub fn get(&self, id: NodeId) -> Option<&Member> {

@@ -10,8 +10,8 @@ use std::{
 };
 
 use actor_core::{
-    ActorId, BoxFuture, CallError, CallScope, CallSide, EncodeBuffer, MethodInfo, MethodTypes, NodeId, OnceId,
-    Postcard, RemoteCall, Reply, SystemError, catch_panic,
+    ActorId, BoxFuture, CallError, CallScope, CallSide, EncodeBuffer, ErrorType, MethodInfo, MethodTypes, NodeId,
+    OnceId, Postcard, RemoteCall, Reply, SystemError, catch_panic,
 };
 use bytes::Bytes;
 use tracing::{Span, level_filters::LevelFilter};
@@ -146,7 +146,11 @@ impl<R: Reply<Postcard>> Future for Calling<'_, R> {
         // Computed, because reading the clock takes longer.
         let elapsed = pending.link.time_since_start(call);
         node.inner.statistics.count_and_time(method, CallSide::Caller, elapsed);
-        Poll::Ready(decode_reply::<R>(reply, method, *structure, &pending.link))
+        let result = decode_reply::<R>(reply, method, *structure, &pending.link);
+        if let Err(error) = &result {
+            node.inner.statistics.failed_after(method, CallSide::Caller, ErrorType::of_call(error), elapsed);
+        }
+        Poll::Ready(result)
     }
 }
 
@@ -254,7 +258,9 @@ impl Node {
     #[cold]
     fn call_failed(&self, method: &'static MethodInfo, call: &RemoteCall, error: SystemError) -> SystemError {
         let begun = call.deadline.checked_sub(call.timeout).unwrap_or(call.deadline);
-        self.inner.statistics.count_and_time(method, CallSide::Caller, now().saturating_duration_since(begun));
+        let elapsed = now().saturating_duration_since(begun);
+        self.inner.statistics.count_and_time(method, CallSide::Caller, elapsed);
+        self.inner.statistics.failed_after(method, CallSide::Caller, ErrorType::of(&error), elapsed);
         name_method(error, method)
     }
 

@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, atomic::Ordering};
 
-use actor_core::{SystemError, Terminated};
+use actor_core::{OneLine, SystemError, Terminated};
 
 use super::{Link, outbox::Outbox};
 use crate::{
@@ -14,7 +14,7 @@ impl Link {
     /// Ends the link for the given reason.
     pub(super) fn end(self: &Arc<Self>, why: &CloseReason) {
         if !self.is_closed() {
-            tracing::debug!(peer = %self.peer, %why, "a link has ended");
+            tracing::debug!(peer = %self.peer, why = %OneLine(why), "a link has ended");
         }
         // Removed first, so that a caller that learns of the loss and calls again gets a new link.
         self.inner.peers.lost(self);

@@ -3,8 +3,8 @@
 use std::{any::TypeId, future::poll_fn, sync::Arc};
 
 use actor_core::{
-    ActorId, ActorRef, ActorSystem, AnyRef, CallError, CallSide, CodecError, DeadLetter, DecodeContext, MethodInfo,
-    MethodList, Outcome, Postcard, RemoteCall, Reply, SystemError,
+    ActorId, ActorRef, ActorSystem, AnyRef, CallError, CallSide, CodecError, DeadLetter, DecodeContext, ErrorType,
+    MethodInfo, MethodList, Outcome, Postcard, RemoteCall, Reply, SystemError,
 };
 use bytes::Bytes;
 
@@ -49,14 +49,18 @@ impl Node {
         let bad = |why| CallError::System(SystemError::BadReply { method: method.name().into(), why });
         let begun = now();
         let result = foreign.run(&self.inner, method, invocation, call).await;
-        self.inner.statistics.count_and_time(method, CallSide::Caller, now().saturating_duration_since(begun));
-        match result {
+        let elapsed = now().saturating_duration_since(begun);
+        self.inner.statistics.count_and_time(method, CallSide::Caller, elapsed);
+        let result = match result {
             Ok(value) => self.inner.decode_here(value, R::decode_value).map_err(bad),
             Err(CallError::Actor(error)) => {
                 Err(self.inner.decode_here(error, R::decode_error).map_or_else(bad, CallError::Actor))
             }
             Err(CallError::System(error)) => Err(CallError::System(error)),
-        }
+        };
+        result.inspect_err(|error| {
+            self.inner.statistics.failed_after(method, CallSide::Caller, ErrorType::of_call(error), elapsed)
+        })
     }
 }
 

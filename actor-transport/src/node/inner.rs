@@ -9,7 +9,7 @@ use std::{
 };
 
 use actor_core::{
-    ActorId, AnyLocal, BoxFuture, DeadLetter, DecodeContext, DecodeLimits, NodeId, SystemError, WeakAnyLocal,
+    ActorId, AnyLocal, BoxFuture, DeadLetter, DecodeContext, DecodeLimits, NodeId, OneLine, SystemError, WeakAnyLocal,
     catch_panic,
 };
 use tokio::{runtime::EnterGuard, task::JoinHandle};
@@ -119,7 +119,13 @@ impl Inner {
 
     /// Reports an incoming connection that was refused.
     pub(super) fn refused(&self, remote: &str, reason: RefusedReason) {
-        tracing::debug!(%remote, %reason, "a connection was refused");
+        let (from, why) = (OneLine(remote), OneLine(&reason));
+        match reason.is_about_identity().then(|| self.alarms.connection_lines.admit(reason.to_string())).flatten() {
+            Some(line) => {
+                tracing::warn!(remote = %from, reason = %why, skipped = line.skipped, "a connection was refused")
+            }
+            None => tracing::debug!(remote = %from, reason = %why, "a connection was refused"),
+        }
         if let Some(hook) = self.on_refused.as_ref().filter(|_| !reason.is_usual()) {
             let _ = catch_panic(|| hook(&RefusedConnection::new(remote.to_owned(), reason)));
         }

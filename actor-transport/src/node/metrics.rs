@@ -2,10 +2,13 @@
 
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
-use actor_core::{CallSide, LATENCY_BOUNDS, LATENCY_BUCKETS, MethodTotals};
-use metrics::{Unit, counter, describe_counter, describe_gauge, describe_histogram, gauge, histogram};
+use actor_core::{CallSide, LATENCY_BOUNDS, LATENCY_BUCKETS, MethodInfo};
+use metrics::{
+    Histogram, Key, Label, Unit, counter, describe_counter, describe_gauge, describe_histogram, gauge, histogram,
+};
 
 use super::{Inner, Node};
+use crate::health::ProblemKind;
 
 impl Node {
     /// Publishes the node's figures through the [`metrics`](https://docs.rs/metrics) crate, again after each period.
@@ -15,11 +18,16 @@ impl Node {
     ///
     /// | metric | labels | |
     /// |---|---|---|
-    /// | `rpc.server.call.duration`, `rpc.client.call.duration` | `rpc.system.name`, `rpc.method` | histograms, in seconds |
+    /// | `rpc.server.call.duration`, `rpc.client.call.duration` | `rpc.system.name`, `rpc.method`, and `error.type` for failed calls | histograms, in seconds |
     /// | `rpc.server.call.failures`, `rpc.client.call.failures` | `rpc.system.name`, `rpc.method` | counters |
     /// | `actor.running` | `actor.type` | a gauge |
     /// | `actor.dead_letters` | | a counter |
     /// | `actor.late_replies` | | a counter |
+    /// | `actor.node.problems` | `kind` | a gauge: see [`health`](Self::health) |
+    /// | `actor.node.ready` | | a gauge, 1 or 0 |
+    /// | `actor.entities.loaded` | `entity.type` | a gauge |
+    /// | `actor.store.request.duration` | `entity.type` | a histogram, in seconds |
+    /// | `actor.store.errors` | `entity.type` | a counter |
     ///
     /// Needs the feature `metrics`. Use [`Histogram::BOUNDS`](crate::snapshot::Histogram::BOUNDS) as the exporter's buckets.
     pub fn publish_metrics(&self, period: Duration) {
@@ -37,15 +45,39 @@ fn describe() {
     describe_gauge!("actor.running", Unit::Count, "actors that run on this node");
     describe_counter!("actor.dead_letters", Unit::Count, "one-way messages that have failed");
     describe_counter!("actor.late_replies", Unit::Count, "replies whose callers had given up");
+    describe_gauge!("actor.node.problems", Unit::Count, "problems of this node");
+    describe_gauge!("actor.node.ready", Unit::Count, "1 if this node is ready for requests");
+    describe_gauge!("actor.entities.loaded", Unit::Count, "entities that are loaded on this node");
+    describe_histogram!("actor.store.request.duration", Unit::Seconds, "time of requests to the store");
+    describe_counter!("actor.store.errors", Unit::Count, "requests to the store that have failed");
 }
 
 async fn publish(inner: Arc<Inner>, period: Duration) {
-    let mut published = HashMap::new();
+    let mut published = HashMap::<_, [u64; LATENCY_BUCKETS]>::new();
     loop {
         for totals in inner.statistics.methods() {
-            let before = published.entry((totals.method.hash(), totals.side)).or_insert([0; LATENCY_BUCKETS]);
-            publish_method(&totals, before);
+            counter!(names(totals.side).1, labels(totals.method, None)).absolute(totals.failures);
         }
+        for totals in inner.statistics.durations() {
+            let (name, labels) = (names(totals.side).0, labels(totals.method, totals.error_type));
+            let before = published.entry(Key::from_parts(name, labels.clone())).or_default();
+            record(&histogram!(name, labels), &totals.latencies, before);
+        }
+        #[cfg(feature = "entities")]
+        for hosted in &*inner.entities.hosts() {
+            let (name, report) = ("actor.store.request.duration", hosted.host.store_report());
+            let labels = vec![Label::new("entity.type", hosted.host.kind().to_owned())];
+            gauge!("actor.entities.loaded", labels.clone()).set(hosted.host.loaded() as f64);
+            counter!("actor.store.errors", labels.clone()).absolute(report.errors);
+            let before = published.entry(Key::from_parts(name, labels.clone())).or_default();
+            record(&histogram!(name, labels), &report.latencies, before);
+        }
+        let problems = inner.health();
+        for kind in ProblemKind::ALL {
+            let count = problems.iter().filter(|problem| problem.kind == *kind).count();
+            gauge!("actor.node.problems", "kind" => kind.name()).set(count as f64);
+        }
+        gauge!("actor.node.ready").set(u8::from(!problems.iter().any(|problem| problem.blocks_readiness)));
         for (actor_type, running) in inner.running_by_type().await {
             gauge!("actor.running", "actor.type" => actor_type).set(running as f64);
         }
@@ -55,23 +87,25 @@ async fn publish(inner: Arc<Inner>, period: Duration) {
     }
 }
 
-/// Publishes the calls of a method that were not published before.
-fn publish_method(totals: &MethodTotals, published: &mut [u64; LATENCY_BUCKETS]) {
-    let (duration, failures) = match totals.side {
+/// Returns the metrics for durations and failures.
+fn names(side: CallSide) -> (&'static str, &'static str) {
+    match side {
         CallSide::Callee => ("rpc.server.call.duration", "rpc.server.call.failures"),
         CallSide::Caller => ("rpc.client.call.duration", "rpc.client.call.failures"),
-    };
+    }
+}
+
+fn labels(method: &MethodInfo, error_type: Option<&'static str>) -> Vec<Label> {
     let labels =
-        [("rpc.system.name", "distributed_actor".to_owned()), ("rpc.method", totals.method.rpc_name().to_string())];
-    counter!(failures, &labels).absolute(totals.failures);
-    let histogram = histogram!(duration, &labels);
-    // A later sample can move some short calls to another bucket. They stay where they were published.
-    let mut left = totals.calls.saturating_sub(published.iter().sum());
-    for (bucket, (now, before)) in totals.latencies.iter().zip(published).enumerate() {
-        let more = now.saturating_sub(*before).min(left);
+        [Label::new("rpc.system.name", "distributed_actor"), Label::new("rpc.method", method.rpc_name().to_string())];
+    labels.into_iter().chain(error_type.map(|name| Label::new("error.type", name))).collect()
+}
+
+/// Records the latencies that were not published before.
+fn record(histogram: &Histogram, latencies: &[u64; LATENCY_BUCKETS], published: &mut [u64; LATENCY_BUCKETS]) {
+    for (bucket, (now, before)) in latencies.iter().zip(published).enumerate() {
+        let more = now.saturating_sub(std::mem::replace(before, *now));
         if more > 0 {
-            left -= more;
-            *before += more;
             histogram.record_many(middle(bucket), usize::try_from(more).unwrap_or(usize::MAX));
         }
     }

@@ -8,11 +8,13 @@
 
 // What users call.
 mod builder;
+mod diagnose;
 mod dynamic;
 mod encoded;
 mod env;
 mod foreign;
 mod handle;
+mod health;
 #[cfg(feature = "metrics")]
 mod metrics;
 mod publisher;
@@ -51,6 +53,7 @@ mod closing;
 mod connections;
 mod join;
 mod link_guard;
+mod member_log;
 mod own_runtime;
 mod shutdown;
 mod start;
@@ -87,6 +90,7 @@ use self::{
     shared_session::SharedSession,
     state::{
         actors::Actors,
+        alarms::Alarms,
         callee_versions::CalleeVersions,
         constructors::Constructors,
         foreign_actors::ForeignActors,
@@ -202,6 +206,7 @@ pub(crate) struct Inner {
     next_call: AtomicU64,
     once_numbers: OnceNumbers,
     statistics: Statistics,
+    alarms: Alarms,
     /// Actors whose oldest waiting call was the same at the last snapshots, and since when.
     waiting: Mutex<HashMap<u64, (u64, Instant)>>,
     dead_letters: AtomicU64,

@@ -38,6 +38,8 @@ pub(super) enum Operation {
     Snapshot,
     /// Reports what is known about an actor.
     Inspect,
+    /// Reports the problems, stores and entities of the node. It needs the permission for `Snapshot`.
+    Diagnose,
     /// Waits for the end of an actor.
     Watch,
     /// Registers an actor that the peer starts here under a name.
@@ -58,6 +60,7 @@ static RELEASE: MethodInfo = info("distributed_actor::Node::release", "release")
 static RELAY: MethodInfo = info("distributed_actor::Node::relay", "relay");
 static SNAPSHOT: MethodInfo = info("distributed_actor::Node::snapshot", "snapshot");
 static INSPECT: MethodInfo = info("distributed_actor::Node::inspect", "inspect");
+static DIAGNOSE: MethodInfo = info("distributed_actor::Node::diagnose", "diagnose");
 static WATCH: MethodInfo = info("distributed_actor::Node::watch", "watch");
 static REGISTER: MethodInfo = info("distributed_actor::Node::register", "register");
 static GOSSIP: MethodInfo = info("distributed_actor::Node::gossip", "gossip");
@@ -77,6 +80,7 @@ impl Operation {
             Self::Relay,
             Self::Snapshot,
             Self::Inspect,
+            Self::Diagnose,
             #[cfg(feature = "entities")]
             Self::Remind,
         ];
@@ -102,6 +106,7 @@ impl Operation {
             Self::Relay => &RELAY,
             Self::Snapshot => &SNAPSHOT,
             Self::Inspect => &INSPECT,
+            Self::Diagnose => &DIAGNOSE,
             Self::Watch => &WATCH,
             Self::Register => &REGISTER,
             Self::Gossip => &GOSSIP,
@@ -144,7 +149,7 @@ impl Link {
             Operation::Holds => reply.answer_with(self.holds(body)),
             Operation::Relay => self.relay(body, reply),
             Operation::Release => reply.answer_with(self.release(body)),
-            Operation::Snapshot | Operation::Inspect => self.look_inside(operation, body, reply),
+            Operation::Snapshot | Operation::Inspect | Operation::Diagnose => self.look_inside(operation, body, reply),
             #[cfg(feature = "entities")]
             Operation::Remind => self.remind(body, reply),
             // These are frames of their own, or part of a constructor's call.
@@ -192,7 +197,9 @@ impl Link {
     }
 
     fn look_inside(&self, operation: Operation, body: &[u8], reply: NodeReply) {
-        if let Err(error) = self.may_ask(operation) {
+        // A hook that keeps peers from snapshots also keeps them from what later versions report.
+        let permission = if operation == Operation::Diagnose { Operation::Snapshot } else { operation };
+        if let Err(error) = self.may_ask(permission) {
             return reply.fail(error);
         }
         let bad = |error| operation.bad_arguments(&error);
@@ -204,7 +211,12 @@ impl Link {
             // It may take milliseconds, in which the other calls of the peer are to go on.
             Ok(request) => {
                 let inner = self.inner.clone();
-                self.inner.run(Box::pin(async move { reply.encoded(&inner.snapshot_in_steps(&request).await) }));
+                self.inner.run(Box::pin(async move {
+                    match operation {
+                        Operation::Diagnose => reply.encoded(&inner.diagnose(&request).await),
+                        _ => reply.encoded(&inner.snapshot_in_steps(&request).await),
+                    }
+                }));
             }
             Err(error) => reply.fail(bad(error)),
         }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use actor_core::{
-    ActorId, CallSide, Codec, DeadLetter, EncodeBuffer, MethodInfo, OnceId, OnceReply, Outcome, Postcard,
+    ActorId, CallSide, Codec, DeadLetter, EncodeBuffer, ErrorType, MethodInfo, OnceId, OnceReply, Outcome, Postcard,
     ResultHandler, SystemError,
 };
 use bytes::Bytes;
@@ -45,11 +45,11 @@ impl NodeReply {
     }
 
     /// Counts a call of an actor's method that has failed.
-    fn count_failure(&self, is_own_error: bool, error: &dyn Fn() -> String) {
+    fn count_failure(&self, error_type: ErrorType, error: &dyn Fn() -> String) {
         if let Some(info) = self.info {
             let inner = &self.link.inner;
             let actor = ActorId::new(inner.id, self.instance);
-            inner.statistics.failed(info, CallSide::Callee, &actor, is_own_error, error);
+            inner.statistics.failed_with(info, CallSide::Callee, &actor, error_type, error);
         }
     }
 
@@ -128,7 +128,7 @@ impl NodeReply {
     fn failed(&mut self, error: SystemError) {
         // Set this first: if the code below panics, the drop must not answer again.
         self.answered = true;
-        self.count_failure(false, &|| error.to_string());
+        self.count_failure(ErrorType::of(&error), &|| error.to_string());
         let error = self.link.inner.without_panic_text(error);
         match &self.origin {
             &Origin::Call(key) => {
@@ -196,8 +196,10 @@ impl ResultHandler for NodeReply {
     where
         Postcard: Codec<E>,
     {
+        self.count_failure(ErrorType::own::<E>(), &|| format!("an error of type {}", std::any::type_name::<E>()));
+        // The call is counted once, even if its error cannot be sent.
+        self.info = None;
         if self.link.inner.errors.allows::<E>() {
-            self.count_failure(true, &|| format!("an error of type {}", std::any::type_name::<E>()));
             self.answer(error, true);
         } else {
             let text = opaque_text(error);

@@ -19,8 +19,6 @@ use crate::{
     },
 };
 
-/// The maximum number of actors that one snapshot lists.
-const LISTED_MAX: usize = 10_000;
 /// The maximum number of waiting calls that are listed for one actor.
 const WAITING_MAX: usize = 100;
 /// How long a method may run, or a call may wait, before its actor is listed as stuck.
@@ -92,6 +90,7 @@ impl Inner {
     fn watched(&self, request: &SnapshotRequest) -> (Clock, Names) {
         if request.record {
             self.statistics.watch();
+            self.measure_round_trips();
         }
         (Clock::new(), self.retained.names())
     }
@@ -295,7 +294,7 @@ impl<'a> Found<'a> {
             self.latest = (name, 0);
         }
         self.latest.1 += 1;
-        let limit = self.request.limit.min(LISTED_MAX);
+        let limit = self.request.listed_max();
         let is_listed = self.listed.len() < limit && self.is_wanted(id, name);
         let may_be_stuck = self.stuck.len() < limit && actor.may_be_stuck();
         if !is_listed && !may_be_stuck {

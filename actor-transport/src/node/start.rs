@@ -25,6 +25,7 @@ use super::{
     own_runtime::OwnRuntime,
     state::{
         actors::Actors,
+        alarms::Alarms,
         foreign_actors::ForeignActors,
         lent::LentActors,
         memory::Memory,
@@ -118,6 +119,7 @@ impl NodeBuilder {
         let inner = self.build(id, addresses, transports, own_runtime, joined.as_ref());
         #[cfg(feature = "entities")]
         entity_types.start(&inner)?;
+        inner.start_log(joined.is_some());
         if let Some(joined) = joined {
             joined.start(&inner);
         }
@@ -191,6 +193,7 @@ impl NodeBuilder {
             state: AtomicU8::new(NodeStage::Running as u8),
             closed: Notify::new(),
             statistics: Statistics::default(),
+            alarms: Alarms::default(),
             waiting: Mutex::default(),
             dead_letters: AtomicU64::new(0),
             on_dead_letter: self.on_dead_letter,

@@ -88,6 +88,16 @@ impl Keepalive {
         self.round_trip
     }
 
+    /// Returns `true` if a ping must be sent to measure the round trip. Measures at most once a second.
+    pub(crate) fn measure(&mut self, now: Instant) -> bool {
+        let is_fresh = self.round_trip.is_some() && now.saturating_duration_since(self.pinged) < Duration::from_secs(1);
+        if is_fresh || self.timed.is_some() {
+            return false;
+        }
+        (self.pinged, self.timed, self.unanswered) = (now, Some(now), self.unanswered.saturating_add(1));
+        true
+    }
+
     pub(crate) fn pong_due(&self) -> bool {
         self.pong_due
     }

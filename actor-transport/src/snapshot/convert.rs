@@ -1,27 +1,43 @@
 //! Converts what the runtime counts into what a snapshot shows.
 
-use actor_core::{CallSide, ChildReport, MethodTotals, SupervisorReport};
+use actor_core::{CallSide, ChildReport, DurationTotals, MethodInfo, MethodTotals, SupervisorReport};
 
-use super::{ChildSnapshot, Histogram, MethodSnapshot, Side, SupervisorSnapshot};
+use super::{ChildSnapshot, DurationSnapshot, Histogram, MethodSnapshot, Side, SupervisorSnapshot};
 
 impl From<MethodTotals> for MethodSnapshot {
     fn from(totals: MethodTotals) -> Self {
-        let (method, used) = (totals.method, totals.latencies.iter().rposition(|count| *count > 0));
-        let name = method.name();
         Self {
-            actor_type: name.rsplit_once("::").map_or(name, |(actor, _)| actor).into(),
-            method: method.method().into(),
-            side: match totals.side {
-                CallSide::Callee => Side::Callee,
-                CallSide::Caller => Side::Caller,
-            },
+            actor_type: actor_type(totals.method),
+            method: totals.method.method().into(),
+            side: side(totals.side),
             calls: totals.calls,
             failures: totals.failures,
-            latency: Histogram {
-                counts: totals.latencies.iter().take(used.map_or(0, |last| last + 1)).copied().collect(),
-                sum_seconds: totals.seconds,
-            },
+            latency: Histogram::of(&totals.latencies, totals.seconds),
         }
+    }
+}
+
+impl From<DurationTotals> for DurationSnapshot {
+    fn from(totals: DurationTotals) -> Self {
+        Self {
+            actor_type: actor_type(totals.method),
+            method: totals.method.method().into(),
+            side: side(totals.side),
+            error_type: totals.error_type.unwrap_or_default().into(),
+            is_own_error: totals.is_own_error,
+            latency: Histogram::of(&totals.latencies, totals.seconds),
+        }
+    }
+}
+
+fn actor_type(method: &MethodInfo) -> String {
+    method.name().rsplit_once("::").map_or(method.name(), |(actor, _)| actor).into()
+}
+
+fn side(side: CallSide) -> Side {
+    match side {
+        CallSide::Callee => Side::Callee,
+        CallSide::Caller => Side::Caller,
     }
 }
 

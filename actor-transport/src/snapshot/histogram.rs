@@ -27,6 +27,11 @@ impl Histogram {
         bounds
     };
 
+    pub(crate) fn of(counts: &[u64], sum_seconds: f64) -> Self {
+        let used = counts.iter().rposition(|count| *count > 0).map_or(0, |last| last + 1);
+        Self { counts: counts.iter().take(used).copied().collect(), sum_seconds }
+    }
+
     /// Returns the number of calls.
     #[must_use]
     pub fn count(&self) -> u64 {

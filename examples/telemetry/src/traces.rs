@@ -23,12 +23,20 @@ impl TracePropagator for OpenTelemetry {
     }
 
     fn set_parent(&self, span: &Span, parent: TraceParent) {
+        self.set_parent_and_state(span, parent, "");
+    }
+
+    fn current_state(&self) -> Option<String> {
+        Some(Span::current().context().span().span_context().trace_state().header())
+    }
+
+    fn set_parent_and_state(&self, span: &Span, parent: TraceParent, state: &str) {
         let parent = SpanContext::new(
             TraceId::from_bytes(parent.trace_id().to_be_bytes()),
             SpanId::from_bytes(parent.span_id().to_be_bytes()),
             TraceFlags::new(parent.flags()),
             true,
-            TraceState::default(),
+            state.parse::<TraceState>().unwrap_or_default(),
         );
         // Fails only if the span was filtered out.
         let _ = span.set_parent(Context::new().with_remote_span_context(parent));

@@ -73,7 +73,10 @@ async fn accept(inner: Arc<Inner>, mut listener: Box<dyn Listener>) {
                 }
             }
             Err(error) => {
-                tracing::warn!(%error, address = %listener.address(), "a connection could not be accepted");
+                let (error, address) = (actor_core::OneLine(error).to_string(), listener.address());
+                if let Some(line) = inner.alarms.connection_lines.admit(&error) {
+                    tracing::warn!(%error, %address, skipped = line.skipped, "a connection could not be accepted");
+                }
                 tokio::time::sleep(pause).await;
                 pause = (pause * 2).min(PAUSE_MAX);
             }

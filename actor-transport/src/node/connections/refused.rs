@@ -72,6 +72,25 @@ impl RefusedReason {
                 | Self::Rejected(Reject::NodeReplaced { .. } | Reject::Duplicate | Reject::SelfConnection)
         )
     }
+
+    /// Returns `true` if the nodes disagree on a certificate, the secret or the cluster's name. That lasts until a
+    /// configuration is changed.
+    pub(crate) fn is_about_identity(&self) -> bool {
+        use HandshakeError::{NoSecret, OtherCluster, SecretDiffers, SecretRequired};
+        match self {
+            Self::Certificate(refusal) | Self::CertificateByPeer(refusal) => *refusal != Refusal::NoCommonProtocol,
+            Self::Handshake(error) => matches!(error, SecretRequired | SecretDiffers | NoSecret | OtherCluster { .. }),
+            Self::Rejected(reject) | Self::RejectedByPeer(reject) => matches!(
+                reject,
+                Reject::SecretRequired
+                    | Reject::SecretDiffers
+                    | Reject::NoSecret
+                    | Reject::NotItsName
+                    | Reject::OtherCluster(_)
+            ),
+            Self::TimedOut | Self::Displaced | Self::Broken(_) => false,
+        }
+    }
 }
 
 impl From<TransportError> for RefusedReason {

@@ -1,6 +1,7 @@
 //! Entities: actors that are addressed by key. Their state is in a store, and outlives every process.
 
 mod leaving;
+mod listing;
 pub(super) mod names;
 mod naming;
 pub(super) mod placement;
@@ -8,6 +9,7 @@ mod reminders;
 mod route;
 mod search;
 mod stand_ins;
+mod troubles;
 pub(super) mod types;
 
 use std::{any::TypeId, sync::Arc, time::Duration};

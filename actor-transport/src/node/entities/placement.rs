@@ -95,6 +95,10 @@ impl Placement for Owners {
         self.0.set_has_store(kind, has_store);
     }
 
+    fn was_taken(&self, id: &EntityId, owner: NodeId) {
+        self.0.was_taken(id, owner);
+    }
+
     fn refusal(&self, id: &EntityId) -> Option<String> {
         conflict(&self.0.board.view(), id.kind())
     }

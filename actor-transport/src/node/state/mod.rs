@@ -1,6 +1,7 @@
 //! The tables of a node. They know nothing of the node itself, and start no tasks.
 
 pub(super) mod actors;
+pub(super) mod alarms;
 pub(super) mod callee_versions;
 pub(super) mod constructors;
 #[cfg(feature = "entities")]

@@ -22,6 +22,13 @@ impl Session {
             .min()
     }
 
+    /// Pings the peer, even if it is not silent, unless the round trip was just measured.
+    pub(crate) fn measure_round_trip(&mut self, now: Instant) {
+        if self.keepalive.as_mut().is_some_and(|keepalive| keepalive.measure(now)) {
+            self.wire.main.output.frame(&Frame::Ping);
+        }
+    }
+
     /// Ends calls whose deadline has passed, and pings a silent peer.
     ///
     /// If the peer has not received the whole call, it fails as `NotExecuted` and nothing more of it is sent. Otherwise

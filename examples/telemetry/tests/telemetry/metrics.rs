@@ -34,11 +34,14 @@ async fn an_exporter_receives_the_calls_of_both_sides_and_the_running_actors() {
     let text = exporter.render();
     for line in [
         "# TYPE rpc_server_call_duration_seconds histogram".into(),
-        format!("rpc_server_call_duration_seconds_count{{{labels}}} 2"),
-        format!("rpc_server_call_duration_seconds_bucket{{{labels},le=\"+Inf\"}} 2"),
+        format!("rpc_server_call_duration_seconds_count{{{labels}}} 1"),
+        format!("rpc_server_call_duration_seconds_count{{{labels},error_type=\"alloc::string::String\"}} 1"),
+        format!("rpc_server_call_duration_seconds_bucket{{{labels},le=\"+Inf\"}} 1"),
         format!("rpc_server_call_failures_total{{{labels}}} 1"),
         r#"actor_running{actor_type="telemetry::metrics::Till"} 1"#.into(),
         "actor_dead_letters_total 0".into(),
+        r#"actor_node_problems{kind="store_down"} 0"#.into(),
+        "actor_node_ready 1".into(),
     ] {
         assert!(text.lines().any(|found| found == line), "{line}\n\nis missing in\n\n{text}");
     }
@@ -52,7 +55,7 @@ async fn an_exporter_receives_the_calls_of_both_sides_and_the_running_actors() {
     tokio::time::sleep(Duration::from_secs(11)).await;
     let text = exporter.render();
     for line in [
-        format!("rpc_server_call_duration_seconds_count{{{labels}}} 3"),
+        format!("rpc_server_call_duration_seconds_count{{{labels}}} 2"),
         format!("rpc_client_call_duration_seconds_count{{{labels}}} 1"),
     ] {
         assert!(text.lines().any(|found| found == line), "{line}\n\nis missing in\n\n{text}");

@@ -1,0 +1,152 @@
+//! What a host reports about its entities and their store.
+
+use std::{
+    collections::VecDeque,
+    sync::{Mutex, MutexGuard, PoisonError},
+    time::Duration,
+};
+
+use actor_core::{LATENCY_BOUNDS, LATENCY_BUCKETS, LogLimit, OneLine};
+use tokio::time::Instant;
+
+use crate::{EntityId, StoreError};
+
+/// How many unreadable states are remembered, and for how long after the last attempt to read them.
+const UNREADABLE_MAX: usize = 10;
+const UNREADABLE_TIME: Duration = Duration::from_secs(600);
+
+/// The state of a host's store. For actor systems.
+#[derive(Debug, Clone, Default)]
+#[non_exhaustive]
+pub struct StoreReport {
+    /// Why the store does not work; `None` while it does.
+    pub outage: Option<StoreError>,
+    /// The number of requests in each latency bucket: see [`LATENCY_BOUNDS`].
+    pub latencies: [u64; LATENCY_BUCKETS],
+    /// The sum of all latencies, in seconds.
+    pub seconds: f64,
+    /// The number of requests that have failed.
+    pub errors: u64,
+    /// The error of the latest request that has failed.
+    pub last_error: Option<StoreError>,
+    /// The latest entities whose states could not be read, with the reasons.
+    pub unreadable: Vec<(EntityId, Box<str>)>,
+}
+
+/// A loaded entity. For actor systems.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub struct EntityReport {
+    /// The entity.
+    pub id: EntityId,
+    /// The length of its stored state; zero if none was saved yet.
+    pub bytes: u64,
+    /// The name of its next reminder, and its time in milliseconds since 1970.
+    pub reminder: Option<(Box<str>, u64)>,
+}
+
+/// Measures the requests to a store, and logs what goes wrong.
+pub(crate) struct StoreMeter {
+    state: Mutex<MeterState>,
+    unloaded_lines: LogLimit,
+    unsaved_lines: LogLimit,
+    state_lines: LogLimit,
+}
+
+struct MeterState {
+    report: StoreReport,
+    answered_at: Instant,
+    unreadable: VecDeque<(EntityId, Box<str>, Instant)>,
+}
+
+impl StoreMeter {
+    pub(crate) fn new() -> Self {
+        let state =
+            MeterState { report: StoreReport::default(), answered_at: Instant::now(), unreadable: VecDeque::new() };
+        let (unloaded_lines, unsaved_lines, state_lines) = Default::default();
+        Self { state: Mutex::new(state), unloaded_lines, unsaved_lines, state_lines }
+    }
+
+    pub(crate) fn report(&self) -> StoreReport {
+        let state = self.lock();
+        let recent = state.unreadable.iter().filter(|(.., at)| at.elapsed() < UNREADABLE_TIME);
+        StoreReport {
+            unreadable: recent.map(|(id, why, _)| (id.clone(), why.clone())).collect(),
+            ..state.report.clone()
+        }
+    }
+
+    /// Returns when the store last answered a check, or a request of an entity.
+    pub(crate) fn answered_at(&self) -> Instant {
+        self.lock().answered_at
+    }
+
+    pub(crate) fn has_answered(&self) {
+        self.lock().answered_at = Instant::now();
+    }
+
+    /// Counts a request that has ended.
+    pub(crate) fn count(&self, begun: Instant, error: Option<&StoreError>) {
+        let (time, report) = (begun.elapsed(), &mut self.lock().report);
+        report.latencies[LATENCY_BOUNDS.partition_point(|bound| u128::from(*bound) < time.as_nanos())] += 1;
+        report.seconds += time.as_secs_f64();
+        if let Some(error) = error {
+            (report.errors, report.last_error) = (report.errors + 1, Some(error.clone()));
+        }
+    }
+
+    /// Sets why the store does not work, and logs when an outage begins or ends.
+    pub(crate) fn set_outage(&self, kind: &str, outage: Option<&StoreError>) {
+        let before = std::mem::replace(&mut self.lock().report.outage, outage.cloned());
+        match (before, outage) {
+            (None, Some(error)) => tracing::warn!(error = %OneLine(error), "the store of {kind} does not work"),
+            (Some(_), None) => tracing::info!("the store of {kind} works again"),
+            _ => {}
+        }
+    }
+
+    /// Reports an entity for which the store has failed. It may have found the state damaged.
+    pub(crate) fn not_loaded(&self, id: &EntityId, error: &StoreError) {
+        if !self.has_outage()
+            && let Some(line) = self.unloaded_lines.admit(error.to_string())
+        {
+            let (kind, key, error) = (id.kind(), OneLine(id.key()), OneLine(error));
+            tracing::error!(kind, %key, %error, skipped = line.skipped, "the state of an entity cannot be loaded");
+        }
+    }
+
+    pub(crate) fn not_saved(&self, count: usize, why: &str) {
+        if !self.has_outage()
+            && let Some(line) = self.unsaved_lines.admit(why)
+        {
+            tracing::warn!(why = %OneLine(why), skipped = line.skipped, "changes of {count} entities could not be saved");
+        }
+    }
+
+    /// Records whether the state of an entity could be read.
+    pub(crate) fn was_read(&self, id: &EntityId, error: Option<&str>) {
+        let mut state = self.lock();
+        state.unreadable.retain(|(known, ..)| known != id);
+        let Some(why) = error else { return };
+        state.unreadable.truncate(UNREADABLE_MAX - 1);
+        state.unreadable.push_front((id.clone(), why.into(), Instant::now()));
+        drop(state);
+        self.bad_state(id, why, "read");
+    }
+
+    /// Logs that a state cannot be read or written.
+    pub(crate) fn bad_state(&self, id: &EntityId, why: &str, verb: &str) {
+        if let Some(line) = self.state_lines.admit(id) {
+            let (kind, key, error) = (id.kind(), OneLine(id.key()), OneLine(why));
+            tracing::error!(kind, %key, %error, skipped = line.skipped, "the state of an entity cannot be {verb}");
+        }
+    }
+
+    fn has_outage(&self) -> bool {
+        self.lock().report.outage.is_some()
+    }
+
+    fn lock(&self) -> MutexGuard<'_, MeterState> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

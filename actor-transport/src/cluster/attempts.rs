@@ -1,0 +1,120 @@
+//! What has come of a node's attempts to join its cluster.
+
+use std::{collections::HashMap, sync::Mutex, time::Duration};
+
+use actor_core::SystemError;
+
+use super::view::ClusterView;
+use crate::{
+    Address,
+    health::{Problem, ProblemKind},
+    lock::lock,
+};
+
+/// How long a node may take to join, or its contacts to start, before that is reported.
+const JOIN_TIME: Duration = Duration::from_secs(2);
+/// How long that may take if a contact is slow, or if the node may be the first of its cluster.
+const PATIENCE: Duration = Duration::from_secs(10);
+/// How many addresses of a discovery are tried, and how many results are kept beside those.
+const DISCOVERED_MAX: usize = 64;
+const RESULTS_MAX: usize = 1024;
+/// How many causes a problem names.
+const CAUSES_MAX: usize = 4;
+
+#[derive(Default)]
+pub(crate) struct Attempts(Mutex<Outcomes>);
+
+#[derive(Default)]
+struct Outcomes {
+    connections: HashMap<Address, Result<(), SystemError>>,
+    /// By the position of the discovery; `None` until its first answer.
+    discoveries: HashMap<usize, Option<Result<Vec<Address>, SystemError>>>,
+    /// Why the contact that was tried last has not answered.
+    latest_failure: Option<SystemError>,
+}
+
+/// How a node joins, and how far it is.
+pub(crate) struct Joiner<'a> {
+    pub(crate) contacts: &'a [Address],
+    pub(crate) has_discoveries: bool,
+    /// Returns `true` for an address at which the node itself answers.
+    pub(crate) is_own: &'a dyn Fn(&Address) -> bool,
+    pub(crate) view: &'a ClusterView,
+    pub(crate) age: Duration,
+}
+
+/// A problem, and `true` if it has lasted long enough for a warning.
+pub(crate) type Finding = (Problem, bool);
+
+impl Attempts {
+    pub(crate) fn connected(&self, address: &Address, result: Result<(), SystemError>) {
+        let mut results = lock(&self.0);
+        results.latest_failure = result.clone().err();
+        if results.connections.len() >= RESULTS_MAX && !results.connections.contains_key(address) {
+            // The addresses that still matter are tried again.
+            results.connections.clear();
+        }
+        results.connections.insert(address.clone(), result);
+    }
+
+    pub(crate) fn discovers(&self, position: usize) {
+        lock(&self.0).discoveries.entry(position).or_default();
+    }
+
+    pub(crate) fn discovered(&self, position: usize, found: &Result<Vec<Address>, SystemError>) {
+        let found = found.as_ref().map(|all| all.iter().take(DISCOVERED_MAX).cloned().collect());
+        lock(&self.0).discoveries.insert(position, Some(found.map_err(Clone::clone)));
+    }
+
+    pub(crate) fn latest_failure(&self) -> Option<SystemError> {
+        lock(&self.0).latest_failure.clone()
+    }
+
+    /// Returns what keeps the node from its cluster.
+    ///
+    /// A contact that is not up yet looks like a wrong one. So a node may be ready alone only if it is meant to be able
+    /// to start a cluster: it is one of its own contacts, or there are none.
+    pub(crate) fn findings(&self, joiner: &Joiner<'_>) -> Vec<Finding> {
+        let Joiner { contacts, has_discoveries, is_own, view, age } = *joiner;
+        let results = lock(&self.0);
+        let discovered = results.discoveries.values().flatten().flatten().flatten();
+        let (own, mut others): (Vec<_>, Vec<_>) =
+            contacts.iter().chain(discovered).partition(|address| is_own(address));
+        others.sort_by_key(|address| address.as_str());
+        others.dedup();
+
+        let is_alone = view.others().next().is_none();
+        let (mut refusals, mut failed, mut pending) = (Vec::new(), Vec::new(), Vec::new());
+        for address in others {
+            match results.connections.get(address) {
+                Some(Err(SystemError::Unauthorized { why })) => {
+                    let message = format!("a contact refuses this node, or is refused by it: {why}");
+                    refusals.push((Problem::new(ProblemKind::Refused, is_alone, message), true));
+                }
+                Some(Err(error)) => failed.push(error.to_string()),
+                Some(Ok(())) => pending.push(format!("{address} answers, but not as a member of a cluster")),
+                None => pending.push(format!("{address} has not answered yet")),
+            }
+        }
+        if !refusals.is_empty() || !is_alone || !view.departed().is_empty() {
+            return refusals;
+        }
+
+        let is_unasked = has_discoveries && results.discoveries.is_empty() && age < JOIN_TIME;
+        if is_unasked || results.discoveries.values().any(Option::is_none) {
+            pending.push("the discovery has not answered yet".into());
+        }
+        let errors = results.discoveries.values().flatten().filter_map(|found| found.as_ref().err());
+        failed.extend(errors.map(|error| format!("the discovery has failed: {error}")));
+
+        let (is_first, is_waiting) = (!own.is_empty(), !pending.is_empty());
+        let blocks = !is_first || is_waiting && age < JOIN_TIME;
+        let is_due = age >= if is_first || is_waiting { PATIENCE } else { JOIN_TIME };
+        let causes: Vec<_> = failed.into_iter().chain(pending).take(CAUSES_MAX).collect();
+        if causes.is_empty() || !(blocks || is_due) {
+            return Vec::new();
+        }
+        let message = format!("no contact has led this node to another member: {}", causes.join("; "));
+        vec![(Problem::new(ProblemKind::Alone, blocks, message), is_due)]
+    }
+}

@@ -1,0 +1,107 @@
+//! What is wrong with a node: see [`Node::health`](crate::Node::health).
+
+use std::fmt;
+
+use actor_core::OneLine;
+use serde::{Deserialize, Serialize};
+
+/// Something about a node that an operator should know. It is displayed as one line.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Problem {
+    /// The kind of problem.
+    pub kind: ProblemKind,
+    /// What is wrong, and why.
+    pub message: String,
+    /// `true` if the node is not [ready](crate::Node::is_ready) because of it.
+    pub blocks_readiness: bool,
+}
+
+/// A kind of [`Problem`]. It is serialized as its [name](Self::name).
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(from = "String", into = "String")]
+#[non_exhaustive]
+pub enum ProblemKind {
+    /// The node is shutting down, or has closed.
+    ShuttingDown,
+    /// A contact and this node disagree on a certificate, the secret or the cluster's name.
+    Refused,
+    /// The node has contacts, and has not found another member through them.
+    Alone,
+    /// The store of a type of entities does not work.
+    StoreDown,
+    /// A node outside this cluster takes entities from the same store.
+    SharedStore,
+    /// The stored state of an entity cannot be read.
+    UnreadableState,
+    /// A member cannot be reached, or is suspected.
+    MemberUnreachable,
+    /// A member has died, and no other has taken its place.
+    MemberDead,
+    /// A kind that only a later version knows.
+    Other,
+}
+
+impl Problem {
+    pub(crate) fn new(kind: ProblemKind, blocks_readiness: bool, message: impl fmt::Display) -> Self {
+        Self { kind, message: OneLine(message).to_string(), blocks_readiness }
+    }
+}
+
+impl fmt::Display for Problem {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        // It may have come from a peer.
+        OneLine(&self.message).fmt(f)
+    }
+}
+
+impl ProblemKind {
+    /// The kinds that this version reports.
+    pub const ALL: &[Self] = &[
+        Self::ShuttingDown,
+        Self::Refused,
+        Self::Alone,
+        Self::StoreDown,
+        Self::SharedStore,
+        Self::UnreadableState,
+        Self::MemberUnreachable,
+        Self::MemberDead,
+    ];
+
+    /// Returns the name in metrics and JSON, such as `store_down`.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        self.words().0
+    }
+
+    /// Returns a sentence without names and addresses.
+    pub(crate) fn summary(self) -> &'static str {
+        self.words().1
+    }
+
+    fn words(self) -> (&'static str, &'static str) {
+        match self {
+            Self::ShuttingDown => ("shutting_down", "the node is shutting down"),
+            Self::Refused => ("refused", "a contact disagrees on a certificate, the secret or the cluster's name"),
+            Self::Alone => ("alone", "the node has not joined its cluster: no contact leads to a member"),
+            Self::StoreDown => ("store_down", "the store does not work"),
+            Self::SharedStore => ("shared_store", "another cluster uses the same store"),
+            Self::UnreadableState => ("unreadable_state", "the state of an entity cannot be read"),
+            Self::MemberUnreachable => ("member_unreachable", "a member cannot be reached"),
+            Self::MemberDead => ("member_dead", "a member is dead"),
+            Self::Other => ("other", "the node has a problem"),
+        }
+    }
+}
+
+impl From<String> for ProblemKind {
+    fn from(name: String) -> Self {
+        Self::ALL.iter().copied().find(|kind| kind.name() == name).unwrap_or(Self::Other)
+    }
+}
+
+impl From<ProblemKind> for String {
+    fn from(kind: ProblemKind) -> Self {
+        kind.name().into()
+    }
+}

@@ -1,0 +1,86 @@
+//! What a node reports beside its snapshot.
+
+use serde::{Deserialize, Serialize};
+
+use super::{histogram::Histogram, side::Side};
+use crate::health::Problem;
+
+/// The problems, stores, entities and errors of a node: see [`Node::diagnose`](crate::Node::diagnose).
+#[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Diagnosis {
+    /// What is wrong with the node: see [`Node::health`](crate::Node::health).
+    pub problems: Vec<Problem>,
+    /// The members that have died in the last hour, and whose places no others have taken.
+    pub dead: Vec<DeadMember>,
+    /// The store of each type of entities that the node hosts.
+    pub stores: Vec<StoreSnapshot>,
+    /// The entities that the request asks for.
+    pub entities: Vec<EntitySnapshot>,
+    /// The durations of the calls that have ended, apart for each method and type of error.
+    pub durations: Vec<DurationSnapshot>,
+}
+
+/// A member that has died.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct DeadMember {
+    /// The node's id.
+    pub node: String,
+    /// The node's name; empty if it had none.
+    pub name: String,
+    /// The addresses at which it was reached.
+    pub addresses: Vec<String>,
+}
+
+/// The requests of one type of entities to its store.
+#[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct StoreSnapshot {
+    /// The name of the entities' type.
+    pub entity_type: String,
+    /// `true` while the store works.
+    pub works: bool,
+    /// How long the requests took. A request may serve many entities.
+    pub latency: Histogram,
+    /// The number of requests that have failed.
+    pub errors: u64,
+    /// The error of the latest request that has failed; empty if none has.
+    pub last_error: String,
+}
+
+/// An entity that runs on this node.
+#[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct EntitySnapshot {
+    /// The name of the entity's type.
+    pub entity_type: String,
+    /// The entity's key.
+    pub key: String,
+    /// `false` if the entity is not in memory, and may not exist. Its size and its reminder are then unknown.
+    pub loaded: bool,
+    /// The length of its stored state.
+    pub bytes: u64,
+    /// The name of its next reminder; empty if it has none.
+    pub reminder: String,
+    /// When that reminder is due.
+    pub remind_at: Option<f64>,
+}
+
+/// The calls of a method that have succeeded, or those that have failed with one type of error.
+#[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct DurationSnapshot {
+    /// The name of the actor's type, with its module.
+    pub actor_type: String,
+    /// The method's name.
+    pub method: String,
+    /// Which side of the call this is about.
+    pub side: Side,
+    /// The method's error type, or a variant of `SystemError`; empty for calls that have succeeded.
+    pub error_type: String,
+    /// `true` if the method has returned the error.
+    pub is_own_error: bool,
+    /// How long the calls took.
+    pub latency: Histogram,
+}
