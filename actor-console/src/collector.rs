@@ -5,7 +5,7 @@ use std::time::Duration;
 use actor_core::{ActorId, ActorSystem, NodeId, SystemError};
 use actor_transport::{
     Node,
-    snapshot::{ActorDetails, ActorSummary, Histogram, NodeSnapshot, SnapshotRequest},
+    snapshot::{ActorDetails, ActorSummary, Diagnosis, EntitySnapshot, Histogram, NodeSnapshot, SnapshotRequest},
 };
 use serde::Serialize;
 use tokio::{
@@ -57,6 +57,32 @@ pub(crate) struct NodeReport {
     pub(crate) error: String,
     /// The node's report.
     pub(crate) snapshot: Option<NodeSnapshot>,
+    /// The node's problems, stores and errors. A node of version 0.1.0 reports none.
+    pub(crate) diagnosis: Option<Diagnosis>,
+    /// `true` for a member that has died.
+    pub(crate) dead: bool,
+}
+
+/// What the nodes are asked for.
+#[derive(Clone)]
+pub(crate) struct Questions {
+    pub(crate) snapshot: Option<SnapshotRequest>,
+    pub(crate) diagnosis: Option<SnapshotRequest>,
+}
+
+#[derive(Serialize)]
+pub(crate) struct FoundEntities {
+    entities: Vec<FoundEntity>,
+    /// `true` if there are more than these.
+    more: bool,
+}
+
+#[derive(Serialize)]
+struct FoundEntity {
+    /// The node that runs the entity.
+    node: String,
+    #[serde(flatten)]
+    entity: EntitySnapshot,
 }
 
 #[derive(Serialize)]
@@ -80,7 +106,8 @@ impl Collector {
             return Ok(report.clone());
         }
         let request = SnapshotRequest::new().limit(STUCK_MAX);
-        let nodes = reports(&self.node, members(&self.node), &request).await;
+        let questions = Questions { diagnosis: Some(request.clone().limit(0)), snapshot: Some(request) };
+        let nodes = reports(&self.node, members(&self.node), &questions).await;
         let own = self.node.id().to_string();
         let taken_at = nodes
             .iter()
@@ -97,12 +124,34 @@ impl Collector {
     pub(crate) async fn search(&self, text: String) -> Found {
         let _only_one = self.searching.lock().await;
         let request = SnapshotRequest::new().search(text).limit(FOUND_PER_NODE_MAX);
-        let reports = reports(&self.node, members(&self.node), &request).await;
+        let questions = Questions { snapshot: Some(request), diagnosis: None };
+        let reports = reports(&self.node, members(&self.node), &questions).await;
         let mut actors: Vec<_> =
             reports.into_iter().filter_map(|report| report.snapshot).flat_map(|node| node.listed).collect();
         let more = actors.len() > FOUND_MAX;
         actors.truncate(FOUND_MAX);
         Found { actors, more }
+    }
+
+    /// Returns the entities whose keys contain a text. Those with this very key come first.
+    pub(crate) async fn search_entities(&self, text: String) -> FoundEntities {
+        let _only_one = self.searching.lock().await;
+        let request = SnapshotRequest::new().search(&text).limit(FOUND_PER_NODE_MAX).without_recording();
+        let questions = Questions { snapshot: None, diagnosis: Some(request) };
+        let mut entities = Vec::new();
+        for NodeReport { node, diagnosis, .. } in reports(&self.node, members(&self.node), &questions).await {
+            let found = diagnosis.into_iter().flat_map(|diagnosis| diagnosis.entities);
+            entities.extend(found.map(|entity| FoundEntity { node: node.clone(), entity }));
+        }
+        entities
+            .sort_by_cached_key(|FoundEntity { entity, .. }| (entity.key != text, !entity.loaded, entity.key.clone()));
+        let more = entities.len() > FOUND_MAX;
+        entities.truncate(FOUND_MAX);
+        FoundEntities { entities, more }
+    }
+
+    pub(crate) fn readiness(&self) -> Result<(), &'static str> {
+        self.node.readiness()
     }
 
     pub(crate) async fn inspect(&self, actor: &ActorId) -> Result<ActorDetails, SystemError> {
@@ -116,7 +165,8 @@ impl Collector {
     /// Returns the figures of this node as text for Prometheus, which asks each node for its own.
     pub(crate) async fn metrics(&self) -> Result<String, SystemError> {
         let request = SnapshotRequest::new().limit(STUCK_MAX).without_recording();
-        Ok(metrics::text(&self.node.snapshot_of(self.node.id(), &request).await?))
+        let snapshot = self.node.snapshot_of(self.node.id(), &request).await?;
+        Ok(metrics::text(&snapshot, &self.node.diagnose(self.node.id(), &request.limit(0)).await?))
     }
 }
 
@@ -131,23 +181,46 @@ fn members(node: &Node) -> Vec<(NodeId, String)> {
     all
 }
 
-/// Asks all these nodes at the same time, and returns their reports, sorted by name.
-pub(crate) async fn reports(node: &Node, of: Vec<(NodeId, String)>, request: &SnapshotRequest) -> Vec<NodeReport> {
+/// Asks all these nodes at the same time. Returns their reports, and one for each member that they know to be dead, sorted
+/// by name.
+pub(crate) async fn reports(node: &Node, of: Vec<(NodeId, String)>, questions: &Questions) -> Vec<NodeReport> {
     let mut asked = JoinSet::new();
     for (id, name) in of {
-        let (node, request) = (node.unguarded(), request.clone());
-        asked.spawn(async move {
-            let answer = timeout(NODE_TIME_MAX, node.snapshot_of(id, &request)).await;
-            let (snapshot, error) = match answer {
-                Ok(Ok(snapshot)) => (Some(snapshot), String::new()),
-                Ok(Err(error)) => (None, error.to_string()),
-                Err(_) => (None, format!("no answer within {} s", NODE_TIME_MAX.as_secs())),
-            };
-            let name = snapshot.as_ref().map_or(name, |snapshot| snapshot.name.clone());
-            NodeReport { node: id.to_string(), name, error, snapshot }
-        });
+        asked.spawn(report(node.unguarded(), id, name, questions.clone()));
     }
     let mut reports = asked.join_all().await;
+    let dead: Vec<_> = reports.iter().flat_map(|report| &report.diagnosis).flat_map(|one| one.dead.clone()).collect();
+    for member in dead {
+        reports.retain(|report| report.node != member.node || report.snapshot.is_some());
+        if reports.iter().all(|report| report.node != member.node) {
+            let error = format!("it died at {}, and no node has taken its place", member.addresses.join(", "));
+            let (node, name) = (member.node, member.name);
+            reports.push(NodeReport { node, name, error, snapshot: None, diagnosis: None, dead: true });
+        }
+    }
     reports.sort_by(|a, b| (&a.name, &a.node).cmp(&(&b.name, &b.node)));
     reports
+}
+
+async fn report(node: Node, id: NodeId, name: String, questions: Questions) -> NodeReport {
+    let mut report =
+        NodeReport { node: id.to_string(), name, error: String::new(), snapshot: None, diagnosis: None, dead: false };
+    let ask = async {
+        // First, because it measures the round trips.
+        if let Some(request) = &questions.diagnosis {
+            report.diagnosis = node.diagnose(id, request).await.ok();
+        }
+        if let Some(request) = &questions.snapshot {
+            let snapshot = node.snapshot_of(id, request).await?;
+            report.name.clone_from(&snapshot.name);
+            report.snapshot = Some(snapshot);
+        }
+        Ok::<_, SystemError>(())
+    };
+    match timeout(NODE_TIME_MAX, ask).await {
+        Ok(Ok(())) => {}
+        Ok(Err(error)) => report.error = error.to_string(),
+        Err(_) => report.error = format!("no answer within {} s", NODE_TIME_MAX.as_secs()),
+    }
+    report
 }

@@ -2,14 +2,17 @@
 
 use std::fmt::{Display, Write};
 
-use actor_transport::snapshot::{Histogram, MethodSnapshot, NodeSnapshot, Side};
+use actor_transport::{
+    health::ProblemKind,
+    snapshot::{Diagnosis, Histogram, NodeSnapshot, Side},
+};
 
 /// The content type of the format.
 pub(crate) const KIND: &str = "text/plain; version=0.0.4; charset=utf-8";
 
 const SYSTEM: (&str, &str) = ("rpc_system_name", "distributed_actor");
 
-pub(crate) fn text(node: &NodeSnapshot) -> String {
+pub(crate) fn text(node: &NodeSnapshot, diagnosis: &Diagnosis) -> String {
     let mut out = Text(String::new());
     let name = [("node", node.name.as_str())];
 
@@ -18,8 +21,11 @@ pub(crate) fn text(node: &NodeSnapshot) -> String {
         (Side::Caller, "rpc_client_call_duration_seconds", "Time from a call to another node until its reply."),
     ] {
         out.head(metric, "histogram", help);
-        for method in node.methods.iter().filter(|method| method.side == side) {
-            out.histogram(metric, &rpc_method(method), &method.latency);
+        for calls in diagnosis.durations.iter().filter(|calls| calls.side == side) {
+            let method = rpc_method(&calls.actor_type, &calls.method);
+            let mut labels = vec![SYSTEM, ("rpc_method", &*method)];
+            labels.extend(Some(("error_type", &*calls.error_type)).filter(|(_, name)| !name.is_empty()));
+            out.histogram(metric, &labels, &calls.latency);
         }
     }
     for (side, metric, help) in [
@@ -28,7 +34,11 @@ pub(crate) fn text(node: &NodeSnapshot) -> String {
     ] {
         out.head(metric, "counter", help);
         for method in node.methods.iter().filter(|method| method.side == side) {
-            out.line(metric, &[SYSTEM, ("rpc_method", &rpc_method(method))], method.failures);
+            out.line(
+                metric,
+                &[SYSTEM, ("rpc_method", &rpc_method(&method.actor_type, &method.method))],
+                method.failures,
+            );
         }
     }
 
@@ -52,11 +62,32 @@ pub(crate) fn text(node: &NodeSnapshot) -> String {
     out.single("actor_node_streams", "gauge", "Open streams to and from other nodes.", &name, node.streams);
     let connected = node.connections.iter().filter(|connection| connection.connected).count();
     out.single("actor_node_connections", "gauge", "Connections to other nodes.", &name, connected);
+
+    out.head("actor_node_problems", "gauge", "Problems of this node, by kind.");
+    for kind in ProblemKind::ALL {
+        let count = diagnosis.problems.iter().filter(|problem| problem.kind == *kind).count();
+        out.line("actor_node_problems", &[name[0], ("kind", kind.name())], count);
+    }
+    let is_ready = !diagnosis.problems.iter().any(|problem| problem.blocks_readiness);
+    out.single("actor_node_ready", "gauge", "1 if the node is ready for requests.", &name, u8::from(is_ready));
+
+    out.head("actor_entities_loaded", "gauge", "Entities that are loaded, by type.");
+    for one in &node.entities {
+        out.line("actor_entities_loaded", &[("entity_type", &one.name)], one.loaded);
+    }
+    out.head("actor_store_request_duration_seconds", "histogram", "Time of requests to the store.");
+    for store in &diagnosis.stores {
+        out.histogram("actor_store_request_duration_seconds", &[("entity_type", &store.entity_type)], &store.latency);
+    }
+    out.head("actor_store_errors_total", "counter", "Requests to the store that have failed.");
+    for store in &diagnosis.stores {
+        out.line("actor_store_errors_total", &[("entity_type", &store.entity_type)], store.errors);
+    }
     out.0
 }
 
-fn rpc_method(method: &MethodSnapshot) -> String {
-    format!("{}/{}", method.actor_type, method.method)
+fn rpc_method(actor_type: &str, method: &str) -> String {
+    format!("{actor_type}/{method}")
 }
 
 type Labels<'a> = &'a [(&'a str, &'a str)];
@@ -74,18 +105,15 @@ impl Text {
     }
 
     /// The format wants the number of calls up to each bound, and not those of each bucket.
-    fn histogram(&mut self, metric: &str, method: &str, latency: &Histogram) {
-        let labels = [SYSTEM, ("rpc_method", method)];
+    fn histogram(&mut self, metric: &str, labels: Labels<'_>, latency: &Histogram) {
         let mut calls = 0_u64;
         for (at, bound) in Histogram::BOUNDS.iter().enumerate() {
             calls = calls.saturating_add(latency.counts.get(at).copied().unwrap_or_default());
-            let [system, method] = labels;
-            self.line(&format!("{metric}_bucket"), &[system, method, ("le", &bound.to_string())], calls);
+            self.line(&format!("{metric}_bucket"), &[labels, &[("le", &bound.to_string())]].concat(), calls);
         }
-        let [system, method] = labels;
-        self.line(&format!("{metric}_bucket"), &[system, method, ("le", "+Inf")], latency.count());
-        self.line(&format!("{metric}_sum"), &labels, latency.sum_seconds);
-        self.line(&format!("{metric}_count"), &labels, latency.count());
+        self.line(&format!("{metric}_bucket"), &[labels, &[("le", "+Inf")]].concat(), latency.count());
+        self.line(&format!("{metric}_sum"), labels, latency.sum_seconds);
+        self.line(&format!("{metric}_count"), labels, latency.count());
     }
 
     fn line(&mut self, metric: &str, labels: Labels<'_>, value: impl Display) {
@@ -100,18 +128,20 @@ impl Text {
 
 #[cfg(test)]
 mod tests {
+    use actor_transport::snapshot::DurationSnapshot;
+
     use super::*;
 
     #[test]
     fn a_histogram_counts_the_calls_up_to_each_bound() {
-        let mut method = MethodSnapshot::default();
+        let mut method = DurationSnapshot::default();
         (method.actor_type, method.method) = ("bank::Vault<\"x\">".into(), "open".into());
         method.latency.counts = vec![3, 4];
         method.latency.sum_seconds = 0.5;
-        let mut node = NodeSnapshot::default();
-        node.methods.push(method);
+        let mut diagnosis = Diagnosis::default();
+        diagnosis.durations.push(method);
 
-        let text = text(&node);
+        let text = text(&NodeSnapshot::default(), &diagnosis);
         let labels = r#"rpc_system_name="distributed_actor",rpc_method="bank::Vault<\"x\">/open""#;
         for line in [
             format!(r#"rpc_server_call_duration_seconds_bucket{{{labels},le="0.000001"}} 3"#),

@@ -21,6 +21,8 @@ const JSON: &str = "application/json";
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; \
                       frame-ancestors 'none'; base-uri 'none'; form-action 'none'";
 const SEARCH_LENGTH_MAX: usize = 200;
+/// The longest key that an entity can have.
+const KEY_LENGTH_MAX: usize = 1024;
 
 /// What the console answers with.
 pub(crate) struct Requests {
@@ -59,9 +61,12 @@ impl Requests {
     }
 
     async fn route(&self, request: &Request<Incoming>) -> Result<Answer, Answer> {
-        self.access.check_host(request.headers())?;
         let path = request.uri().path();
         let is_read = matches!(*request.method(), Method::GET | Method::HEAD);
+        if is_read && let Some(answer) = self.probe(path) {
+            return Ok(answer);
+        }
+        self.access.check_host(request.headers())?;
         if is_read && let Some(asset) = asset(path) {
             return Ok(Answer { status: StatusCode::OK, kind: asset.kind, text: asset.text.into() });
         }
@@ -74,25 +79,32 @@ impl Requests {
             }
             (true, ["api", "cluster"]) => Ok(json_text(StatusCode::OK, self.collector.cluster(self.may_stop).await?)),
             (true, ["api", "actors"]) => {
-                let search = parameter(request.uri().query().unwrap_or_default(), "search");
-                if search.len() > SEARCH_LENGTH_MAX {
-                    return Err(error(
-                        StatusCode::BAD_REQUEST,
-                        &format!("search for at most {SEARCH_LENGTH_MAX} bytes"),
-                    ));
-                }
-                json(StatusCode::OK, &self.collector.search(search).await)
+                json(StatusCode::OK, &self.collector.search(search(request, SEARCH_LENGTH_MAX)?).await)
+            }
+            (true, ["api", "entities"]) => {
+                json(StatusCode::OK, &self.collector.search_entities(search(request, KEY_LENGTH_MAX)?).await)
             }
             (true, ["api", "actors", id]) => match self.collector.inspect(&parse(id)?).await {
                 Ok(actor) => json(StatusCode::OK, &actor),
                 Err(failed) => Err(system_error(&failed)),
             },
             (false, ["api", "actors", id, "stop"]) if *request.method() == Method::POST => self.stop(&parse(id)?),
-            (_, ["metrics"] | ["api", "cluster" | "actors", ..]) => {
+            (_, ["metrics"] | ["api", "cluster" | "actors" | "entities", ..]) => {
                 Err(error(StatusCode::METHOD_NOT_ALLOWED, &format!("{} is not possible here", request.method())))
             }
             _ => Err(error(StatusCode::NOT_FOUND, &format!("there is no {path}"))),
         }
+    }
+
+    /// Answers the probes of Kubernetes and of load balancers, which have no token.
+    fn probe(&self, path: &str) -> Option<Answer> {
+        let result = match path {
+            "/livez" => Ok("alive"),
+            "/readyz" => self.collector.readiness().map(|()| "ready"),
+            _ => return None,
+        };
+        let status = if result.is_ok() { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
+        Some(Answer { status, kind: "text/plain; charset=utf-8", text: result.unwrap_or_else(|why| why).into() })
     }
 
     fn stop(&self, id: &ActorId) -> Result<Answer, Answer> {
@@ -116,6 +128,14 @@ impl From<serde_json::Error> for Answer {
     fn from(failed: serde_json::Error) -> Self {
         error(StatusCode::INTERNAL_SERVER_ERROR, &failed.to_string())
     }
+}
+
+fn search(request: &Request<Incoming>, length_max: usize) -> Result<String, Answer> {
+    let search = parameter(request.uri().query().unwrap_or_default(), "search");
+    if search.len() > length_max {
+        return Err(error(StatusCode::BAD_REQUEST, &format!("search for at most {length_max} bytes")));
+    }
+    Ok(search)
 }
 
 fn parse(id: &str) -> Result<ActorId, Answer> {

@@ -15,12 +15,29 @@ export function recentCrashes(cluster) {
   return [...crashes.values()].sort((a, b) => b.many - a.many);
 }
 
+const PROBLEMS = {
+  shutting_down: "Shutting down", refused: "A contact is refused", alone: "Not in the cluster", store_down: "The store does not work",
+  shared_store: "Another cluster uses the store", unreadable_state: "A state cannot be read", member_unreachable: "A member cannot be reached",
+};
+
+/** What the nodes report as their health. A problem that several of them have is listed once. */
+function problems(cluster) {
+  // Dead members are among the nodes.
+  const all = cluster.all("problems").filter((problem) => problem.kind !== "member_dead");
+  return [...Map.groupBy(all, (problem) => problem.message).values()].map((same) => {
+    const [{ kind, message, node, blocks_readiness }] = same;
+    const where = same.length > 3 ? plural(same.length, "node") : same.map((problem) => cluster.nodeName(problem.node)).join(", ");
+    return { level: blocks_readiness ? "bad" : "warn", text: `${PROBLEMS[kind] ?? "A problem"} (${where})`, more: message, link: `#/nodes/${node}` };
+  });
+}
+
 /** All that needs attention, the worst first: `{ level, text, more, link }`. */
 export function attention(cluster) {
   const found = [];
   for (const node of cluster.nodes.filter((node) => !node.snapshot)) {
-    found.push({ level: "bad", text: `${node.label} cannot be reached`, more: node.error, link: `#/nodes/${node.node}` });
+    found.push({ level: "bad", text: `${node.label} ${node.dead ? "is dead" : "cannot be reached"}`, more: node.error, link: `#/nodes/${node.node}` });
   }
+  found.push(...problems(cluster));
   for (const crash of recentCrashes(cluster)) {
     const text = `${short(crash.actor_type)} crashed ${crash.many === 1 ? "once" : `${count(crash.many)} times`} in the last minute`;
     found.push({ level: "bad", text, more: crash.reason, link: "#/failures?show=crashes" });

@@ -15,7 +15,7 @@ export class Cluster {
     this.report = report;
     this.at = report.taken_at;
     this.bounds = report.bounds;
-    this.nodes = report.nodes.map((node) => ({ ...node, ...(node.snapshot ?? {}), label: node.name || node.node.slice(0, 8) }));
+    this.nodes = report.nodes.map(describe);
     this.up = this.nodes.filter((node) => node.snapshot);
     this.#names = new Map(this.nodes.map((node) => [node.node, node.label]));
 
@@ -69,6 +69,18 @@ export class Cluster {
   }
 }
 
+/** A node with the lists of its reports. The errors that methods return are kept apart from failures: they are results. */
+function describe(report) {
+  const { problems = [], stores = [], durations = [] } = report.diagnosis ?? {};
+  const failed = Map.groupBy(durations.filter((calls) => calls.error_type), methodKey);
+  const methods = report.snapshot?.methods.map((method) => {
+    const total = (own) => (failed.get(methodKey(method)) ?? []).filter((calls) => calls.is_own_error === own).flatMap((calls) => calls.latency.counts).reduce((sum, many) => sum + many, 0);
+    return { ...method, errors: total(true), failures: report.diagnosis ? total(false) : method.failures };
+  });
+  const ready = Boolean(report.snapshot) && !problems.some((problem) => problem.blocks_readiness);
+  return { ...report, ...(report.snapshot ?? {}), methods, problems, stores, ready, label: report.name || report.node.slice(0, 8) };
+}
+
 const methodKey = (method) => `${method.side} ${method.actor_type} ${method.method}`;
 const flowKey = (flow) => `${flow.from} ${flow.to}`;
 const served = (node) => node.methods.reduce((sum, method) => sum + (method.side === "callee" ? method.calls : 0), 0);
@@ -76,6 +88,7 @@ const served = (node) => node.methods.reduce((sum, method) => sum + (method.side
 function addMethod(sum, method) {
   sum.calls += method.calls;
   sum.failures += method.failures;
+  sum.errors += method.errors;
   sum.latency.sum_seconds += method.latency.sum_seconds;
   method.latency.counts.forEach((count, at) => (sum.latency.counts[at] = (sum.latency.counts[at] ?? 0) + count));
 }
@@ -91,7 +104,7 @@ function difference(method, before) {
     counts: method.latency.counts.map((count, at) => Math.max(0, count - (before.latency.counts[at] ?? 0))),
     sum_seconds: Math.max(0, method.latency.sum_seconds - before.latency.sum_seconds),
   };
-  return { ...method, calls: Math.max(0, method.calls - before.calls), failures: Math.max(0, method.failures - before.failures), latency };
+  return { ...method, calls: Math.max(0, method.calls - before.calls), failures: Math.max(0, method.failures - before.failures), errors: Math.max(0, method.errors - before.errors), latency };
 }
 
 /** The latency that a share of the calls did not exceed, in seconds, or `null` without calls. */

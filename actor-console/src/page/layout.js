@@ -1,11 +1,17 @@
 // Places the boxes of a graph in columns, callers to the left of those that they call.
 
-const BOX = { w: 178, h: 46 };
-const GAP = { x: 110, y: 22, thin: 12 };
+const BOX = { w: 190, h: 46 };
+const GAP = { x: 130, y: 22, thin: 12 };
 
-/** Returns the place of each box, and the line of each flow. */
-export function layout(flows) {
-  const names = [...new Set(flows.flatMap((flow) => [flow.from, flow.to]))];
+/** The room that the label of a line takes. */
+const LABEL = { w: 52, h: 16 };
+/** The parts of a line's first curve at which its label may stand, the best first. */
+const LABEL_PLACES = [0.5, 0.4, 0.6, 0.3, 0.7, 0.22, 0.78];
+
+/** Returns the place of each box, and the line of each flow between two of them. Earlier flows get their labels first. */
+export function layout(all) {
+  const names = [...new Set(all.flatMap((flow) => [flow.from, flow.to]))];
+  const flows = all.filter((flow) => flow.from !== flow.to);
   const back = backward(names, flows);
   const forward = flows.map((flow) => (back.has(flow) ? { from: flow.to, to: flow.from, flow } : { from: flow.from, to: flow.to, flow }));
   const rank = ranks(names, forward);
@@ -42,6 +48,7 @@ export function layout(flows) {
     }
   });
   const edges = routes.map(({ route, flow }) => ({ flow, back: back.has(flow), ...line(route, back.has(flow) ? BOX.h / 4 : 0) }));
+  placeLabels(edges);
   return { boxes, edges, width: (columns.length - 1) * step + BOX.w + 4, height };
 }
 
@@ -95,6 +102,16 @@ function line(route, aside) {
     path += `C${half} ${from.y} ${half} ${next.y} ${next.left} ${next.y}`;
     if (at + 2 < points.length) path += `H${next.right}`;
   });
-  const middle = [(points[0].right + points[1].left) / 2, (points[0].y + points[1].y) / 2];
-  return { path, middle };
+  const [from, to] = points;
+  const places = LABEL_PLACES.map((t) => ({ x: from.right + (to.left - from.right) * (1.5 * t * (1 - t) + t ** 3), y: from.y + (to.y - from.y) * t * t * (3 - 2 * t) }));
+  return { path, places: places.filter(({ x }) => x - from.right >= LABEL.w / 2 && to.left - x >= LABEL.w / 2) };
+}
+
+/** Gives each line a place for its label that no other label covers. A line without such a place has no label. */
+function placeLabels(edges) {
+  const taken = [];
+  for (const edge of edges) {
+    edge.place = edge.places.find(({ x, y }) => taken.every((other) => Math.abs(other.x - x) >= LABEL.w || Math.abs(other.y - y) >= LABEL.h));
+    if (edge.place) taken.push(edge.place);
+  }
 }

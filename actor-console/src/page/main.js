@@ -7,6 +7,7 @@ import { SignInNeeded, get, post, signIn } from "./server.js";
 import { recentCrashes } from "./attention.js";
 import * as actors from "./views/actors.js";
 import * as calls from "./views/calls.js";
+import * as entities from "./views/entities.js";
 import * as failures from "./views/failures.js";
 import * as methods from "./views/methods.js";
 import * as nodes from "./views/nodes.js";
@@ -20,6 +21,7 @@ const VIEWS = {
   methods: { view: methods, title: "Methods", icon: "M5 20V10M12 20V4M19 20v-7" },
   supervision: { view: supervision, title: "Supervision", icon: "M9 4h6v4H9zM3 16h6v4H3zM15 16h6v4h-6zM12 8v4M6 16v-4h12v4" },
   actors: { view: actors, title: "Actors", icon: "M12 12a4 4 0 1 0 0-8 4 4 0 0 0 0 8zM4 20c1-4 4-5.500 8-5.500s7 1.500 8 5.500" },
+  entities: { view: entities, title: "Entities", icon: "M5 6c0-4 14-4 14 0s-14 4-14 0v12c0 4 14 4 14 0V6M5 12c0 4 14 4 14 0" },
   nodes: { view: nodes, title: "Nodes", icon: "M4 4h16v6H4zM4 14h16v6H4zM8 7h.01M8 17h.01" },
   stuck: { view: stuck, title: "Stuck", icon: "M6 3h12M6 21h12M7 3c0 5 10 6 10 9s-10 4-10 9M17 3c0 5-10 6-10 9s10 4 10 9" },
   failures: { view: failures, title: "Failures", icon: "M12 4 2.500 20h19zM12 10v4M12 17h.01" },
@@ -98,12 +100,13 @@ function badge(name) {
 }
 
 function top(to) {
-  const search = to.name === "actors" ? to.options.get("search") : "";
+  const search = to.options.get("search") ?? "";
+  const hint = to.name === "entities" ? "Find an entity by its key" : "Find an actor by name, type or id, or an entity by its key";
   const state = problem ? ["bad", `Not updated since ${clock(cluster.at)}`] : paused ? ["warn", `Paused at ${clock(cluster.at)}`] : ["good", "Live"];
   return h("div", { class: "top" },
     h("form", { class: "search", role: "search" },
       s("svg", { viewBox: "0 0 24 24", "aria-hidden": "true" }, s("circle", { cx: 11, cy: 11, r: 7 }), s("path", { d: "m20 20-4-4" })),
-      h("input", { type: "search", name: "search", value: search, placeholder: "Find an actor by name, type or id", "aria-label": "Find an actor by name, type or id", autocomplete: "off" })),
+      h("input", { type: "search", name: "search", value: search, placeholder: hint, "aria-label": hint, autocomplete: "off" })),
     h("button", { type: "button", class: "live", title: problem ?? (paused ? "Continue" : "Pause") }, h("span", { class: `dot ${state[0]}` }), state[1]));
 }
 
@@ -123,7 +126,7 @@ document.addEventListener("submit", (event) => {
     signIn(values.get("token"));
     refresh();
   } else {
-    location.hash = `#/actors?search=${encodeURIComponent(values.get("search").trim())}`;
+    location.hash = `#/${route().name === "entities" ? "entities" : "actors"}?search=${encodeURIComponent(values.get("search").trim())}`;
   }
 });
 

@@ -1,7 +1,7 @@
 // Parts that several views use.
 
 import { h, s } from "./dom.js";
-import { count, method, short } from "./format.js";
+import { bytes, count, duration, method, short } from "./format.js";
 
 /** The node of an actor, and its number there: `node0 #17`. */
 export function actorPlace(cluster, id) {
@@ -37,6 +37,16 @@ export const table = (columns, rows) =>
   h("div", { class: "scroll" }, h("table", null,
     h("thead", null, h("tr", null, columns.map(([title, kind, link, current]) => h("th", { class: kind, scope: "col" }, link ? h("a", { href: link, "aria-current": current && "true" }, title, current ? " ↓" : "") : title)))),
     h("tbody", null, rows)));
+
+/** Entities, each with its node, its size and its next reminder. */
+export function entityTable(cluster, entities) {
+  const reminder = ({ reminder, remind_at: at }) => [reminder, h("span", { class: "muted" }, at > cluster.at ? ` in ${duration(at - cluster.at)}` : ", due now")];
+  const row = (entity) => h("tr", null, h("td", { class: "name" }, entity.key), h("td", { title: entity.entity_type }, short(entity.entity_type)), h("td", null, nodeLink(cluster, entity.node)),
+    entity.loaded
+      ? [h("td", { class: "right tight" }, bytes(entity.bytes)), h("td", null, entity.remind_at === null ? h("span", { class: "faint" }, "none") : reminder(entity))]
+      : h("td", { colspan: 2, class: "faint" }, "not loaded; a call would load it there"));
+  return table([["Key"], ["Type"], ["Runs on"], ["Size", "right"], ["Next reminder"]], entities.map(row));
+}
 
 /** Links of which one is chosen: `[[title, link, chosen]]`. */
 export const choices = (label, links) =>

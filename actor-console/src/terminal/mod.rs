@@ -1,5 +1,6 @@
 //! The console in a terminal: a client of any member of the cluster.
 
+mod options;
 mod table;
 mod views;
 
@@ -15,35 +16,23 @@ use tokio::{
     io::{AsyncBufReadExt, BufReader, stdin},
     time::timeout,
 };
-use transport_tcp::TcpTransport;
 
-use self::views::View;
-use crate::collector::{NodeReport, reports};
+use self::{options::USAGE, views::View};
+use crate::collector::{NodeReport, Questions, reports};
 
 const PERIOD: Duration = Duration::from_secs(2);
 const LISTED_MAX: usize = 50;
-const USAGE: &str = "usage: actor-console [--cluster <name>] <address of a node> [view] [text]\n\n\
-    actor-console tcp://127.0.0.1:5301\n\
-    actor-console tcp://127.0.0.1:5301 actors bank\n\
-    actor-console --cluster shop tcp://127.0.0.1:5301\n\n\
-    views: overview, methods, supervision, actors, nodes, stuck, failures, calls";
 
 /// Shows the cluster until the user ends the program. If the output is no terminal, prints one report.
 ///
 /// # Errors
 /// If the arguments are wrong, or the node does not answer.
 pub async fn run(arguments: &[String]) -> Result<(), Box<dyn Error>> {
-    let mut builder = Node::builder().name("actor-console").transport(TcpTransport::new());
-    let mut arguments = arguments;
-    if let [option, name, rest @ ..] = arguments
-        && option == "--cluster"
-    {
-        (builder, arguments) = (builder.cluster_name(name), rest);
-    }
-    let [address, command @ ..] = arguments else { return Err(USAGE.into()) };
+    let (builder, arguments) = options::parse(arguments)?;
+    let [address, command @ ..] = &*arguments else { return Err(USAGE.into()) };
     let mut view = View::parse(&command.join(" ")).ok_or(USAGE)?;
     let node = builder.start().await?;
-    let contact = node.connect(address.as_str()).await?;
+    let contact = node.connect(*address).await?;
 
     let mut input = BufReader::new(stdin()).lines();
     let mut reads = true;
@@ -86,5 +75,7 @@ async fn collect(node: &Node, contact: NodeId, view: &View) -> Result<Vec<NodeRe
             all.push((id, peer.name));
         }
     }
-    Ok(reports(node, all, &request).await)
+    let entities = if matches!(view, View::Entities(_)) { LISTED_MAX } else { 0 };
+    let questions = Questions { diagnosis: Some(request.clone().limit(entities)), snapshot: Some(request) };
+    Ok(reports(node, all, &questions).await)
 }

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use actor_transport::snapshot::{ActorSummary, Histogram, NodeSnapshot, Side, SupervisorSnapshot};
+use actor_core::OneLine;
+use actor_transport::snapshot::{ActorSummary, Diagnosis, Histogram, NodeSnapshot, Side, SupervisorSnapshot};
 
 use super::table::Table;
 use crate::collector::NodeReport;
@@ -16,6 +17,7 @@ pub(super) enum View {
     Methods,
     Supervision,
     Actors(String),
+    Entities(String),
     Nodes,
     Stuck,
     Failures,
@@ -31,8 +33,7 @@ struct Method {
 }
 
 impl View {
-    pub(super) const HELP: &str =
-        "[o]verview  [m]ethods  [s]upervision  [a]ctors <text>  [n]odes  s[t]uck  [f]ailures  [c]alls  [q]uit";
+    pub(super) const HELP: &str = "[o]verview  [m]ethods  [s]upervision  [a]ctors <text>  [e]ntities <key>  [n]odes  s[t]uck  [f]ailures  [c]alls  [q]uit";
 
     /// Returns the view that a command names, by its first letter at least. No command is the overview.
     pub(super) fn parse(command: &str) -> Option<Self> {
@@ -42,6 +43,7 @@ impl View {
             ("methods", Self::Methods),
             ("supervision", Self::Supervision),
             ("actors", Self::Actors(text.trim().into())),
+            ("entities", Self::Entities(text.trim().into())),
             ("nodes", Self::Nodes),
             ("stuck", Self::Stuck),
             ("failures", Self::Failures),
@@ -53,18 +55,21 @@ impl View {
         }
     }
 
-    /// Returns the text that listed actors contain.
+    /// Returns the text that listed actors or keys contain.
     pub(super) fn search(&self) -> &str {
-        if let Self::Actors(text) = self { text } else { "" }
+        if let Self::Actors(text) | Self::Entities(text) = self { text } else { "" }
     }
 
     /// Returns the view as text. Rates are differences to the reports `before`.
     pub(super) fn text(&self, now: &[NodeReport], before: &[NodeReport]) -> String {
         match self {
-            Self::Overview => [nodes(now, before), methods(now, before, 8), stuck(now), failures(now, 8)].join("\n"),
+            Self::Overview => {
+                [nodes(now, before), problems(now), methods(now, before, 8), stuck(now), failures(now, 8)].join("\n")
+            }
             Self::Methods => methods(now, before, ROWS_MAX),
             Self::Supervision => supervision(now),
             Self::Actors(_) => actors(now),
+            Self::Entities(_) => [stores(now), entities(now)].join("\n"),
             Self::Nodes => [nodes(now, before), connections(now)].join("\n"),
             Self::Stuck => stuck(now),
             Self::Failures => failures(now, ROWS_MAX),
@@ -75,6 +80,10 @@ impl View {
 
 fn up(reports: &[NodeReport]) -> impl Iterator<Item = &NodeSnapshot> {
     reports.iter().filter_map(|report| report.snapshot.as_ref())
+}
+
+fn diagnosed(reports: &[NodeReport]) -> impl Iterator<Item = (&NodeSnapshot, &Diagnosis)> {
+    reports.iter().filter_map(|report| report.snapshot.as_ref().zip(report.diagnosis.as_ref()))
 }
 
 /// Returns how much a count has grown for each second, or a dash before the second report.
@@ -113,6 +122,50 @@ fn nodes(now: &[NodeReport], before: &[NodeReport]) -> String {
         ]);
     }
     table.text(usize::MAX - 1, "no nodes")
+}
+
+/// Lists the problems in whole lines, because their causes come last.
+fn problems(now: &[NodeReport]) -> String {
+    let all =
+        diagnosed(now).flat_map(|(node, diagnosis)| diagnosis.problems.iter().map(move |problem| (node, problem)));
+    let lines: Vec<_> =
+        all.take(ROWS_MAX).map(|(node, problem)| format!("{}: {problem}\n", OneLine(&node.name))).collect();
+    if lines.is_empty() { "no node reports a problem\n".into() } else { lines.concat() }
+}
+
+fn stores(now: &[NodeReport]) -> String {
+    let mut table = Table::new(["TYPE", "NODE", " LOADED", "STORE", " 99% WITHIN", " ERRORS", "LATEST ERROR"]);
+    for (node, diagnosis) in diagnosed(now) {
+        for store in &diagnosis.stores {
+            table.row([
+                short(&store.entity_type),
+                node.name.clone(),
+                node.entities.iter().find(|one| one.name == store.entity_type).map_or(0, |one| one.loaded).to_string(),
+                if store.works { "works".into() } else { "does not work".into() },
+                store.latency.quantile(0.99).map_or_else(|| "-".into(), seconds),
+                store.errors.to_string(),
+                store.last_error.clone(),
+            ]);
+        }
+    }
+    table.text(ROWS_MAX, "no node hosts entities")
+}
+
+fn entities(now: &[NodeReport]) -> String {
+    let mut table = Table::new(["KEY", "TYPE", "NODE", " BYTES", "NEXT REMINDER"]);
+    for (node, diagnosis) in diagnosed(now) {
+        for entity in &diagnosis.entities {
+            let reminder = |at: f64| format!("{} in {}", entity.reminder, seconds((at - node.taken_at).max(0.0)));
+            table.row([
+                entity.key.clone(),
+                short(&entity.entity_type),
+                node.name.clone(),
+                if entity.loaded { entity.bytes.to_string() } else { "not loaded".into() },
+                entity.remind_at.map(reminder).unwrap_or_default(),
+            ]);
+        }
+    }
+    table.text(ROWS_MAX, "no entity is loaded")
 }
 
 fn connections(now: &[NodeReport]) -> String {

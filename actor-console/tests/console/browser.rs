@@ -5,7 +5,7 @@
 use std::{net::SocketAddr, path::PathBuf, process::Stdio, time::Duration};
 
 use actor_console::Console;
-use distributed_actor::{ActorRef, Node, distributed_actor};
+use distributed_actor::{ActorRef, Node, distributed_actor, health::ProblemKind};
 use serde_json::Value;
 use tokio::{
     io::{AsyncBufReadExt, BufReader},
@@ -13,7 +13,10 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use crate::common::get;
+use crate::{
+    common::get,
+    shop::{Order, Switched, kinds, member, until},
+};
 
 /// Each view, and some of the text that it shows about the shop of `examples/console.rs`.
 const VIEWS: [(&str, &[&str]); 8] = [
@@ -103,6 +106,9 @@ async fn each_view_shows_a_cluster_whose_actors_crash_and_block() {
         for text in expected {
             assert!(page.contains(text), "{view} does not show {text:?}: {page}");
         }
+        if view == "calls" {
+            assert_labels_are_apart(&page);
+        }
         open(&url, &format!("{view}-dark.png"), true).await;
     }
     if updates_screenshot() {
@@ -183,4 +189,62 @@ async fn names_from_the_cluster_are_text_and_never_markup() {
     let page = open(&format!("{}#/actors", console.url()), "names.png", false).await;
     assert!(page.contains("&lt;b id=owned&gt;") && page.contains("&lt;img src=x"), "{page}");
     assert!(!page.contains("id=\"owned\""), "{page}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Chromium: see `.ci/servers`"]
+async fn the_page_shows_entities_a_dead_member_and_a_lost_store_but_no_alarm_for_own_errors() {
+    let store = Switched::default();
+    let north = member("north", &store, None).await;
+    let _east = member("east", &store, Some(&north)).await;
+    let south = member("south", &store, Some(&north)).await;
+    let console = Console::serve(&north, "127.0.0.1:0").await.unwrap();
+    let shows = async |view: &str, picture: &str, expected: &[&str]| {
+        let page = open(&format!("{}#/{view}", console.url()), picture, false).await;
+        for text in expected {
+            assert!(page.contains(text), "{view} does not show {text:?}: {page}");
+        }
+        page
+    };
+    for key in ["anna/1", "anna/17", "bert/2", "<b id=owned>"] {
+        north.entity::<Order>(key).add("tea".repeat(400)).exactly_once().await.unwrap();
+    }
+    north.entity::<Order>("anna/17").remind("expire".into(), Duration::from_secs(5400)).await.unwrap();
+    let order = north.entity::<Order>("anna/1");
+    let sold_out = tokio::spawn(async move {
+        while order.add(String::new()).await.is_err() {
+            sleep(Duration::from_millis(10)).await;
+        }
+    });
+    shows("overview", "own-errors.png", &["All 3 nodes are up, and all is well"]).await;
+    sold_out.abort();
+    shows("entities", "entities.png", &["4 loaded", "Order", "works", "1.2 KB", "&lt;b id=owned&gt;"]).await;
+    shows("entities?search=anna", "entities-search.png", &["anna/17", "expire", " min", "not loaded"]).await;
+    shows("actors?search=bert", "actors-search.png", &["bert/2"]).await;
+    let page = shows("nodes", "round-trips.png", &["round trips"]).await;
+    assert!(!page.contains(">?<") && !page.contains(">·<"), "{page}");
+
+    south.close();
+    store.set_off(true);
+    until(|| kinds(&north) == [ProblemKind::StoreDown, ProblemKind::MemberDead]).await;
+    let expected = ["2 of 3 nodes are up", "south is dead", "The store does not work", "not ready"];
+    shows("overview", "problems.png", &expected).await;
+    shows("entities", "entities-problems.png", &["does not work on", "connection refused"]).await;
+}
+
+/// Checks that no two rates in the graph of calls cover each other. A character is at most 7 wide, and 14 high.
+fn assert_labels_are_apart(page: &str) {
+    let label = |element: &str| {
+        let number =
+            |name: &str| element.split(name).nth(1).unwrap().split('"').next().unwrap().parse::<f64>().unwrap();
+        let text = element.split(['>', '<']).nth(1).unwrap();
+        (number(" x=\""), number(" y=\""), 7.0 * text.len() as f64)
+    };
+    let labels: Vec<_> = page.split("<text class=\"rate").skip(1).map(label).collect();
+    assert!(labels.len() >= 5, "{page}");
+    for (at, (x, y, width)) in labels.iter().enumerate() {
+        let covers =
+            |other: &&(f64, f64, f64)| (other.0 - x).abs() < (width + other.2) / 2.0 && (other.1 - y).abs() < 14.0;
+        assert_eq!(labels[..at].iter().find(covers), None, "at {x}, {y}");
+    }
 }

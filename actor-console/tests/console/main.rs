@@ -4,7 +4,11 @@
 
 mod browser;
 mod common;
+mod entities;
+mod health;
 mod prometheus;
 mod server;
+mod shop;
+mod telemetry;
 #[cfg(feature = "terminal")]
 mod terminal;

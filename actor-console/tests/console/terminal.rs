@@ -2,8 +2,10 @@
 
 use std::time::Duration;
 
-use distributed_actor::{Node, distributed_actor};
+use distributed_actor::{Node, distributed_actor, security::DevelopmentCa, transport::TlsTransport};
 use tokio::process::Command;
+
+use crate::shop::{Order, Switched, until};
 
 struct Counter(u64);
 
@@ -54,4 +56,42 @@ async fn any_member_shows_the_whole_cluster_in_a_terminal() {
 async fn wrong_arguments_are_answered_with_the_right_ones() {
     assert!(console(&[]).await.unwrap_err().starts_with("usage: actor-console"));
     assert!(console(&["tcp://127.0.0.1:1", "weather"]).await.unwrap_err().contains("views: overview"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_terminal_enters_a_cluster_with_certificates_and_a_secret() {
+    let (ca, folder, store) = (DevelopmentCa::new().unwrap(), tempfile::tempdir().unwrap(), Switched::default());
+    ca.write_to(&folder).unwrap();
+    ca.issue("operator").unwrap().write_to(&folder).unwrap();
+    std::fs::write(folder.path().join("secret"), [7; 32]).unwrap();
+    let start = async |name, contact: Option<&Node>| {
+        let builder = Node::builder().transport(TlsTransport::new(ca.tls(name).unwrap())).listen("tls://127.0.0.1:0");
+        let builder = builder.shared_secret([7; 32]).cluster_name("shop").entities::<Order>(store.clone());
+        builder.join(contact.map(Node::address)).start().await.unwrap()
+    };
+    let first = start("one", None).await;
+    let second = start("two", Some(&first)).await;
+    until(|| first.cluster().view().alive() == 2 && second.is_ready()).await;
+    first.entity::<Order>("anna").remind("expire".into(), Duration::from_secs(3600)).await.unwrap();
+
+    let run = async |options: &[(&str, &str)]| {
+        let options = options.iter().map(|(option, file)| format!("{option}={}", folder.path().join(file).display()));
+        let options: Vec<_> = options.collect();
+        let command = ["--cluster", "shop", first.address().as_str(), "entities", "anna"];
+        console(&options.iter().map(|option| &**option).chain(command).collect::<Vec<_>>()).await
+    };
+    let all = [("--ca", "ca.pem"), ("--cert", "operator.pem"), ("--key", "operator.key"), ("--secret-file", "secret")];
+    let text = run(&all).await.unwrap();
+    assert!(["one", "two", "anna", "expire in 60 min"].iter().all(|word| text.contains(word)), "{text}");
+    for (options, cause) in [
+        (&all[..3], "secret"),
+        (&[all[0], all[3]], "certificate"),
+        (&all[1..], "--ca"),
+        (&[("--secret-file", "ca.pem")], "32"),
+        (&[("--secret-file", "absent")], "absent"),
+        (&[("--secret", "secret")], "unknown option --secret"),
+    ] {
+        let error = run(options).await.unwrap_err();
+        assert!(error.contains(cause), "{options:?}: {error}");
+    }
 }

@@ -4,6 +4,7 @@
 
 mod addresses;
 mod failover;
+mod health;
 mod pooling;
 mod processes;
 mod server;

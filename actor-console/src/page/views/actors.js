@@ -2,14 +2,18 @@
 
 import { h } from "../dom.js";
 import { clock, count, duration, method, plural, short } from "../format.js";
-import { actorLink, actorPlace, bar, callerParts, empty, nodeLink, panel, table } from "../parts.js";
+import { actorLink, actorPlace, bar, callerParts, empty, entityTable, nodeLink, panel, table } from "../parts.js";
 import { get } from "../server.js";
 
 const TYPES_MAX = 100;
 
-export const load = (to) => get(to.id ? `/api/actors/${encodeURIComponent(to.id)}` : `/api/actors?search=${encodeURIComponent(to.options.get("search") ?? "")}`)
+export async function load(to) {
   // An actor that has ended is no problem of the page.
-  .catch((error) => (to.id && error.constructor === Error ? { error: error.message } : Promise.reject(error)));
+  if (to.id) return get(`/api/actors/${encodeURIComponent(to.id)}`).catch((error) => (error.constructor === Error ? { error: error.message } : Promise.reject(error)));
+  const search = encodeURIComponent(to.options.get("search") ?? "");
+  const [{ actors }, { entities }] = await Promise.all([get(`/api/actors?search=${search}`), search ? get(`/api/entities?search=${search}`) : { entities: [] }]);
+  return { actors, entities: entities.filter((entity) => entity.loaded) };
+}
 
 export function show(cluster, to, loaded) {
   return to.id ? one(cluster, to.id, loaded) : many(cluster, to.options.get("search") ?? "", loaded);
@@ -31,8 +35,8 @@ function many(cluster, search, loaded) {
   return {
     title: search ? `Actors with “${search}”` : "Actors",
     summary: search ? [plural(found.length, "actor"), " · ", h("a", { href: "#/actors", class: "muted" }, "show all")] : `${count(total)} run in the cluster. Here are the first ones of each node; search for others.`,
-    body: h("div", { class: "columns start" }, panel(null, { class: "c8" }, list),
-      kinds.length > 0 && panel("Types", { class: "c4" }, table([["Type"], ["Running", "right"], ["Crashed", "right"]], kinds.slice(0, TYPES_MAX).map(kind)))),
+    body: [loaded?.entities.length > 0 && panel("Entities", null, entityTable(cluster, loaded.entities)), h("div", { class: "columns start" }, panel(null, { class: "c8" }, list),
+      kinds.length > 0 && panel("Types", { class: "c4" }, table([["Type"], ["Running", "right"], ["Crashed", "right"]], kinds.slice(0, TYPES_MAX).map(kind))))],
   };
 }
 

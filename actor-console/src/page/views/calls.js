@@ -31,16 +31,16 @@ export function show(cluster, to) {
 }
 
 function graph(flows, chosen, link, busy) {
-  const { boxes, edges, width, height } = layout(flows.filter((flow) => flow.from !== flow.to));
-  for (const { to } of flows) if (!boxes.has(to)) return empty("Actors call only their own type", "");
+  const { boxes, edges, width, height } = layout(flows);
+  const dim = (flow) => chosen !== null && flow.from !== chosen && flow.to !== chosen && "dim";
   const most = Math.log1p(Math.max(...flows.map(busy)));
   const near = (type) => chosen === null || type === chosen || flows.some((flow) => (flow.from === chosen && flow.to === type) || (flow.to === chosen && flow.from === type));
-  const paths = edges.map(({ flow, path, middle, back }) => {
+  const paths = edges.map(({ flow, path, back }) => {
     const weight = Math.log1p(busy(flow)) / (most || 1);
-    const dim = chosen !== null && flow.from !== chosen && flow.to !== chosen;
-    return s("g", { class: dim && "dim" }, s("path", { class: back && "back", d: path, "stroke-width": (1.2 + 5 * weight).toFixed(1), "stroke-opacity": (0.25 + 0.4 * weight).toFixed(2) }, s("title", null, `${label(flow.from)} calls ${label(flow.to)}: ${rate(flow.rate)} per second`)),
-      s("text", { class: "rate", x: middle[0], y: middle[1] - 5, "text-anchor": "middle" }, flow.rate === null ? "" : `${rate(flow.rate)}/s`));
+    return s("g", { class: dim(flow) }, s("path", { class: back && "back", d: path, "stroke-width": (1.2 + 5 * weight).toFixed(1), "stroke-opacity": (0.25 + 0.4 * weight).toFixed(2) }, s("title", null, `${label(flow.from)} calls ${label(flow.to)}: ${rate(flow.rate)} per second`)));
   });
+  const rates = edges.filter(({ flow, place }) => place && flow.rate !== null).map(({ flow, place }) =>
+    s("text", { class: `rate ${dim(flow) || ""}`, x: place.x.toFixed(1), y: (place.y + 4).toFixed(1), "text-anchor": "middle" }, `${rate(flow.rate)}/s`));
   const nodes = [...boxes].map(([type, { x, y, w, h: high }]) => {
     const own = flows.find((flow) => flow.from === type && flow.to === type);
     const served = flows.reduce((sum, flow) => sum + (flow.to === type ? (flow.rate ?? 0) : 0), 0);
@@ -48,7 +48,7 @@ function graph(flows, chosen, link, busy) {
     return s("a", { href: link(type), class: [type === chosen && "chosen", !near(type) && "dim"].filter(Boolean).join(" ") },
       s("rect", { x, y, width: w, height: high, rx: 9 }), s("text", { x: x + 13, y: y + 19 }, clip(label(type))), s("text", { class: "sub", x: x + 13, y: y + 35 }, below), s("title", null, type || OUTSIDE));
   });
-  return s("svg", { class: "graph", width, viewBox: `0 0 ${width} ${height}`, role: "img", "aria-label": "Types of actors and the calls between them", "data-key": `${width}x${height}` }, paths, nodes);
+  return s("svg", { class: "graph", width, viewBox: `0 0 ${width} ${height}`, role: "img", "aria-label": "Types of actors and the calls between them", "data-key": `${width}x${height}` }, paths, rates, nodes);
 }
 
 const clip = (text) => (text.length > 22 ? `${text.slice(0, 21)}…` : text);

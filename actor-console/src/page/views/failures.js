@@ -5,20 +5,22 @@ import { clock, count, method, short } from "../format.js";
 import { actorLink, choices, empty, leftOut, nodeLink, panel, table } from "../parts.js";
 
 const SHOWN_MAX = 200;
-const KINDS = { all: "All", crashes: "Crashes", calls: "Failed calls", ends: "Normal ends" };
+/** How a node describes an error that a method has returned. That is a result, and no failure. */
+const OWN_ERROR = "an error of type ";
+const KINDS = { all: "All failures", crashes: "Crashes", calls: "Failed calls", errors: "Own errors", ends: "Normal ends" };
 
 export function show(cluster, to) {
   const chosen = to.options.get("show") ?? "all";
   const ends = cluster.all("exits").map((exit) => ({ ...exit, kind: exit.failed ? "crashes" : "ends", what: short(exit.actor_type), why: exit.reason }));
-  const calls = cluster.all("failures").map((failure) => ({ ...failure, kind: "calls", what: method(failure.method), why: failure.error }));
-  const wanted = [...ends, ...calls].filter(({ kind }) => (chosen === "all" ? kind !== "ends" : kind === chosen)).sort((a, b) => b.at - a.at);
+  const calls = cluster.all("failures").map((failure) => ({ ...failure, kind: failure.error.startsWith(OWN_ERROR) ? "errors" : "calls", what: method(failure.method), why: failure.error }));
+  const wanted = [...ends, ...calls].filter(({ kind }) => (chosen === "all" ? kind === "crashes" || kind === "calls" : kind === chosen)).sort((a, b) => b.at - a.at);
   const groups = [...Map.groupBy(wanted, ({ kind, what, why }) => [kind, what, why].join("\n")).values()];
   const row = (same) => {
     const [last] = same;
     const nodes = [...new Set(same.map((one) => one.node))];
-    const badge = last.kind === "crashes" ? ["bad", "crash"] : last.kind === "calls" ? ["warn", last.one_way ? "message" : "call"] : ["", "end"];
+    const badge = last.kind === "crashes" ? ["bad", "crash"] : last.kind === "calls" ? ["warn", last.one_way ? "message" : "call"] : ["", last.kind === "errors" ? "error" : "end"];
     return h("tr", null, h("td", { class: "tight" }, clock(last.at)), h("td", null, h("span", { class: `badge ${badge[0]}` }, badge[1])),
-      h("td", null, last.kind === "calls" ? [h("span", { class: "name" }, last.what), h("span", { class: "sub" }, actorLink(cluster, last.actor))] : actorLink(cluster, last.actor, last.actor_type)),
+      h("td", null, last.method ? [h("span", { class: "name" }, last.what), h("span", { class: "sub" }, actorLink(cluster, last.actor))] : actorLink(cluster, last.actor, last.actor_type)),
       h("td", { class: "reason" }, last.why), h("td", { class: "right" }, same.length > 1 ? h("span", { class: "badge" }, `× ${count(same.length)}`) : ""),
       h("td", { class: "tight" }, nodes.length > 2 ? `${nodes.length} nodes` : nodes.map((node, at) => [at > 0 && ", ", nodeLink(cluster, node)])));
   };

@@ -12,19 +12,20 @@ export function show(cluster, to) {
   const link = (change) => `#/methods?${new URLSearchParams({ sort, side, when, ...change })}`;
 
   const rows = cluster.methods.filter((method) => method.side === side).map((method) => {
-    const { calls, failures, latency } = when === "now" ? method.recent : method;
+    const { calls, errors, failures, latency } = when === "now" ? method.recent : method;
     const [p50, p99] = [0.5, 0.99].map((share) => quantile(latency, cluster.bounds, share));
-    return { method, calls, failures, latency, p50, p99 };
+    return { method, calls, errors, failures, latency, p50, p99 };
   }).filter((row) => row.calls > 0);
   const order = { calls: (row) => row.calls, p50: (row) => row.p50, slow: (row) => row.p99, failures: (row) => row.failures }[sort] ?? ((row) => row.calls);
   rows.sort((a, b) => order(b) - order(a) || b.calls - a.calls);
 
   const columns = [["Method"], ["Calls per second", "right"], ["Calls", "right", link({ sort: "calls" }), sort === "calls"], ["Half within", "right", link({ sort: "p50" }), sort === "p50"],
-    ["99% within", "right", link({ sort: "slow" }), sort === "slow"], ["Distribution"], ["Failed", "right", link({ sort: "failures" }), sort === "failures"]];
+    ["99% within", "right", link({ sort: "slow" }), sort === "slow"], ["Distribution"], ["Own errors", "right"], ["Failed", "right", link({ sort: "failures" }), sort === "failures"]];
   const range = buckets(rows);
-  const row = ({ method, calls, failures, latency, p50, p99 }) =>
+  const row = ({ method, calls, errors, failures, latency, p50, p99 }) =>
     h("tr", null, h("td", null, methodName(method.actor_type, method.method)), h("td", { class: "right" }, rate(method.rate)), h("td", { class: "right" }, count(calls)),
       h("td", { class: "right tight" }, duration(p50)), h("td", { class: "right tight" }, duration(p99)), h("td", null, distribution(latency, range, cluster.bounds)),
+      h("td", { class: `right ${errors ? "" : "faint"}` }, count(errors)),
       h("td", { class: "right tight" }, failures ? h("span", { class: "bad" }, count(failures), h("span", { class: "muted" }, ` (${percent(failures / calls)})`)) : h("span", { class: "faint" }, "0")));
   return {
     title: "Methods",

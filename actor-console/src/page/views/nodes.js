@@ -11,11 +11,11 @@ export function show(cluster, to) {
   const chosen = to.id && cluster.nodes.find((node) => node.node === to.id);
   if (to.id) return chosen ? one(cluster, chosen) : { title: "Node", body: panel(null, null, empty("This node is gone", "It is no member of the cluster any more.")) };
   const row = (node) => h("tr", null,
-    h("td", null, h("a", { href: `#/nodes/${node.node}` }, h("span", { class: `dot ${node.snapshot ? "good" : "bad"}` }), " ", h("span", { class: "name" }, node.label))),
+    h("td", null, h("a", { href: `#/nodes/${node.node}` }, h("span", { class: `dot ${node.ready ? "good" : "bad"}` }), " ", h("span", { class: "name" }, node.label))),
     h("td", { class: "muted" }, node.snapshot ? node.addresses.join(", ") : node.error),
     node.snapshot
       ? [h("td", { class: "right" }, duration(node.uptime_seconds)), h("td", { class: "right" }, count(node.actors)), h("td", { class: "right" }, rate(node.rate)), h("td", { class: "right" }, count(node.connections.filter((one) => one.connected).length)), h("td", { class: "right" }, count(node.streams)), h("td", { class: "right" }, count(node.dead_letters))]
-      : h("td", { colspan: 6, class: "bad right" }, "no answer"));
+      : h("td", { colspan: 6, class: "bad right" }, node.dead ? "dead" : "no answer"));
   const all = cluster.nodes.length;
   return {
     title: "Nodes",
@@ -35,7 +35,7 @@ function matrix(cluster) {
     if (!connection.connected) return h("td", { class: "lost", title: `${from.label} cannot reach ${to.label}` }, "×");
     const time = connection.round_trip_seconds;
     const heat = time === null ? "h1" : time < 0.001 ? "h1" : time < 0.02 ? "h2" : time < 0.5 ? "h3" : "h4";
-    return h("td", { class: heat, title: `${from.label} to ${to.label}: ${duration(time)}` }, time === null ? "·" : compact(time));
+    return h("td", { class: heat, title: `${from.label} to ${to.label}: ${duration(time)}` }, time === null ? "?" : compact(time));
   };
   return h("table", { class: "matrix" },
     h("thead", null, h("tr", null, h("th"), cluster.nodes.map((node) => h("th", { scope: "col" }, h("span", null, node.label))))),
@@ -43,10 +43,10 @@ function matrix(cluster) {
 }
 
 /** A time in milliseconds, in four characters. */
-const compact = (seconds) => (seconds < 0.01 ? (seconds * 1000).toFixed(1) : seconds < 1 ? String(Math.round(seconds * 1000)) : `${seconds.toFixed(1)}s`);
+const compact = (seconds) => (seconds < 0.001 ? (seconds * 1000).toFixed(2) : seconds < 0.01 ? (seconds * 1000).toFixed(1) : seconds < 1 ? String(Math.round(seconds * 1000)) : `${seconds.toFixed(1)}s`);
 
 function one(cluster, node) {
-  if (!node.snapshot) return { title: node.label, summary: node.node, body: panel(null, null, empty("This node does not answer", node.error)) };
+  if (!node.snapshot) return { title: node.label, summary: node.node, body: panel(null, null, empty(node.dead ? "This node is dead" : "This node does not answer", node.error)) };
   const fact = (name, value) => h("div", null, h("dt", null, name), h("dd", null, value));
   const row = (one) => h("tr", null,
     h("td", null, h("span", { class: `dot ${one.connected ? "good" : "bad"}` }), " ", cluster.nodes.some((node) => node.node === one.peer) ? nodeLink(cluster, one.peer) : one.name || h("span", { class: "mono" }, one.peer.slice(0, 8)), h("span", { class: "sub" }, one.address || "does not listen")),
@@ -60,6 +60,7 @@ function one(cluster, node) {
     summary: h("span", { class: "mono" }, node.node),
     body: [
       panel(null, null, h("div", { class: "body" }, h("dl", { class: "facts" }, fact("Up for", duration(node.uptime_seconds)), fact("Actors", count(node.actors)), fact("Calls per second", rate(node.rate)), fact("Dead letters", count(node.dead_letters)), fact("Listens on", node.addresses.join(", ") || "nothing")))),
+      node.problems.length > 0 && panel("Problems", null, table([["What is wrong"], ["", "right"]], node.problems.map((problem) => h("tr", null, h("td", null, problem.message), h("td", { class: "right" }, problem.blocks_readiness && h("span", { class: "badge bad" }, "not ready")))))),
       panel("Connections", null, node.connections.length ? table([["To"], ["Round trip", "right"], ["Calls out", "right"], ["Calls in", "right"], ["Waiting", "right"], ["Sent", "right"], ["Received", "right"], ["For", "right"]], node.connections.map(row)) : empty("No connections", "")),
       node.types.length > 0 && panel("Actors by type", null, table([["Type"], ["Running", "right"], ["Started", "right"], ["Crashed", "right"]], [...node.types].sort((a, b) => b.running - a.running).map(type))),
       node.entities.length > 0 && panel("Entities", null, table([["Type"], ["Loaded", "right"]], node.entities.map((one) => h("tr", null, h("td", { class: "name" }, short(one.name)), h("td", { class: "right" }, count(one.loaded)))))),

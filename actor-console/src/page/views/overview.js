@@ -60,8 +60,8 @@ function busiest(cluster) {
 function tiles(cluster) {
   const most = Math.max(...cluster.up.map((node) => node.rate ?? 0), 1e-9);
   const tile = (node) =>
-    h("a", { class: `tile ${node.snapshot ? "" : "bad"}`, href: `#/nodes/${node.node}`, title: node.addresses?.join(", ") ?? node.error },
-      h("b", null, h("span", { class: `dot ${node.snapshot ? "good" : "bad"}` }), h("span", null, node.label)),
-      h("small", null, node.snapshot ? `${plural(node.actors, "actor")}, ${rate(node.rate)}/s` : "no answer"), bar((node.rate ?? 0) / most));
+    h("a", { class: `tile ${node.ready ? "" : "bad"}`, href: `#/nodes/${node.node}`, title: node.addresses?.join(", ") ?? node.error },
+      h("b", null, h("span", { class: `dot ${node.ready ? "good" : "bad"}` }), h("span", null, node.label)),
+      h("small", null, node.ready ? `${plural(node.actors, "actor")}, ${rate(node.rate)}/s` : node.snapshot ? "not ready" : node.dead ? "dead" : "no answer"), bar((node.rate ?? 0) / most));
   return panel("Nodes", { more: "#/nodes" }, h("div", { class: "body" }, h("div", { class: "tiles" }, cluster.nodes.map(tile))));
 }
