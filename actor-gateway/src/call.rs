@@ -9,7 +9,7 @@ use std::{
 
 use actor_core::{ActorSystem, BoxFuture, CallError, CallScope, IncomingCall, MethodInfo, Outcome, SystemError};
 use actor_transport::{Encoded, EncodedItems, NamedActor, WrittenArguments};
-use axum::http::{HeaderMap, HeaderName};
+use axum::http::HeaderMap;
 use futures_core::Stream;
 use tokio::{sync::watch, time::error::Elapsed};
 

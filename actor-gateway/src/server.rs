@@ -37,6 +37,7 @@ pub(crate) async fn serve(listener: TcpListener, tls: Tls, shared: Arc<Shared>, 
     let connections = Arc::new(Semaphore::new(connections_max));
     // Connections check whether they are idle when it changes, and end when its sender is dropped.
     let open = watch::Sender::new(());
+    let failure_lines = actor_core::LogLimit::default();
     let accept = async {
         // The semaphore is never closed.
         while let Ok(permit) = connections.clone().acquire_owned().await {
@@ -51,7 +52,9 @@ pub(crate) async fn serve(listener: TcpListener, tls: Tls, shared: Arc<Shared>, 
                 }
                 // There are too many open files, for example.
                 Err(error) => {
-                    tracing::warn!(%error, "the gateway cannot accept a connection");
+                    if let Some(line) = failure_lines.admit(error.kind()) {
+                        tracing::warn!(%error, skipped = line.skipped, "the gateway cannot accept a connection");
+                    }
                     tokio::time::sleep(Duration::from_millis(100)).await;
                 }
             }

@@ -1,12 +1,12 @@
 //! The options with which the terminal enters a cluster.
 
-use std::{collections::BTreeMap, error::Error, fs};
+use std::{collections::BTreeMap, env, error::Error, ffi::OsString};
 
 use actor_transport::{Node, NodeBuilder};
-use transport_quic::QuicTransport;
-use transport_security::{Identity, Tls, Trust};
+// These crates register their transports for the certificates.
+use transport_quic as _;
 use transport_tcp::TcpTransport;
-use transport_tls::TlsTransport;
+use transport_tls as _;
 use transport_websocket::WebSocketTransport;
 
 pub(super) const USAGE: &str = "usage: actor-console [options] <address of a node> [view] [text]
@@ -22,9 +22,19 @@ options:
   --ca <file>           the authorities that issue the certificates of the nodes (PEM)
   --cert <file>         the certificate that this program shows (PEM)
   --key <file>          the key of that certificate (PEM)
-  --secret-file <file>  the shared secret of the cluster";
+  --secret-file <file>  the shared secret of the cluster
+  --spiffe-ids <list>   the SPIFFE ids that nodes may have
+  --env <prefix>        takes these settings from the variables of a node, such as <prefix>_TLS_CA";
 
-const OPTIONS: [&str; 5] = ["--cluster", "--ca", "--cert", "--key", "--secret-file"];
+/// The options, and the variables of `NodeBuilder::from_env` that they stand for.
+const OPTIONS: [(&str, &str); 6] = [
+    ("--cluster", "CLUSTER_NAME"),
+    ("--ca", "TLS_CA"),
+    ("--cert", "TLS_CERT"),
+    ("--key", "TLS_KEY"),
+    ("--secret-file", "SECRET_FILE"),
+    ("--spiffe-ids", "TLS_SPIFFE_IDS"),
+];
 
 /// Returns the builder of the terminal's node, and the arguments that are no options.
 pub(super) fn parse(arguments: &[String]) -> Result<(NodeBuilder, Vec<&str>), Box<dyn Error>> {
@@ -36,7 +46,7 @@ pub(super) fn parse(arguments: &[String]) -> Result<(NodeBuilder, Vec<&str>), Bo
             continue;
         }
         let (name, value) = argument.split_once('=').map_or((argument, None), |(name, value)| (name, Some(value)));
-        if !OPTIONS.contains(&name) {
+        if name != "--env" && OPTIONS.iter().all(|(option, _)| *option != name) {
             return Err(if name == "--help" {
                 USAGE.into()
             } else {
@@ -48,31 +58,24 @@ pub(super) fn parse(arguments: &[String]) -> Result<(NodeBuilder, Vec<&str>), Bo
     Ok((builder(&options)?, rest))
 }
 
-fn builder(options: &BTreeMap<&str, &str>) -> Result<NodeBuilder, Box<dyn Error>> {
-    let mut builder = Node::builder().transport(TcpTransport::new()).transport(WebSocketTransport::new());
-    let tls = match ["--ca", "--cert", "--key"].map(|name| options.get(name)) {
-        [None, None, None] => None,
-        [Some(ca), None, None] => Some(Tls::client(Trust::from_pem_file(ca)?)?),
-        [Some(ca), Some(cert), Some(key)] => {
-            Some(Tls::mutual(Identity::from_pem_files(cert, key)?, Trust::from_pem_file(ca)?)?)
-        }
-        _ => return Err("--cert and --key need each other, and --ca".into()),
-    };
-    if let Some(tls) = tls {
-        builder = builder.transport(TlsTransport::new(tls.clone())).transport(QuicTransport::new(tls.clone()));
-        builder = builder.transport(WebSocketTransport::secure(tls));
+fn builder(options: &BTreeMap<&str, &str>) -> Result<NodeBuilder, String> {
+    let prefix = options.get("--env").map(|prefix| prefix.trim_end_matches('_'));
+    let variable = |name: &str| format!("{}_{name}", prefix.unwrap_or("ACTOR_CONSOLE"));
+    let mut values = BTreeMap::new();
+    for (option, name) in OPTIONS.map(|(option, name)| (option, variable(name))) {
+        let value = options.get(option).map(OsString::from).or_else(|| prefix.and_then(|_| env::var_os(&name)));
+        values.extend(value.map(|value| (name, value)));
     }
+    let mut builder = Node::builder().transport(TcpTransport::new());
     // A node with a certificate takes its name from there.
-    if !options.contains_key("--cert") {
+    if !values.contains_key(&variable("TLS_CERT")) {
         builder = builder.name("actor-console");
     }
-    if let Some(name) = options.get("--cluster") {
-        builder = builder.cluster_name(*name);
+    if !values.is_empty() {
+        builder = builder.from_vars(prefix.unwrap_or("ACTOR_CONSOLE"), values).map_err(|error| {
+            let given = OPTIONS.iter().filter(|(option, _)| prefix.is_none() || options.contains_key(option));
+            given.fold(error.to_string(), |text, (option, name)| text.replace(&variable(name), option))
+        })?;
     }
-    if let Some(file) = options.get("--secret-file") {
-        let secret = fs::read(file).map_err(|error| format!("cannot read the secret in {file}: {error}"))?;
-        let wrong = |secret: Vec<u8>| format!("the secret in {file} has {} bytes, but must have 32", secret.len());
-        builder = builder.shared_secret(secret.try_into().map_err(wrong)?);
-    }
-    Ok(builder)
+    Ok(builder.transport(WebSocketTransport::new()))
 }

@@ -83,12 +83,19 @@ async fn the_terminal_enters_a_cluster_with_certificates_and_a_secret() {
     let all = [("--ca", "ca.pem"), ("--cert", "operator.pem"), ("--key", "operator.key"), ("--secret-file", "secret")];
     let text = run(&all).await.unwrap();
     assert!(["one", "two", "anna", "expire in 60 min"].iter().all(|word| text.contains(word)), "{text}");
+    let mut in_pod = Command::new(env!("CARGO_BIN_EXE_actor-console"));
+    in_pod.current_dir(&folder).env("SHOP_CLUSTER_NAME", "shop").env("SHOP_LISTEN", first.address().as_str());
+    in_pod.envs(
+        ["SHOP_TLS_CA", "SHOP_TLS_CERT", "SHOP_TLS_KEY", "SHOP_SECRET_FILE"].into_iter().zip(all.map(|(_, file)| file)),
+    );
+    let output = in_pod.args(["--env", "SHOP", first.address().as_str()]).output().await.unwrap();
+    assert!(String::from_utf8_lossy(&output.stdout).contains("no node reports a problem"), "{output:?}");
     for (options, cause) in [
         (&all[..3], "secret"),
         (&[all[0], all[3]], "certificate"),
         (&all[1..], "--ca"),
         (&[("--secret-file", "ca.pem")], "32"),
-        (&[("--secret-file", "absent")], "absent"),
+        (&[("--secret-file", "absent")], "--secret-file: the file cannot be read"),
         (&[("--secret", "secret")], "unknown option --secret"),
     ] {
         let error = run(options).await.unwrap_err();

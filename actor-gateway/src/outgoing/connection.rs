@@ -91,7 +91,7 @@ async fn begin(
     let (mut sender, connection) = builder.handshake(TokioIo::new(stream)).await?;
     tokio::spawn(async move {
         if let Err(error) = connection.await {
-            tracing::debug!(%error, "the connection to a gRPC server was lost");
+            tracing::debug!(error = %actor_core::OneLine(error), "the connection to a gRPC server was lost");
         }
     });
     sender.ready().await?;
