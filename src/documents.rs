@@ -13,7 +13,7 @@ pages! {
     actors: "../docs/actors.md";
     calls: "../docs/calls.md";
     clusters: "../docs/clusters.md" needs "cluster";
-    deployment: "../docs/deployment.md" needs "cluster" "shared-secret";
+    deployment: "../docs/deployment.md" needs "cluster";
     entities: "../docs/entities.md" needs "postgres";
     gateway: "../docs/gateway.md" needs "cluster" "gateway";
     grpc: "../docs/grpc.md" needs "cluster" "gateway";
