@@ -77,7 +77,7 @@ class Deployment(unittest.TestCase):
     def setUp(self):
         self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.folder.chmod(0o755)
-        self.program = shutil.copy(os.environ["ORDERS"], self.folder)
+        self.program = shutil.copy(os.environ["ORDERS"], self.folder / "program")
         self.cluster = Kubernetes(self.folder)
         self.addCleanup(self.cluster.close)
         (self.cluster.secret("orders") / "database-password").write_text(PASSWORD)
