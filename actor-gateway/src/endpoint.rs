@@ -8,7 +8,7 @@ use std::{
 use actor_core::{ActorId, MethodInfo, MethodSchema, MethodTypes, Schema, Shape};
 use actor_transport::{NamedActor, Node};
 
-use crate::json::{FORMS, Layout, Parameter};
+use crate::json::{FORMS, JsonParameter, Layout};
 
 /// Endpoints that are kept. If there are more, all are forgotten, and made again when they are needed.
 const KNOWN_MAX: usize = 10_000;
@@ -45,7 +45,7 @@ pub(crate) struct Endpoint {
     pub(crate) refusal: Option<&'static str>,
     /// The types in their human-readable forms, in which a stream is a list.
     pub(crate) schema: MethodSchema,
-    pub(crate) parameters: Vec<Parameter>,
+    pub(crate) parameters: Vec<JsonParameter>,
     /// For each parameter that is a stream, the node of its items.
     pub(crate) items_in: Vec<Option<u32>>,
     /// The node of the items, if the result is a stream.
@@ -62,7 +62,7 @@ impl Endpoint {
         let items_in = both().map(|(compact, json)| item(compact, json)).collect();
         let is_optional = |schema| matches!(whole(schema), Shape::Option(_) | Shape::Unit);
         let parameters = (info.parameters().iter().zip(both()))
-            .map(|(parameter, (compact, json))| Parameter {
+            .map(|(parameter, (compact, json))| JsonParameter {
                 name: parameter.name,
                 is_optional: is_optional(json) || is_optional(compact),
             })

@@ -13,11 +13,11 @@ use tonic::{Code, Status};
 
 use crate::{
     ErrorStatus, Invalid,
+    error_status::Statuses,
     json::{Layout, Style},
     method::Method,
     postcard::Reader,
     protobuf::{VALUE, put_field, put_number},
-    settings::Settings,
 };
 
 /// The error of a request.
@@ -85,10 +85,10 @@ impl Failure {
     }
 
     /// Reports the error that ends a stream. The method that has returned the stream ran.
-    pub(crate) fn of_stream(error: &SystemError, settings: &Settings) -> Self {
+    pub(crate) fn of_stream(error: &SystemError, statuses: &Statuses) -> Self {
         match error {
             SystemError::ShuttingDown => Self::stopped(Outcome::Executed),
-            _ => Self { outcome: Outcome::Executed, ..Self::of_system(error) }.with_status(settings.statuses.of(error)),
+            _ => Self { outcome: Outcome::Executed, ..Self::of_system(error) }.with_status(statuses.of(error)),
         }
     }
 

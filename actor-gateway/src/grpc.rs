@@ -196,7 +196,7 @@ impl Stream for Results {
     fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         let item = ready!(self.items.as_mut().poll_next(cx));
         Poll::Ready(item.map(|item| {
-            let item = item.map_err(|error| Failure::of_stream(&error, &self.shared.settings));
+            let item = item.map_err(|error| Failure::of_stream(&error, &self.shared.settings.statuses));
             item.and_then(|item| message(&self.method, self.item, &item)).map_err(|failure| failure.to_status())
         }))
     }

@@ -162,7 +162,7 @@ impl Stream for Events {
         let Some(items) = &mut self.items else { return Poll::Ready(None) };
         let next = ready!(items.as_mut().poll_next(cx));
         let item = next.map(|item| {
-            let item = item.map_err(|error| Failure::of_stream(&error, &self.shared.settings))?;
+            let item = item.map_err(|error| Failure::of_stream(&error, &self.shared.settings.statuses))?;
             self.endpoint.value.print(&item, self.shared.settings.style).map_err(Failure::bad_result)
         });
         let event = match item {

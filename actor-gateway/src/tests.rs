@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 
 use crate::{
-    json::{FORMS, Parameter, arguments},
+    json::{FORMS, JsonParameter, arguments},
     postcard::Reader,
     protobuf::{Fields, VALUE},
     types::Type,
@@ -23,7 +23,7 @@ where
 }
 
 fn from_json<T: DeserializeOwned + Serialize + 'static>(value: &Value) -> Result<T, String> {
-    let parameters = [Parameter { name: "v", is_optional: false }];
+    let parameters = [JsonParameter { name: "v", is_optional: false }];
     let mut pieces = arguments(&parameters, json!({ "v": value }).to_string().as_bytes(), None)?.into();
     Postcard::decode(&mut pieces, &DecodeContext::new(()).with_json(Some(&FORMS))).map_err(|error| error.to_string())
 }

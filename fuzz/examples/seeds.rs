@@ -18,6 +18,9 @@ use serde::{Serialize, de::DeserializeOwned};
 /// Magic, length and checksum of a greeting.
 const PREFIX_LENGTH: usize = 10;
 
+/// The body of a request to a gateway.
+const REQUEST: &str = r#"{"name": [-1.5e3, 18446744073709551616, true, false, null, {"a": "\u00e4\n"}], "Name": {}}"#;
+
 type Seeds = Vec<(&'static str, Vec<u8>)>;
 
 fn main() -> Result<(), Box<dyn Error>> {
@@ -26,6 +29,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         ("decode", values()?),
         ("frame", frames()?),
         ("hello", hellos()),
+        ("json", vec![("request", REQUEST.into())]),
         ("operation", operations()?),
         ("pair", pairs()),
         ("record", actor_fuzz::record_seeds()),

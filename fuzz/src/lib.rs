@@ -21,6 +21,7 @@ use actor_transport::Node;
 use tokio::runtime::Runtime;
 
 pub use actor_cluster::__fuzz::receive as cluster;
+pub use actor_gateway::__fuzz::json;
 
 pub use self::{
     frame::frame,
@@ -36,11 +37,12 @@ pub use self::{
 pub type Target = (&'static str, fn(&[u8]));
 
 /// All targets, by the names of their binaries and corpora.
-pub const TARGETS: [Target; 10] = [
+pub const TARGETS: [Target; 11] = [
     ("cluster", cluster),
     ("decode", decode),
     ("frame", frame),
     ("hello", hello),
+    ("json", json),
     ("operation", operation),
     ("pair", pair),
     ("record", record),

@@ -6,7 +6,7 @@ mod write;
 use actor_core::__json::JsonForms;
 
 pub(crate) use self::{
-    read::{Parameter, arguments},
+    read::{JsonParameter, arguments},
     write::{Layout, Style},
 };
 
@@ -26,6 +26,6 @@ pub fn fuzz(data: &[u8]) {
     if let Ok(expected) = parse(data) {
         assert_eq!(printed.map(|text| parse(text.as_bytes()).ok()), Ok(Some(expected)));
     }
-    let parameter = Parameter { name: "name", is_optional: true };
+    let parameter = JsonParameter { name: "name", is_optional: true };
     drop(arguments(&[parameter], data, std::str::from_utf8(data).ok()));
 }

@@ -12,14 +12,14 @@ use serde::{Deserialize, de::IgnoredAny};
 /// Arrays and objects may be nested this deep, as in serde_json.
 const DEPTH_MAX: usize = 128;
 
-pub(crate) struct Parameter {
+pub(crate) struct JsonParameter {
     pub(crate) name: &'static str,
     /// `true` if it is `null` when it is left out.
     pub(crate) is_optional: bool,
 }
 
 /// Returns the name and the pieces of each argument, in the order of the parameters.
-pub(crate) fn arguments(parameters: &[Parameter], body: &[u8], query: Option<&str>) -> Result<Vec<u8>, String> {
+pub(crate) fn arguments(parameters: &[JsonParameter], body: &[u8], query: Option<&str>) -> Result<Vec<u8>, String> {
     const EXPECTED: &str = "expected a JSON object with the parameters";
     let body = body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(body);
     let pieces = pieces(if body.is_empty() { b"{}" } else { body }).map_err(|why| format!("{EXPECTED}: {why}"))?;
@@ -47,7 +47,7 @@ pub(crate) fn arguments(parameters: &[Parameter], body: &[u8], query: Option<&st
 }
 
 /// Returns the value of a parameter that is not in the body, unless the client has meant to send one.
-fn absent(parameter: &Parameter, other_fields: &[&str], query: Option<&str>) -> Result<Piece<'static>, String> {
+fn absent(parameter: &JsonParameter, other_fields: &[&str], query: Option<&str>) -> Result<Piece<'static>, String> {
     fn letters(name: &str) -> impl Iterator<Item = char> {
         name.chars().filter(|letter| letter.is_alphanumeric()).flat_map(char::to_lowercase)
     }

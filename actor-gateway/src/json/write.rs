@@ -21,7 +21,7 @@ pub(crate) struct Layout(Option<(Schema, u32)>);
 
 /// Where in its type a value is.
 #[derive(Clone, Copy, PartialEq)]
-enum Place {
+enum Position {
     At(u32),
     Unknown,
     /// Inside a type without a fixed structure. serde reads those from a buffer, so they could not read base64 or numbers
@@ -39,7 +39,7 @@ impl Layout {
     /// Returns the JSON of one value, on one line.
     pub(crate) fn print(&self, pieces: &[u8], style: Style) -> Result<String, String> {
         let (schema, root) =
-            self.0.as_ref().map_or((None, Place::Unknown), |(schema, at)| (Some(schema), Place::At(*at)));
+            self.0.as_ref().map_or((None, Position::Unknown), |(schema, at)| (Some(schema), Position::At(*at)));
         let mut printer = Printer { schema, style, input: pieces, out: Vec::with_capacity(pieces.len() + 16) };
         printer.value(root, 0)?;
         String::from_utf8(printer.out).map_err(|error| error.to_string())
@@ -58,12 +58,12 @@ type Printed = Result<(), &'static str>;
 const INCOMPLETE: &str = "the type's `Serialize` has written an incomplete value";
 
 impl<'a> Printer<'a> {
-    fn value(&mut self, place: Place, depth: usize) -> Printed {
+    fn value(&mut self, place: Position, depth: usize) -> Printed {
         if depth > DEPTH_MAX {
             return Err("the value is nested too deeply");
         }
         let (shape, inside) = self.shape(place);
-        let is_buffered = inside == Place::Buffered;
+        let is_buffered = inside == Position::Buffered;
         let has_texts = self.style.has_long_integers_as_text && !is_buffered;
         match Piece::take(&mut self.input).ok_or(INCOMPLETE)? {
             Piece::Null => self.put(()),
@@ -86,7 +86,7 @@ impl<'a> Printer<'a> {
                     Shape::Tuple(parts) => parts.get(index),
                     _ => None,
                 };
-                printer.value(at.copied().map_or(inside, Place::At), depth + 1)
+                printer.value(at.copied().map_or(inside, Position::At), depth + 1)
             })?,
             Piece::Object => self.parts(b"{}", |printer, _| {
                 let Some(Piece::Text(name)) = Piece::take(&mut printer.input) else { return Err(INCOMPLETE) };
@@ -94,10 +94,10 @@ impl<'a> Printer<'a> {
                 let member = members.iter().find(|member| member.names().any(|known| known == name));
                 printer.put(name);
                 printer.out.push(b':');
-                printer.value(member.map_or(inside, |member| Place::At(member.node())), depth + 1)
+                printer.value(member.map_or(inside, |member| Position::At(member.node())), depth + 1)
             })?,
             Piece::Map => match shape {
-                Shape::Map(key, value) => self.map(Place::At(*key), Place::At(*value), depth + 1)?,
+                Shape::Map(key, value) => self.map(Position::At(*key), Position::At(*value), depth + 1)?,
                 _ => self.map(inside, inside, depth + 1)?,
             },
             Piece::End => return Err(INCOMPLETE),
@@ -106,7 +106,7 @@ impl<'a> Printer<'a> {
     }
 
     /// Prints an object. If a key cannot be a text, which serde_json refuses, prints an array of pairs.
-    fn map(&mut self, key: Place, value: Place, depth: usize) -> Printed {
+    fn map(&mut self, key: Position, value: Position, depth: usize) -> Printed {
         let is_compound = |shape: &Shape| {
             matches!(shape, Shape::Bytes | Shape::List(_) | Shape::Map(..) | Shape::Tuple(_) | Shape::Struct(..))
         };
@@ -146,17 +146,17 @@ impl<'a> Printer<'a> {
     }
 
     /// Returns the shape at a place, without options and newtypes, and the place of parts that the shape does not have.
-    fn shape(&self, place: Place) -> (&'a Shape, Place) {
-        let (Some(schema), Place::At(mut at)) = (self.schema, place) else { return (&Shape::Unit, place) };
+    fn shape(&self, place: Position) -> (&'a Shape, Position) {
+        let (Some(schema), Position::At(mut at)) = (self.schema, place) else { return (&Shape::Unit, place) };
         // A newtype may contain an option of itself.
         for _ in schema.shapes() {
             match schema.shape(at) {
                 Shape::Option(inner) | Shape::Newtype(_, inner) => at = *inner,
-                Shape::Opaque(_) => return (&Shape::Unit, Place::Buffered),
-                shape => return (shape, Place::Unknown),
+                Shape::Opaque(_) => return (&Shape::Unit, Position::Buffered),
+                shape => return (shape, Position::Unknown),
             }
         }
-        (&Shape::Unit, Place::Unknown)
+        (&Shape::Unit, Position::Unknown)
     }
 
     /// JSON has no numbers that are not finite. They are written as Protocol Buffers do.

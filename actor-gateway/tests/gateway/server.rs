@@ -7,16 +7,16 @@ use actor_gateway::{ErrorStatus, Gateway, GatewayError};
 use actor_transport::{Node, Streaming};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use futures::{StreamExt as _, stream};
-use http_body_util::{BodyExt as _, Full};
+use http_body_util::{BodyExt as _, Full, StreamBody};
 use hyper::{
     Request, Response,
-    body::Incoming,
+    body::{Frame, Incoming},
     client::conn::http2::{self, SendRequest},
 };
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use rustls::pki_types::{CertificateDer, pem::PemObject};
 use serde::{Deserialize, Serialize};
-use tokio::net::TcpStream;
+use tokio::{net::TcpStream, sync::Notify};
 use transport_security::DevelopmentCa;
 
 use crate::web::{Answer, Web};
@@ -30,6 +30,8 @@ enum Trouble {
 }
 
 struct Desk;
+
+static UPLOADING: Notify = Notify::const_new();
 
 #[distributed_actor(crate = actor_core, system = Node)]
 impl Desk {
@@ -57,6 +59,12 @@ impl Desk {
     #[distributed]
     fn quiet(&self) -> Streaming<u8> {
         Streaming::new(stream::iter([1]).chain(stream::pending()))
+    }
+
+    #[distributed]
+    async fn upload(&self, items: Streaming<u8>) -> usize {
+        UPLOADING.notify_one();
+        items.count().await
     }
 
     #[distributed]
@@ -261,6 +269,22 @@ async fn open_streams_end_with_a_last_event_when_the_gateway_stops() {
     assert_eq!(quiet.text(), last);
     assert!(busy.text().ends_with(last));
     assert_eq!(grpc.headers["grpc-status"], "14");
+}
+
+#[tokio::test]
+async fn a_call_that_reads_a_stream_fails_when_the_gateway_stops() {
+    let node = node().await;
+    let gateway = Gateway::new(&node).serve("127.0.0.1:0").await.unwrap();
+    let stream = TokioIo::new(TcpStream::connect(gateway.address()).await.unwrap());
+    let (mut sender, connection) = http2::handshake(TokioExecutor::new(), stream).await.unwrap();
+    tokio::spawn(connection);
+    let request = Request::post("http://gateway/desk.Desk/Upload").header("content-type", "application/grpc");
+    let silence = StreamBody::new(stream::pending::<Result<Frame<Bytes>, std::io::Error>>());
+    let response = sender.send_request(request.body(silence).unwrap());
+    UPLOADING.notified().await;
+    tokio::spawn(gateway.stop());
+    let headers = response.await.unwrap().into_parts().0.headers;
+    assert_eq!([&headers["grpc-status"], &headers["outcome"]], ["14", "unknown"]);
 }
 
 #[tokio::test]
