@@ -447,6 +447,7 @@ impl<'de> Source<'de> for Tracer {
             }
         }
         if is_read {
+            self.learned += u32::from(self.is_json && !self.at(at).was_read);
             let named = self.named(at);
             self.at(named).is_wanted = false;
             (self.at(at).is_wanted, self.at(at).was_read) = (false, true);

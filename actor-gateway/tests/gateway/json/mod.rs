@@ -208,6 +208,7 @@ async fn the_document_has_the_names_and_fields_that_are_written() {
     assert_eq!(schemas["Numbered"]["properties"]["id"], json!({ "type": "integer", "readOnly": true }));
     let password = json!({ "type": "string", "writeOnly": true });
     assert_eq!(schemas["Login"], object(json!({ "user": text, "_password": password }), json!(["user"])));
+    assert_eq!(schemas["Booking"]["required"], json!(["id", "at", "seats", "event"]));
     assert_eq!(*result_schema(&document, "uuid"), text);
     assert_eq!(*result_schema(&document, "people"), json!({ "$ref": "#/components/schemas/Numbered" }));
     for (method, wrong) in [
@@ -220,7 +221,7 @@ async fn the_document_has_the_names_and_fields_that_are_written() {
         ("adjacent", json!({ "t": "Other" })),
         ("recursive", json!([[[1]], {}])),
     ] {
-        assert!(!fits(&document, result_schema(&document, method), &wrong), "{method}");
+        assert!(!fits(&document, result_schema(&document, method), &wrong), "{method}: {schemas}");
     }
 }
 

@@ -63,6 +63,7 @@ types! {
     pub(super) struct Chain { next: Option<Box<Chain>> }
     pub(super) struct Page<T> { items: Vec<T> }
     pub(super) struct Invoice { price: Decimal, #[serde(alias = "a")] extra: Value, #[serde(skip_deserializing)] sum: u8 }
+    pub(super) struct Booking { id: Uuid, at: DateTime<Utc>, seats: u8, event: Event }
     pub(super) struct Blobs { list: Vec<u8>, shared: Bytes, events: Vec<Event>, by_pair: BTreeMap<(u8, u8), u64> }
 }
 
@@ -205,5 +206,8 @@ zoo! {
     wrapped: (Clear, Vec<Id>, Marker, Pair, Code) = [r##"["a",[1,2],null,[1,"b"],"#12"]"##, r#"["a",[],null,[1,"b"],"x"]"#];
     recursive: (Tree, Chain) = [r#"[[[],[[]]],{"next":{"next":null}}]"#];
     pages: (Page<String>, Page<u32>) = [r#"[{"items":["a"]},{"items":[1]}]"#];
+    booking: Booking = [
+        r#"{"id":"67e55044-10b1-426f-9247-bb680e5fe0c8","at":"2024-02-29T12:00:00Z","event":{"type":"Idle"},"seats":2}"#
+    ];
     invoice: Invoice = [r#"{"price":"9.90","a":{"b":[1]}}"#];
 }
