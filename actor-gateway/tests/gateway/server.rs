@@ -247,8 +247,9 @@ async fn open_streams_have_a_limit_of_their_own() {
         open.push(channel.grpc("Quiet").await);
     }
     assert!(open.iter().all(|response| response.status() == 200 && !response.headers().contains_key("grpc-status")));
-    let (status, answer) = web.post("/desk/quiet", "").await;
-    assert!(status == 503 && answer.contains("251 streams"), "{answer}");
+    let refused = web.begin(Request::post("/desk/quiet"), "").await;
+    assert_eq!(refused.status(), 503);
+    assert!(Answer::of(refused).await.text().contains("251 streams"));
     assert_eq!(channel.grpc("Quiet").await.headers()["grpc-status"], "8");
     assert_eq!(web.post("/desk/length", "").await, (200, "7".into()));
     assert_eq!(Answer::of(channel.grpc("Length").await).await.headers["grpc-status"], "0");

@@ -551,7 +551,10 @@ impl<'de> Source<'de> for Tracer {
             None => true,
         };
         let mut order: Vec<usize> = (0..fields.len()).filter(is_given).collect();
-        order.sort_by_key(|field| self.nodes[fields[*field].node as usize].failures);
+        order.sort_by_key(|field| {
+            let value = &self.nodes[fields[*field].node as usize];
+            (self.is_json && value.is_given_up, value.failures)
+        });
         let Some(field) = order.get(next.position) else { return Ok(None) };
         self.given = Given::Field(at, *field);
         *next = NextField { position: next.position + 1, value: fields[*field].node };
