@@ -406,6 +406,11 @@ impl Stream for ReturnedItems {
         let (polled, passed) = noting(|| ItemBatch::fill(&mut items, &mut **source, cx, room, now()));
         let next = match polled {
             Ok(Poll::Pending) => return Poll::Pending,
+            // The batch's time was over before its first item, because the thread was interrupted.
+            Ok(Poll::Ready(())) if items.count == 0 && items.end.is_none() => {
+                cx.waker().wake_by_ref();
+                return Poll::Pending;
+            }
             Ok(Poll::Ready(())) if is_json && !passed.is_empty() => {
                 Some(Err(SystemError::Unencodable { method: source.name().into(), why: NO_JSON.into() }))
             }
