@@ -4,7 +4,7 @@ const BOX = { w: 190, h: 46 };
 const GAP = { x: 130, y: 22, thin: 12 };
 
 /** The room that the label of a line takes. */
-const LABEL = { w: 52, h: 16 };
+export const LABEL = { w: 54, h: 17 };
 /** The parts of a line's first curve at which its label may stand, the best first. */
 const LABEL_PLACES = [0.5, 0.4, 0.6, 0.3, 0.7, 0.22, 0.78];
 

@@ -11,7 +11,7 @@ use std::{
 use actor_testkit::{CapturedLog, in_own_process};
 use distributed_actor::{
     BoxFuture, Context, MemoryStore, Node, NodeBuilder, NodeId, distributed_actor,
-    entities::{Change, Claim, Claimed, EntityId, Epoch, Saved, StateStore, StoreError},
+    entities::{Change, Claim, Claimed, Entities, EntityId, Epoch, Saved, StateStore, StoreError},
     health::ProblemKind,
 };
 use serde::{Deserialize, Serialize};
@@ -93,7 +93,8 @@ pub(crate) fn listening(name: &str) -> NodeBuilder {
 
 /// Starts a member that hosts orders, and waits until it has joined.
 pub(crate) async fn member(name: &str, store: &Switched, contact: Option<&Node>) -> Node {
-    let node = listening(name).join(contact.map(Node::address)).entities::<Order>(store.clone()).start().await.unwrap();
+    let orders = Entities::new(store.clone()).idle(Duration::from_secs(3600));
+    let node = listening(name).join(contact.map(Node::address)).entities::<Order>(orders).start().await.unwrap();
     until(|| node.is_ready() && contact.is_none_or(|contact| contact.cluster().view().get(node.id()).is_some())).await;
     node
 }

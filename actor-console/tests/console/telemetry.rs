@@ -3,6 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use actor_console::Console;
+use actor_core::OneLine;
 use distributed_actor::{
     ActorRef, Context, Gateway, Node, TraceParent, distributed_actor,
     snapshot::{Side, SnapshotRequest},
@@ -164,4 +165,31 @@ async fn metrics_label_the_durations_of_failed_calls() {
         let is_it = |one: &str| one.starts_with("rpc_server_call_duration_seconds_count{") && one.ends_with(line);
         assert!(text.lines().any(is_it), "no {line} in {text}");
     }
+}
+
+#[tokio::test]
+async fn random_text_stays_on_one_line_and_a_state_is_changed_only_by_its_first_hop() {
+    let node = Node::builder().start().await.unwrap();
+    let (hop, parent) = (node.spawn(Hop::default()), TraceParent::new(1, 1, 0).unwrap());
+    let state_of = async |text: &str| hop.trace().trace_parent(parent).trace_state(text).await.unwrap()[4..].to_owned();
+    let long = format!(",l={}", "x".repeat(250));
+    let pieces = [",a=1", ",b=2", ",k@t=v", &long, ",", " ", "\t", "=", "\n", "\r", "\x1b", "\u{85}", "\u{2029}", "ü"];
+    let (mut seed, mut kept) = (1_u64, 0);
+    let mut random = |below: usize| {
+        seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
+        (seed >> 33) as usize % below
+    };
+    for _ in 0..2000 {
+        let (count, choice) = (random(20), 1 + random(pieces.len()));
+        let text: String = (0..count).map(|_| pieces[random(choice)]).collect();
+        let (line, state) = (OneLine(&text).to_string(), state_of(&text).await);
+        assert!(
+            line.chars().count() < 2100 && !line.contains(|one: char| one.is_control() || one == '\u{2029}'),
+            "{line:?}"
+        );
+        assert!(state.bytes().all(|byte| (b' '..=b'~').contains(&byte)), "{state:?}");
+        assert_eq!(state_of(&state).await, state, "{text:?}");
+        kept += usize::from(state != "-");
+    }
+    assert!((200..1800).contains(&kept), "{kept}");
 }

@@ -224,7 +224,7 @@ impl NodeBuilder {
     /// | `distributed_actor::Node::register` | name an actor that it starts here |
     /// | `distributed_actor::Node::gossip` | take part in the cluster |
     /// | `distributed_actor::Node::remind` | as a member, have the due reminders of entities called |
-    /// | `distributed_actor::Node::snapshot` | list the actors, connections and latest failures of this node |
+    /// | `distributed_actor::Node::snapshot` | list the actors, entities, connections, problems and latest failures of this node |
     /// | `distributed_actor::Node::inspect` | see the calls, links and failures of one actor |
     ///
     /// List what you allow. A hook that only excludes an actor's methods still lets peers stop that actor.

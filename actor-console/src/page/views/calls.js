@@ -2,7 +2,7 @@
 
 import { h, s } from "../dom.js";
 import { count, plural, rate, short } from "../format.js";
-import { layout } from "../layout.js";
+import { LABEL, layout } from "../layout.js";
 import { empty, panel, table } from "../parts.js";
 
 /** The busiest pairs that the graph shows. */
@@ -40,7 +40,8 @@ function graph(flows, chosen, link, busy) {
     return s("g", { class: dim(flow) }, s("path", { class: back && "back", d: path, "stroke-width": (1.2 + 5 * weight).toFixed(1), "stroke-opacity": (0.25 + 0.4 * weight).toFixed(2) }, s("title", null, `${label(flow.from)} calls ${label(flow.to)}: ${rate(flow.rate)} per second`)));
   });
   const rates = edges.filter(({ flow, place }) => place && flow.rate !== null).map(({ flow, place }) =>
-    s("text", { class: `rate ${dim(flow) || ""}`, x: place.x.toFixed(1), y: (place.y + 4).toFixed(1), "text-anchor": "middle" }, `${rate(flow.rate)}/s`));
+    s("g", { class: dim(flow) }, s("rect", { x: (place.x - LABEL.w / 2).toFixed(1), y: (place.y - LABEL.h / 2).toFixed(1), width: LABEL.w, height: LABEL.h, rx: LABEL.h / 2 }),
+      s("text", { class: "rate", x: place.x.toFixed(1), y: (place.y + 4).toFixed(1), "text-anchor": "middle" }, `${rate(flow.rate)}/s`)));
   const nodes = [...boxes].map(([type, { x, y, w, h: high }]) => {
     const own = flows.find((flow) => flow.from === type && flow.to === type);
     const served = flows.reduce((sum, flow) => sum + (flow.to === type ? (flow.rate ?? 0) : 0), 0);

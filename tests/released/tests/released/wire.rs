@@ -1,6 +1,6 @@
 //! A node of the release and one of today call each other. The memory transport does not leave its process.
 
-use distributed_actor::security::DevelopmentCa;
+use distributed_actor::{Outcome, security::DevelopmentCa, snapshot::SnapshotRequest};
 
 use crate::{program::Build, servers::Server};
 
@@ -68,4 +68,15 @@ async fn old_and_new_call_each_other_over_nats() {
     meet(|round| format!("{}/plain.{round}", nats.address), "plain").await;
     // With certificates, the subject is the node's name.
     meet_with_certificates(&format!("{}/server", nats.address)).await;
+}
+
+#[tokio::test]
+#[ignore = "needs the released program: see .ci/servers"]
+async fn old_and_new_exchange_snapshots_and_the_old_node_refuses_a_diagnosis() {
+    let mut server = Build::Released.start(&["serve", "tcp://127.0.0.1:0", "plain"]);
+    let (node, request) = (released::wire::serve("mem://console", "plain").await, SnapshotRequest::new());
+    let old = node.connect(server.read_line().await.as_str()).await.unwrap();
+    assert_eq!(node.diagnose(old, &request).await.unwrap_err().outcome(), Outcome::NotExecuted);
+    assert_eq!(node.snapshot_of(old, &request).await.unwrap().listed[0].names, ["peer"]);
+    server.finish().await;
 }
