@@ -1,1 +1,4 @@
-pub use actor_gateway::{Client, ErrorStatus, Gateway, GatewayError, GatewayHandle, GrpcService};
+pub use actor_gateway::{
+    Client, ErrorStatus, Gateway, GatewayError, GatewayHandle, GrpcContract, GrpcEvent, GrpcMetadata, GrpcResponse,
+    GrpcService, GrpcStatus,
+};

@@ -14,12 +14,9 @@ use futures_core::Stream;
 use tokio::{sync::watch, time::error::Elapsed};
 
 use crate::{
-    Client, Invalid,
-    catalog::Target,
+    Client,
     failure::Failure,
     json::{FORMS, Layout},
-    method::Parameter,
-    postcard::put_varint,
     shared::Shared,
 };
 
@@ -173,41 +170,6 @@ impl Stream for UntilStop {
         }
         *items = None;
         Poll::Ready(Some(Err(SystemError::ShuttingDown)))
-    }
-}
-
-impl Target {
-    /// Encodes the arguments. `encode` writes each parameter that is not a stream.
-    pub(crate) fn arguments(
-        &self,
-        mut encode: impl FnMut(&Parameter, &mut Vec<u8>) -> Result<(), Invalid>,
-    ) -> Result<Vec<u8>, Failure> {
-        let mut body = Vec::new();
-        for parameter in &self.method.parameters {
-            if parameter.ty.item().is_some() {
-                // There is at most one stream, so it is the first one of the message.
-                put_varint(0, &mut body);
-            } else {
-                encode(parameter, &mut body).map_err(|error| Failure::invalid(&error))?;
-            }
-        }
-        Ok(body)
-    }
-
-    /// Calls the method. Dropping the future cancels the call.
-    pub(crate) async fn call(
-        &self,
-        shared: &Shared,
-        arguments: Vec<u8>,
-        stream: Option<EncodedItems>,
-        mut options: Options,
-    ) -> Result<Encoded, Failure> {
-        options.reads_stream = self.method.stream.is_some();
-        let arguments = Encoded::new(arguments.into(), stream.into_iter().collect());
-        let form = Form::Compact(self.method.written.clone());
-        let result = call(shared, &self.actor, self.method.info, arguments, form, options).await;
-        let error_name = || format!("{}.{}Error", self.service.package, self.method.rpc);
-        result.map_err(|failure| failure.with_details(&self.method, &error_name()))
     }
 }
 

@@ -1,22 +1,25 @@
-//! Finds the actors that callers may reach, and describes their methods.
+//! Finds the actors that callers may reach, and their gRPC services.
 
 use std::{
-    collections::{BTreeMap, BTreeSet, HashMap},
-    sync::{Arc, OnceLock, PoisonError, RwLock},
+    collections::{BTreeMap, BTreeSet, HashMap, HashSet},
+    sync::{Arc, Mutex, OnceLock, PoisonError, RwLock},
 };
 
 use actor_core::{ActorId, MethodInfo, catch_panic};
 use actor_transport::{NamedActor, Node};
+use prost_reflect::ServiceDescriptor;
 use tonic::Code;
 
 use crate::{
-    Client,
-    client::Access,
-    descriptor::File,
+    Client, GrpcContract,
+    descriptor::{describe, message_name},
     failure::Failure,
     method::Method,
     names::{pascal, service},
-    settings::{Find, Settings},
+    pool,
+    proto_file::proto_file,
+    protobuf::number,
+    settings::Settings,
 };
 
 /// Descriptions that are kept. If there are more, all are forgotten, and made again when they are needed.
@@ -25,211 +28,240 @@ const KNOWN_MAX: usize = 10_000;
 /// The actors of a node, by the names under which they are registered.
 pub(crate) struct Catalog {
     node: Node,
-    /// The names that callers may use. `None` for all.
-    exposed: Option<BTreeSet<String>>,
-    /// Finds the actors that are exposed by a reference, wherever they live.
-    references: BTreeMap<String, Find>,
-    access: Access,
-    /// What is known of each name, until another actor has it.
-    known: RwLock<HashMap<String, (ActorId, Arc<Service>)>>,
-    /// The registered names by those of their services.
-    names: RwLock<HashMap<String, String>>,
-    /// The methods that were called, by their paths in HTTP and in gRPC.
-    routes: [RwLock<HashMap<Box<str>, Arc<Route>>>; 2],
+    settings: Settings,
+    /// The services by their full names, until another actor has the name.
+    known: RwLock<HashMap<String, Arc<Service>>>,
+    /// The name that was the first to have each generated service. `job-queue` and `job_queue` would have the same.
+    claims: Mutex<HashMap<String, String>>,
 }
 
-/// A method that was called before, on the actor that had the name then.
-struct Route {
-    id: ActorId,
-    service: Arc<Service>,
-    method: Arc<Method>,
-}
-
-/// A method of an actor, which a client is about to call.
-pub(crate) struct Target {
-    pub(crate) actor: NamedActor,
-    pub(crate) service: Arc<Service>,
-    pub(crate) method: Arc<Method>,
-}
-
-/// An actor, as its callers see it.
+/// An actor, as its gRPC clients see it.
 pub(crate) struct Service {
-    pub(crate) name: String,
-    pub(crate) package: String,
-    pub(crate) service: String,
-    pub(crate) methods: Vec<Arc<Method>>,
-    /// The methods that cannot be called from other languages, and why.
-    refused: Vec<(&'static MethodInfo, String)>,
-    file: OnceLock<File>,
+    /// The name under which the actor is registered.
+    name: String,
+    id: ActorId,
+    pub(crate) full_name: String,
+    methods: Vec<Arc<Method>>,
+    /// The methods that gRPC cannot call: their names in gRPC, and why.
+    refused: Vec<(&'static MethodInfo, String, String)>,
+    contract: Option<ServiceDescriptor>,
+    generated: OnceLock<Option<ServiceDescriptor>>,
 }
 
 impl Catalog {
     pub(crate) fn new(node: Node, settings: &Settings) -> Self {
-        let Settings { exposed, references, access, .. } = settings.clone();
-        Self {
-            node,
-            exposed,
-            references,
-            access,
-            known: RwLock::default(),
-            names: RwLock::default(),
-            routes: Default::default(),
+        Self { node, settings: settings.clone(), known: RwLock::default(), claims: Mutex::default() }
+    }
+
+    /// Checks all contracts, and the generated descriptors. Fails with the name of a service, and what does not fit.
+    pub(crate) fn check(&self) -> Result<(), (String, String)> {
+        let mut served = HashSet::new();
+        for (name, contract) in &self.settings.contracts {
+            let checked = match self.actor(name) {
+                _ if !served.insert(&contract.name) => Err("it is served twice".into()),
+                Some(actor) => self.describe(&contract.name, name, &actor).map(drop),
+                // Such an actor may appear later.
+                None if self.settings.references.contains_key(name) => contract.service().map(drop),
+                None => Err(format!("no actor is exposed as `{name}`")),
+            };
+            checked.map_err(|why| (contract.name.clone(), why))?;
         }
+        // One actor of each type will do.
+        let mut types = HashSet::new();
+        for (full_name, name) in self.service_names() {
+            if let Some(actor) = self.actor(&name)
+                && types.insert(actor.methods().iter().map(|(info, _)| info.hash()).collect::<Vec<_>>())
+                && let Ok(service) = self.describe(&full_name, &name, &actor)
+            {
+                service.descriptor();
+            }
+        }
+        Ok(())
     }
 
     /// Returns the exposed actor with this name.
     pub(crate) fn actor(&self, name: &str) -> Option<NamedActor> {
-        match self.references.get(name) {
+        match self.settings.references.get(name) {
             Some(find) => Some(self.node.referenced(&catch_panic(|| find()).ok()??)),
-            None if self.exposed.as_ref().is_some_and(|exposed| !exposed.contains(name)) => None,
+            None if !self.is_exposed(name) => None,
             None => self.node.registered(name),
         }
     }
 
-    /// Returns the exposed actor with this name, and its description.
-    fn find(&self, name: &str) -> Option<(NamedActor, Arc<Service>)> {
-        let actor = self.actor(name)?;
-        let known = self.known.read().unwrap_or_else(PoisonError::into_inner).get(name).cloned();
-        if let Some((id, service)) = known
-            && id == actor.id()
-        {
-            return Some((actor, service));
+    /// Returns the names of all exposed actors.
+    pub(crate) fn names(&self) -> Vec<String> {
+        let exposed = self.node.registered_names().into_iter().filter(|name| self.is_exposed(name));
+        exposed.chain(self.settings.references.keys().cloned()).collect::<BTreeSet<_>>().into_iter().collect()
+    }
+
+    /// Returns the services that the client may use, each with the methods that it may call.
+    pub(crate) fn services(&self, client: &Client) -> Vec<Arc<Service>> {
+        self.service_names().iter().filter_map(|(full_name, name)| self.visible(client, full_name, name)).collect()
+    }
+
+    /// Returns `true` if the client may use the service with this full name.
+    pub(crate) fn serves(&self, client: &Client, full_name: &str) -> bool {
+        self.owner(full_name).is_some_and(|name| self.visible(client, full_name, &name).is_some())
+    }
+
+    /// Returns the generated `.proto` file of an actor.
+    pub(crate) fn proto(&self, client: &Client, name: &str) -> Option<String> {
+        let (full_name, _) = self.service_names().into_iter().find(|(_, known)| known == name)?;
+        let service = self.visible(client, &full_name, name).filter(|service| service.contract.is_none())?;
+        Some(proto_file(name, service.descriptor()?, &service.methods))
+    }
+
+    /// Returns the method that a client calls by the path `service/method`.
+    pub(crate) fn target(&self, client: &Client, path: &str) -> Result<(NamedActor, Arc<Method>), Failure> {
+        let unknown = || Failure::new(Code::Unimplemented, format_args!("the gateway exposes no method `{path}`"));
+        let (full_name, rpc) = path.rsplit_once('/').ok_or_else(unknown)?;
+        let known = self.known(full_name).and_then(|service| Some((self.actor(&service.name)?, service)));
+        let (actor, service) = match known {
+            Some((actor, service)) if actor.id() == service.id => (actor, service),
+            _ => {
+                let name = self.owner(full_name).ok_or_else(unknown)?;
+                let actor = self.actor(&name).ok_or_else(unknown)?;
+                let service = self.describe(full_name, &name, &actor).map_err(|_| unknown())?;
+                (actor, service)
+            }
+        };
+        let may_call = |info| self.settings.access.allows(client, &service.name, info);
+        if let Some(method) = service.methods.iter().find(|method| method.rpc == rpc && may_call(method.info)) {
+            return Ok((actor, method.clone()));
         }
-        let service = Arc::new(Service::new(&self.node, name, &actor));
+        let refused = service.refused.iter().find(|(info, name, _)| name == rpc && may_call(info));
+        let refuse = |why| Failure::new(Code::Unimplemented, format_args!("gRPC cannot call `{rpc}`: {why}"));
+        Err(refused.map_or_else(unknown, |(.., why)| refuse(why)))
+    }
+
+    fn is_exposed(&self, name: &str) -> bool {
+        self.settings.exposed.as_ref().is_none_or(|exposed| exposed.contains(name))
+    }
+
+    fn known(&self, full_name: &str) -> Option<Arc<Service>> {
+        self.known.read().unwrap_or_else(PoisonError::into_inner).get(full_name).cloned()
+    }
+
+    fn owner(&self, full_name: &str) -> Option<String> {
+        self.known(full_name).map(|service| service.name.clone()).or_else(|| self.service_names().remove(full_name))
+    }
+
+    /// Returns the names of the actors by the full names of their services.
+    fn service_names(&self) -> BTreeMap<String, String> {
+        let (contracts, names) = (self.settings.contracts.iter(), self.names());
+        let mut all: BTreeMap<_, _> =
+            contracts.clone().map(|(name, contract)| (contract.name.clone(), name.clone())).collect();
+        let mut claims = self.claims.lock().unwrap_or_else(PoisonError::into_inner);
+        if claims.len() > KNOWN_MAX + names.len() {
+            claims.retain(|_, name| names.binary_search(name).is_ok());
+        }
+        for name in names.into_iter().filter(|name| contracts.clone().all(|(known, _)| known != name)) {
+            let (package, service) = service(&name);
+            let usual = format!("{package}.{service}");
+            let is_free =
+                !all.contains_key(&usual) && *claims.entry(usual.clone()).or_insert_with(|| name.clone()) == name;
+            all.entry(if is_free { usual } else { format!("{package}_{}.{service}", number(&name)) }).or_insert(name);
+        }
+        all
+    }
+
+    /// Returns a service with the methods that the client may call, if there are any.
+    fn visible(&self, client: &Client, full_name: &str, name: &str) -> Option<Arc<Service>> {
+        let service = self.describe(full_name, name, &self.actor(name)?).ok()?;
+        let may_call = |method: &Method| self.settings.access.allows(client, name, method.info);
+        let service = if service.methods.iter().all(|method| may_call(method)) {
+            service
+        } else {
+            service.only(may_call)?.into()
+        };
+        (!service.methods.is_empty()).then_some(service)
+    }
+
+    fn describe(&self, full_name: &str, name: &str, actor: &NamedActor) -> Result<Arc<Service>, String> {
+        if let Some(service) = self.known(full_name).filter(|service| service.id == actor.id()) {
+            return Ok(service);
+        }
+        let contract =
+            self.settings.contracts.iter().map(|(_, contract)| contract).find(|known| known.name == full_name);
+        let service = Service::new(&self.node, (name, actor), full_name, contract);
+        let service =
+            Arc::new(service.inspect_err(|why| tracing::warn!(actor = name, why, "cannot serve its contract"))?);
         let mut known = self.known.write().unwrap_or_else(PoisonError::into_inner);
         if known.len() >= KNOWN_MAX {
             known.clear();
         }
-        known.insert(name.into(), (actor.id(), service.clone()));
-        drop(known);
-        Some((actor, service))
-    }
-
-    /// Returns the exposed actor whose gRPC service has this full name.
-    fn find_service(&self, full_name: &str) -> Option<(NamedActor, Arc<Service>)> {
-        let known = self.names.read().unwrap_or_else(PoisonError::into_inner).get(full_name).cloned();
-        if let Some(found) = known.and_then(|name| self.find(&name)) {
-            return Some(found);
-        }
-        // If two names have the same service, the first one has it.
-        let name = self.names().into_iter().find(|name| {
-            let (package, service) = service(name);
-            full_name.strip_prefix(&package).and_then(|rest| rest.strip_prefix('.')) == Some(&service)
-        })?;
-        let mut names = self.names.write().unwrap_or_else(PoisonError::into_inner);
-        if names.len() >= KNOWN_MAX {
-            names.clear();
-        }
-        names.insert(full_name.into(), name.clone());
-        drop(names);
-        self.find(&name)
-    }
-
-    /// Returns the names of all exposed actors.
-    pub(crate) fn names(&self) -> Vec<String> {
-        let names = self.node.registered_names().into_iter();
-        let exposed = names.filter(|name| self.exposed.as_ref().is_none_or(|exposed| exposed.contains(name)));
-        exposed.chain(self.references.keys().cloned()).collect::<BTreeSet<_>>().into_iter().collect()
-    }
-
-    /// Returns the actors that the client may use, each with the methods that it may call.
-    pub(crate) fn services(&self, client: &Client) -> Vec<Arc<Service>> {
-        self.names().into_iter().filter_map(|name| self.service(client, &name)).collect()
-    }
-
-    /// Returns the methods of an actor that the client may call, if there are any.
-    pub(crate) fn service(&self, client: &Client, name: &str) -> Option<Arc<Service>> {
-        let (_, service) = self.find(name)?;
-        let may_call = |method: &Arc<Method>| self.access.allows(client, name, method.info);
-        let service = if service.methods.iter().all(may_call) { service } else { service.only(may_call).into() };
-        (!service.methods.is_empty()).then_some(service)
-    }
-
-    /// Returns the method that a client calls by the path `actor/method`, in the names of Rust or of gRPC.
-    pub(crate) fn target(&self, client: &Client, path: &str, is_rpc: bool) -> Result<Target, Failure> {
-        let routes = &self.routes[usize::from(is_rpc)];
-        let known = routes.read().unwrap_or_else(PoisonError::into_inner).get(path).cloned();
-        if let Some(route) = known
-            && let Some(actor) = self.actor(&route.service.name)
-            && actor.id() == route.id
-            && self.access.allows(client, &route.service.name, route.method.info)
-        {
-            return Ok(Target { actor, service: route.service.clone(), method: route.method.clone() });
-        }
-        let target = self.find_target(client, path, is_rpc)?;
-        let (service, method) = (target.service.clone(), target.method.clone());
-        let mut routes = routes.write().unwrap_or_else(PoisonError::into_inner);
-        if routes.len() >= KNOWN_MAX {
-            routes.clear();
-        }
-        routes.insert(path.into(), Arc::new(Route { id: target.actor.id(), service, method }));
-        Ok(target)
-    }
-
-    fn find_target(&self, client: &Client, path: &str, is_rpc: bool) -> Result<Target, Failure> {
-        let names = path.rsplit_once('/');
-        let expected = || Failure::new(Code::NotFound, "expected a path such as /actor/method");
-        let (actor, method) = names.ok_or_else(expected)?;
-        let unknown =
-            || Failure::new(Code::Unimplemented, format_args!("the gateway exposes no method `{actor}/{method}`"));
-        let found = if is_rpc { self.find_service(actor) } else { self.find(actor) };
-        let (actor, service) = found.ok_or_else(unknown)?;
-        let is_right = |known: &Method| if is_rpc { known.rpc == method } else { known.info.method() == method };
-        let found = service.methods.iter().find(|known| is_right(known));
-        let Some(found) = found.filter(|found| self.access.allows(client, &service.name, found.info)) else {
-            let refused = service.refused.iter().find(|(info, _)| {
-                (info.method() == method || pascal(info.method()) == method)
-                    && self.access.allows(client, &service.name, info)
-            });
-            return Err(refused.map_or_else(unknown, |(_, why)| {
-                let why = format!("other languages cannot call `{method}`: {why}");
-                Failure::new(Code::Unimplemented, why)
-            }));
-        };
-        let method = found.clone();
-        Ok(Target { actor, service, method })
+        known.insert(full_name.into(), service.clone());
+        Ok(service)
     }
 }
 
 impl Service {
-    fn new(node: &Node, name: &str, actor: &NamedActor) -> Self {
-        let (package, service) = service(name);
-        let (mut methods, mut refused) = (BTreeMap::new(), Vec::new());
-        for (info, types) in actor.methods() {
-            if methods.contains_key(info.method()) {
-                // The actor's own method is the first one.
-                continue;
+    fn new(
+        node: &Node,
+        (name, actor): (&str, &NamedActor),
+        full_name: &str,
+        contract: Option<&GrpcContract>,
+    ) -> Result<Self, String> {
+        let mut all: Vec<_> = actor.methods().into_iter().map(|(info, types)| (info, node.schema(types))).collect();
+        // The actor's own method is the first one with its name.
+        all.sort_by_key(|(info, _)| info.method());
+        all.dedup_by_key(|(info, _)| info.method());
+        let mut methods = contract.map_or(Ok(Vec::new()), |contract| contract.bind(&all))?;
+        let (mut refused, mut taken) = (Vec::new(), HashSet::new());
+        for (info, schema) in all.iter().filter(|_| contract.is_none()) {
+            // `get_v2` and `get_v_2` would have the same name.
+            let mut rpc = pascal(info.method());
+            if !taken.insert(rpc.clone()) {
+                rpc = format!("{rpc}_{}", number(info.method()));
             }
-            match Method::new(node, info, types) {
-                Ok(method) => drop(methods.insert(info.method(), Arc::new(method))),
+            let package = full_name.rsplit_once('.').unwrap_or_default().0;
+            match Method::new(
+                info,
+                schema,
+                rpc.clone(),
+                format!("{package}.{}", message_name(full_name, &rpc, "Error")),
+            ) {
+                Ok(method) => methods.push(Arc::new(method)),
                 Err(why) => {
-                    tracing::warn!(actor = name, method = info.method(), %why, "not callable from other languages");
-                    refused.push((info, why));
+                    tracing::warn!(actor = name, method = info.method(), why, "not callable with gRPC");
+                    refused.push((*info, rpc, why));
                 }
             }
         }
-        let methods = methods.into_values().collect();
-        Self { name: name.into(), package, service, methods, refused, file: OnceLock::new() }
-    }
-
-    pub(crate) fn full_name(&self) -> String {
-        format!("{}.{}", self.package, self.service)
+        let (contract, generated) = (contract.map(GrpcContract::service).transpose()?, OnceLock::new());
+        Ok(Self {
+            name: name.into(),
+            id: actor.id(),
+            full_name: full_name.into(),
+            methods,
+            refused,
+            contract,
+            generated,
+        })
     }
 
     /// Describes the service and its messages.
-    pub(crate) fn file(&self) -> &File {
-        self.file.get_or_init(|| File::new(&self.name, &self.package, &self.service, &self.methods))
+    pub(crate) fn descriptor(&self) -> Option<&ServiceDescriptor> {
+        let generate = || {
+            let report = |why: &String| tracing::error!(actor = self.name, why, "its gRPC service cannot be described");
+            describe(&self.full_name, &self.methods).inspect_err(report).ok()
+        };
+        self.contract.as_ref().or_else(|| self.generated.get_or_init(generate).as_ref())
     }
 
     /// Returns the service with some of its methods.
-    fn only(&self, is_wanted: impl Fn(&Arc<Method>) -> bool) -> Self {
-        Self {
-            name: self.name.clone(),
-            package: self.package.clone(),
-            service: self.service.clone(),
-            methods: self.methods.iter().filter(|method| is_wanted(method)).cloned().collect(),
-            refused: Vec::new(),
-            file: OnceLock::new(),
-        }
+    fn only(&self, is_wanted: impl Fn(&Method) -> bool) -> Option<Self> {
+        let methods: Vec<_> = self.methods.iter().filter(|method| is_wanted(method)).cloned().collect();
+        let contract = self.contract.as_ref().map(|contract| {
+            let mut files: Vec<_> = contract.parent_pool().file_descriptor_protos().cloned().collect();
+            for service in
+                files.iter_mut().flat_map(|file| &mut file.service).filter(|known| known.name() == contract.name())
+            {
+                service.method.retain(|rpc| methods.iter().any(|method| method.rpc == rpc.name()));
+            }
+            pool::service(files, &self.full_name)
+        });
+        let (name, full_name, contract) = (self.name.clone(), self.full_name.clone(), contract.transpose().ok()?);
+        Some(Self { name, id: self.id, full_name, methods, refused: Vec::new(), contract, generated: OnceLock::new() })
     }
 }

@@ -9,15 +9,12 @@ use axum::{
     http::{HeaderName, HeaderValue, Response, StatusCode, header},
 };
 use serde_json::json;
-use tonic::{Code, Status};
+use tonic::Code;
 
 use crate::{
-    ErrorStatus, Invalid,
+    ErrorStatus,
     error_status::Statuses,
     json::{Layout, Style},
-    method::Method,
-    postcard::Reader,
-    protobuf::{VALUE, put_field, put_number},
 };
 
 /// The error of a request.
@@ -30,8 +27,6 @@ pub(crate) struct Failure {
     pub(crate) outcome: Outcome,
     pub(crate) headers: Vec<(HeaderName, HeaderValue)>,
     pub(crate) own: Option<Box<OwnError>>,
-    /// The method's own error, as an encoded `google.rpc.Status`.
-    details: Vec<u8>,
 }
 
 /// The error that a method has returned.
@@ -46,11 +41,7 @@ impl Failure {
     /// Creates the error of a request that did not reach its method.
     pub(crate) fn new(code: Code, message: impl ToString) -> Self {
         let (message, outcome) = (message.to_string(), Outcome::NotExecuted);
-        Self { code, http: None, message, outcome, headers: Vec::new(), own: None, details: Vec::new() }
-    }
-
-    pub(crate) fn invalid(error: &Invalid) -> Self {
-        Self::new(Code::InvalidArgument, error)
+        Self { code, http: None, message, outcome, headers: Vec::new(), own: None }
     }
 
     /// Creates the error of a request with another HTTP method than those that are `allowed`.
@@ -125,31 +116,8 @@ impl Failure {
         Self { code, http: Some(http), message: message.unwrap_or(self.message), headers, ..self }
     }
 
-    /// Adds the method's own error for gRPC. `type_name` is the full name of its message.
-    pub(crate) fn with_details(mut self, method: &Method, type_name: &str) -> Self {
-        let (Some(own), Some(ty)) = (&self.own, &method.error) else { return self };
-        let (mut value, mut any) = (Vec::new(), Vec::new());
-        if let Err(error) = ty.decode_field(0, VALUE, &mut Reader(&own.encoded), &mut value) {
-            return Self::bad_result(error);
-        }
-        put_field(1, format!("type.googleapis.com/{type_name}").as_bytes(), &mut any);
-        put_field(2, &value, &mut any);
-        put_number(1, self.code as u64, &mut self.details);
-        put_field(2, self.message.as_bytes(), &mut self.details);
-        put_field(3, &any, &mut self.details);
-        self
-    }
-
-    pub(crate) fn to_status(&self) -> Status {
-        let details = self.details.clone().into();
-        let metadata = tonic::metadata::MetadataMap::from_headers(self.headers.iter().cloned().collect());
-        let mut status = Status::with_details_and_metadata(self.code, self.message.clone(), details, metadata);
-        status.metadata_mut().insert("outcome", tonic::metadata::MetadataValue::from_static(self.outcome()));
-        status
-    }
-
     /// Returns whether the method ran, as callers read it.
-    fn outcome(&self) -> &'static str {
+    pub(crate) fn outcome(&self) -> &'static str {
         match self.outcome {
             Outcome::NotExecuted => "not-executed",
             Outcome::Unknown => "unknown",

@@ -10,7 +10,7 @@ use tokio::{
     task::JoinHandle,
 };
 
-use crate::{Client, ErrorStatus, client::Access, server, settings::Settings, shared::Shared, tls::Tls};
+use crate::{Client, ErrorStatus, GrpcContract, client::Access, server, settings::Settings, shared::Shared, tls::Tls};
 
 /// A server through which programs in other languages call the actors of a node: with gRPC, and with HTTP and JSON.
 ///
@@ -40,6 +40,7 @@ impl Gateway {
         let settings = Settings {
             exposed: None,
             references: BTreeMap::new(),
+            contracts: Vec::new(),
             body_max: 4 * 1024 * 1024,
             requests_max: 1000,
             streams_max: None,
@@ -93,6 +94,15 @@ impl Gateway {
     ) -> Self {
         self.settings.references.insert(name.into(), Arc::new(move || find().map(AnyRef::new)));
         self.settings.exposed.get_or_insert_default();
+        self
+    }
+
+    /// Serves an existing gRPC service with the actor that is exposed under this name. An actor may serve several.
+    ///
+    /// The actor then has no generated gRPC service. HTTP and JSON stay as they are.
+    #[must_use]
+    pub fn contract(mut self, name: impl Into<String>, contract: GrpcContract) -> Self {
+        self.settings.contracts.push((name.into(), contract));
         self
     }
 
@@ -216,6 +226,7 @@ impl Gateway {
     /// # Errors
     /// - [`GatewayError::Listen`] if the address cannot be used.
     /// - [`GatewayError::Certificate`] if the certificate or its key cannot be used.
+    /// - [`GatewayError::Contract`] if an actor does not fit its [contract](Self::contract).
     /// - [`GatewayError::EmptyToken`] if a bearer token is empty.
     /// - [`GatewayError::Origin`] if an [allowed origin](Self::allow_origin) is not a site.
     /// - [`GatewayError::NothingExposed`] if other machines can reach the address, and no name was
@@ -244,8 +255,10 @@ impl Gateway {
         if self.settings.exposed.is_none() && !address.ip().is_loopback() {
             return Err(GatewayError::NothingExposed { address });
         }
+        let shared = Shared::new(self.node, self.settings);
+        shared.catalog.check().map_err(|(service, why)| GatewayError::Contract { service, why })?;
         let (stop, stopping) = watch::channel(false);
-        let task = tokio::spawn(server::serve(listener, tls.clone(), Shared::new(self.node, self.settings), stopping));
+        let task = tokio::spawn(server::serve(listener, tls.clone(), shared, stopping));
         Ok(GatewayHandle { address, stop, task, tls })
     }
 }
@@ -329,6 +342,14 @@ pub enum GatewayError {
     Origin {
         /// The text that was passed to [`Gateway::allow_origin`].
         origin: String,
+    },
+    /// An actor does not fit its contract, or the contract's descriptors cannot be used.
+    #[error("the gateway cannot serve `{service}`: {why}")]
+    Contract {
+        /// The full name of the service.
+        service: String,
+        /// The methods and fields that do not fit.
+        why: String,
     },
     /// Other machines can reach the address, so the actors have to be chosen by name.
     #[error("other machines can reach {address}: call `expose` with the name of each actor that they may use")]

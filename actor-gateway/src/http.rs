@@ -63,8 +63,8 @@ fn describe(shared: &Shared, client: &Client, path: &str) -> Result<Response<Bod
         let document = openapi::document(&endpoints, &shared.settings);
         return Ok(([(header::CONTENT_TYPE, JSON)], document.to_string()).into_response());
     }
-    match path.strip_suffix(".proto").and_then(|actor| shared.catalog.service(client, actor)) {
-        Some(service) => Ok(([(header::CONTENT_TYPE, "text/plain")], service.file().to_text()).into_response()),
+    match path.strip_suffix(".proto").and_then(|actor| shared.catalog.proto(client, actor)) {
+        Some(file) => Ok(([(header::CONTENT_TYPE, "text/plain")], file).into_response()),
         // Web pages can make a browser send GET without asking the gateway first.
         None if find(shared, client, path).is_ok() => Err(Failure::wrong_verb("POST")),
         None => {

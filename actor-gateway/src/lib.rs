@@ -2,38 +2,40 @@
 //!
 //! Users depend on the facade crate, `distributed-actor`, with its feature `gateway`.
 
+mod binding;
 mod call;
 mod catalog;
 mod client;
+mod contract;
 mod descriptor;
 mod endpoint;
+mod envelope;
 mod error_status;
 mod failure;
 mod gateway;
 mod grpc;
 mod http;
-mod invalid;
 mod json;
 mod json_schema;
 mod method;
-mod named;
 mod names;
 mod openapi;
 mod outgoing;
-mod postcard;
+mod plain;
+mod pool;
+mod proto_file;
 mod protobuf;
-mod reflection;
 mod router;
 mod server;
 mod settings;
 mod shared;
 mod tls;
 mod trace;
-mod types;
 
-pub(crate) use self::invalid::Invalid;
 pub use self::{
     client::Client,
+    contract::GrpcContract,
+    envelope::{GrpcEvent, GrpcMetadata, GrpcResponse, GrpcStatus},
     error_status::ErrorStatus,
     gateway::{Gateway, GatewayError, GatewayHandle},
     outgoing::GrpcService,
@@ -42,7 +44,7 @@ pub use self::{
 /// Entry points for the fuzzer. Not for use by hand.
 #[doc(hidden)]
 pub mod __fuzz {
-    pub use crate::json::fuzz as json;
+    pub use crate::{json::fuzz as json, protobuf::fuzz as protobuf};
 }
 
 #[cfg(test)]

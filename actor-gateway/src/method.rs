@@ -1,70 +1,127 @@
-//! A method, as programs in other languages see it.
+//! A method, and the messages by which gRPC calls it.
 
 use std::sync::Arc;
 
-use actor_core::{MethodInfo, MethodTypes, Schema, Shape};
-use actor_transport::{Node, WrittenArguments};
+use actor_core::{MethodInfo, MethodSchema, Shape};
+use actor_transport::WrittenArguments;
 
-use crate::{
-    names::pascal,
-    types::{Type, number},
-};
+use crate::protobuf::{Fields, Invalid, Part, Reader, Type, check_strays, number};
+
+/// The message in which gRPC reports errors.
+pub(crate) const STATUS: &str = "google.rpc.Status";
 
 pub(crate) struct Method {
     pub(crate) info: &'static MethodInfo,
     /// The method's name in gRPC.
     pub(crate) rpc: String,
-    pub(crate) parameters: Vec<Parameter>,
+    pub(crate) parameters: Vec<Part>,
     /// How the gateway writes the arguments, if some of their fields may be absent.
     pub(crate) written: Option<WrittenArguments>,
-    pub(crate) value: Type,
-    pub(crate) error: Option<Type>,
-    /// The position of the parameter that is a stream.
-    pub(crate) stream: Option<usize>,
+    pub(crate) value: Part,
+    /// The messages that can hold the method's own error, by their full names.
+    pub(crate) errors: Vec<(String, Part)>,
 }
 
-pub(crate) struct Parameter {
-    pub(crate) name: String,
-    pub(crate) number: u32,
-    pub(crate) ty: Type,
+/// The types of a method.
+pub(crate) struct Signature<'a> {
+    pub(crate) parameters: Vec<(&'a str, Type)>,
+    pub(crate) value: Type,
+    pub(crate) error: Option<Result<Type, String>>,
+}
+
+impl<'a> Signature<'a> {
+    pub(crate) fn new(schema: &'a MethodSchema) -> Result<Self, String> {
+        let typed = |(name, schema)| Ok((name, Type::new(schema).map_err(|why| format!("`{name}`: {why}"))?));
+        let parameters = schema.parameters().map(typed).collect::<Result<Vec<(&str, Type)>, String>>()?;
+        if parameters.iter().filter(|(_, ty)| ty.is_stream).count() > 1 {
+            return Err("it takes more than one stream".into());
+        }
+        let value = Type::new(schema.value()).map_err(|why| format!("its result: {why}"))?;
+        let has_error = !matches!(schema.error().shape(0), Shape::Opaque(name) if **name == *"Never");
+        let error = has_error.then(|| Type::new(schema.error()).map_err(|why| format!("its error: {why}")));
+        Ok(Self { parameters, value, error })
+    }
 }
 
 impl Method {
-    pub(crate) fn new(node: &Node, info: &'static MethodInfo, types: MethodTypes) -> Result<Self, String> {
-        let schema = node.schema(types);
-        let mut parameters: Vec<Parameter> = Vec::new();
-        for (name, schema) in schema.parameters() {
-            let ty = Type::new(schema).map_err(|why| format!("`{name}`: {why}"))?;
-            if ty.hides_stream() {
-                return Err(format!("`{name}` contains a stream inside another value"));
+    /// Creates a method whose messages the gateway generates. `error` is the full name of the one for its error.
+    pub(crate) fn new(
+        info: &'static MethodInfo,
+        schema: &MethodSchema,
+        rpc: String,
+        error: String,
+    ) -> Result<Self, String> {
+        let signature = Signature::new(schema)?;
+        let mut parameters: Vec<Part> = Vec::new();
+        for (name, ty) in signature.parameters {
+            if let Some((_, other)) =
+                parameters.iter().flat_map(Part::members).find(|(_, m)| m.number() == number(name))
+            {
+                return Err(format!("`{name}` and `{}` have the same number; rename one of them", other.name()));
             }
-            let number = number(name);
-            if let Some(other) = parameters.iter().find(|other| other.number == number) {
-                return Err(format!("`{name}` and `{}` have the same number; rename one of them", other.name));
-            }
-            parameters.push(Parameter { name: name.into(), number, ty });
+            parameters.push(Part::parameter(ty, name, number(name)));
         }
-        let mut streams = (0..).zip(&parameters).filter(|(_, parameter)| parameter.ty.item().is_some());
-        let (stream, second) = (streams.next().map(|(position, _)| position), streams.next());
-        if second.is_some() {
-            return Err("it takes more than one stream".into());
-        }
-        let result = |schema: &Schema| {
-            let ty = Type::new(schema).map_err(|why| format!("its result: {why}"))?;
-            if ty.hides_stream() { Err("its result contains a stream inside another value".to_owned()) } else { Ok(ty) }
-        };
-        let value = result(schema.value())?;
-        let error = match schema.error().shape(0) {
-            Shape::Opaque(name) if **name == *"Never" => None,
-            _ => Some(result(schema.error())?),
-        };
+        let errors = signature.error.transpose()?.map(|ty| (error, Part::result(ty))).into_iter().collect();
         let written: Vec<_> = schema.parameters().map(|(_, schema)| schema.with_gaps().map(Arc::new)).collect();
         let written = written.iter().any(Option::is_some).then(|| written.into());
-        Ok(Self { info, rpc: pascal(info.method()), parameters, written, value, error, stream })
+        Ok(Self { info, rpc, parameters, written, value: Part::result(signature.value), errors })
+    }
+
+    /// Returns the parameter that is a stream.
+    pub(crate) fn stream(&self) -> Option<&Part> {
+        self.parameters.iter().find(|parameter| parameter.ty.is_stream)
+    }
+
+    /// Returns `true` if all messages of a request are items of its stream.
+    pub(crate) fn takes_items_only(&self) -> bool {
+        matches!(&self.parameters[..], [only] if only.ty.is_stream)
     }
 
     /// Returns `true` if the call lasts as long as a stream does.
     pub(crate) fn is_streaming(&self) -> bool {
-        self.stream.is_some() || self.value.item().is_some()
+        self.stream().is_some() || self.value.ty.is_stream
+    }
+
+    /// Returns the place of the method's own error in the message with this name.
+    pub(crate) fn error(&self, message: &str) -> Option<&Part> {
+        self.errors.iter().find(|(name, _)| name == message).map(|(_, part)| part)
+    }
+
+    /// Returns the arguments that are in the first message of a request.
+    pub(crate) fn to_arguments(&self, fields: &Fields<'_>) -> Result<Vec<u8>, Invalid> {
+        if !self.value.ty.is_foreign {
+            check_strays(self.parameters.iter().flat_map(Part::members), fields, true)?;
+        }
+        let mut arguments = Vec::new();
+        for parameter in &self.parameters {
+            // A stream is its position among the streams, and there is only one.
+            if parameter.ty.is_stream { arguments.push(0) } else { parameter.read(fields, &mut arguments)? }
+        }
+        Ok(arguments)
+    }
+
+    /// Returns the item that is in a message of a request.
+    pub(crate) fn to_item(&self, message: &[u8]) -> Result<Vec<u8>, Invalid> {
+        let (fields, mut item) = (Fields::read(message)?, Vec::new());
+        if let Some(stream) = self.stream() {
+            if !stream.ty.is_foreign && !stream.is_in(&fields) {
+                check_strays(stream.members(), &fields, true)?;
+            }
+            stream.read(&fields, &mut item)?;
+        }
+        Ok(item)
+    }
+
+    /// Returns the first message of a request.
+    pub(crate) fn to_request(&self, arguments: &[u8]) -> Result<Vec<u8>, Invalid> {
+        let (mut input, mut message) = (Reader(arguments), Vec::new());
+        for parameter in &self.parameters {
+            if parameter.ty.is_stream {
+                input.varint()?;
+            } else {
+                parameter.write(&mut input, &mut message)?;
+            }
+        }
+        input.finish().map(|()| message)
     }
 }

@@ -1,6 +1,6 @@
 //! Names in the styles of other languages.
 
-/// Returns the name in the style `GetUser`.
+/// Returns the name in the style `GetUser`. Capitals stay as they are, because routes are made of these names.
 pub(crate) fn pascal(name: &str) -> String {
     let words = name.split(|c: char| !c.is_ascii_alphanumeric()).filter(|word| !word.is_empty());
     let capitalized = words.map(|word| word[..1].to_ascii_uppercase() + &word[1..]);
@@ -9,6 +9,11 @@ pub(crate) fn pascal(name: &str) -> String {
 
 /// Returns the name in the style `GET_USER`.
 pub(crate) fn upper(name: &str) -> String {
+    identifier(&heck::AsShoutySnakeCase(name).to_string())
+}
+
+/// Returns the name with an underscore before each capital, as clients of version 0.1.0 know the values of enums.
+pub(crate) fn former_upper(name: &str) -> String {
     let mut upper = String::new();
     for c in name.chars() {
         if c.is_ascii_uppercase() && upper.ends_with(|last: char| last != '_') {
@@ -28,11 +33,19 @@ pub(crate) fn identifier(name: &str) -> String {
     identifier
 }
 
+/// Returns a name in a form that is the same in all styles.
+pub(crate) fn plain(name: &str) -> String {
+    name.chars().filter(char::is_ascii_alphanumeric).map(|c| c.to_ascii_lowercase()).collect()
+}
+
 /// Returns the package of an actor that is registered under `name`, and the name of its service.
 pub(crate) fn service(name: &str) -> (String, String) {
     let parts: Vec<_> = name.split(['/', '.', ':']).filter(|part| !part.is_empty()).collect();
     let package: Vec<_> = parts.iter().map(|part| identifier(part)).collect();
-    (package.join("."), pascal(parts.last().copied().unwrap_or_default()))
+    (
+        if parts.is_empty() { identifier("") } else { package.join(".") },
+        pascal(parts.last().copied().unwrap_or_default()),
+    )
 }
 
 #[cfg(test)]

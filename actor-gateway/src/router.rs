@@ -92,8 +92,8 @@ const PAGE_HEADERS: &str = "authorization content-type content-encoding grpc-tim
 
 async fn grpc(shared: Arc<Shared>, client: Client, request: Request<tonic::body::Body>) -> Response<tonic::body::Body> {
     match shared.settings.access.authenticate(&client) {
-        Ok(()) => grpc::serve(shared, client, request).await,
-        Err(failure) => failure.to_status().into_http(),
+        Err(failure) if !grpc::is_public(request.uri().path()) => grpc::to_status(failure).into_http(),
+        _ => grpc::serve(shared, client, request).await,
     }
 }
 

@@ -8,7 +8,7 @@ use std::{
 use actor_core::AnyRef;
 use actor_transport::Node;
 
-use crate::{client::Access, error_status::Statuses, json::Style};
+use crate::{GrpcContract, client::Access, error_status::Statuses, json::Style};
 
 #[derive(Clone)]
 pub(crate) struct Settings {
@@ -16,6 +16,8 @@ pub(crate) struct Settings {
     pub(crate) exposed: Option<BTreeSet<String>>,
     /// The actors that are exposed by a reference.
     pub(crate) references: BTreeMap<String, Find>,
+    /// The existing services that are served, each with the name of its actor.
+    pub(crate) contracts: Vec<(String, GrpcContract)>,
     pub(crate) body_max: usize,
     pub(crate) requests_max: usize,
     /// `None` for the default, which depends on `requests_max`.

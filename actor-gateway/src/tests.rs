@@ -10,16 +10,14 @@ use serde_json::{Value, json};
 
 use crate::{
     json::{FORMS, JsonParameter, arguments},
-    postcard::Reader,
-    protobuf::{Fields, VALUE},
-    types::Type,
+    protobuf::{Part, Type, VALUE},
 };
 
-fn type_of<T: 'static>() -> Type
+fn type_of<T: 'static>() -> Part
 where
     Postcard: Codec<T>,
 {
-    Type::new(&<Postcard as Codec<T>>::schema(false)).unwrap()
+    Part::result(Type::new(&<Postcard as Codec<T>>::schema(false)).unwrap())
 }
 
 fn from_json<T: DeserializeOwned + Serialize + 'static>(value: &Value) -> Result<T, String> {
@@ -41,9 +39,7 @@ async fn through<T: DeserializeOwned + Serialize + 'static>(value: Value) -> T {
     let (encoded, json) = (encode(&read, false), (FORMS.text)(&encode(&read, true)).unwrap());
     assert_eq!(serde_json::from_str::<Value>(&json).unwrap(), value);
 
-    let (mut message, mut again) = (Vec::new(), Vec::new());
-    ty.decode_field(0, VALUE, &mut Reader(&encoded), &mut message).unwrap();
-    ty.encode_field_of(0, VALUE, &Fields::read(&message).unwrap(), &mut again).unwrap();
+    let again = ty.to_value(&ty.to_message(&encoded).unwrap()).unwrap();
     assert_eq!(encoded, again, "{value}");
 
     let context = DecodeContext::new(Node::builder().start().await.unwrap());
@@ -159,7 +155,7 @@ fn bytes_that_are_no_message_are_refused() {
     let ty = type_of::<Vec<Shape>>();
     for message in [&b"\x0a"[..], b"\x0a\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff", b"\x0b\x0c", b"\x0a\x01\x08"]
     {
-        let read = Fields::read(message).and_then(|fields| ty.encode_field_of(0, VALUE, &fields, &mut Vec::new()));
+        let read = ty.to_value(message);
         assert!(read.is_err(), "{message:?}");
     }
 }
@@ -174,8 +170,8 @@ fn a_message_that_is_nested_too_deep_is_refused() {
         crate::protobuf::put_field(VALUE, &inner, &mut outer);
         outer
     });
-    let error = ty.encode_field_of(0, VALUE, &Fields::read(&message).unwrap(), &mut Vec::new()).unwrap_err();
-    assert_eq!(error.to_string(), "the message is nested too deeply");
+    let error = ty.to_value(&message).unwrap_err();
+    assert_eq!(error.to_string(), "`value`: the message is nested too deeply");
 }
 
 #[test]
@@ -196,10 +192,9 @@ fn a_result_with_a_skipped_field_or_variant_is_translated_by_its_names() {
         address: std::net::Ipv4Addr,
     }
     let basket = Basket { discount: None, items: vec![1, -7], access: Access::Write, address: [1, 2, 3, 4].into() };
-    let (ty, encoded, mut message, mut compact) = (type_of::<Basket>(), encode(&basket, false), Vec::new(), Vec::new());
+    let (ty, encoded) = (type_of::<Basket>(), encode(&basket, false));
     let json = (FORMS.text)(&encode(&basket, true)).unwrap();
     assert_eq!(json, r#"{"items":[1,-7],"access":"Write","address":"1.2.3.4"}"#);
-    ty.decode_field(0, VALUE, &mut Reader(&encoded), &mut message).unwrap();
-    ty.encode_field_of(0, VALUE, &Fields::read(&message).unwrap(), &mut compact).unwrap();
+    let compact = ty.to_value(&ty.to_message(&encoded).unwrap()).unwrap();
     assert_eq!(compact, [0, 2, 2, 13, 0, 1, 2, 3, 4]);
 }

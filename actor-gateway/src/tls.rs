@@ -1,21 +1,17 @@
-//! Encryption between clients and the gateway, and between this program and gRPC servers.
+//! Encryption between clients and the gateway.
 
 #[cfg(feature = "tls")]
-use std::{
-    io,
-    sync::{Arc, PoisonError, RwLock},
-};
+use std::sync::{Arc, PoisonError, RwLock};
 
 #[cfg(feature = "tls")]
 use tokio::net::TcpStream;
 #[cfg(feature = "tls")]
 use tokio_rustls::{
-    TlsAcceptor, TlsConnector,
-    client::TlsStream,
+    TlsAcceptor,
     rustls::{
-        ClientConfig, RootCertStore, ServerConfig,
+        ServerConfig,
         crypto::{CryptoProvider, ring},
-        pki_types::{CertificateDer, PrivateKeyDer, ServerName, pem::PemObject},
+        pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject},
     },
 };
 
@@ -63,39 +59,8 @@ fn acceptor(chain: &[u8], key: &[u8]) -> Result<TlsAcceptor, String> {
     Ok(Arc::new(config).into())
 }
 
-/// Connects to servers whose certificates are trusted.
-#[cfg(feature = "tls")]
-pub(crate) struct Connector(TlsConnector);
-
-#[cfg(feature = "tls")]
-impl Connector {
-    /// Creates the client's side. It trusts certificates that were issued by one of these, in PEM.
-    pub(crate) fn new(trusted: &[u8]) -> Result<Self, String> {
-        let mut roots = RootCertStore::empty();
-        for certificate in CertificateDer::pem_slice_iter(trusted) {
-            let certificate = certificate.map_err(|error| format!("the certificates cannot be read: {error}"))?;
-            roots.add(certificate).map_err(|error| error.to_string())?;
-        }
-        if roots.is_empty() {
-            return Err("there is no certificate to trust".into());
-        }
-        let config = ClientConfig::builder_with_provider(provider())
-            .with_safe_default_protocol_versions()
-            .map_err(|error| error.to_string())?;
-        let mut config = config.with_root_certificates(roots).with_no_client_auth();
-        config.alpn_protocols = vec![b"h2".to_vec()];
-        Ok(Self(TlsConnector::from(Arc::new(config))))
-    }
-
-    /// Begins to encrypt a connection, and checks that the server's certificate is valid for `host`.
-    pub(crate) async fn connect(&self, host: &str, stream: TcpStream) -> io::Result<TlsStream<TcpStream>> {
-        let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
-        self.0.connect(name, stream).await
-    }
-}
-
 #[cfg(feature = "tls")]
 #[allow(deprecated, reason = "*ring* has no post-quantum key exchange, but the other provider builds for minutes")]
-fn provider() -> Arc<CryptoProvider> {
+pub(crate) fn provider() -> Arc<CryptoProvider> {
     Arc::new(ring::default_provider())
 }

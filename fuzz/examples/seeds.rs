@@ -18,6 +18,11 @@ use serde::{Serialize, de::DeserializeOwned};
 /// Magic, length and checksum of a greeting.
 const PREFIX_LENGTH: usize = 10;
 
+/// gRPC messages: one with fields of all kinds, and one with a `google.protobuf.Value`.
+const SAMPLE: &[u8] = b"\x0a\x24\x0a\x0b\x08\x01\x10\x05\x2a\x02\x2d\x37\x4a\x01\x61\x12\x02\x01\x02\x1a\x02\x0a\
+    \x00\x22\x07\x08\x01\x12\x03\x0a\x01\x61\x2a\x04\x0a\x02\x01\x02";
+const VALUE: &[u8] = b"\x0a\x0f\x08\x01\x12\x0b\x32\x09\x0a\x03\x1a\x01\x61\x0a\x02\x20\x01";
+
 /// The body of a request to a gateway.
 const REQUEST: &str = r#"{"name": [-1.5e3, 18446744073709551616, true, false, null, {"a": "\u00e4\n"}], "Name": {}}"#;
 
@@ -32,6 +37,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         ("json", vec![("request", REQUEST.into())]),
         ("operation", operations()?),
         ("pair", pairs()),
+        ("protobuf", vec![("sample", SAMPLE.into()), ("value", VALUE.into())]),
         ("record", actor_fuzz::record_seeds()),
         ("reply", replies()?),
         ("session", sessions()?),

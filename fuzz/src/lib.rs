@@ -21,7 +21,7 @@ use actor_transport::Node;
 use tokio::runtime::Runtime;
 
 pub use actor_cluster::__fuzz::receive as cluster;
-pub use actor_gateway::__fuzz::json;
+pub use actor_gateway::__fuzz::{json, protobuf};
 
 pub use self::{
     frame::frame,
@@ -37,7 +37,7 @@ pub use self::{
 pub type Target = (&'static str, fn(&[u8]));
 
 /// All targets, by the names of their binaries and corpora.
-pub const TARGETS: [Target; 11] = [
+pub const TARGETS: [Target; 12] = [
     ("cluster", cluster),
     ("decode", decode),
     ("frame", frame),
@@ -45,6 +45,7 @@ pub const TARGETS: [Target; 11] = [
     ("json", json),
     ("operation", operation),
     ("pair", pair),
+    ("protobuf", protobuf),
     ("record", record),
     ("reply", reply),
     ("session", session),

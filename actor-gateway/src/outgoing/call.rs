@@ -2,265 +2,233 @@
 
 use std::{
     collections::HashMap,
-    pin::Pin,
     sync::Arc,
-    task::{Context, Poll, ready},
-    time::Instant,
+    time::{Duration, Instant},
 };
 
-use actor_core::{BoxFuture, CallError, MethodInfo, RemoteCall, SystemError};
-use actor_transport::{Encoded, EncodedItems, Foreign, ForeignCall};
+use actor_core::{BoxFuture, CallError, Outcome, RemoteCall, SystemError};
+use actor_transport::{Encoded, Foreign, ForeignCall};
 use axum::http::uri::PathAndQuery;
 use bytes::Bytes;
-use futures_core::Stream;
-use tokio::sync::oneshot;
-use tonic::{Request, Status, Streaming, metadata::MetadataMap};
+use futures_util::stream;
+use prost::Message as _;
+use tokio::sync::{mpsc, oneshot};
+use tonic::{Response, Status, Streaming, metadata::MetadataMap};
 
 use super::{
-    binding::{Bound, Part},
     connection::Connection,
-    status,
+    requests::{Progress, Requests},
+    status::{CallContext, is_answer, is_unsent},
 };
 use crate::{
-    Invalid,
-    grpc::Plain,
-    postcard::{Reader, put_varint},
+    envelope::{Wrapping, append, encode_metadata, encode_status},
+    method::Method,
+    plain::Plain,
 };
+
+/// How often a request is sent that the server refuses unread, because it is closing the connection.
+const ATTEMPTS_MAX: usize = 5;
+/// The items of a stream that are read ahead.
+const AHEAD_MAX: usize = 8;
 
 /// A service whose messages match a protocol.
 pub(super) struct ForeignService {
     pub(super) connection: Arc<Connection>,
-    /// The methods, by the hashes of their names.
-    pub(super) methods: HashMap<u64, Arc<Bound>>,
+    /// The methods and their paths, by the hashes of their names.
+    pub(super) methods: HashMap<u64, (Arc<Method>, PathAndQuery)>,
     pub(super) headers: MetadataMap,
     /// The keys of the metadata that calls carry on, in lower case.
     pub(super) passed: Vec<Box<str>>,
-    pub(super) message_max: usize,
+    pub(super) stream_timeout: Option<Duration>,
 }
 
 impl Foreign for ForeignService {
     fn call(&self, call: ForeignCall) -> BoxFuture<'static, Result<Encoded, CallError<Encoded>>> {
-        let ForeignCall { method, arguments, options, .. } = call;
-        let Some(bound) = self.methods.get(&method.hash()).cloned() else {
-            let unknown = SystemError::UnknownMethod { method: method.name().into() };
-            return Box::pin(std::future::ready(Err(CallError::System(unknown))));
-        };
-        let begun =
-            OutgoingCall { headers: self.headers(&bound, &options), method, bound, message_max: self.message_max };
-        Box::pin(begun.run(self.connection.clone(), arguments, options))
+        let prepared = self.prepare(call);
+        Box::pin(async move {
+            let (call, reports) = prepared?;
+            if call.method.value.ty.is_stream { Ok(call.stream(reports).await?) } else { call.reply(reports).await }
+        })
     }
 }
 
 impl ForeignService {
-    fn headers(&self, bound: &Bound, options: &RemoteCall) -> MetadataMap {
-        let mut headers = self.headers.clone();
-        let mut set = |name: &str, value: &str| {
-            let name = tonic::metadata::AsciiMetadataKey::from_bytes(name.as_bytes());
-            if let (Ok(name), Ok(value)) = (name, value.parse()) {
-                headers.insert(name, value);
-            }
-        };
+    fn prepare(&self, call: ForeignCall) -> Result<(OutgoingCall, Reports), SystemError> {
+        let ForeignCall { method: info, mut arguments, options, .. } = call;
+        let known = self.methods.get(&info.hash()).cloned();
+        let (method, path) = known.ok_or_else(|| SystemError::UnknownMethod { method: info.name().into() })?;
+        let unencodable = |why: String| SystemError::Unencodable { method: info.name().into(), why: why.into() };
+        let first = method.to_request(&arguments.body).map_err(|error| unencodable(error.to_string()))?;
+        let headers = self.headers(&options).map_err(unencodable)?;
         // A stream may take longer than the call that has returned it.
-        if !bound.value.is_stream {
-            let left = options.deadline.saturating_duration_since(Instant::now());
-            set("grpc-timeout", &timeout(left.as_millis()));
+        let (timeout, deadline) = match method.value.ty.is_stream {
+            true => (
+                self.stream_timeout.unwrap_or_default(),
+                self.stream_timeout.and_then(|time| Instant::now().checked_add(time)),
+            ),
+            false => (options.timeout, Some(options.deadline)),
+        };
+        let (requests, reports) = Requests::new(method.clone(), first, arguments.streams.pop());
+        let context = CallContext { connection: self.connection.clone(), method: method.clone(), timeout };
+        Ok((OutgoingCall { context, method, path, headers, deadline, requests }, reports))
+    }
+
+    fn headers(&self, options: &RemoteCall) -> Result<MetadataMap, String> {
+        let (mut headers, trace) = (self.headers.clone(), options.trace.map(|trace| trace.to_string()));
+        let state = options.parent.as_ref().and_then(|parent| parent.trace_state()).filter(|_| trace.is_some());
+        let state = state.map(|state| state.replace('\t', " "));
+        let passed = self
+            .passed
+            .iter()
+            .map(|key| (&**key, options.parent.as_ref().and_then(|parent| parent.metadata_value(key))));
+        for (name, value) in
+            [("traceparent", trace.as_deref()), ("tracestate", state.as_deref())].into_iter().chain(passed)
+        {
+            let Some(value) = value else { continue };
+            headers.as_mut().remove(name);
+            append(&mut headers, name, value.as_bytes())?;
         }
-        if let Some(trace) = options.trace {
-            set("traceparent", &trace.to_string());
-            if let Some(state) = options.parent.as_ref().and_then(|parent| parent.trace_state()) {
-                set("tracestate", state);
+        Ok(headers)
+    }
+}
+
+type Reports = mpsc::UnboundedReceiver<Progress>;
+type Items = mpsc::Sender<Result<Bytes, SystemError>>;
+
+struct OutgoingCall {
+    context: CallContext,
+    method: Arc<Method>,
+    path: PathAndQuery,
+    headers: MetadataMap,
+    deadline: Option<Instant>,
+    requests: Requests,
+}
+
+impl OutgoingCall {
+    /// Sends the request, and waits for the headers of the response.
+    async fn send(&mut self) -> Result<Response<Streaming<Bytes>>, Status> {
+        let mut result = Err(Status::internal("the request was not sent"));
+        for _ in 0..ATTEMPTS_MAX {
+            let Some(mut request) = self.requests.attempt() else { break };
+            request.metadata_mut().clone_from(&self.headers);
+            if let Some(deadline) = self.deadline {
+                let left = timeout(deadline.saturating_duration_since(Instant::now()));
+                request
+                    .metadata_mut()
+                    .insert("grpc-timeout", left.parse().map_err(|_| Status::internal("bad timeout"))?);
+            }
+            result = self.context.connection.client().await?.streaming(request, self.path.clone(), Plain).await;
+            if !result.as_ref().is_err_and(is_unsent) {
+                break;
             }
         }
-        for key in &self.passed {
-            if let Some(value) = options.parent.as_ref().and_then(|parent| parent.metadata_value(key)) {
-                set(key, value);
-            }
+        result
+    }
+
+    /// Makes a call that returns one message.
+    async fn reply(mut self, mut reports: Reports) -> Result<Encoded, CallError<Encoded>> {
+        let receive = async {
+            let (headers, mut messages, _) = self.send().await?.into_parts();
+            let message = messages.message().await?;
+            let rest = (messages.message().await?, messages.trailers().await?.unwrap_or_default());
+            Ok((headers, message.filter(|_| rest.0.is_none()), rest.1))
+        };
+        let received = tokio::select! {
+            received = receive => received,
+            error = failure(&mut reports, None) => return Err(error.into()),
+        };
+        let (headers, message, trailers) = received.map_err(|status| self.context.to_error(&status))?;
+        let mut message = message.ok_or_else(|| self.context.bad_reply("expected exactly one message"))?;
+        if self.method.value.envelope.is_some() {
+            let (headers, trailers) = (Some(encode_metadata(&headers)), Some(encode_metadata(&trailers)));
+            message = Wrapping { headers, message: Some(message), trailers, status: None }.encode_to_vec().into();
         }
-        headers
+        Ok(Encoded::new(self.context.value(&message)?, Vec::new()))
+    }
+
+    /// Makes a call that returns a stream. Returns once the request is on its way, because many servers send nothing
+    /// before the first item.
+    async fn stream(mut self, mut reports: Reports) -> Result<Encoded, SystemError> {
+        let ((items, mut received), (begun, has_begun)) = (mpsc::channel(AHEAD_MAX), oneshot::channel());
+        tokio::spawn(async move {
+            let (left, after) =
+                (self.deadline.map(|at| at.saturating_duration_since(Instant::now())), self.context.timeout);
+            let error = tokio::select! {
+                biased;
+                () = items.closed() => None,
+                error = failure(&mut reports, Some(begun)) => Some(error),
+                () = tokio::time::sleep(left.unwrap_or_default()), if left.is_some() => {
+                    Some(SystemError::Deadline { after, outcome: Outcome::Unknown })
+                }
+                ended = self.forward(&items) => ended.err(),
+            };
+            drop(self);
+            if let Some(error) = error {
+                let _ = items.send(Err(error)).await;
+            }
+        });
+        // A request that never left is an error of the call.
+        let first = if has_begun.await.is_ok() { None } else { received.recv().await.transpose()? };
+        let mut first = first.map(Ok);
+        let items =
+            stream::poll_fn(move |cx| first.take().map_or_else(|| received.poll_recv(cx), |first| Some(first).into()));
+        // The value is the position of its stream.
+        Ok(Encoded::new(Bytes::from_static(&[0]), vec![Box::pin(items)]))
+    }
+
+    /// Passes the messages of the response on, and its metadata and status if the method asks for them.
+    async fn forward(&mut self, items: &Items) -> Result<(), SystemError> {
+        let response = self.send().await;
+        let (context, is_wrapped) = (&self.context, self.method.value.envelope.is_some());
+        let pass = async |event: Wrapping| {
+            let message = if is_wrapped { Some(event.encode_to_vec().into()) } else { event.message };
+            if let Some(message) = message {
+                // If the reader is gone, the task ends.
+                let _ = items.send(Ok(context.value(&message)?)).await;
+            }
+            Ok::<_, SystemError>(())
+        };
+        let end = match response.map(Response::into_parts) {
+            Ok((headers, mut messages, _)) => {
+                pass(Wrapping { headers: Some(encode_metadata(&headers)), ..Wrapping::default() }).await?;
+                loop {
+                    match messages.message().await {
+                        Ok(None) => break messages.trailers().await,
+                        Ok(message) => pass(Wrapping { message, ..Wrapping::default() }).await?,
+                        Err(status) => break Err(status),
+                    }
+                }
+            }
+            Err(status) => Err(status),
+        };
+        match end {
+            Ok(trailers) => {
+                pass(Wrapping { trailers: Some(encode_metadata(&trailers.unwrap_or_default())), ..Wrapping::default() })
+                    .await
+            }
+            Err(status) if is_wrapped && is_answer(&status) => {
+                pass(Wrapping { status: Some(encode_status(&status)), ..Wrapping::default() }).await
+            }
+            Err(status) => Err(self.context.to_system_error(&status)),
+        }
+    }
+}
+
+/// Waits until the source of the request's items fails. Notifies `begun` when the request is on its way.
+async fn failure(reports: &mut Reports, mut begun: Option<oneshot::Sender<()>>) -> SystemError {
+    loop {
+        match reports.recv().await {
+            Some(Progress::Begun) => drop(begun.take().map(|begun| begun.send(()))),
+            Some(Progress::Failed(error)) => return error,
+            None => std::future::pending().await,
+        }
     }
 }
 
 /// Returns the time as the header `grpc-timeout` has it, with at most eight digits.
-fn timeout(milliseconds: u128) -> String {
-    if milliseconds < 100_000_000 {
-        format!("{milliseconds}m")
-    } else {
-        format!("{}S", (milliseconds / 1000).min(99_999_999))
-    }
-}
-
-struct OutgoingCall {
-    headers: MetadataMap,
-    method: &'static MethodInfo,
-    bound: Arc<Bound>,
-    message_max: usize,
-}
-
-impl OutgoingCall {
-    async fn run(
-        self,
-        connection: Arc<Connection>,
-        arguments: Encoded,
-        options: RemoteCall,
-    ) -> Result<Encoded, CallError<Encoded>> {
-        let (method, bound) = (self.method, self.bound);
-        let (failing, mut failure) = oneshot::channel();
-        let request = RequestMessages::new(&bound, arguments, failing).map_err(|error| {
-            let why = error.to_string().into();
-            CallError::System(SystemError::Unencodable { method: method.name().into(), why })
-        })?;
-        let mut client = connection.client(self.message_max).await.map_err(CallError::System)?;
-        let path = PathAndQuery::try_from(&*bound.path)
-            .map_err(|_| CallError::System(SystemError::UnknownMethod { method: method.name().into() }))?;
-        let mut request = Request::new(request);
-        *request.metadata_mut() = self.headers;
-        if bound.value.is_stream {
-            // Many servers send nothing before the first item. The reader of the stream waits for it.
-            let calling =
-                Box::pin(async move { client.streaming(request, path, Plain).await.map(tonic::Response::into_inner) });
-            let items: EncodedItems =
-                Box::pin(ResponseItems { source: Source::Calling(calling), failure: Some(failure), bound, method });
-            let mut body = Vec::new();
-            put_varint(0, &mut body);
-            return Ok(Encoded::new(body.into(), vec![items]));
-        }
-        let failed = |status: &Status| status::to_error(status, &bound, method, options.timeout);
-        let answer = tokio::select! {
-            answer = client.client_streaming(request, path, Plain) => answer,
-            // The service then sees a call that was cancelled, and not a stream that is complete.
-            Ok(error) = &mut failure => return Err(CallError::System(error)),
-        };
-        let answer = answer.map_err(|status| failed(&status))?;
-        let value =
-            bound.value.read(&answer.into_inner()).map_err(|error| CallError::System(bad_reply(method, &error)))?;
-        Ok(Encoded::new(value.into(), Vec::new()))
-    }
-}
-
-fn bad_reply(method: &'static MethodInfo, error: &Invalid) -> SystemError {
-    SystemError::BadReply { method: method.name().into(), why: error.to_string().into() }
-}
-
-/// The messages that are sent for one call.
-struct RequestMessages {
-    first: Option<Bytes>,
-    items: Option<EncodedItems>,
-    /// Reports that the source of the items has failed.
-    failing: Option<oneshot::Sender<SystemError>>,
-    bound: Arc<Bound>,
-}
-
-impl RequestMessages {
-    fn new(bound: &Arc<Bound>, arguments: Encoded, failing: oneshot::Sender<SystemError>) -> Result<Self, Invalid> {
-        let (mut values, mut message) = (Reader(&arguments.body), Vec::new());
-        for parameter in &bound.parameters {
-            if parameter.is_stream {
-                // The position of the stream, of which there is only one.
-                values.varint()?;
-            } else {
-                parameter.write(&mut values, &mut message)?;
-            }
-        }
-        let has_stream = bound.parameters.iter().any(|parameter| parameter.is_stream);
-        let is_needed = !has_stream || bound.parameters.len() > 1;
-        Ok(Self {
-            first: is_needed.then(|| message.into()),
-            items: arguments.streams.into_iter().next(),
-            failing: Some(failing),
-            bound: bound.clone(),
-        })
-    }
-
-    fn item(&self) -> Option<&Part> {
-        self.bound.parameters.iter().find(|parameter| parameter.is_stream)
-    }
-}
-
-impl Stream for RequestMessages {
-    type Item = Bytes;
-
-    fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Bytes>> {
-        if let Some(first) = self.first.take() {
-            return Poll::Ready(Some(first));
-        }
-        let Some(items) = &mut self.items else { return Poll::Ready(None) };
-        let mut message = Vec::new();
-        let written = match ready!(items.as_mut().poll_next(cx)) {
-            None => {
-                self.items = None;
-                return Poll::Ready(None);
-            }
-            Some(Err(error)) => Err(error),
-            Some(Ok(item)) => match self.item().map(|part| part.write(&mut Reader(&item), &mut message)) {
-                Some(Err(error)) => Err(SystemError::Opaque { text: error.to_string().into() }),
-                _ => Ok(()),
-            },
-        };
-        match written {
-            Ok(()) => Poll::Ready(Some(message.into())),
-            Err(error) => {
-                if let Some(failing) = self.failing.take() {
-                    // The call may have ended already.
-                    let _ = failing.send(error);
-                }
-                Poll::Pending
-            }
-        }
-    }
-}
-
-type Calling = BoxFuture<'static, Result<Streaming<Bytes>, Status>>;
-
-/// The items that a service returns.
-struct ResponseItems {
-    source: Source,
-    /// The error of the stream that the call sends.
-    failure: Option<oneshot::Receiver<SystemError>>,
-    bound: Arc<Bound>,
-    method: &'static MethodInfo,
-}
-
-enum Source {
-    Calling(Calling),
-    Messages(Box<Streaming<Bytes>>),
-    Ended,
-}
-
-impl Stream for ResponseItems {
-    type Item = Result<Bytes, SystemError>;
-
-    fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
-        if matches!(self.source, Source::Ended) {
-            return Poll::Ready(None);
-        }
-        if let Some(failure) = &mut self.failure
-            && let Poll::Ready(failed) = Pin::new(failure).poll(cx)
-        {
-            self.failure = None;
-            if let Ok(error) = failed {
-                self.source = Source::Ended;
-                return Poll::Ready(Some(Err(error)));
-            }
-        }
-        let next = loop {
-            match &mut self.source {
-                Source::Calling(calling) => match ready!(calling.as_mut().poll(cx)) {
-                    Ok(messages) => self.source = Source::Messages(Box::new(messages)),
-                    Err(status) => break Some(Err(status)),
-                },
-                Source::Messages(messages) => break ready!(Pin::new(&mut **messages).poll_next(cx)),
-                Source::Ended => return Poll::Ready(None),
-            }
-        };
-        let item = next.map(|message| match message {
-            Ok(message) => {
-                self.bound.value.read(&message).map(Bytes::from).map_err(|error| bad_reply(self.method, &error))
-            }
-            Err(status) => Err(status::to_system_error(&status, self.method, std::time::Duration::ZERO)),
-        });
-        if !matches!(item, Some(Ok(_))) {
-            self.source = Source::Ended;
-        }
-        Poll::Ready(item)
+fn timeout(time: Duration) -> String {
+    match time.as_millis() {
+        milliseconds @ ..100_000_000 => format!("{milliseconds}m"),
+        _ => format!("{}S", time.as_secs().min(99_999_999)),
     }
 }

@@ -1,24 +1,25 @@
 //! The connection to a gRPC server. It is made when it is needed, and again after it was lost.
 
 use std::{
+    io,
+    sync::OnceLock,
     task::{Context, Poll},
     time::Duration,
 };
 
-use actor_core::{BoxFuture, SystemError};
-use axum::http::{Request, Response, Uri, uri::Scheme};
-use hyper::{body::Incoming, client::conn::http2};
-use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use actor_core::BoxFuture;
+use axum::http::Uri;
+use hyper_util::rt::TokioIo;
 use tokio::{
     io::{AsyncRead, AsyncWrite},
     net::TcpStream,
-    sync::Mutex,
 };
 use tonic::{
     Status,
-    body::Body,
-    client::{Grpc, GrpcService},
-    metadata::MetadataValue,
+    client::Grpc,
+    codec::CompressionEncoding::Gzip,
+    codegen::Service,
+    transport::{Channel, Endpoint},
 };
 
 /// A connection has to be made within this time.
@@ -28,98 +29,71 @@ const SILENCE_MAX: Duration = Duration::from_secs(20);
 
 /// A gRPC server.
 pub(super) struct Connection {
-    address: Uri,
-    #[cfg(feature = "tls")]
-    tls: Option<crate::tls::Connector>,
-    /// Set while there is a connection.
-    sender: Mutex<Option<http2::SendRequest<Body>>>,
+    pub(super) dialer: Dialer,
+    pub(super) keep_alive: Duration,
+    pub(super) message_max: usize,
+    pub(super) compresses: bool,
+    /// Made by the first call, so that it runs in the runtime of the node.
+    pub(super) channel: OnceLock<Channel>,
 }
 
 impl Connection {
+    /// Returns a client for one call.
+    pub(super) async fn client(&self) -> Result<Grpc<Channel>, Status> {
+        let address = &self.dialer.address;
+        let channel = self.channel.get_or_init(|| {
+            // The dialer has the address, and encrypts. With `https` here, tonic might do so, too.
+            let endpoint = Endpoint::from_static("http://dialer").origin(address.clone());
+            let endpoint = endpoint.http2_keep_alive_interval(self.keep_alive).keep_alive_timeout(SILENCE_MAX);
+            endpoint.connect_with_connector_lazy(self.dialer.clone())
+        });
+        let client = Grpc::with_origin(channel.clone(), address.clone());
+        let mut client = client.max_decoding_message_size(self.message_max).accept_compressed(Gzip);
+        client.ready().await.map_err(|error| Status::from_error(error.into()))?;
+        Ok(if self.compresses { client.send_compressed(Gzip) } else { client })
+    }
+}
+
+/// Opens connections, and encrypts them with the same cryptography as the gateway.
+#[derive(Clone)]
+pub(super) struct Dialer {
+    pub(super) address: Uri,
     #[cfg(feature = "tls")]
-    pub(super) fn new(address: Uri, tls: Option<crate::tls::Connector>) -> Self {
-        Self { address, tls, sender: Mutex::default() }
-    }
+    pub(super) tls: Option<tokio_rustls::TlsConnector>,
+}
 
-    #[cfg(not(feature = "tls"))]
-    pub(super) fn new(address: Uri) -> Self {
-        Self { address, sender: Mutex::default() }
-    }
+pub(super) trait Socket: AsyncRead + AsyncWrite + Unpin + Send {}
 
-    /// Returns a client for one call. Connects first, if there is no connection.
-    pub(super) async fn client(&self, message_max: usize) -> Result<Grpc<OneCall>, SystemError> {
-        let failed = |why: &dyn ToString| SystemError::Connect {
-            address: self.address.to_string().into(),
-            why: why.to_string().into(),
-        };
-        let mut known = self.sender.lock().await;
-        let sender = match &*known {
-            Some(sender) if !sender.is_closed() => sender.clone(),
-            _ => {
-                let connected = tokio::time::timeout(CONNECT_TIME_MAX, self.connect()).await;
-                let sender = connected.map_err(|_| failed(&"there was no answer within 10 s"))?;
-                let sender = sender.map_err(|error| failed(&error))?;
-                known.insert(sender).clone()
-            }
-        };
-        drop(known);
-        let client = Grpc::with_origin(OneCall(sender), self.address.clone());
-        Ok(client.max_decoding_message_size(message_max))
-    }
+impl<T: AsyncRead + AsyncWrite + Unpin + Send> Socket for T {}
 
-    async fn connect(&self) -> Result<http2::SendRequest<Body>, Box<dyn std::error::Error + Send + Sync>> {
-        let host = self.address.host().ok_or("the address has no host")?;
-        let is_encrypted = self.address.scheme() == Some(&Scheme::HTTPS);
-        let port = self.address.port_u16().unwrap_or(if is_encrypted { 443 } else { 80 });
+impl Dialer {
+    async fn dial(self) -> io::Result<Box<dyn Socket>> {
+        let port = self.address.port_u16().unwrap_or(if self.address.scheme_str() == Some("https") { 443 } else { 80 });
         // The brackets around an IPv6 address belong to the URI alone.
-        let host = host.trim_start_matches('[').trim_end_matches(']');
+        let host = self.address.host().unwrap_or_default().trim_matches(['[', ']']);
         let stream = TcpStream::connect((host, port)).await?;
         stream.set_nodelay(true)?;
         #[cfg(feature = "tls")]
         if let Some(tls) = &self.tls {
-            return begin(tls.connect(host, stream).await?).await;
+            return Ok(Box::new(tls.connect(host.to_owned().try_into().map_err(io::Error::other)?, stream).await?));
         }
-        begin(stream).await
+        Ok(Box::new(stream))
     }
 }
 
-async fn begin(
-    stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
-) -> Result<http2::SendRequest<Body>, Box<dyn std::error::Error + Send + Sync>> {
-    let mut builder = http2::Builder::new(TokioExecutor::new());
-    builder.timer(TokioTimer::new()).keep_alive_interval(SILENCE_MAX).keep_alive_timeout(SILENCE_MAX);
-    let (mut sender, connection) = builder.handshake(TokioIo::new(stream)).await?;
-    tokio::spawn(async move {
-        if let Err(error) = connection.await {
-            tracing::debug!(error = %actor_core::OneLine(error), "the connection to a gRPC server was lost");
-        }
-    });
-    sender.ready().await?;
-    Ok(sender)
-}
+impl Service<Uri> for Dialer {
+    type Response = TokioIo<Box<dyn Socket>>;
+    type Error = io::Error;
+    type Future = BoxFuture<'static, io::Result<Self::Response>>;
 
-/// Sends one request.
-pub(super) struct OneCall(http2::SendRequest<Body>);
-
-impl GrpcService<Body> for OneCall {
-    type ResponseBody = Incoming;
-    type Error = Status;
-    type Future = BoxFuture<'static, Result<Response<Incoming>, Status>>;
-
-    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Status>> {
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<io::Result<()>> {
         Poll::Ready(Ok(()))
     }
 
-    fn call(&mut self, request: Request<Body>) -> Self::Future {
-        let sent = self.0.send_request(request);
-        Box::pin(async move {
-            sent.await.map_err(|error| {
-                let mut status = Status::unavailable(format!("the connection was lost: {error}"));
-                if error.is_canceled() {
-                    status.metadata_mut().insert("outcome", MetadataValue::from_static("not-executed"));
-                }
-                status
-            })
+    fn call(&mut self, _: Uri) -> Self::Future {
+        let dialing = tokio::time::timeout(CONNECT_TIME_MAX, self.clone().dial());
+        Box::pin(async {
+            dialing.await.map_err(|_| io::Error::other("there was no answer within 10 s"))?.map(TokioIo::new)
         })
     }
 }

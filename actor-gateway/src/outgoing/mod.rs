@@ -1,11 +1,12 @@
 //! The other way round: gRPC services that are called like actors.
 
-mod binding;
 mod call;
 mod connection;
-mod descriptors;
 mod reflection;
+mod requests;
 mod service;
 mod status;
+#[cfg(feature = "tls")]
+mod tls;
 
 pub use self::service::GrpcService;

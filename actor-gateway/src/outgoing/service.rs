@@ -1,16 +1,32 @@
 //! The gRPC services that users connect to.
 
-use std::{collections::HashMap, fmt, sync::Arc};
+use std::{
+    fmt,
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
 
 use actor_core::{ActorRef, MethodList, SystemError};
 use actor_transport::Node;
 use axum::http::Uri;
-use tonic::{
-    Code,
-    metadata::{AsciiMetadataKey, MetadataMap},
+use prost_reflect::ServiceDescriptor;
+use tonic::{Code, metadata::MetadataMap};
+
+use super::{
+    call::ForeignService,
+    connection::{Connection, Dialer},
+    reflection,
+    status::describe,
+};
+use crate::{
+    binding::bind,
+    envelope::append,
+    names::{pascal, plain},
+    pool,
 };
 
-use super::{binding::Bound, call::ForeignService, connection::Connection, descriptors::Descriptors, reflection};
+/// The length that an answer of server reflection may have.
+const DESCRIPTORS_MAX: usize = 16 * 1024 * 1024;
 
 /// A gRPC service that knows nothing of actors, and is called like one.
 ///
@@ -25,11 +41,14 @@ pub struct GrpcService {
     name: String,
     /// Encoded sets of descriptors.
     descriptors: Vec<Vec<u8>>,
-    headers: Vec<(String, String)>,
+    headers: Vec<(String, Vec<u8>)>,
     passed: Vec<Box<str>>,
     message_max: usize,
+    keep_alive: Duration,
+    stream_timeout: Option<Duration>,
+    compresses: bool,
     #[cfg(feature = "tls")]
-    certificates: Option<Vec<u8>>,
+    tls: super::tls::ClientTls,
 }
 
 impl GrpcService {
@@ -44,8 +63,11 @@ impl GrpcService {
             headers: Vec::new(),
             passed: Vec::new(),
             message_max: 4 * 1024 * 1024,
+            keep_alive: Duration::from_secs(6 * 60),
+            stream_timeout: None,
+            compresses: false,
             #[cfg(feature = "tls")]
-            certificates: None,
+            tls: super::tls::ClientTls::default(),
         }
     }
 
@@ -59,10 +81,18 @@ impl GrpcService {
         self
     }
 
-    /// Sends a header with each call.
+    /// Sends a header with each call. Its value has to be printable ASCII, unless the name ends with `-bin`.
     #[must_use]
-    pub fn header(mut self, name: impl Into<String>, value: impl Into<String>) -> Self {
-        self.headers.push((name.into(), value.into()));
+    pub fn header(self, name: impl Into<String>, value: impl Into<String>) -> Self {
+        self.binary_header(name, value.into())
+    }
+
+    /// Sends any bytes with each call, in a header whose name ends with `-bin`.
+    #[must_use]
+    pub fn binary_header(mut self, name: impl Into<String>, value: impl Into<Vec<u8>>) -> Self {
+        let name = name.into();
+        self.headers.retain(|(known, _)| !known.eq_ignore_ascii_case(&name));
+        self.headers.push((name, value.into()));
         self
     }
 
@@ -73,6 +103,8 @@ impl GrpcService {
     }
 
     /// Sends a value that travels with a call, such as `x-tenant`, as a header. Other values stay among actors.
+    ///
+    /// A call fails before it is sent if the value is not printable ASCII, unless the key ends with `-bin`.
     #[must_use]
     pub fn pass_metadata(mut self, key: &str) -> Self {
         self.passed.push(key.to_ascii_lowercase().into());
@@ -86,12 +118,50 @@ impl GrpcService {
         self
     }
 
-    /// Trusts the servers whose certificates were issued by one of these, in PEM. Addresses with `https://` need it.
-    /// Needs the feature `tls`.
+    /// Compresses requests with gzip. Compressed responses are always read.
+    #[must_use]
+    pub fn gzip(mut self) -> Self {
+        self.compresses = true;
+        self
+    }
+
+    /// Sets how long the connection may be quiet during a call before the server is pinged. The default is 6 minutes,
+    /// because most servers close a connection that pings more often than every 5 minutes.
+    #[must_use]
+    pub fn keep_alive(mut self, interval: Duration) -> Self {
+        self.keep_alive = interval;
+        self
+    }
+
+    /// Gives each stream that the service returns a deadline, which the server learns, too. By default, there is none.
+    #[must_use]
+    pub fn stream_timeout(mut self, timeout: Duration) -> Self {
+        self.stream_timeout = Some(timeout);
+        self
+    }
+
+    /// Trusts the servers whose certificates were issued by one of these, in PEM. Addresses with `https://` need this or
+    /// [`trust_system`](Self::trust_system). Needs the feature `tls`.
     #[cfg(feature = "tls")]
     #[must_use]
     pub fn trust(mut self, certificates: impl Into<Vec<u8>>) -> Self {
-        self.certificates = Some(certificates.into());
+        self.tls.trusted = certificates.into();
+        self
+    }
+
+    /// Trusts the root certificates of the operating system. Needs the feature `tls`.
+    #[cfg(feature = "tls")]
+    #[must_use]
+    pub fn trust_system(mut self) -> Self {
+        self.tls.trusts_system = true;
+        self
+    }
+
+    /// Presents a certificate to the server. `chain` and its private `key` are in PEM. Needs the feature `tls`.
+    #[cfg(feature = "tls")]
+    #[must_use]
+    pub fn client_certificate(mut self, chain: impl Into<Vec<u8>>, key: impl Into<Vec<u8>>) -> Self {
+        self.tls.identity = Some((chain.into(), key.into()));
         self
     }
 
@@ -108,73 +178,73 @@ impl GrpcService {
         &self,
         node: &Node,
     ) -> Result<ActorRef<A>, SystemError> {
-        let connection = self.connection()?;
-        let headers = self.headers()?;
-        let descriptors = self.describe(&connection).await?;
+        let (dialer, headers) = (self.dialer()?, self.headers()?);
+        let service = self.describe(&dialer, &headers).await.map_err(|why| self.failed(why))?;
         let methods = A::FORWARDS.iter().map(|method| {
-            let bound = Bound::new(&descriptors, &self.name, method.info(), &node.schema(method.types()));
-            let bound = bound.map_err(|why| self.failed(format!("`{}`: {why}", method.info().name())))?;
-            Ok((method.info().hash(), Arc::new(bound)))
+            let info = method.info();
+            let find =
+                |style: fn(&str) -> String| service.methods().find(|rpc| style(rpc.name()) == style(info.method()));
+            let rpc = find(pascal).or_else(|| find(plain)).ok_or_else(|| {
+                let names: Vec<_> = service.methods().map(|rpc| rpc.name().to_owned()).collect();
+                format!("the service has no method `{}`, but {}", pascal(info.method()), names.join(", "))
+            });
+            let bound = rpc.and_then(|rpc| {
+                let path = format!("/{}/{}", self.name, rpc.name()).try_into().map_err(|_| "its name is not a path")?;
+                Ok((info.hash(), (Arc::new(bind(&rpc, info, &node.schema(method.types()), false)?), path)))
+            });
+            bound.map_err(|why| self.failed(format!("`{}`: {why}", info.name())))
         });
-        let methods = methods.collect::<Result<HashMap<_, _>, SystemError>>()?;
-        let (passed, message_max) = (self.passed.clone(), self.message_max);
-        let service = ForeignService { connection: connection.into(), methods, headers, passed, message_max };
-        Ok(node.foreign(Arc::new(service)))
+        let (methods, passed) = (methods.collect::<Result<_, _>>()?, self.passed.clone());
+        let connection = Arc::new(self.connection(dialer));
+        Ok(node.foreign(Arc::new(ForeignService {
+            connection,
+            methods,
+            headers,
+            passed,
+            stream_timeout: self.stream_timeout,
+        })))
     }
 
-    fn connection(&self) -> Result<Connection, SystemError> {
+    fn dialer(&self) -> Result<Dialer, SystemError> {
         let bad = |why: &str| SystemError::BadAddress { address: self.address.as_str().into(), why: why.into() };
-        let address: Uri = self.address.parse().map_err(|_| bad("expected one such as `http://127.0.0.1:50051`"))?;
-        match address.scheme_str() {
-            Some("http") if address.host().is_some() => {}
-            #[cfg(feature = "tls")]
-            Some("https") if address.host().is_some() => {
-                let certificates = self.certificates.as_ref();
-                let certificates = certificates.ok_or_else(|| bad("call `trust` with the certificates to trust"))?;
-                let tls = crate::tls::Connector::new(certificates).map_err(|why| bad(&why))?;
-                return Ok(Connection::new(address, Some(tls)));
-            }
-            #[cfg(not(feature = "tls"))]
-            Some("https") => return Err(bad("`https` needs the feature `tls`")),
-            _ => return Err(bad("expected one such as `http://127.0.0.1:50051`")),
+        let is_usable =
+            |address: &Uri| matches!(address.scheme_str(), Some("http" | "https")) && address.host().is_some();
+        let address = self.address.parse().ok().filter(is_usable);
+        let address = address.ok_or_else(|| bad("expected one such as `http://127.0.0.1:50051`"))?;
+        let is_encrypted = address.scheme_str() == Some("https");
+        if is_encrypted && !cfg!(feature = "tls") {
+            return Err(bad("`https` needs the feature `tls`"));
         }
         #[cfg(feature = "tls")]
-        return Ok(Connection::new(address, None));
-        #[cfg(not(feature = "tls"))]
-        Ok(Connection::new(address))
+        let tls = is_encrypted.then(|| self.tls.connector()).transpose().map_err(|why| bad(&why.to_string()))?;
+        Ok(Dialer {
+            address,
+            #[cfg(feature = "tls")]
+            tls,
+        })
+    }
+
+    fn connection(&self, dialer: Dialer) -> Connection {
+        let Self { keep_alive, message_max, compresses, .. } = *self;
+        Connection { dialer, keep_alive, message_max, compresses, channel: OnceLock::new() }
     }
 
     fn headers(&self) -> Result<MetadataMap, SystemError> {
         let mut headers = MetadataMap::new();
-        for (name, value) in &self.headers {
-            let bad = || SystemError::BadAddress {
-                address: "".into(),
-                why: format!("`{name}` and its value are not a header").into(),
-            };
-            let key = AsciiMetadataKey::from_bytes(name.to_ascii_lowercase().as_bytes()).map_err(|_| bad())?;
-            headers.insert(key, value.parse().map_err(|_| bad())?);
-        }
-        Ok(headers)
+        let added = self.headers.iter().try_for_each(|(name, value)| append(&mut headers, name, value));
+        added.map(|()| headers).map_err(|why| SystemError::BadAddress { address: "".into(), why: why.into() })
     }
 
-    async fn describe(&self, connection: &Connection) -> Result<Descriptors, SystemError> {
-        let mut descriptors = Descriptors::default();
+    async fn describe(&self, dialer: &Dialer, headers: &MetadataMap) -> Result<ServiceDescriptor, String> {
+        let mut files = self.descriptors.iter().map(|set| pool::files(set)).collect::<Result<Vec<_>, _>>()?.concat();
         if self.descriptors.is_empty() {
-            let described = reflection::ask(connection, &self.name, &self.headers()?).await;
-            descriptors = described.map_err(|status| match status.code() {
-                Code::Unimplemented => self.failed("the server has no reflection: call `descriptors`".into()),
-                _ => self.failed(status.message().into()),
+            let server = Connection { message_max: DESCRIPTORS_MAX, ..self.connection(dialer.clone()) };
+            files = reflection::ask(&server, &self.name, headers).await.map_err(|status| match status.code() {
+                Code::Unimplemented => "the server has no reflection: call `descriptors`".into(),
+                _ => describe(&status),
             })?;
         }
-        for set in &self.descriptors {
-            let added = descriptors.add_set(set);
-            added.map_err(|error| self.failed(format!("the descriptors cannot be read: {error}")))?;
-        }
-        if descriptors.services.contains_key(&self.name) {
-            return Ok(descriptors);
-        }
-        let names: Vec<_> = descriptors.services.keys().map(String::as_str).collect();
-        Err(self.failed(format!("there is no service `{}`, but {}", self.name, names.join(", "))))
+        pool::service(files, &self.name)
     }
 
     fn failed(&self, why: String) -> SystemError {

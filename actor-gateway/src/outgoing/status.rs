@@ -1,56 +1,138 @@
-//! Turns the status of a gRPC call into the errors of an actor's call.
+//! Turns the answers of a gRPC server into the results and errors of an actor's call.
 
-use std::time::Duration;
+use std::{error::Error, sync::Arc, time::Duration};
 
-use actor_core::{CallError, MethodInfo, Outcome, SystemError};
+use actor_core::{CallError, Outcome, SystemError};
 use actor_transport::Encoded;
-use tonic::{Code, Status};
+use bytes::Bytes;
+use prost::Message as _;
+use tonic::{Code, ConnectError, Status, TimeoutExpired};
 
-use super::binding::{Bound, Part};
-use crate::protobuf::{Fields, put_field, put_number};
+use super::connection::Connection;
+use crate::{
+    envelope::{code_name, encode_status},
+    method::{Method, STATUS},
+};
 
-/// Returns the method's own error if the status has it, and an error of the system otherwise.
-pub(super) fn to_error(
-    status: &Status,
-    bound: &Bound,
-    method: &'static MethodInfo,
-    timeout: Duration,
-) -> CallError<Encoded> {
-    match own_error(status, bound) {
-        Some(error) => CallError::Actor(Encoded::new(error.into(), Vec::new())),
-        None => CallError::System(to_system_error(status, method, timeout)),
+/// How tonic's statuses begin for an answer that it cannot read. They differ from those of a server in nothing else.
+const UNREADABLE: [&str; 5] = [
+    "Content is compressed with",
+    "Error, decoded message length too large",
+    "Error decompressing",
+    "protocol error:",
+    "Unexpected EOF decoding stream",
+];
+
+/// The call that an answer belongs to.
+pub(super) struct CallContext {
+    pub(super) connection: Arc<Connection>,
+    pub(super) method: Arc<Method>,
+    pub(super) timeout: Duration,
+}
+
+impl CallContext {
+    /// Returns the result or the item that is in a message.
+    pub(super) fn value(&self, message: &[u8]) -> Result<Bytes, SystemError> {
+        self.method.value.to_value(message).map(Bytes::from).map_err(|error| self.bad_reply(&error.to_string()))
+    }
+
+    pub(super) fn bad_reply(&self, why: &str) -> SystemError {
+        SystemError::BadReply { method: self.method.info.name().into(), why: why.into() }
+    }
+
+    /// Returns the method's own error if the status has it, and an error of the system otherwise.
+    pub(super) fn to_error(&self, status: &Status) -> CallError<Encoded> {
+        match self.own_error(status) {
+            Some(error) => CallError::Actor(Encoded::new(error.into(), Vec::new())),
+            None => CallError::System(self.to_system_error(status)),
+        }
+    }
+
+    fn own_error(&self, status: &Status) -> Option<Vec<u8>> {
+        let details = tonic_types::Status::decode(status.details()).unwrap_or_default().details;
+        let mut details = details.iter().filter(|detail| !detail.type_url.ends_with(STATUS));
+        let detailed =
+            details.find_map(|any| self.method.error(any.type_url.rsplit('/').next()?)?.to_value(&any.value).ok());
+        if detailed.is_some() || !is_answer(status) || outcome(status) == Some(Outcome::NotExecuted) {
+            return detailed;
+        }
+        let part = self.method.error(STATUS)?;
+        // These may come from gRPC or from a proxy, too. Only an error that has the code can tell them from the others.
+        let is_general =
+            matches!(status.code(), Code::Unknown | Code::ResourceExhausted | Code::Internal | Code::Unavailable);
+        let has_code = part.members().any(|(_, member)| member.number() == 1);
+        (is_of_application(status.code()) || is_general && has_code)
+            .then(|| part.to_value(&encode_status(status)).ok())?
+    }
+
+    pub(super) fn to_system_error(&self, status: &Status) -> SystemError {
+        let (method, known) = (self.method.info.name().into(), outcome(status));
+        let (text, coded) =
+            (status.message().into(), format!("{}: {}", code_name(status.code()), status.message()).into());
+        let deadline = SystemError::Deadline { after: self.timeout, outcome: known.unwrap_or(Outcome::Unknown) };
+        match status.code() {
+            _ if cause::<ConnectError>(status).is_some() => {
+                SystemError::Connect { address: self.connection.dialer.address.to_string().into(), why: text }
+            }
+            _ if cause::<TimeoutExpired>(status).is_some() => deadline,
+            _ if !is_answer(status) => {
+                let outcome = if is_unsent(status) { Outcome::NotExecuted } else { Outcome::Unknown };
+                SystemError::Service { method, why: describe(status).into(), outcome }
+            }
+            Code::DeadlineExceeded => deadline,
+            Code::Unauthenticated | Code::PermissionDenied if known != Some(Outcome::Executed) => {
+                SystemError::Unauthorized { why: coded }
+            }
+            Code::Cancelled => SystemError::Cancelled,
+            Code::InvalidArgument if known == Some(Outcome::NotExecuted) => {
+                SystemError::BadArguments { method, why: text }
+            }
+            Code::ResourceExhausted if known == Some(Outcome::NotExecuted) => SystemError::Overloaded { what: text },
+            // A stream has no error of its own that could hold the code.
+            code if is_of_application(code) && known != Some(Outcome::NotExecuted) => {
+                SystemError::Opaque { text: if self.method.value.ty.is_stream { coded } else { text } }
+            }
+            code => {
+                let usual = if code == Code::Unimplemented { Outcome::NotExecuted } else { Outcome::Unknown };
+                SystemError::Service { method, why: coded, outcome: known.unwrap_or(usual) }
+            }
+        }
     }
 }
 
-fn own_error(status: &Status, bound: &Bound) -> Option<Vec<u8>> {
-    let details = Fields::read(status.details()).ok()?;
-    let detailed = details.all_bytes(3).find_map(|detail| {
-        let detail = Fields::read(detail).ok()?;
-        let (name, message) = (detail.bytes(1)?, detail.bytes(2).unwrap_or_default());
-        let name = std::str::from_utf8(name).ok()?.rsplit('/').next()?;
-        bound.error(name)?.read(message).ok()
-    });
-    if detailed.is_some() || !is_of_application(status.code()) || outcome(status) == Some(Outcome::NotExecuted) {
-        return detailed;
-    }
-    let mut message = Vec::new();
-    put_number(1, status.code() as u64, &mut message);
-    put_field(2, status.message().as_bytes(), &mut message);
-    bound.status().map(|part: &Part| part.read(&message))?.ok()
+/// Returns `true` if the server has sent the status, and tonic has not made it.
+pub(super) fn is_answer(status: &Status) -> bool {
+    status.source().is_none()
+        && (outcome(status).is_some() || !UNREADABLE.iter().any(|start| status.message().starts_with(start)))
+}
+
+/// Returns `true` if the server has not read the request, because it was closing the connection.
+pub(super) fn is_unsent(status: &Status) -> bool {
+    let is_refusal = |error: &h2::Error| match error.reason() {
+        Some(h2::Reason::REFUSED_STREAM) => true,
+        // Only the streams after the last one that the server has named fail like this.
+        reason => reason == Some(h2::Reason::NO_ERROR) && error.is_go_away() && error.is_remote(),
+    };
+    cause(status).is_some_and(hyper::Error::is_canceled) || cause(status).is_some_and(is_refusal)
+}
+
+/// Returns the message of a status, or that of its innermost cause.
+pub(super) fn describe(status: &Status) -> String {
+    causes(status).last().map_or_else(|| status.message().into(), ToString::to_string)
+}
+
+fn cause<E: Error + 'static>(status: &Status) -> Option<&E> {
+    causes(status).find_map(|error| error.downcast_ref())
+}
+
+fn causes(status: &Status) -> impl Iterator<Item = &(dyn Error + 'static)> {
+    std::iter::successors(status.source(), |error| (*error).source())
 }
 
 /// Returns `true` for the codes that come from a service alone. gRPC itself never uses them.
 fn is_of_application(code: Code) -> bool {
-    matches!(
-        code,
-        Code::InvalidArgument
-            | Code::NotFound
-            | Code::AlreadyExists
-            | Code::FailedPrecondition
-            | Code::Aborted
-            | Code::OutOfRange
-            | Code::DataLoss
-    )
+    use Code::{Aborted, AlreadyExists, DataLoss, FailedPrecondition, InvalidArgument, NotFound, OutOfRange};
+    matches!(code, InvalidArgument | NotFound | AlreadyExists | FailedPrecondition | Aborted | OutOfRange | DataLoss)
 }
 
 /// Returns whether the method ran, if the server is a gateway to actors and says so.
@@ -59,24 +141,5 @@ fn outcome(status: &Status) -> Option<Outcome> {
         "not-executed" => Some(Outcome::NotExecuted),
         "executed" => Some(Outcome::Executed),
         _ => Some(Outcome::Unknown),
-    }
-}
-
-pub(super) fn to_system_error(status: &Status, method: &'static MethodInfo, timeout: Duration) -> SystemError {
-    let (text, known): (Box<str>, _) = (status.message().into(), outcome(status));
-    match status.code() {
-        Code::Unauthenticated | Code::PermissionDenied => SystemError::Unauthorized { why: text },
-        Code::DeadlineExceeded => SystemError::Deadline { after: timeout, outcome: known.unwrap_or(Outcome::Unknown) },
-        Code::Cancelled => SystemError::Cancelled,
-        Code::InvalidArgument if known == Some(Outcome::NotExecuted) => {
-            SystemError::BadArguments { method: method.name().into(), why: text }
-        }
-        Code::ResourceExhausted if known == Some(Outcome::NotExecuted) => SystemError::Overloaded { what: text },
-        code if is_of_application(code) && known != Some(Outcome::NotExecuted) => SystemError::Opaque { text },
-        code => {
-            let why = if text.is_empty() { code.description().into() } else { text };
-            let usual = if code == Code::Unimplemented { Outcome::NotExecuted } else { Outcome::Unknown };
-            SystemError::Service { method: method.name().into(), why, outcome: known.unwrap_or(usual) }
-        }
     }
 }

@@ -108,7 +108,7 @@ fn source(file: &str) -> PathBuf {
 }
 
 /// Runs a program in `folder`. Returns what it has printed, or why it has failed.
-async fn run(folder: &Path, program: impl AsRef<Path>, arguments: &[&str]) -> Result<String, String> {
+pub(crate) async fn run(folder: &Path, program: impl AsRef<Path>, arguments: &[&str]) -> Result<String, String> {
     let program = program.as_ref();
     let output = Command::new(program).args(arguments).current_dir(folder).output().await;
     let output = output.map_err(|error| format!("{}: {error}", program.display()))?;
@@ -121,20 +121,23 @@ async fn run(folder: &Path, program: impl AsRef<Path>, arguments: &[&str]) -> Re
 }
 
 /// Returns a folder for packages that stays between two runs.
-fn packages(name: &str) -> PathBuf {
+pub(crate) fn packages(name: &str) -> PathBuf {
     let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
     std::fs::create_dir_all(&folder).unwrap();
     folder
 }
 
 /// Returns Python with the packages for gRPC.
-async fn python() -> PathBuf {
-    static INSTALLING: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
-    let _installing = INSTALLING.lock().await;
+pub(crate) async fn python() -> PathBuf {
+    static INSTALLED: tokio::sync::OnceCell<()> = tokio::sync::OnceCell::const_new();
     let folder = packages("gateway-python");
     let python = folder.join("bin/python");
-    run(&folder, "python3", &["-m", "venv", "."]).await.unwrap();
-    run(&folder, &python, &["-m", "pip", "install", "-q", "grpcio-reflection", "grpcio-status"]).await.unwrap();
+    let install = async || {
+        run(&folder, "python3", &["-m", "venv", "."]).await.unwrap();
+        let arguments = ["-m", "pip", "install", "-q", "grpcio-reflection", "grpcio-status", "grpcio-tools"];
+        run(&folder, &python, &arguments).await.unwrap();
+    };
+    INSTALLED.get_or_init(install).await;
     python
 }
 

@@ -414,7 +414,7 @@ async fn requests_have_limits() {
     let (status, _) = post(address, "/shop/hello", json!({ "name": "a".repeat(100) })).await;
     assert_eq!(status, StatusCode::PAYLOAD_TOO_LARGE);
     let (_, status) = grpc(address, "/shop.Shop/Hello", &[], &[&[0; 101]]).await;
-    assert_eq!(status["grpc-status"], "11");
+    assert_eq!(status["grpc-status"], "8");
 
     let waiting = tokio::spawn(async move { post(address, "/shop/wait", json!({})).await });
     begun.notified().await;

@@ -6,6 +6,7 @@
 mod store;
 
 mod clients;
+mod grpc;
 mod incoming;
 mod json;
 mod outgoing;

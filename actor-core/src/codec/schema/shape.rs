@@ -35,7 +35,9 @@ pub(crate) enum Quirk {
     ByHand,
     /// It is a struct, and this is the name of one of its fields that have aliases.
     OwnName(&'static str),
-    /// It is this type of Rust. Noted for JSON alone.
+    /// It is an enum that reads unknown variants, too.
+    Open,
+    /// It is this type of Rust. Noted for gateways alone.
     Type(&'static str),
 }
 
@@ -153,7 +155,7 @@ impl Schema {
         field.names().find(is_own).unwrap_or(field.name())
     }
 
-    /// Returns the full name of the struct, enum or newtype at `node`, in a schema for JSON.
+    /// Returns the full name of the struct, enum or newtype at `node`, in a schema for a gateway.
     #[doc(hidden)]
     #[must_use]
     pub fn type_name(&self, node: u32) -> Option<&'static str> {
@@ -168,6 +170,20 @@ impl Schema {
     #[must_use]
     pub fn samples(&self) -> &[Vec<u8>] {
         &self.samples
+    }
+
+    /// Returns `true` if the enum at `node` reads unknown variants, as with `#[serde(other)]`, in a schema for a gateway.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_open(&self, node: u32) -> bool {
+        self.has(node, Quirk::Open)
+    }
+
+    /// Returns `true` if all values at `node` are written with names, such as those of `serde_json::Value`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_self_describing(&self, node: u32) -> bool {
+        self.has(node, Quirk::AsksAlways)
     }
 
     pub(crate) fn has(&self, node: u32, quirk: Quirk) -> bool {

@@ -109,6 +109,8 @@ struct Node {
     is_by_hand: bool,
     /// The names of the fields that have aliases.
     own_names: Vec<&'static str>,
+    /// The content of a variant that the enum does not have, once that was tried.
+    stranger: Option<u32>,
 }
 
 struct Step {
@@ -123,6 +125,8 @@ enum Given {
     Value(u32),
     Field(u32, usize),
     Variant(u32, usize),
+    /// A variant that the enum does not have. Refusing it is no failure of the places around it.
+    Stranger,
 }
 
 type Attempt<'a> = &'a mut dyn FnMut(&mut Tracer) -> Result<(), Fault>;
@@ -226,6 +230,7 @@ impl Tracer {
                 Some(Shape::Struct(_, fields)) if fields.iter().any(is_untried) => true,
                 // Samples need a value that the type accepts.
                 Some(shape) if self.is_json && !node.was_read && shape.parts().next().is_none() => true,
+                Some(Shape::Enum(..)) if with_defaults && !self.is_json && node.stranger.is_none() => true,
                 Some(shape) => shape.parts().any(is_wanted),
             }
     }
@@ -387,7 +392,9 @@ impl Tracer {
             schema.quirks.push((position as u32, Quirk::AsksAlways));
         }
         let own_names = self.nodes[node as usize].own_names.iter().map(|name| Quirk::OwnName(name));
-        let quirks = own_names.chain(self.is_json.then_some(Quirk::Type(ty)));
+        let quirks = own_names.chain((self.is_json || self.with_defaults).then_some(Quirk::Type(ty)));
+        let is_open = self.nodes[node as usize].stranger.is_some_and(|content| self.nodes[content as usize].was_read);
+        let quirks = quirks.chain(is_open.then_some(Quirk::Open));
         schema.quirks.extend(quirks.map(|quirk| (position as u32, quirk)));
         if self.nodes[node as usize].is_by_hand {
             schema.quirks.push((position as u32, Quirk::ByHand));
@@ -451,7 +458,7 @@ impl<'de> Source<'de> for Tracer {
             let named = self.named(at);
             self.at(named).is_wanted = false;
             (self.at(at).is_wanted, self.at(at).was_read) = (false, true);
-        } else {
+        } else if !matches!(self.given, Given::Stranger) {
             self.at(at).failures += 1;
             self.failed.push(at);
         }
@@ -564,6 +571,12 @@ impl<'de> Source<'de> for Tracer {
     fn variant(&mut self, at: u32, ty: &'static str, of: Names) -> Result<(Variant<'_>, u32), Fault> {
         let node = self.type_at(at, ty, of.name, of.members.len());
         let shape = self.shape(node, |tracer| Shape::Enum(of.name.into(), tracer.members(of.members)));
+        if self.with_defaults && !self.is_json && self.omitted.is_none() && self.at(node).stranger.is_none() {
+            let content = self.node();
+            (self.at(node).stranger, self.given) = (Some(content), Given::Stranger);
+            self.learned += 1;
+            return Ok((Variant::Name("?"), content));
+        }
         let variants = shape.members();
         let find = |is_right: fn(&Node) -> bool| {
             let is_free = |content: &Node| content.open == 0 && is_right(content);

@@ -11,8 +11,16 @@ pub(crate) struct Invalid {
 }
 
 impl Invalid {
-    pub(crate) fn new(why: impl Into<Box<str>>) -> Self {
-        Self { path: Vec::new(), why: why.into() }
+    pub(crate) fn new(why: impl ToString) -> Self {
+        Self { path: Vec::new(), why: why.to_string().into() }
+    }
+
+    pub(super) fn wrong_type() -> Self {
+        Self::new("the field has another type")
+    }
+
+    pub(super) fn asymmetric() -> Self {
+        Self::new("the type's `Serialize` writes something else than its `Deserialize` reads")
     }
 
     /// Adds the name of the field, or the index of the element, that contains the value.

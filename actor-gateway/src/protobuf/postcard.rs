@@ -1,6 +1,6 @@
 //! The numbers and lengths of the nodes' encoding.
 
-use crate::Invalid;
+use super::{invalid::Invalid, types::Integer};
 
 /// Reads a value that a method has returned.
 pub(crate) struct Reader<'a>(pub(crate) &'a [u8]);
@@ -34,16 +34,19 @@ impl<'a> Reader<'a> {
         Err(Invalid::new("a number is too long"))
     }
 
-    pub(crate) fn unsigned(&mut self, bits: u32) -> Result<u128, Invalid> {
-        if bits == 8 { self.array::<1>().map(|[byte]| byte.into()) } else { self.varint() }
+    /// Reads any integer but a `u128`.
+    pub(crate) fn integer(&mut self, Integer { is_signed, bits }: Integer) -> Result<i128, Invalid> {
+        Ok(match (is_signed, bits) {
+            (false, 8) => u8::from_le_bytes(self.array()?).into(),
+            (true, 8) => i8::from_le_bytes(self.array()?).into(),
+            (false, _) => self.varint()?.cast_signed(),
+            (true, _) => self.varint().map(|zigzag| (zigzag >> 1) ^ (zigzag & 1).wrapping_neg())?.cast_signed(),
+        })
     }
 
-    pub(crate) fn signed(&mut self, bits: u32) -> Result<i128, Invalid> {
-        if bits == 8 {
-            return self.array::<1>().map(|[byte]| byte.cast_signed().into());
-        }
-        let zigzag = self.varint()?;
-        Ok(((zigzag >> 1) ^ (zigzag & 1).wrapping_neg()).cast_signed())
+    /// Fails if something is left.
+    pub(crate) fn finish(self) -> Result<(), Invalid> {
+        if self.0.is_empty() { Ok(()) } else { Err(Invalid::asymmetric()) }
     }
 
     pub(crate) fn length(&mut self) -> Result<usize, Invalid> {
@@ -53,6 +56,10 @@ impl<'a> Reader<'a> {
     pub(crate) fn bytes(&mut self) -> Result<&'a [u8], Invalid> {
         let length = self.length()?;
         self.take(length)
+    }
+
+    pub(crate) fn text(&mut self) -> Result<&'a str, Invalid> {
+        std::str::from_utf8(self.bytes()?).map_err(|_| Invalid::new("a text is not UTF-8"))
     }
 }
 
@@ -64,28 +71,19 @@ pub(crate) fn put_varint(mut number: u128, out: &mut Vec<u8>) {
     out.push(number as u8);
 }
 
-/// Writes an integer that has to fit into this number of bits.
-pub(crate) fn put_unsigned(number: u128, bits: u32, out: &mut Vec<u8>) -> Result<(), Invalid> {
-    if bits < 128 && number >> bits != 0 {
-        return Err(Invalid::new(format!("{number} does not fit into {bits} bits")));
+/// Writes a number that has to fit into its type.
+pub(crate) fn put_integer(
+    number: i128,
+    Integer { is_signed, bits }: Integer,
+    out: &mut Vec<u8>,
+) -> Result<(), Invalid> {
+    if !matches!((is_signed, number >> (bits - u32::from(is_signed)).min(127)), (_, 0) | (true, -1)) {
+        return Err(Invalid::new(format!("{number} does not fit into `{}{bits}`", if is_signed { 'i' } else { 'u' })));
     }
-    if bits == 8 {
-        out.push(number as u8);
-    } else {
-        put_varint(number, out);
-    }
-    Ok(())
-}
-
-/// Writes an integer that has to fit into this number of bits.
-pub(crate) fn put_signed(number: i128, bits: u32, out: &mut Vec<u8>) -> Result<(), Invalid> {
-    if bits < 128 && !matches!(number >> (bits - 1), 0 | -1) {
-        return Err(Invalid::new(format!("{number} does not fit into {bits} bits")));
-    }
-    if bits == 8 {
-        out.push(number as u8);
-    } else {
-        put_varint(((number << 1) ^ (number >> 127)).cast_unsigned(), out);
+    match (is_signed, bits) {
+        (_, 8) => out.push(number as u8),
+        (false, _) => put_varint(number.cast_unsigned(), out),
+        (true, _) => put_varint(((number << 1) ^ (number >> 127)).cast_unsigned(), out),
     }
     Ok(())
 }

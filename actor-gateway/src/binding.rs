@@ -1,0 +1,414 @@
+//! Matches the types of a method with the messages of an existing `.proto` file, by the names of their fields.
+
+use actor_core::{MethodInfo, MethodSchema};
+use prost::Message as _;
+use prost_reflect::{
+    DynamicMessage, EnumDescriptor, FieldDescriptor, Kind, MessageDescriptor, MethodDescriptor, OneofDescriptor,
+};
+
+use crate::{
+    method::{Method, STATUS, Signature},
+    names::plain,
+    pool::STANDARD,
+    protobuf::{Absent, Envelope, Format, Integer, Member, Named, Node, Part, Type, VALUE},
+};
+
+/// What this program does with a message.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Use {
+    Sends,
+    /// It reads a response, of which it may want only a part.
+    Receives,
+    /// It reads a request, of which no field may get lost.
+    Serves,
+}
+
+/// Matches a method with that of a service, which this program calls or serves. Fails with what does not fit.
+pub(crate) fn bind(
+    rpc: &MethodDescriptor,
+    info: &'static MethodInfo,
+    schema: &MethodSchema,
+    is_served: bool,
+) -> Result<Method, String> {
+    let (request, response) = if is_served { (Use::Serves, Use::Sends) } else { (Use::Sends, Use::Receives) };
+    let (signature, input, output) = (Signature::new(schema)?, rpc.input(), rpc.output());
+    match (signature.parameters.iter().any(|(_, ty)| ty.is_stream), signature.value.is_stream) {
+        (false, _) if rpc.is_client_streaming() => Err("the service expects one `Streaming` among the parameters"),
+        (true, _) if !rpc.is_client_streaming() => Err("the service takes no stream"),
+        (_, false) if rpc.is_server_streaming() => {
+            Err("the service returns a stream, so the result has to be a `Streaming`")
+        }
+        (_, true) if !rpc.is_server_streaming() => Err("the service returns no stream"),
+        _ => Ok(()),
+    }?;
+    let are_alone = signature.parameters.iter().filter(|(_, ty)| !ty.is_stream).count() <= 1;
+    let parameters = signature.parameters.into_iter().map(|(name, ty)| {
+        let is_alone = are_alone || ty.is_stream;
+        let part = Binder::new(ty, request).part(name, &input, is_alone);
+        part.map_err(|why| format!("`{name}`, in {}: {why}", input.full_name()))
+    });
+    let parameters = parameters.collect::<Result<Vec<_>, _>>()?;
+    // A well-known type takes the whole message.
+    if !parameters.iter().any(|part| matches!(part.ty.node(part.message), Node::Any(_) | Node::Timestamp)) {
+        check(request, &input, parameters.iter().flat_map(Part::members).collect())?;
+    }
+    let value = Binder::new(signature.value, response).result(&output);
+    let value = value.map_err(|why| format!("its result, in {}: {why}", output.full_name()))?;
+    let errors = match signature.error {
+        // A served method has a code and a text for each error, even without a message.
+        Some(error) if is_served => error.map(|ty| errors(rpc, &ty, response)).unwrap_or_default(),
+        Some(error) => Some(errors(rpc, &error?, response)).filter(|errors| !errors.is_empty()).ok_or(
+            "its error matches no message. It may be a `GrpcStatus`, a `String`, a struct with the fields `code: i32` and \
+             `message: String`, or have the name and the fields of a message that the server sends as a detail",
+        )?,
+        None => Vec::new(),
+    };
+    Ok(Method { info, rpc: rpc.name().into(), parameters, written: None, value, errors })
+}
+
+/// Finds the messages that can hold an error: those with the name of its type or its method, and the status itself.
+fn errors(rpc: &MethodDescriptor, ty: &Type, usage: Use) -> Vec<(String, Part)> {
+    let name = match ty.node(0) {
+        Node::Struct(named) if named.is_ours() => {
+            return vec![(STATUS.into(), Part { ty: Binder::new(ty.clone(), usage).ty, message: 0, envelope: None })];
+        }
+        Node::Struct(named) | Node::Enum(named) => &named.name,
+        _ => "",
+    };
+    let of_method = format!("{}.{}Error", rpc.parent_service().package_name(), rpc.name());
+    let messages = rpc.parent_pool().all_messages().chain(STANDARD.all_messages());
+    let parts = messages.filter_map(|message| {
+        let field = match message.full_name() {
+            STATUS => "message",
+            full_name if message.name() == name || full_name == of_method => "value",
+            _ => return None,
+        };
+        Some((message.full_name().into(), Binder::new(ty.clone(), usage).part(field, &message, true).ok()?))
+    });
+    parts.collect()
+}
+
+/// Checks all members of one message together.
+fn check(usage: Use, message: &MessageDescriptor, members: Vec<(&Type, &Member)>) -> Result<(), String> {
+    for field in message.fields() {
+        let name = field.full_name();
+        let mut owners = members.iter().filter(|(_, member)| member.numbers.contains(&field.number()));
+        let Some((ty, owner)) = owners.next() else {
+            match usage {
+                Use::Serves => return Err(format!("nothing takes `{name}`: add it, with the type `()` to ignore it")),
+                Use::Sends if field.is_required() => return Err(format!("`{name}` is required: add it")),
+                _ => continue,
+            }
+        };
+        // The items of a stream have messages of their own.
+        let is_beside = |other: &Type| other.is_stream == ty.is_stream;
+        if let Some((_, other)) = owners.find(|(other, _)| is_beside(other)).filter(|_| usage != Use::Receives) {
+            return Err(format!("both `{}` and `{}` stand for `{name}`", owner.name(), other.name()));
+        }
+        let has_rival = members.iter().any(|(ty, other)| is_beside(ty) && owner.rivals.contains(&other.number()));
+        if has_rival && usage != Use::Receives && !matches!(ty.node(owner.node), Node::Option(_) | Node::Ignored) {
+            return Err(format!(
+                "`{name}` is part of a `oneof`: use an enum with the name of the `oneof`, or `Option`s"
+            ));
+        }
+    }
+    Ok(())
+}
+
+/// Adds nodes to a type that have the numbers and formats of a message.
+struct Binder {
+    ty: Type,
+    usage: Use,
+    /// The nodes that are matched already: the Rust type, the message, and the new node.
+    known: Vec<(u32, MessageDescriptor, u32)>,
+}
+
+impl Binder {
+    fn new(ty: Type, usage: Use) -> Self {
+        Self { ty: Type { is_foreign: true, ..ty }, usage, known: Vec::new() }
+    }
+
+    fn part(mut self, name: &str, message: &MessageDescriptor, is_alone: bool) -> Result<Part, String> {
+        let message = self.place(0, name, message, is_alone)?;
+        Ok(Part { ty: self.ty, message, envelope: None })
+    }
+
+    fn result(mut self, message: &MessageDescriptor) -> Result<Part, String> {
+        let mut outer = self.ty.node(0).clone();
+        let (envelope, inner) = match (&mut outer, self.ty.is_stream) {
+            (Node::Struct(named), false) if named.is_ours() => (Some(Envelope::Response), named.members.get_mut(1)),
+            (Node::Enum(named), true) if named.is_ours() => (Some(Envelope::Event), named.members.get_mut(1)),
+            _ => (None, None),
+        };
+        let mut at = self.place(inner.as_ref().map_or(0, |inner| inner.node), "value", message, true)?;
+        self.check(at, message)?;
+        if let Some(inner) = inner {
+            (inner.node, inner.absent) = (at, Absent::Zero);
+            at = self.ty.push(outer);
+        }
+        Ok(Part { ty: self.ty, message: at, envelope })
+    }
+
+    /// Finds the place of a value: the field with its name, the whole message, or the only field.
+    fn place(&mut self, at: u32, name: &str, message: &MessageDescriptor, is_alone: bool) -> Result<u32, String> {
+        let mut own = Member::new(name, 0, at);
+        if self.ty.is_stream && self.usage == Use::Serves {
+            own.absent = Absent::Refused;
+        }
+        let field = find_field(&own, message);
+        if *self.ty.node(at) == Node::Unit {
+            let ignored = field.map(|field| Member::new(name, field.number(), self.ty.push(Node::Ignored)));
+            return Ok(ignored.map_or(at, |member| self.ty.push(Node::Within(member))));
+        }
+        let mut why = match self.member(&own, message) {
+            Ok(member) => return Ok(self.ty.push(Node::Within(member))),
+            Err(why) => why,
+        };
+        let has_namesake = self.ty.members(at).iter().any(|member| plain(member.name()) == plain(name));
+        let is_meant = field.as_ref().is_some_and(|field| field.kind().as_message().is_some()) && !has_namesake;
+        if is_alone && !(is_meant && self.usage != Use::Receives) {
+            self.known.clear();
+            match self.content(at, message) {
+                Ok(node) => return Ok(self.ty.push(node)),
+                Err(whole) if field.is_none() && matches!(self.ty.node(at), Node::Struct(_) | Node::Enum(_)) => {
+                    why = whole
+                }
+                Err(_) => {}
+            }
+        }
+        self.known.clear();
+        match message.fields().next() {
+            Some(only) if is_alone && message.fields().len() == 1 => {
+                let member = self.field_member(&own, &only)?;
+                Ok(self.ty.push(Node::Within(member)))
+            }
+            _ => Err(why),
+        }
+    }
+
+    fn check(&self, at: u32, message: &MessageDescriptor) -> Result<(), String> {
+        match self.ty.members(at) {
+            [] => Ok(()),
+            members => check(self.usage, message, members.iter().map(|member| (&self.ty, member)).collect()),
+        }
+    }
+
+    /// Matches a value with all fields of a message.
+    fn content(&mut self, at: u32, message: &MessageDescriptor) -> Result<Node, String> {
+        let fields: Vec<_> = message.fields().collect();
+        let known = message.full_name().strip_prefix("google.protobuf.").unwrap_or_default();
+        Ok(match (self.ty.node(at).clone(), known, &fields[..]) {
+            (Node::Unit, ..) => Node::Unit,
+            (Node::Any(_), "Value", _) => Node::Any(None),
+            (Node::Any(_), "Struct", _) => Node::Any(Some(5)),
+            (Node::Any(_), "ListValue", _) => Node::Any(Some(6)),
+            (Node::Any(_), ..) => {
+                return Err("only a `google.protobuf.Value`, `Struct` or `ListValue` can hold it".into());
+            }
+            (Node::String, "Timestamp", _) => Node::Timestamp,
+            (Node::Struct(mut named), "Timestamp" | "Duration", _) if is_time(&named, known) => {
+                for (member, (number, bits)) in named.members.iter_mut().zip([(1, 64), (2, 32)]) {
+                    let node = self.ty.push(Node::Integer(Integer { is_signed: false, bits }, Format::Signed));
+                    *member = Member::new(member.name(), number, node);
+                }
+                Node::Struct(named)
+            }
+            (Node::Struct(named), ..) => {
+                let members = named.members.iter().map(|member| self.member(member, message));
+                Node::Struct(Named { members: members.collect::<Result<_, _>>()?, ..named })
+            }
+            (Node::Enum(named), ..) => Node::Within(self.oneof(&Member::new(&named.name, 0, at), message, &fields)?),
+            // A wrapper such as `StringValue`, or a message around a list.
+            (_, _, [only]) if only.number() == VALUE && (known.ends_with("Value") || self.ty.is_wrapped(at)) => {
+                Node::Within(self.field_member(&Member::new(only.name(), 0, at), only)?)
+            }
+            (Node::Tuple(parts), ..) if parts.len() == fields.len() => {
+                let parts = parts
+                    .iter()
+                    .zip(&fields)
+                    .map(|(at, field)| self.field_member(&Member::new(field.name(), 0, *at), field));
+                let members = parts.collect::<Result<_, _>>()?;
+                Node::Positions(members)
+            }
+            _ => return Err("it is a message there: use a struct with the same fields".into()),
+        })
+    }
+
+    /// Matches a member with the field or the `oneof` of its name.
+    fn member(&mut self, member: &Member, message: &MessageDescriptor) -> Result<Member, String> {
+        if let Some(field) = find_field(member, message) {
+            return self.field_member(member, &field);
+        }
+        let is_named = |oneof: &OneofDescriptor| member.names.iter().any(|name| plain(name) == plain(oneof.name()));
+        let oneof = message.oneofs().find(is_named).ok_or_else(|| no_field(member, message))?;
+        self.oneof(member, message, &oneof.fields().collect::<Vec<_>>())
+    }
+
+    fn field_member(&mut self, member: &Member, field: &FieldDescriptor) -> Result<Member, String> {
+        let node = self.field(member.node, field)?;
+        let is_optional = matches!(self.ty.node(node), Node::Option(_) | Node::Ignored);
+        let absent = if is_optional || !field.supports_presence() {
+            Absent::Zero
+        } else if field.is_required() || member.absent == Absent::Refused {
+            Absent::Refused
+        } else if field.field_descriptor_proto().default_value.is_some() || field.kind().as_enum().is_some() {
+            let mut like = DynamicMessage::new(field.parent_message().clone());
+            like.try_set_field(field, field.default_value()).map_err(|error| error.to_string())?;
+            Absent::Like(like.encode_to_vec())
+        } else {
+            self.ty.needs_names |= member.absent == Absent::Default;
+            member.absent.clone()
+        };
+        let mut rivals: Vec<_> = field
+            .containing_oneof()
+            .map_or_else(Vec::new, |oneof| oneof.fields().map(|field| field.number()).collect());
+        rivals.retain(|number| *number != field.number());
+        Ok(Member { names: member.names.clone(), numbers: vec![field.number()], node, absent, rivals })
+    }
+
+    /// Matches an enum, or an optional one, with fields of which a message has one at a time.
+    fn oneof(
+        &mut self,
+        member: &Member,
+        message: &MessageDescriptor,
+        fields: &[FieldDescriptor],
+    ) -> Result<Member, String> {
+        let inner = if let Node::Option(inner) = self.ty.node(member.node) { *inner } else { member.node };
+        let mut numbers: Vec<_> = fields.iter().map(FieldDescriptor::number).collect();
+        let mut node = match self.ty.node(inner).clone() {
+            Node::Unit => Node::Ignored,
+            Node::Enum(named) => {
+                let named = self.variants(named, |this, variant| {
+                    let field = find_field(variant, message).filter(|field| fields.contains(field) && !field.is_list());
+                    let field = field.ok_or_else(|| no_field(variant, message))?;
+                    Ok((field.number(), this.single(variant.node, &field)?))
+                })?;
+                if self.usage == Use::Serves && !named.is_open {
+                    numbers.retain(|number| named.members.iter().any(|variant| variant.number() == *number));
+                }
+                Node::Oneof(named)
+            }
+            _ => return Err(format!("`{}` is a `oneof` there: use an enum", member.name())),
+        };
+        if inner != member.node {
+            node = Node::Option(self.ty.push(node));
+        }
+        Ok(Member { names: member.names.clone(), numbers, node: self.ty.push(node), ..Member::default() })
+    }
+
+    /// Gives each variant the number and the node that `find` returns. The last one of an open enum needs none.
+    fn variants(
+        &mut self,
+        mut named: Named,
+        find: impl Fn(&mut Self, &Member) -> Result<(u32, u32), String>,
+    ) -> Result<Named, String> {
+        let count = named.members.len();
+        for (position, variant) in (1..).zip(&mut named.members) {
+            (variant.numbers, variant.node) = match find(self, variant) {
+                Ok((number, node)) => (vec![number], node),
+                Err(_) if named.is_open && position == count => (Vec::new(), variant.node),
+                Err(why) => return Err(why),
+            };
+        }
+        Ok(named)
+    }
+
+    /// Matches a value with a field.
+    fn field(&mut self, at: u32, field: &FieldDescriptor) -> Result<u32, String> {
+        let is_repeated = field.is_list() || field.is_map();
+        let node = match (self.ty.node(at).clone(), field.kind()) {
+            (Node::Unit, kind) if is_repeated || kind.as_message().is_none() => Node::Ignored,
+            (Node::Option(inner), _) if !is_repeated => Node::Option(self.single(inner, field)?),
+            (Node::Map(key, value), Kind::Message(entry)) if field.is_map() => Node::Map(
+                self.single(key, &entry.map_entry_key_field())?,
+                self.single(value, &entry.map_entry_value_field())?,
+            ),
+            (Node::List(inner), _) if field.is_list() => Node::List(self.single(inner, field)?),
+            (Node::Tuple(parts), _) if field.is_list() && self.ty.is_wrapped(at) => {
+                Node::Tuple(vec![self.single(parts[0], field)?; parts.len()])
+            }
+            _ if is_repeated => return Err(format!("`{}` is repeated there: use a `Vec` or a map", field.name())),
+            _ => return self.single(at, field),
+        };
+        Ok(self.ty.push(node))
+    }
+
+    /// Matches a value that is there once.
+    fn single(&mut self, at: u32, field: &FieldDescriptor) -> Result<u32, String> {
+        let (node, name) = (self.ty.node(at).clone(), field.name());
+        let integer = |is_signed: bool, limit: u32, format| match node {
+            Node::Integer(integer, _) if integer.is_signed == is_signed && integer.bits <= limit => {
+                Ok(Node::Integer(integer, format))
+            }
+            _ => Err(format!("`{name}` is an integer there: use `{}{limit}`", if is_signed { 'i' } else { 'u' })),
+        };
+        let expect = |is_right: bool, rust: &str| {
+            if is_right { Ok(node.clone()) } else { Err(format!("`{name}` has another type there: use `{rust}`")) }
+        };
+        let matched = match field.kind() {
+            _ if field.is_group() => return Err(format!("`{name}` is a group, which is not supported")),
+            Kind::Double => expect(node == Node::F64, "f64")?,
+            Kind::Float => expect(node == Node::F32, "f32")?,
+            Kind::Bool => expect(node == Node::Bool, "bool")?,
+            Kind::String => {
+                expect(matches!(node, Node::String | Node::Char | Node::Integer(_, Format::Text)), "String")?
+            }
+            Kind::Bytes => expect(node == Node::Bytes, "Vec<u8>")?,
+            Kind::Int32 => integer(true, 32, Format::Signed)?,
+            Kind::Int64 => integer(true, 64, Format::Signed)?,
+            Kind::Uint32 => integer(false, 32, Format::Unsigned)?,
+            Kind::Uint64 => integer(false, 64, Format::Unsigned)?,
+            Kind::Sint32 => integer(true, 32, Format::ZigZag)?,
+            Kind::Sint64 => integer(true, 64, Format::ZigZag)?,
+            Kind::Fixed32 => integer(false, 32, Format::Fixed32)?,
+            Kind::Fixed64 => integer(false, 64, Format::Fixed64)?,
+            Kind::Sfixed32 => integer(true, 32, Format::Fixed32)?,
+            Kind::Sfixed64 => integer(true, 64, Format::Fixed64)?,
+            Kind::Enum(values) => match node {
+                Node::Integer(Integer { is_signed: true, bits: 32 }, _) => node,
+                Node::Enum(named) if self.ty.is_plain(&named) => {
+                    Node::Enum(self.variants(named, |_, variant| Ok((find_value(variant, &values)?, variant.node)))?)
+                }
+                _ => return Err(format!("`{name}` is an enum there: use an enum without values, or `i32`")),
+            },
+            Kind::Message(message) => {
+                if let Some((.., known)) = self.known.iter().find(|known| known.0 == at && known.1 == message) {
+                    return Ok(*known);
+                }
+                let place = self.ty.push(Node::Unit);
+                self.known.push((at, message.clone(), place));
+                self.ty.nodes[place as usize] = self.content(at, &message).map_err(|why| format!("`{name}`: {why}"))?;
+                return self.check(place, &message).map(|()| place);
+            }
+        };
+        Ok(self.ty.push(matched))
+    }
+}
+
+/// Returns `true` for the type of the standard library that stands for a well-known type.
+fn is_time(named: &Named, known: &str) -> bool {
+    let names: Vec<_> = named.members.iter().map(Member::name).collect();
+    names == if known == "Duration" { ["secs", "nanos"] } else { ["secs_since_epoch", "nanos_since_epoch"] }
+}
+
+fn find_field(member: &Member, message: &MessageDescriptor) -> Option<FieldDescriptor> {
+    member.names.iter().find_map(|name| {
+        let exact = message.get_field_by_json_name(name).or_else(|| message.get_field_by_name(name));
+        exact.or_else(|| message.fields().find(|field| plain(field.name()) == plain(name)))
+    })
+}
+
+fn no_field(member: &Member, message: &MessageDescriptor) -> String {
+    let names: Vec<_> = message.fields().map(|field| field.name().to_owned()).collect();
+    format!("the message has no field `{}`, but {}", member.name(), names.join(", "))
+}
+
+fn find_value(variant: &Member, values: &EnumDescriptor) -> Result<u32, String> {
+    // `VERY_LARGE` and `SIZE_VERY_LARGE` are both common.
+    let names = [plain(variant.name()), plain(&format!("{}{}", values.name(), variant.name()))];
+    let value = values.values().find(|value| names.contains(&plain(value.name())));
+    value.map(|value| value.number().cast_unsigned()).ok_or_else(|| {
+        let names: Vec<_> = values.values().map(|value| value.name().to_owned()).collect();
+        format!("{} has no value `{}`, but {}", values.full_name(), variant.name(), names.join(", "))
+    })
+}

@@ -1,0 +1,135 @@
+//! Calls a method with the messages of a client.
+
+use std::{
+    pin::pin,
+    sync::{Arc, OnceLock},
+};
+
+use actor_core::{Outcome, SystemError};
+use actor_transport::{Encoded, EncodedItems, NamedActor};
+use bytes::Bytes;
+use futures_util::{
+    StreamExt as _,
+    stream::{self, BoxStream},
+};
+use prost::Message as _;
+use tokio::sync::OwnedSemaphorePermit;
+use tonic::{Code, Response, Status, Streaming, metadata::MetadataMap};
+
+use super::status::{bad_result, of_envelope, of_method, to_status, unread};
+use crate::{
+    call::{Form, Options, call, within},
+    envelope::{Wrapping, decode_metadata},
+    failure::Failure,
+    method::Method,
+    protobuf::{Envelope, Fields, Invalid},
+    shared::{BODY_TIME_MAX, Shared},
+};
+
+/// Encoded messages that are sent to the client. A status of `OK` ends them with trailers.
+pub(super) type Answers = BoxStream<'static, Result<Bytes, Status>>;
+
+/// Why an item of the client could not be read. The call fails with it, even if the method ignores it.
+type BadItem = Arc<OnceLock<Status>>;
+
+pub(super) async fn run(
+    shared: Arc<Shared>,
+    (actor, method): (NamedActor, Arc<Method>),
+    mut options: Options,
+    mut messages: Box<Streaming<Bytes>>,
+    permit: OwnedSemaphorePermit,
+) -> Result<Response<Answers>, Status> {
+    // Such a client may wait for the answer before it sends anything.
+    let first =
+        if method.takes_items_only() { Bytes::new() } else { first(&mut messages, !method.is_streaming()).await? };
+    let invalid = |error| to_status(Failure::new(Code::InvalidArgument, error));
+    let fields = Fields::read(&first).map_err(invalid)?;
+    let arguments = method.to_arguments(&fields).map_err(invalid)?;
+    let (items, bad_item) =
+        method.stream().map(|stream| items(&method, stream.is_in(&fields).then(|| first.clone()), messages)).unzip();
+    drop(fields);
+    let arguments = Encoded::new(arguments.into(), items.into_iter().collect());
+    options.reads_stream = bad_item.is_some();
+    let result = call(&shared, &actor, method.info, arguments, Form::Compact(method.written.clone()), options).await;
+    let bad_item = move || bad_item.as_ref()?.get().cloned();
+    bad_item().map_or(Ok(()), Err)?;
+    let mut result = result.map_err(|failure| of_method(failure, &method))?;
+    let envelope = method.value.envelope;
+    if result.streams.len() != usize::from(method.value.ty.is_stream) {
+        return Err(bad_result(Invalid::new("it contains a stream inside another value")));
+    }
+    let Some(items) = result.streams.pop() else {
+        let message = method.value.to_message(&result.body).map_err(bad_result)?.into();
+        return if envelope.is_some() { unwrap(Some(Ok(message)), stream::empty().boxed()) } else { Ok(once(message)) };
+    };
+    let items = items.map(Some).chain(stream::iter([None])).filter_map(move |item| {
+        let _counted = &permit;
+        let item = item.map(|item| match item {
+            Ok(item) => method.value.to_message(&item).map(Bytes::from).map_err(bad_result),
+            Err(error) => Err(to_status(Failure::of_stream(&error, &shared.settings.statuses))),
+        });
+        std::future::ready(bad_item().map(Err).or(item))
+    });
+    let mut items = items.boxed();
+    if envelope == Some(Envelope::Event) { unwrap(items.next().await, items) } else { Ok(Response::new(items)) }
+}
+
+/// Waits for the first message of a request.
+pub(super) async fn first(messages: &mut Streaming<Bytes>, is_only: bool) -> Result<Bytes, Status> {
+    let reading = pin!(async {
+        let first = messages.message().await?.ok_or_else(|| Status::invalid_argument("there is no message"))?;
+        // An answer before the end of the request would reset the stream.
+        if is_only && messages.message().await?.is_some() {
+            return Err(Status::invalid_argument("the method takes one message, and there are more"));
+        }
+        Ok(first)
+    });
+    let late = |_| Err(Status::deadline_exceeded("the message has not arrived in time"));
+    within(BODY_TIME_MAX, reading).await.unwrap_or_else(late).map_err(|status| unread(&status, Outcome::NotExecuted))
+}
+
+pub(super) fn once(message: Bytes) -> Response<Answers> {
+    Response::new(stream::iter([Ok(message)]).boxed())
+}
+
+/// Returns the items that a client sends. `first` is the message with the other parameters, if it has an item, too.
+fn items(method: &Arc<Method>, first: Option<Bytes>, messages: Box<Streaming<Bytes>>) -> (EncodedItems, BadItem) {
+    let (method, bad_item) = (method.clone(), BadItem::default());
+    let noted = bad_item.clone();
+    let items = stream::iter(first.map(Ok)).chain(messages).map(move |message| {
+        let item = message
+            .and_then(|message| method.to_item(&message).map_err(|error| Status::invalid_argument(error.to_string())));
+        item.map(Bytes::from).map_err(|status| {
+            noted.get_or_init(|| unread(&status, Outcome::Unknown));
+            SystemError::Opaque { text: status.message().into() }
+        })
+    });
+    (Box::pin(items), bad_item)
+}
+
+/// Takes the metadata and the status out of the messages that stand for a `GrpcResponse` or for `GrpcEvent`s.
+fn unwrap(first: Option<Result<Bytes, Status>>, rest: Answers) -> Result<Response<Answers>, Status> {
+    let open =
+        |message: Result<Bytes, Status>| Wrapping::decode(message?).map_err(|error| bad_result(Invalid::new(error)));
+    let metadata = |message: Option<Vec<u8>>| decode_metadata(message.as_deref()).map_err(bad_result);
+    let mut first = first.map(open).transpose()?.unwrap_or_default();
+    let headers: MetadataMap = metadata(first.headers.take())?;
+    let answers = stream::iter([Ok(first)]).chain(rest.map(open)).flat_map(move |wrapping| {
+        let (message, end) = match wrapping {
+            Err(status) => (None, Some(status)),
+            Ok(Wrapping { headers: Some(_), .. }) => {
+                (None, Some(bad_result(Invalid::new("headers have to come first"))))
+            }
+            Ok(Wrapping { status: Some(status), .. }) => (None, Some(of_envelope(&status))),
+            Ok(Wrapping { message, trailers: None, .. }) => (message, None),
+            Ok(Wrapping { message, trailers, .. }) => (
+                message,
+                Some(
+                    metadata(trailers).map_or_else(|bad| bad, |trailers| Status::with_metadata(Code::Ok, "", trailers)),
+                ),
+            ),
+        };
+        stream::iter(message.map(Ok).into_iter().chain(end.map(Err)))
+    });
+    Ok(Response::from_parts(headers, answers.boxed(), tonic::Extensions::default()))
+}

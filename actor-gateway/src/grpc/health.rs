@@ -1,0 +1,65 @@
+//! The service `grpc.health.v1.Health`, for load balancers and Kubernetes.
+
+use std::{sync::Arc, time::Duration};
+
+use bytes::Bytes;
+use futures_util::{StreamExt as _, stream};
+use prost::Message as _;
+use tokio::sync::OwnedSemaphorePermit;
+use tonic::{Response, Status, Streaming};
+use tonic_health::pb::{HealthCheckRequest, HealthCheckResponse, health_check_response::ServingStatus};
+
+use super::call::{Answers, first, once};
+use crate::{Client, shared::Shared};
+
+/// The time between two looks at a service that a client watches.
+const WATCH_INTERVAL: Duration = Duration::from_millis(500);
+
+pub(super) async fn check(
+    shared: Arc<Shared>,
+    client: Client,
+    messages: Box<Streaming<Bytes>>,
+) -> Result<Response<Answers>, Status> {
+    match status(&shared, &client, &service(messages).await?) {
+        ServingStatus::ServiceUnknown => Err(Status::not_found("the gateway exposes no such service")),
+        status => Ok(once(answer(status))),
+    }
+}
+
+pub(super) async fn watch(
+    shared: Arc<Shared>,
+    client: Client,
+    messages: Box<Streaming<Bytes>>,
+    permit: OwnedSemaphorePermit,
+) -> Result<Response<Answers>, Status> {
+    let (service, stopping) = (service(messages).await?, shared.stopping());
+    let changes = stream::unfold((None, (shared, client, service, permit)), |(last, watched)| async move {
+        loop {
+            match status(&watched.0, &watched.1, &watched.2) {
+                status if Some(status) == last => tokio::time::sleep(WATCH_INTERVAL).await,
+                status => return Some((status, (Some(status), watched))),
+            }
+        }
+    });
+    let changes = changes.take_until(stopping).chain(stream::iter([ServingStatus::NotServing]));
+    Ok(Response::new(changes.map(|status| Ok(answer(status))).boxed()))
+}
+
+async fn service(mut messages: Box<Streaming<Bytes>>) -> Result<String, Status> {
+    let request = HealthCheckRequest::decode(first(&mut messages, true).await?);
+    request.map(|request| request.service).map_err(|error| Status::invalid_argument(error.to_string()))
+}
+
+/// An empty name stands for the whole gateway, which is all that a client without a token learns of.
+fn status(shared: &Shared, client: &Client, service: &str) -> ServingStatus {
+    let is_known = || shared.settings.access.authenticate(client).is_ok() && shared.catalog.serves(client, service);
+    match shared.node.is_running() {
+        false => ServingStatus::NotServing,
+        true if service.is_empty() || is_known() => ServingStatus::Serving,
+        true => ServingStatus::ServiceUnknown,
+    }
+}
+
+fn answer(status: ServingStatus) -> Bytes {
+    HealthCheckResponse { status: status.into() }.encode_to_vec().into()
+}

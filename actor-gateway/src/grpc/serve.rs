@@ -1,0 +1,80 @@
+//! Passes a gRPC request to the service that it names.
+
+use std::sync::Arc;
+
+use actor_core::BoxFuture;
+use axum::http::{Request, Response};
+use bytes::Bytes;
+use tonic::{
+    Status, Streaming,
+    body::Body,
+    codec::CompressionEncoding::Gzip,
+    server::{Grpc, StreamingService},
+};
+
+use super::{
+    call::{self, Answers},
+    health, reflection,
+    status::to_status,
+};
+use crate::{Client, call::Options, failure::Failure, plain::Plain, pool::REFLECTION, shared::Shared};
+
+const CHECK: &str = "/grpc.health.v1.Health/Check";
+const WATCH: &str = "/grpc.health.v1.Health/Watch";
+
+/// Returns `true` for the methods that need no token.
+pub(crate) fn is_public(path: &str) -> bool {
+    path == CHECK
+}
+
+/// Answers one request.
+pub(crate) async fn serve(shared: Arc<Shared>, client: Client, request: Request<Body>) -> Response<Body> {
+    let mut grpc = Grpc::new(Plain).max_decoding_message_size(shared.settings.body_max).accept_compressed(Gzip);
+    // Most clients accept gzip, but for short messages it costs more than it saves.
+    if request.headers().get("grpc-encoding").is_some_and(|encoding| encoding == "gzip") {
+        grpc = grpc.send_compressed(Gzip);
+    }
+    match handler(shared, client, &request) {
+        Ok(handler) => grpc.streaming(Handler(Some(handler)), request).await,
+        Err(failure) => to_status(failure).into_http(),
+    }
+}
+
+fn handler(shared: Arc<Shared>, client: Client, request: &Request<Body>) -> Result<Handle, Failure> {
+    let path = request.uri().path();
+    Ok(match path {
+        CHECK => Box::new(|messages| Box::pin(health::check(shared, client, messages))),
+        WATCH => {
+            let permit = shared.admit(true)?;
+            Box::new(|messages| Box::pin(health::watch(shared, client, messages, permit)))
+        }
+        _ if REFLECTION.contains(&path) => {
+            Box::new(|messages| Box::pin(reflection::answer_all(shared, client, messages)))
+        }
+        _ => {
+            let target = shared.catalog.target(&client, path.trim_start_matches('/'))?;
+            let options = Options::read(&client, request.headers(), &shared.settings.passed)?;
+            let permit = shared.admit(target.1.is_streaming())?;
+            Box::new(|messages| Box::pin(call::run(shared, target, options, messages, permit)))
+        }
+    })
+}
+
+type Answering = BoxFuture<'static, Result<tonic::Response<Answers>, Status>>;
+type Handle = Box<dyn FnOnce(Box<Streaming<Bytes>>) -> Answering + Send>;
+
+/// Handles one request. On the wire, a unary call is a stream of one message in each direction.
+struct Handler(Option<Handle>);
+
+impl StreamingService<Bytes> for Handler {
+    type Response = Bytes;
+    type ResponseStream = Answers;
+    type Future = Answering;
+
+    fn call(&mut self, request: tonic::Request<Streaming<Bytes>>) -> Answering {
+        match self.0.take() {
+            Some(handle) => handle(Box::new(request.into_inner())),
+            None => Box::pin(std::future::ready(Err(Status::internal("the call has begun already")))),
+        }
+    }
+}

@@ -1,0 +1,100 @@
+//! The status with which a call fails.
+
+use actor_core::Outcome;
+use prost::Message as _;
+use prost_types::Any;
+use tonic::{
+    Code, Status,
+    metadata::{MetadataMap, MetadataValue},
+};
+
+use crate::{
+    envelope::decode_status,
+    failure::Failure,
+    method::{Method, STATUS},
+    protobuf::Invalid,
+};
+
+/// The bytes that a status may take in headers. Most clients refuse more than 8 KiB, and then lose all of it.
+const SIZE_MAX: usize = 7600;
+
+pub(crate) fn to_status(failure: Failure) -> Status {
+    with_details(failure, Vec::new())
+}
+
+/// Returns the status for a call of this method. The method's own error is a detail, the status itself, or both.
+pub(super) fn of_method(failure: Failure, method: &Method) -> Status {
+    let Some(own) = &failure.own else { return to_status(failure) };
+    let detail = method.errors.iter().find(|(name, _)| name != STATUS).map(|(name, part)| {
+        part.to_message(&own.encoded).map(|value| Any { type_url: format!("type.googleapis.com/{name}"), value })
+    });
+    let status = method.error(STATUS).map_or(Ok(Vec::new()), |part| part.to_message(&own.encoded));
+    status.and_then(|status| with_status(failure, &status, detail.transpose()?)).unwrap_or_else(bad_result)
+}
+
+/// Returns the status for the message that stands for a `GrpcStatus`.
+pub(super) fn of_envelope(status: &[u8]) -> Status {
+    with_status(failure(Code::FailedPrecondition, "", Outcome::Executed), status, None).unwrap_or_else(bad_result)
+}
+
+/// Returns the status of a method that ran, but whose result cannot be sent.
+pub(super) fn bad_result(error: Invalid) -> Status {
+    to_status(Failure::bad_result(error))
+}
+
+/// Returns the status for a message of the client that could not be read.
+pub(super) fn unread(status: &Status, outcome: Outcome) -> Status {
+    // tonic has its own code for a message that is too long.
+    let code = if status.code() == Code::OutOfRange { Code::ResourceExhausted } else { status.code() };
+    to_status(failure(code, status.message(), outcome))
+}
+
+fn failure(code: Code, message: &str, outcome: Outcome) -> Failure {
+    let mut failure = Failure::new(code, message);
+    failure.outcome = outcome;
+    failure
+}
+
+/// What `Gateway::error_status` has chosen comes before the code in the message.
+fn with_status(mut failure: Failure, status: &[u8], detail: Option<Any>) -> Result<Status, Invalid> {
+    let (mut status, metadata) = decode_status(status)?;
+    status.details.extend(detail);
+    if failure.code == Code::FailedPrecondition && (1..=16).contains(&status.code) {
+        (failure.code, failure.message) = (status.code.into(), status.message);
+    }
+    failure.headers.extend(metadata.into_headers().iter().map(|(name, value)| (name.clone(), value.clone())));
+    Ok(with_details(failure, status.details))
+}
+
+/// Makes a status that clients accept: if it is too long, its message is cut, and then its details are left out.
+fn with_details(failure: Failure, details: Vec<Any>) -> Status {
+    let (outcome, Failure { code, message, headers, .. }) = (failure.outcome(), failure);
+    let encode = |message: &str| match &details[..] {
+        [] => Vec::new(),
+        _ => {
+            tonic_types::Status { code: code.into(), message: message.into(), details: details.clone() }.encode_to_vec()
+        }
+    };
+    let mut forms = [usize::MAX, 256].into_iter().map(|length| cut(&message, length)).map(|text| (encode(&text), text));
+    let fitting =
+        forms.find(|(details, text)| text.bytes().map(escaped).sum::<usize>() + details.len() * 4 / 3 <= SIZE_MAX);
+    let (details, message) = fitting.unwrap_or_else(|| (Vec::new(), cut(&message, SIZE_MAX / 2)));
+    let mut metadata = MetadataMap::from_headers(headers.into_iter().collect());
+    metadata.insert("outcome", MetadataValue::from_static(outcome));
+    Status::with_details_and_metadata(code, message, details.into(), metadata)
+}
+
+/// Returns as much of a text as takes `size` bytes in a header.
+fn cut(text: &str, size: usize) -> String {
+    let mut used = 0;
+    let end = text.char_indices().find(|(at, c)| {
+        used += text[*at..].bytes().take(c.len_utf8()).map(escaped).sum::<usize>();
+        used > size
+    });
+    end.map_or_else(|| text.into(), |(at, _)| format!("{}...", &text[..at]))
+}
+
+/// Returns the length of a byte after percent-encoding.
+fn escaped(byte: u8) -> usize {
+    if byte.is_ascii_graphic() && !b"\"#%<>`?{}".contains(&byte) { 1 } else { 3 }
+}

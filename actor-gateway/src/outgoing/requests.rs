@@ -1,0 +1,110 @@
+//! The messages that are sent for one call.
+
+use std::{
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    task::{Context, Poll, ready},
+};
+
+use actor_core::SystemError;
+use actor_transport::EncodedItems;
+use bytes::Bytes;
+use futures_util::{Stream, StreamExt as _, stream};
+use tokio::sync::mpsc;
+use tonic::{CancellationHandle, Request};
+
+use crate::method::Method;
+
+/// What the connection reports while it sends.
+pub(super) enum Progress {
+    /// It has taken the request.
+    Begun,
+    /// The source of the items has failed.
+    Failed(SystemError),
+}
+
+/// The messages of a call, which can be sent again until an item was taken. Dropping them cancels an open stream.
+pub(super) struct Requests {
+    first: Option<Bytes>,
+    source: Arc<Mutex<Source>>,
+    cancellation: Option<CancellationHandle>,
+}
+
+struct Source {
+    method: Arc<Method>,
+    items: Option<EncodedItems>,
+    progress: mpsc::UnboundedSender<Progress>,
+    /// The number of the attempt that may take items.
+    attempt: u32,
+    is_used: bool,
+    is_cut: bool,
+}
+
+impl Requests {
+    pub(super) fn new(
+        method: Arc<Method>,
+        first: Vec<u8>,
+        items: Option<EncodedItems>,
+    ) -> (Self, mpsc::UnboundedReceiver<Progress>) {
+        let (progress, reports) = mpsc::unbounded_channel();
+        let first = (!method.takes_items_only()).then(|| first.into());
+        let source = Source { method, items, progress, attempt: 0, is_used: false, is_cut: false };
+        (Self { first, source: Arc::new(source.into()), cancellation: None }, reports)
+    }
+
+    /// Returns a request with all messages, unless an earlier attempt has taken an item.
+    pub(super) fn attempt(&mut self) -> Option<Request<impl Stream<Item = Bytes> + Send + use<>>> {
+        let (shared, mut first, mut source) = (self.source.clone(), self.first.clone(), lock(&self.source));
+        if source.is_used {
+            return None;
+        }
+        source.attempt += 1;
+        let (attempt, mut progress) = (source.attempt, Some(source.progress.clone()));
+        let mut request = Request::new(stream::poll_fn(move |cx| {
+            if let Some(progress) = progress.take() {
+                let _ = progress.send(Progress::Begun);
+            }
+            first.take().map_or_else(|| lock(&shared).poll_item(attempt, cx), |first| Poll::Ready(Some(first)))
+        }));
+        self.cancellation = source.items.is_some().then(|| request.cancellation_handle());
+        Some(request)
+    }
+}
+
+impl Drop for Requests {
+    fn drop(&mut self) {
+        if let Some(cancellation) = self.cancellation.take() {
+            let mut source = lock(&self.source);
+            source.is_cut = source.items.take().is_some();
+            cancellation.cancel();
+        }
+    }
+}
+
+impl Source {
+    /// A stream that is not complete never ends, so that the server sees a call that was cancelled.
+    fn poll_item(&mut self, attempt: u32, cx: &mut Context<'_>) -> Poll<Option<Bytes>> {
+        if self.is_cut || attempt != self.attempt {
+            return Poll::Pending;
+        }
+        let (Some(items), Some(part)) = (&mut self.items, self.method.stream()) else { return Poll::Ready(None) };
+        let Some(item) = ready!(items.poll_next_unpin(cx)) else {
+            self.items = None;
+            return Poll::Ready(None);
+        };
+        self.is_used = true;
+        match item.and_then(|item| {
+            part.to_message(&item).map_err(|error| SystemError::Opaque { text: error.to_string().into() })
+        }) {
+            Ok(message) => Poll::Ready(Some(message.into())),
+            Err(error) => {
+                self.is_cut = true;
+                let _ = self.progress.send(Progress::Failed(error));
+                Poll::Pending
+            }
+        }
+    }
+}
+
+fn lock(source: &Mutex<Source>) -> MutexGuard<'_, Source> {
+    source.lock().unwrap_or_else(PoisonError::into_inner)
+}

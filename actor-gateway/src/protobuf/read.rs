@@ -1,0 +1,283 @@
+//! Reads messages, and writes their values in the nodes' encoding.
+
+use prost::{Message as _, encoding::WireType};
+use prost_types::Timestamp;
+
+use super::{
+    invalid::Invalid,
+    postcard::{Reader, put_bytes, put_integer, put_varint},
+    types::{Absent, Format, Integer, Member, NUMBER_MIN, Named, Node, Type},
+    wire::{Content, DEPTH_MAX, Fields, VALUE, put_field},
+};
+
+/// The seconds of the years 1 to 9999.
+const TIMESTAMPS: std::ops::Range<i64> = -62_135_596_800..253_402_300_800;
+
+pub(super) struct MessageReader<'a> {
+    pub(super) ty: &'a Type,
+    pub(super) out: &'a mut Vec<u8>,
+    pub(super) depth: usize,
+}
+
+type Done = Result<(), Invalid>;
+
+impl MessageReader<'_> {
+    /// Reads a value from the fields of its message.
+    pub(super) fn message(&mut self, at: u32, fields: &Fields<'_>) -> Done {
+        let ty = self.ty;
+        match ty.node(at) {
+            Node::Unit => {}
+            Node::Within(_) | Node::Positions(_) => {
+                ty.members(at).iter().try_for_each(|member| self.member(member, fields))?
+            }
+            Node::Enum(named) => self.variant(named, fields)?,
+            Node::Struct(Named { members, .. }) => {
+                if !ty.is_foreign {
+                    check_strays(members.iter().map(|member| (ty, member)), fields, false)?;
+                }
+                for member in members {
+                    // Nothing is sent for an empty list.
+                    let is_there = member.absent != Absent::Default
+                        || matches!(ty.node(member.node), Node::List(_) | Node::Map(..))
+                        || fields.number_of(member).is_some();
+                    if ty.needs_names || member.absent == Absent::Default {
+                        self.out.push(is_there.into());
+                    }
+                    if is_there {
+                        self.member(member, fields)?;
+                    }
+                }
+            }
+            Node::Any(None) => put_bytes(fields.message, self.out),
+            Node::Any(Some(number)) => {
+                let mut value = Vec::new();
+                put_field(*number, fields.message, &mut value);
+                put_bytes(&value, self.out);
+            }
+            Node::Timestamp => {
+                let time = Timestamp::decode(fields.message).map_err(Invalid::new)?;
+                if !TIMESTAMPS.contains(&time.seconds) || !(0..1_000_000_000).contains(&time.nanos) {
+                    return Err(Invalid::new("the timestamp is out of range"));
+                }
+                put_bytes(time.to_string().as_bytes(), self.out);
+            }
+            _ if ty.is_wrapped(at) => self.field(at, VALUE, fields)?,
+            Node::Tuple(parts) => {
+                for (number, part) in (1..).zip(parts) {
+                    self.field(*part, number, fields).map_err(|error| error.within(number - 1))?;
+                }
+            }
+            _ => return Err(Invalid::wrong_type()),
+        }
+        Ok(())
+    }
+
+    fn member(&mut self, member: &Member, fields: &Fields<'_>) -> Done {
+        let read = match (fields.number_of(member), &member.absent) {
+            (None, Absent::Refused) => Err(missing()),
+            (None, Absent::Like(message)) => self.field(member.node, member.number(), &Fields::read(message)?),
+            // No field has the number 0.
+            (number, _) => self.field(member.node, number.unwrap_or(0), fields),
+        };
+        read.map_err(|error| error.within(member.name()))
+    }
+
+    fn variant(&mut self, named: &Named, fields: &Fields<'_>) -> Done {
+        let mut known = fields.list.iter().rev().filter_map(|(number, content)| {
+            let (index, variant) = (0..).zip(&named.members).find(|(_, variant)| variant.numbers.contains(number))?;
+            Some((index, variant, *content))
+        });
+        let Some((index, variant, content)) = known.next() else {
+            return if fields.list.is_empty() && !self.ty.is_foreign { Err(missing()) } else { self.other(named) };
+        };
+        put_varint(index, self.out);
+        self.element(variant.node, content).map_err(|error| error.within(variant.name()))
+    }
+
+    /// Writes a variant that the enum does not have. An open enum reads it as its variant for all others.
+    fn other(&mut self, named: &Named) -> Done {
+        if !named.is_open {
+            let names: Vec<_> = named.members.iter().map(Member::name).collect();
+            return Err(Invalid::new(format!("expected one of {}", names.join(", "))));
+        }
+        put_varint(named.members.len() as u128, self.out);
+        Ok(())
+    }
+
+    fn field(&mut self, at: u32, number: u32, fields: &Fields<'_>) -> Done {
+        let ty = self.ty;
+        let start = self.out.len();
+        let count = match ty.node(at) {
+            Node::Ignored => return Ok(()),
+            Node::Option(inner) => {
+                let is_there = fields.all(number).next().is_some();
+                self.out.push(is_there.into());
+                return if is_there { self.single(*inner, number, fields) } else { Ok(()) };
+            }
+            Node::List(element) => self.elements(*element, number, fields)?,
+            Node::Tuple(parts) if ty.is_wrapped(at) => {
+                let count = self.elements(parts[0], number, fields)?;
+                let wrong = || Invalid::new(format!("expected {} elements, found {count}", parts.len()));
+                return if count == parts.len() { Ok(()) } else { Err(wrong()) };
+            }
+            Node::Map(key, value) => {
+                for entry in fields.all(number) {
+                    let entry = Fields::read(entry.bytes()?)?;
+                    for (number, at) in [(1, *key), (2, *value)] {
+                        // Some libraries leave out an empty message, too.
+                        self.element(at, entry.all(number).last().unwrap_or(self.zero(at)))?;
+                    }
+                }
+                fields.all(number).count()
+            }
+            _ => return self.single(at, number, fields),
+        };
+        let mut prefix = Vec::new();
+        put_varint(count as u128, &mut prefix);
+        self.out.splice(start..start, prefix);
+        Ok(())
+    }
+
+    /// Reads a value that is not a list. If it is absent, it is zero or empty, unless it is a message.
+    fn single(&mut self, at: u32, number: u32, fields: &Fields<'_>) -> Done {
+        let ty = self.ty;
+        let (is_message, has_zero) = match ty.node(at) {
+            Node::Oneof(named) => return self.variant(named, fields),
+            Node::Char => (false, false),
+            Node::Enum(named) if ty.is_plain(named) => (false, ty.is_foreign),
+            Node::Bool | Node::Integer(..) | Node::F32 | Node::F64 | Node::String | Node::Bytes => (false, true),
+            Node::Unit | Node::Any(_) => (true, true),
+            Node::Within(member) => (true, ty.is_wrapped(member.node)),
+            _ => (true, ty.is_wrapped(at)),
+        };
+        match fields.all(number).enumerate().last() {
+            None if has_zero => self.element(at, self.zero(at)),
+            None => Err(missing()),
+            // A message may come in several pieces.
+            Some((1.., _)) if is_message => {
+                let pieces = fields.all(number).map(Content::bytes).collect::<Result<Vec<_>, _>>()?;
+                self.element(at, Content::Bytes(&pieces.concat()))
+            }
+            Some((_, content)) => self.element(at, content),
+        }
+    }
+
+    fn zero(&self, at: u32) -> Content<'static> {
+        match self.ty.wire_type(at) {
+            WireType::LengthDelimited => Content::Bytes(&[]),
+            wire_type => Content::Number(wire_type, 0),
+        }
+    }
+
+    /// Reads the elements of a list, and returns their count. Numbers may be packed, so that many are in one field.
+    fn elements(&mut self, at: u32, number: u32, fields: &Fields<'_>) -> Result<usize, Invalid> {
+        let (wire_type, mut count) = (self.ty.wire_type(at), 0);
+        let mut add = |content| {
+            count += 1;
+            self.element(at, content).map_err(|error| error.within(count - 1))
+        };
+        for content in fields.all(number) {
+            match content {
+                Content::Bytes(packed) if wire_type != WireType::LengthDelimited => {
+                    let mut packed = Reader(packed);
+                    while !packed.0.is_empty() {
+                        add(Content::read(wire_type, &mut packed)?)?;
+                    }
+                }
+                _ => add(content)?,
+            }
+        }
+        Ok(count)
+    }
+
+    /// Reads a value that is there.
+    fn element(&mut self, at: u32, content: Content<'_>) -> Done {
+        if content.wire_type() != self.ty.wire_type(at) {
+            return Err(Invalid::wrong_type());
+        }
+        match (self.ty.node(at), content) {
+            (Node::Bool, Content::Number(_, value)) => self.out.push((value != 0).into()),
+            (Node::Integer(integer, format), Content::Number(_, value)) => {
+                let value = match (format, integer.is_signed) {
+                    (Format::ZigZag, _) => ((value >> 1).cast_signed() ^ -((value & 1).cast_signed())).into(),
+                    (Format::Fixed32, true) => (value as i32).into(),
+                    (Format::Signed, _) | (Format::Fixed64, true) => value.cast_signed().into(),
+                    _ => i128::from(value),
+                };
+                put_integer(value, *integer, self.out)?;
+            }
+            (Node::Integer(integer @ Integer { is_signed, .. }, _), Content::Bytes(digits)) => {
+                let digits = if digits.is_empty() { "0" } else { text(digits)? };
+                let wrong = |_| Invalid::new("expected an integer as text");
+                if *is_signed {
+                    put_integer(digits.parse().map_err(wrong)?, *integer, self.out)?;
+                } else {
+                    put_varint(digits.parse().map_err(wrong)?, self.out);
+                }
+            }
+            (Node::F32, Content::Number(_, value)) => self.out.extend((value as u32).to_le_bytes()),
+            (Node::F64, Content::Number(_, value)) => self.out.extend(value.to_le_bytes()),
+            (Node::Char, Content::Bytes(value)) if text(value)?.chars().count() != 1 => {
+                return Err(Invalid::new("expected a text of one character"));
+            }
+            (Node::Char | Node::String, Content::Bytes(value)) => put_bytes(text(value)?.as_bytes(), self.out),
+            (Node::Bytes, Content::Bytes(value)) => put_bytes(value, self.out),
+            (Node::Enum(named), Content::Number(_, value)) => {
+                match named.members.iter().position(|variant| variant.numbers.contains(&(value as u32))) {
+                    Some(index) => put_varint(index as u128, self.out),
+                    None => self.other(named)?,
+                }
+            }
+            _ if self.depth >= DEPTH_MAX => return Err(Invalid::new("the message is nested too deeply")),
+            _ => {
+                let mut inner = MessageReader { ty: self.ty, out: self.out, depth: self.depth + 1 };
+                inner.message(at, &Fields::read(content.bytes()?)?)?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Refuses a generated message whose unknown fields show that its sender has other `members` in mind.
+///
+/// A field that is absent would be read as zero. So an unknown field of the same wire type is taken for that field under
+/// a former name: always in a request, and in a struct if no field is known.
+pub(crate) fn check_strays<'a>(
+    members: impl Iterator<Item = (&'a Type, &'a Member)> + Clone,
+    fields: &Fields<'_>,
+    is_request: bool,
+) -> Done {
+    let is_known = |number: &u32| members.clone().any(|(_, member)| member.numbers.contains(number));
+    // One bit for each wire type of an unknown field.
+    let (mut strays, mut has_known) = (0_u8, false);
+    for (number, content) in &fields.list {
+        if is_known(number) {
+            has_known = true;
+        } else if *number < NUMBER_MIN {
+            return Err(Invalid::new(format!(
+                "the message has a field {number}, so it is from another `.proto` file than that of the gateway"
+            )));
+        } else {
+            strays |= 1 << content.wire_type() as u8;
+        }
+    }
+    if strays == 0 || (has_known && !is_request) {
+        return Ok(());
+    }
+    let renamed = members.into_iter().find(|(ty, member)| {
+        member.absent == Absent::Zero
+            && !matches!(ty.node(member.node), Node::Option(_) | Node::Unit)
+            && strays & 1 << ty.wire_type(member.node) as u8 != 0
+            && fields.number_of(member).is_none()
+    });
+    let why = "it is missing, and the message has an unknown field instead; was it renamed?";
+    renamed.map_or(Ok(()), |(_, member)| Err(Invalid::new(why).within(member.name())))
+}
+
+fn text(bytes: &[u8]) -> Result<&str, Invalid> {
+    std::str::from_utf8(bytes).map_err(|_| Invalid::new("the text is not UTF-8"))
+}
+
+fn missing() -> Invalid {
+    Invalid::new("it is missing")
+}

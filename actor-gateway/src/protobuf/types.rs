@@ -1,0 +1,326 @@
+//! The types of a method, as Protocol Buffers need them: without newtypes, and with a number for each field.
+
+use actor_core::{Schema, Shape};
+use prost::encoding::WireType;
+
+/// The type of a value, or of the items of a stream: nodes that refer to each other by index. The whole value is at 0.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Type {
+    pub(crate) nodes: Vec<Node>,
+    pub(crate) is_stream: bool,
+    /// `true` if the messages are those of a `.proto` file that the gateway did not generate.
+    pub(crate) is_foreign: bool,
+    /// `true` if the actor can read the value only in the encoding with names.
+    pub(crate) needs_names: bool,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Node {
+    Unit,
+    Bool,
+    Integer(Integer, Format),
+    F32,
+    F64,
+    Char,
+    String,
+    Bytes,
+    Option(u32),
+    List(u32),
+    Map(u32, u32),
+    Tuple(Vec<u32>),
+    Struct(Named),
+    Enum(Named),
+    /// A value of any structure: a `google.protobuf.Value`, or the content of its field with this number.
+    Any(Option<u32>),
+    // Only foreign messages have the following ones.
+    /// A message of which one field is the value.
+    Within(Member),
+    /// A tuple whose parts are these fields of a message.
+    Positions(Vec<Member>),
+    /// An enum whose variants are fields of the message around it.
+    Oneof(Named),
+    /// A text in the format of RFC 3339, and a `google.protobuf.Timestamp`.
+    Timestamp,
+    /// A field that is neither read nor written.
+    Ignored,
+}
+
+/// An integer type of Rust.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Integer {
+    pub(crate) is_signed: bool,
+    pub(crate) bits: u32,
+}
+
+/// The form of an integer in a message.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Format {
+    Unsigned,
+    Signed,
+    ZigZag,
+    Fixed32,
+    Fixed64,
+    /// For integers of 128 bits.
+    Text,
+}
+
+/// A struct or an enum.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Named {
+    /// Empty for the fields of a variant.
+    pub(crate) name: Box<str>,
+    /// The full name in Rust, with generic arguments.
+    pub(crate) path: &'static str,
+    pub(crate) members: Vec<Member>,
+    /// `true` for an enum that reads unknown variants.
+    pub(crate) is_open: bool,
+}
+
+/// A field of a struct, or a variant of an enum.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct Member {
+    /// The name, followed by its aliases.
+    pub(crate) names: Vec<Box<str>>,
+    /// A number for each name, or for each field of a `oneof`. Empty for a variant that no message can hold.
+    pub(crate) numbers: Vec<u32>,
+    pub(crate) node: u32,
+    pub(crate) absent: Absent,
+    /// The other fields of its `oneof`.
+    pub(crate) rivals: Vec<u32>,
+}
+
+/// What a field is if the message lacks it.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) enum Absent {
+    #[default]
+    Zero,
+    /// The default of its `Deserialize`. A byte before the field tells whether it is there.
+    Default,
+    /// What it is in this message.
+    Like(Vec<u8>),
+    Refused,
+}
+
+impl Member {
+    pub(crate) fn new(name: &str, number: u32, node: u32) -> Self {
+        Self { names: vec![name.into()], numbers: vec![number], node, ..Self::default() }
+    }
+
+    pub(crate) fn name(&self) -> &str {
+        self.names.first().map_or("", |name| name)
+    }
+
+    pub(crate) fn number(&self) -> u32 {
+        self.numbers.first().copied().unwrap_or_default()
+    }
+
+    pub(crate) fn has_name(&self, name: &str) -> bool {
+        self.names.iter().any(|known| **known == *name)
+    }
+}
+
+impl Named {
+    /// Returns `true` for the types of this crate, whose members are numbered from 1.
+    pub(crate) fn is_ours(&self) -> bool {
+        self.path.starts_with("actor_gateway::")
+    }
+}
+
+impl Type {
+    /// Translates the structure of a type. Fails with a reason if Protocol Buffers cannot express a part.
+    pub(crate) fn new(schema: &Schema) -> Result<Self, String> {
+        let mut translation = Translation { schema, known: Vec::new(), ty: Self::default() };
+        let item = translation.item(0);
+        translation.add(item.unwrap_or(0))?;
+        Ok(Self { is_stream: item.is_some(), ..translation.ty })
+    }
+
+    pub(crate) fn node(&self, at: u32) -> &Node {
+        self.nodes.get(at as usize).unwrap_or(&Node::Unit)
+    }
+
+    pub(crate) fn push(&mut self, node: Node) -> u32 {
+        self.nodes.push(node);
+        self.nodes.len() as u32 - 1
+    }
+
+    /// Returns the fields that a value has in its message.
+    pub(crate) fn members(&self, at: u32) -> &[Member] {
+        match self.node(at) {
+            Node::Struct(named) => &named.members,
+            Node::Positions(members) => members,
+            Node::Within(member) => std::slice::from_ref(member),
+            _ => &[],
+        }
+    }
+
+    /// Returns `true` if all variants of an enum are names alone.
+    pub(crate) fn is_plain(&self, named: &Named) -> bool {
+        named.members.iter().all(|variant| *self.node(variant.node) == Node::Unit)
+    }
+
+    /// Returns `true` if a field can hold the value, but a list cannot: it needs a message of its own there.
+    pub(crate) fn is_wrapped(&self, at: u32) -> bool {
+        match self.node(at) {
+            Node::List(_) | Node::Map(..) | Node::Option(_) => true,
+            Node::Tuple(parts) => parts.first().is_some_and(|a| parts.iter().all(|b| self.is_same(*a, *b, 0))),
+            _ => false,
+        }
+    }
+
+    pub(super) fn wire_type(&self, at: u32) -> WireType {
+        match self.node(at) {
+            Node::Bool | Node::Integer(_, Format::Unsigned | Format::Signed | Format::ZigZag) => WireType::Varint,
+            Node::Enum(named) if self.is_plain(named) => WireType::Varint,
+            Node::F32 | Node::Integer(_, Format::Fixed32) => WireType::ThirtyTwoBit,
+            Node::F64 | Node::Integer(_, Format::Fixed64) => WireType::SixtyFourBit,
+            _ => WireType::LengthDelimited,
+        }
+    }
+
+    fn is_same(&self, a: u32, b: u32, depth: usize) -> bool {
+        let is_same = |a: &u32, b: &u32| depth < 64 && self.is_same(*a, *b, depth + 1);
+        match (self.node(a), self.node(b)) {
+            _ if a == b => true,
+            (Node::Option(a), Node::Option(b)) | (Node::List(a), Node::List(b)) => is_same(a, b),
+            (Node::Map(a, x), Node::Map(b, y)) => is_same(a, b) && is_same(x, y),
+            (Node::Tuple(a), Node::Tuple(b)) => a.len() == b.len() && a.iter().zip(b).all(|(a, b)| is_same(a, b)),
+            // Named types have one node each.
+            (Node::Struct(_) | Node::Enum(_), _) => false,
+            (a, b) => a == b,
+        }
+    }
+}
+
+struct Translation<'a> {
+    schema: &'a Schema,
+    /// The nodes of the schema that were translated, in their new order.
+    known: Vec<u32>,
+    ty: Type,
+}
+
+impl Translation<'_> {
+    fn add(&mut self, at: u32) -> Result<u32, String> {
+        let at = self.inner(at);
+        if let Some(known) = self.known.iter().position(|known| *known == at) {
+            return Ok(known as u32);
+        }
+        self.known.push(at);
+        let position = self.ty.push(Node::Unit);
+        let integer = |is_signed, bits| {
+            let format = if is_signed { Format::Signed } else { Format::Unsigned };
+            Node::Integer(Integer { is_signed, bits }, if bits == 128 { Format::Text } else { format })
+        };
+        self.ty.nodes[position as usize] = match self.schema.shape(at) {
+            Shape::Unit => Node::Unit,
+            Shape::Bool => Node::Bool,
+            Shape::U8 => integer(false, 8),
+            Shape::U16 => integer(false, 16),
+            Shape::U32 => integer(false, 32),
+            Shape::U64 => integer(false, 64),
+            Shape::U128 => integer(false, 128),
+            Shape::I8 => integer(true, 8),
+            Shape::I16 => integer(true, 16),
+            Shape::I32 => integer(true, 32),
+            Shape::I64 => integer(true, 64),
+            Shape::I128 => integer(true, 128),
+            Shape::F32 => Node::F32,
+            Shape::F64 => Node::F64,
+            Shape::Char => Node::Char,
+            Shape::String => Node::String,
+            Shape::Bytes => Node::Bytes,
+            Shape::Option(inner) => Node::Option(self.add(*inner)?),
+            Shape::List(element) if *self.schema.shape(self.inner(*element)) == Shape::U8 => Node::Bytes,
+            Shape::List(element) => Node::List(self.add(*element)?),
+            Shape::Map(key, value) => Node::Map(self.add(*key)?, self.add(*value)?),
+            Shape::Tuple(parts) => Node::Tuple(parts.iter().map(|part| self.add(*part)).collect::<Result<_, _>>()?),
+            Shape::Struct(name, _) if **name == *"ActorId" => {
+                return Err("it contains a reference to an actor, which only nodes can use".into());
+            }
+            // The schema shows the content of one variant only.
+            Shape::Struct(name, fields) if fields.iter().any(|field| self.is_tag(field.node(), name)) => {
+                return Err(format!("`{name}` has `#[serde(tag, content)]`, which has no form in Protocol Buffers"));
+            }
+            Shape::Struct(name, fields) => Node::Struct(self.named(at, name, fields)?),
+            Shape::Enum(name, variants) => Node::Enum(self.named(at, name, variants)?),
+            Shape::Opaque(_) if self.schema.is_self_describing(at) => {
+                self.ty.needs_names = true;
+                Node::Any(None)
+            }
+            Shape::Opaque(name) => return Err(format!("the structure of `{name}` is not known")),
+            Shape::Follows(_) => return Err("it contains a stream inside another value".into()),
+            other => return Err(format!("{other:?} has no counterpart")),
+        };
+        Ok(position)
+    }
+
+    /// Returns the node inside of all newtypes.
+    fn inner(&self, mut at: u32) -> u32 {
+        while let Shape::Newtype(_, inner) = self.schema.shape(at) {
+            at = *inner;
+        }
+        at
+    }
+
+    /// A stream is written as its position among the streams of the message, followed by its items.
+    fn item(&self, at: u32) -> Option<u32> {
+        let Shape::Tuple(parts) = self.schema.shape(self.inner(at)) else { return None };
+        let [_, items] = parts[..] else { return None };
+        if let Shape::Follows(item) = self.schema.shape(items) { Some(*item) } else { None }
+    }
+
+    /// serde reads the tag of an adjacently tagged enum as an enum of the same name.
+    fn is_tag(&self, at: u32, of: &str) -> bool {
+        matches!(self.schema.shape(at), Shape::Enum(name, _) if **name == *of)
+    }
+
+    fn named(&mut self, at: u32, name: &str, members: &[actor_core::Member]) -> Result<Named, String> {
+        let (path, is_open) = (self.schema.type_name(at).unwrap_or_default(), self.schema.is_open(at));
+        let mut named = Named { name: name.into(), path, members: Vec::new(), is_open };
+        for (position, member) in (1..).zip(members) {
+            if member.is_hidden() {
+                return Err(format!("the names of the variants of `{name}` are not known, because some have aliases"));
+            }
+            let own = self.schema.own_name(at, member);
+            let names = std::iter::once(own).chain(member.names().filter(|alias| *alias != own));
+            let names: Vec<Box<str>> = names.map(Into::into).collect();
+            let numbers =
+                if named.is_ours() { vec![position] } else { names.iter().map(|name| number(name)).collect() };
+            let collides = |other: &&Member| other.numbers.iter().any(|number| numbers.contains(number));
+            if let Some(other) = named.members.iter().find(collides) {
+                let other = other.name();
+                return Err(format!("`{own}` and `{other}` of `{name}` have the same number; rename one of them"));
+            }
+            let absent = if member.has_default() { Absent::Default } else { Absent::Zero };
+            named.members.push(Member { names, numbers, node: self.add(member.node())?, absent, rivals: Vec::new() });
+        }
+        Ok(named)
+    }
+}
+
+/// The gateway gives no field a number below this one. Some of those numbers are reserved.
+pub(super) const NUMBER_MIN: u32 = 20_000;
+
+/// Returns the number by which Protocol Buffers know a field.
+///
+/// It depends on the name alone, so it stays when a struct grows or is reordered. It is the name's 32-bit FNV-1a hash,
+/// folded to 25 bits.
+pub(crate) fn number(name: &str) -> u32 {
+    let hash = name.bytes().fold(0x811c_9dc5_u32, |hash, byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193));
+    let folded = (hash >> 25) ^ (hash & 0x01ff_ffff);
+    if folded < NUMBER_MIN { folded + NUMBER_MIN } else { folded }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_number_depends_on_the_name_alone_and_never_changes() {
+        // Clients are compiled with these numbers.
+        assert_eq!(["name", "value", "id"].map(number), [20_561_312, 6_214_635, 20_474_619]);
+        for name in ["", "a", "name", "a_long_name_of_a_field"] {
+            assert!((20_000..1 << 25).contains(&number(name)), "{name}");
+        }
+    }
+}
