@@ -6,7 +6,7 @@ use std::{
     pin::Pin,
     sync::{
         Arc, Mutex,
-        atomic::{AtomicBool, Ordering},
+        atomic::{AtomicBool, AtomicU64, Ordering},
     },
     task::{Poll, Waker},
 };
@@ -25,6 +25,8 @@ pub struct CancelToken(Arc<CancelState>);
 #[derive(Default)]
 struct CancelState {
     cancelled: AtomicBool,
+    /// The ticket of a call that had to wait in its actor's mailbox; 0 for none.
+    ticket: AtomicU64,
     waker: Mutex<Option<Waker>>,
 }
 
@@ -51,6 +53,14 @@ impl CancelToken {
     /// Runs a future to its end, or until the token is cancelled.
     pub async fn unless_cancelled(&self, future: BoxFuture<'_, ()>) {
         self.or_cancelled(future).await;
+    }
+
+    pub(crate) fn set_ticket(&self, ticket: u64) {
+        self.0.ticket.store(ticket, Ordering::Relaxed);
+    }
+
+    pub(crate) fn ticket(&self) -> Option<u64> {
+        Some(self.0.ticket.load(Ordering::Relaxed)).filter(|ticket| *ticket != 0)
     }
 
     /// Returns the output of a future, or `None` if the token is cancelled first.

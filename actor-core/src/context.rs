@@ -3,7 +3,7 @@
 use std::{
     error::Error,
     fmt,
-    sync::{Arc, Mutex, OnceLock},
+    sync::{Arc, Mutex, OnceLock, Weak},
     time::Instant,
 };
 
@@ -87,8 +87,16 @@ impl<A: ?Sized + Callable> Context<A> {
     /// Keeps a token, and cancels it when the actor ends.
     pub(crate) fn keep_token(&self, token: CancelToken) {
         let mut tokens = lock(&self.shared.get_or_init(Arc::default).tokens);
+        // The main work has a context of its own, which it may still use while the state ends.
+        let Some(tokens) = &mut *tokens else { return token.cancel() };
         tokens.retain(|token| !token.is_cancelled());
         tokens.push(token);
+    }
+
+    /// Returns a mark of the actor's current state. The mailbox survives a restart, so work that a state has queued for
+    /// itself has to check that the state is still there.
+    pub(crate) fn state_mark(&self) -> StateMark<A::System> {
+        StateMark(Arc::downgrade(self.shared.get_or_init(Arc::default)))
     }
 
     pub(crate) fn set_me(&mut self, me: WeakLocal<A>) {
@@ -227,13 +235,23 @@ impl<A: ?Sized + Callable> Drop for Context<A> {
     }
 }
 
+/// Identifies one of the states that an actor has in turn.
+pub(crate) struct StateMark<S: ActorSystem>(Weak<SharedContext<S>>);
+
+impl<S: ActorSystem> StateMark<S> {
+    /// Returns `true` if the marked state was dropped. The next one begins only after that.
+    pub(crate) fn has_ended(&self) -> bool {
+        self.0.upgrade().is_none_or(|shared| lock(&shared.tokens).is_none())
+    }
+}
+
 impl<S: ActorSystem> Default for SharedContext<S> {
     fn default() -> Self {
         Self {
             children: Mutex::default(),
             exit: Mutex::default(),
             wants_restart: Mutex::default(),
-            tokens: Mutex::default(),
+            tokens: Mutex::new(Some(Vec::new())),
         }
     }
 }
@@ -252,8 +270,8 @@ impl<S: ActorSystem> SharedContext<S> {
     }
 
     fn cancel_tokens(&self) {
-        let tokens = std::mem::take(&mut *lock(&self.tokens));
-        tokens.iter().for_each(CancelToken::cancel);
+        let tokens = lock(&self.tokens).take();
+        tokens.iter().flatten().for_each(CancelToken::cancel);
     }
 }
 

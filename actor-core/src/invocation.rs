@@ -124,6 +124,10 @@ pub trait ResultHandler: Send + 'static {
     /// Handles a call that could not run, or not to its end. Report this to the caller as early as possible.
     fn on_failure(self, error: SystemError);
 
+    /// Called on the method's thread just before the method begins. Later calls of the actor cannot overtake it any more.
+    #[inline]
+    fn on_begin() {}
+
     /// Returns `true` for a one-way message. If its actor has moved, it is forwarded instead of failing.
     fn is_one_way(&self) -> bool {
         false

@@ -150,6 +150,8 @@ pub use self::{
     trace::{ParseTraceParentError, TraceParent, TracePropagator},
     yielding::{wake_later, yield_now},
 };
+#[doc(hidden)]
+pub use self::{local::run_ready_actors, yielding::wake_yielded_on};
 
 /// Items with which gateways pass JSON. Do not use them directly.
 #[doc(hidden)]

@@ -43,6 +43,7 @@ impl<H> PeerAnswer<H> {
 
 impl<H: ResultHandler> ReplyReceiver for PeerAnswer<H> {
     fn begin(&self) -> bool {
+        H::on_begin();
         true
     }
 

@@ -1,15 +1,17 @@
 //! The work of a system that is ready, and waits for a thread.
 
 use std::{
-    cell::Cell,
+    cell::{Cell, RefCell},
     collections::VecDeque,
     mem,
     sync::{
-        Mutex, MutexGuard,
+        Arc, Mutex, MutexGuard, Weak,
         atomic::{AtomicBool, Ordering::Relaxed},
     },
     time::{Duration, Instant},
 };
+
+use crossbeam_utils::atomic::AtomicCell;
 
 use crate::lock::lock;
 
@@ -19,6 +21,8 @@ const CONTENDED_TIME: Duration = Duration::from_millis(5);
 thread_local! {
     /// How long this thread has waited for actors that ran on other threads.
     static WAITED: Cell<Duration> = const { Cell::new(Duration::ZERO) };
+    /// This thread's shelf for each pool.
+    static SHELVES: RefCell<Vec<(Weak<Pool>, Arc<Shelf>)>> = const { RefCell::new(Vec::new()) };
 }
 
 /// Records that this thread has waited for an actor that ran on another thread.
@@ -44,6 +48,24 @@ pub(crate) trait Ready: Send {
 /// Ready work, the oldest first.
 pub(crate) type Queue = VecDeque<Box<dyn Ready>>;
 
+/// Where a thread keeps its ready work while it runs a method that might block, so that other threads can take it.
+#[derive(Default)]
+#[repr(align(64))]
+pub(crate) struct Shelf(AtomicCell<Option<Box<Shelved>>>);
+
+/// Boxed, so that one instruction exchanges it. The box stays on the shelf when it is empty.
+#[derive(Default)]
+struct Shelved(Queue);
+
+impl Shelf {
+    /// Puts `queue` on the shelf, and leaves what was there in its place. Only the shelf's thread may call this.
+    pub(crate) fn exchange(&self, queue: &mut Queue) {
+        let mut shelved = self.0.take().unwrap_or_default();
+        mem::swap(&mut shelved.0, queue);
+        self.0.store(Some(shelved));
+    }
+}
+
 /// Work that is ready for any round of a system.
 #[derive(Default)]
 pub(crate) struct Pool {
@@ -62,9 +84,37 @@ pub(crate) struct PoolState {
     pub(crate) rounds: usize,
     /// See [`Pool::is_contended`].
     contended_until: Option<Instant>,
+    shelves: Vec<Weak<Shelf>>,
+}
+
+impl PoolState {
+    /// Takes the work from the shelves of all threads.
+    pub(crate) fn clear_shelves(&mut self) {
+        for shelf in self.shelves.iter().filter_map(Weak::upgrade) {
+            if let Some(mut shelved) = shelf.0.take() {
+                join(&mut self.ready, &mut shelved.0);
+            }
+        }
+    }
 }
 
 impl Pool {
+    /// Returns the shelf of this thread.
+    pub(crate) fn shelf(self: &Arc<Self>) -> Arc<Shelf> {
+        SHELVES.with_borrow_mut(|shelves| {
+            if let Some((_, shelf)) = shelves.iter().find(|(pool, _)| pool.as_ptr() == Arc::as_ptr(self)) {
+                return shelf.clone();
+            }
+            let shelf = Arc::<Shelf>::default();
+            shelves.retain(|(pool, _)| pool.strong_count() > 0);
+            shelves.push((Arc::downgrade(self), shelf.clone()));
+            let mut shared = self.lock();
+            shared.shelves.retain(|shelf| shelf.strong_count() > 0);
+            shared.shelves.push(Arc::downgrade(&shelf));
+            shelf
+        })
+    }
+
     /// Takes all work that waits here. Returns `None` if there is none: the caller's round has then ended.
     pub(crate) fn take(&self) -> Option<Queue> {
         let mut shared = self.lock();

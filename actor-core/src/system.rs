@@ -435,7 +435,8 @@ pub(crate) struct SharedContext<S: ActorSystem> {
     /// The last value passed to `want_restart`.
     pub(crate) wants_restart: Mutex<Option<bool>>,
     /// Tokens of monitors and timers, which end with the actor.
-    pub(crate) tokens: Mutex<Vec<CancelToken>>,
+    /// `None` once the state has ended.
+    pub(crate) tokens: Mutex<Option<Vec<CancelToken>>>,
 }
 
 /// The actor that a proxy calls: its id, its system and, if it lives in this process, its local handle.
@@ -498,6 +499,8 @@ pub(crate) trait AnyLocalActor<S: ActorSystem>: Linkable<S> {
     fn poll_admitted(&self, ticket: u64, waker: &Waker) -> Poll<()>;
     /// Removes a job that has not begun. Returns `false` if it has.
     fn withdraw(&self, ticket: u64) -> bool;
+    /// Removes a call that has not begun, and fails it with `Cancelled`.
+    fn refuse_cancelled(&self, ticket: u64);
     fn stop(&self, stop: Stop);
     /// Asks the actor to stop, without waiting for its clients.
     fn stop_itself(&self);

@@ -7,13 +7,13 @@
 use std::{
     cell::Cell,
     mem,
-    sync::{Arc, Mutex},
+    sync::{Arc, Mutex, Weak},
     task::{Context, Poll, Wake, Waker},
     time::Duration,
 };
 
 use tokio::{
-    runtime::{Handle, RuntimeFlavor},
+    runtime::{Handle, Id, RuntimeFlavor},
     time::Instant,
 };
 
@@ -29,10 +29,13 @@ const STRETCH: u32 = 128;
 
 thread_local! {
     static YIELDED: (Arc<Yielded>, Waker) = {
-        let yielded = Arc::<Yielded>::default();
+        let yielded = Yielded::of_this_thread();
         (yielded.clone(), yielded.into())
     };
 }
+
+/// The yielded tasks of all worker threads, each with its runtime.
+static OF_WORKERS: Mutex<Vec<(Id, Weak<Yielded>)>> = Mutex::new(Vec::new());
 
 /// Returns `true` if a task that has used up its budget may make one more call before it yields.
 #[inline]
@@ -107,7 +110,28 @@ pub(crate) fn wake_yielded() {
     YIELDED.with(|(yielded, _)| yielded.wake_all());
 }
 
+/// Wakes the tasks that have yielded on any thread of `runtime`, because one of these threads is blocked.
+#[doc(hidden)]
+pub fn wake_yielded_on(runtime: &Handle) {
+    let threads: Vec<_> = lock(&OF_WORKERS)
+        .iter()
+        .filter(|(id, _)| *id == runtime.id())
+        .filter_map(|(_, thread)| thread.upgrade())
+        .collect();
+    threads.iter().for_each(|yielded| yielded.wake_all());
+}
+
 impl Yielded {
+    fn of_this_thread() -> Arc<Self> {
+        let yielded = Arc::<Self>::default();
+        if workers() > 1 {
+            let mut threads = lock(&OF_WORKERS);
+            threads.retain(|(_, thread)| thread.strong_count() > 0);
+            threads.push((Handle::current().id(), Arc::downgrade(&yielded)));
+        }
+        yielded
+    }
+
     fn wake_all(&self) {
         let mut tasks = mem::take(&mut *self.lock());
         while let Some(task) = tasks.pop() {

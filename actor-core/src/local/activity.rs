@@ -18,7 +18,7 @@ use super::{
     hooks,
     interleaving::Interleaving,
     mailbox::{Batch, MailboxItem, Next},
-    round::{collect, keep_order, step_aside},
+    round::{collect, keep_order, shelve_ready, step_aside},
     running_job::{JobEnd, PendingMethod, Ran, RunningJob},
     spare,
 };
@@ -302,6 +302,9 @@ impl<A: DistributedActor> ActorCell<A> {
     #[inline(never)]
     fn run_job(self: &Arc<Self>, mut state: Box<CellState<A>>, estimate: Estimate, turn: Turn) -> Ran<A> {
         let Some(job) = state.first.take().map(Envelope::into_job) else { return Ok((state, JobEnd::Done)) };
+        // A method that has proved short may block all the same. Local messages cost too little for this precaution.
+        let is_of_peer = job.call.as_ref().is_some_and(|call| call.cancel.is_some());
+        let _shelved = if is_of_peer && !estimate.may_be_long() { shelve_ready(&self.system) } else { None };
         if job.kind == JobKind::Now {
             let end = self.run_call(&mut state, job, estimate);
             return Ok((state, end));

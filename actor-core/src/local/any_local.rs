@@ -73,6 +73,16 @@ impl<S: ActorSystem> AnyLocal<S> {
         self.0.execute(method, decoder, handler, call)
     }
 
+    /// Cancels a call by the token that [`execute`](Self::execute) has returned for it.
+    ///
+    /// A call that waits in the mailbox fails at once. With [`CancelToken::cancel`] alone, it fails at its turn.
+    pub fn cancel(&self, call: &CancelToken) {
+        call.cancel();
+        if let Some(ticket) = call.ticket() {
+            self.0.refuse_cancelled(ticket);
+        }
+    }
+
     /// Asks the actor to stop as soon as its running method has ended.
     pub fn stop(&self) {
         self.0.stop(Stop::AfterCurrent);
@@ -230,6 +240,12 @@ impl<A: DistributedActor> AnyLocalActor<A::System> for ActorCell<A> {
 
     fn withdraw(&self, ticket: u64) -> bool {
         self.mailbox.withdraw(ticket).is_some()
+    }
+
+    fn refuse_cancelled(&self, ticket: u64) {
+        if let Some(job) = self.mailbox.withdraw(ticket) {
+            self.refuse(job, SystemError::Cancelled);
+        }
     }
 
     fn stop(&self, stop: Stop) {

@@ -13,7 +13,7 @@ use crate::{
     reply_cell::ReplyReceiver,
     result_to::Receiver,
     spans::note_returned,
-    system::{Job, LocalActor},
+    system::{Enqueued, Job, LocalActor, Ticket},
 };
 
 impl<A: DistributedActor> Entry<A> {
@@ -93,6 +93,7 @@ pub(crate) fn execute<A: DistributedActor, M: Method<A>>(
         let tried = actor.try_run(M::INFO, open, &mut |actor, context| {
             if let Some((args, reply_to)) = pending.take() {
                 let reply_to = handler.insert(Some(reply_to));
+                HandlerOf::<A>::on_begin();
                 if let Some(result) = now_or_never(M::invoke(actor, context, args))
                     && let Some(reply_to) = reply_to.take()
                 {
@@ -157,6 +158,9 @@ fn submit<A: DistributedActor>(actor: &dyn LocalActor<A>, job: Box<Job<A>>, inli
     let cancel = job.call.as_ref()?.cancel.clone();
     let mode = EnqueueMode { inline: inline && cancel.is_some(), ..EnqueueMode::QUEUED };
     match actor.enqueue(job.into(), mode) {
+        Ok(Enqueued::Waiting(Ticket { number, redirected: None, .. })) => {
+            cancel.inspect(|cancel| cancel.set_ticket(number))
+        }
         Ok(_) => cancel,
         Err(mut refused) => {
             if let Some(answer) = refused.job.take_answer() {

@@ -151,7 +151,8 @@ impl<A: DistributedActor> Context<A> {
     /// Calls this actor's method under `#[on_terminated]` once, when `other` has ended. If it has ended already, the
     /// method is called at once.
     ///
-    /// Several monitors of one actor each cause a call. A monitor keeps neither actor alive.
+    /// Several monitors of one actor each cause a call. A monitor keeps neither actor alive. It ends with this actor's
+    /// state: a restarted actor gets no reports from earlier monitors.
     ///
     #[doc = include_str!("../examples/monitor.md")]
     pub fn monitor<B: Callable<System = A::System> + ?Sized>(&self, other: &ActorRef<B>) -> Monitor
@@ -162,12 +163,16 @@ impl<A: DistributedActor> Context<A> {
         let cancel = CancelToken::new();
         self.keep_token(cancel.clone());
         let (mut ended, id, me, token) = (other.terminated(), other.id().clone(), self.me(), cancel.clone());
+        let state = self.state_mark();
         let told = async move {
             let Some(how) = token.or_cancelled(&mut ended).await else { return };
             if !token.is_cancelled()
                 && let Some(me) = WeakLocal::upgrade(&me)
             {
-                me.0.notify(unattended(|actor: &mut A, context| {
+                me.0.notify(unattended(move |actor: &mut A, context| {
+                    if state.has_ended() {
+                        return Box::pin(async {});
+                    }
                     Box::pin(named("on_terminated", context, actor.__on_terminated(context, id, how)))
                 }));
             }

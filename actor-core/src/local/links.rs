@@ -90,8 +90,8 @@ impl<S: ActorSystem> AnyLocal<S> {
 pub(super) trait LinkedCell<S: ActorSystem>: AnyLocalActor<S> {
     fn listeners_slot(&self) -> &OnceLock<Arc<EndListeners<S>>>;
     fn weak(&self) -> Weak<dyn LinkedCell<S>>;
-    /// Queues a call of the method under `#[on_terminated]`.
-    fn tell_of_end(&self, who: S::ActorId, how: Terminated);
+    /// Queues a call of the method under `#[on_terminated]`, for the state with the number `life`.
+    fn tell_of_end(&self, life: u64, who: S::ActorId, how: Terminated);
     /// Stops the actor in order. The lock makes sure that it has not been restarted meanwhile.
     fn stop_present_state(&self, locked: MutexGuard<'_, LinkState<S>>);
 }
@@ -105,9 +105,15 @@ impl<A: DistributedActor> LinkedCell<A::System> for ActorCell<A> {
         self.me()
     }
 
-    fn tell_of_end(&self, who: IdOf<A>, how: Terminated) {
-        self.notify(unattended(|actor: &mut A, context| {
-            Box::pin(async move { actor.__on_terminated(context, who, how).await })
+    fn tell_of_end(&self, life: u64, who: IdOf<A>, how: Terminated) {
+        let listeners = self.listeners().clone();
+        self.notify(unattended(move |actor: &mut A, context| {
+            let is_same_state = listeners.link_state().life == life;
+            Box::pin(async move {
+                if is_same_state {
+                    actor.__on_terminated(context, who, how).await;
+                }
+            })
         }));
     }
 
@@ -207,7 +213,7 @@ impl<S: ActorSystem> dyn LinkedCell<S> {
         let mut link_state = listeners.link_state();
         let Some(entry) = link_state.links.remove(from) else { return };
         let drained = link_state.links.drained();
-        let (is_linked, traps) = (entry.kind.linked, link_state.links.traps);
+        let (is_linked, traps, life) = (entry.kind.linked, link_state.links.traps, link_state.life);
         if is_linked && !traps && !end.reason.is_normal() {
             link_state.links.asked.get_or_insert_with(|| {
                 ExitReason::new(Exit::Linked, format_args!("linked actor {from} has ended")).caused_by(&end.reason)
@@ -219,7 +225,7 @@ impl<S: ActorSystem> dyn LinkedCell<S> {
         entry.cancel();
         wake(drained);
         if is_linked && traps {
-            self.tell_of_end(from.clone(), end.how.clone());
+            self.tell_of_end(life, from.clone(), end.how.clone());
         }
     }
 
@@ -300,8 +306,12 @@ impl<S: ActorSystem> dyn LinkedCell<S> {
             return;
         }
         let reason = self.too_many();
-        if self.listeners().link_state().links.traps {
-            return self.tell_of_end(id.clone(), Terminated::Failed(Box::new(reason)));
+        let (traps, life) = {
+            let link_state = self.listeners().link_state();
+            (link_state.links.traps, link_state.life)
+        };
+        if traps {
+            return self.tell_of_end(life, id.clone(), Terminated::Failed(Box::new(reason)));
         }
         self.stop_because(reason);
     }

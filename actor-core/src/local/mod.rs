@@ -67,6 +67,7 @@ pub use self::{
     options::{Decide, Overflow, Overflowed, SpawnOptions, Transform},
     reminders::{ReminderTime, calendar_time},
     restartable::RestartableActor,
+    round::run_ready_actors,
     shared::lend,
     spawn::{spawn, spawn_with, try_spawn_with},
     start::{Orphan, Spawn, SpawnSystem},

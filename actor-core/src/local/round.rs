@@ -26,7 +26,7 @@ use tokio::task::coop;
 use crate::{
     ActorSystem, catch_panic,
     clock::now,
-    pool::{Pool, PoolState, Queue, Ready, join, waited},
+    pool::{Pool, PoolState, Queue, Ready, Shelf, join, waited},
     surroundings::as_method,
     yielding::{wake_later, wake_yielded, workers},
 };
@@ -99,6 +99,17 @@ pub(crate) fn is_here<S: ActorSystem>(system: &S) -> bool {
 #[inline(never)]
 fn submit_elsewhere<S: ActorSystem>(system: &S, ready: Box<dyn Ready>) {
     pool_of(system).add(system, |shared| shared.ready.push_back(ready));
+}
+
+/// Begins another round if actors wait for one. The round that was to run them may be on a thread that is blocked.
+#[doc(hidden)]
+pub fn run_ready_actors<S: ActorSystem>(system: &S) {
+    if let Some(pool) = &system.settings().pool {
+        pool.add(system, |shared| {
+            shared.clear_shelves();
+            shared.coming &= shared.ready.is_empty();
+        });
+    }
 }
 
 /// Lets all work that is ready on this thread run before what becomes ready now.
@@ -200,6 +211,35 @@ pub(crate) fn step_aside<S: ActorSystem>(system: &S, apart: bool) -> Option<Away
         OF.set(0);
     }
     Some(Away { of, pool })
+}
+
+/// The shelf on which a thread's ready work lies. Dropping this takes back what is still there.
+pub(crate) struct OnShelf(Arc<Shelf>);
+
+impl Drop for OnShelf {
+    fn drop(&mut self) {
+        let mut older = Queue::new();
+        self.0.exchange(&mut older);
+        with_ready(|ready| {
+            older.append(ready);
+            *ready = older;
+        });
+    }
+}
+
+/// Keeps the work that is ready on this thread within reach of [`run_ready_actors`], until the result is dropped. Unlike
+/// [`step_aside`], this wakes no thread, so it suits a method that has proved short.
+#[inline(never)]
+pub(crate) fn shelve_ready<S: ActorSystem>(system: &S) -> Option<OnShelf> {
+    let pool = system.settings().pool.as_ref().filter(|_| is_here(system))?;
+    with_ready(|ready| {
+        if ready.is_empty() {
+            return None;
+        }
+        let shelf = pool.shelf();
+        shelf.exchange(ready);
+        Some(OnShelf(shelf))
+    })
 }
 
 /// Lets other threads run the tasks that are ready on this one, and wait for sockets, while this thread is busy.

@@ -46,7 +46,7 @@ impl<A: ?Sized + Callable> Context<A> {
         A: Sized + 'static,
         F: Future<Output = ()> + Send + 'static,
     {
-        let (me, context) = (self.me().upgrade(), self.for_call(None));
+        let (me, context, state) = (self.me().upgrade(), self.for_call(None), self.state_mark());
         let (token, task) = self.end_with_actor(async move {
             let mut main = Box::pin(async move { main(context).await });
             let ran = poll_fn(|cx| match catch_panic(|| main.as_mut().poll(cx)) {
@@ -55,7 +55,8 @@ impl<A: ?Sized + Callable> Context<A> {
             });
             let ran = ran.await;
             drop_safely(main);
-            let Some(me) = me else { return };
+            // The state may have ended during the last poll. The next one must not end with this work.
+            let Some(me) = me.filter(|_| !state.has_ended()) else { return };
             match ran {
                 Ok(()) => me.stop(),
                 // The panic hook has reported the panic. The actor continues it, and so ends as after any other.
@@ -64,7 +65,12 @@ impl<A: ?Sized + Callable> Context<A> {
                         Some(text) => Box::new(String::from(text)),
                         None => Box::new(()),
                     };
-                    me.0.notify(unattended(|_, _| Box::pin(async { resume_unwind(payload) })));
+                    let panics = async move {
+                        if !state.has_ended() {
+                            resume_unwind(payload);
+                        }
+                    };
+                    me.0.notify(unattended(|_, _| Box::pin(panics)));
                 }
             }
         });

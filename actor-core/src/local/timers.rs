@@ -3,7 +3,7 @@
 use std::{
     fmt,
     future::poll_fn,
-    sync::{Arc, Mutex, Weak},
+    sync::{Arc, Mutex},
     time::{Duration, Instant},
 };
 
@@ -71,10 +71,9 @@ impl<A: DistributedActor> Context<A> {
         let cancel = CancelToken::new();
         self.keep_token(cancel.clone());
         let (system, me, token) = (self.system().clone(), self.me(), cancel.clone());
-        // Work that is queued already must not run on the next state.
-        let state = self.shared.get().map(Arc::downgrade);
+        let state = self.state_mark();
         let run = Arc::new(Mutex::new(move |actor: &mut A, context: &Context<A>| {
-            if state.as_ref().map(Weak::as_ptr) == context.shared.get().map(Arc::as_ptr) {
+            if !state.has_ended() {
                 run(actor, context);
             }
         }));
