@@ -57,6 +57,11 @@ pub trait AnyHost<S: ActorSystem>: Send + Sync {
     /// Runs the waiting calls, saves and unloads all entities, and loads no more.
     fn save_all(&self) -> BoxFuture<'_, ()>;
 
+    /// Saves and unloads each entity when its running method has ended, and loads no more. Waiting calls do not run.
+    fn stop_all(&self) -> BoxFuture<'_, ()> {
+        self.save_all()
+    }
+
     /// Ends all entities at once, and loads no more. Changes that are not saved yet may be lost; their calls fail.
     fn close(&self);
 }

@@ -266,6 +266,10 @@ impl<A: DistributedActor> Host<A> {
         for drained in draining {
             drained.await;
         }
+        self.unload_loaded().await;
+    }
+
+    async fn unload_loaded(&self) {
         self.is_closed.store(true, Ordering::Release);
         loop {
             let mut all_unloaded = pin!(self.all_unloaded.notified());
@@ -373,6 +377,10 @@ where
 
     fn save_all(&self) -> BoxFuture<'_, ()> {
         Box::pin(self.unload_all())
+    }
+
+    fn stop_all(&self) -> BoxFuture<'_, ()> {
+        Box::pin(self.unload_loaded())
     }
 
     fn close(&self) {

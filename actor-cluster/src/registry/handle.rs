@@ -10,7 +10,6 @@ use std::{
 
 use actor_core::{ActorId, ActorRef, Callable, SystemError, broadcast};
 use actor_transport::{Node, cluster::Member};
-use tokio::time::timeout;
 
 use super::{
     copy::{ENTRIES_MAX, NAME_LENGTH_MAX},
@@ -176,8 +175,9 @@ impl Registry {
         name: &str,
         time: Duration,
     ) -> Result<ActorRef<A>, SystemError> {
-        let found = timeout(time, self.until(|| self.find(name).filter(|actor| self.is_reachable(actor)))).await;
-        found.ok().flatten().ok_or_else(|| SystemError::UnknownName { name: name.to_owned().into() })
+        let found =
+            self.node.within(time, self.until(|| self.find(name).filter(|actor| self.is_reachable(actor)))).await;
+        found.flatten().ok_or_else(|| SystemError::UnknownName { name: name.to_owned().into() })
     }
 
     fn is_reachable<A: Callable<System = Node> + ?Sized>(&self, actor: &ActorRef<A>) -> bool {

@@ -3,7 +3,6 @@
 use std::{any::Any, fmt, sync::Arc, time::Duration};
 
 use actor_core::SystemError;
-use tokio::time::timeout;
 
 use crate::{
     cluster::{event::ClusterEvents, view::ClusterView},
@@ -61,7 +60,7 @@ impl Cluster {
         time: Duration,
     ) -> Result<ClusterView, WaitError> {
         let mut views = self.inner.board.views();
-        let met = timeout(time, async {
+        let met = self.inner.within(time, async {
             loop {
                 // Cloned, so that a slow condition does not block the sender.
                 let view = views.borrow_and_update().clone();
@@ -72,8 +71,8 @@ impl Cluster {
             }
         });
         let met = met.await;
-        let has_ended = matches!(met, Ok(None));
-        met.ok().flatten().ok_or_else(|| {
+        let has_ended = matches!(met, Some(None));
+        met.flatten().ok_or_else(|| {
             let view = self.view();
             let contact_failure = self.inner.board.contact_failure().filter(|_| view.others().next().is_none());
             WaitError { view, time, has_ended, contact_failure }

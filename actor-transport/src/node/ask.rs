@@ -7,7 +7,7 @@ use serde::de::DeserializeOwned;
 
 use super::{
     Inner, Link,
-    call::{PendingCast, begin, encode, key_of, outgoing},
+    call::{PendingCast, PendingReply, begin, encode, key_of, outgoing},
     operation::{LOOK_UP_METHODS_MAX, NODE_INSTANCE, Operation},
     state::held::HeldActor,
 };
@@ -36,7 +36,19 @@ impl Inner {
         name: &'a str,
         methods: &'static [&'static MethodInfo],
     ) -> BoxFuture<'a, Result<LookedUp, SystemError>> {
-        Box::pin(self.named_at(address, name, methods))
+        let (inner, address, name) = (self.clone(), address.clone(), name.to_owned());
+        let looking = Box::pin(async move { inner.named_at(&address, &name, methods).await });
+        Box::pin(self.on_runtime(self.settings.call_timeout, looking))
+    }
+
+    /// Connects to the node at `address`, and returns its id.
+    pub(super) fn connect(self: &Arc<Self>, address: Address) -> BoxFuture<'_, Result<NodeId, SystemError>> {
+        let inner = self.clone();
+        let connecting = Box::pin(async move {
+            let link = inner.link_at(&address).await?;
+            link.failure().map_or(Ok(link.peer()), Err)
+        });
+        Box::pin(self.on_runtime(self.settings.call_timeout, connecting))
     }
 
     async fn named_at(
@@ -122,14 +134,28 @@ impl Link {
         call: &RemoteCall,
     ) -> Result<R, SystemError> {
         let outgoing = outgoing(NODE_INSTANCE, key_of(operation.info(), None), call, &[]);
-        let reply = match begin(self.clone(), &outgoing, body) {
-            Ok(mut pending) => poll_fn(|cx| pending.poll(cx)).await,
-            Err(error) => Err(error),
-        };
-        let bad = |why: String| SystemError::BadReply { method: operation.name().into(), why: why.into() };
-        match reply? {
-            ReplyBody::Value(body) => Postcard::read_own(&body).map_err(|error| bad(error.to_string())),
-            ReplyBody::Thrown(_) => Err(bad("it has no error of its own".into())),
-        }
+        answer(operation, begin(self.clone(), &outgoing, body)?).await
+    }
+
+    /// Looks up a name once the earlier calls and casts to the actor `behind` have been sent.
+    #[cfg(feature = "entities")]
+    pub(super) async fn look_up_behind(
+        self: &Arc<Self>,
+        behind: u64,
+        name: &String,
+        call: &RemoteCall,
+    ) -> Result<ActorId, SystemError> {
+        let (operation, mut body) = (Operation::LookUp, EncodeBuffer::new());
+        encode(name, &mut body, operation.name())?;
+        let outgoing = outgoing(NODE_INSTANCE, key_of(operation.info(), None), call, &[]);
+        answer(operation, PendingReply::begin_behind(self.clone(), behind, &outgoing, body)?).await
+    }
+}
+
+async fn answer<R: DeserializeOwned>(operation: Operation, mut pending: PendingReply<'_>) -> Result<R, SystemError> {
+    let bad = |why: String| SystemError::BadReply { method: operation.name().into(), why: why.into() };
+    match poll_fn(|cx| pending.poll(cx)).await? {
+        ReplyBody::Value(body) => Postcard::read_own(&body).map_err(|error| bad(error.to_string())),
+        ReplyBody::Thrown(_) => Err(bad("it has no error of its own".into())),
     }
 }

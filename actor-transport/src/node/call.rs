@@ -350,6 +350,22 @@ impl<'a> PendingReply<'a> {
         Ok(Self { link, key: Some(key), cell })
     }
 
+    /// Sends a call that stays behind the earlier calls and casts to the actor `behind`.
+    #[cfg(feature = "entities")]
+    pub(super) fn begin_behind(
+        link: Arc<Link>,
+        behind: u64,
+        call: &OutgoingCall<'_>,
+        body: EncodeBuffer,
+    ) -> Result<Self, SystemError> {
+        let cell = Arc::new(ReplyCell::new(Waker::noop().clone()));
+        let key = link.session.update(SentBy::LastCaller, |session| {
+            link.admit(body.len())?;
+            session.call_behind(now(), behind, cell.clone(), call, body)
+        })?;
+        Ok(Self { link: ToLink::Found(link), key: Some(key), cell })
+    }
+
     #[inline]
     pub(super) fn poll(&mut self, cx: &mut Context<'_>) -> Poll<Result<ReplyBody, SystemError>> {
         let Some(key) = self.key else { return Poll::Ready(Err(SystemError::Cancelled)) };

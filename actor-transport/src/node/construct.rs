@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
-use actor_core::{ActorId, AnyLocal, IncomingCall, InvocationDecoder, MethodInfo, NodeId, Orphan, SystemError};
+use actor_core::{
+    ActorId, AnyLocal, CancelToken, IncomingCall, InvocationDecoder, MethodInfo, NodeId, Orphan, SystemError,
+};
 use serde::{Deserialize, Serialize};
 
 use super::{
@@ -21,7 +23,7 @@ pub(super) struct Wanted {
     pub(super) owner: Option<Orphan>,
 }
 
-/// Spawns an actor on behalf of the peer.
+/// Spawns an actor on behalf of the peer. Returns the token that cancels the constructor, unless it has ended.
 pub(super) fn construct(
     inner: &Arc<Inner>,
     link: &Arc<Link>,
@@ -30,20 +32,19 @@ pub(super) fn construct(
     mut decoder: NodeDecoder,
     reply: NodeReply,
     call: IncomingCall,
-) {
-    let key = reply.key();
+) -> Option<CancelToken> {
     let admission = match prepare(inner, link, entry.info(), &mut decoder, reply.method()) {
         Ok(admission) => admission,
-        Err(error) => return reply.fail(error),
+        Err(error) => {
+            reply.fail(error);
+            return None;
+        }
     };
     decoder.set_written(written);
     let system = Node::without_guard(inner.clone());
     let link_of_caller = link.clone();
     let keep = move |actor, id: &_| admission.keep(&link_of_caller, actor, id);
-    let token = entry.execute(&system, decoder, reply.into(), call, pace, keep);
-    if let (Some(token), Some(key)) = (token, key) {
-        link.running(key, token);
-    }
+    entry.execute(&system, decoder, reply.into(), call, pace, keep)
 }
 
 fn prepare(

@@ -23,6 +23,7 @@ use super::{
     error_policy::opaque_text,
     passing::{ItemBatch, ItemSource, Passed, noting},
     reply::NodeReply,
+    takeover,
 };
 use crate::{
     clock::now,
@@ -234,6 +235,11 @@ impl From<NodeReply> for NodeHandler {
 
 impl ResultHandler for NodeHandler {
     type Requirement = Postcard;
+
+    #[inline]
+    fn on_begin() {
+        takeover::allow();
+    }
 
     #[inline]
     fn on_return<T: 'static>(self, value: &T)

@@ -204,8 +204,7 @@ impl Node {
     ///
     #[cfg_attr(not(doctest), doc = include_str!("../examples/connect.md"))]
     pub async fn connect(&self, address: impl IntoAddress) -> Result<NodeId, SystemError> {
-        let link = self.inner.link_at(&address.into_address()?).await?;
-        link.failure().map_or(Ok(link.peer()), Err)
+        self.inner.connect(address.into_address()?).await
     }
 
     /// Tells this node the addresses of another node. Sends nothing.
@@ -214,8 +213,12 @@ impl Node {
     }
 
     /// Returns the nodes that this node knows about.
+    ///
+    /// A client that does not listen is forgotten when its connection ends. One that listens is forgotten when it has shut
+    /// down, or has been gone for 15 s, and this node has no reference to its actors.
     #[must_use]
     pub fn peers(&self) -> Vec<PeerInfo> {
+        self.inner.forget_departed();
         self.inner.peers.list()
     }
 
@@ -258,7 +261,8 @@ impl Node {
     /// Shuts the node down gracefully.
     ///
     /// The node leaves its cluster and stops listening. New calls from other nodes fail with `ShuttingDown`. Accepted
-    /// calls may finish within the drain time (10 s). Then all actors are stopped and the peers notified.
+    /// calls may finish within the drain time (10 s). Then entities are saved, all actors are stopped, and the peers are
+    /// notified. However long the calls have taken, methods under `#[on_stop]` have their own time (10 s).
     ///
     /// # Cancel safety
     /// If the future is dropped, the node stays in the state that it has reached. A second call continues from there.

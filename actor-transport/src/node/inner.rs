@@ -17,6 +17,7 @@ use tokio::{runtime::EnterGuard, task::JoinHandle};
 use super::{
     Inner, Node, NodeStage,
     connections::refused::{RefusedConnection, RefusedReason},
+    passing::is_noting,
     state::constructors::Constructors,
 };
 use crate::{
@@ -78,7 +79,11 @@ impl Inner {
         if id.node() == self.id {
             return self.local(id).map(Some);
         }
-        if self.peers.knows(id.node()) { Ok(None) } else { Err(SystemError::UnknownNode { node: id.node() }) }
+        if self.peers.knows(id.node(), is_noting()) {
+            Ok(None)
+        } else {
+            Err(SystemError::UnknownNode { node: id.node() })
+        }
     }
 
     /// Returns the context for references in data that this node decodes.

@@ -3,7 +3,6 @@
 use std::{sync::Arc, time::Duration};
 
 use actor_core::{NodeId, SystemError};
-use tokio::time::timeout;
 
 use super::{Inner, NodeStage, connections::transports::Transports, own_runtime::OwnRuntime};
 use crate::{
@@ -110,7 +109,7 @@ impl Inner {
         if self.stage() == NodeStage::Closed {
             return;
         }
-        let _ = timeout(LEAVE_TIME_MAX, self.membership_queue.leave()).await;
+        self.within(LEAVE_TIME_MAX, self.membership_queue.leave()).await;
         self.membership_queue.left();
         self.board.leave();
     }

@@ -21,7 +21,10 @@ use super::{
     connections::identity::PeerIdentity,
     outbox::Outbox,
     shared_session::{SentBy, SharedSession},
-    state::{callee_versions::CalleeVersions, peers::PeerLink, session_order::SessionOrder, watches::Watches},
+    state::{
+        callee_versions::CalleeVersions, peers::PeerLink, session_order::SessionOrder, watches::Watches,
+        writer_turns::WriterTurns,
+    },
 };
 use crate::{
     Proof,
@@ -83,6 +86,7 @@ impl Link {
             relayed: Arc::new(Semaphore::new(inner.limits.relayed_per_peer_max)),
             reader: Mutex::default(),
             writer: Mutex::default(),
+            writer_turns: WriterTurns::default(),
             _buffers: KeepsBuffers::new(),
         })
     }
@@ -250,11 +254,14 @@ impl Link {
         self.casts.fetch_sub(1, Ordering::AcqRel);
     }
 
-    /// Cancels an incoming call, because its caller has given up.
+    /// Cancels an incoming call. One that waits for its actor is answered at once: it would otherwise keep its slot for as
+    /// long as the actor is stuck.
     pub(super) fn cancel(&self, key: InboundKey) {
-        let token = lock(&self.running).get(key).cloned();
-        if let Some(token) = token {
-            token.cancel();
+        let Some(token) = lock(&self.running).get(key).cloned() else { return };
+        let instance = self.session.update(SentBy::NextOperation, |session| session.callee(key));
+        match instance.and_then(|instance| self.inner.actors.get(instance)) {
+            Some(actor) => actor.cancel(&token),
+            None => token.cancel(),
         }
     }
 

@@ -26,8 +26,10 @@ mod streaming;
 mod call;
 mod link;
 mod reader;
+mod reader_state;
 mod reply;
 mod serve;
+mod serving;
 pub(crate) mod shared_session;
 mod writer;
 
@@ -41,6 +43,11 @@ mod references;
 pub(crate) mod reply_cell;
 mod streams;
 mod versions;
+
+// What keeps a node going while threads are blocked, and for callers on other threads.
+mod other_threads;
+mod takeover;
+mod watchdog;
 
 // Other requests to nodes.
 mod ask;
@@ -102,8 +109,10 @@ use self::{
         running::Running,
         session_order::SessionOrder,
         spawned::SpawnedActors,
+        stalls::Stalls,
         tunnels::Tunnels,
         watches::Watches,
+        writer_turns::WriterTurns,
     },
 };
 use crate::{
@@ -176,6 +185,7 @@ pub(crate) struct Inner {
     own_runtime: Option<OwnRuntime>,
     /// `true` if the runtime that serves connections has several threads.
     has_workers: bool,
+    stalls: Arc<Stalls>,
     actors: Actors<Node>,
     retained: RetainedActors<Node>,
     foreign: Arc<ForeignActors<Node>>,
@@ -271,5 +281,6 @@ pub(crate) struct Link {
     relayed: Arc<Semaphore>,
     reader: Mutex<Option<AbortHandle>>,
     writer: Mutex<Option<AbortHandle>>,
+    writer_turns: WriterTurns,
     _buffers: KeepsBuffers,
 }

@@ -2,8 +2,9 @@
 
 use std::{
     future::poll_fn,
+    mem,
     sync::Arc,
-    task::{Context, Poll, Waker},
+    task::{Poll, Waker},
     time::{Duration, Instant},
 };
 
@@ -13,14 +14,15 @@ use bytes::BytesMut;
 use super::{
     Link,
     link::Carries,
-    link_guard::{LinkGuard, LinkTask},
-    serve::{Budget, Serving},
-    shared_session::{Notifications, ReaderStage},
+    reader_state::ReaderState,
+    serve::{self, Served},
+    serving::Budget,
+    shared_session::ReaderStage,
 };
 use crate::{
     clock::now,
-    protocol::{ByteStreamId, CloseReason, Session},
-    transport::{Receiver, TransportError},
+    protocol::{CloseReason, Session},
+    transport::Receiver,
 };
 
 /// A reader that has more to read lets other tasks run after this time, whatever it has read. Other connections,
@@ -28,106 +30,75 @@ use crate::{
 const TURN_TIME_MAX: Duration = Duration::from_micros(200);
 
 pub(super) fn start(link: &Arc<Link>, receiver: Box<dyn Receiver>, rest: BytesMut, carries: Carries) {
-    let incoming = |bytes| Incoming { open: true, bytes, waits: false, has_more: false };
-    let bulk = (0..carries.bulk_streams).map(|_| incoming(BytesMut::new())).collect();
-    let streams = Inputs { receiver, main: incoming(rest), bulk, turn: 0 };
-    let task = link.inner.serve(Box::pin(read(LinkGuard::new(link, LinkTask::Reader), streams)));
+    spawn(ReaderState::new(link, receiver, rest, carries), false);
+}
+
+/// Goes on reading in a new task, because a method blocks the thread of the old one.
+pub(super) fn take_over(mut reader: Box<ReaderState>) {
+    let link = &reader.guard.link;
+    link.inner.stalls.reader_blocked();
+    link.session_order.end_round();
+    reader.budget.spend();
+    spawn(reader, true);
+}
+
+fn spawn(reader: Box<ReaderState>, is_serving: bool) {
+    let link = reader.guard.link.clone();
+    let task = link.inner.serve(Box::pin(async move {
+        read(reader, is_serving).await;
+    }));
     link.set_reader(task.abort_handle());
 }
 
-/// The streams of a connection.
-struct Inputs {
-    receiver: Box<dyn Receiver>,
-    main: Incoming,
-    /// The streams for large messages.
-    bulk: Vec<Incoming>,
-    /// The stream to look at first. It changes each time, so that all streams make progress.
-    turn: usize,
-}
-
-struct Incoming {
-    /// `true` until the stream has ended.
-    open: bool,
-    /// Data that has arrived, and was not processed yet.
-    bytes: BytesMut,
-    /// `true` if the data must wait for something that has not arrived yet on the first stream.
-    waits: bool,
-    /// `true` if `bytes` has complete frames left that can be processed.
-    has_more: bool,
-}
-
-impl Inputs {
-    fn get(&mut self, stream: ByteStreamId) -> &mut Incoming {
-        stream.and_then(|stream| self.bulk.get_mut(stream)).unwrap_or(&mut self.main)
-    }
-
-    fn poll_receive(&mut self, cx: &mut Context<'_>) -> Poll<(ByteStreamId, Result<usize, TransportError>)> {
-        for _ in 0..=self.bulk.len() {
-            let stream = self.turn.checked_sub(1);
-            self.turn = if self.turn == self.bulk.len() { 0 } else { self.turn + 1 };
-            let polled = match stream {
-                None if self.main.open => self.receiver.poll_receive(cx, &mut self.main.bytes),
-                None => Poll::Pending,
-                Some(number) => match self.bulk.get_mut(number).filter(|bulk| bulk.open && !bulk.waits) {
-                    Some(bulk) => self.receiver.poll_receive_bulk(cx, number, &mut bulk.bytes),
-                    None => Poll::Pending,
-                },
-            };
-            if let Poll::Ready(received) = polled {
-                return Poll::Ready((stream, received));
-            }
-        }
-        Poll::Pending
-    }
-}
-
-async fn read(guard: LinkGuard, mut streams: Inputs) {
-    let link = &guard.link;
-    let mut serving = Serving::new(link.clone());
-    let mut news = Notifications::default();
+/// Reads until the link ends, or until another task takes over. `is_serving` is `true` if this task has taken over.
+async fn read(mut reader: Box<ReaderState>, mut is_serving: bool) -> Option<()> {
+    let link = &reader.guard.link.clone();
     let mut has_woken = false;
     let mut turn = TimeSlice::begin();
-    link.session_order.comes().await;
-    let mut stream: ByteStreamId = None;
+    if !is_serving {
+        link.session_order.comes().await;
+    }
     // Number of streams for large messages that were checked for waiting data since the first stream has last received
     // something.
     let mut looked = 0;
     loop {
-        let incoming = streams.get(stream);
-        if !incoming.bytes.is_empty() {
-            let mut budget = Budget::new();
-            let mut taken = take(link, &mut serving, &mut news, incoming, stream, &mut budget);
+        if is_serving || !reader.incoming().bytes.is_empty() {
+            let mut taken;
+            (reader, taken) = if mem::take(&mut is_serving) { serve(link, reader)? } else { take(link, reader)? };
+            let news = &mut reader.news;
             // Also wake callers whose replies came before an invalid frame.
             if !news.is_empty() {
                 // The reader of a stream can wait until all was read. Yielding to it would wake another thread.
                 if news.has_replies() {
-                    link.session.send_chunks(&mut news);
+                    link.session.send_chunks(news);
                     has_woken = true;
                 }
-                wake(link, link.session.deliver(&mut news, || link.inner.statistics.late_reply())).await;
+                wake(link, link.session.deliver(news, || link.inner.statistics.late_reply())).await;
             }
-            while taken.is_ok() && !serving.has_nothing() {
+            while taken.is_ok() && !reader.serving.has_nothing() {
                 yield_now().await;
-                budget.begin_turn();
-                taken = serve(link, &mut serving, &mut budget);
+                reader.budget.begin_turn();
+                (reader, taken) = serve(link, reader)?;
             }
             if let Err(why) = taken {
-                return link.end(&why);
+                link.end(&why);
+                return None;
             }
-            if streams.get(stream).has_more || turn.is_over() {
-                link.session.send_chunks(&mut news);
+            if reader.incoming().has_more || turn.is_over() {
+                link.session.send_chunks(&mut reader.news);
                 yield_now().await;
                 turn = TimeSlice::begin();
             }
-            if streams.get(stream).has_more {
+            if reader.incoming().has_more {
                 continue;
             }
         }
+        let ReaderState { inputs: streams, stream, news, .. } = &mut *reader;
         if stream.is_none() {
             looked = 0;
         }
         if let Some(waits) = streams.bulk.iter().skip(looked).position(|bulk| bulk.waits) {
-            stream = Some(looked + waits);
+            *stream = Some(looked + waits);
             looked += waits + 1;
             continue;
         }
@@ -136,16 +107,16 @@ async fn read(guard: LinkGuard, mut streams: Inputs) {
         let received = poll_fn(|cx| {
             let received = streams.poll_receive(cx);
             if received.is_pending() {
-                link.session.send_chunks(&mut news);
+                link.session.send_chunks(news);
                 waits = true;
             }
             received
         })
         .await;
-        stream = received.0;
+        *stream = received.0;
         // If more data is already there, the woken callers run first. Otherwise, they would wait until all of it is
         // processed.
-        if std::mem::take(&mut has_woken) && !waits {
+        if mem::take(&mut has_woken) && !waits {
             yield_now().await;
             waits = true;
         }
@@ -153,7 +124,7 @@ async fn read(guard: LinkGuard, mut streams: Inputs) {
             turn = TimeSlice::begin();
         }
         let why = match received.1 {
-            Ok(0) if streams.get(stream).bytes.is_empty() => CloseReason::EndOfStream,
+            Ok(0) if streams.get(*stream).bytes.is_empty() => CloseReason::EndOfStream,
             Ok(0) => CloseReason::Truncated,
             Ok(_) => continue,
             Err(error) => CloseReason::TransportError(error.to_string().into()),
@@ -161,26 +132,23 @@ async fn read(guard: LinkGuard, mut streams: Inputs) {
         let goodbye = link.session.peek(|session| session.goodbye_heard().cloned());
         // Streams that are still open may have more data.
         if why == CloseReason::EndOfStream {
-            streams.get(stream).open = false;
+            streams.get(*stream).open = false;
             if streams.main.open || (goodbye.is_some() && streams.bulk.iter().any(|bulk| bulk.open)) {
                 continue;
             }
         }
-        return link.end(&goodbye.map_or(why, CloseReason::PeerGoodbye));
+        link.end(&goodbye.map_or(why, CloseReason::PeerGoodbye));
+        return None;
     }
 }
 
 /// Processes what was read, and sends the answers to the peer's calls in one write.
 ///
 /// Callers whose replies have arrived run afterwards, and send their next calls themselves: see `SentBy::LastCaller`.
-fn take(
-    link: &Arc<Link>,
-    serving: &mut Serving,
-    news: &mut Notifications,
-    incoming: &mut Incoming,
-    stream: ByteStreamId,
-    budget: &mut Budget,
-) -> Result<(), CloseReason> {
+fn take(link: &Arc<Link>, mut reader: Box<ReaderState>) -> Served {
+    let ReaderState { inputs, stream, serving, budget, news, .. } = &mut *reader;
+    let (stream, incoming) = (*stream, inputs.get(*stream));
+    *budget = Budget::new();
     link.has_arrived(budget.arrived);
     let received = link.session.receive(news, |session| {
         let received = session.receive_some(budget.arrived, stream, &mut incoming.bytes);
@@ -196,9 +164,9 @@ fn take(
         if news.has_chunks_late {
             link.session.send_chunks(news);
         }
-        return received;
+        return Some((reader, received));
     }
-    received.and_then(|()| serve(link, serving, budget))
+    if received.is_ok() { serve(link, reader) } else { Some((reader, received)) }
 }
 
 /// Discards incomplete messages if the peer holds more of the node's memory than it may. Fails if that is not enough.
@@ -208,11 +176,11 @@ fn keep_to_share(link: &Link, session: &mut Session) -> Result<(), CloseReason> 
 }
 
 /// Serves what was read, or as much of it as fits into one turn.
-fn serve(link: &Link, serving: &mut Serving, budget: &mut Budget) -> Result<(), CloseReason> {
+fn serve(link: &Arc<Link>, reader: Box<ReaderState>) -> Served {
     link.session.set_reader(ReaderStage::Serving);
-    let served = serving.serve(budget);
+    let served = serve::serve(link, reader)?;
     link.session.set_reader(ReaderStage::Reading);
-    served
+    Some(served)
 }
 
 /// Wakes the callers whose replies came in one read, all of them together, and has their next calls sent once they have

@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use actor_core::{ActorId, EncodeBuffer, NameTable, NodeId, Postcard, SystemError, later};
+use actor_core::{ActorId, EncodeBuffer, NameTable, NodeId, Postcard, SystemError};
 use bytes::Bytes;
 use serde::de::DeserializeOwned;
 
@@ -30,6 +30,8 @@ use crate::{Address, clock::now};
 const BATCH_MAX: usize = 1024;
 /// Pause between attempts to reconnect to a lost peer. Dials have longer pauses of their own.
 const RETURN_PAUSE: Duration = Duration::from_millis(100);
+/// How long one such attempt waits for the connection.
+const RETURN_STEP: Duration = Duration::from_secs(1);
 /// How long actors live on after a peer has said goodbye. Other nodes that received references from the peer ask for
 /// the actors in this time.
 const GOODBYE_PAUSE: Duration = Duration::from_secs(1);
@@ -91,6 +93,10 @@ impl Inner {
         if self.stage() == NodeStage::Closed {
             return;
         }
+        if was_attached && self.peers.attached(peer).is_none() {
+            self.peers.departed(peer, has_ended, self.limits.reconnect_time_max);
+            self.forget_departed();
+        }
         let held = self.held.from(peer);
         self.hold_at_their_nodes(peer, &held);
         if has_ended {
@@ -122,6 +128,10 @@ impl Inner {
         }
     }
 
+    pub(super) fn forget_departed(&self) {
+        self.peers.forget_departed(|| self.held.nodes());
+    }
+
     /// Asks other nodes to keep their actors alive for this one, because the peer that did so is gone.
     fn hold_at_their_nodes(self: &Arc<Self>, peer: NodeId, held: &[Arc<HeldActor>]) {
         let mut by_node = BTreeMap::<_, Vec<_>>::new();
@@ -149,11 +159,12 @@ impl Inner {
 
     /// Tries to reconnect to a peer. Returns `false` if the time for it has passed, or if the peer was restarted.
     async fn comes_back(self: &Arc<Self>, peer: NodeId) -> bool {
-        let end = later(now(), self.limits.reconnect_time_max);
-        while now() < end {
+        let mut left = self.limits.reconnect_time_max;
+        while !left.is_zero() {
+            let began = now();
             match self.link_by_id(peer) {
                 Ok(link) => {
-                    let _ = tokio::time::timeout_at(end.into(), link.settled()).await;
+                    let _ = tokio::time::timeout(left.min(RETURN_STEP), link.settled()).await;
                     if link.is_attached() {
                         return true;
                     }
@@ -163,6 +174,8 @@ impl Inner {
                 Err(_) => {}
             }
             tokio::time::sleep(RETURN_PAUSE).await;
+            // If a step has taken longer than it can, this node was not running. That does not count against the peer.
+            left = left.saturating_sub(now().saturating_duration_since(began).min(RETURN_STEP + 2 * RETURN_PAUSE));
         }
         false
     }

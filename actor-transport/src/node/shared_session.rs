@@ -25,7 +25,7 @@ use super::{
 };
 use crate::{
     clock::now,
-    protocol::{Delivery, Session},
+    protocol::{CloseReason, Delivery, Session},
 };
 
 /// Bytes taken from the session for one write: enough for the largest socket buffers, and few enough that a ping does
@@ -129,9 +129,29 @@ impl SharedSession {
         let mut state = self.lock();
         let has_served = std::mem::replace(&mut state.reader, stage) == ReaderStage::Serving;
         if stage == ReaderStage::Reading {
+            if has_served {
+                state.session.make_room_for_casts(|| self.inbound.is_plentiful());
+            }
             let sends = has_served && !state.session.timeout_moved();
             self.unlock(state, if sends { SentBy::ThisTask } else { SentBy::Writer });
         }
+    }
+
+    /// Handles the timeouts that are due. Time in which this node has not read does not count against the peer.
+    pub(super) fn handle_timeout(&self, now: Instant) -> Result<(), CloseReason> {
+        let mut state = self.lock();
+        state.session.excuse_absence(now);
+        if state.reader == ReaderStage::Serving {
+            state.session.excuse_silence(now);
+        }
+        let handled = state.session.handle_timeout(now);
+        self.unlock(state, SentBy::Writer);
+        handled
+    }
+
+    /// Returns when the writer has to run next: see `Session::plan_turn`.
+    pub(super) fn plan_turn(&self, own: Option<Instant>) -> Option<Instant> {
+        self.lock().session.plan_turn(own)
     }
 
     /// Ends an operation. This is the only place that decides which task sends.

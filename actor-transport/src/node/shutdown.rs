@@ -1,24 +1,51 @@
 //! Ends a node, at once or gracefully.
 
 use std::{
+    future::poll_fn,
     sync::{Arc, atomic::Ordering},
+    task::Poll,
     time::{Duration, Instant},
 };
 
-use actor_core::{AnyLocal, later};
+use actor_core::{AnyLocal, BoxFuture, later};
+use tokio::runtime::Handle;
 
-use super::{Inner, Link, NodeStage, reply::NodeReply};
-use crate::{clock::now, lock::lock, protocol::Goodbye};
+use super::{Inner, Link, NodeStage, reply::NodeReply, watchdog};
+use crate::{
+    clock::now,
+    lock::lock,
+    protocol::{Goodbye, Session},
+};
 
 /// Pause between checks whether the last accepted call has ended. This is the most by which a shutdown is late.
 const DRAIN_POLL: Duration = Duration::from_millis(5);
 /// Pause between checks whether a connection has a moment without calls, in which the node can say goodbye.
 const GOODBYE_POLL: Duration = Duration::from_millis(1);
+/// Time for entities to run their waiting calls and be saved, if slow calls have used up the drain time. Entities that
+/// take longer are saved while the other actors stop.
+const SAVE_TIME_MIN: Duration = Duration::from_secs(1);
 /// Time to send the goodbyes. Then the connections are cut.
 const GOODBYE_TIME: Duration = Duration::from_millis(100);
 
 impl Inner {
     pub(super) async fn shutdown(self: &Arc<Self>) {
+        if Handle::try_current().is_ok() {
+            return self.shut_down_in_stages().await;
+        }
+        let inner = self.clone();
+        let stages = Box::pin(async move {
+            inner.shut_down_in_stages().await;
+            Ok(())
+        });
+        let time =
+            self.limits.drain_time_max.saturating_add(self.limits.hook_time_max).saturating_add(SAVE_TIME_MIN * 3);
+        if self.on_runtime(time, stages).await.is_err() {
+            self.close();
+        }
+    }
+
+    /// Each stage has time of its own, so that a slow call takes none from the stages after it.
+    async fn shut_down_in_stages(self: &Arc<Self>) {
         let _ = self.state.compare_exchange(
             NodeStage::Running as u8,
             NodeStage::Draining as u8,
@@ -36,11 +63,25 @@ impl Inner {
         let _ = tokio::time::timeout_at(deadline.into(), self.await_last_messages()).await;
         self.drain(deadline).await;
         #[cfg(feature = "entities")]
-        {
-            let _ = tokio::time::timeout_at(deadline.into(), self.save_entities()).await;
+        let is_saved = {
+            let end = deadline.max(later(now(), SAVE_TIME_MIN));
+            let is_saved = tokio::time::timeout_at(end.into(), self.save_entities()).await.is_ok();
             self.drain(deadline).await;
+            is_saved
+        };
+        let mut ends = self.stop_in_order();
+        #[cfg(feature = "entities")]
+        if !is_saved {
+            ends.extend(self.entities.stop_all());
         }
-        self.stop_in_order(deadline).await;
+        self.cancel_overdue_calls();
+        // The margin lets a hook that uses all of its time end by its own limit.
+        let end = deadline.max(later(now(), self.limits.hook_time_max.saturating_add(GOODBYE_TIME)));
+        let all_ended = poll_fn(|cx| {
+            ends.retain_mut(|end| end.as_mut().poll(cx).is_pending());
+            if ends.is_empty() { Poll::Ready(()) } else { Poll::Pending }
+        });
+        let _ = tokio::time::timeout_at(end.into(), all_ended).await;
         let links = self.stop_all();
         let _ = tokio::time::timeout(GOODBYE_TIME, async {
             for link in &links {
@@ -80,8 +121,8 @@ impl Inner {
         }
     }
 
-    /// Stops the actors that have an `on_stop` hook, and waits for them until the deadline.
-    async fn stop_in_order(&self, deadline: Instant) {
+    /// Stops the actors that have an `on_stop` hook. Returns what waits for their ends.
+    fn stop_in_order(&self) -> Vec<BoxFuture<'static, ()>> {
         let mut actors = self.actors.all();
         // Supervisors stop their own children.
         actors.retain(|actor| actor.has_on_stop() && !actor.is_supervised());
@@ -89,12 +130,24 @@ impl Inner {
         for actor in actors {
             actor.stop();
         }
-        let all = async {
+        vec![Box::pin(async {
             for end in ends {
                 end.await;
             }
-        };
-        let _ = tokio::time::timeout_at(deadline.into(), all).await;
+        })]
+    }
+
+    /// Cancels the calls of peers that are left after the drain, if their actors have to stop in order.
+    fn cancel_overdue_calls(&self) {
+        for link in self.peers.links() {
+            for (call, instance) in link.with(Session::running_calls) {
+                // The calls that wait for an entity follow it to its next node.
+                let actor = self.actors.get(instance).filter(|actor| !actor.is_stored());
+                if actor.is_some_and(|actor| actor.has_on_stop() || actor.is_supervised()) {
+                    link.cancel(call);
+                }
+            }
+        }
     }
 
     /// Closes the node at once.
@@ -110,6 +163,7 @@ impl Inner {
     fn stop_all(self: &Arc<Self>) -> Vec<Arc<Link>> {
         self.state.store(NodeStage::Closed as u8, Ordering::Release);
         self.closed.notify_waiters();
+        watchdog::forget(self);
         self.membership_queue.close();
         self.board.close();
         self.retained.close();

@@ -107,7 +107,7 @@ impl Node {
         let name = name.transpose().map_err(CallError::System)?;
         let NodeEncoder { body, .. } = recorded(spawn, NodeEncoder::default()).map_err(CallError::System)?;
         let decoder = NodeDecoder::new(body.into_bytes(), self.inner.decode_context());
-        let actor = spawn.start_here(self, decoder, call).await?;
+        let actor = self.inner.with_runtime(spawn.start_here(self, decoder, call)).await?;
         let local = self.inner.local(actor.id()).map_err(CallError::System)?;
         if let Some(name) = name {
             name.register(actor.id(), local).map_err(CallError::System)?;

@@ -117,6 +117,7 @@ impl NodeBuilder {
         #[cfg(feature = "entities")]
         let entity_types = mem::take(&mut self.entity_types);
         let inner = self.build(id, addresses, transports, own_runtime, joined.as_ref());
+        super::watchdog::watch(&inner);
         #[cfg(feature = "entities")]
         entity_types.start(&inner)?;
         inner.start_log(joined.is_some());
@@ -177,6 +178,7 @@ impl NodeBuilder {
             transports,
             runtime,
             has_workers,
+            stalls: Arc::default(),
             actors: Actors::new(),
             retained: RetainedActors::new(),
             foreign: ForeignActors::new(),

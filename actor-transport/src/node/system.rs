@@ -115,6 +115,8 @@ impl ActorSystem for Node {
                 session.cast(now(), &outgoing, invocation.body)
             })
             .map_err(|error| name_method(error, method))?;
+        // Otherwise the release of the last reference could overtake a cast that waits for its actor.
+        let _held = key.is_waiting().then(|| self.inner.held.get(target));
         PendingCast::new(&link, key).await
     }
 
@@ -150,8 +152,7 @@ impl ActorSystem for Node {
     }
 
     fn sleep_until(&self, deadline: Instant) -> BoxFuture<'static, ()> {
-        let _runtime = self.inner.runtime.enter();
-        Box::pin(tokio::time::sleep_until(deadline.into()))
+        self.inner.sleep_until(deadline)
     }
 
     fn mint_call_id(&self) -> u64 {

@@ -16,7 +16,11 @@ use super::{
     link_guard::{LinkGuard, LinkTask},
     outbox::Flushed,
 };
-use crate::{clock::now, message_buffer, protocol::CloseReason};
+use crate::{
+    clock::now,
+    message_buffer,
+    protocol::{CloseReason, Session},
+};
 
 /// How often the writer lets other tasks run while callers are expected to append calls. This bounds the delay if a
 /// caller does not call again.
@@ -25,13 +29,29 @@ const YIELDS_MAX: u32 = 3;
 /// Time for the reader to read what the peer has sent before a write has failed.
 const READ_TIME: Duration = Duration::from_millis(100);
 
+/// How often the watchdog wakes a writer in vain before it starts another one.
+const REMINDERS_MAX: u32 = 2;
+
+/// Starts the writer of a link. An earlier one ends when it runs again.
 pub(super) fn start(link: &Arc<Link>) {
-    let task = link.inner.serve(Box::pin(write(LinkGuard::new(link, LinkTask::Writer))));
+    let number = link.writer_turns.replace_writer();
+    let task = link.inner.serve(Box::pin(write(LinkGuard::new(link, LinkTask::Writer), number)));
     link.set_writer(task.abort_handle());
 }
 
-async fn write(guard: LinkGuard) {
+/// Wakes the writer if it has work, and replaces it if it does not run. tokio keeps the task that was woken last for the
+/// thread that has woken it, even while that thread is blocked.
+pub(super) fn remind(link: &Arc<Link>) {
+    let has_work = |session: &Session| session.wants_transmit() || session.next_timeout().is_some_and(|at| at <= now());
+    if link.is_closed() || !(link.writer_turns.is_awaited() || link.session.peek(has_work)) {
+        return;
+    }
+    if link.writer_turns.remind() < REMINDERS_MAX { link.session.writer.notify_one() } else { start(link) }
+}
+
+async fn write(guard: LinkGuard, number: u32) {
     let link = &guard.link;
+    let mut wake_at = None;
     // Since when the transport has been stalled, and how often it had taken data by then.
     let mut stalled: Option<(Instant, u64)> = None;
     loop {
@@ -43,10 +63,20 @@ async fn write(guard: LinkGuard) {
                 break;
             }
         }
+        if !link.writer_turns.begin_turn(number) {
+            // This task may have taken a wake-up that was meant for the new writer.
+            link.session.writer.notify_one();
+            return guard.release();
+        }
         link.tell_ends();
-        if link.next_timeout().is_some_and(|timeout| timeout <= now()) {
-            message_buffer::free_unused(now());
-            if let Err(why) = link.with(|session| session.handle_timeout(now())) {
+        // Read once: if the process is paused during this turn, the next one notices that it is late.
+        let began = now();
+        if let (Some((since, _)), Some(planned)) = (&mut stalled, wake_at) {
+            *since = later(*since, began.saturating_duration_since(planned));
+        }
+        if link.next_timeout().is_some_and(|timeout| timeout <= began) {
+            message_buffer::free_unused(began);
+            if let Err(why) = link.session.handle_timeout(began) {
                 link.end(&why);
             }
         }
@@ -73,11 +103,11 @@ async fn write(guard: LinkGuard) {
             break;
         }
         let stall_end = stalled.map(|(since, _)| later(since, link.inner.limits.write_stall_max));
-        if stall_end.is_some_and(|end| end <= now()) {
+        if stall_end.is_some_and(|end| end <= began) {
             link.end(&CloseReason::write_stalled(link.inner.limits.write_stall_max));
             break;
         }
-        let wake_at = link.next_timeout().into_iter().chain(stall_end).min();
+        wake_at = link.session.plan_turn(stall_end);
         // While the transport is stalled, it also wakes this task when it is ready: the flush above has registered the
         // waker.
         wait(link, wake_at, stalled.is_some()).await;

@@ -105,6 +105,10 @@ impl Assembly {
     pub(crate) fn latest(&self) -> Instant {
         self.latest
     }
+
+    pub(crate) fn latest_mut(&mut self) -> &mut Instant {
+        &mut self.latest
+    }
 }
 
 #[cfg(test)]

@@ -50,6 +50,13 @@ pub struct CallKey {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct CastKey(pub(crate) Option<CallKey>);
 
+impl CastKey {
+    /// Returns `false` if the cast was written at once.
+    pub(crate) fn is_waiting(self) -> bool {
+        self.0.is_some()
+    }
+}
+
 /// A caller that waits for its reply outside the session.
 pub trait Recipient: std::fmt::Debug + Send + Sync {
     /// Delivers a short reply. `None` means that the session holds the outcome of the call.
@@ -104,6 +111,7 @@ impl InboundKey {
 #[derive(Debug, PartialEq, Eq)]
 #[must_use = "the peer runs out of credit unless `Session::cast_done` gives it back"]
 pub struct InboundCastKey {
+    pub(crate) instance: u64,
     pub(crate) cost: u64,
 }
 

@@ -197,6 +197,15 @@ pub enum Frame<'a> {
     },
 }
 
+/// A PAUSE frame, which only peers with that [feature](super::feature::PAUSE) know. Programs match on all variants of
+/// [`Frame`], so it cannot be one of them.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Pause {
+    pub(crate) instance: u64,
+    /// `true` asks the peer to hold back its casts to the actor, and `false` lets it go on.
+    pub(crate) is_paused: bool,
+}
+
 /// The id of a call: one of the caller's slots, and how often that slot was used before, modulo 2^16.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct CallId {

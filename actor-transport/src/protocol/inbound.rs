@@ -134,6 +134,14 @@ impl Inbound {
         })
     }
 
+    /// Returns what has arrived of the incomplete calls.
+    pub(crate) fn assemblies_mut(&mut self) -> impl Iterator<Item = &mut Assembly> {
+        self.slots.iter_mut().filter_map(|slot| match &mut slot.state {
+            InboundState::Receiving(receiving) => Some(&mut receiving.assembly),
+            _ => None,
+        })
+    }
+
     /// Returns the calls that the owner is processing.
     pub(crate) fn running(&self) -> Vec<InboundKey> {
         let running =

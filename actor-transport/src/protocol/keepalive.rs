@@ -63,6 +63,12 @@ impl Keepalive {
         self.heard = now;
     }
 
+    /// Moves the beginning of the silence, and of the round trip that is being measured.
+    pub(crate) fn postpone(&mut self, postpone: impl Fn(&mut Instant)) {
+        postpone(&mut self.heard);
+        self.timed.iter_mut().for_each(postpone);
+    }
+
     /// Notes a ping. Returns `false` if the peer pings too often.
     pub(crate) fn receive_ping(&mut self, now: Instant, limits: &Limits) -> bool {
         self.pong_due = true;

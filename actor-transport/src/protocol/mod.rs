@@ -15,6 +15,7 @@
 #![deny(clippy::unwrap_used, clippy::expect_used, clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
 mod assembly;
+mod backlogs;
 mod byte_stream;
 mod close;
 mod counted;
@@ -33,6 +34,7 @@ mod lanes;
 mod links;
 mod methods;
 mod output;
+mod paused;
 mod reply_bytes;
 mod request;
 mod secret;

@@ -6,7 +6,7 @@ use bytes::{Bytes, BytesMut};
 use crc32fast::Hasher;
 
 use super::{
-    frame::Frame,
+    frame::{Frame, Pause},
     input::{PREFIX_LENGTH_MAX, prefix_length},
     wire::Head,
 };
@@ -82,6 +82,13 @@ impl Output {
             &mut long
         };
         self.write(head, frame.tail(), pieces);
+    }
+
+    pub(crate) fn pause(&mut self, pause: Pause) {
+        let mut room = Head::ROOM;
+        let mut head = Head::new(&mut room);
+        pause.put(&mut head);
+        self.write(head.into_bytes(), (&[], &[]), &[]);
     }
 
     /// Writes the last frame. Later ones are dropped.

@@ -20,6 +20,10 @@ use super::{
 pub(crate) struct Pending {
     pub(crate) is_cast: bool,
     pub(crate) instance: u64,
+    /// The actor whose earlier requests this one must not overtake. Mostly `instance`.
+    pub(crate) behind: u64,
+    /// The place in the queue of that actor, if it is paused.
+    pub(crate) place: Option<u64>,
     pub(crate) method: Arc<RemoteMethod>,
     /// `None` for a cast without a deadline.
     pub(crate) deadline: Option<Instant>,
@@ -33,6 +37,18 @@ impl Pending {
     pub(crate) fn length(&self) -> u64 {
         (self.body.len() as u64).saturating_add(self.chain.len() as u64)
     }
+
+    pub(crate) fn queued(&self) -> Queued {
+        Queued { behind: self.behind, place: self.place, length: self.length() }
+    }
+}
+
+/// Where a [`Pending`] request waits, and its length.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Queued {
+    pub(crate) behind: u64,
+    pub(crate) place: Option<u64>,
+    pub(crate) length: u64,
 }
 
 /// The state of a call of this node, as seen by its caller.

@@ -137,6 +137,10 @@ impl WindowOut {
         self.moved
     }
 
+    pub(crate) fn still_since_mut(&mut self) -> Option<&mut Instant> {
+        self.moved.as_mut()
+    }
+
     /// Counts bytes of a chunked message that are sent.
     pub(crate) fn send(&mut self, now: Instant, length: usize) {
         self.moved = Some(now);

@@ -26,7 +26,6 @@ use crate::{
             names::{look_up_name, moving},
             search::Search,
         },
-        operation::Operation,
         passing::Passed,
         state::{
             entities::Route,
@@ -168,7 +167,7 @@ impl<T: Send + 'static, E: From<SystemError> + Send + 'static> EntityRequest<T, 
         let mut line = self.route.line.lock();
         line.in_flight += 1;
         if let (true, Destination::Actor(actor)) = (self.is_one_way, to) {
-            line.unconfirmed = Some(actor.node());
+            (line.unconfirmed, line.messaged) = (Some(actor.node()), Some(actor));
             if !std::mem::replace(&mut line.has_task, true) {
                 drop(line);
                 Search::start(&self.inner, &self.route);
@@ -362,8 +361,7 @@ impl Inner {
             let (inner, name, call) = (inner.clone(), name.clone(), asked.clone());
             Box::pin(async move {
                 let Destination::Actor(actor) = to else { return Ok(()) };
-                let found: ActorId =
-                    inner.link_by_id(actor.node())?.ask_within(Operation::LookUp, &name, &call).await?;
+                let found = inner.link_by_id(actor.node())?.look_up_behind(actor.instance(), &name, &call).await?;
                 if found == actor {
                     // The node keeps the actor for this reference, until it is dropped.
                     drop(inner.hold_from(actor.node(), &found));

@@ -16,7 +16,7 @@ use crate::{
     node::{
         Inner,
         entities::names::{look_up_name, moving, not_hosted},
-        operation::Operation,
+        operation::NODE_INSTANCE,
         state::{
             entities::Route,
             line::{Destination, PLACE_TIME_MAX, Place},
@@ -154,7 +154,9 @@ impl Search {
 
     async fn ask(&self, node: NodeId) -> Result<ActorId, SystemError> {
         let call = RemoteCall::new(ANSWER_TIME * (1 + self.route.line.lock().misses.min(15)));
-        self.inner.link_by_id(node)?.ask_within(Operation::LookUp, &look_up_name(&self.route.id), &call).await
+        let messaged = self.route.line.lock().messaged.filter(|actor| actor.node() == node);
+        let behind = messaged.map_or(NODE_INSTANCE, |actor| actor.instance());
+        self.inner.link_by_id(node)?.look_up_behind(behind, &look_up_name(&self.route.id), &call).await
     }
 
     /// Gives requests that are in flight to the former node time to line up again, ahead of later ones.

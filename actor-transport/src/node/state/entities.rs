@@ -116,6 +116,13 @@ impl<S: ActorSystem> Entities<S> {
         }
     }
 
+    /// Returns the work of saving and unloading the entities of each type, without running their waiting calls.
+    pub(crate) fn stop_all(&self) -> Vec<actor_core::BoxFuture<'static, ()>> {
+        let hosts = self.hosts();
+        let hosts = hosts.iter().map(|hosted| hosted.host.clone());
+        hosts.map(|host| Box::pin(async move { host.stop_all().await }) as _).collect()
+    }
+
     /// Ends all entities at once.
     pub(crate) fn close(&self) {
         // The hosts refer to the node.

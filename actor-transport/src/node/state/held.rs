@@ -4,7 +4,7 @@
 //! tells the peer how many had arrived. If the peer has sent another one in the meantime, it still counts that one.
 
 use std::{
-    collections::{BTreeMap, HashMap},
+    collections::{BTreeMap, HashMap, HashSet},
     mem,
     sync::{Arc, Mutex, Weak},
 };
@@ -66,6 +66,11 @@ impl HeldActors {
         actors.retain(|held| held.is_from(peer));
         actors.sort_unstable_by_key(|held| held.id);
         actors
+    }
+
+    /// Returns the nodes on which the actors run.
+    pub(crate) fn nodes(&self) -> HashSet<NodeId> {
+        lock(&self.table).actors.keys().map(ActorId::node).collect()
     }
 
     /// Waits until references were dropped.

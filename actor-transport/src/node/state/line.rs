@@ -36,6 +36,8 @@ pub(crate) struct LineState {
     /// The node to which messages were sent since it was last asked. It has to be asked before another node is sent
     /// anything, which would overtake the messages that it forwards.
     pub(crate) unconfirmed: Option<NodeId>,
+    /// The actor to which the latest message was sent. A look-up must not overtake the messages that wait for it.
+    pub(crate) messaged: Option<ActorId>,
     /// `true` while a task looks for the entity, or will ask about messages.
     pub(crate) has_task: bool,
     /// `true` while that task sends the waiting requests.

@@ -68,6 +68,11 @@ impl Share {
         held <= SMALL || self.memory.allows(held, self.memory.used.load(Ordering::Relaxed).saturating_add(bytes))
     }
 
+    /// Returns `true` if the node uses at most a quarter of its limit, and so is far from refusing anything.
+    pub(crate) fn is_plentiful(&self) -> bool {
+        self.memory.used.load(Ordering::Relaxed) <= self.memory.limit / 4
+    }
+
     /// Frees bytes that were taken.
     pub(crate) fn give_back(&self, bytes: u64) {
         self.change(bytes.wrapping_neg());

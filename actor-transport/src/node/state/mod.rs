@@ -19,5 +19,7 @@ pub(super) mod retained;
 pub(super) mod running;
 pub(super) mod session_order;
 pub(super) mod spawned;
+pub(super) mod stalls;
 pub(super) mod tunnels;
 pub(super) mod watches;
+pub(super) mod writer_turns;

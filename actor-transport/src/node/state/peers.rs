@@ -47,6 +47,8 @@ struct PeerTable<L> {
     orders: SessionOrders,
     /// Number of peers known only by hearsay.
     hearsay: usize,
+    /// No node is forgotten before this time.
+    forget_next: Option<Instant>,
     closed: bool,
 }
 
@@ -57,6 +59,13 @@ struct KnownNode<L> {
     link: Option<Arc<L>>,
     /// `true` if this node has a reason of its own to know the peer. Otherwise, the peer is hearsay.
     is_wanted: bool,
+    /// `true` if the user or the membership has named the peer. It is then remembered after it has departed.
+    is_named: bool,
+    /// `true` if the peer has made the first connection, and no other node has introduced it. It will do so again if
+    /// it comes back, whereas nodes are introduced only once.
+    is_client: bool,
+    /// Set once the peer has departed: the time from which it is forgotten, unless this node has references to it.
+    forget_at: Option<Instant>,
     /// `true` for a member of the cluster. The pauses between attempts to reach it stay short.
     is_member: bool,
     replaced_by: Option<NodeId>,
@@ -120,7 +129,13 @@ pub struct PeerInfo {
 
 impl<L: PeerLink> Peers<L> {
     pub(crate) fn new() -> Self {
-        let table = PeerTable { peers: BTreeMap::new(), orders: SessionOrders::default(), hearsay: 0, closed: false };
+        let table = PeerTable {
+            peers: BTreeMap::new(),
+            orders: SessionOrders::default(),
+            hearsay: 0,
+            forget_next: None,
+            closed: false,
+        };
         Self { table: Mutex::new(table) }
     }
 
@@ -170,7 +185,8 @@ impl<L: PeerLink> Peers<L> {
         if table.closed {
             return Err(Reject::ShuttingDown);
         }
-        table.heard_of(hello.node);
+        let is_unknown = !table.peers.contains_key(&hello.node);
+        table.heard_of(hello.node).is_client |= is_unknown;
         let PeerTable { peers, orders, .. } = &mut *table;
         let peer = peers.entry(hello.node).or_default();
         let mut superseded = None;
@@ -241,7 +257,7 @@ impl<L: PeerLink> Peers<L> {
     /// Records that the node has just answered at this address. The next dial starts there, without a pause.
     pub(crate) fn answered(&self, node: NodeId, address: &Address) {
         let mut table = lock(&self.table);
-        let peer = table.wanted(node);
+        let peer = table.named(node);
         peer.failures = 0;
         peer.retry_at = None;
         peer.replaced_by = None;
@@ -265,11 +281,38 @@ impl<L: PeerLink> Peers<L> {
             return;
         }
         peer.link = None;
-        // Forget clients that have left: they cannot be dialed, and this node has no references to them.
-        if !peer.is_wanted && peer.addresses.is_empty() && peer.replaced_by.is_none() {
+        // A client that cannot be dialed is unknown until it connects again, whether or not there are references to it.
+        if peer.addresses.is_empty() && !peer.is_member && peer.replaced_by.is_none() {
+            table.hearsay -= usize::from(!peer.is_wanted);
             table.peers.remove(&link.peer());
-            table.hearsay -= 1;
         }
+    }
+
+    /// Records that a peer `has_ended`, or else that its connection was lost and that it has `time` to come back.
+    pub(crate) fn departed(&self, node: NodeId, has_ended: bool, time: Duration) {
+        let mut table = lock(&self.table);
+        let Some(peer) = table.peers.get_mut(&node).filter(|peer| !peer.is_named && (has_ended || peer.is_client))
+        else {
+            return;
+        };
+        let at = if has_ended { now() } else { later(now(), time) };
+        peer.forget_at = Some(at);
+        table.forget_next = Some(table.forget_next.map_or(at, |next| next.min(at)));
+    }
+
+    /// Forgets the departed peers whose time has come, except for those to which this node has references.
+    pub(crate) fn forget_departed(&self, referenced: impl FnOnce() -> HashSet<NodeId>) {
+        let now = now();
+        if lock(&self.table).forget_next.is_none_or(|next| next > now) {
+            return;
+        }
+        let referenced = referenced();
+        let mut table = lock(&self.table);
+        table.peers.retain(|node, peer| {
+            peer.forget_at.is_none_or(|at| at > now) || peer.link.is_some() || referenced.contains(node)
+        });
+        table.hearsay = table.peers.values().filter(|peer| !peer.is_wanted).count();
+        table.forget_next = table.peers.values().filter_map(|peer| peer.forget_at).min();
     }
 
     /// Records a failed dial. The next one has to wait. If the addresses had no listener, calls fail with `gone` until
@@ -303,25 +346,29 @@ impl<L: PeerLink> Peers<L> {
     }
 
     /// Returns `true` if the node is known. The caller makes a reference to it, so the node is no longer hearsay.
-    pub(crate) fn knows(&self, node: NodeId) -> bool {
+    ///
+    /// `is_counted` is `true` if this node will notice when the reference is dropped.
+    pub(crate) fn knows(&self, node: NodeId, is_counted: bool) -> bool {
         let mut table = lock(&self.table);
         let is_known = table.peers.contains_key(&node);
-        if is_known {
+        if is_known && is_counted {
             table.wanted(node);
+        } else if is_known {
+            table.named(node);
         }
         is_known
     }
 
     /// Adds addresses of a node that the user or the membership has named. Known addresses stay.
     pub(crate) fn learn(&self, node: NodeId, addresses: impl IntoIterator<Item = Address>) {
-        lock(&self.table).wanted(node).learn_own(addresses);
+        lock(&self.table).named(node).learn_own(addresses);
     }
 
     /// Records whether the node is a member of the cluster.
     pub(crate) fn set_member(&self, node: NodeId, is_member: bool) {
         let mut table = lock(&self.table);
         if is_member {
-            table.wanted(node).is_member = true;
+            table.named(node).is_member = true;
         } else if let Some(peer) = table.peers.get_mut(&node) {
             peer.is_member = false;
         }
@@ -335,7 +382,10 @@ impl<L: PeerLink> Peers<L> {
 
     /// Adds addresses of a node that a peer has named.
     pub(crate) fn hear(&self, node: NodeId, addresses: impl IntoIterator<Item = Address>) {
-        lock(&self.table).heard_of(node).learn(addresses);
+        let mut table = lock(&self.table);
+        let peer = table.heard_of(node);
+        (peer.is_client, peer.forget_at) = (false, None);
+        peer.learn(addresses);
     }
 
     pub(crate) fn list(&self) -> Vec<PeerInfo> {
@@ -399,6 +449,12 @@ impl<L> PeerTable<L> {
         peer
     }
 
+    fn named(&mut self, node: NodeId) -> &mut KnownNode<L> {
+        let peer = self.wanted(node);
+        (peer.is_named, peer.forget_at) = (true, None);
+        peer
+    }
+
     fn make_room(&mut self) {
         if self.peers.len() >= PEERS_MAX {
             self.peers.retain(|_, peer| peer.link.is_some());
@@ -414,6 +470,9 @@ impl<L> Default for KnownNode<L> {
             announced: Vec::new(),
             link: None,
             is_wanted: false,
+            is_named: false,
+            is_client: false,
+            forget_at: None,
             is_member: false,
             replaced_by: None,
             sessions: 0,
@@ -428,6 +487,7 @@ impl<L> Default for KnownNode<L> {
 impl<L> KnownNode<L> {
     fn began(&mut self, hello: &PeerHello) {
         self.sessions = self.sessions.max(hello.sessions).saturating_add(1);
+        self.forget_at = None;
         self.failures = 0;
         self.retry_at = None;
         self.replaced_by = None;

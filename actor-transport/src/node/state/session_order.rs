@@ -88,6 +88,14 @@ impl SessionOrder {
         ServingRound { session_order: self, is_last: self.is_last() }
     }
 
+    /// Ends a round. Called directly only for a round that cannot be dropped, because a method blocks its thread.
+    pub(crate) fn end_round(&self) {
+        self.order.rounds.fetch_sub(1, SeqCst);
+        if !self.is_last() {
+            self.order.over.notify_waiters();
+        }
+    }
+
     fn is_last(&self) -> bool {
         self.order.newest.load(SeqCst) <= self.number
     }
@@ -102,10 +110,7 @@ impl ServingRound<'_> {
 
 impl Drop for ServingRound<'_> {
     fn drop(&mut self) {
-        self.session_order.order.rounds.fetch_sub(1, SeqCst);
-        if !self.session_order.is_last() {
-            self.session_order.order.over.notify_waiters();
-        }
+        self.session_order.end_round();
     }
 }
 

@@ -4,7 +4,7 @@ use actor_core::{ExitReason, NodeId, Postcard, Terminated};
 
 use super::{
     ADDRESS_LENGTH_MAX, ADDRESSES_MAX, CHAIN_LENGTH_MAX, CallId, ChunkOf, ERROR_LENGTH_MAX, Frame, FrameError,
-    GOODBYE_TEXT_LENGTH_MAX, METHOD_NAME_LENGTH_MAX, Request, SCHEMA_LENGTH_MAX, SIGNATURE_LENGTH_MAX,
+    GOODBYE_TEXT_LENGTH_MAX, METHOD_NAME_LENGTH_MAX, Pause, Request, SCHEMA_LENGTH_MAX, SIGNATURE_LENGTH_MAX,
 };
 use crate::protocol::wire::{Malformed, Put, Reader};
 
@@ -32,6 +32,7 @@ const ITEMS: u8 = 22;
 pub(in crate::protocol) const ITEMS_END: u8 = 23;
 const ITEMS_CREDIT: u8 = 24;
 const ITEMS_CLOSE: u8 = 25;
+const PAUSE: u8 = 26;
 
 const FLAG_CHUNKED: u8 = 1;
 /// Only of ITEMS.
@@ -357,6 +358,30 @@ impl<'a> Frame<'a> {
             Self::Terminated { how, .. } => !matches!(how, Terminated::Failed(_)),
             _ => true,
         }
+    }
+}
+
+impl Pause {
+    /// Parses the body of a frame. Returns `None` if it is of another kind.
+    pub(crate) fn parse(body: &[u8]) -> Option<Result<Self, FrameError>> {
+        let read = Self::read(&mut Reader::new(body.strip_prefix(&[PAUSE])?));
+        Some(read.map_err(|Malformed(field)| FrameError::Malformed { kind: PAUSE, field }))
+    }
+
+    fn read(reader: &mut Reader<'_>) -> Result<Self, Malformed> {
+        let instance = reader.varint("instance")?;
+        let is_paused = match reader.u8("paused")? {
+            0 => false,
+            1 => true,
+            _ => return Err(Malformed("paused")),
+        };
+        reader.end().map(|()| Self { instance, is_paused })
+    }
+
+    pub(crate) fn put(self, out: &mut impl Put) {
+        out.put_u8(PAUSE);
+        out.put_varint(self.instance);
+        out.put_u8(self.is_paused.into());
     }
 }
 

@@ -7,7 +7,7 @@ use actor_core::{EncodeBuffer, SystemError, Terminated};
 use super::{Answer, Session};
 use crate::protocol::{
     errors,
-    event::{InboundCastKey, InboundKey, Reply},
+    event::{InboundKey, Reply},
     frame::{CallId, Frame},
     inbound::InboundState,
     lanes::{LaneKey, Message, What},
@@ -67,10 +67,20 @@ impl Session {
         self.answer(instance, What::Reply { id, thrown }, std::mem::take(body));
     }
 
-    /// Returns the credit for a cast that has been processed or dropped, so that the peer can send another one.
-    pub fn cast_done(&mut self, key: InboundCastKey) {
-        self.requests_in.consume(key.cost);
-        self.casts_in.consume(1);
+    /// Returns `true` if the owner is processing this call, and the peer has not cancelled it.
+    pub(crate) fn is_wanted(&mut self, InboundKey(id): InboundKey) -> bool {
+        self.inbound.latest(id).is_some_and(|slot| matches!(slot.state, InboundState::Running) && !slot.cancelled)
+    }
+
+    /// Returns the calls that the owner is processing, each with its actor.
+    pub(crate) fn running_calls(&mut self) -> Vec<(InboundKey, u64)> {
+        let keys = self.inbound.running();
+        keys.into_iter().filter_map(|key| Some((key, self.callee(key)?))).collect()
+    }
+
+    /// Returns the actor of a call that the owner is processing.
+    pub(crate) fn callee(&mut self, InboundKey(id): InboundKey) -> Option<u64> {
+        self.inbound.latest(id).filter(|slot| matches!(slot.state, InboundState::Running)).map(|slot| slot.instance)
     }
 
     /// Tells the peer that an actor of this node has terminated, if the peer watches it. This is sent after all replies
@@ -89,6 +99,7 @@ impl Session {
             self.answers_wait_since = None;
             return false;
         }
+        self.excuse_absence(now);
         let since = *self.answers_wait_since.get_or_insert(now);
         now.saturating_duration_since(since) >= self.limits.message_stall_max
     }

@@ -21,6 +21,9 @@ use crate::protocol::{
     request::{CallState, Pending},
 };
 
+/// How many times as many bytes may wait for one paused actor as remain free for all.
+const PAUSED_BYTES_PER_FREE: u64 = 3;
+
 impl Session {
     /// Calls a method of an actor on the peer, with the arguments in `body`.
     ///
@@ -77,7 +80,25 @@ impl Session {
             }
             return Ok(key);
         }
-        Ok(self.wait(now(), false, Some(deadline), call, std::mem::take(body), recipient))
+        let pending = self.pending(false, Some(deadline), call, std::mem::take(body));
+        Ok(self.wait(now(), pending, call, recipient))
+    }
+
+    /// Makes a [call](Self::call_for) that stays behind the earlier calls and casts to the actor `behind`.
+    #[cfg_attr(not(feature = "entities"), allow(dead_code, reason = "only entities need this"))]
+    pub(crate) fn call_behind(
+        &mut self,
+        now: Instant,
+        behind: u64,
+        recipient: Arc<dyn Recipient>,
+        call: &OutgoingCall<'_>,
+        body: EncodeBuffer,
+    ) -> Result<CallKey, SystemError> {
+        self.admit(call, &body)?;
+        let deadline = call.deadline.min(self.latest_deadline(now));
+        self.note_deadline(deadline);
+        let pending = Pending { behind, ..self.pending(false, Some(deadline), call, body) };
+        Ok(self.wait(now, pending, call, Some(recipient)))
     }
 
     /// Sends a message without a reply to an actor on the peer. It waits for room as a call does.
@@ -101,7 +122,8 @@ impl Session {
         if let Some(deadline) = deadline {
             self.note_deadline(deadline);
         }
-        Ok(CastKey(Some(self.wait(now, true, deadline, call, body, None))))
+        let pending = self.pending(true, deadline, call, body);
+        Ok(CastKey(Some(self.wait(now, pending, call, None))))
     }
 
     /// Returns the outcome of a call, once.
@@ -142,7 +164,7 @@ impl Session {
     /// has answered, because its handler may still be running.
     pub fn cancel(&mut self, now: Instant, key: CallKey) {
         match self.calls.remove(key) {
-            Some(CallState::Waiting(pending)) => self.forget_waiting(pending.length()),
+            Some(CallState::Waiting(pending)) => self.forget_waiting(pending.queued()),
             Some(CallState::Begun { slot }) => {
                 self.abandon(slot);
             }
@@ -189,9 +211,9 @@ impl Session {
             if let Some(CallState::Waiting(pending)) = self.calls.get_mut(key).map(|entry| &entry.state)
                 && let Err(error) = Postcard::check_compact(&pending.body)
             {
-                let (length, error) = (pending.length(), unreadable(&pending.method.name, &error));
+                let (queued, error) = (pending.queued(), unreadable(&pending.method.name, &error));
                 self.finish(key, Err(error), 0);
-                self.forget_waiting(length);
+                self.forget_waiting(queued);
             }
         }
     }
@@ -216,19 +238,29 @@ impl Session {
         } else if call.method.signature.len() > SIGNATURE_LENGTH_MAX {
             "the method's signature is longer than 4 KiB"
         } else {
-            return self.admit_waiting(length as u64);
+            return self.admit_waiting(call.instance, length as u64);
         };
         Err(SystemError::Unencodable { method: clip(call.method.name, METHOD_NAME_LENGTH_MAX).into(), why: why.into() })
     }
 
     #[inline]
-    fn admit_waiting(&self, length: u64) -> Result<(), SystemError> {
-        if self.waiting.is_empty() {
+    fn admit_waiting(&self, instance: u64, length: u64) -> Result<(), SystemError> {
+        if self.waiting.is_empty() && self.paused.count() == 0 {
             return Ok(());
         }
-        let what = if self.waiting.len().saturating_sub(self.waiting_stale) >= self.limits.calls_waiting_max {
+        let (count_max, bytes_max) = (self.limits.calls_waiting_max, self.limits.calls_waiting_bytes_max);
+        let count = self.waiting.len().saturating_sub(self.waiting_stale);
+        let (own_count, own_bytes) = self.paused.waiting_for(instance);
+        let free_bytes = bytes_max.saturating_sub(self.waiting_bytes);
+        // A paused actor gets only a part of the room that is free, so that some is always left for the others.
+        let is_over_share = own_count > 0
+            && (own_count.saturating_add(self.paused.count()) >= count_max.saturating_mul(2)
+                || own_bytes.saturating_add(length) > free_bytes.saturating_mul(PAUSED_BYTES_PER_FREE));
+        let what = if is_over_share {
+            "too many messages wait for this actor, which does not keep up"
+        } else if count >= count_max || self.paused.count() >= count_max.saturating_mul(2) {
             "too many calls wait for room on the connection"
-        } else if self.waiting_bytes.saturating_add(length) > self.limits.calls_waiting_bytes_max {
+        } else if length > free_bytes {
             "calls with too many bytes wait for room on the connection"
         } else {
             return Ok(());
@@ -241,26 +273,33 @@ impl Session {
     #[inline]
     fn small<'a>(&self, instance: u64, body: &'a EncodeBuffer) -> Option<&'a [u8]> {
         let can_begin = self.is_attached() && self.waiting.is_empty() && self.failed.is_none();
-        if !can_begin || self.lanes.contains(LaneKey::To(instance)) {
+        if !can_begin || self.lanes.contains(LaneKey::To(instance)) || self.paused.contains(instance) {
             return None;
         }
         body.as_slice().filter(|payload| payload.len() <= self.agreed.chunk_length_max as usize)
     }
 
-    fn wait(
+    fn pending(
         &mut self,
-        now: Instant,
         is_cast: bool,
         deadline: Option<Instant>,
         call: &OutgoingCall<'_>,
         body: EncodeBuffer,
-        recipient: Option<Arc<dyn Recipient>>,
-    ) -> CallKey {
+    ) -> Pending {
         let &OutgoingCall { instance, method, trace, chain, .. } = call;
         let (method, chain) = (self.remembered(method), Bytes::copy_from_slice(chain));
-        let pending = Pending { is_cast, instance, method, deadline, trace, chain, body };
+        Pending { is_cast, instance, behind: instance, place: None, method, deadline, trace, chain, body }
+    }
+
+    fn wait(
+        &mut self,
+        now: Instant,
+        pending: Pending,
+        call: &OutgoingCall<'_>,
+        recipient: Option<Arc<dyn Recipient>>,
+    ) -> CallKey {
         self.waiting_bytes = self.waiting_bytes.saturating_add(pending.length());
-        let expires = deadline.unwrap_or(call.deadline);
+        let expires = pending.deadline.unwrap_or(call.deadline);
         let key = self.calls.insert(expires, call.timeout, recipient, CallState::Waiting(Box::new(pending)));
         self.waiting.push_back(key);
         self.begin_waiting(now);

@@ -82,10 +82,12 @@ impl Session {
         self.answers_bytes = 0;
         self.waiting.clear();
         self.waiting_stale = 0;
+        self.paused = Default::default();
         self.waiting_bytes = 0;
         self.wire.iter_mut().for_each(ByteStream::let_go);
         self.requests_in.end(0);
         self.casts_in.end(0);
+        self.backlogs = None;
         self.inbound = Default::default();
         self.flights = Default::default();
         self.early = Vec::new();

@@ -14,7 +14,7 @@ use crate::protocol::{
     byte_stream::ByteStreamId,
     close::CloseReason,
     errors,
-    event::{Ancestry, Event, InboundCall, InboundCastKey, InboundKey, ReplyBody},
+    event::{Ancestry, Event, InboundCall, InboundKey, ReplyBody},
     flights::FlightStage,
     frame::{CallId, ChunkOf, FrameError, Request},
     inbound::{InboundState, PartialCall, PartialCast},
@@ -102,7 +102,7 @@ impl Session {
         let Some(total) = request.total else {
             check_whole(request.payload, self.agreed.chunk_length_max)?;
             let call = inbound_call(request, method, remaining, batch.slice_ref(request.payload));
-            self.events.push_back(Event::Cast(InboundCastKey { cost }, call));
+            self.cast_arrived(call, cost);
             return Ok(());
         };
         if u32::from(slot) >= self.agreed.casts_in_flight_max {
@@ -313,7 +313,7 @@ impl Session {
             match assembly.finish() {
                 Some(body) => {
                     call.body = body;
-                    self.events.push_back(Event::Cast(InboundCastKey { cost }, call));
+                    self.cast_arrived(call, cost);
                 }
                 // The cast was refused.
                 None => self.casts_in.consume(1),

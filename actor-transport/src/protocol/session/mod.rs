@@ -7,6 +7,7 @@ mod closing;
 mod control;
 mod incoming;
 mod items;
+mod pausing;
 mod receive;
 mod requests;
 mod timeouts;
@@ -23,6 +24,7 @@ use actor_core::{EncodeBuffer, NodeId, SystemError, later};
 use bytes::Bytes;
 
 use super::{
+    backlogs::{Backlogs, Load},
     byte_stream::ByteStreams,
     close::{CloseReason, Goodbye},
     counted::{ByteCount, Counted},
@@ -31,7 +33,7 @@ use super::{
     flights::Flights,
     frame::{CHAIN_LENGTH_MAX, FRAME_OVERHEAD_MAX},
     handshake::Agreed,
-    hello::{Announced, PeerHello},
+    hello::{Announced, PeerHello, feature},
     inbound::Inbound,
     input::Framing,
     items::Streams,
@@ -39,6 +41,7 @@ use super::{
     lanes::{Lanes, What},
     links::Links,
     methods::RemoteMethod,
+    paused::PausedActors,
     request::Calls,
     window::{WindowIn, WindowOut},
 };
@@ -116,6 +119,9 @@ pub struct Session {
     /// Calls and casts that have not begun, in order. Some may have been cancelled since: `waiting_stale` counts them.
     waiting: VecDeque<CallKey>,
     waiting_stale: usize,
+    /// Calls and casts that have left that queue to wait for their actor.
+    paused: PausedActors,
+    /// Bytes of both.
     waiting_bytes: u64,
     /// The method of the latest call or cast that had to wait.
     method_waiting: Option<Arc<RemoteMethod>>,
@@ -137,6 +143,8 @@ pub struct Session {
     is_partial: bool,
     /// `true` if the writer must check `next_timeout` again.
     timeout_moved: bool,
+    /// When the owner has planned to run next, at the latest.
+    turn_planned: Option<Instant>,
 
     // Calls and casts of the peer.
     inbound: Inbound,
@@ -148,6 +156,8 @@ pub struct Session {
     schema_asked: Option<Instant>,
     requests_in: CreditIn,
     casts_in: CreditIn,
+    /// `None` if the peer cannot pause casts.
+    backlogs: Option<Backlogs>,
     /// Received bytes of all incomplete messages: calls, casts and replies.
     buffered: ByteCount,
     /// Replies that wait for credit, in order.
@@ -247,6 +257,7 @@ impl Session {
             calls: Calls::new(),
             waiting: VecDeque::new(),
             waiting_stale: 0,
+            paused: PausedActors::default(),
             waiting_bytes: 0,
             method_waiting: None,
             unsent: ByteCount::default(),
@@ -260,12 +271,14 @@ impl Session {
             all_taken: false,
             is_partial: false,
             timeout_moved: false,
+            turn_planned: None,
             inbound: Inbound::default(),
             unused_methods: 0,
             schemas_due: 0,
             schema_asked: None,
             requests_in: CreditIn::default(),
             casts_in: CreditIn::default(),
+            backlogs: None,
             buffered: ByteCount::default(),
             answers: VecDeque::new(),
             answers_bytes: 0,
@@ -313,6 +326,8 @@ impl Session {
         self.replies_in = CreditIn::new(window, largest);
         self.casts_out = CreditOut::new(limits.casts_in_flight_max.into());
         self.casts_in = CreditIn::new(limits.casts_in_flight_max.into(), 1);
+        let credit = Load { casts: limits.casts_in_flight_max.into(), bytes: window };
+        self.backlogs = (agreed.features() & feature::PAUSE != 0).then(|| Backlogs::new(credit));
         self.agreed = limits;
         self.lacking = !agreed.features();
         self.peer = Some(Box::new(agreed.into_peer()));
@@ -405,7 +420,8 @@ impl Session {
     #[inline]
     pub fn buffered_bytes(&self) -> u64 {
         // Sizes of memory cannot overflow, and this runs for each call.
-        let messages = (self.inbound.busy() as u64).wrapping_add(self.casts_in.held());
+        let casts = self.casts_in.held().wrapping_add(self.advanced().casts);
+        let messages = (self.inbound.busy() as u64).wrapping_add(casts);
         let tables = (self.wire.methods_bytes() as u64).wrapping_add(self.streams_bytes());
         let bytes = self.buffered.bytes().wrapping_add(self.answered_bytes).wrapping_add(tables);
         bytes.wrapping_add(messages.wrapping_mul(MESSAGE_OVERHEAD))
@@ -429,9 +445,13 @@ impl Session {
             calls_out: self.flights.in_flight(),
             calls_in: self.inbound.busy(),
             callers: self.calls.live(),
-            waiting: self.waiting.len().saturating_sub(self.waiting_stale),
+            waiting: self.waiting.len().saturating_sub(self.waiting_stale).saturating_add(self.paused.count()),
             waiting_bytes: self.waiting_bytes,
-            inbound_bytes: self.requests_in.held().saturating_add(self.replies_in.held()),
+            inbound_bytes: self
+                .requests_in
+                .held()
+                .saturating_add(self.replies_in.held())
+                .saturating_add(self.advanced().bytes),
             answers_bytes: self.answers_bytes,
             output_bytes: self.wire.main.output.len(),
             streams: self.streams.open(),

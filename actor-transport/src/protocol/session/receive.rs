@@ -10,7 +10,7 @@ use crate::protocol::{
     byte_stream::ByteStreamId,
     close::CloseReason,
     event::Event,
-    frame::{Frame, FrameError},
+    frame::{Frame, FrameError, Pause},
     items::ItemsHead,
     links::Verdict,
     methods::MethodKey,
@@ -122,6 +122,9 @@ impl Session {
         batch: &Bytes,
         replies: &mut ReplyBytes<'_>,
     ) -> Result<(), CloseReason> {
+        if let Some(pause) = Pause::parse(body).filter(|_| self.backlogs.is_some()) {
+            return self.receive_pause(pause?);
+        }
         match Frame::parse(body)? {
             Frame::Call { id, request } => self.receive_call(now, on, id, &request, batch),
             Frame::Reply { id, thrown, total, payload } => self.receive_reply(now, id, thrown, total, payload, replies),

@@ -13,43 +13,47 @@ use crate::protocol::{
     frame::{CallId, Frame, Request},
     lanes::{LaneKey, Message, What},
     methods::{Index, MethodKey},
-    request::{CallState, Pending},
+    request::{CallState, Pending, Queued},
 };
 
 impl Session {
-    /// Begins waiting calls and casts, in order, while there is room for them.
+    /// Begins waiting calls and casts while there is room for them. Those to one actor keep their order.
     pub(super) fn begin_waiting(&mut self, now: Instant) {
-        if self.waiting.is_empty() || !self.is_attached() || self.failed.is_some() {
+        if (self.waiting.is_empty() && self.paused.is_empty()) || !self.is_attached() || self.failed.is_some() {
             return;
         }
-        while let Some(&key) = self.waiting.front() {
-            let limit = self.agreed.message_length_max;
-            match self.calls.get_mut(key).map(|entry| &entry.state) {
-                Some(CallState::Waiting(pending)) => {
-                    let (length, whole_length) = (pending.body.len() as u64, pending.length());
-                    // The peer may have a lower limit than this node.
-                    if length <= limit && !self.take_room(key) {
-                        return;
-                    }
-                    self.waiting.pop_front();
-                    if length <= limit {
-                        self.begin(now, key);
-                    } else {
-                        self.waiting_bytes = self.waiting_bytes.saturating_sub(whole_length);
-                        self.finish(key, Err(SystemError::MessageTooLarge { length, limit }), 0);
-                    }
-                }
-                // Cancelled, or past its deadline.
-                _ => {
-                    self.waiting.pop_front();
-                    self.waiting_stale = self.waiting_stale.saturating_sub(1);
+        // The queues take turns.
+        while self.take_first_waiting(now) | self.begin_resumed(now) {}
+    }
+
+    /// Takes the first request out of the connection's queue. Returns `false` if there is none, or if it has no room.
+    fn take_first_waiting(&mut self, now: Instant) -> bool {
+        let Some(&key) = self.waiting.front() else { return false };
+        match self.calls.get_mut(key).map(|entry| &mut entry.state) {
+            Some(CallState::Waiting(pending)) => {
+                let (length, whole_length) = (pending.body.len() as u64, pending.length());
+                let limit = self.agreed.message_length_max;
+                // The peer may have a lower limit than this node.
+                if length > limit {
+                    self.waiting_bytes = self.waiting_bytes.saturating_sub(whole_length);
+                    self.finish(key, Err(SystemError::MessageTooLarge { length, limit }), 0);
+                } else if let Some(place) = self.paused.push(pending.behind, key, whole_length) {
+                    pending.place = Some(place);
+                } else if self.take_room(key) {
+                    self.begin(now, key);
+                } else {
+                    return false;
                 }
             }
+            // Cancelled, or past its deadline.
+            _ => self.waiting_stale = self.waiting_stale.saturating_sub(1),
         }
+        self.waiting.pop_front();
+        true
     }
 
     /// Takes credit for a call or a cast. Returns `false` if there is not enough, or no free slot.
-    fn take_room(&mut self, key: CallKey) -> bool {
+    pub(super) fn take_room(&mut self, key: CallKey) -> bool {
         let Some(CallState::Waiting(pending)) = self.calls.get_mut(key).map(|entry| &entry.state) else { return false };
         let cost = self.requests_out.cost(pending.length());
         if pending.is_cast {
@@ -60,7 +64,7 @@ impl Session {
     }
 
     /// Begins a call or a cast for which credit was taken.
-    fn begin(&mut self, now: Instant, key: CallKey) {
+    pub(super) fn begin(&mut self, now: Instant, key: CallKey) {
         let Some(entry) = self.calls.get_mut(key) else { return };
         let CallState::Waiting(mut pending) = std::mem::replace(&mut entry.state, CallState::Begun { slot: 0 }) else {
             return;
@@ -189,9 +193,12 @@ impl Session {
         }
     }
 
-    /// Notes that a waiting call has ended. Its key stays in the queue for now.
-    pub(super) fn forget_waiting(&mut self, length: u64) {
+    /// Notes that a waiting call has ended. Its key stays in the connection's queue for now.
+    pub(super) fn forget_waiting(&mut self, Queued { behind, place, length }: Queued) {
         self.waiting_bytes = self.waiting_bytes.saturating_sub(length);
+        if let Some(place) = place {
+            return self.paused.remove(behind, place, length);
+        }
         self.waiting_stale = self.waiting_stale.saturating_add(1);
         // Clean up, so that calls cancelled while they waited do not accumulate.
         if self.waiting_stale > self.waiting.len() / 2 {

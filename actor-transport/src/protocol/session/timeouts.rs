@@ -1,11 +1,16 @@
 //! Timeouts.
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
-use actor_core::{Outcome, SystemError};
+use actor_core::{Outcome, SystemError, later};
 
 use super::Session;
-use crate::protocol::{close::CloseReason, event::CallKey, frame::Frame, inbound::InboundState, request::CallState};
+use crate::protocol::{
+    assembly::Assembly, close::CloseReason, event::CallKey, frame::Frame, inbound::InboundState, request::CallState,
+};
+
+/// If the owner is later than this, it has not been running.
+const LATE: Duration = Duration::from_millis(50);
 
 impl Session {
     /// Returns the time at which to call [`handle_timeout`](Self::handle_timeout). It is never later than the next
@@ -39,14 +44,7 @@ impl Session {
     /// Fails if the peer was silent, or let chunks wait, for too long. The owner then proceeds as for
     /// [`receive`](Self::receive).
     pub fn handle_timeout(&mut self, now: Instant) -> Result<(), CloseReason> {
-        if self.deadline_next.is_some_and(|deadline| deadline <= now) {
-            let (overdue, next) = self.calls.overdue(now);
-            self.deadline_next = next;
-            for key in overdue {
-                self.end_overdue(key);
-            }
-            self.begin_waiting(now);
-        }
+        self.end_overdue_calls(now);
         if let Some(reason) = &self.failed {
             return Err(reason.clone());
         }
@@ -73,12 +71,55 @@ impl Session {
         Ok(())
     }
 
+    /// Ends this node's calls whose deadline has passed.
+    pub(crate) fn end_overdue_calls(&mut self, now: Instant) {
+        if self.deadline_next.is_some_and(|deadline| deadline <= now) {
+            let (overdue, next) = self.calls.overdue(now);
+            self.deadline_next = next;
+            for key in overdue {
+                self.end_overdue(key);
+            }
+            self.begin_waiting(now);
+        }
+    }
+
+    /// Returns when the owner has to run next: at the next timeout, or at `own` if that is earlier. The session remembers
+    /// it, to [notice](Self::excuse_absence) if the owner is late.
+    pub(crate) fn plan_turn(&mut self, own: Option<Instant>) -> Option<Instant> {
+        self.turn_planned = self.next_timeout().into_iter().chain(own).min();
+        self.turn_planned
+    }
+
+    /// Gives the peer more time if the owner is late, as much as it is late.
+    ///
+    /// A node that did not run has sent no ping and read no answer, so that time says nothing about the peer. Deadlines of
+    /// calls stay, because callers have chosen them.
+    pub(crate) fn excuse_absence(&mut self, now: Instant) {
+        let Some(planned) = self.turn_planned.take_if(|planned| now > later(*planned, LATE)) else { return };
+        let absence = now.saturating_duration_since(planned);
+        let postpone = |since: &mut Instant| *since = later(*since, absence).min(now);
+        self.keepalive.iter_mut().for_each(|keepalive| keepalive.postpone(postpone));
+        let calls = self.inbound.assemblies_mut();
+        let casts =
+            self.wire.iter_mut().flat_map(|stream| &mut stream.partial_casts).flatten().map(|cast| &mut cast.assembly);
+        calls.chain(casts).map(Assembly::latest_mut).for_each(postpone);
+        self.streams.sending.values_mut().map(|stream| &mut stream.latest).for_each(postpone);
+        self.streams.receiving.values_mut().map(|stream| &mut stream.latest).for_each(postpone);
+        let others = [self.window_out.still_since_mut(), self.answers_wait_since.as_mut(), self.schema_asked.as_mut()];
+        others.into_iter().flatten().for_each(postpone);
+    }
+
+    /// Notes that the owner is busy with data of the peer. The peer is not silent, but is not being listened to.
+    pub(crate) fn excuse_silence(&mut self, now: Instant) {
+        self.keepalive.iter_mut().for_each(|keepalive| keepalive.heard(now));
+    }
+
     fn end_overdue(&mut self, key: CallKey) {
         let Some(entry) = self.calls.get_mut(key) else { return };
         let after = entry.timeout;
         let (slot, waiting) = match &mut entry.state {
             CallState::Begun { slot } => (Some(*slot), None),
-            CallState::Waiting(pending) => (None, Some(pending.length())),
+            CallState::Waiting(pending) => (None, Some(pending.queued())),
             CallState::Answered { cost, .. } => {
                 let cost = std::mem::take(cost);
                 self.replies_in.consume(cost);
@@ -94,8 +135,8 @@ impl Session {
         };
         let outcome = if has_left { Outcome::Unknown } else { Outcome::NotExecuted };
         self.finish(key, Err(SystemError::Deadline { after, outcome }), 0);
-        if let Some(length) = waiting {
-            self.forget_waiting(length);
+        if let Some(queued) = waiting {
+            self.forget_waiting(queued);
         }
     }
 

@@ -20,6 +20,7 @@ mod incomplete;
 mod items;
 mod lanes;
 mod names;
+mod pausing;
 #[cfg(loom)]
 mod races;
 mod random;

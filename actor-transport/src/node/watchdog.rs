@@ -1,0 +1,153 @@
+//! One thread that looks after all nodes of the process while threads of their runtimes do not run their tasks.
+//!
+//! A method may block its thread, or the program may not drive a runtime at all. No task can notice that: tokio leaves
+//! the sockets and timers unattended if the thread that has looked after them last is blocked, and the others sleep.
+
+use std::{
+    sync::{Arc, Mutex, Weak},
+    thread,
+    time::Duration,
+};
+
+use actor_core::{catch_panic, run_ready_actors, wake_yielded_on};
+use tokio::runtime::Handle;
+
+use super::{Inner, Node, reader, takeover, writer};
+use crate::{clock::now, lock::lock};
+
+/// Pause between two looks while a thread of a runtime is busy, and while all of them sleep.
+const BUSY_PAUSE: Duration = Duration::from_millis(25);
+const IDLE_PAUSE: Duration = Duration::from_millis(100);
+/// For how long after a deadline the runtime's own timers have the chance to notice it.
+const DEADLINE_MARGIN: Duration = Duration::from_millis(20);
+
+static WATCHDOG: Mutex<Watchdog> = Mutex::new(Watchdog { nodes: Vec::new(), has_thread: false });
+
+struct Watchdog {
+    nodes: Vec<WatchedNode>,
+    has_thread: bool,
+}
+
+struct WatchedNode {
+    inner: Weak<Inner>,
+    /// The runtime of the connections and, if that is another one, the runtime of the actors.
+    runtimes: Vec<WatchedRuntime>,
+}
+
+struct WatchedRuntime {
+    handle: Handle,
+    /// For each worker at the last look: how often it had gone to sleep or woken up, and how long it had worked.
+    workers: Vec<Option<(u64, Duration)>>,
+}
+
+/// What one look at a runtime has found.
+#[derive(Default)]
+struct Look {
+    is_busy: bool,
+    /// `true` if a worker is awake, and has finished nothing since the last look.
+    has_stalled: bool,
+    /// `true` if another worker could run tasks in its place.
+    has_spare: bool,
+}
+
+/// Watches a node until it is closed or dropped.
+pub(super) fn watch(inner: &Arc<Inner>) {
+    let handles = [&inner.io].into_iter().chain(inner.own_runtime.as_ref().map(|_| &inner.runtime));
+    let runtimes = handles.map(WatchedRuntime::new).collect();
+    let mut watchdog = lock(&WATCHDOG);
+    watchdog.nodes.push(WatchedNode { inner: Arc::downgrade(inner), runtimes });
+    if !watchdog.has_thread {
+        match thread::Builder::new().name("node watchdog".into()).spawn(run) {
+            Ok(_) => watchdog.has_thread = true,
+            Err(error) => tracing::warn!(%error, "no watchdog thread: a method that blocks can hold up a connection"),
+        }
+    }
+}
+
+pub(super) fn forget(inner: &Arc<Inner>) {
+    let mut watchdog = lock(&WATCHDOG);
+    let is_it = |node: &WatchedNode| node.inner.as_ptr() == Arc::as_ptr(inner);
+    let forgotten = watchdog.nodes.iter().position(is_it).map(|place| watchdog.nodes.swap_remove(place));
+    if watchdog.nodes.is_empty() {
+        watchdog.nodes = Vec::new();
+    }
+    drop(watchdog);
+    drop(forgotten);
+}
+
+/// Runs until no node is left.
+fn run() {
+    let mut is_busy = false;
+    loop {
+        thread::sleep(if is_busy { BUSY_PAUSE } else { IDLE_PAUSE });
+        is_busy = false;
+        let mut stalled = Vec::new();
+        {
+            let mut watchdog = lock(&WATCHDOG);
+            watchdog.nodes.retain(|node| node.inner.strong_count() > 0);
+            if watchdog.nodes.is_empty() {
+                watchdog.has_thread = false;
+                return;
+            }
+            for WatchedNode { inner, runtimes } in &mut watchdog.nodes {
+                for runtime in runtimes {
+                    let look = runtime.look();
+                    is_busy |= look.is_busy;
+                    if look.has_stalled {
+                        stalled.push((inner.clone(), runtime.handle.clone(), look.has_spare));
+                    }
+                }
+            }
+        }
+        // Wakers and destructors of the program run here.
+        let _ = catch_panic(|| {
+            takeover::take_blocked().for_each(reader::take_over);
+            for (inner, runtime, has_spare) in stalled {
+                if let Some(inner) = inner.upgrade() {
+                    stand_in(&inner, &runtime, has_spare);
+                }
+            }
+        });
+    }
+}
+
+/// Keeps a node's deadlines in place of a stalled worker of `runtime`, and gives its work to a spare one.
+fn stand_in(inner: &Arc<Inner>, runtime: &Handle, has_spare: bool) {
+    // For its clock, which may be virtual.
+    let _runtime = runtime.enter();
+    let links = if runtime.id() == inner.io.id() { inner.peers.links() } else { Vec::new() };
+    if let Some(passed) = now().checked_sub(DEADLINE_MARGIN) {
+        inner.stalls.expire(passed);
+        for link in links.iter().filter(|link| link.next_timeout().is_some_and(|timeout| timeout <= passed)) {
+            link.with(|session| session.end_overdue_calls(passed));
+        }
+    }
+    if has_spare {
+        // The worker that wakes up for this task looks after the sockets and timers afterwards.
+        runtime.spawn(async {});
+        wake_yielded_on(runtime);
+        if runtime.id() == inner.runtime.id() {
+            run_ready_actors(&Node::without_guard(inner.clone()));
+        }
+        links.iter().for_each(writer::remind);
+    }
+}
+
+impl WatchedRuntime {
+    fn new(handle: &Handle) -> Self {
+        Self { handle: handle.clone(), workers: vec![None; handle.metrics().num_workers()] }
+    }
+
+    fn look(&mut self) -> Look {
+        let (metrics, mut look) = (self.handle.metrics(), Look::default());
+        for (worker, before) in self.workers.iter_mut().enumerate() {
+            let progress = (metrics.worker_park_unpark_count(worker), metrics.worker_total_busy_duration(worker));
+            let is_awake = progress.0.is_multiple_of(2);
+            let is_stalled = before.replace(progress) == Some(progress) && is_awake;
+            look.is_busy |= is_awake;
+            look.has_stalled |= is_stalled;
+            look.has_spare |= !is_stalled;
+        }
+        look
+    }
+}
