@@ -28,6 +28,7 @@ mod remote_spawn;
 mod rest;
 mod shutdown;
 mod signals;
+mod slow_parts;
 mod snapshots;
 mod streams;
 mod surface;
