@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use actor_core::{NodeId, SystemError};
-use tokio::time::sleep;
 
 use super::{Inner, Node, operation::Operation};
 use crate::{
@@ -71,7 +70,7 @@ impl Inner {
             if links.is_empty() {
                 return;
             }
-            sleep(ROUND_TRIP_PAUSE).await;
+            self.within(ROUND_TRIP_PAUSE, std::future::pending::<()>()).await;
         }
     }
 }
