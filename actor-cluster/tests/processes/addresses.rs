@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use distributed_actor::{ActorRef, CallError, Node, NodeBuilder, SystemError};
+use distributed_actor::{ActorRef, CallError, Node, NodeBuilder, SystemError, distributed_actor};
 use tokio::{
     net::{TcpListener, TcpStream},
     task::{JoinHandle, JoinSet},
@@ -188,4 +188,30 @@ async fn an_address_that_leads_nowhere_cannot_be_advertised() {
     let builder = Node::builder().listen("tcp://127.0.0.1:0").listen("ws://0.0.0.0:0").advertise("tcp://a.test:1");
     let error = builder.join(None::<&str>).start().await.unwrap_err().to_string();
     assert!(error.contains("ws://0.0.0.0:0") && error.contains("advertise"), "{error}");
+}
+
+/// Hands out a reference to another shelf, or to an echo.
+struct Shelf(Option<ActorRef<Shelf>>, Option<ActorRef<Echo>>);
+
+#[distributed_actor]
+impl Shelf {
+    #[distributed]
+    fn swap(&mut self, shelf: Option<ActorRef<Shelf>>) -> (Option<ActorRef<Shelf>>, Option<ActorRef<Echo>>) {
+        (std::mem::replace(&mut self.0, shelf), self.1.clone())
+    }
+}
+
+#[tokio::test]
+async fn a_relayed_peer_passes_on_addresses_of_this_machine() {
+    let listening = async || Node::builder().listen("tcp://127.0.0.1:0").start().await.unwrap();
+    let (hub, server) = (listening().await, listening().await);
+    hub.register("shelf", &hub.spawn(Shelf(None, None))).unwrap();
+    server.register("echo", &server.spawn(Echo)).unwrap();
+    let (giver, taker) = (Node::builder().start().await.unwrap(), Node::builder().start().await.unwrap());
+    let own = giver.spawn(Shelf(None, Some(giver.lookup(server.address(), "echo").await.unwrap())));
+    giver.lookup::<Shelf>(hub.address(), "shelf").await.unwrap().swap(Some(own)).await.unwrap();
+
+    let (relayed, _) = taker.lookup::<Shelf>(hub.address(), "shelf").await.unwrap().swap(None).await.unwrap();
+    let (_, echo) = relayed.unwrap().swap(None).await.unwrap();
+    assert_eq!(echo.unwrap().echo("hello".into()).await.unwrap(), "hello");
 }

@@ -93,7 +93,8 @@ impl Link {
     /// relay.
     pub(crate) fn ways_to(&self, addresses: &[String]) -> Vec<Address> {
         let mut addresses = addresses.to_vec();
-        if let Some(peer) = self.identity.get() {
+        // A relayed peer may be on this machine, and cannot be a relay in place of these addresses.
+        if let Some(peer) = self.identity.get().filter(|peer| !peer.is_relayed()) {
             retain_meaningful(&mut addresses, peer.remote(), peer.proof());
         }
         let mut ways: Vec<Address> = addresses.iter().filter_map(|address| address.parse().ok()).collect();

@@ -52,9 +52,10 @@ impl Transports {
     pub(crate) fn warn_of_uncertified_hosts(&self, addresses: &[Address]) {
         // An address with a path may name a proxy or a broker.
         for address in addresses.iter().filter(|address| address.host_and_port().is_ok() && !address.is_numeric()) {
-            let mut names = self.get(address).map(|transport| transport.own_names()).unwrap_or_default();
-            names.retain(|name| !name.contains("://"));
-            if !names.is_empty() && !names.iter().any(|name| covers_host(name, address.host())) {
+            let names = self.get(address).map(|transport| transport.own_names()).unwrap_or_default();
+            // Peers may accept a SPIFFE ID at any host.
+            let is_enough = |name: &String| name.starts_with("spiffe://") || covers_host(name, address.host());
+            if !names.is_empty() && !names.iter().any(is_enough) {
                 let names = names.join(", ");
                 tracing::warn!(%address, %names, "peers will refuse this node: its certificate does not name its host");
             }
