@@ -78,7 +78,7 @@ impl<'de> NamedReader<'de> {
         size: usize,
         json: Option<JsonInput<'de>>,
     ) -> Self {
-        let length = reader.left().saturating_add(MARK.len() + 1);
+        let length = reader.left().saturating_add(MARK.len()).saturating_add(1);
         Self {
             reader,
             budget: Budget::new(context.limits(), context.memory(), length, size),

@@ -67,6 +67,8 @@ types! {
     pub(super) struct Blobs { list: Vec<u8>, shared: Bytes, events: Vec<Event>, by_pair: BTreeMap<(u8, u8), u64> }
 }
 
+type Maps = (BTreeMap<Color, u8>, BTreeMap<i64, bool>, BTreeMap<bool, u8>, BTreeMap<Id, u8>, BTreeMap<Uuid, u8>);
+
 fn seven() -> u32 {
     7
 }
@@ -176,7 +178,7 @@ zoo! {
         r#"{"a":[1,-2,0.5,1e100,null,true,"NaN",{}],"b":18446744073709551616,"c":-0}"#, "null", "[[],[[]]]"
     ];
     raw: Vec<Box<RawValue>> = [r#"[{"b":1.50,"a":[null]},"x",2]"#];
-    keys: (BTreeMap<Color, u8>, BTreeMap<i64, bool>, BTreeMap<bool, u8>, BTreeMap<Id, u8>, BTreeMap<Uuid, u8>) = [
+    keys: Maps = [
         r#"[{"Red":1},{"-5":true},{"true":1},{"7":1},{"67e55044-10b1-426f-9247-bb680e5fe0c8":1}]"#, "[{},{},{},{},{}]",
         r#"[{"Blue":1},{},{},{},{}]"#, r#"[{},{"a":true},{},{},{}]"#
     ];
