@@ -8,9 +8,10 @@ use async_trait::async_trait;
 use crate::{
     fault::Fault,
     halves::{End, Reader, Writer},
-    link::{Link, Opening},
+    link::Link,
     message::{Kind, PROTOCOL},
     pipe::{Pipe, WINDOW_MIN},
+    routes::Opening,
 };
 
 /// The encryption between two nodes: none, or TLS with these certificates.
@@ -69,10 +70,10 @@ impl NatsConnection {
 
 /// Sends a message to the node that listens at a subject, and waits until it accepts.
 pub(crate) async fn ask(link: &Arc<Link>, subject: &str, kind: Kind) -> Result<End, Fault> {
-    let pipe = Arc::new(Pipe::dialing(link.new_inbox()?, subject, link.budget()));
+    let pipe = Arc::new(Pipe::dialing(link.new_inbox()?, subject, link.budget.clone()));
     let subscription = link.attach(&pipe)?;
     let (position, content) = if kind == Kind::Open { (WINDOW_MIN, PROTOCOL) } else { (0, &b""[..]) };
-    link.publish(subject, pipe.inbox(), kind, position, content);
+    link.publish(&subject.to_owned().into(), Some(pipe.inbox()), kind, position, content);
     poll_fn(|cx| pipe.poll_opened(cx)).await?;
     Ok(End::new(pipe, subscription))
 }
@@ -95,9 +96,14 @@ impl Connection for NatsConnection {
     async fn establish(&mut self) -> Result<(), TransportError> {
         self.state = match std::mem::replace(&mut self.state, State::Failed) {
             State::Asked(link, opening) => {
-                let pipe = Arc::new(Pipe::accepting(link.new_inbox()?, &opening.peer, opening.sendable, link.budget()));
+                let pipe = Arc::new(Pipe::accepting(
+                    link.new_inbox()?,
+                    opening.peer.clone(),
+                    opening.sendable,
+                    link.budget.clone(),
+                ));
                 let subscription = link.attach(&pipe)?;
-                link.publish(&opening.peer, pipe.inbox(), Kind::Accept, WINDOW_MIN, b"");
+                link.publish(&opening.peer, Some(pipe.inbox()), Kind::Accept, WINDOW_MIN, b"");
                 let (reader, writer) = End::new(pipe, subscription).split();
                 match &self.security {
                     Security::None => State::Plain(reader, writer),

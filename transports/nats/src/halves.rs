@@ -7,11 +7,16 @@ use std::{
     task::{Context, Poll, ready},
 };
 
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::{
+    io::{AsyncRead, AsyncWrite, ReadBuf},
+    sync::oneshot,
+};
+use tokio_util::sync::PollSemaphore;
 
 use crate::{
+    driver::Command,
     link::{Link, Subscription},
-    message::{HEAD_LENGTH, Kind},
+    message::{HEAD_LENGTH, Kind, compose},
     pipe::Pipe,
 };
 
@@ -30,9 +35,10 @@ impl End {
     }
 
     pub(crate) fn split(self) -> (Reader, Writer) {
-        let content_length_max = CONTENT_LENGTH_MAX.min(self.link().payload_length_max().saturating_sub(HEAD_LENGTH));
+        let content_length_max = CONTENT_LENGTH_MAX.min(self.link().payload_length_max.saturating_sub(HEAD_LENGTH));
+        let room = PollSemaphore::new(self.link().room.clone());
         let end = Arc::new(self);
-        (Reader(end.clone()), Writer { end, content_length_max: content_length_max.max(1), flushed_to: 0 })
+        (Reader(end.clone()), Writer { end, content_length_max: content_length_max.max(1), room, shutdown: None })
     }
 
     fn link(&self) -> &Link {
@@ -46,7 +52,7 @@ impl AsyncRead for Reader {
     fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, into: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         let grant = ready!(self.0.pipe.poll_read(cx, into))?;
         if let Some((position, peer)) = grant.zip(self.0.pipe.peer()) {
-            self.0.link().publish(&peer, "", Kind::Grant, position, b"");
+            self.0.link().publish(&peer, None, Kind::Grant, position, b"");
         }
         Poll::Ready(Ok(()))
     }
@@ -56,7 +62,7 @@ impl Drop for Reader {
     /// Tells the peer that nothing will be read any more.
     fn drop(&mut self) {
         if let Some(peer) = self.0.pipe.peer() {
-            self.0.link().publish(&peer, "", Kind::Refuse, 0, b"");
+            self.0.link().publish(&peer, None, Kind::Refuse, 0, b"");
         }
     }
 }
@@ -64,8 +70,9 @@ impl Drop for Reader {
 pub(crate) struct Writer {
     end: Arc<End>,
     content_length_max: usize,
-    /// Position in the link's output behind what this connection has sent.
-    flushed_to: u64,
+    room: PollSemaphore,
+    /// Ends when the last message is written.
+    shutdown: Option<oneshot::Receiver<()>>,
 }
 
 impl AsyncWrite for Writer {
@@ -83,15 +90,8 @@ impl AsyncWrite for Writer {
         if length == 0 {
             return Poll::Ready(Ok(0));
         }
-        let this = &mut *self;
-        let mut output = this.end.link().output();
-        ready!(output.poll_room(cx));
-        let Poll::Ready(allowance) = this.end.pipe.poll_allowance(cx, length.min(this.content_length_max)) else {
-            // The peer has to read what was sent before it allows more.
-            output.flush();
-            return Poll::Pending;
-        };
-        let allowance = allowance?;
+        let room = ready!(self.room.poll_acquire(cx));
+        let allowance = ready!(self.end.pipe.poll_allowance(cx, length.min(self.content_length_max)))?;
         let mut content = Vec::with_capacity(pieces.len());
         let mut rest = allowance.length;
         for piece in pieces {
@@ -99,8 +99,8 @@ impl AsyncWrite for Writer {
             rest -= taken.len();
             content.push(taken);
         }
-        output.publish(&allowance.peer, this.end.pipe.inbox(), Kind::Data, allowance.position, &content);
-        this.flushed_to = output.position();
+        let message = compose(&allowance.peer, Some(self.end.pipe.inbox()), Kind::Data, allowance.position, &content);
+        self.end.link().send(Command::Publish(message, room));
         Poll::Ready(Ok(allowance.length))
     }
 
@@ -108,23 +108,29 @@ impl AsyncWrite for Writer {
         true
     }
 
-    fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        self.end.link().output().poll_written(cx, self.flushed_to).map(Ok)
+    /// Does not wait: the link's task writes each message as soon as it can.
+    fn poll_flush(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Poll::Ready(Ok(()))
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         self.close();
-        self.poll_flush(cx)
+        let Self { end, shutdown, .. } = &mut *self;
+        let written = shutdown.get_or_insert_with(|| {
+            let (done, written) = oneshot::channel();
+            end.link().send(Command::Flush(done));
+            written
+        });
+        let _ = ready!(Pin::new(written).poll(cx));
+        *shutdown = None;
+        Poll::Ready(Ok(()))
     }
 }
 
 impl Writer {
     fn close(&mut self) {
         if let Some((peer, position)) = self.end.pipe.close() {
-            let mut output = self.end.link().output();
-            output.publish(&peer, "", Kind::End, position, &[]);
-            output.flush();
-            self.flushed_to = output.position();
+            self.end.link().publish(&peer, None, Kind::End, position, b"");
         }
     }
 }

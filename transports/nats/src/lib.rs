@@ -1,7 +1,8 @@
 //! NATS transport: `nats://server:port/subject`.
 //!
 //! For nodes that cannot connect to each other, but all reach a NATS server. A node listens at a subject of the server,
-//! and others connect to that subject. All connections of a node share one connection to the server.
+//! and others connect to that subject. All connections of a node share one connection to the server. If that server
+//! retires or fails, the node goes on over another one of its cluster.
 //!
 //! ```no_run
 //! # use actor_transport::Node;
@@ -20,16 +21,17 @@
 //! [`NatsTransport::secure`], nodes prove their identity to each other, and the server only sees encrypted bytes.
 
 mod connection;
+mod driver;
 mod fault;
 mod halves;
 mod link;
 mod links;
+mod lock;
 mod login;
 mod message;
-mod output;
 mod pipe;
-mod protocol;
-mod server;
+mod routes;
+mod servers;
 mod transport;
 
 #[cfg(feature = "tls")]

@@ -1,49 +1,54 @@
-//! The links of a node: one for each server.
+//! The links of a node: one for each server that an address names.
 
 use std::{
     collections::HashMap,
     sync::{Arc, Mutex, Weak},
-    time::Duration,
 };
 
 use actor_transport::TransportError;
 
 use crate::{
-    link::{Link, lock},
-    server::Access,
+    link::Link,
+    lock::lock,
+    servers::{Access, Servers},
 };
 
-/// Time that a server has to accept a connection and the login.
-const CONNECT_TIME_MAX: Duration = Duration::from_secs(10);
-
-/// Holds the link to a server. Locked while it is connected, so that only one is made.
-type Slot = Arc<tokio::sync::Mutex<Weak<Link>>>;
+/// Unused slots are kept, for the servers that they know, while there are at most this many.
+const SLOTS_KEPT_MAX: usize = 64;
 
 #[derive(Default)]
-pub(crate) struct Links(Mutex<HashMap<String, Slot>>);
+pub(crate) struct Links(Mutex<HashMap<String, Arc<Slot>>>);
+
+struct Slot {
+    servers: Arc<Servers>,
+    /// Locked while the link is connected, so that only one is made.
+    link: tokio::sync::Mutex<Weak<Link>>,
+}
 
 impl Links {
-    /// Returns the link to the server at `host:port`, and connects if there is none.
+    /// Returns the link to the server at `host:port` or to another of its cluster, and connects if there is none.
     pub(crate) async fn get(&self, authority: &str, access: &Access) -> Result<Arc<Link>, TransportError> {
-        let slot = self.slot(authority);
-        let mut slot = slot.lock().await;
-        if let Some(link) = slot.upgrade().filter(|link| !link.has_ended()) {
+        let slot = self.slot(authority, access);
+        let mut current = slot.link.lock().await;
+        if let Some(link) = current.upgrade().filter(|link| !link.has_ended()) {
             return Ok(link);
         }
-        let connected = tokio::time::timeout(CONNECT_TIME_MAX, access.connect(authority)).await.map_err(|_| {
-            let seconds = CONNECT_TIME_MAX.as_secs();
-            TransportError::Other(format!("the NATS server at {authority} did not answer within {seconds} s"))
-        })?;
-        let link = Arc::new(connected?);
-        *slot = Arc::downgrade(&link);
+        let server = slot.servers.connect(None).await?;
+        let link = Arc::new(Link::start(server, slot.servers.clone())?);
+        *current = Arc::downgrade(&link);
         Ok(link)
     }
 
-    fn slot(&self, authority: &str) -> Slot {
+    fn slot(&self, authority: &str, access: &Access) -> Arc<Slot> {
         let mut slots = lock(&self.0);
         // Peers may name any server, so forget those that are not used.
-        slots
-            .retain(|_, slot| Arc::strong_count(slot) > 1 || slot.try_lock().is_ok_and(|link| link.strong_count() > 0));
-        slots.entry(authority.to_owned()).or_default().clone()
+        let has_room = slots.len() <= SLOTS_KEPT_MAX;
+        slots.retain(|name, slot| name == authority || is_used(slot) || has_room && slot.servers.has_learned());
+        let new = || Arc::new(Slot { servers: Arc::new(Servers::new(authority, access)), link: Default::default() });
+        slots.entry(authority.to_owned()).or_insert_with(new).clone()
     }
+}
+
+fn is_used(slot: &Arc<Slot>) -> bool {
+    Arc::strong_count(slot) > 1 || slot.link.try_lock().is_ok_and(|link| link.strong_count() > 0)
 }

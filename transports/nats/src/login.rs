@@ -1,62 +1,45 @@
 //! How a node identifies itself to NATS servers.
 
-use std::{collections::HashMap, fmt};
+use std::{collections::HashMap, fmt, io, path::PathBuf};
 
-/// What one server wants to know. It is sent to no other server: a peer may name any address.
+use async_nats::ConnectOptions;
+
+/// What one server, and the others of its cluster, want to know. No other server gets it: a peer may name any address.
 #[derive(Clone)]
 pub(crate) enum Login {
     Password { user: String, password: String },
     Token(String),
+    Seed(String),
+    CredentialsFile(PathBuf),
 }
 
 /// The logins, by `host:port`.
 pub(crate) type Logins = HashMap<String, Login>;
+
+impl Login {
+    /// Adds the login to the options of a connection. A file is read each time, so that it can be renewed.
+    pub(crate) async fn add_to(&self, options: ConnectOptions) -> io::Result<ConnectOptions> {
+        Ok(match self.clone() {
+            Self::Password { user, password } => options.user_and_password(user, password),
+            Self::Token(token) => options.token(token),
+            Self::Seed(seed) => options.nkey(seed.trim().to_owned()),
+            Self::CredentialsFile(path) => {
+                let named = |error: io::Error| io::Error::new(error.kind(), format!("{}: {error}", path.display()));
+                let text = tokio::fs::read_to_string(&path).await.map_err(named)?;
+                // Secrets are often stored without the last line break, which the parser needs.
+                options.credentials(&(text + "\n")).map_err(named)?
+            }
+        })
+    }
+}
 
 impl fmt::Debug for Login {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Password { user, .. } => f.debug_struct("Password").field("user", user).finish_non_exhaustive(),
             Self::Token(_) => f.write_str("Token(..)"),
+            Self::Seed(_) => f.write_str("Seed(..)"),
+            Self::CredentialsFile(path) => f.debug_tuple("CredentialsFile").field(path).finish(),
         }
-    }
-}
-
-/// Returns the operation that begins a connection to a server.
-pub(crate) fn connect(login: Option<&Login>, has_tls: bool) -> String {
-    let login = match login {
-        Some(Login::Password { user, password }) => format!(r#","user":{},"pass":{}"#, json(user), json(password)),
-        Some(Login::Token(token)) => format!(r#","auth_token":{}"#, json(token)),
-        None => String::new(),
-    };
-    let version = env!("CARGO_PKG_VERSION");
-    format!(
-        "CONNECT {{\"verbose\":false,\"pedantic\":false,\"tls_required\":{has_tls},\"name\":\"distributed-actor\",\
-         \"lang\":\"rust\",\"version\":\"{version}\",\"protocol\":1,\"headers\":true,\"no_responders\":true{login}}}\r\n"
-    )
-}
-
-/// Writes a text as JSON.
-fn json(text: &str) -> String {
-    let mut json = String::from('"');
-    for character in text.chars() {
-        match character {
-            '"' | '\\' => json.extend(['\\', character]),
-            '\0'..' ' => json += &format!("\\u{:04x}", u32::from(character)),
-            _ => json.push(character),
-        }
-    }
-    json + "\""
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_login_cannot_add_fields_or_operations() {
-        let login = Login::Password { user: "a\",\"b\\".into(), password: "c\r\nPUB x".into() };
-        let connect = connect(Some(&login), false);
-        assert!(connect.ends_with("\"user\":\"a\\\",\\\"b\\\\\",\"pass\":\"c\\u000d\\u000aPUB x\"}\r\n"), "{connect}");
-        assert_eq!(connect.matches("\r\n").count(), 1);
     }
 }

@@ -18,8 +18,8 @@
 //!
 //! `open` and `probe` go to the subject at which a node listens. A listener answers a probe with `refuse`.
 
-use bytes::{Buf, Bytes};
-use crc32fast::Hasher;
+use async_nats::{Subject, message::OutboundMessage};
+use bytes::{Buf, BufMut, Bytes, BytesMut};
 
 /// Bytes before the content.
 pub(crate) const HEAD_LENGTH: usize = 13;
@@ -37,16 +37,27 @@ pub(crate) enum Kind {
     Probe,
 }
 
-/// Returns the first bytes of a message whose content is in these pieces.
-pub(crate) fn head(kind: Kind, position: u64, content: &[&[u8]]) -> [u8; HEAD_LENGTH] {
-    let mut head = [0; HEAD_LENGTH];
-    head[4] = kind as u8;
-    head[5..].copy_from_slice(&position.to_le_bytes());
-    let mut checksum = Hasher::new();
-    checksum.update(&head[4..]);
-    content.iter().for_each(|piece| checksum.update(piece));
-    head[..4].copy_from_slice(&checksum.finalize().to_le_bytes());
-    head
+/// Returns a message whose content is in these pieces.
+pub(crate) fn compose(
+    to: &Subject,
+    reply: Option<&Subject>,
+    kind: Kind,
+    position: u64,
+    content: &[&[u8]],
+) -> OutboundMessage {
+    let payload = payload(kind, position, content);
+    OutboundMessage { subject: to.clone(), reply: reply.cloned(), payload, headers: None }
+}
+
+fn payload(kind: Kind, position: u64, content: &[&[u8]]) -> Bytes {
+    let mut message = BytesMut::with_capacity(HEAD_LENGTH + content.iter().map(|piece| piece.len()).sum::<usize>());
+    message.put_u32_le(0);
+    message.put_u8(kind as u8);
+    message.put_u64_le(position);
+    content.iter().for_each(|piece| message.put_slice(piece));
+    let (checksum, checked) = message.split_at_mut(4);
+    checksum.copy_from_slice(&crc32fast::hash(checked).to_le_bytes());
+    message.freeze()
 }
 
 /// Splits a message into its kind, its position and its content. Returns `None` if it is damaged, or not from a node.
@@ -75,14 +86,14 @@ mod tests {
     fn a_message_is_read_as_it_was_written() {
         let all = [Kind::Open, Kind::Accept, Kind::Data, Kind::Grant, Kind::End, Kind::Refuse, Kind::Probe];
         for kind in all {
-            let message = [&head(kind, 1 << 40, &[b"con", b"tent"])[..], b"content"].concat();
-            assert_eq!(parse(message.into()), Some((kind, 1 << 40, Bytes::from_static(b"content"))));
+            let message = payload(kind, 1 << 40, &[b"con", b"tent"]);
+            assert_eq!(parse(message), Some((kind, 1 << 40, Bytes::from_static(b"content"))));
         }
     }
 
     #[test]
     fn a_message_with_any_bit_changed_is_none() {
-        let message = [&head(Kind::Data, 7, &[b"content"])[..], b"content"].concat();
+        let message = payload(Kind::Data, 7, &[b"content"]).to_vec();
         for bit in 0..8 * message.len() {
             let mut damaged = message.clone();
             damaged[bit / 8] ^= 1 << (bit % 8);

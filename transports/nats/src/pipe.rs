@@ -8,10 +8,11 @@ use std::{
     task::{Context, Poll, Waker},
 };
 
+use async_nats::Subject;
 use bytes::{Buf, Bytes, BytesMut};
 use tokio::io::ReadBuf;
 
-use crate::{fault::Fault, message::Kind};
+use crate::{fault::Fault, lock::lock, message::Kind};
 
 /// Bytes that the peer of a new connection may send before this node has read them.
 ///
@@ -41,7 +42,7 @@ impl Budget {
 
 /// The state of one end, without input and output.
 pub(crate) struct Pipe {
-    inbox: String,
+    inbox: Subject,
     /// The subject of the peer's listener, if this end has dialed.
     target: String,
     budget: Arc<Budget>,
@@ -51,7 +52,7 @@ pub(crate) struct Pipe {
 #[derive(Default)]
 struct PipeState {
     /// The peer's inbox, once it is known.
-    peer: Option<Arc<str>>,
+    peer: Option<Subject>,
     /// Bytes that have arrived and were not read yet.
     input: BytesMut,
     received: u64,
@@ -71,52 +72,50 @@ struct PipeState {
 
 /// What a sender may send next.
 pub(crate) struct Allowance {
-    pub(crate) peer: Arc<str>,
+    pub(crate) peer: Subject,
     pub(crate) position: u64,
     pub(crate) length: usize,
 }
 
 impl Pipe {
     /// Creates the end of a node that dials. The peer allows it to send when it accepts.
-    pub(crate) fn dialing(inbox: String, target: &str, budget: Arc<Budget>) -> Self {
+    pub(crate) fn dialing(inbox: Subject, target: &str, budget: Arc<Budget>) -> Self {
         let state = PipeState { window: WINDOW_MIN, granted: WINDOW_MIN, ..PipeState::default() };
         Self { inbox, target: target.into(), budget, state: Mutex::new(state) }
     }
 
     /// Creates the end of a node that accepts a connection.
-    pub(crate) fn accepting(inbox: String, peer: &str, sendable: u64, budget: Arc<Budget>) -> Self {
-        let state = PipeState {
-            peer: Some(peer.into()),
-            window: WINDOW_MIN,
-            granted: WINDOW_MIN,
-            sendable,
-            ..PipeState::default()
-        };
+    pub(crate) fn accepting(inbox: Subject, peer: Subject, sendable: u64, budget: Arc<Budget>) -> Self {
+        let state =
+            PipeState { peer: Some(peer), window: WINDOW_MIN, granted: WINDOW_MIN, sendable, ..PipeState::default() };
         Self { inbox, target: String::new(), budget, state: Mutex::new(state) }
     }
 
-    pub(crate) fn inbox(&self) -> &str {
+    pub(crate) fn inbox(&self) -> &Subject {
         &self.inbox
     }
 
-    pub(crate) fn peer(&self) -> Option<Arc<str>> {
+    pub(crate) fn peer(&self) -> Option<Subject> {
         self.lock().peer.clone()
     }
 
-    /// Returns `true` if this end sends to the subject, or receives from it.
+    /// Returns `true` if this end sends to the subject.
     pub(crate) fn uses(&self, subject: &str) -> bool {
-        subject == self.inbox || subject == self.target || self.peer().is_some_and(|peer| *peer == *subject)
+        subject == self.target || self.peer().is_some_and(|peer| peer.as_str() == subject)
     }
 
     /// Handles a message of the peer. Fails if the sender has to be told that its connection was not made.
-    pub(crate) fn receive(&self, reply: &str, message: Option<(Kind, u64, Bytes)>) -> Result<(), ()> {
+    pub(crate) fn receive(&self, reply: Option<&Subject>, message: Option<(Kind, u64, Bytes)>) -> Result<(), ()> {
         let mut state = self.lock();
         match message {
-            Some((Kind::Accept, sendable, _)) => {
+            // Messages arrive twice while a link moves to another server.
+            Some((Kind::Accept, ..)) if reply.is_some() && reply == state.peer.as_ref() => {}
+            Some((Kind::Data, position, bytes)) if position.saturating_add(bytes.len() as u64) <= state.received => {}
+            Some((Kind::Accept, sendable, _)) if reply.is_some() => {
                 if state.peer.is_some() || state.closed.is_some() {
                     return Err(());
                 }
-                (state.peer, state.sendable) = (Some(reply.into()), sendable);
+                (state.peer, state.sendable) = (reply.cloned(), sendable);
             }
             Some((Kind::Data, position, bytes)) => state.add(position, &bytes),
             Some((Kind::Grant, sendable, _)) => state.sendable = state.sendable.max(sendable),
@@ -128,7 +127,7 @@ impl Pipe {
                 let fault = if state.peer.is_some() { Fault::Closed } else { Fault::Refused };
                 state.closed.get_or_insert(fault);
             }
-            Some((Kind::Open | Kind::Probe, ..)) | None => {
+            Some((Kind::Open | Kind::Probe | Kind::Accept, ..)) | None => {
                 state.end.get_or_insert(Err(Fault::Foreign));
                 state.closed.get_or_insert(Fault::Foreign);
             }
@@ -203,7 +202,7 @@ impl Pipe {
     }
 
     /// Ends the output. Returns the peer and the bytes that were sent in all, if the peer has to be told.
-    pub(crate) fn close(&self) -> Option<(Arc<str>, u64)> {
+    pub(crate) fn close(&self) -> Option<(Subject, u64)> {
         let mut state = self.lock();
         if state.closed.is_some() {
             return None;
@@ -213,7 +212,7 @@ impl Pipe {
     }
 
     fn lock(&self) -> MutexGuard<'_, PipeState> {
-        self.state.lock().unwrap_or_else(|poisoned| poisoned.into_inner())
+        lock(&self.state)
     }
 }
 
@@ -268,11 +267,11 @@ mod tests {
     }
 
     fn receive(pipe: &Pipe, kind: Kind, position: u64, content: &'static [u8]) {
-        pipe.receive("peer", Some((kind, position, content.into()))).unwrap();
+        pipe.receive(Some(&"peer".into()), Some((kind, position, content.into()))).unwrap();
     }
 
     fn accepted() -> Pipe {
-        Pipe::accepting("inbox".into(), "peer", 10, Arc::new(Budget::new()))
+        Pipe::accepting("inbox".into(), "peer".into(), 10, Arc::new(Budget::new()))
     }
 
     #[test]
@@ -283,6 +282,19 @@ mod tests {
         receive(&pipe, Kind::Data, 3, b"de");
         assert_eq!(read(&pipe, 10), Poll::Ready(Ok((b"abc".to_vec(), None))));
         assert_eq!(read(&pipe, 10), Poll::Ready(Err(Fault::Gap { expected: 3, received: 5 })));
+    }
+
+    #[test]
+    fn messages_that_arrive_twice_are_read_once() {
+        let pipe = accepted();
+        for (kind, position, content) in
+            [(Kind::Accept, 10, ""), (Kind::Data, 0, "abc"), (Kind::Data, 3, "de")].repeat(2)
+        {
+            receive(&pipe, kind, position, content.as_bytes());
+        }
+        receive(&pipe, Kind::Data, 5, b"f");
+        assert_eq!(read(&pipe, 10), Poll::Ready(Ok((b"abcdef".to_vec(), None))));
+        assert!(read(&pipe, 10).is_pending());
     }
 
     #[test]
@@ -321,7 +333,7 @@ mod tests {
         let budget = Arc::new(Budget::new());
         let (mut pipes, mut windows) = (Vec::new(), 0);
         for _ in 0..20 {
-            let pipe = Pipe::accepting("inbox".into(), "peer", 10, budget.clone());
+            let pipe = Pipe::accepting("inbox".into(), "peer".into(), 10, budget.clone());
             let (mut received, mut granted) = (0, WINDOW_MIN);
             for _ in 0..10 {
                 receive(&pipe, Kind::Data, received, vec![7; (granted - received) as usize].leak());
@@ -355,15 +367,15 @@ mod tests {
     #[test]
     fn only_the_first_node_that_accepts_is_connected() {
         let pipe = Pipe::dialing("inbox".into(), "node0", Arc::new(Budget::new()));
-        pipe.receive("one", Some((Kind::Accept, 10, Bytes::new()))).unwrap();
-        assert_eq!(pipe.receive("other", Some((Kind::Accept, 10, Bytes::new()))), Err(()));
+        pipe.receive(Some(&"one".into()), Some((Kind::Accept, 10, Bytes::new()))).unwrap();
+        assert_eq!(pipe.receive(Some(&"other".into()), Some((Kind::Accept, 10, Bytes::new()))), Err(()));
         assert_eq!(pipe.peer().as_deref(), Some("one"));
     }
 
     #[test]
     fn messages_of_others_end_the_connection() {
         let pipe = accepted();
-        pipe.receive("", None).unwrap();
+        pipe.receive(None, None).unwrap();
         assert_eq!(read(&pipe, 1), Poll::Ready(Err(Fault::Foreign)));
         assert_eq!(sendable(&pipe, 1), Poll::Ready(Err(Fault::Foreign)));
     }

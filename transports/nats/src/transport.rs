@@ -1,6 +1,6 @@
 //! The NATS transport and its listener.
 
-use std::{fmt, io, sync::Arc, time::Duration};
+use std::{fmt, io, path::PathBuf, sync::Arc, time::Duration};
 
 use actor_transport::{Address, Connection, Listener, Transport, TransportError};
 use async_trait::async_trait;
@@ -12,11 +12,12 @@ use tokio::{
 use crate::{
     connection::{NatsConnection, Security, ask},
     fault::Fault,
-    link::{Link, Opening, Subscription},
+    link::{Link, Subscription},
     links::Links,
     login::Login,
     message::Kind,
-    server::Access,
+    routes::Opening,
+    servers::Access,
 };
 
 /// Port of a server whose address has none.
@@ -54,16 +55,42 @@ impl NatsTransport {
         Self { security: Security::Tls(tls), ..Self::default() }
     }
 
-    /// Sets the user and the password for a server, such as `broker.example:4222`. They are sent to no other server.
+    /// Sets the user and the password for a server, such as `broker.example:4222`. They are sent only to it
+    /// and to the other servers of its cluster.
     #[must_use]
     pub fn login(self, server: impl AsRef<str>, user: impl Into<String>, password: impl Into<String>) -> Self {
         self.with_login(server.as_ref(), Login::Password { user: user.into(), password: password.into() })
     }
 
-    /// Sets the token for a server, such as `broker.example:4222`. It is sent to no other server.
+    /// Sets the token for a server, such as `broker.example:4222`. It is sent only to it and to the other servers
+    /// of its cluster.
     #[must_use]
     pub fn token(self, server: impl AsRef<str>, token: impl Into<String>) -> Self {
         self.with_login(server.as_ref(), Login::Token(token.into()))
+    }
+
+    /// Sets the seed of the NKey (`SU..`) with which the node logs in to a server and to the others of its cluster.
+    #[must_use]
+    pub fn nkey(self, server: impl AsRef<str>, seed: impl Into<String>) -> Self {
+        self.with_login(server.as_ref(), Login::Seed(seed.into()))
+    }
+
+    /// Sets the `.creds` file, with a JWT and its seed, for a server and the others of its cluster.
+    ///
+    /// The file is read for each connection to a server, so it can be replaced while the node runs.
+    #[must_use]
+    pub fn credentials_file(self, server: impl AsRef<str>, path: impl Into<PathBuf>) -> Self {
+        self.with_login(server.as_ref(), Login::CredentialsFile(path.into()))
+    }
+
+    /// Names the servers of one cluster, each as `host:port`. If an address names one that is down, another is used.
+    ///
+    /// A node also uses the servers that its own has announced. Name them if the first may be down before the node has
+    /// reached it, or if their certificates lack the announced addresses.
+    #[must_use]
+    pub fn cluster(mut self, servers: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
+        self.access.clusters.push(servers.into_iter().map(|server| with_port(server.as_ref())).collect());
+        self
     }
 
     fn with_login(mut self, server: &str, login: Login) -> Self {
@@ -83,6 +110,17 @@ impl NatsTransport {
     pub fn server_tls(mut self, tls: transport_security::Tls) -> Self {
         self.access.tls = Some(tls);
         self
+    }
+
+    /// Like [`server_tls`](Self::server_tls), for servers that expect TLS before their greeting (`handshake_first`), and for
+    /// proxies that end TLS.
+    ///
+    /// Needs the feature `tls`.
+    #[cfg(feature = "tls")]
+    #[must_use]
+    pub fn tls_first(mut self, tls: transport_security::Tls) -> Self {
+        self.access.tls_first = true;
+        self.server_tls(tls)
     }
 
     fn can_listen(&self) -> Result<(), TransportError> {
@@ -193,9 +231,15 @@ impl NatsListener {
             return Err(io::Error::new(io::ErrorKind::AddrInUse, why).into());
         }
         let (sender, openings) = channel(BACKLOG);
-        let listening = Listening { openings, subscription: link.listen(&self.subject, sender)? };
+        let mut listening = Listening { openings, subscription: link.listen(&self.subject, sender)? };
         // This node's own answer shows that the server has accepted the subscription.
         if !self.is_answered(&link).await? {
+            // The reason may arrive after the answer. It ends the listener.
+            if let (Ok(None), Some(complaint)) =
+                (timeout(PROBE_TIME, listening.openings.recv()).await, link.routes.complaint())
+            {
+                return Err(Fault::Denied(complaint).into());
+            }
             let why = format!("the NATS server did not confirm the subscription to `{}`", self.subject);
             return Err(io::Error::new(io::ErrorKind::TimedOut, why).into());
         }
@@ -269,7 +313,7 @@ mod tests {
 
     #[test]
     fn logins_are_not_printed() {
-        let transport = NatsTransport::new().login("a", "user", "secret").token("b:1", "secret");
+        let transport = NatsTransport::new().login("a", "user", "secret").token("b:1", "secret").nkey("c", "secret");
         let printed = format!("{transport:?}");
         assert!(printed.contains("a:4222") && printed.contains("user") && !printed.contains("secret"), "{printed}");
     }

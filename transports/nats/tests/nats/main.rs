@@ -3,5 +3,7 @@
 
 mod conformance;
 mod conformance_secure;
+mod failover;
+mod logins;
 mod nodes;
 mod server;

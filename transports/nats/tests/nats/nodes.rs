@@ -16,14 +16,14 @@ use transport_security::DevelopmentCa;
 use crate::server::Server;
 
 /// Longer than any step of these tests takes.
-const LONG: Duration = Duration::from_secs(20);
+pub(crate) const LONG: Duration = Duration::from_secs(20);
 
-struct Store;
+pub(crate) struct Store;
 
 #[distributed_actor(system = Node, crate = actor_core)]
 impl Store {
     #[distributed]
-    fn echo(&self, bytes: Bytes) -> Bytes {
+    pub(crate) fn echo(&self, bytes: Bytes) -> Bytes {
         bytes
     }
 
@@ -34,17 +34,17 @@ impl Store {
 }
 
 /// Starts a node with a store, by the name of `store`.
-async fn serve(transport: NatsTransport, server: &Server, subject: &str) -> Result<Node, SystemError> {
+pub(crate) async fn serve(transport: NatsTransport, server: &Server, subject: &str) -> Result<Node, SystemError> {
     let node = Node::builder().transport(transport).listen(address(server, subject)).start().await?;
     node.register("store", &node.spawn(Store)).unwrap();
     Ok(node)
 }
 
-fn address(server: &Server, subject: &str) -> String {
+pub(crate) fn address(server: &Server, subject: &str) -> String {
     format!("nats://{}/{subject}", server.authority())
 }
 
-fn client() -> NodeBuilder {
+pub(crate) fn client() -> NodeBuilder {
     Node::builder().transport(NatsTransport::new())
 }
 

@@ -2,6 +2,9 @@
 
 use std::{
     fs,
+    io::{BufRead, BufReader},
+    net::TcpStream,
+    path::PathBuf,
     process::{Child, Command, Stdio},
     thread::sleep,
     time::{Duration, Instant},
@@ -29,10 +32,10 @@ impl Server {
         let folder = tempfile::tempdir().unwrap();
         fs::write(folder.path().join("nats.conf"), configuration).unwrap();
         let process = spawn(&folder, -1);
-        let file = folder.path().join(format!("nats-server_{}.ports", process.id()));
+        let mut server = Self { process, folder, port: 0 };
         let began = Instant::now();
-        let port = loop {
-            let ports = fs::read_to_string(&file).unwrap_or_default();
+        server.port = loop {
+            let ports = fs::read_to_string(server.ports_file()).unwrap_or_default();
             // `{"nats":["nats://127.0.0.1:4222"]}`
             if let Some(port) = ports.split('"').find_map(|url| url.rsplit_once(':')?.1.parse().ok()) {
                 break port;
@@ -40,7 +43,47 @@ impl Server {
             assert!(began.elapsed() < START_TIME, "the server does not start");
             sleep(Duration::from_millis(2));
         };
-        Self { process, folder, port }
+        server
+    }
+
+    /// Starts three servers, and waits until each has a route to both others.
+    pub(crate) fn cluster(configuration: &str) -> [Self; 3] {
+        let start = |routes: &str| {
+            let cluster = format!("cluster {{ name: test, listen: \"127.0.0.1:-1\", routes: [{routes}] }}");
+            Self::with(&format!("{configuration}\nlame_duck_grace_period: 3s\nlame_duck_duration: 30s\n{cluster}"))
+        };
+        let first = start("");
+        let ports = fs::read_to_string(first.ports_file()).unwrap();
+        let route = serde_json::from_str::<serde_json::Value>(&ports).unwrap()["cluster"][0].to_string();
+        let servers = [first, start(&route), start(&route)];
+        let began = Instant::now();
+        while !servers.iter().all(|server| server.announced() == 3) {
+            assert!(began.elapsed() < START_TIME, "the servers do not find each other");
+            sleep(Duration::from_millis(10));
+        }
+        servers
+    }
+
+    /// Returns how many servers the greeting names.
+    fn announced(&self) -> usize {
+        let mut greeting = String::new();
+        BufReader::new(TcpStream::connect(self.authority()).unwrap()).read_line(&mut greeting).unwrap();
+        let info: serde_json::Value = serde_json::from_str(greeting.trim_start_matches("INFO")).unwrap();
+        info["connect_urls"].as_array().map_or(0, Vec::len)
+    }
+
+    fn ports_file(&self) -> PathBuf {
+        self.folder.path().join(format!("nats-server_{}.ports", self.process.id()))
+    }
+
+    /// Lets the server warn its clients, close their connections after three seconds, and end.
+    pub(crate) fn retire(&self) {
+        let signal = Command::new("nats-server").args(["--signal", &format!("ldm={}", self.process.id())]).status();
+        assert!(signal.unwrap().success());
+    }
+
+    pub(crate) fn has_ended(&mut self) -> bool {
+        self.process.try_wait().unwrap().is_some()
     }
 
     /// Returns `host:port`.

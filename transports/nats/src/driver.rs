@@ -1,0 +1,165 @@
+//! The task that owns the client of a link, and moves it to another server when its own retires.
+
+use std::{
+    future::poll_fn,
+    sync::Arc,
+    task::{Context, Poll},
+    time::Duration,
+};
+
+use async_nats::{
+    Event, Message, ServerError, Subject, Subscriber, client::traits::Publisher, message::OutboundMessage,
+};
+use futures_util::StreamExt;
+use tokio::{
+    sync::{OwnedSemaphorePermit, mpsc::UnboundedReceiver, oneshot},
+    task::JoinSet,
+    time::{sleep, timeout},
+};
+
+use crate::{
+    message::{Kind, compose},
+    routes::Routes,
+    servers::{Server, Servers},
+};
+
+/// Time that the server has to read what was sent last.
+const LINGER_TIME: Duration = Duration::from_secs(1);
+/// Time that the servers of a cluster get to pass on messages and subscriptions. NATS does not confirm that they have.
+/// If it is too short, a connection ends with an error, because each message has its position.
+const SPREAD_TIME: Duration = Duration::from_millis(250);
+
+/// What the users of a link ask for. Commands are carried out in order.
+pub(crate) enum Command {
+    Publish(OutboundMessage, Option<OwnedSemaphorePermit>),
+    Subscribe(Subject),
+    Unsubscribe(Subject),
+    /// Drops the sender when all earlier messages are written.
+    Flush(oneshot::Sender<()>),
+}
+
+pub(crate) struct Driver {
+    server: Server,
+    servers: Arc<Servers>,
+    routes: Arc<Routes>,
+    subscribers: Vec<(Subject, Subscriber)>,
+}
+
+/// The client has ended.
+struct Lost;
+
+impl Driver {
+    pub(crate) fn new(server: Server, servers: Arc<Servers>, routes: Arc<Routes>) -> Self {
+        Self { server, servers, routes, subscribers: Vec::new() }
+    }
+
+    /// Runs until the link is dropped or its server is lost.
+    pub(crate) async fn run(mut self, mut commands: UnboundedReceiver<Command>) {
+        if self.serve(&mut commands).await.is_err() {
+            return self.routes.fail("the server has closed it, or does not answer");
+        }
+        // A client that is dropped does not write what it holds.
+        let _ = timeout(LINGER_TIME, self.server.client.flush()).await;
+    }
+
+    async fn serve(&mut self, commands: &mut UnboundedReceiver<Command>) -> Result<(), Lost> {
+        let mut successor = JoinSet::new();
+        loop {
+            tokio::select! {
+                command = commands.recv() => match command {
+                    Some(command) => self.execute(command).await?,
+                    None => return Ok(()),
+                },
+                message = poll_fn(|cx| poll_message(&mut self.subscribers, cx)) => self.deliver(message).await,
+                event = self.server.events.recv() => match event {
+                    Some(Event::ServerError(ServerError::Other(error))) => self.routes.complain(&error),
+                    Some(Event::ServerError(error)) => self.routes.complain(&error.to_string()),
+                    Some(Event::LameDuckMode) => {
+                        let (servers, retiring) = (self.servers.clone(), self.server.authority.clone());
+                        successor.spawn(async move { servers.connect(Some(&retiring)).await });
+                    }
+                    Some(Event::Disconnected | Event::Closed) | None => {
+                        self.deliver_arrived().await;
+                        return Err(Lost);
+                    }
+                    Some(_) => {}
+                },
+                Some(Ok(Ok(server))) = successor.join_next() => self.move_to(server).await?,
+            }
+        }
+    }
+
+    async fn execute(&mut self, command: Command) -> Result<(), Lost> {
+        match command {
+            Command::Publish(message, _room) => self.server.client.publish_message(message).await.map_err(|_| Lost)?,
+            Command::Subscribe(subject) => {
+                let subscriber = self.server.client.subscribe(subject.clone()).await.map_err(|_| Lost)?;
+                self.subscribers.push((subject, subscriber));
+            }
+            Command::Unsubscribe(subject) => {
+                if let Some(at) = self.subscribers.iter().position(|(own, _)| *own == subject) {
+                    // Dropping it unsubscribes only later, after a probe of the same subject.
+                    self.subscribers.remove(at).1.unsubscribe().await.map_err(|_| Lost)?;
+                }
+            }
+            Command::Flush(_done) => self.server.client.flush().await.map_err(|_| Lost)?,
+        }
+        Ok(())
+    }
+
+    async fn deliver(&mut self, message: Message) {
+        let Some(sender) = self.routes.deliver(message) else { return };
+        let refusal = compose(&sender, None, Kind::Refuse, 0, &[]);
+        // This fails for a subject that a stranger has made up, too. The events report a lost server.
+        let _ = self.server.client.publish_message(refusal).await;
+    }
+
+    /// Delivers the messages that have arrived, without waiting for more.
+    async fn deliver_arrived(&mut self) {
+        loop {
+            let next = poll_fn(|cx| Poll::Ready(poll_message(&mut self.subscribers, cx)));
+            // Tokio would make a channel look empty to give other tasks a turn.
+            let Poll::Ready(message) = tokio::task::unconstrained(next).await else { return };
+            self.deliver(message).await;
+        }
+    }
+
+    /// Continues all connections over another server.
+    ///
+    /// Both servers deliver for a while, and pipes skip what they have already. Nothing is sent meanwhile, so that no
+    /// message overtakes another.
+    async fn move_to(&mut self, server: Server) -> Result<(), Lost> {
+        let mut subscribers = Vec::new();
+        for (subject, _) in &self.subscribers {
+            subscribers.push((subject.clone(), server.client.subscribe(subject.clone()).await.map_err(|_| Lost)?));
+        }
+        server.client.flush().await.map_err(|_| Lost)?;
+        self.server.client.flush().await.map_err(|_| Lost)?;
+        sleep(SPREAD_TIME).await;
+        let retired = std::mem::replace(&mut self.server, server);
+        self.deliver_arrived().await;
+        self.subscribers = subscribers;
+        tracing::info!(from = ?retired.authority, to = ?self.server.authority, "moved to another NATS server");
+        Ok(())
+    }
+}
+
+impl Drop for Driver {
+    /// The task also ends with its runtime.
+    fn drop(&mut self) {
+        self.routes.fail("it was closed");
+    }
+}
+
+/// Returns the next message of any subscriber. They take turns, so that a busy one does not hold up the others.
+fn poll_message(subscribers: &mut [(Subject, Subscriber)], cx: &mut Context<'_>) -> Poll<Message> {
+    for _ in 0..subscribers.len() {
+        subscribers.rotate_left(1);
+        if let Some((_, subscriber)) = subscribers.first_mut()
+            && let Poll::Ready(Some(message)) = subscriber.poll_next_unpin(cx)
+        {
+            return Poll::Ready(message);
+        }
+    }
+    Poll::Pending
+}

@@ -1,0 +1,136 @@
+//! Passes the messages that arrive over a link to its pipes and listeners.
+
+use std::{
+    collections::HashMap,
+    sync::{Arc, Mutex},
+};
+
+use async_nats::{Message, StatusCode, Subject};
+use tokio::sync::mpsc::Sender;
+
+use crate::{
+    fault::Fault,
+    lock::lock,
+    message::{Kind, PROTOCOL, parse},
+    pipe::Pipe,
+};
+
+/// Longest subject that is answered. The inboxes of nodes have 40 bytes, and the server closes the link of a client that
+/// publishes to a very long subject.
+const REPLY_LENGTH_MAX: usize = 256;
+
+pub(crate) struct Routes {
+    /// The wildcard for all inboxes of the link.
+    inboxes: Subject,
+    state: Mutex<State>,
+}
+
+#[derive(Default)]
+struct State {
+    by_subject: HashMap<String, Route>,
+    /// Why the link has ended.
+    fault: Option<Fault>,
+    /// What the server complained about last. It then often closes the connection.
+    complaint: Option<Arc<str>>,
+}
+
+/// Where the messages at a subject go.
+#[derive(Clone)]
+pub(crate) enum Route {
+    Listener(Sender<Opening>),
+    Pipe(Arc<Pipe>),
+}
+
+/// The request of another node for a connection.
+#[derive(Debug)]
+pub(crate) struct Opening {
+    /// The inbox of the other node.
+    pub(crate) peer: Subject,
+    /// Bytes that it allows this node to send.
+    pub(crate) sendable: u64,
+}
+
+impl Routes {
+    pub(crate) fn new(inboxes: Subject) -> Self {
+        Self { inboxes, state: Mutex::default() }
+    }
+
+    pub(crate) fn fault(&self) -> Option<Fault> {
+        lock(&self.state).fault.clone()
+    }
+
+    pub(crate) fn complaint(&self) -> Option<Arc<str>> {
+        lock(&self.state).complaint.clone()
+    }
+
+    pub(crate) fn add(&self, subject: &Subject, route: Route) -> Result<(), Fault> {
+        let mut state = lock(&self.state);
+        if let Some(fault) = &state.fault {
+            return Err(fault.clone());
+        }
+        state.by_subject.insert(subject.to_string(), route);
+        Ok(())
+    }
+
+    pub(crate) fn remove(&self, subject: &Subject) -> Option<Route> {
+        lock(&self.state).by_subject.remove(subject.as_str())
+    }
+
+    /// Delivers a message. Returns the inbox of its sender, if that has to be refused.
+    pub(crate) fn deliver(&self, message: Message) -> Option<Subject> {
+        let route = lock(&self.state).by_subject.get(message.subject.as_str()).cloned();
+        let reply = message.reply.filter(|reply| (1..=REPLY_LENGTH_MAX).contains(&reply.len()));
+        let parsed = parse(message.payload);
+        let is_taken = match (route, parsed) {
+            (Some(Route::Pipe(pipe)), _) if message.status == Some(StatusCode::NO_RESPONDERS) => {
+                pipe.fail(&Fault::Unanswered);
+                true
+            }
+            (Some(Route::Pipe(pipe)), parsed) => pipe.receive(reply.as_ref(), parsed).is_ok(),
+            (Some(Route::Listener(openings)), Some((Kind::Open, sendable, content))) if content == PROTOCOL => {
+                openings.try_send(Opening { peer: reply.clone()?, sendable }).is_ok()
+            }
+            _ => false,
+        };
+        reply.filter(|_| !is_taken)
+    }
+
+    /// Handles a complaint of the server, such as `Permissions Violation for Publish to "subject"`.
+    pub(crate) fn complain(&self, error: &str) {
+        tracing::warn!(?error, "a NATS server refused an operation");
+        let mut state = lock(&self.state);
+        state.complaint = Some(error.into());
+        let Some(subject) = error.split('"').nth(1) else { return };
+        let denied = Fault::Denied(error.into());
+        if subject == self.inboxes.as_str() {
+            return state.end(denied);
+        }
+        state.by_subject.retain(|own, route| match route {
+            Route::Listener(_) => own.as_str() != subject,
+            Route::Pipe(pipe) => {
+                if pipe.uses(subject) {
+                    pipe.fail(&denied);
+                }
+                true
+            }
+        });
+    }
+
+    /// Ends all connections and listeners.
+    pub(crate) fn fail(&self, error: &str) {
+        let mut state = lock(&self.state);
+        let fault = Fault::Server(state.complaint.clone().unwrap_or_else(|| error.into()));
+        state.end(fault);
+    }
+}
+
+impl State {
+    fn end(&mut self, fault: Fault) {
+        let fault = self.fault.get_or_insert(fault);
+        for (_, route) in self.by_subject.drain() {
+            if let Route::Pipe(pipe) = route {
+                pipe.fail(fault);
+            }
+        }
+    }
+}

@@ -1,0 +1,202 @@
+//! Connects to a NATS server, or to another one of its cluster.
+
+use std::{
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+
+use actor_transport::{Address, TransportError};
+use async_nats::{
+    Client, ConnectError, ConnectErrorKind, ConnectOptions, Event,
+    rustls::{self, ClientConfig, RootCertStore},
+};
+use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
+
+use crate::{lock::lock, login::Logins};
+
+/// Time that the only server has to accept a connection and the login.
+const CONNECT_TIME_MAX: Duration = Duration::from_secs(10);
+/// Time that one of several servers has for that.
+const TURN_TIME_MAX: Duration = Duration::from_secs(2);
+/// Pause after which the server is asked for a sign of life. The connection ends after three without one.
+const QUIET_MAX: Duration = Duration::from_secs(7);
+/// Messages that wait for the socket in the client, and for their pipes in a subscription.
+const OUTPUT_MESSAGES_MAX: usize = 64;
+const INPUT_MESSAGES_MAX: usize = 256 * 1024;
+/// Servers of one cluster that are remembered.
+const SERVERS_MAX: usize = 64;
+
+/// What a node needs to know to connect to servers.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Access {
+    pub(crate) logins: Logins,
+    /// The servers of each cluster that the user has named, as `host:port`.
+    pub(crate) clusters: Vec<Vec<String>>,
+    #[cfg(feature = "tls")]
+    pub(crate) tls: Option<transport_security::Tls>,
+    pub(crate) tls_first: bool,
+}
+
+/// The server of an address, and the others of its cluster.
+pub(crate) struct Servers {
+    access: Access,
+    /// The server of the address, and then those that the user has named with it.
+    named: Vec<String>,
+    /// Those, and the ones that servers have announced. The first is tried next.
+    order: Mutex<Vec<String>>,
+}
+
+/// A connection to one server.
+pub(crate) struct Server {
+    pub(crate) authority: String,
+    pub(crate) client: Client,
+    pub(crate) events: UnboundedReceiver<Event>,
+}
+
+impl Servers {
+    pub(crate) fn new(authority: &str, access: &Access) -> Self {
+        let mut named = vec![authority.to_owned()];
+        let cluster = access.clusters.iter().filter(|cluster| cluster.iter().any(|server| server == authority));
+        add_new(&mut named, cluster.flatten().cloned());
+        Self { access: access.clone(), order: Mutex::new(named.clone()), named }
+    }
+
+    /// Returns `true` if a server has announced others.
+    pub(crate) fn has_learned(&self) -> bool {
+        lock(&self.order).len() > self.named.len()
+    }
+
+    /// Connects to the first server that accepts this node. If none does, returns the error of the first.
+    pub(crate) async fn connect(&self, except: Option<&str>) -> Result<Server, TransportError> {
+        let order = lock(&self.order).clone();
+        let patience = if order.len() == 1 { CONNECT_TIME_MAX } else { TURN_TIME_MAX };
+        let mut first_error = None;
+        for authority in order.iter().filter(|authority| Some(authority.as_str()) != except) {
+            // Whether this attempt fails, is cancelled, or its connection ends later: the next begins with another server.
+            lock(&self.order).sort_by_key(|server| server == authority);
+            match self.connect_to(authority, patience).await {
+                Ok(server) => {
+                    self.learn(server.client.server_info().connect_urls);
+                    return Ok(server);
+                }
+                Err(error) => first_error = first_error.or(Some(error)),
+            }
+        }
+        Err(first_error.unwrap_or_else(|| TransportError::Other("no other NATS server is known".into())))
+    }
+
+    async fn connect_to(&self, authority: &str, patience: Duration) -> Result<Server, TransportError> {
+        let (sender, events) = unbounded_channel();
+        let mut options = ConnectOptions::new()
+            .name("distributed-actor")
+            .connection_timeout(patience)
+            .ping_interval(QUIET_MAX)
+            .client_capacity(OUTPUT_MESSAGES_MAX)
+            .subscription_capacity(INPUT_MESSAGES_MAX)
+            // A client that reconnects by itself goes on trying after it is dropped. One attempt is the least it takes.
+            .max_reconnects(1)
+            .ignore_discovered_servers()
+            .require_tls(self.has_tls())
+            .tls_client_config(self.tls_config()?)
+            .event_callback(move |event| {
+                let _ = sender.send(event);
+                std::future::ready(())
+            });
+        if self.access.tls_first {
+            options = options.tls_first();
+        }
+        let logins = &self.access.logins;
+        if let Some(login) = logins.get(authority).or_else(|| self.named.iter().find_map(|named| logins.get(named))) {
+            options = login.add_to(options).await?;
+        }
+        let connected = options.connect(format!("nats://{authority}")).await;
+        let client = connected.map_err(|error| self.explain(authority, patience, &error))?;
+        // Servers from version 2.2 on report messages that reach no subscriber.
+        if !client.server_info().headers {
+            return Err(TransportError::Other(format!("the NATS server at {authority} is older than version 2.2")));
+        }
+        Ok(Server { authority: authority.to_owned(), client, events })
+    }
+
+    /// Remembers the servers that the one tried last has announced. That one stays at the end.
+    fn learn(&self, announced: Vec<String>) {
+        // What is unencrypted because it stays on this machine has to stay here.
+        let stays_local = !self.has_tls() && self.named.iter().all(|server| is_loopback(server));
+        let mut order = lock(&self.order);
+        let connected = order.pop();
+        add_new(&mut order, announced.into_iter().filter(|server| !stays_local || is_loopback(server)));
+        order.retain(|server| Some(server) != connected.as_ref());
+        while order.len() >= SERVERS_MAX {
+            let Some(oldest) = order.iter().position(|server| !self.named.contains(server)) else { break };
+            order.remove(oldest);
+        }
+        order.extend(connected);
+    }
+
+    fn has_tls(&self) -> bool {
+        #[cfg(feature = "tls")]
+        return self.access.tls.is_some();
+        #[cfg(not(feature = "tls"))]
+        false
+    }
+
+    /// Returns the user's configuration, or one that trusts no server.
+    ///
+    /// The client's own default panics in a program that has two cryptography libraries.
+    fn tls_config(&self) -> Result<ClientConfig, TransportError> {
+        #[cfg(feature = "tls")]
+        if let Some(tls) = &self.access.tls {
+            let mut config = ClientConfig::clone(&tls.client_config(transport_security::Alpn::Node));
+            config.alpn_protocols.clear();
+            return Ok(config);
+        }
+        #[allow(deprecated, reason = "the provider of all transports: see `transport_security`")]
+        let builder = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()));
+        let builder = builder.with_safe_default_protocol_versions();
+        let builder = builder.map_err(|error| TransportError::Other(error.to_string()))?;
+        Ok(builder.with_root_certificates(RootCertStore::empty()).with_no_client_auth())
+    }
+
+    fn explain(&self, authority: &str, patience: Duration, error: &ConnectError) -> TransportError {
+        let io = std::error::Error::source(error).and_then(|source| source.downcast_ref::<std::io::Error>());
+        let tls = io.and_then(|io| io.get_ref()?.downcast_ref::<rustls::Error>());
+        let what = match (error.kind(), io, tls) {
+            (_, _, Some(_)) if !self.has_tls() => {
+                "requires TLS: set `NatsTransport::server_tls`, which needs the feature `tls`".into()
+            }
+            (_, _, Some(rustls::Error::InvalidMessage(_))) if self.access.tls_first => {
+                "does not begin with TLS: use `NatsTransport::server_tls` instead of `tls_first`".into()
+            }
+            (_, _, Some(tls @ rustls::Error::InvalidMessage(_))) => format!("does not offer TLS: {tls}"),
+            #[cfg(feature = "tls")]
+            (_, _, Some(tls)) => return transport_security::transport_error(std::io::Error::other(tls.clone())),
+            (ConnectErrorKind::AuthorizationViolation, ..) => "refused this node: Authorization Violation".into(),
+            (ConnectErrorKind::Authentication, ..) => "cannot be given the NKey: its seed is not valid".into(),
+            (ConnectErrorKind::TimedOut, ..) => {
+                let hint = if self.access.tls_first {
+                    ""
+                } else {
+                    "; if it expects TLS first, set `NatsTransport::tls_first`"
+                };
+                format!("did not answer within {} s{hint}", patience.as_secs())
+            }
+            (_, Some(io), _) => {
+                return std::io::Error::new(io.kind(), format!("the NATS server at {authority}: {io}")).into();
+            }
+            _ => format!("refused this node: {error}"),
+        };
+        TransportError::Other(format!("the NATS server at {authority} {what}"))
+    }
+}
+
+fn add_new(servers: &mut Vec<String>, others: impl Iterator<Item = String>) {
+    for server in others {
+        if !servers.contains(&server) {
+            servers.push(server);
+        }
+    }
+}
+
+fn is_loopback(server: &str) -> bool {
+    format!("nats://{server}").parse().is_ok_and(|address: Address| address.is_loopback())
+}

@@ -1,0 +1,76 @@
+//! Nodes over a cluster of three servers, one of which retires or crashes.
+
+use std::time::Duration;
+
+use actor_core::{ActorRef, Bytes};
+use actor_transport::Node;
+use tokio::time::{Instant, sleep};
+use transport_nats::NatsTransport;
+
+use crate::{
+    nodes::{LONG, Store, address, client, serve},
+    server::Server,
+};
+
+/// Looks up the store until that works. Subscriptions take a moment to reach the other servers.
+async fn find(client: &Node, address: String) -> ActorRef<Store> {
+    let began = Instant::now();
+    loop {
+        match client.lookup(&address, "store").await {
+            Ok(store) => return store,
+            Err(error) => assert!(began.elapsed() < LONG, "{error}"),
+        }
+        sleep(Duration::from_millis(10)).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs a NATS server: see .ci/servers"]
+async fn no_call_fails_while_a_server_retires() {
+    let [mut first, second, _third] = Server::cluster("");
+    let _node = serve(NatsTransport::new(), &first, "node0").await.unwrap();
+    let (near, far) = (client().start().await.unwrap(), client().start().await.unwrap());
+    let stores = [find(&near, address(&first, "node0")).await, find(&far, address(&second, "node0")).await];
+    first.retire();
+    let began = Instant::now();
+    let mut rounds_after = 0;
+    while rounds_after < 10 {
+        let bytes = Bytes::from(format!("{:?}", began.elapsed()).repeat(1000));
+        let (one, other) = tokio::join!(stores[0].echo(bytes.clone()), stores[1].echo(bytes.clone()));
+        assert!(one.unwrap() == bytes && other.unwrap() == bytes);
+        rounds_after += usize::from(first.has_ended());
+        assert!(began.elapsed() < 2 * LONG, "the server does not end");
+    }
+    let late = client().start().await.unwrap();
+    late.lookup::<Store>(address(&second, "node0"), "store").await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs a NATS server: see .ci/servers"]
+async fn a_node_is_reached_again_after_its_server_has_crashed() {
+    let [mut first, second, _third] = Server::cluster("authorization { token: secret }");
+    let transport = |server: &Server| NatsTransport::new().token(server.authority(), "secret");
+    let _node = serve(transport(&first), &first, "node0").await.unwrap();
+    let near = Node::builder().transport(transport(&first)).start().await.unwrap();
+    let store = find(&near, address(&first, "node0")).await;
+    first.stop();
+    find(&near, address(&first, "node0")).await;
+    assert_eq!(store.echo(Bytes::from_static(b"again")).await.unwrap(), "again");
+    let far = Node::builder().transport(transport(&second)).start().await.unwrap();
+    find(&far, address(&second, "node0")).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs a NATS server: see .ci/servers"]
+async fn nodes_start_while_the_server_in_their_address_is_down_if_they_know_its_cluster() {
+    let mut servers = Server::cluster("");
+    servers[0].stop();
+    let refused = serve(NatsTransport::new(), &servers[0], "node0").await.unwrap_err();
+    assert!(refused.to_string().contains(&format!("NATS server at {}", servers[0].authority())), "{refused}");
+
+    let transport = NatsTransport::new().cluster(servers.iter().map(Server::authority));
+    let _node = serve(transport.clone(), &servers[0], "node0").await.unwrap();
+    let client = Node::builder().transport(transport).start().await.unwrap();
+    let store = find(&client, address(&servers[0], "node0")).await;
+    assert_eq!(store.echo(Bytes::from_static(b"hello")).await.unwrap(), "hello");
+}
