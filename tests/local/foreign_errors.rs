@@ -54,6 +54,40 @@ impl<K: keyed::Key + Send + Serialize + DeserializeOwned + 'static> Index<K> {
     }
 }
 
+/// An alias that names associated types of its argument.
+mod parsed {
+    pub(super) type Result<P> = std::result::Result<<P as Parser>::Value, <P as Parser>::Fault>;
+
+    pub(super) trait Parser: Send + 'static {
+        type Value: Send + serde::Serialize + serde::de::DeserializeOwned;
+        type Fault: Send + serde::Serialize + serde::de::DeserializeOwned;
+
+        fn parse(&self) -> Result<Self>;
+    }
+
+    impl Parser for char {
+        type Value = u32;
+        type Fault = char;
+
+        fn parse(&self) -> Result<Self> {
+            self.to_digit(10).ok_or(*self)
+        }
+    }
+}
+
+struct Parsing<P>(P);
+
+#[distributed_actor]
+impl<P> Parsing<P>
+where
+    P: parsed::Parser,
+{
+    #[distributed]
+    fn parse(&self) -> parsed::Result<P> {
+        self.0.parse()
+    }
+}
+
 fn no_file<T>() -> io::Result<T> {
     Err(io::Error::new(io::ErrorKind::NotFound, "no such file"))
 }
@@ -252,6 +286,8 @@ async fn an_error_that_can_be_encoded_keeps_its_type_and_value() {
     }
     let index = server.spawn(Index(std::marker::PhantomData));
     assert_eq!(own(index.find('a').await), keyed::Unknown('a'));
+    assert_eq!(server.spawn(Parsing('7')).parse().await.unwrap(), 7);
+    assert_eq!(own(server.spawn(Parsing('x')).parse().await), 'x');
 }
 
 #[tokio::test(start_paused = true)]

@@ -2,7 +2,7 @@
 
 use proc_macro2::TokenStream;
 use quote::{ToTokens, quote};
-use syn::{GenericArgument, PathArguments, Type, parse_quote};
+use syn::{GenericArgument, PathArguments, Type, TypeParamBound, WherePredicate, parse_quote};
 
 use super::common::{Common, Names};
 use crate::{model::Method, tokens};
@@ -95,12 +95,59 @@ fn with_same_error(common: &Common<'_>, result: &Type) -> Option<TokenStream> {
             let error = concrete(error).or_else(|| instance(of_call?, &stand_ins))?;
             Some(quote!(::core::result::Result<(), #error>))
         }
-        None if tokens::is_named(result, "Result") => {
+        None if tokens::is_named(result, "Result") && !may_project(common, result) => {
             let any: Type = parse_quote!(#support::AnyValue<'__any>);
             let result = instance(result, std::slice::from_ref(&any))?;
             Some(quote!(for<'__any> fn(#any) -> #result))
         }
         None => None,
+    })
+}
+
+/// Returns `true` if an alias of `Result` may name an associated type of its argument, which a stand-in does not have.
+fn may_project(common: &Common<'_>, alias: &Type) -> bool {
+    const PLAIN_MODULES: [&str; 4] = ["anyhow", "color_eyre", "eyre", "io"];
+    const PLAIN_TRAITS: [&str; 19] = [
+        "Clone",
+        "Copy",
+        "Debug",
+        "Default",
+        "Deserialize",
+        "DeserializeOwned",
+        "Display",
+        "Eq",
+        "Error",
+        "From",
+        "Hash",
+        "Into",
+        "Ord",
+        "PartialEq",
+        "PartialOrd",
+        "Send",
+        "Serialize",
+        "Sync",
+        "Unpin",
+    ];
+    let (Type::Path(path), [argument]) = (tokens::peeled(alias), &tokens::arguments_of(alias, "Result")[..]) else {
+        return false;
+    };
+    let Type::Path(argument) = tokens::peeled(argument) else { return false };
+    if path.path.segments.iter().any(|segment| PLAIN_MODULES.iter().any(|name| segment.ident == name)) {
+        return false;
+    }
+    let declared = common.generics.type_params().filter(|parameter| argument.path.is_ident(&parameter.ident));
+    let predicates = common.generics.where_clause.iter().flat_map(|clause| &clause.predicates);
+    let in_where_clause = predicates.filter_map(|predicate| match predicate {
+        WherePredicate::Type(it) if it.bounded_ty.to_token_stream().to_string() == quote!(#argument).to_string() => {
+            Some(&it.bounds)
+        }
+        _ => None,
+    });
+    declared.map(|parameter| &parameter.bounds).chain(in_where_clause).flatten().any(|bound| match bound {
+        TypeParamBound::Trait(bound) => {
+            bound.path.segments.last().is_some_and(|last| !PLAIN_TRAITS.iter().any(|name| last.ident == name))
+        }
+        _ => false,
     })
 }
 
