@@ -71,6 +71,12 @@ impl EncodeBuffer {
         self.bytes.push(byte);
     }
 
+    /// Returns `true` if one more byte needs no allocation.
+    #[inline(always)]
+    pub(super) fn has_room(&self) -> bool {
+        self.bytes.len() != self.bytes.capacity()
+    }
+
     /// Appends a varint: seven bits per byte, the lowest first; the top bit says that another byte follows.
     #[inline]
     pub(crate) fn put_varint(&mut self, value: u64) {

@@ -13,7 +13,7 @@ use std::{
     task::{Context, Poll, ready},
 };
 
-use actor_core::{Codec, CodecError, Follows, Postcard, SystemError, Trial};
+use actor_core::{CodecError, Follows, Postcard, SystemError, Trial};
 use futures_core::Stream;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::DeserializeOwned, de::Error as _, ser::Error as _};
 
@@ -284,6 +284,7 @@ impl<T: Serialize + DeserializeOwned + Send + 'static> ItemSource for Encoding<T
         if self.1.load(Ordering::Relaxed) {
             return self.poll_named(cx, batch);
         }
+        let encoder = Postcard::encoder::<T>();
         while batch.has_room() {
             let item = match &mut self.0 {
                 // Most items come from here.
@@ -297,7 +298,7 @@ impl<T: Serialize + DeserializeOwned + Send + 'static> ItemSource for Encoding<T
                     None => return self.end(Ok(()), batch),
                 },
             };
-            batch.add(|out| Postcard::encode(&item, out).map_err(unencodable::<T>));
+            batch.add(|out| encoder.encode(&item, out).map_err(unencodable::<T>));
         }
         Poll::Ready(())
     }

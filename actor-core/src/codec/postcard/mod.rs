@@ -20,6 +20,8 @@ mod serializer;
 mod tests;
 mod top_level;
 
+use std::marker::PhantomData;
+
 use bytes::Bytes;
 use serde::{Serialize, de::DeserializeOwned};
 
@@ -84,6 +86,15 @@ impl Postcard {
         (decoded..count).try_for_each(|_| Self::decode(input, context).map(|value| values.push(value)))
     }
 
+    /// Returns an encoder that appends values in less time than [`encode`](Codec::encode) does one by one.
+    #[doc(hidden)]
+    #[inline(always)]
+    #[must_use]
+    pub fn encoder<T: Serialize + DeserializeOwned + 'static>() -> ValueEncoder<T> {
+        let needs_no_plan = top_level::is_plain::<T>() || top_level::is_byte_string::<T>();
+        ValueEncoder(if needs_no_plan { &plan::UNKNOWN } else { Plan::of::<T>() }, PhantomData)
+    }
+
     /// Appends `value` with names, even if it does not need them. Only [`decode_named`](Self::decode_named) reads that.
     ///
     /// # Errors
@@ -129,15 +140,17 @@ impl Postcard {
     }
 }
 
-#[inline(always)]
-fn is_marked(input: &[u8]) -> bool {
-    matches!(input, [first, ..] if *first == MARK[0]) && input.starts_with(&MARK)
-}
+/// Appends values of one type, whose plan it has looked up once.
+#[doc(hidden)]
+pub struct ValueEncoder<T>(&'static Plan, PhantomData<fn(&T)>);
 
-#[diagnostic::do_not_recommend]
-impl<T: Serialize + DeserializeOwned + 'static> Codec<T> for Postcard {
-    #[inline]
-    fn encode(value: &T, out: &mut EncodeBuffer) -> Result<(), CodecError> {
+impl<T: Serialize + DeserializeOwned + 'static> ValueEncoder<T> {
+    /// Does what [`Codec::encode`] does.
+    ///
+    /// # Errors
+    /// If the value would not come back as it is.
+    #[inline(always)]
+    pub fn encode(&self, value: &T, out: &mut EncodeBuffer) -> Result<(), CodecError> {
         if out.is_json {
             return write_json(value, out);
         }
@@ -148,11 +161,24 @@ impl<T: Serialize + DeserializeOwned + 'static> Codec<T> for Postcard {
             return serializer::serialize(value, out);
         }
         let start = out.position();
-        match serializer::serialize_by(Plan::of::<T>(), value, out) {
+        match serializer::serialize_by(self.0, value, out) {
             Ok(true) if !is_marked(out.since(start)) => Ok(()),
             Ok(_) => choose(value, Compact::Doubtful, out, start),
             Err(refusal) => choose(value, Compact::Failed(CodecError::new(refusal)), out, start),
         }
+    }
+}
+
+#[inline(always)]
+fn is_marked(input: &[u8]) -> bool {
+    matches!(input, [first, ..] if *first == MARK[0]) && input.starts_with(&MARK)
+}
+
+#[diagnostic::do_not_recommend]
+impl<T: Serialize + DeserializeOwned + 'static> Codec<T> for Postcard {
+    #[inline]
+    fn encode(value: &T, out: &mut EncodeBuffer) -> Result<(), CodecError> {
+        Self::encoder().encode(value, out)
     }
 
     /// Takes one value from the front of `input`. If that fails, `input` is unchanged.

@@ -54,7 +54,9 @@ pub(super) struct Plan {
     /// `true` if they have a visitor that is not derived, which may read fields by their names only.
     is_by_hand: bool,
     /// The hash of the name, if this is the content of a variant.
-    pub(super) variant: AtomicU64,
+    variant: AtomicU64,
+    /// The [`address`] of a text with that hash.
+    variant_address: AtomicU64,
 }
 
 pub(super) static UNKNOWN: Plan = Plan::leaf(0);
@@ -85,6 +87,7 @@ impl Plan {
             signatures: &[],
             is_by_hand: false,
             variant: AtomicU64::new(0),
+            variant_address: AtomicU64::new(0),
         }
     }
 
@@ -120,11 +123,25 @@ impl Plan {
         is_possible && !self.is_by_hand
     }
 
-    /// Notes that this variant was written with an unexpected name. Which aliases belong to which variant is not known.
-    pub(super) fn note_renamed(&'static self, name: u64) {
-        if !ptr::eq(self, &UNKNOWN) {
-            UNPROVEN.set(Some((&self.variant, name)));
+    /// Returns `true` if this variant was last written with this very text, which saves hashing it.
+    #[inline(always)]
+    pub(super) fn was_named(&self, name: &'static str) -> bool {
+        self.variant_address.load(Ordering::Relaxed) == address(name)
+    }
+
+    /// Returns `true` if this variant has the name. Another name may be an alias, since it is not known which aliases
+    /// belong to which variant.
+    pub(super) fn is_named(&'static self, name: &'static str) -> bool {
+        if ptr::eq(self, &UNKNOWN) {
+            return false;
         }
+        let is_expected = self.variant.load(Ordering::Relaxed) == hash(name);
+        if is_expected {
+            self.variant_address.store(address(name), Ordering::Relaxed);
+        } else {
+            UNPROVEN.set(Some((&self.variant, hash(name))));
+        }
+        is_expected
     }
 
     /// Returns a function that accepts what was unexpected last, for when the value has come back as it was.
@@ -186,6 +203,12 @@ fn find(id: TypeId, trace: fn(bool) -> Schema, with_system: Option<&DecodeContex
 fn recent(id: TypeId) -> Option<&'static TypePlan> {
     let (recent, known) = RECENT.with(|recent| recent.get(slot(id)).and_then(Cell::get))?;
     (recent == id).then_some(known)
+}
+
+/// Identifies a constant text by its place and its length. Is never 0.
+#[inline(always)]
+fn address(name: &'static str) -> u64 {
+    name.as_ptr().addr() as u64 ^ (name.len() as u64).rotate_right(8)
 }
 
 /// Adds a field to a signature.

@@ -64,9 +64,8 @@ fn doubt_parts(out: &mut EncodeBuffer) -> Result<(), Refusal> {
 
 #[cold]
 #[inline(never)]
-fn doubt_variant(out: &mut EncodeBuffer, variant: &'static Plan, name: u64) -> Result<(), Refusal> {
-    variant.note_renamed(name);
-    doubt_parts(out)
+fn check_variant(out: &mut EncodeBuffer, variant: &'static Plan, name: &'static str) -> Result<(), Refusal> {
+    if variant.is_named(name) { Ok(()) } else { doubt_parts(out) }
 }
 
 #[cold]
@@ -103,11 +102,17 @@ impl<'a, const CHECKS: bool> Serializer<'a, CHECKS> {
     #[inline(always)]
     fn variant(self, number: u32, name: &'static str) -> Result<Self, Refusal> {
         let plan = self.plan.part(number as usize);
-        if CHECKS && plan.variant.load(Ordering::Relaxed) != hash(name) {
-            doubt_variant(self.out, plan, hash(name))?;
+        if CHECKS && !plan.was_named(name) {
+            check_variant(self.out, plan, name)?;
         }
         self.out.put_varint(number.into());
         Ok(Self { out: self.out, plan })
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn any_unit_variant(self, number: u32, name: &'static str) -> WrittenKind {
+        self.variant(number, name)?.content(&()).map(|()| kind::ENUM)
     }
 
     /// Writes the whole content of an option or a variant.
@@ -263,9 +268,16 @@ impl<'a, const CHECKS: bool> ser::Serializer for Serializer<'a, CHECKS> {
         Ok(kind::UNIT)
     }
 
-    #[inline(always)]
+    #[inline]
     fn serialize_unit_variant(self, _name: &'static str, number: u32, variant: &'static str) -> WrittenKind {
-        self.variant(number, variant)?.content(&()).map(|()| kind::ENUM)
+        let plan = self.plan.parts.get(number as usize);
+        let is_known = !CHECKS || plan.is_some_and(|plan| plan.was_named(variant) && plan.kind == kind::UNIT);
+        // This path calls nothing, so it saves no registers.
+        if is_known && number < 0x80 && self.out.has_room() {
+            self.out.put_u8(number as u8);
+            return Ok(kind::ENUM);
+        }
+        self.any_unit_variant(number, variant)
     }
 
     #[inline]
