@@ -4,8 +4,9 @@ use std::{collections::BTreeMap, net::IpAddr, time::Duration};
 
 use actor_testkit::Network;
 use distributed_actor::{
-    ActorRef, CallError, Context, MemoryStore, Node, Outcome, Streaming, SystemError, distributed_actor,
+    ActorRef, CallError, Context, MemoryStore, Node, NodeBuilder, Outcome, Streaming, SystemError, distributed_actor,
     entities::{Change, Claim, Claimed, Entities, EntityId, StateStore},
+    snapshot::SnapshotRequest,
 };
 use futures::{StreamExt, TryStreamExt, stream};
 use serde::{Deserialize, Serialize};
@@ -38,6 +39,11 @@ impl Book {
     #[distributed]
     fn keep(&mut self, accounts: Accounts) {
         self.accounts = accounts;
+    }
+
+    #[distributed]
+    fn add(&mut self, accounts: Accounts) {
+        self.accounts.extend(accounts);
     }
 
     #[distributed]
@@ -224,4 +230,36 @@ async fn a_stored_name_that_does_not_fit_its_reference_is_ignored() {
     let error = second.entity::<Book>("book").kept().await.unwrap()[0].deposit(1).await.unwrap_err();
     assert!(matches!(error, CallError::System(SystemError::UnknownNode { .. })), "{error}");
     assert_eq!(second.entity::<Account>("mary").balance().await, Ok(0));
+}
+
+#[tokio::test(start_paused = true)]
+async fn references_in_a_message_work_after_it_has_followed_its_entity() {
+    let (network, store) = (Network::seeded(9), MemoryStore::new());
+    network.latency(Duration::from_millis(20));
+    let member = || {
+        let hosts = |builder: NodeBuilder| builder.entities::<Book>(store.clone()).entities::<Account>(store.clone());
+        network.node_with(move |builder| hosts(builder.join(["sim://node0"])))
+    };
+    let first = member().await;
+    let client = client(&network, &first).await;
+    let books: Vec<ActorRef<Book>> = (0..8).map(|key| client.entity(key.to_string())).collect();
+    let mut second = None;
+    for round in 0..60 {
+        // Each message names accounts that no other one does, and none of the nodes keeps.
+        let accounts = || vec![client.entity(key(0, round + 1)), client.entity(key(1, round + 1))];
+        books.iter().for_each(|book| book.add(accounts()).send().unwrap());
+        if round == 20 {
+            second = Some(member().await);
+        }
+        sleep(Duration::from_millis(10)).await;
+    }
+    for book in books {
+        let kept = book.kept().await.unwrap();
+        assert_eq!(kept.len(), 120);
+        for (round, accounts) in kept.chunks(2).enumerate() {
+            all_work(&client, accounts.to_vec(), 2, round + 1).await;
+        }
+    }
+    let entities = second.unwrap().snapshot(&SnapshotRequest::new()).entities;
+    assert!(entities.iter().all(|kind| kind.loaded > 0), "some books have moved");
 }

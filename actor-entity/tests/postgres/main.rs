@@ -5,6 +5,13 @@
 mod addresses;
 mod failover;
 mod health;
+mod histories;
+#[path = "../entities/history.rs"]
+#[allow(dead_code, reason = "the simulations use all of it")]
+mod history;
+#[path = "../entities/journal.rs"]
+#[allow(dead_code, reason = "the simulations use all of it")]
+mod journal;
 mod pooling;
 mod processes;
 mod server;

@@ -11,11 +11,11 @@ use std::{
 };
 
 use actor_entity::PostgresStore;
-use distributed_actor::{ActorRef, CallError, Node, distributed_actor, entities::Entities};
+use distributed_actor::{ActorRef, CallError, Node, distributed_actor};
 use serde::{Deserialize, Serialize};
 use tokio::time::sleep;
 
-use crate::server::Server;
+use crate::{histories::Witness, journal::Journal, server::Server};
 
 #[derive(Default, Serialize, Deserialize)]
 struct Account {
@@ -56,10 +56,11 @@ fn be_a_member() {
     let variable = |name| std::env::var(name).unwrap();
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
     runtime.block_on(async {
-        let accounts = Entities::new(PostgresStore::connect(&database).await.unwrap());
+        let store = PostgresStore::connect(&database).await.unwrap();
         let contacts = variable("BANK_CONTACTS");
         let builder = Node::builder().listen(&*variable("BANK_ADDRESS")).join(contacts.split_terminator(','));
-        let node = builder.entities::<Account>(accounts).start().await.unwrap();
+        let node = builder.entities::<Account>(store.clone()).entities::<Journal>(store).start().await.unwrap();
+        node.register("witness", &node.spawn(Witness)).unwrap();
         println!("listening at {}", node.address());
         // Ends with the process that has started it.
         let _ = tokio::task::spawn_blocking(|| std::io::stdin().read_line(&mut String::new())).await;
@@ -67,13 +68,13 @@ fn be_a_member() {
     std::process::exit(0);
 }
 
-struct Member {
+pub(crate) struct Member {
     process: Child,
-    address: String,
+    pub(crate) address: String,
 }
 
 impl Member {
-    fn start(database: &str, address: &str, contacts: &[String]) -> Self {
+    pub(crate) fn start(database: &str, address: &str, contacts: &[String]) -> Self {
         let mut process = Command::new(std::env::current_exe().unwrap())
             .args(["processes::be_a_member", "--exact", "--nocapture"])
             .envs([("BANK_DATABASE", database), ("BANK_ADDRESS", address), ("BANK_CONTACTS", &contacts.join(","))])
@@ -86,7 +87,7 @@ impl Member {
         Self { process, address: address.unwrap() }
     }
 
-    fn signal(&self, signal: &str) {
+    pub(crate) fn signal(&self, signal: &str) {
         let id = self.process.id().to_string();
         assert!(Command::new("kill").args([signal, &id]).status().unwrap().success());
     }
