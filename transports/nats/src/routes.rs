@@ -22,11 +22,11 @@ const REPLY_LENGTH_MAX: usize = 256;
 pub(crate) struct Routes {
     /// The wildcard for all inboxes of the link.
     inboxes: Subject,
-    state: Mutex<State>,
+    table: Mutex<Table>,
 }
 
 #[derive(Default)]
-struct State {
+struct Table {
     by_subject: HashMap<String, Route>,
     /// Why the link has ended.
     fault: Option<Fault>,
@@ -52,33 +52,33 @@ pub(crate) struct Opening {
 
 impl Routes {
     pub(crate) fn new(inboxes: Subject) -> Self {
-        Self { inboxes, state: Mutex::default() }
+        Self { inboxes, table: Mutex::default() }
     }
 
     pub(crate) fn fault(&self) -> Option<Fault> {
-        lock(&self.state).fault.clone()
+        lock(&self.table).fault.clone()
     }
 
     pub(crate) fn complaint(&self) -> Option<Arc<str>> {
-        lock(&self.state).complaint.clone()
+        lock(&self.table).complaint.clone()
     }
 
     pub(crate) fn add(&self, subject: &Subject, route: Route) -> Result<(), Fault> {
-        let mut state = lock(&self.state);
-        if let Some(fault) = &state.fault {
+        let mut table = lock(&self.table);
+        if let Some(fault) = &table.fault {
             return Err(fault.clone());
         }
-        state.by_subject.insert(subject.to_string(), route);
+        table.by_subject.insert(subject.to_string(), route);
         Ok(())
     }
 
     pub(crate) fn remove(&self, subject: &Subject) -> Option<Route> {
-        lock(&self.state).by_subject.remove(subject.as_str())
+        lock(&self.table).by_subject.remove(subject.as_str())
     }
 
     /// Delivers a message. Returns the inbox of its sender, if that has to be refused.
     pub(crate) fn deliver(&self, message: Message) -> Option<Subject> {
-        let route = lock(&self.state).by_subject.get(message.subject.as_str()).cloned();
+        let route = lock(&self.table).by_subject.get(message.subject.as_str()).cloned();
         let reply = message.reply.filter(|reply| (1..=REPLY_LENGTH_MAX).contains(&reply.len()));
         let parsed = parse(message.payload);
         let is_taken = match (route, parsed) {
@@ -98,14 +98,14 @@ impl Routes {
     /// Handles a complaint of the server, such as `Permissions Violation for Publish to "subject"`.
     pub(crate) fn complain(&self, error: &str) {
         tracing::warn!(?error, "a NATS server refused an operation");
-        let mut state = lock(&self.state);
-        state.complaint = Some(error.into());
+        let mut table = lock(&self.table);
+        table.complaint = Some(error.into());
         let Some(subject) = error.split('"').nth(1) else { return };
         let denied = Fault::Denied(error.into());
         if subject == self.inboxes.as_str() {
-            return state.end(denied);
+            return table.end(denied);
         }
-        state.by_subject.retain(|own, route| match route {
+        table.by_subject.retain(|own, route| match route {
             Route::Listener(_) => own.as_str() != subject,
             Route::Pipe(pipe) => {
                 if pipe.uses(subject) {
@@ -118,13 +118,13 @@ impl Routes {
 
     /// Ends all connections and listeners.
     pub(crate) fn fail(&self, error: &str) {
-        let mut state = lock(&self.state);
-        let fault = Fault::Server(state.complaint.clone().unwrap_or_else(|| error.into()));
-        state.end(fault);
+        let mut table = lock(&self.table);
+        let fault = Fault::Server(table.complaint.clone().unwrap_or_else(|| error.into()));
+        table.end(fault);
     }
 }
 
-impl State {
+impl Table {
     fn end(&mut self, fault: Fault) {
         let fault = self.fault.get_or_insert(fault);
         for (_, route) in self.by_subject.drain() {
