@@ -355,13 +355,13 @@ async fn a_client_presents_its_certificate() {
     let (server, client) = (ca.issue("127.0.0.1").unwrap(), ca.issue("client").unwrap());
     let read = |pem: &str| CertificateDer::from_pem_slice(pem.as_bytes()).unwrap();
     let mut roots = RootCertStore::empty();
-    roots.add(read(&ca.pem())).unwrap();
+    roots.add(read(ca.pem())).unwrap();
     #[allow(deprecated, reason = "the gateway uses this provider, too")]
     let provider = Arc::new(tokio_rustls::rustls::crypto::ring::default_provider());
     let verifier = WebPkiClientVerifier::builder_with_provider(roots.into(), provider.clone()).build().unwrap();
     let config = ServerConfig::builder_with_provider(provider).with_safe_default_protocol_versions().unwrap();
     let key = PrivateKeyDer::from_pem_slice(server.key_pem().as_bytes()).unwrap();
-    let config = config.with_client_cert_verifier(verifier).with_single_cert(vec![read(&server.pem())], key).unwrap();
+    let config = config.with_client_cert_verifier(verifier).with_single_cert(vec![read(server.pem())], key).unwrap();
     let (acceptor, listener) =
         (tokio_rustls::TlsAcceptor::from(Arc::new(config)), TcpListener::bind("127.0.0.1:0").await.unwrap());
     let (service, (inner, _)) = (bank(format!("https://{}", listener.local_addr().unwrap())), recording(None).await);
