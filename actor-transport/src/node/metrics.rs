@@ -4,7 +4,7 @@ use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use actor_core::{CallSide, LATENCY_BOUNDS, LATENCY_BUCKETS, MethodInfo};
 use metrics::{
-    Histogram, Key, Label, Unit, counter, describe_counter, describe_gauge, describe_histogram, gauge, histogram,
+    Histogram, Label, Unit, counter, describe_counter, describe_gauge, describe_histogram, gauge, histogram,
 };
 
 use super::{Inner, Node};
@@ -60,7 +60,7 @@ async fn publish(inner: Arc<Inner>, period: Duration) {
         }
         for totals in inner.statistics.durations() {
             let (name, labels) = (names(totals.side).0, labels(totals.method, totals.error_type));
-            let before = published.entry(Key::from_parts(name, labels.clone())).or_default();
+            let before = published.entry((name, totals.method.name().to_owned(), totals.error_type)).or_default();
             record(&histogram!(name, labels), &totals.latencies, before);
         }
         #[cfg(feature = "entities")]
@@ -69,7 +69,7 @@ async fn publish(inner: Arc<Inner>, period: Duration) {
             let labels = vec![Label::new("entity.type", hosted.host.kind().to_owned())];
             gauge!("actor.entities.loaded", labels.clone()).set(hosted.host.loaded() as f64);
             counter!("actor.store.errors", labels.clone()).absolute(report.errors);
-            let before = published.entry(Key::from_parts(name, labels.clone())).or_default();
+            let before = published.entry((name, hosted.host.kind().to_owned(), None)).or_default();
             record(&histogram!(name, labels), &report.latencies, before);
         }
         let problems = inner.health();
