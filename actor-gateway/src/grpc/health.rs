@@ -53,7 +53,7 @@ async fn service(mut messages: Box<Streaming<Bytes>>) -> Result<String, Status> 
 /// An empty name stands for the whole gateway, which is all that a client without a token learns of.
 fn status(shared: &Shared, client: &Client, service: &str) -> ServingStatus {
     let is_known = || shared.settings.access.authenticate(client).is_ok() && shared.catalog.serves(client, service);
-    match shared.node.is_running() {
+    match shared.node.is_ready() {
         false => ServingStatus::NotServing,
         true if service.is_empty() || is_known() => ServingStatus::Serving,
         true => ServingStatus::ServiceUnknown,
