@@ -37,6 +37,7 @@ pages! {
 #[doc = include_str!("../actor-core/src/group.md")]
 #[doc = include_str!("../actor-core/src/local/dispatcher.md")]
 #[doc = include_str!("../actor-core/src/local/tasks.md")]
+#[doc = include_str!("../actor-macros/src/hooks.md")]
 #[doc = include_str!("../actor-macros/src/reentrant.md")]
 #[doc = include_str!("../actor-core/src/examples/reference.md")]
 #[doc = include_str!("../actor-core/src/examples/when_local.md")]

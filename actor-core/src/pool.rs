@@ -15,7 +15,8 @@ use crossbeam_utils::atomic::AtomicCell;
 
 use crate::lock::lock;
 
-/// How long a system's work stays on one thread after two threads have been in each other's way.
+/// How long a system's work stays on one thread after two threads have been in each other's way. Actors that keep
+/// calling one actor are faster on one thread.
 const CONTENDED_TIME: Duration = Duration::from_millis(5);
 
 thread_local! {

@@ -69,16 +69,7 @@ use proc_macro::TokenStream;
 /// - `#[on_terminated]` runs when an actor has ended that this one watches with `ctx.monitor(..)`.
 /// - `#[on_reminder]` runs at the time that an entity has set with `ctx.remind(..)`.
 ///
-/// ```ignore
-/// #[on_start]
-/// async fn warm_up(&mut self, #[ctx] ctx: &Context<Self>) -> Result<(), WarmUpError> { .. }
-/// #[on_stop]
-/// async fn flush(&mut self, reason: &ExitReason) { .. }
-/// #[on_terminated]
-/// fn peer_gone(&mut self, who: ActorId, how: Terminated) { .. }
-/// #[on_reminder]
-/// fn reminded(&mut self, name: &str) { .. }
-/// ```
+#[doc = include_str!("hooks.md")]
 ///
 /// A hook may be async, and may take `#[ctx] ctx: &Context<Self>`. `#[on_start]` and `#[on_stop]` have 10 s each.
 /// `#[on_stop]` does not run after a panic, or if the actor is stopped without waiting.

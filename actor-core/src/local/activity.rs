@@ -40,7 +40,8 @@ use crate::{
 /// there are callers, they would never find the actor idle again.
 const SHORT_TO_LONG: usize = 8;
 
-/// An actor pauses after this much estimated work, however few messages that were. In nanoseconds.
+/// An actor pauses after this much estimated work, however few messages that were. In nanoseconds. A count of
+/// messages would let a backlog of slow methods starve timers and sockets.
 const TURN_MAX: u32 = 100_000;
 
 /// The time that is assumed for work without an estimate, in nanoseconds.

@@ -39,7 +39,8 @@ const OVERHEAD: u32 = 40;
 pub(super) const ROUND_MAX: Duration = Duration::from_micros(200);
 /// A pause of about 1 us, in turns of a short loop.
 const PAUSE: u32 = 64;
-/// How many actors a round lets another thread add before it takes them.
+/// How many actors a round lets another thread add before it takes them. Batches disturb that thread less often, but
+/// much larger ones are slower.
 const BATCH: u32 = 96;
 /// The longest round in virtual time, where none passes while actors run. In stretches.
 const STRETCHES_MAX: u32 = 8;

@@ -31,7 +31,7 @@ use crate::{
 /// Number of batches of items that are sent together.
 const TOGETHER: u32 = 8;
 
-/// Number of items that are decoded together.
+/// Number of items that are decoded together, in one loop. A call for each item costs more than decoding a number.
 const DECODED_MAX: u32 = 512;
 
 /// Length of a stream's number where a message refers to it, and of the number of such streams, in bytes.
