@@ -58,6 +58,7 @@ fn the_documentation_lists_every_operation_that_needs_permission() {
     for free in ["holds", "release"] {
         assert!(in_code.remove(free) && security.contains(&format!("`{free}`")), "{free}");
     }
+    assert!(in_code.remove("diagnose") && security.contains("`diagnose` needs the permission of `snapshot`"));
     assert!(in_code.contains("snapshot"));
     assert_eq!(operations(security, "| `"), in_code);
     assert_eq!(operations(include_str!("../../../actor-transport/src/node/builder.rs"), "| `"), in_code);

@@ -99,7 +99,9 @@ fn portable(errors: &str) -> String {
         let is_summary =
             ["error: aborting", "For more information", "Some errors have"].iter().any(|start| line.starts_with(start));
         let counts_others = rest.starts_with("and ") && rest.ends_with(" others");
-        if !is_elsewhere && !is_summary && !counts_others {
+        // The messages of other crates are listed if a member of the workspace happens to use them.
+        let is_foreign = ["prost_", "tonic_"].iter().any(|start| rest.starts_with(start));
+        if !is_elsewhere && !is_summary && !counts_others && !is_foreign {
             // The width of the margin depends on the line numbers of all excerpts.
             let line = if rest.starts_with('|') { rest } else { line.trim() };
             text += &if line.contains("tests\\") { line.replace('\\', "/") } else { line.into() };
