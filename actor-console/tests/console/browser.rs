@@ -32,14 +32,28 @@ const VIEWS: [(&str, &[&str]); 8] = [
 
 /// Opens an address, and returns the page's elements once it has been open for some seconds of its own time.
 async fn open(url: &str, picture: &str, dark: bool) -> String {
+    // Longer for the documents, so that the charts have something to show.
+    open_for(if updates_screenshot() { 240_000 } else { 7000 }, url, picture, dark).await
+}
+
+/// Opens the graph of calls for longer and longer, until it has rates. They need two reports, which takes real time.
+async fn open_with_rates(url: &str) -> String {
+    for milliseconds in [30_000, 120_000, 480_000, 1_920_000] {
+        let page = open_for(milliseconds, url, "calls.png", false).await;
+        if page.contains("<text class=\"rate") {
+            return page;
+        }
+    }
+    panic!("the graph shows no rates");
+}
+
+async fn open_for(milliseconds: u32, url: &str, picture: &str, dark: bool) -> String {
     let folder = workspace().join("target/console");
     std::fs::create_dir_all(&folder).unwrap();
     let profile = tempfile::tempdir().unwrap();
     let mut browser = Command::new(std::env::var("CHROMIUM").unwrap_or_else(|_| "chromium".into()));
     browser.args(["--headless=new", "--no-sandbox", "--disable-gpu", "--hide-scrollbars", "--window-size=1360,760"]);
-    // Longer for the documents, so that the charts have something to show.
-    let time = if updates_screenshot() { 240_000 } else { 7000 };
-    browser.arg(format!("--virtual-time-budget={time}")).arg("--dump-dom");
+    browser.arg(format!("--virtual-time-budget={milliseconds}")).arg("--dump-dom");
     browser.arg(format!("--user-data-dir={}", profile.path().display()));
     browser.arg(format!("--screenshot={}", folder.join(picture).display()));
     if dark {
@@ -107,7 +121,7 @@ async fn each_view_shows_a_cluster_whose_actors_crash_and_block() {
             assert!(page.contains(text), "{view} does not show {text:?}: {page}");
         }
         if view == "calls" {
-            assert_labels_are_apart(&page);
+            assert_labels_are_apart(&open_with_rates(&url).await);
         }
         open(&url, &format!("{view}-dark.png"), true).await;
     }
