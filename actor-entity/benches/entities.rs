@@ -9,6 +9,7 @@ use std::{
     ops::Range,
     path::Path,
     process::Command,
+    sync::LazyLock,
     time::{Duration, Instant},
 };
 
@@ -46,10 +47,12 @@ impl Item {
     }
 }
 
-const TIME: Duration = Duration::from_secs(4);
+/// `cargo test` runs this program without `--bench`, only to see that it works. It then does a hundredth of the work.
+static SHARE: LazyLock<u32> = LazyLock::new(|| if std::env::args().any(|one| one == "--bench") { 1 } else { 100 });
+static TIME: LazyLock<Duration> = LazyLock::new(|| Duration::from_secs(4) / *SHARE);
 /// Entities with one change in flight each.
 const BUSY: usize = 1000;
-const MANY: usize = 100_000;
+static MANY: LazyLock<usize> = LazyLock::new(|| 100_000 / *SHARE as usize);
 
 fn main() {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
@@ -88,7 +91,7 @@ fn row(what: &str, figure: f64) {
 }
 
 async fn node(store: impl StateStore) -> Node {
-    Node::builder().entities::<Item>(Entities::new(store).loaded_max(MANY * 2)).start().await.unwrap()
+    Node::builder().entities::<Item>(Entities::new(store).loaded_max(*MANY * 2)).start().await.unwrap()
 }
 
 /// Runs `act` again and again in `count` tasks. Returns how often that was in a second.
@@ -101,7 +104,7 @@ async fn rate<F: Future<Output = ()> + Send>(
         let act = act.clone();
         tokio::spawn(async move {
             let mut times = 0;
-            while begun.elapsed() < TIME {
+            while begun.elapsed() < *TIME {
                 act(number).await;
                 times += 1;
             }
@@ -143,7 +146,7 @@ db.execute("CREATE TABLE entities (key TEXT PRIMARY KEY, epoch INTEGER, state BL
 db.executemany("INSERT INTO entities VALUES (?, 1, ?)", [(str(key), b"") for key in range(1000)])
 db.commit()
 begun, changes, batch = time.time(), 0, int(sys.argv[2])
-while time.time() - begun < 4:
+while time.time() - begun < float(sys.argv[3]):
     state = changes.to_bytes(100, "big")
     rows = [(state, str((changes + n) % 1000)) for n in range(batch)]
     db.executemany("UPDATE entities SET state = ? WHERE key = ? AND epoch = 1", rows)
@@ -151,7 +154,12 @@ while time.time() - begun < 4:
     changes += batch
 print(changes / (time.time() - begun))
 "#;
-    let output = Command::new("python3").args(["-c", program]).arg(file).arg(batch.to_string()).output().ok()?;
+    let output = Command::new("python3")
+        .args(["-c", program])
+        .arg(file)
+        .args([batch.to_string(), TIME.as_secs_f64().to_string()])
+        .output()
+        .ok()?;
     String::from_utf8(output.stdout).ok()?.trim().parse().ok()
 }
 
@@ -163,10 +171,10 @@ async fn calls() {
     for _ in 0..9 {
         for (item, times) in [&entity, &actor].into_iter().zip(&mut nanoseconds) {
             let begun = Instant::now();
-            for _ in 0..100_000 {
+            for _ in 0..*MANY {
                 item.count().await.unwrap();
             }
-            times.push(begun.elapsed().as_nanos() as f64 / 100_000.0);
+            times.push(begun.elapsed().as_nanos() as f64 / *MANY as f64);
         }
     }
     for (what, times) in
@@ -180,12 +188,12 @@ async fn calls() {
 /// Loads entities with a stored state, each by one read.
 async fn activations(store: impl StateStore + Clone) {
     let first = node(store.clone()).await;
-    call_all(&first, 0..MANY, |item| async move { item.add(1).await.unwrap() }).await;
+    call_all(&first, 0..*MANY, |item| async move { item.add(1).await.unwrap() }).await;
     first.shutdown().await;
     let second = node(store).await;
     let begun = Instant::now();
-    call_all(&second, 0..MANY, |item| async move { item.count().await.unwrap() }).await;
-    row("activations with stored state per second, FileStore", MANY as f64 / begun.elapsed().as_secs_f64());
+    call_all(&second, 0..*MANY, |item| async move { item.count().await.unwrap() }).await;
+    row("activations with stored state per second, FileStore", *MANY as f64 / begun.elapsed().as_secs_f64());
     second.shutdown().await;
 }
 
@@ -218,12 +226,13 @@ mod alone {
             return println!("memory and processor time were left out: there is no /proc");
         }
         let start = |part: &str| -> f64 {
-            let output = Command::new(std::env::current_exe().unwrap()).env("BENCH_PART", part).output().unwrap();
+            let mut program = Command::new(std::env::current_exe().unwrap());
+            let output = program.args(std::env::args().skip(1)).env("BENCH_PART", part).output().unwrap();
             String::from_utf8(output.stdout).unwrap().trim().parse().unwrap()
         };
         row("memory of a loaded entity with a state of 100 bytes, bytes", start("memory"));
         for (part, what) in [("loaded", "all stay loaded"), ("limited", "100,000 stay loaded")] {
-            let [few, many] = [MANY, 10 * MANY].map(|count| start(&format!("{part} {count}")));
+            let [few, many] = [*MANY, 10 * *MANY].map(|count| start(&format!("{part} {count}")));
             row(&format!("a change of 100,000 new entities, {what}, processor ms"), few);
             row("the same of 1,000,000", many);
         }
@@ -236,10 +245,10 @@ mod alone {
             // The calls in flight take their memory first.
             call_all(&node, 0..10_000, add).await;
             let before = number("statm", 1);
-            call_all(&node, 10_000..10_000 + MANY, add).await;
-            return println!("{}", (number("statm", 1) - before) * 4096.0 / MANY as f64);
+            call_all(&node, 10_000..10_000 + *MANY, add).await;
+            return println!("{}", (number("statm", 1) - before) * 4096.0 / *MANY as f64);
         };
-        let limit = if part == "loaded" { usize::MAX } else { MANY };
+        let limit = if part == "loaded" { usize::MAX } else { *MANY };
         let entities = Entities::new(MemoryStore::new()).loaded_max(limit);
         let node = Node::builder().entities::<Item>(entities).start().await.unwrap();
         call_all(&node, 0..count.parse().unwrap(), add).await;
