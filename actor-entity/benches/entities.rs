@@ -9,12 +9,15 @@ use std::{
     ops::Range,
     path::Path,
     process::Command,
-    sync::LazyLock,
+    sync::{
+        LazyLock,
+        atomic::{AtomicUsize, Ordering},
+    },
     time::{Duration, Instant},
 };
 
 use distributed_actor::{
-    ActorRef, FileStore, MemoryStore, Node, distributed_actor,
+    ActorRef, Context, FileStore, MemoryStore, Node, distributed_actor,
     entities::{Entities, StateStore},
 };
 use futures::{StreamExt, future::join_all, stream::FuturesUnordered};
@@ -45,7 +48,25 @@ impl Item {
     fn count(&self) -> u64 {
         self.count
     }
+
+    #[distributed]
+    fn remind(&mut self, #[ctx] ctx: &Context<Self>) -> u64 {
+        ctx.remind("now", Duration::ZERO);
+        1
+    }
+
+    #[on_reminder]
+    fn reminded(&mut self, _name: &str) {
+        REMINDED.fetch_add(1, Ordering::Relaxed);
+    }
+
+    #[distributed]
+    async fn wait(&mut self) {
+        std::future::pending().await
+    }
 }
+
+static REMINDED: AtomicUsize = AtomicUsize::new(0);
 
 /// `cargo test` runs this program without `--bench`, only to see that it works. It then does a hundredth of the work.
 static SHARE: LazyLock<u32> = LazyLock::new(|| if std::env::args().any(|one| one == "--bench") { 1 } else { 100 });
@@ -236,6 +257,10 @@ mod alone {
             row(&format!("a change of 100,000 new entities, {what}, processor ms"), few);
             row("the same of 1,000,000", many);
         }
+        row("10,000 due reminders, processor ms", start(&format!("reminders {}", *MANY / 10)));
+        row("100,000 due reminders", start(&format!("reminders {}", *MANY)));
+        row("10,000 `exactly_once` calls, processor ms", start(&format!("once {}", *MANY / 10)));
+        row("the same while another call waits", start(&format!("overtaking {}", *MANY / 10)));
     }
 
     pub(super) async fn measure(part: &str) {
@@ -248,10 +273,28 @@ mod alone {
             call_all(&node, 10_000..10_000 + *MANY, add).await;
             return println!("{}", (number("statm", 1) - before) * 4096.0 / *MANY as f64);
         };
-        let limit = if part == "loaded" { usize::MAX } else { *MANY };
+        let limit = if part != "limited" { usize::MAX } else { *MANY };
         let entities = Entities::new(MemoryStore::new()).loaded_max(limit);
         let node = Node::builder().entities::<Item>(entities).start().await.unwrap();
-        call_all(&node, 0..count.parse().unwrap(), add).await;
+        let count = count.parse().unwrap();
+        match part {
+            "reminders" => {
+                call_all(&node, 0..count, |item| async move { item.remind().await.unwrap() }).await;
+                while REMINDED.load(Ordering::Relaxed) < count {
+                    tokio::time::sleep(Duration::from_millis(10)).await;
+                }
+            }
+            "once" | "overtaking" => {
+                let (other, item) = (node.entity::<Item>("other"), node.entity::<Item>("item"));
+                if part == "overtaking" {
+                    tokio::spawn(async move { other.wait().exactly_once().timeout(Duration::from_secs(600)).await });
+                }
+                for _ in 0..count {
+                    item.add(1).exactly_once().await.unwrap();
+                }
+            }
+            _ => call_all(&node, 0..count, add).await,
+        }
         println!("{}", (number("stat", 13) + number("stat", 14)) * 10.0);
         std::process::exit(0);
     }
