@@ -3,160 +3,93 @@
 //! This crate has no sockets, no network protocol and no cluster code. Applications depend on the facade crate,
 //! `distributed-actor`, which re-exports everything here. To write your own actor system, this crate is all you need.
 
-// Each file uses only files of its own group and of the groups above it.
-
-// Tools that know nothing of actors.
-mod cancel;
-mod clock;
-mod future;
-mod future_set;
-mod hash;
-mod lend;
-mod lock;
-mod log;
-mod panics;
-mod pauses;
-mod pool;
-mod presence;
-mod sync;
-mod yielding;
-
-// Errors, ids, encoding, and the descriptions of methods.
-mod codec;
-mod dead_letter;
-mod entity_names;
-mod error;
-mod exit;
-mod identity;
-mod invocation;
-mod link;
-mod method_info;
-mod peer;
-mod reply;
-mod text_error;
-
-// What accompanies a call, and what becomes of its result.
-mod call_parts;
-mod ending;
-mod enqueue;
-mod metadata;
-mod once;
-mod peer_answer;
-mod pending_change;
-mod reply_cell;
-mod scope;
-mod surroundings;
-mod trace;
-
-// What a system sets, and what tools see of it.
-mod actor_state;
-mod settings;
-mod spans;
-mod statistics;
-
-// Actor systems, actors, and their methods.
-mod assertions;
-mod bare;
-mod constructor;
-mod delegated;
-mod error_form;
-mod method;
-mod packed;
-mod protocol;
-mod result_to;
-mod system;
-
-// References and calls.
 mod call;
-mod cast;
-mod context;
-mod deadline;
-mod queued_call;
-mod reference;
-mod target;
-mod when_local;
-
-// Runs actors in this process.
-mod local;
-
-// Uses the runtime.
-mod exactly_once;
-mod forward;
-mod group;
+mod cell;
+mod durable;
+mod lifecycle;
+mod scheduler;
+mod statistics;
+mod system;
 
 pub use actor_macros::{distributed, distributed_actor};
 /// A byte string. As a whole argument or result, it is sent without a copy from 2 KiB on.
 pub use bytes::Bytes;
 
-#[cfg(feature = "protobuf")]
-pub use self::codec::Protobuf;
 #[doc(hidden)]
-pub use self::entity_names::{EntityNames, NameTable};
-pub use self::error::ConnectionLost;
+pub use self::scheduler::{round::run_ready_actors, yielding::wake_yielded_on};
 pub use self::{
-    actor_state::{ActorState, RunningCall, WaitingJob},
-    call::{Call, has_budget},
-    call_parts::{IncomingCall, RemoteCall},
-    cancel::CancelToken,
-    cast::Cast,
-    clock::later,
-    codec::{
-        Codec, CodecError, DecodeContext, DecodeLimits, DecodeMemory, EncodeBuffer, Follows, Member, MethodSchema,
-        MethodTypes, Mismatch, Postcard, Results, Schema, Segments, Shape, Trial,
+    call::{
+        Call,
+        cancel::CancelToken,
+        cast::Cast,
+        delegated::Delegated,
+        forward::{AnyRef, Forward, MethodList},
+        group::{Group, broadcast},
+        has_budget,
+        metadata::ChainLink,
+        once::{OnceId, OnceNumbers, OnceReply},
+        parts::{IncomingCall, RemoteCall},
+        peer::Peer,
+        reference::{ActorRef, Termination, WeakRef},
+        scope::CallScope,
+        trace::{ParseTraceParentError, TraceParent, TracePropagator},
     },
-    constructor::{Constructed, Constructor},
-    context::Caller,
-    dead_letter::DeadLetter,
-    delegated::Delegated,
-    error::{CallError, NetworkError, Never, Outcome, SystemError, SystemFailure},
-    exactly_once::ExactlyOnce,
-    exit::{Cause, Exit, ExitReason, Terminated},
-    forward::{AnyRef, Forward, MethodList},
-    future::BoxFuture,
-    group::{Group, broadcast},
-    identity::{ActorId, ActorIdentity, NodeId, ParseIdError},
-    invocation::{Arguments, InvocationDecoder, InvocationEncoder, Permit, ResultHandler},
-    link::LinkSignal,
-    local::{
-        ConstructorEntry, Decide, Dispatcher, HeldReply, Monitor, Orphan, Overflow, Overflowed, Pace, ReminderHandler,
-        ReminderTime, RestartableActor, Spawn, SpawnOptions, SpawnSystem, Started, Storage, TerminationHandler, Timer,
-        Transform, calendar_time, execute_distributed_target, spawn, spawn_stored, spawn_with, try_spawn_with,
+    cell::any_local::execute_distributed_target,
+    durable::{
+        exactly_once::ExactlyOnce,
+        pending_change::PendingChange,
+        presence::Presence,
+        reminders::{ReminderTime, calendar_time},
+        storage::{HeldReply, Storage},
+        stored::spawn_stored,
     },
-    log::{LogLimit, LogLine, OneLine},
-    metadata::ChainLink,
-    method::{CallResult, DeclaredOf, Method, Returned, ThrownOf, ValueOf},
-    method_info::{MethodInfo, Parameter},
-    once::{OnceId, OnceNumbers, OnceReply},
-    panics::catch_panic,
-    pauses::Pauses,
-    peer::Peer,
-    pending_change::PendingChange,
-    presence::Presence,
-    protocol::{Protocol, ProtocolContext},
-    reference::{ActorRef, Termination, WeakRef},
-    reply::{As, Reply},
-    scope::CallScope,
-    settings::Settings,
+    lifecycle::{
+        construct::{ConstructorEntry, Pace, Started},
+        context::Caller,
+        hooks::{Monitor, ReminderHandler, TerminationHandler},
+        link::LinkSignal,
+        options::{Decide, Overflow, Overflowed, SpawnOptions, Transform},
+        restartable::RestartableActor,
+        spawn::{spawn, spawn_with, try_spawn_with},
+        start::{Orphan, Spawn, SpawnSystem},
+        timers::Timer,
+    },
+    scheduler::{
+        dispatcher::Dispatcher,
+        yielding::{wake_later, yield_now},
+    },
     statistics::{
         CallSide, Calling, ChildReport, DescribeSupervisor, DurationTotals, ErrorType, ExitEvent, FailureEvent,
         FlowTotals, LATENCY_BOUNDS, LATENCY_BUCKETS, Measured, MethodTotals, Shown, Statistics, SupervisorReport,
         Supervisors,
+        actor_state::{ActorState, RunningCall, WaitingJob},
     },
     system::{
         ActorSystem, AnyLocal, Callable, Context, DecoderOf, DistributedActor, Entry, FailureOf, HandlerOf, Hold, IdOf,
         Local, Proxy, RequirementOf, Target, WeakAnyLocal, WeakLocal,
+        constructor::{Constructed, Constructor},
+        method::{CallResult, DeclaredOf, Method, Returned, ThrownOf, ValueOf},
+        protocol::{Protocol, ProtocolContext},
+        settings::Settings,
     },
-    text_error::TextError,
-    trace::{ParseTraceParentError, TraceParent, TracePropagator},
-    yielding::{wake_later, yield_now},
+};
+pub use actor_wire::ConnectionLost;
+#[cfg(feature = "protobuf")]
+pub use actor_wire::Protobuf;
+pub use actor_wire::{
+    ActorId, ActorIdentity, Arguments, As, BoxFuture, CallError, Cause, Codec, CodecError, DeadLetter, DecodeContext,
+    DecodeLimits, DecodeMemory, EncodeBuffer, Exit, ExitReason, Follows, InvocationDecoder, InvocationEncoder,
+    LogLimit, LogLine, Member, MethodInfo, MethodSchema, MethodTypes, Mismatch, NetworkError, Never, NodeId, OneLine,
+    Outcome, Parameter, ParseIdError, Pauses, Permit, Postcard, Reply, ResultHandler, Results, Schema, Segments, Shape,
+    SystemError, SystemFailure, Terminated, TextError, Trial, catch_panic, later,
 };
 #[doc(hidden)]
-pub use self::{local::run_ready_actors, yielding::wake_yielded_on};
+pub use actor_wire::{EntityNames, NameTable};
 
 /// Items with which gateways pass JSON. Do not use them directly.
 #[doc(hidden)]
 pub mod __json {
-    pub use crate::codec::{JsonForms, Piece};
+    pub use actor_wire::{JsonForms, Piece};
 }
 
 /// Items that the code generated by `#[distributed_actor]` refers to. Do not use them directly.
@@ -170,21 +103,28 @@ pub mod __macro {
         Constructed, Constructor, ConstructorEntry, Context, DeclaredOf, Delegated, DistributedActor, Entry,
         ExitReason, Forward, IdOf, Method, MethodInfo, MethodList, Never, Parameter, Postcard, Proxy, Reply,
         RequirementOf, Returned, Spawn, SystemError, Target, Terminated,
-        assertions::{
-            Carried, Check, Checked, CodecOf, ContextParameter, ReentrantState, RequirementIn, SharedState,
-            assert_new_name, assert_state,
+        cell::{
+            implementation::{
+                EmptySlot, FilledSlot, ImplSlot, Implementation, RegisteredImplementation, implements_protocols,
+            },
+            shared::lend,
         },
-        bare::{BareActor, Flag, Mark, Marked, NotMarked, OwnImpl, ProtocolImpl, Select},
-        error_form::{AnyValue, Forms, InForm, NoForm, ReplyOf, first_form},
-        local::{
-            EmptySlot, FilledSlot, ImplSlot, Implementation, RegisteredConstructor, RegisteredImplementation,
-            ReminderHandler, StartOutcome, TerminationHandler, implements_protocols, lend,
+        lifecycle::{
+            construct::RegisteredConstructor,
+            hooks::{ReminderHandler, StartOutcome, TerminationHandler},
         },
-        method::{ResultToOf, SharedMethod, Unshared},
-        method_info::{MethodParts, Registered},
-        packed::{Packed, Packing, is_short},
-        protocol::{Implements, Protocol, ProtocolContext, ProtocolSlot, own_context},
-        reply::{NotResult, Probe},
-        system::{FindProtocols, Message, Open, SharedWork},
+        system::{
+            FindProtocols, Message, Open, SharedWork,
+            assertions::{
+                Carried, Check, Checked, CodecOf, ContextParameter, ReentrantState, RequirementIn, SharedState,
+                assert_new_name, assert_state,
+            },
+            bare::{BareActor, Flag, Mark, Marked, NotMarked, OwnImpl, ProtocolImpl, Select},
+            error_form::{AnyValue, Forms, InForm, NoForm, ReplyOf, first_form},
+            method::{ResultToOf, SharedMethod, Unshared},
+            packed::{Packed, Packing, is_short},
+            protocol::{Implements, Protocol, ProtocolContext, ProtocolSlot, own_context},
+        },
     };
+    pub use actor_wire::{MethodParts, NotResult, Probe, Registered};
 }

@@ -2,12 +2,14 @@
 
 use std::{collections::BTreeMap, sync::Mutex};
 
+use actor_wire::lock;
+
 use super::{
     errors::{ErrorSum, ErrorSums},
     latency::{CallSide, LATENCY_BOUNDS, LATENCY_BUCKETS},
     table::MethodTotals,
 };
-use crate::{MethodInfo, lock::lock};
+use crate::MethodInfo;
 
 /// The calls of a method that have succeeded, or those that have failed with one type of error. No figure ever falls.
 #[derive(Debug, Clone)]

@@ -2,8 +2,10 @@
 
 use std::{any::type_name, cell::Cell, collections::BTreeMap, sync::Mutex};
 
+use actor_wire::{lock, system_error};
+
 use super::latency::{CallSide, LATENCY_BUCKETS, bucket_of};
-use crate::{CallError, MethodInfo, Outcome, SystemError, SystemFailure, error::system_error, lock::lock};
+use crate::{CallError, MethodInfo, Outcome, SystemError, SystemFailure};
 
 /// The class of a call's error, which OpenTelemetry calls `error.type`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -36,16 +38,7 @@ impl ErrorType {
     /// Returns the class of an error of the system.
     #[must_use]
     pub fn of(error: &SystemError) -> Self {
-        macro_rules! name {
-            ($($variant:ident)*) => { match error { $(SystemError::$variant { .. } => stringify!($variant),)* } };
-        }
-        let name = name! {
-            ActorStopped BadAddress BadArguments BadLimits BadReply Cancelled ChainTooLong Connect Deadline Deadlock
-            MessageTooLarge NameTaken Network NodeReplaced Opaque Overloaded Panicked ReplyTooLarge Service ShuttingDown
-            SignatureMismatch StartFailed Storage Unauthorized Unencodable UnknownActor UnknownConstructor UnknownMethod
-            UnknownName UnknownNode WrongNode WrongType
-        };
-        Self { name, is_own: false, may_have_run: error.outcome() != Outcome::NotExecuted }
+        Self { name: error.variant_name(), is_own: false, may_have_run: error.outcome() != Outcome::NotExecuted }
     }
 
     /// Returns OpenTelemetry's class for errors of which nothing more is known.

@@ -6,7 +6,9 @@ use std::{
     sync::{Mutex, MutexGuard, TryLockError},
 };
 
-use crate::{MethodInfo, NodeId, lock::lock};
+use actor_wire::lock;
+
+use crate::{MethodInfo, NodeId};
 
 thread_local! {
     static CALLER: Cell<CallOrigin> = const { Cell::new(CallOrigin::Outside) };

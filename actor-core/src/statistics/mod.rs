@@ -1,9 +1,12 @@
 //! What an actor system knows about its calls and actors: counters, latencies, and the latest failures and exits.
 
+pub(crate) mod actor_state;
+pub(crate) mod counting;
 mod durations;
 mod errors;
 mod flows;
 mod latency;
+pub(crate) mod look;
 mod recent;
 mod supervisors;
 mod table;
@@ -36,7 +39,8 @@ use self::{
     table::{MethodCounters, Table},
     thread::THREADS_MAX,
 };
-use crate::{ExitReason, MethodInfo, NodeId, clock::now, lock::lock};
+use crate::{ExitReason, MethodInfo, NodeId};
+use actor_wire::{lock, now};
 
 /// How long errors of methods are recorded after a tool has asked for them.
 const WATCHED_TIME: Duration = Duration::from_secs(60);

@@ -7,7 +7,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-use crate::{ExitReason, lock::lock};
+use actor_wire::lock;
+
+use crate::ExitReason;
 
 /// How many events are kept, and how many are recorded in a second.
 const EVENTS_MAX: usize = 100;

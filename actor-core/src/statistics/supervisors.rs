@@ -2,7 +2,9 @@
 
 use std::sync::{Mutex, Weak};
 
-use crate::{ExitReason, lock::lock};
+use actor_wire::lock;
+
+use crate::ExitReason;
 
 /// A supervisor that can be shown to users. It must answer at once, even while it starts or stops a child.
 pub trait DescribeSupervisor: Send + Sync {

@@ -1,7 +1,7 @@
 use std::{cell::Cell, sync::Arc, time::Duration};
 
 use super::*;
-use crate::method_info::MethodParts;
+use actor_wire::MethodParts;
 
 const fn info(name: &'static str) -> MethodInfo {
     MethodInfo::new(MethodParts {

@@ -5,7 +5,7 @@ use std::{
     sync::{Mutex, MutexGuard},
 };
 
-use crate::lock::lock;
+use actor_wire::lock;
 
 /// The maximum number of threads with counters of their own. Further ones share some.
 pub(super) const THREADS_MAX: usize = 128;

@@ -1,0 +1,98 @@
+//! Tells running methods that their callers have given up.
+
+use std::{
+    fmt,
+    future::poll_fn,
+    pin::Pin,
+    sync::{
+        Arc, Mutex,
+        atomic::{AtomicBool, AtomicU64, Ordering},
+    },
+    task::{Poll, Waker},
+};
+
+use actor_wire::{lock, store_waker, wake};
+
+use crate::BoxFuture;
+
+/// Cancels an incoming call, or a task of an actor, at its next await. For calls, an actor system keeps a clone, and
+/// cancels it when the caller reports that it has given up.
+#[derive(Clone, Default)]
+pub struct CancelToken(Arc<CancelState>);
+
+#[derive(Default)]
+struct CancelState {
+    cancelled: AtomicBool,
+    /// The ticket of a call that had to wait in its actor's mailbox; 0 for none.
+    ticket: AtomicU64,
+    waker: Mutex<Option<Waker>>,
+}
+
+impl CancelToken {
+    /// Creates a token that is not cancelled.
+    #[must_use]
+    pub fn new() -> Self {
+        Self::default()
+    }
+
+    /// Cancels the call or task. Does nothing if that has ended.
+    pub fn cancel(&self) {
+        self.0.cancelled.store(true, Ordering::SeqCst);
+        let waker = lock(&self.0.waker).take();
+        wake(waker);
+    }
+
+    /// Returns `true` if the token was cancelled.
+    #[must_use]
+    pub fn is_cancelled(&self) -> bool {
+        self.0.cancelled.load(Ordering::SeqCst)
+    }
+
+    /// Runs a future to its end, or until the token is cancelled.
+    pub async fn unless_cancelled(&self, future: BoxFuture<'_, ()>) {
+        self.or_cancelled(future).await;
+    }
+
+    pub(crate) fn set_ticket(&self, ticket: u64) {
+        self.0.ticket.store(ticket, Ordering::Relaxed);
+    }
+
+    pub(crate) fn ticket(&self) -> Option<u64> {
+        Some(self.0.ticket.load(Ordering::Relaxed)).filter(|ticket| *ticket != 0)
+    }
+
+    /// Returns the output of a future, or `None` if the token is cancelled first.
+    pub(crate) async fn or_cancelled<F: Future + Unpin>(&self, mut future: F) -> Option<F::Output> {
+        poll_fn(|cx| {
+            if self.poll(cx.waker()) {
+                return Poll::Ready(None);
+            }
+            Pin::new(&mut future).poll(cx).map(Some)
+        })
+        .await
+    }
+
+    /// Returns `true` if the token was cancelled. Otherwise `waker` is woken when it is.
+    pub(crate) fn poll(&self, waker: &Waker) -> bool {
+        if self.is_cancelled() {
+            return true;
+        }
+        store_waker(&mut lock(&self.0.waker), waker);
+        self.is_cancelled()
+    }
+}
+
+impl fmt::Debug for CancelToken {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("CancelToken").field(&self.is_cancelled()).finish()
+    }
+}
+
+/// Cancels a token when it is dropped.
+pub(crate) struct CancelOnDrop(pub(crate) CancelToken);
+
+impl Drop for CancelOnDrop {
+    fn drop(&mut self) {
+        self.0.cancel();
+    }
+}

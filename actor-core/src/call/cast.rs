@@ -1,0 +1,338 @@
+//! One-way messages: calls without a reply.
+
+use std::{
+    borrow::Borrow,
+    fmt, mem,
+    pin::Pin,
+    task::{Context as TaskContext, Poll, ready},
+    time::{Duration, Instant},
+};
+
+use actor_wire::{FOR_EVER, now_or_never, system_error};
+use tracing::Span;
+
+use super::{
+    deadline::{Expiry, poll_expired},
+    enqueue::{EnqueueMode, Tried, WhenFull},
+    parts::CallParts,
+    result_to::Receiver,
+    spans::{in_span, note_failure, note_returned},
+    surroundings::in_method,
+};
+use crate::{
+    ActorSystem, BoxFuture, Call, Callable, DeadLetter, FailureOf, Method, MethodInfo, Outcome, RemoteCall,
+    SystemError, Target,
+    call::{CallOptions, has_budget, note_flow, record},
+    system::method::types_of,
+    system::{Enqueued, Envelope, Job, Ticket, report},
+};
+
+/// A one-way message: a future that completes when the message is accepted.
+///
+/// An accepted message has not necessarily run. If it fails later, it becomes a dead letter.
+///
+/// It waits while the actor's mailbox is full, without a time limit unless [`Call::timeout`] sets one. There is one
+/// exception: **inside a method of an actor it never waits**, because the receiver may itself be waiting for the
+/// sender. A full mailbox accepts such messages beyond its length, up to
+/// [`Settings::mailbox_excess_max`](crate::Settings::mailbox_excess_max) more. Actors that message each other therefore
+/// cannot block each other, and messages from outside wait until the actors have caught up.
+///
+/// # Cancel safety
+/// If the future is dropped before it completes, the message may not have been sent.
+#[must_use = "a cast does nothing until it is awaited"]
+pub struct Cast<'a, M: Method<A>, A: ?Sized + Callable> {
+    target: &'a Target<A>,
+    /// `None` after the first poll.
+    args: Option<M::Args>,
+    options: CallOptions,
+    /// Set while the message waits. Boxed, because few messages do.
+    stage: Option<Box<CastStage<'a, A>>>,
+}
+
+enum CastStage<'a, A: ?Sized + Callable> {
+    Waiting(WaitingCast<'a, A>),
+    Remote(BoxFuture<'a, Result<(), FailureOf<A>>>),
+    /// The result is known, but the task yields before it returns it.
+    Over(Result<(), FailureOf<A>>),
+}
+
+/// A message that waits for room in the mailbox.
+struct WaitingCast<'a, A: ?Sized + Callable> {
+    target: &'a Target<A>,
+    ticket: Ticket<A::System>,
+    deadline: Option<Instant>,
+    timeout: Duration,
+    expiry: Expiry,
+    admitted: bool,
+}
+
+impl<'a, M: Method<A>, A: ?Sized + Callable> Call<'a, M, A> {
+    /// Turns the call into a one-way message.
+    ///
+    /// The message has no reply, and no deadline unless [`timeout`](Self::timeout) sets one. It starts a new chain of
+    /// calls.
+    ///
+    /// The returned future waits for room in the actor's mailbox. Inside a method of an actor it never waits: see
+    /// [`Cast`].
+    ///
+    #[doc = include_str!("../examples/cast.md")]
+    #[inline]
+    pub fn cast(self) -> Cast<'a, M, A> {
+        let Self { target, args, options, .. } = self;
+        Cast { target, args, options, stage: None }
+    }
+
+    /// Sends the call as a one-way message, without waiting.
+    ///
+    /// Works in any function, even while a lock is held: no method runs before this returns.
+    ///
+    /// `Ok` means that the message was accepted. If it fails later, it becomes a dead letter.
+    ///
+    /// # Errors
+    /// [`SystemError::Overloaded`] if the actor's mailbox is full. Inside a method of an actor, messages are accepted
+    /// beyond that: see [`Cast`].
+    ///
+    #[doc = include_str!("../examples/send.md")]
+    #[inline]
+    pub fn send(self) -> Result<(), FailureOf<A>> {
+        let Self { target, args: Some(args), mut options, .. } = self else { return Ok(()) };
+        send::<M, A>(target, args, &mut options)
+    }
+}
+
+/// Nothing in it is structurally pinned.
+impl<M: Method<A>, A: ?Sized + Callable> Unpin for Cast<'_, M, A> {}
+
+impl<M: Method<A>, A: ?Sized + Callable> Future for Cast<'_, M, A> {
+    type Output = Result<(), FailureOf<A>>;
+
+    #[inline]
+    fn poll(mut self: Pin<&mut Self>, cx: &mut TaskContext<'_>) -> Poll<Self::Output> {
+        let Self { target, args, options, stage } = &mut *self;
+        let Some(args) = args.take() else { return poll_waiting(stage, cx) };
+        let has_budget = has_budget(cx);
+        let started = if in_method() {
+            match send::<M, A>(target, args, options) {
+                Ok(()) => None,
+                failed => over(failed),
+            }
+        } else {
+            start::<M, A>(target, args, options)
+        };
+        match started {
+            None if has_budget => return Poll::Ready(Ok(())),
+            None => *stage = over(Ok(())),
+            started => *stage = started,
+        }
+        if has_budget { poll_waiting(stage, cx) } else { Poll::Pending }
+    }
+}
+
+/// What is left to do after the first poll of a cast. `None` if the message was accepted.
+type Unfinished<'a, A> = Option<Box<CastStage<'a, A>>>;
+
+#[cold]
+fn over<'a, A: ?Sized + Callable>(result: Result<(), FailureOf<A>>) -> Unfinished<'a, A> {
+    Some(Box::new(CastStage::Over(result)))
+}
+
+#[inline(never)]
+fn poll_waiting<A: ?Sized + Callable>(
+    stage: &mut Unfinished<'_, A>,
+    cx: &mut TaskContext<'_>,
+) -> Poll<Result<(), FailureOf<A>>> {
+    #[allow(clippy::panic, reason = "what every future does that is polled after its end")]
+    let result = match stage.as_deref_mut() {
+        Some(CastStage::Waiting(waiting)) => ready!(waiting.poll(cx)).map_err(Into::into),
+        Some(CastStage::Remote(future)) => ready!(future.as_mut().poll(cx)),
+        Some(CastStage::Over(result)) => mem::replace(result, Ok(())),
+        None => panic!("a cast was polled after it had ended"),
+    };
+    *stage = None;
+    Poll::Ready(result)
+}
+
+/// Handles the first poll of a cast outside of methods.
+fn start<'a, M: Method<A>, A: ?Sized + Callable>(
+    target: &'a Target<A>,
+    args: M::Args,
+    options: &mut CallOptions,
+) -> Unfinished<'a, A> {
+    let Some(local) = target.as_local() else {
+        return match RemoteMessage::of::<M, A>(target, args, options) {
+            Ok(message) => Some(Box::new(CastStage::Remote(message.cast(target.system(), target.id())))),
+            Err(error) => over(Err(error)),
+        };
+    };
+    let mut args = Some(args);
+    if const { !M::INFO.is_async() } && !options.has_metadata() {
+        let open = &mut || options.open_one_way(target.system());
+        let tried = local.0.try_run(M::INFO, open, &mut |actor, context| {
+            if let Some(args) = args.take() {
+                now_or_never(M::invoke(actor, context, args)).iter().for_each(note_returned);
+            }
+        });
+        match tried {
+            Tried::NotNow => {}
+            Tried::Refused(error) => return over(Err(error.into())),
+            Tried::Panicked(message) => {
+                let error = SystemError::Panicked { method: M::INFO.name().into(), message };
+                report(target.system(), DeadLetter::new(target.id().to_string(), M::INFO.name(), error));
+                return None;
+            }
+            Tried::Ran => return None,
+        }
+    }
+    let args = args?;
+    note_flow(target.system(), M::INFO);
+    let (mut deadline, mut timeout) = (None, FOR_EVER);
+    let job = if options.is_bare() {
+        M::pack(args, Envelope::Message).unwrap_or_else(|args| Job::invoke::<M>(args, Receiver::OneWay, None).into())
+    } else {
+        let opened = match options.open_one_way(target.system()) {
+            Ok(opened) => opened,
+            Err(error) => return over(Err(error.into())),
+        };
+        (deadline, timeout) = (opened.deadline, opened.timeout);
+        Job::invoke::<M>(args, Receiver::OneWay, CallParts::of_message(opened)).into()
+    };
+    match local.0.enqueue(job, EnqueueMode::INLINE) {
+        Ok(Enqueued::Waiting(ticket)) if !ticket.has_room => {
+            let waiting = WaitingCast { target, ticket, deadline, timeout, expiry: None, admitted: false };
+            Some(Box::new(CastStage::Waiting(waiting)))
+        }
+        Ok(_) => None,
+        Err(refused) => over(Err(refused.error.into())),
+    }
+}
+
+/// Sends a message without waiting.
+///
+/// Inlined into the sender's own code. The compiler then sees that most messages have no options, and leaves out the code
+/// for them.
+#[inline(always)]
+fn send<M: Method<A>, A: ?Sized + Callable>(
+    target: &Target<A>,
+    args: M::Args,
+    options: &mut CallOptions,
+) -> Result<(), FailureOf<A>> {
+    let args = match target.as_local() {
+        Some(local) if options.is_bare() => {
+            match M::pack(args, |message| local.0.send(Envelope::Message(message), when_full())) {
+                Ok(None) => return Ok(()),
+                Ok(Some(error)) => return Err((*error).into()),
+                Err(args) => args,
+            }
+        }
+        _ => args,
+    };
+    send_job::<M, A>(target, args, mem::take(options))
+}
+
+/// Sends a message that needs a job of its own, or goes to another node.
+#[inline(never)]
+fn send_job<M: Method<A>, A: ?Sized + Callable>(
+    target: &Target<A>,
+    args: M::Args,
+    mut options: CallOptions,
+) -> Result<(), FailureOf<A>> {
+    let Some(local) = target.as_local() else {
+        return RemoteMessage::of::<M, A>(target, args, &mut options)?.send(target.system(), target.id());
+    };
+    let parts = if options.is_bare() { None } else { CallParts::of_message(options.open_one_way(target.system())?) };
+    match local.0.send(Job::invoke::<M>(args, Receiver::OneWay, parts).into(), when_full()) {
+        None => Ok(()),
+        Some(error) => Err((*error).into()),
+    }
+}
+
+/// Returns what happens to a message that cannot wait.
+#[inline]
+fn when_full() -> WhenFull {
+    if in_method() { WhenFull::Exceed } else { WhenFull::Fail }
+}
+
+impl<A: ?Sized + Callable> WaitingCast<'_, A> {
+    fn poll(&mut self, cx: &mut TaskContext<'_>) -> Poll<Result<(), SystemError>> {
+        let Some(local) = self.target.as_local() else { return Poll::Ready(Ok(())) };
+        if self.ticket.poll_admitted(&*local.0, cx.waker()).is_ready() {
+            self.admitted = true;
+            return Poll::Ready(Ok(()));
+        }
+        let Some(deadline) = self.deadline else { return Poll::Pending };
+        ready!(poll_expired(&mut self.expiry, self.target.system(), deadline, cx));
+        Poll::Ready(if self.ticket.withdraw(&*local.0) {
+            Err(SystemError::Deadline { after: self.timeout, outcome: Outcome::NotExecuted })
+        } else {
+            self.admitted = true;
+            Ok(())
+        })
+    }
+}
+
+impl<A: ?Sized + Callable> Drop for WaitingCast<'_, A> {
+    fn drop(&mut self) {
+        if !self.admitted
+            && let Some(local) = self.target.as_local()
+        {
+            self.ticket.withdraw(&*local.0);
+        }
+    }
+}
+
+/// An encoded message to a remote actor.
+struct RemoteMessage<S: ActorSystem> {
+    method: &'static MethodInfo,
+    encoder: S::Encoder,
+    call: RemoteCall,
+    span: Option<Span>,
+    /// The arguments keep alive the actors that they refer to.
+    args: Option<Box<dyn Send>>,
+}
+
+impl<S: ActorSystem> RemoteMessage<S> {
+    fn of<M: Method<A>, A: ?Sized + Callable<System = S>>(
+        target: &Target<A>,
+        args: M::Args,
+        options: &mut CallOptions,
+    ) -> Result<Self, S::Error> {
+        let span = options.span(target.system().settings(), M::INFO, target.id());
+        let call = RemoteCall::of(options.open_one_way(target.system())?, types_of::<A, M>());
+        let encoder = record::<M, A>(target, &args)?;
+        let args = if mem::needs_drop::<M::Args>() { Some(Box::new(args) as _) } else { None };
+        Ok(Self { method: M::INFO, encoder, call, span, args })
+    }
+
+    /// Waits until the message is handed over.
+    fn cast<'a>(self, system: impl Borrow<S> + Send + 'a, id: &S::ActorId) -> BoxFuture<'a, Result<(), S::Error>> {
+        let (Self { method, encoder, call, span, args }, id) = (self, id.clone());
+        let sending = Box::pin(async move {
+            let _args = args;
+            system.borrow().remote_call_void(&id, method, encoder, call).await
+        });
+        if let Some(span) = span { in_span(sending, span, note_failure) } else { sending }
+    }
+
+    /// Sends without waiting. A message that cannot leave at once waits in the system's own queue, which has a limit. If
+    /// it fails there, it becomes a dead letter.
+    fn send(self, system: &S, id: &S::ActorId) -> Result<(), S::Error> {
+        let method = self.method;
+        let mut sending = self.cast(system.unguarded(), id);
+        if let Some(sent) = now_or_never(sending.as_mut()) {
+            return sent;
+        }
+        let (sender, id) = (system.unguarded(), id.clone());
+        let waiting = async move {
+            if let Err(error) = sending.await {
+                report(&sender, DeadLetter::new(id.to_string(), method.name(), system_error(&error)));
+            }
+        };
+        system.execute(Box::pin(waiting)).map_err(|_| SystemError::ShuttingDown.into())
+    }
+}
+
+impl<M: Method<A>, A: ?Sized + Callable> fmt::Debug for Cast<'_, M, A> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Cast").field("method", &M::INFO.name()).finish_non_exhaustive()
+    }
+}

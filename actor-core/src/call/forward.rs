@@ -1,0 +1,181 @@
+//! Passes calls on to an actor of any type, on any node.
+
+use std::{fmt, future::poll_fn, pin::Pin, sync::Arc};
+
+use actor_wire::{decode_arguments, system_error};
+
+use super::surroundings::{Surroundings, within};
+use crate::{
+    ActorRef, ActorSystem, BoxFuture, Call, CallError, Callable, DecoderOf, HandlerOf, IdOf, IncomingCall, Method,
+    MethodInfo, MethodTypes, Permit, Reply, ResultHandler, SystemError, system::method::types_of,
+};
+
+/// An actor or a protocol whose methods can be listed, and called without its type.
+///
+/// Implemented by `#[distributed_actor]`.
+#[diagnostic::on_unimplemented(
+    message = "the methods of `{Self}` cannot be listed",
+    label = "expected an actor or a protocol with `#[distributed_actor]` on its impl or trait"
+)]
+pub trait MethodList: Callable + 'static {
+    /// One entry for each method.
+    const FORWARDS: &'static [Forward<Self>];
+}
+
+/// Passes calls of one method on.
+pub struct Forward<A: ?Sized + Callable> {
+    info: &'static MethodInfo,
+    types: MethodTypes,
+    pass: Pass<A>,
+}
+
+type Pass<A> = fn(&ActorRef<A>, DecoderOf<A>, HandlerOf<A>, IncomingCall) -> BoxFuture<'static, ()>;
+
+impl<A: ?Sized + Callable + 'static> Forward<A> {
+    /// Creates the entry of the method `M`.
+    #[must_use]
+    pub const fn of<M: Method<A>>() -> Self {
+        Self { info: M::INFO, types: types_of::<A, M>(), pass: pass::<A, M> }
+    }
+
+    /// Returns the method's description.
+    #[must_use]
+    pub const fn info(&self) -> &'static MethodInfo {
+        self.info
+    }
+
+    /// Returns the types of the method's arguments and results.
+    #[must_use]
+    pub const fn types(&self) -> MethodTypes {
+        self.types
+    }
+}
+
+impl<A: ?Sized + Callable> fmt::Debug for Forward<A> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Forward").field(&self.info.name()).finish()
+    }
+}
+
+/// A reference to an actor of any type, on any node. For gateways to other protocols.
+pub struct AnyRef<S: ActorSystem>(Arc<dyn AnyTarget<S>>);
+
+impl<S: ActorSystem> AnyRef<S> {
+    /// Returns the reference without its type.
+    #[must_use]
+    pub fn new<A: MethodList<System = S> + ?Sized>(actor: ActorRef<A>) -> Self {
+        Self(Arc::new(actor))
+    }
+
+    /// Returns the actor's id.
+    #[must_use]
+    pub fn id(&self) -> &S::ActorId {
+        self.0.id()
+    }
+
+    /// Returns the methods that can be called, and the types of their arguments and results.
+    #[must_use]
+    pub fn methods(&self) -> Vec<(&'static MethodInfo, MethodTypes)> {
+        self.0.methods()
+    }
+
+    /// Decodes the arguments, calls the method, and passes the result to `handler`. Dropping the future cancels the call.
+    pub fn call(
+        &self,
+        method: &'static MethodInfo,
+        decoder: S::Decoder,
+        handler: S::ResultHandler,
+        call: IncomingCall,
+    ) -> BoxFuture<'static, ()> {
+        self.0.call(method, decoder, handler, call)
+    }
+}
+
+impl<S: ActorSystem> Clone for AnyRef<S> {
+    fn clone(&self) -> Self {
+        Self(self.0.clone())
+    }
+}
+
+impl<S: ActorSystem> fmt::Debug for AnyRef<S> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "AnyRef({})", self.id())
+    }
+}
+
+/// An `ActorRef` without its type.
+trait AnyTarget<S: ActorSystem>: Send + Sync {
+    fn id(&self) -> &S::ActorId;
+    fn methods(&self) -> Vec<(&'static MethodInfo, MethodTypes)>;
+    fn call(
+        &self,
+        method: &'static MethodInfo,
+        decoder: S::Decoder,
+        handler: S::ResultHandler,
+        call: IncomingCall,
+    ) -> BoxFuture<'static, ()>;
+}
+
+impl<A: MethodList + ?Sized> AnyTarget<A::System> for ActorRef<A> {
+    fn id(&self) -> &IdOf<A> {
+        self.id()
+    }
+
+    fn methods(&self) -> Vec<(&'static MethodInfo, MethodTypes)> {
+        A::FORWARDS.iter().map(|forward| (forward.info, forward.types)).collect()
+    }
+
+    fn call(
+        &self,
+        method: &'static MethodInfo,
+        decoder: DecoderOf<A>,
+        handler: HandlerOf<A>,
+        call: IncomingCall,
+    ) -> BoxFuture<'static, ()> {
+        match A::FORWARDS.iter().find(|forward| forward.info.hash() == method.hash()) {
+            Some(forward) => (forward.pass)(self, decoder, handler, call),
+            None => {
+                handler.on_failure(SystemError::UnknownMethod { method: method.name().into() });
+                Box::pin(std::future::ready(()))
+            }
+        }
+    }
+}
+
+fn pass<A: ?Sized + Callable + 'static, M: Method<A>>(
+    actor: &ActorRef<A>,
+    decoder: DecoderOf<A>,
+    handler: HandlerOf<A>,
+    call: IncomingCall,
+) -> BoxFuture<'static, ()> {
+    match decode_arguments::<M::Args, _>(M::INFO, decoder) {
+        Ok((args, permit)) => Box::pin(run::<A, M>(actor.clone(), args, permit, handler, call)),
+        Err(error) => {
+            handler.on_failure(error);
+            Box::pin(std::future::ready(()))
+        }
+    }
+}
+
+async fn run<A: ?Sized + Callable + 'static, M: Method<A>>(
+    actor: ActorRef<A>,
+    args: M::Args,
+    permit: Option<Permit>,
+    handler: HandlerOf<A>,
+    call: IncomingCall,
+) {
+    let IncomingCall { timeout, parent, trace, .. } = call;
+    // The call inherits the metadata, and belongs to the chain of calls that has led here.
+    let mut surroundings = Surroundings::from(parent);
+    let mut calling = Call::<M, A>::new(actor.target(), args).timeout(timeout);
+    if let Some(trace) = trace {
+        calling = calling.trace_parent(trace);
+    }
+    let result = poll_fn(|cx| within(&mut surroundings, || Pin::new(&mut calling).poll(cx))).await;
+    drop(permit);
+    match result {
+        Ok(value) => M::Reply::answer(Ok(value), handler),
+        Err(CallError::Actor(error)) => M::Reply::answer(Err(error), handler),
+        Err(CallError::System(error)) => handler.on_failure(system_error(&error)),
+    }
+}

@@ -1,0 +1,607 @@
+//! Calls: futures that send nothing until they are awaited.
+
+pub(crate) mod cancel;
+pub(crate) mod cast;
+pub(crate) mod deadline;
+pub(crate) mod delegated;
+pub(crate) mod enqueue;
+pub(crate) mod forward;
+pub(crate) mod group;
+pub(crate) mod metadata;
+pub(crate) mod once;
+pub(crate) mod parts;
+pub(crate) mod peer;
+pub(crate) mod peer_answer;
+pub(crate) mod queued;
+pub(crate) mod reference;
+pub(crate) mod reply_cell;
+pub(crate) mod result_to;
+pub(crate) mod scope;
+pub(crate) mod spans;
+pub(crate) mod surroundings;
+pub(crate) mod target;
+pub(crate) mod trace;
+pub(crate) mod when_local;
+
+use std::{
+    borrow::Cow,
+    fmt,
+    pin::Pin,
+    sync::Arc,
+    task::{Context as TaskContext, Poll, ready},
+    time::{Duration, Instant},
+};
+
+use actor_wire::{FOR_EVER, lock, now, now_or_never, system_error};
+use tokio::task::coop;
+use tracing::Span;
+
+use crate::{
+    ActorSystem, Arguments, BoxFuture, CallError, CallResult, CallScope, CallSide, Callable, Delegated, ErrorType,
+    FailureOf, IdOf, InvocationEncoder, Local, Method, MethodInfo, Outcome, RemoteCall, Reply, RequirementOf, Settings,
+    SystemError, SystemFailure, Target, ThrownOf, TraceParent,
+    call::{
+        delegated::ReplySource,
+        enqueue::{EnqueueMode, Tried},
+        metadata::Metadata,
+        parts::{Opened, Unsent},
+        queued::QueuedCall,
+        result_to::Receiver,
+        spans::{caller_span, in_span, note_reply, note_returned},
+        surroundings::{
+            current_metadata, current_trace, has_metadata, has_own_budget, has_trace_or_metadata, may_go_on,
+        },
+        trace::{TRACE_STATE, checked_trace_state, spans_are_wanted, trace_state_in},
+    },
+    scheduler::yielding::may_exceed_budget,
+    system::method::types_of,
+    system::{Enqueued, Job},
+};
+
+/// A call of an actor's method: a future that sends nothing until it is first polled.
+///
+/// Await it for the result, or send it one way with [`cast`](Self::cast) or [`send`](Self::send).
+///
+/// # Cancel safety
+/// A call that is dropped before its method begins does not run. A remote call that is dropped later is cancelled at
+/// the method's next await. A local `async fn` always completes, so its actor's state is never left half changed.
+#[must_use = "a call does nothing until it is awaited, cast or sent"]
+pub struct Call<'a, M: Method<A>, A: ?Sized + Callable> {
+    pub(crate) target: &'a Target<A>,
+    /// The arguments. A local call moves them into the method. A remote call keeps them until it has ended, because
+    /// they keep alive the local actors that they refer to.
+    ///
+    /// They are taken field by field: moving out a whole call just after it was written costs 3 ns, because the
+    /// processor cannot forward such stores to wider loads.
+    pub(crate) args: Option<M::Args>,
+    pub(crate) options: CallOptions,
+    stage: CallStage,
+    /// Set while the call waits. Boxed, because most calls never wait, and calls are moved.
+    reply: Option<BoxFuture<'a, CallResult<M, A>>>,
+}
+
+/// The options that the caller has set.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct CallOptions {
+    pub(crate) timeout: Option<Duration>,
+    /// Boxed, because it is rarely set and would be the largest part of a call, which is moved when it is awaited.
+    extras: Option<Box<Extras>>,
+}
+
+#[derive(Debug, Clone, Default)]
+struct Extras {
+    trace: Option<TraceParent>,
+    metadata: Metadata,
+    /// The deadline of a call that starts again if its actor moves to this system, or away from it.
+    retry_until: Option<Instant>,
+    unsent: Option<Arc<Unsent>>,
+}
+
+impl<'a, M: Method<A>, A: ?Sized + Callable> Call<'a, M, A> {
+    #[inline]
+    pub(crate) fn new(target: &'a Target<A>, args: M::Args) -> Self {
+        Self::with(target, args, CallOptions::default())
+    }
+
+    #[inline]
+    pub(crate) fn with(target: &'a Target<A>, args: M::Args, options: CallOptions) -> Self {
+        Self { target, args: Some(args), options, stage: CallStage::New, reply: None }
+    }
+
+    /// Limits how long the call may take, counted from its first poll.
+    ///
+    /// The limit is at most 1 h. Without it, the system's default applies (10 s), or 1 h if the method takes a
+    /// `Streaming`. A call made by a method never gets more time than that method has left.
+    ///
+    #[doc = include_str!("../examples/timeout.md")]
+    pub fn timeout(mut self, timeout: Duration) -> Self {
+        self.options.timeout = Some(timeout);
+        self
+    }
+
+    /// Makes the call part of the given trace. Without it, the call belongs to the trace of the method that makes it.
+    pub fn trace_parent(mut self, parent: TraceParent) -> Self {
+        let extras = self.options.extras.get_or_insert_default();
+        extras.trace = Some(parent);
+        // The state of the running method's trace does not belong to another trace.
+        if current_metadata().is_some_and(|inherited| inherited.get(TRACE_STATE).is_some())
+            && current_trace().is_none_or(|own| own.trace_id() != parent.trace_id())
+            && extras.metadata.get(TRACE_STATE).is_none()
+        {
+            extras.metadata.set(TRACE_STATE, "");
+        }
+        self
+    }
+
+    /// Sends a W3C `tracestate` with the call's [trace](Self::trace_parent), in the format of the HTTP header.
+    ///
+    /// All calls and messages that follow from this call carry it, too. As W3C requires, a malformed state is dropped, and
+    /// one above 1,024 bytes loses whole entries. It counts as [metadata](Self::metadata).
+    pub fn trace_state(self, state: &str) -> Self {
+        self.metadata(TRACE_STATE, &checked_trace_state(state))
+    }
+
+    /// Sends a value of your own with the call, such as a tenant or the id of a request.
+    ///
+    /// The method reads it with [`Context::metadata`](crate::Context::metadata). All calls and messages that follow
+    /// from this call carry it, too, on other nodes as well, unless they set another value for the key. The keys and
+    /// values of a call may have 4,096 bytes together.
+    ///
+    #[doc = include_str!("../examples/metadata.md")]
+    pub fn metadata(mut self, key: &str, value: &str) -> Self {
+        self.options.extras.get_or_insert_default().metadata.set(key, value);
+        self
+    }
+
+    /// Returns the call as a future of its own, which keeps its target.
+    fn into_owned(self) -> BoxFuture<'static, CallResult<M, A>>
+    where
+        A: 'static,
+    {
+        let Self { target, args, options, .. } = self;
+        let target = target.clone();
+        Box::pin(async move {
+            let call = Call::<M, A> { target: &target, args, options, stage: CallStage::New, reply: None };
+            call.await
+        })
+    }
+}
+
+impl<A: ?Sized + Callable> Target<A> {
+    /// Creates the call of `M` with these arguments. Nothing is sent until it is awaited.
+    #[inline]
+    pub fn call<M: Method<A>>(&self, args: M::Args) -> Call<'_, M, A> {
+        Call::new(self, args)
+    }
+}
+
+impl<M: Method<A>, A: ?Sized + Callable> fmt::Debug for Call<'_, M, A> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Call").field("method", &M::INFO.name()).field("target", &self.target).finish_non_exhaustive()
+    }
+}
+
+impl CallOptions {
+    /// Determines the deadline, parent and trace from the clock and the current scope.
+    pub(crate) fn open(&self, system: &impl ActorSystem) -> Result<Opened, SystemError> {
+        let settings = system.settings();
+        let parent = CallScope::current();
+        let now = now();
+        let mut timeout = self.timeout.unwrap_or(settings.call_timeout).min(settings.call_timeout_max).min(FOR_EVER);
+        if let Some(inherited) = parent.as_ref().and_then(CallScope::deadline) {
+            timeout = timeout.min(inherited.saturating_duration_since(now));
+        }
+        if timeout.is_zero() {
+            return Err(SystemError::Deadline { after: timeout, outcome: Outcome::NotExecuted });
+        }
+        let limit = settings.chain_length_max;
+        if parent.as_ref().is_some_and(|parent| parent.depth() >= limit) {
+            return Err(SystemError::ChainTooLong { limit });
+        }
+        let trace = self.trace(parent.as_ref().and_then(CallScope::trace), system);
+        let parent = match self.added_metadata(trace, system) {
+            Some(own) => {
+                let metadata = own.inherit(parent.as_ref().and_then(CallScope::metadata))?;
+                Some(CallScope::with_metadata(parent, metadata))
+            }
+            None => parent,
+        };
+        Ok(Opened { deadline: Some(now + timeout), timeout, parent, trace })
+    }
+
+    /// Opens a call that waits in a mailbox of this process.
+    fn open_queued<S: ActorSystem>(&mut self, system: &S, method: &'static MethodInfo) -> Result<Opened, SystemError> {
+        note_flow(system, method);
+        self.allow_for_streams(system, method);
+        self.open(system)
+    }
+
+    /// A method that takes a stream runs for as long as the stream does, so the default timeout is not for it.
+    #[inline]
+    fn allow_for_streams(&mut self, system: &impl ActorSystem, method: &MethodInfo) {
+        if method.takes_stream() && self.timeout.is_none() {
+            self.timeout = Some(system.settings().call_timeout_max);
+        }
+    }
+
+    /// Opens a one-way message. It starts a new chain of calls, and the deadline of the sending method does not apply
+    /// to it.
+    pub(crate) fn open_one_way(&self, system: &impl ActorSystem) -> Result<Opened, SystemError> {
+        let trace = self.trace(current_trace(), system);
+        let own = self.added_metadata(trace, system);
+        let parent = if own.is_some() || has_metadata() {
+            let own = own.unwrap_or_default();
+            Some(CallScope::with_metadata(None, own.inherit(current_metadata().as_deref())?))
+        } else {
+            None
+        };
+        let Some(timeout) = self.timeout else {
+            return Ok(Opened { deadline: None, timeout: FOR_EVER, parent, trace });
+        };
+        let timeout = timeout.min(system.settings().call_timeout_max).min(FOR_EVER);
+        if timeout.is_zero() {
+            return Err(SystemError::Deadline { after: timeout, outcome: Outcome::NotExecuted });
+        }
+        Ok(Opened { deadline: Some(now() + timeout), timeout, parent, trace })
+    }
+
+    /// Returns `true` for a one-way message with neither a deadline nor a trace nor metadata.
+    #[inline]
+    pub(crate) fn is_bare(&self) -> bool {
+        self.timeout.is_none() && self.extras.is_none() && !has_trace_or_metadata() && !spans_are_wanted()
+    }
+
+    /// Returns `true` if the call has metadata, of its own or inherited.
+    #[inline]
+    pub(crate) fn has_metadata(&self) -> bool {
+        has_metadata() || self.extras.is_some() && self.own_metadata().is_some()
+    }
+
+    /// Begins the span of a call or message to another node. `None` if no subscriber wants it.
+    #[inline]
+    pub(crate) fn span(
+        &mut self,
+        settings: &Settings,
+        method: &'static MethodInfo,
+        actor: &dyn fmt::Display,
+    ) -> Option<Span> {
+        let mut trace = self.extras.as_ref().and_then(|extras| extras.trace);
+        let state = self.own_metadata().and_then(|own| own.get(TRACE_STATE)).filter(|state| !state.is_empty());
+        let span = caller_span(settings, method, actor, &mut trace, state);
+        if span.is_some() {
+            self.extras.get_or_insert_default().trace = trace;
+        }
+        span
+    }
+
+    /// Prepares a local call for a move of its actor.
+    #[cold]
+    fn expect_move(&mut self, deadline: Option<Instant>) -> Arc<Unsent> {
+        let extras = self.extras.get_or_insert_default();
+        extras.retry_until = deadline;
+        extras.unsent.insert(Arc::default()).clone()
+    }
+
+    /// Returns the arguments of a local call whose actor has moved away.
+    fn take_unsent(&mut self) -> Option<Box<dyn std::any::Any + Send>> {
+        let unsent = self.extras.as_mut()?.unsent.take()?;
+        lock(&unsent.0).take()
+    }
+
+    /// Returns the time that a call has left to start again.
+    fn time_to_retry(&mut self) -> Option<Duration> {
+        self.extras.as_mut()?.retry_until.take()?.checked_duration_since(now()).filter(|left| !left.is_zero())
+    }
+
+    fn own_metadata(&self) -> Option<&Metadata> {
+        self.extras.as_ref().map(|extras| &extras.metadata).filter(|metadata| !metadata.is_empty())
+    }
+
+    /// Returns the caller's own metadata, and the `tracestate` of an exported span.
+    #[inline]
+    fn added_metadata(&self, trace: Option<TraceParent>, system: &impl ActorSystem) -> Option<Cow<'_, Metadata>> {
+        let own = self.own_metadata();
+        let Some(state) = trace.and_then(|trace| trace_state_in(system.settings().propagator()?, trace)) else {
+            return own.map(Cow::Borrowed);
+        };
+        let mut added = own.cloned().unwrap_or_default();
+        if added.get(TRACE_STATE).is_none() {
+            added.set(TRACE_STATE, &state);
+        }
+        Some(Cow::Owned(added))
+    }
+
+    fn trace(&self, inherited: Option<TraceParent>, system: &impl ActorSystem) -> Option<TraceParent> {
+        let own = self.extras.as_ref().and_then(|extras| extras.trace);
+        // An exported span is the parent itself. Otherwise, the call stands for the span that it would have.
+        if let Some(propagator) = system.settings().propagator()
+            && let Some(trace) = own.or_else(|| propagator.current())
+        {
+            return Some(trace);
+        }
+        let trace = own.or(inherited)?;
+        Some(trace.child(system.mint_call_id()))
+    }
+}
+
+/// How far a call is.
+#[derive(Clone, Copy, PartialEq)]
+enum CallStage {
+    /// It was not polled yet.
+    New,
+    Begun,
+    /// The result is known, but the task yields before it returns it.
+    Over,
+}
+
+/// Nothing in it is structurally pinned.
+impl<M: Method<A>, A: ?Sized + Callable> Unpin for Call<'_, M, A> {}
+
+impl<M: Method<A>, A: ?Sized + Callable> Future for Call<'_, M, A> {
+    type Output = CallResult<M, A>;
+
+    #[inline]
+    fn poll(mut self: Pin<&mut Self>, cx: &mut TaskContext<'_>) -> Poll<Self::Output> {
+        if self.stage != CallStage::New {
+            return self.poll_waiting(cx);
+        }
+        self.stage = CallStage::Begun;
+        if has_budget(cx) { self.start(cx) } else { self.start_and_yield(cx) }
+    }
+}
+
+impl<'a, M: Method<A>, A: ?Sized + Callable> Call<'a, M, A> {
+    /// Handles the first poll. The result of a short `fn` is written directly to where the caller wants it, because
+    /// moving it is expensive: see `args`.
+    #[inline]
+    fn start(&mut self, cx: &mut TaskContext<'_>) -> Poll<CallResult<M, A>> {
+        let target = self.target;
+        let Some(local) = target.as_local() else { return self.remote(cx) };
+        // A method with metadata needs a scope, from which its own calls and messages inherit.
+        if const { !M::INFO.is_async() } && !self.options.has_metadata() {
+            let Self { args, options, .. } = self;
+            let mut result = None;
+            let open = &mut || options.open(target.system());
+            let tried = local.0.try_run(M::INFO, open, &mut |actor, context| {
+                if let Some(args) = args.take() {
+                    result = now_or_never(M::invoke(actor, context, args));
+                    result.iter().for_each(note_returned);
+                }
+            });
+            match tried {
+                Tried::Ran => match result {
+                    Some(Ok(value)) => return Poll::Ready(Ok(value)),
+                    Some(Err(error)) => return has_failed::<M, A>(target, CallError::Actor(error)),
+                    None => return failed::<M, A>(target, SystemError::Cancelled),
+                },
+                Tried::NotNow => {}
+                Tried::Refused(error) => return failed::<M, A>(target, error),
+                Tried::Panicked(message) => {
+                    return failed::<M, A>(target, SystemError::Panicked { method: M::INFO.name().into(), message });
+                }
+            }
+        }
+        self.queue(local, cx)
+    }
+
+    /// Handles the first poll of a task that has to yield. The next poll returns the result.
+    #[cold]
+    fn start_and_yield(&mut self, cx: &mut TaskContext<'_>) -> Poll<CallResult<M, A>> {
+        let result = ready!(self.start(cx));
+        self.stage = CallStage::Over;
+        self.reply = Some(Box::pin(std::future::ready(result)));
+        Poll::Pending
+    }
+
+    fn queue(&mut self, local: &'a Local<A>, cx: &mut TaskContext<'_>) -> Poll<CallResult<M, A>> {
+        let Some(args) = self.args.take() else { return Poll::Pending };
+        let opened = match self.options.open_queued(self.target.system(), M::INFO) {
+            Ok(opened) => opened,
+            Err(error) => return failed::<M, A>(self.target, error),
+        };
+        let (mut queued, mut call) = QueuedCall::new(&*local.0, opened, M::DELEGATES);
+        if self.target.may_move_here() {
+            call.unsent = Some(self.options.expect_move(call.deadline));
+        }
+        let job = Job::invoke::<M>(args, Receiver::Caller(queued.cell.clone()), Some(call));
+        match local.0.enqueue(job.into(), EnqueueMode::INLINE) {
+            Ok(Enqueued::Started) => {}
+            Ok(Enqueued::Waiting(ticket)) => queued.ticket = Some(ticket),
+            Err(refused) => return failed::<M, A>(self.target, refused.error),
+        }
+        // A short method of an idle actor has ended by now, and its call needs no box.
+        match Pin::new(&mut queued).poll(cx) {
+            Poll::Ready(Ok(value)) => Poll::Ready(Ok(value)),
+            Poll::Ready(Err(error)) => self.follow_or_fail(error, cx),
+            Poll::Pending => {
+                self.reply = Some(queued.pinned());
+                Poll::Pending
+            }
+        }
+    }
+
+    fn remote(&mut self, cx: &mut TaskContext<'_>) -> Poll<CallResult<M, A>> {
+        self.options.allow_for_streams(self.target.system(), M::INFO);
+        let span = self.options.span(self.target.system().settings(), M::INFO, self.target.id());
+        let system = self.target.system();
+        let Some(args) = &self.args else { return Poll::Pending };
+        let opened = match self.options.open(system) {
+            Ok(opened) => opened,
+            Err(error) => return failed::<M, A>(self.target, error),
+        };
+        let encoder = match record::<M, A>(self.target, args) {
+            Ok(encoder) => encoder,
+            Err(error) => return Poll::Ready(Err(CallError::System(error))),
+        };
+        // A stream cannot be sent twice.
+        if self.target.may_move_here() {
+            self.options.extras.get_or_insert_default().retry_until =
+                opened.deadline.filter(|_| !M::INFO.takes_stream());
+        }
+        let call = RemoteCall::of(opened, types_of::<A, M>());
+        let id = self.target.id();
+        let replying = system.remote_call::<M::Reply>(id, M::INFO, encoder, call);
+        let replying: BoxFuture<'a, _> = if const { M::INFO.is_of_protocol() } {
+            Box::pin(async move { replying.await.map_err(|error| of_protocol::<M, A>(id, error)) })
+        } else {
+            Box::pin(replying)
+        };
+        self.reply = Some(match span {
+            Some(span) => in_span(replying, span, note_reply),
+            None => replying,
+        });
+        self.poll_waiting(cx)
+    }
+
+    /// Polls a call that has begun.
+    fn poll_waiting(&mut self, cx: &mut TaskContext<'_>) -> Poll<CallResult<M, A>> {
+        #[allow(clippy::panic, reason = "what every future does that is polled after its end")]
+        let Some(reply) = &mut self.reply else { panic!("a call was polled after it had ended") };
+        let result = ready!(reply.as_mut().poll(cx));
+        self.reply = None;
+        match result {
+            Err(error) if self.stage != CallStage::Over => self.follow_or_fail(error, cx),
+            result => {
+                self.args = None;
+                Poll::Ready(result)
+            }
+        }
+    }
+
+    /// Starts the call again if it has not run because its actor has moved to this system, or away from it.
+    #[cold]
+    fn follow_or_fail(
+        &mut self,
+        error: CallError<ThrownOf<M, A>, FailureOf<A>>,
+        cx: &mut TaskContext<'_>,
+    ) -> Poll<CallResult<M, A>> {
+        let has_arrived = self.args.is_some() && self.target.as_local().is_some();
+        let unsent = self.options.take_unsent().and_then(|args| args.downcast::<M::Args>().ok());
+        if (has_arrived || unsent.is_some())
+            && matches!(&error, CallError::System(error) if error.outcome() == Outcome::NotExecuted)
+            && let Some(left) = self.options.time_to_retry()
+        {
+            self.options.timeout = Some(left);
+            let Some(args) = unsent else { return self.start(cx) };
+            self.args = Some(*args);
+            return self.remote(cx);
+        }
+        self.args = None;
+        has_failed::<M, A>(self.target, error)
+    }
+}
+
+/// Counts a call or message to an actor of this system, if a tool records the calls between actors.
+#[inline]
+pub(crate) fn note_flow(system: &impl ActorSystem, method: &'static MethodInfo) {
+    if let Some(statistics) = system.statistics() {
+        statistics.flow(method, None);
+    }
+}
+
+/// Returns `WrongType` in place of `UnknownMethod`: the actor does not implement the protocol.
+fn of_protocol<M: Method<A>, A: ?Sized + Callable>(
+    actor: &IdOf<A>,
+    error: CallError<ThrownOf<M, A>, FailureOf<A>>,
+) -> CallError<ThrownOf<M, A>, FailureOf<A>> {
+    match error {
+        CallError::System(error) if matches!(system_error(&error), SystemError::UnknownMethod { .. }) => {
+            let (actor, expected) = (actor.to_string().into(), std::any::type_name::<A>().into());
+            CallError::System(SystemError::WrongType { actor, expected }.into())
+        }
+        error => error,
+    }
+}
+
+fn failed<M: Method<A>, A: ?Sized + Callable>(target: &Target<A>, error: SystemError) -> Poll<CallResult<M, A>> {
+    has_failed::<M, A>(target, CallError::System(error.into()))
+}
+
+/// Returns the error of a call, after it was counted.
+#[inline(never)]
+fn has_failed<M: Method<A>, A: ?Sized + Callable>(
+    target: &Target<A>,
+    error: CallError<ThrownOf<M, A>, FailureOf<A>>,
+) -> Poll<CallResult<M, A>> {
+    count_failure(target.system(), target.id(), M::INFO, target.as_local().is_some(), &error);
+    Poll::Ready(Err(error))
+}
+
+fn count_failure<S: ActorSystem, E>(
+    system: &S,
+    actor: &S::ActorId,
+    method: &'static MethodInfo,
+    is_local: bool,
+    error: &CallError<E, S::Error>,
+) {
+    let Some(statistics) = system.statistics() else { return };
+    let side = if is_local { CallSide::Callee } else { CallSide::Caller };
+    statistics.failed_with(method, side, actor, ErrorType::of_call(error), &|| match error {
+        CallError::Actor(_) => format!("an error of type {}", std::any::type_name::<E>()),
+        CallError::System(error) => error.to_string(),
+    });
+}
+
+/// Returns `true` if this task may continue without yielding. A loop of calls that never wait must let other tasks of
+/// its thread run.
+///
+/// Without budget, the call begins all the same, so that calls keep the order in which they were polled. Its task is
+/// woken again and gets the result then.
+#[doc(hidden)]
+#[inline(always)]
+pub fn has_budget(cx: &mut TaskContext<'_>) -> bool {
+    if !has_own_budget() {
+        return task_has_budget(cx);
+    }
+    may_go_on() || {
+        cx.waker().wake_by_ref();
+        false
+    }
+}
+
+#[inline]
+fn task_has_budget(cx: &mut TaskContext<'_>) -> bool {
+    if !coop::has_budget_remaining() && may_exceed_budget() {
+        return true;
+    }
+    match coop::poll_proceed(cx) {
+        Poll::Ready(budget) => {
+            budget.made_progress();
+            true
+        }
+        Poll::Pending => false,
+    }
+}
+
+/// Records an invocation in the order that [`InvocationEncoder`] specifies.
+pub(crate) fn record<M: Method<A>, A: ?Sized + Callable>(
+    target: &Target<A>,
+    args: &M::Args,
+) -> Result<<A::System as ActorSystem>::Encoder, FailureOf<A>> {
+    let mut encoder = target.system().make_invocation_encoder_for(target.id(), M::INFO);
+    args.record(&mut encoder)?;
+    M::Reply::record_types(&mut encoder)?;
+    encoder.done()?;
+    Ok(encoder)
+}
+
+impl<T: Send + 'static> Delegated<T> {
+    /// Replies with the result of a call of another actor.
+    ///
+    /// Such calls begin in the order in which their methods have returned.
+    pub fn to<M, A>(call: Call<'_, M, A>) -> Self
+    where
+        A: ?Sized + Callable + 'static,
+        M: Method<A, Reply: Reply<RequirementOf<A>, Declared = T>>,
+    {
+        let call = call.into_owned();
+        Self(ReplySource::Later(Box::pin(async move {
+            let result = match call.await {
+                Ok(value) => Ok(value),
+                Err(CallError::Actor(error)) => Err(error),
+                Err(CallError::System(error)) => return Err(system_error(&error).after_execution()),
+            };
+            Ok(M::Reply::join(result))
+        })))
+    }
+}

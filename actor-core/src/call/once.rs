@@ -1,0 +1,351 @@
+//! The ids and the replies of calls that are to take effect once.
+
+use std::{
+    collections::{BTreeMap, HashMap},
+    fmt,
+    hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash},
+    sync::{Arc, Mutex, MutexGuard},
+};
+
+use actor_wire::lock;
+use bytes::{Buf, Bytes};
+
+use super::reply_cell::ReplyReceiver;
+use crate::{ChainLink, DecodeContext, MethodTypes, Outcome, SystemError};
+
+/// Identifies a call that is to take effect once.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct OnceId {
+    /// The caller, as a random number. One system may appear as several callers.
+    pub caller: u64,
+    /// The call's number. Each call of a caller has a higher one than those before.
+    pub number: u64,
+    /// The caller's oldest call that has no result yet. Results of earlier ones are no longer needed.
+    pub oldest: u64,
+}
+
+/// The method in the last link of a chain that stands for an id.
+const MARK: &str = "exactly once";
+
+impl OnceId {
+    /// Returns the id as a link at the end of a call's chain, for systems that send the chain.
+    #[must_use]
+    pub fn to_link(self) -> ChainLink {
+        ChainLink { call: self.caller, actor: format!("{} {}", self.number, self.oldest), method: MARK.into() }
+    }
+
+    /// Removes the id from the end of a call's chain.
+    pub fn take_from(links: &mut Vec<ChainLink>) -> Option<Self> {
+        let link = links.pop_if(|link| link.method == MARK)?;
+        let (number, oldest) = link.actor.split_once(' ')?;
+        Some(Self { caller: link.call, number: number.parse().ok()?, oldest: oldest.parse().ok()? })
+    }
+}
+
+/// Numbers the calls of one system that are to take effect once.
+///
+/// An actor keeps a caller's results back to its oldest pending call. So that one slow call does not hold up the results
+/// of others, a system appears as many callers: one or more lanes for each actor.
+#[derive(Debug, Default)]
+pub struct OnceNumbers(Mutex<Numbers>);
+
+#[derive(Debug, Default)]
+struct Numbers {
+    /// Tells this system's lanes from those of others.
+    seed: u64,
+    last: u64,
+    /// The lanes of the actors that have pending calls, by the hash of their ids.
+    lanes: HashMap<u64, Vec<Lane>>,
+}
+
+#[derive(Debug, Default)]
+struct Lane {
+    begun: usize,
+    /// The numbers of the pending calls, each with the count of calls that began in this lane before it.
+    pending: BTreeMap<u64, usize>,
+}
+
+/// A call's place among the pending ones.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct OnceTicket {
+    target: u64,
+    lane: usize,
+    caller: u64,
+    number: u64,
+}
+
+/// How many results may wait for a lane's oldest call, beside two for each pending call.
+const OVERTAKERS_MAX: usize = 8;
+
+impl OnceNumbers {
+    /// Numbers a call that begins. `unique` is a number that no other system has.
+    pub(crate) fn begin(&self, target: &impl Hash, unique: u64) -> OnceTicket {
+        let target = hash_of(target);
+        let Numbers { seed, last, lanes } = &mut *lock(&self.0);
+        if *seed == 0 {
+            *seed = unique;
+        }
+        *last += 1;
+        let lanes = lanes.entry(target).or_default();
+        let lane = lanes.iter().position(Lane::has_room).unwrap_or_else(|| {
+            lanes.push(Lane::default());
+            lanes.len() - 1
+        });
+        let Lane { begun, pending } = &mut lanes[lane];
+        pending.insert(*last, *begun);
+        *begun += 1;
+        OnceTicket { target, lane, caller: hash_of(&(*seed, target, lane)), number: *last }
+    }
+
+    /// Returns the id for the next attempt of a call.
+    pub(crate) fn id(&self, OnceTicket { target, lane, caller, number }: OnceTicket) -> OnceId {
+        let numbers = lock(&self.0);
+        let oldest = numbers.lanes.get(&target).and_then(|lanes| lanes.get(lane)?.pending.keys().next());
+        OnceId { caller, number, oldest: oldest.copied().unwrap_or(number) }
+    }
+
+    /// Notes that a call is over.
+    pub(crate) fn end(&self, OnceTicket { target, lane, number, .. }: OnceTicket) {
+        let mut numbers = lock(&self.0);
+        let Some(lanes) = numbers.lanes.get_mut(&target) else { return };
+        if let Some(lane) = lanes.get_mut(lane) {
+            lane.pending.remove(&number);
+        }
+        while lanes.pop_if(|lane| lane.pending.is_empty()).is_some() {}
+        if lanes.is_empty() {
+            numbers.lanes.remove(&target);
+        }
+    }
+}
+
+impl Lane {
+    /// Returns `false` if many calls have overtaken the oldest one.
+    fn has_room(&self) -> bool {
+        let Some(before_oldest) = self.pending.values().next() else { return true };
+        let overtakers = self.begun - before_oldest - self.pending.len();
+        overtakers < OVERTAKERS_MAX + 2 * self.pending.len()
+    }
+}
+
+fn hash_of(value: &impl Hash) -> u64 {
+    BuildHasherDefault::<DefaultHasher>::default().hash_one(value)
+}
+
+/// Returns `true` if a caller repeats a call that has failed like this.
+pub(crate) fn is_transient(error: &SystemError) -> bool {
+    matches!(error, SystemError::Overloaded { .. } | SystemError::Storage { .. }) || error.may_have_moved()
+}
+
+/// Stands in place of the hash of a structure, before the text of a stored failure.
+const FAILURE: &[u8; 8] = b"\xfffailure";
+
+/// The first byte of an encoded result: a value, or the method's own error.
+const VALUE: u8 = 0;
+const ERROR: u8 = 1;
+
+/// The reply to a call that is to take effect once. The encoded result can be stored before it is sent.
+pub struct OnceReply {
+    id: OnceId,
+    state: Mutex<OnceState>,
+}
+
+type Deliver = Box<dyn FnOnce(Result<Bytes, SystemError>) + Send>;
+
+struct OnceState {
+    has_begun: bool,
+    /// `true` while the result must not be delivered.
+    is_held: bool,
+    /// A byte that tells a value from an error, and the result. Or why the method has run without a result.
+    result: Option<Result<Bytes, SystemError>>,
+    /// The types of the method, once it is known.
+    types: Option<MethodTypes>,
+    /// `None` once the reply was delivered, or the caller has given up.
+    deliver: Option<Deliver>,
+}
+
+impl OnceReply {
+    /// Creates the reply to the call with this id.
+    pub fn new(id: OnceId, deliver: impl FnOnce(Result<Bytes, SystemError>) + Send + 'static) -> Arc<Self> {
+        let deliver: Option<Deliver> = Some(Box::new(deliver));
+        let state = OnceState { has_begun: false, is_held: false, result: None, types: None, deliver };
+        Arc::new(Self { id, state: Mutex::new(state) })
+    }
+
+    pub(crate) fn set_types(&self, types: MethodTypes) {
+        self.lock().types = Some(types);
+    }
+
+    /// Records the method's value, or its own error.
+    pub fn record(&self, is_value: bool, encoded: &[u8]) {
+        let mut result = Vec::with_capacity(encoded.len() + 1);
+        result.push(if is_value { VALUE } else { ERROR });
+        result.extend_from_slice(encoded);
+        self.set_result(Ok(result.into()));
+    }
+
+    /// Splits a result that was recorded. Returns `true` for a value, and `false` for the method's own error.
+    #[must_use]
+    pub fn split(mut result: Bytes) -> (bool, Bytes) {
+        let is_value = result.has_remaining() && result.get_u8() == VALUE;
+        (is_value, result)
+    }
+
+    /// Reports that the method did not run, or has no result. Does nothing if there is a result.
+    pub fn fail(&self, error: SystemError) {
+        match error {
+            _ if self.result().is_some() => {}
+            SystemError::BadReply { .. } => self.record_failure(error),
+            _ => ReplyReceiver::fail(self, error),
+        }
+    }
+
+    /// Records that the method has returned, but its result is lost. Its changes are saved, so it must not run again.
+    pub(crate) fn record_failure(&self, error: SystemError) {
+        let is_stored = self.lock().is_held;
+        self.set_result(Err(if is_stored && is_transient(&error) {
+            SystemError::Opaque { text: failure_in_words(&error).into() }
+        } else {
+            error
+        }));
+    }
+
+    pub(crate) fn id(&self) -> OnceId {
+        self.id
+    }
+
+    fn result(&self) -> Option<Result<Bytes, SystemError>> {
+        self.lock().result.clone()
+    }
+
+    /// Returns the result as it is stored: behind a hash of the structure in which it is written.
+    pub(crate) fn to_stored(&self, context: &DecodeContext) -> Option<Bytes> {
+        let stored = match self.result()? {
+            Ok(result) => [&self.structure(context)[..], &result].concat(),
+            Err(error) => [&FAILURE[..], failure_in_words(&error).as_bytes()].concat(),
+        };
+        Some(stored.into())
+    }
+
+    /// Repeats a stored result. Fails if another version of the program has stored it, and wrote it in another way: the
+    /// caller would take it for something else.
+    pub(crate) fn repeat(&self, mut stored: Bytes, method: &str, context: &DecodeContext) {
+        let structure = self.structure(context);
+        if stored.starts_with(&structure) {
+            self.set_result(Ok(stored.split_off(structure.len())));
+        } else if let Some(text) = stored.strip_prefix(FAILURE) {
+            self.set_result(Err(SystemError::Opaque { text: String::from_utf8_lossy(text).into() }));
+        } else if stored.is_empty() {
+            let why = "the call is over, and its result is no longer stored";
+            self.fail(SystemError::BadReply { method: method.into(), why: why.into() });
+        } else {
+            let why =
+                "the call took effect, but its result was stored by another version of the program, with other types";
+            self.fail(SystemError::BadReply { method: method.into(), why: why.into() });
+        }
+    }
+
+    fn structure(&self, context: &DecodeContext) -> [u8; 8] {
+        let types = self.lock().types;
+        types.map_or(0, |types| types.structure_of_results(context)).to_le_bytes()
+    }
+
+    fn set_result(&self, result: Result<Bytes, SystemError>) {
+        let mut state = self.lock();
+        state.result = Some(result);
+        if !state.is_held {
+            self.deliver(state);
+        }
+    }
+
+    /// Gives up waiting. A method that has not begun does not run.
+    pub(crate) fn abandon(&self) -> Outcome {
+        let mut state = self.lock();
+        drop(state.deliver.take());
+        if state.has_begun { Outcome::Unknown } else { Outcome::NotExecuted }
+    }
+
+    fn deliver(&self, mut state: MutexGuard<'_, OnceState>) {
+        let (result, deliver) = (state.result.clone(), state.deliver.take());
+        drop(state);
+        if let (Some(result), Some(deliver)) = (result, deliver) {
+            deliver(result);
+        }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, OnceState> {
+        lock(&self.state)
+    }
+}
+
+fn failure_in_words(error: &SystemError) -> String {
+    match error {
+        // A panic's text is not for every peer.
+        SystemError::Panicked { .. } => "the call took effect, but its reply has panicked".into(),
+        error => format!("the call took effect, but its reply has failed: {error}"),
+    }
+}
+
+impl ReplyReceiver for OnceReply {
+    fn begin(&self) -> bool {
+        let mut state = self.lock();
+        state.has_begun = true;
+        state.deliver.is_some()
+    }
+
+    fn fail(&self, error: SystemError) {
+        let deliver = self.lock().deliver.take();
+        if let Some(deliver) = deliver {
+            deliver(Err(error));
+        }
+    }
+
+    fn hold(&self) {
+        self.lock().is_held = true;
+    }
+
+    fn release(&self) {
+        self.deliver(self.lock());
+    }
+}
+
+impl fmt::Debug for OnceReply {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("OnceReply").field(&self.id).finish()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_id_travels_at_the_end_of_a_chain() {
+        let caller = ChainLink { call: 7, actor: "a".into(), method: "m".into() };
+        let id = OnceId { caller: 1, number: 2, oldest: 1 };
+        let mut links = vec![caller.clone(), id.to_link()];
+        assert_eq!(OnceId::take_from(&mut links), Some(id));
+        assert_eq!(OnceId::take_from(&mut links), None);
+        assert_eq!(links, [caller]);
+    }
+
+    #[test]
+    fn no_id_reports_a_pending_call_as_over_and_nothing_stays_behind() {
+        let (numbers, mut pending, mut random) = (OnceNumbers::default(), Vec::new(), 1_u64);
+        for _ in 0..3000 {
+            random = random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+            let luck = (random >> 33) as usize;
+            let ticket = numbers.begin(&(luck % 2), 7);
+            pending.push(ticket);
+            let id = numbers.id(ticket);
+            assert!(pending.iter().all(|other| other.caller != id.caller || other.number >= id.oldest));
+            // Most end at once, and some much later.
+            match luck / 2 % 40 {
+                0 => {}
+                1 => numbers.end(pending.remove(luck / 80 % pending.len())),
+                _ => numbers.end(pending.pop().unwrap()),
+            }
+        }
+        pending.into_iter().for_each(|ticket| numbers.end(ticket));
+        assert!(lock(&numbers.0).lanes.is_empty());
+    }
+}

@@ -1,0 +1,326 @@
+//! References to actors, local or remote.
+
+use std::{
+    cmp::Ordering,
+    fmt,
+    hash::{Hash, Hasher},
+    marker::PhantomData,
+    ops::Deref,
+    pin::Pin,
+    task::{Context as TaskContext, Poll, ready},
+};
+
+use actor_wire::now_or_never;
+use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
+
+use crate::{
+    ActorSystem, BoxFuture, Callable, Context, DecodeContext, DistributedActor, FailureOf, IdOf, Local, Protocol,
+    ProtocolContext, Proxy, Target, Terminated, Trial, WeakLocal, lifecycle::ending::Ended,
+};
+
+/// A reference to an actor, on this node or another one.
+///
+/// It dereferences to the proxy that `#[distributed_actor]` generates, so the actor's methods can be called on it. Two
+/// references are equal if their ids are equal. A reference is sent as its id, which the receiving system resolves.
+///
+/// A reference keeps its actor alive. If the actor lives on another node, this is only true for a reference that came
+/// in a message (see [`ActorSystem::hold`]), and not for one that was made from an id alone.
+///
+/// `A` may be a protocol, as in `ActorRef<dyn Greeter>`. References to actors that implement it convert with `.into()`:
+/// the id and the mailbox stay the same, and nothing is sent.
+///
+/// The second parameter follows from the first: never write it.
+///
+#[doc = include_str!("../examples/reference.md")]
+pub struct ActorRef<A: ?Sized + Callable, C: ?Sized = <A as Callable>::Context> {
+    methods: A::Methods,
+    context: PhantomData<fn(&C)>,
+}
+
+impl<A: ?Sized + Callable> ActorRef<A> {
+    pub(crate) fn from_target(target: Target<A>) -> Self {
+        Self { methods: A::Methods::new(target), context: PhantomData }
+    }
+
+    pub(crate) fn of_local(local: Local<A>) -> Self {
+        Self::from_target(Target::local(local))
+    }
+
+    pub(crate) fn of_remote(id: IdOf<A>, system: A::System) -> Self {
+        Self::from_target(Target::remote(id, system))
+    }
+
+    /// Returns a reference whose calls go through the system. For implementers of actor systems.
+    pub fn remote(system: &A::System, id: IdOf<A>) -> Self {
+        Self::of_remote(id, system.clone())
+    }
+
+    /// Returns a reference to the actor with this id. Never blocks.
+    ///
+    /// The reference is local if the actor lives on this system, and remote otherwise.
+    ///
+    /// # Errors
+    /// The errors of [`ActorSystem::resolve`]. If a remote actor has ended, this succeeds and the first call fails.
+    pub fn resolve(system: &A::System, id: IdOf<A>) -> Result<Self, FailureOf<A>>
+    where
+        A: 'static,
+    {
+        Ok(match system.resolve::<A>(&id)? {
+            Some(local) => Self::of_local(local),
+            None => Self::of_remote(id, system.clone()),
+        })
+    }
+
+    /// Returns the actor's id.
+    pub fn id(&self) -> &IdOf<A> {
+        self.target().id()
+    }
+
+    /// Returns the system that calls go through.
+    pub fn system(&self) -> &A::System {
+        self.target().system()
+    }
+
+    /// Returns `true` if the actor lives on this system, in this process.
+    pub fn is_local(&self) -> bool {
+        self.target().as_local().is_some()
+    }
+
+    /// Returns a reference that does not keep the actor alive.
+    ///
+    #[doc = include_str!("../examples/downgrade.md")]
+    pub fn downgrade(&self) -> WeakRef<A> {
+        let target = self.target();
+        WeakRef {
+            id: target.id().clone(),
+            system: target.system().clone(),
+            local: target.as_local().map(Local::downgrade),
+        }
+    }
+
+    /// Asks the actor to stop, without waiting for its end.
+    ///
+    /// The running method ends first. Calls queued behind it fail with `ActorStopped`. Await the result to wait until
+    /// the actor has ended.
+    ///
+    /// A supervisor may restart a stopped actor. The actor has then not ended, but continues with a new state. To end
+    /// such an actor, ask its supervisor.
+    ///
+    #[doc = include_str!("../examples/stop.md")]
+    pub fn stop(&self) -> Termination {
+        let target = self.target();
+        match target.as_local() {
+            Some(local) => {
+                local.stop();
+                Termination { state: TerminationSource::Local(local.ended()) }
+            }
+            None => {
+                // Watch first: a watch sent after the stop could arrive when the actor is already forgotten.
+                let ended = watched(target);
+                target.system().remote_stop(target.id());
+                ended
+            }
+        }
+    }
+
+    /// Waits until the actor has ended, and returns how it ended. Does not keep it alive.
+    ///
+    /// The actor is watched from this call on, not from the first poll. If it ends in between, the reported reason is
+    /// still correct.
+    ///
+    #[doc = include_str!("../examples/terminated.md")]
+    pub fn terminated(&self) -> Termination {
+        let target = self.target();
+        match target.as_local() {
+            Some(local) => Termination { state: TerminationSource::Local(local.ended()) },
+            None => watched(target),
+        }
+    }
+
+    pub(crate) fn target(&self) -> &Target<A> {
+        self.methods.target()
+    }
+}
+
+/// Watches a remote actor from now on. Polls the future once, because a system begins to watch at the first poll.
+fn watched<A: ?Sized + Callable>(target: &Target<A>) -> Termination {
+    let mut ended = target.system().remote_terminated(target.id());
+    if let Some(how) = now_or_never(ended.as_mut()) {
+        ended = Box::pin(std::future::ready(how));
+    }
+    Termination { state: TerminationSource::Remote(ended) }
+}
+
+impl<A: ?Sized + Callable> ActorRef<A> {
+    /// Returns the actor's local handle, if it lives on this system. For implementers of actor systems.
+    pub fn local(this: &Self) -> Option<&Local<A>> {
+        this.target().as_local()
+    }
+}
+
+/// For implementers of actor systems.
+impl<A: ?Sized + Callable> From<Local<A>> for ActorRef<A> {
+    fn from(local: Local<A>) -> Self {
+        Self::of_local(local)
+    }
+}
+
+impl<A: ?Sized + Callable> Deref for ActorRef<A> {
+    type Target = A::Methods;
+
+    #[inline]
+    fn deref(&self) -> &A::Methods {
+        &self.methods
+    }
+}
+
+impl<A: ?Sized + Callable> Clone for ActorRef<A> {
+    fn clone(&self) -> Self {
+        Self::from_target(self.target().clone())
+    }
+}
+
+impl<A: DistributedActor, P: ?Sized + Protocol<A>> From<ActorRef<A, Context<A>>> for ActorRef<P, ProtocolContext> {
+    fn from(actor: ActorRef<A>) -> Self {
+        Self::from(&actor)
+    }
+}
+
+impl<A: DistributedActor, P: ?Sized + Protocol<A>> From<&ActorRef<A, Context<A>>> for ActorRef<P, ProtocolContext> {
+    fn from(actor: &ActorRef<A>) -> Self {
+        Self::from_target(actor.target().through())
+    }
+}
+
+impl<A: ?Sized + Callable> PartialEq for ActorRef<A> {
+    fn eq(&self, other: &Self) -> bool {
+        self.id() == other.id()
+    }
+}
+
+impl<A: ?Sized + Callable> Eq for ActorRef<A> {}
+
+impl<A: ?Sized + Callable> PartialOrd for ActorRef<A> {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl<A: ?Sized + Callable> Ord for ActorRef<A> {
+    fn cmp(&self, other: &Self) -> Ordering {
+        self.id().cmp(other.id())
+    }
+}
+
+impl<A: ?Sized + Callable> Hash for ActorRef<A> {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.id().hash(state);
+    }
+}
+
+impl<A: ?Sized + Callable> fmt::Debug for ActorRef<A> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "ActorRef({})", self.id())
+    }
+}
+
+impl<A: ?Sized + Callable> fmt::Display for ActorRef<A> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self.id(), f)
+    }
+}
+
+impl<A: ?Sized + Callable> Serialize for ActorRef<A> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        if !Trial::meets(self.system()) {
+            self.system().reference_encoded(self.id());
+        }
+        self.id().serialize(serializer)
+    }
+}
+
+/// Succeeds even if the actor has ended or is of another type. The first call through the reference then fails.
+impl<'de, A: ?Sized + Callable + 'static> Deserialize<'de> for ActorRef<A> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let id = IdOf::<A>::deserialize(deserializer)?;
+        let system = DecodeContext::current_system::<A::System>().map_err(D::Error::custom)?;
+        if Trial::is_running() {
+            return Ok(Self::from_target(Target::inert(id, system)));
+        }
+        Ok(match system.resolve::<A>(&id).unwrap_or_default() {
+            Some(local) => {
+                // The sender kept the actor alive until now. The local reference takes over.
+                drop(system.hold(&id));
+                Self::of_local(local)
+            }
+            None => Self::of_remote(id, system),
+        })
+    }
+}
+
+/// A reference that does not keep its actor alive.
+///
+#[doc = include_str!("../examples/downgrade.md")]
+pub struct WeakRef<A: ?Sized + Callable> {
+    id: IdOf<A>,
+    system: A::System,
+    local: Option<WeakLocal<A>>,
+}
+
+impl<A: ?Sized + Callable> WeakRef<A> {
+    /// Returns a strong reference, or `None` if the actor was local and has ended.
+    pub fn upgrade(&self) -> Option<ActorRef<A>> {
+        Some(match &self.local {
+            Some(weak) => ActorRef::of_local(weak.upgrade()?),
+            None => ActorRef::of_remote(self.id.clone(), self.system.clone()),
+        })
+    }
+
+    /// Returns the actor's id.
+    pub fn id(&self) -> &IdOf<A> {
+        &self.id
+    }
+}
+
+impl<A: ?Sized + Callable> Clone for WeakRef<A> {
+    fn clone(&self) -> Self {
+        Self { id: self.id.clone(), system: self.system.clone(), local: self.local.clone() }
+    }
+}
+
+impl<A: ?Sized + Callable> fmt::Debug for WeakRef<A> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "WeakRef({})", self.id)
+    }
+}
+
+/// A future that completes when an actor has ended.
+///
+/// It does not keep the actor alive. Dropping it changes nothing.
+///
+#[doc = include_str!("../examples/terminated.md")]
+pub struct Termination {
+    state: TerminationSource,
+}
+
+enum TerminationSource {
+    Local(Ended),
+    Remote(BoxFuture<'static, Terminated>),
+}
+
+impl Future for Termination {
+    type Output = Terminated;
+
+    fn poll(mut self: Pin<&mut Self>, cx: &mut TaskContext<'_>) -> Poll<Terminated> {
+        match &mut self.state {
+            TerminationSource::Local(ended) => ended.poll(cx),
+            TerminationSource::Remote(ended) => Poll::Ready(ready!(ended.as_mut().poll(cx))),
+        }
+    }
+}
+
+impl fmt::Debug for Termination {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Termination")
+    }
+}

@@ -1,0 +1,341 @@
+//! The scope of a call: the calls that led to it, its deadline and its trace.
+
+use std::{
+    cell::Cell,
+    fmt,
+    hash::{BuildHasher, RandomState},
+    sync::Arc,
+    time::Instant,
+};
+
+use super::{
+    metadata::Metadata,
+    trace::{TRACE_STATE, checked_trace_state},
+};
+use crate::{BoxFuture, ChainLink, MethodInfo, Peer, SystemError, TraceParent};
+
+/// A running call, with the chain of calls that led to it.
+#[derive(Clone)]
+pub struct CallScope(pub(crate) Arc<CallFrame>);
+
+pub(crate) struct CallFrame {
+    call: u64,
+    actor: ActorName,
+    method: MethodName,
+    deadline: Option<Instant>,
+    trace: Option<TraceParent>,
+    pub(crate) metadata: Option<Arc<Metadata>>,
+    /// The node that calls made by this one come from, if it is not this node.
+    peer: Option<Peer>,
+    parent: Option<CallScope>,
+    /// Zero if this is not a call, but stands for code outside of any actor.
+    depth: u32,
+}
+
+/// An actor of this process, as the scopes of its calls know it.
+pub(crate) trait Named: Send + Sync {
+    /// Formats the actor's id. To do that for every call would cost more than the call.
+    fn name(&self) -> String;
+
+    /// Runs the rest of a call that no longer needs the actor's state. An actor that is still being made has no calls.
+    fn run_beside(&self, rest: BoxFuture<'static, ()>) {
+        drop(rest);
+    }
+
+    /// Reports that a one-way message to the actor has failed.
+    fn dead_letter(&self, method: &'static MethodInfo, error: SystemError) {
+        let _ = (method, error);
+    }
+}
+
+#[derive(Clone)]
+enum ActorName {
+    Here(Arc<dyn Named>),
+    Elsewhere(Box<str>),
+}
+
+#[derive(Clone)]
+enum MethodName {
+    Here(&'static str),
+    Elsewhere(Box<str>),
+}
+
+impl CallScope {
+    pub(crate) fn enter_method(
+        call: u64,
+        actor: Arc<dyn Named>,
+        method: &'static str,
+        deadline: Option<Instant>,
+        trace: Option<TraceParent>,
+        parent: Option<Self>,
+    ) -> Self {
+        let depth = parent.as_ref().map_or(0, |parent| parent.0.depth) + 1;
+        let metadata = parent.as_ref().and_then(|parent| parent.0.metadata.clone());
+        Self(Arc::new(CallFrame {
+            call,
+            actor: ActorName::Here(actor),
+            method: MethodName::Here(method),
+            deadline,
+            trace,
+            metadata,
+            // Calls made by this method come from this node, wherever the chain began.
+            peer: None,
+            parent,
+            depth,
+        }))
+    }
+
+    /// Creates the scope for a call that was made on another node by code outside of any actor.
+    #[must_use]
+    pub fn of_peer(peer: Peer) -> Self {
+        Self::outside(Some(peer), None)
+    }
+
+    /// Creates the scope of code outside of any actor.
+    fn outside(peer: Option<Peer>, metadata: Option<Arc<Metadata>>) -> Self {
+        Self(Arc::new(CallFrame {
+            call: 0,
+            actor: ActorName::Elsewhere("".into()),
+            method: MethodName::Here(""),
+            deadline: None,
+            trace: None,
+            metadata,
+            peer,
+            parent: None,
+            depth: 0,
+        }))
+    }
+
+    /// Returns this scope with other metadata, for the calls that are made with it.
+    #[cold]
+    pub(crate) fn with_metadata(parent: Option<Self>, metadata: Metadata) -> Self {
+        let metadata = Some(Arc::new(metadata));
+        match parent {
+            Some(parent) => parent.changed(parent.0.call, metadata),
+            None => Self::outside(None, metadata),
+        }
+    }
+
+    /// Returns this scope for calls that its actor does not wait for. They may call the actor.
+    pub(crate) fn beside(&self) -> Self {
+        self.changed(random_call_id(), self.0.metadata.clone())
+    }
+
+    fn changed(&self, call: u64, metadata: Option<Arc<Metadata>>) -> Self {
+        let CallFrame { actor, method, deadline, trace, peer, parent, depth, .. } = &*self.0;
+        Self(Arc::new(CallFrame {
+            call,
+            actor: actor.clone(),
+            method: method.clone(),
+            deadline: *deadline,
+            trace: *trace,
+            metadata,
+            peer: peer.clone(),
+            parent: parent.clone(),
+            depth: *depth,
+        }))
+    }
+
+    /// Runs the rest of this call, which no longer needs the state of its actor.
+    pub(crate) fn run_beside_actor(&self, rest: BoxFuture<'static, ()>) {
+        if let ActorName::Here(actor) = &self.0.actor {
+            actor.run_beside(rest);
+        }
+    }
+
+    /// Reports that this call, a one-way message, has failed.
+    pub(crate) fn dead_letter(&self, method: &'static MethodInfo, error: SystemError) {
+        if let ActorName::Here(actor) = &self.0.actor {
+            actor.dead_letter(method, error);
+        }
+    }
+
+    /// Returns this scope with one more value for the calls that are made with it: see
+    /// [`Call::metadata`](crate::Call::metadata). For gateways to other protocols.
+    ///
+    /// # Errors
+    /// If the metadata becomes too long.
+    pub fn and_metadata(self, key: &str, value: &str) -> Result<Self, SystemError> {
+        let mut added = Metadata::default();
+        added.set(key, value);
+        let all = added.inherit(self.metadata())?;
+        Ok(Self::with_metadata(Some(self), all))
+    }
+
+    /// Returns this scope with a W3C `tracestate` for the calls that are made with it. For gateways to other protocols.
+    ///
+    /// A state that is malformed, or does not fit beside the metadata, is dropped.
+    #[must_use]
+    pub fn and_trace_state(self, state: &str) -> Self {
+        let state = checked_trace_state(state);
+        if state.is_empty() { self } else { self.clone().and_metadata(TRACE_STATE, &state).unwrap_or(self) }
+    }
+
+    /// Returns the W3C `tracestate` that travels with the call, if there is one.
+    #[must_use]
+    pub fn trace_state(&self) -> Option<&str> {
+        self.metadata_value(TRACE_STATE).filter(|state| !state.is_empty())
+    }
+
+    /// Returns the value that travels with the call under this key, if there is one.
+    #[must_use]
+    pub fn metadata_value(&self, key: &str) -> Option<&str> {
+        self.metadata()?.get(key)
+    }
+
+    pub(crate) fn metadata(&self) -> Option<&Metadata> {
+        self.0.metadata.as_deref()
+    }
+
+    /// Returns the chain that came with a call from another node, root first; `None` if it is empty.
+    #[must_use]
+    pub fn from_links(mut links: Vec<ChainLink>, peer: Option<Peer>) -> Option<Self> {
+        let metadata = Metadata::take_from(&mut links).map(Arc::new);
+        let outside = metadata.is_some().then(|| Self::outside(peer.clone(), metadata.clone()));
+        links.into_iter().fold(outside, |parent, link| {
+            let depth = parent.as_ref().map_or(0, |parent: &Self| parent.0.depth) + 1;
+            Some(Self(Arc::new(CallFrame {
+                call: link.call,
+                actor: ActorName::Elsewhere(link.actor.into()),
+                method: MethodName::Elsewhere(link.method.into()),
+                deadline: None,
+                trace: None,
+                metadata: metadata.clone(),
+                peer: peer.clone(),
+                parent,
+                depth,
+            })))
+        })
+    }
+
+    /// Returns the chain in the form that is sent to other nodes, root first.
+    #[must_use]
+    pub fn to_links(&self) -> Vec<ChainLink> {
+        let mut links: Vec<_> = self
+            .chain()
+            .map(|scope| ChainLink { call: scope.0.call, actor: scope.actor(), method: scope.method().into() })
+            .collect();
+        links.reverse();
+        links.extend(self.metadata().into_iter().flat_map(Metadata::to_links));
+        links
+    }
+
+    /// Returns the call's unique number.
+    #[must_use]
+    pub fn call(&self) -> u64 {
+        self.0.call
+    }
+
+    /// Returns the call's deadline.
+    #[must_use]
+    pub fn deadline(&self) -> Option<Instant> {
+        self.0.deadline
+    }
+
+    /// Returns the trace context of the call.
+    #[must_use]
+    pub fn trace(&self) -> Option<TraceParent> {
+        self.0.trace
+    }
+
+    /// Returns how many calls are nested in one another, including this one.
+    #[must_use]
+    pub fn depth(&self) -> u32 {
+        self.0.depth
+    }
+
+    pub(crate) fn parent(&self) -> Option<&Self> {
+        self.0.parent.as_ref()
+    }
+
+    /// Returns the node that calls made by this one come from; `None` for this node.
+    #[must_use]
+    pub fn peer(&self) -> Option<&Peer> {
+        self.0.peer.as_ref()
+    }
+
+    pub(crate) fn actor(&self) -> String {
+        match &self.0.actor {
+            ActorName::Here(actor) => actor.name(),
+            ActorName::Elsewhere(actor) => actor.to_string(),
+        }
+    }
+
+    pub(crate) fn method(&self) -> &str {
+        match &self.0.method {
+            MethodName::Here(method) => method,
+            MethodName::Elsewhere(method) => method,
+        }
+    }
+
+    /// Returns `true` if `those` accepts this call or one that led to it.
+    pub(crate) fn descends_from(&self, those: impl Fn(u64) -> bool) -> bool {
+        self.chain().any(|scope| those(scope.0.call))
+    }
+
+    /// Describes the calls in words, root first.
+    pub(crate) fn describe(&self) -> Vec<String> {
+        let mut calls: Vec<_> = self.chain().map(|scope| format!("{} of {}", scope.method(), scope.actor())).collect();
+        calls.reverse();
+        calls
+    }
+
+    /// Returns this call, its parent, and so on.
+    fn chain(&self) -> impl Iterator<Item = &Self> {
+        std::iter::successors(Some(self), |scope| scope.0.parent.as_ref()).take_while(|scope| scope.0.depth > 0)
+    }
+}
+
+/// Drops the chain in a loop. Recursion could overflow the stack: a peer chooses the length of the chain until the
+/// limit is checked.
+impl Drop for CallFrame {
+    fn drop(&mut self) {
+        let mut next = self.parent.take();
+        while let Some(scope) = next {
+            next = Arc::into_inner(scope.0).and_then(|mut inner| inner.parent.take());
+        }
+    }
+}
+
+impl fmt::Debug for CallScope {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("CallScope").field("chain", &self.describe()).field("deadline", &self.0.deadline).finish()
+    }
+}
+
+/// Returns a random number for a call. Two calls have the same number with a probability of 2^-64. Each thread has its
+/// own sequence.
+pub(crate) fn random_call_id() -> u64 {
+    thread_local! {
+        static NEXT: Cell<u64> = Cell::new(RandomState::new().hash_one(0_u64));
+    }
+    NEXT.with(|next| {
+        let seed = next.get().wrapping_add(0x9e37_79b9_7f4a_7c15);
+        next.set(seed);
+        // splitmix64: consecutive numbers of one thread share no pattern with another's.
+        let mixed = (seed ^ (seed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+        let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
+        mixed ^ (mixed >> 31)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_chain_survives_its_way_over_the_wire() {
+        let links: Vec<_> =
+            (1..=3).map(|call| ChainLink { call, actor: format!("a{call}"), method: format!("m{call}") }).collect();
+        let scope = CallScope::from_links(links.clone(), None).unwrap();
+        assert_eq!(scope.to_links(), links);
+        assert_eq!(scope.depth(), 3);
+        assert!(scope.descends_from(|call| call == 1) && !scope.descends_from(|call| call == 4));
+    }
+
+    #[test]
+    fn a_very_long_chain_is_dropped_without_recursion() {
+        let links = (0..200_000).map(|call| ChainLink { call, actor: String::new(), method: String::new() }).collect();
+        drop(CallScope::from_links(links, None));
+    }
+}

@@ -1,0 +1,167 @@
+//! The `tracing` spans of calls. Their fields follow OpenTelemetry's conventions for RPC.
+
+use std::{any::type_name, fmt};
+
+use actor_wire::system_error;
+use tracing::{Instrument, Span, field::Empty};
+
+use super::trace::{TracePropagator, spans_are_wanted, trace_state_in};
+use crate::{
+    BoxFuture, CallError, CallScope, ErrorType, MethodInfo, OneLine, Settings, SystemError, SystemFailure, TraceParent,
+};
+
+/// Returns the span of a method that runs, or `None` if no subscriber can want it. `trace` is called only if one does.
+///
+/// If any crate of the program enables the feature `log` of `tracing`, a span without a subscriber takes as long as the
+/// rest of a local call. Entering `Span::none()` takes an eighth of it.
+#[inline]
+pub(crate) fn callee_span(
+    settings: &Settings,
+    method: &'static MethodInfo,
+    actor: &dyn fmt::Display,
+    scope: Option<&CallScope>,
+    trace: impl FnOnce() -> Option<TraceParent>,
+) -> Option<Span> {
+    if spans_are_wanted() { Some(new_callee_span(settings, method, actor, scope, trace())) } else { None }
+}
+
+#[cold]
+fn new_callee_span(
+    settings: &Settings,
+    method: &'static MethodInfo,
+    actor: &dyn fmt::Display,
+    scope: Option<&CallScope>,
+    trace: Option<TraceParent>,
+) -> Span {
+    let span = tracing::debug_span!(
+        target: "distributed_actor",
+        "actor_call",
+        otel.name = %method.rpc_name(),
+        otel.kind = "server",
+        otel.status_code = Empty,
+        otel.status_description = Empty,
+        rpc.system.name = "distributed_actor",
+        rpc.method = %method.rpc_name(),
+        error.type = Empty,
+        actor = %actor,
+        traceparent = Empty,
+    );
+    if !span.is_disabled() {
+        set_trace(settings, &span, scope, trace);
+    }
+    span
+}
+
+#[cold]
+fn set_trace(settings: &Settings, span: &Span, scope: Option<&CallScope>, trace: Option<TraceParent>) {
+    if let Some(trace) = trace {
+        span.record("traceparent", tracing::field::display(trace));
+        if let Some(propagator) = settings.propagator() {
+            set_parent(propagator, span, trace, scope.and_then(CallScope::trace_state));
+        }
+    }
+}
+
+/// Gives a span its parent. Without a state of its own, it keeps that of the current span, if both are in one trace.
+fn set_parent(propagator: &dyn TracePropagator, span: &Span, parent: TraceParent, state: Option<&str>) {
+    match state.map(Into::into).or_else(|| trace_state_in(propagator, parent)) {
+        Some(state) => propagator.set_parent_and_state(span, parent, &state),
+        None => propagator.set_parent(span, parent),
+    }
+}
+
+/// Returns the span of a call to another node, from its beginning until the reply, or `None` if no subscriber wants it.
+/// Changes `trace` to the span's own context, which the call carries.
+#[inline]
+pub(crate) fn caller_span(
+    settings: &Settings,
+    method: &'static MethodInfo,
+    actor: &dyn fmt::Display,
+    trace: &mut Option<TraceParent>,
+    state: Option<&str>,
+) -> Option<Span> {
+    if spans_are_wanted() { wanted_caller_span(settings, method, actor, trace, state) } else { None }
+}
+
+#[cold]
+fn wanted_caller_span(
+    settings: &Settings,
+    method: &'static MethodInfo,
+    actor: &dyn fmt::Display,
+    trace: &mut Option<TraceParent>,
+    state: Option<&str>,
+) -> Option<Span> {
+    let span = tracing::debug_span!(
+        target: "distributed_actor",
+        "actor_call_out",
+        otel.name = %method.rpc_name(),
+        otel.kind = "client",
+        otel.status_code = Empty,
+        otel.status_description = Empty,
+        rpc.system.name = "distributed_actor",
+        rpc.method = %method.rpc_name(),
+        error.type = Empty,
+        server.address = Empty,
+        server.port = Empty,
+        actor = %actor,
+    );
+    if span.is_disabled() {
+        return None;
+    }
+    if let Some(propagator) = settings.propagator() {
+        if let Some(trace) = trace.take() {
+            set_parent(propagator, &span, trace, state);
+        }
+        *trace = span.in_scope(|| propagator.current());
+    }
+    Some(span)
+}
+
+/// Runs a call or message to another node in its span. `note` marks the span as failed.
+pub(crate) fn in_span<'a, T: 'a, E: 'a>(
+    sending: BoxFuture<'a, Result<T, E>>,
+    span: Span,
+    note: fn(&E),
+) -> BoxFuture<'a, Result<T, E>> {
+    Box::pin(async move { sending.await.inspect_err(note) }.instrument(span))
+}
+
+/// Marks the current span as failed if a method has returned an error.
+#[inline]
+pub(crate) fn note_returned<T, E>(returned: &Result<T, E>) {
+    if returned.is_err() && spans_are_wanted() {
+        note_error(type_name::<E>(), None);
+    }
+}
+
+/// Marks the current span as failed, because its method has panicked.
+#[cold]
+pub(crate) fn note_panic(method: &'static MethodInfo) {
+    if spans_are_wanted() {
+        note_failure(&SystemError::Panicked { method: method.name().into(), message: None });
+    }
+}
+
+/// Marks the current span as failed with the error of a call to another node.
+pub(crate) fn note_reply<E, F: SystemFailure>(error: &CallError<E, F>) {
+    match error {
+        CallError::Actor(_) => note_error(type_name::<E>(), None),
+        CallError::System(error) => note_failure(error),
+    }
+}
+
+/// Marks the current span as failed with an error of the system.
+pub(crate) fn note_failure<F: SystemFailure>(error: &F) {
+    let error = system_error(error);
+    note_error(ErrorType::of(&error).name(), Some(&error));
+}
+
+#[cold]
+fn note_error(kind: &str, error: Option<&SystemError>) {
+    let span = Span::current();
+    span.record("error.type", kind);
+    span.record("otel.status_code", "error");
+    if let Some(error) = error {
+        span.record("otel.status_description", tracing::field::display(OneLine(error)));
+    }
+}

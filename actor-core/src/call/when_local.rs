@@ -1,0 +1,74 @@
+//! Closures that run on the state of a local actor.
+
+use std::sync::Arc;
+
+use super::{
+    enqueue::{EnqueueMode, WhenFull},
+    reply_cell::{ReplyCell, Waited},
+};
+use crate::{
+    ActorRef, CallScope, Callable, Local, SystemError,
+    system::{Enqueued, Job, Ticket},
+};
+
+impl<A: ?Sized + Callable> ActorRef<A> {
+    /// Runs a closure on the state of a local actor.
+    ///
+    /// The closure waits for its turn, as a call would. Returns `None` if the actor is remote, or ends before the
+    /// closure's turn. Also returns `None` in a method of the actor itself, or in one that the actor waits for, because
+    /// the closure's turn could never come.
+    ///
+    /// # Cancel safety
+    /// If the future is dropped before the closure's turn, the closure does not run.
+    ///
+    #[doc = include_str!("../examples/when_local.md")]
+    pub async fn when_local<R: Send + 'static>(&self, run: impl FnOnce(&mut A) -> R + Send + 'static) -> Option<R> {
+        when_local(self.target().as_local()?, WhenFull::Wait, run).await
+    }
+}
+
+impl<A: ?Sized + Callable> Local<A> {
+    /// Waits until the calls that wait for the actor now have run. Takes no room in the mailbox away from them.
+    pub async fn idle(&self) {
+        when_local(self, WhenFull::Ignore, |_| ()).await;
+    }
+
+    /// Returns `true` if no method of the actor runs, and no call waits for it.
+    #[must_use]
+    pub fn is_idle(&self) -> bool {
+        !self.0.is_busy()
+    }
+}
+
+/// Runs `run` on the state of `local` when its turn comes.
+async fn when_local<A: ?Sized + Callable, R: Send + 'static>(
+    local: &Local<A>,
+    full: WhenFull,
+    run: impl FnOnce(&mut A) -> R + Send + 'static,
+) -> Option<R> {
+    let cell = Arc::new(ReplyCell::<R, crate::Never, SystemError>::new());
+    let reply_to = cell.clone();
+    let mut job = Job::run(move |actor, _| reply_to.fill(Ok(run(actor))), cell.clone());
+    if let Some(call) = &mut job.call {
+        call.parent = CallScope::current();
+    }
+    let ticket = match local.0.enqueue(job.into(), EnqueueMode { inline: false, full }).ok()? {
+        Enqueued::Started => None,
+        Enqueued::Waiting(ticket) => Some(ticket),
+    };
+    /// Removes the job from the mailbox when the waiting future is dropped.
+    struct Abandon<'a, A: ?Sized + Callable, R> {
+        cell: Arc<ReplyCell<R, crate::Never, SystemError>>,
+        ticket: Option<Ticket<A::System>>,
+        local: &'a Local<A>,
+    }
+    impl<A: ?Sized + Callable, R> Drop for Abandon<'_, A, R> {
+        fn drop(&mut self) {
+            if let (Waited::NeverBegan, Some(ticket)) = (self.cell.abandon(&|| None), &self.ticket) {
+                ticket.withdraw(&*self.local.0);
+            }
+        }
+    }
+    let waiting = Abandon { cell, ticket, local };
+    std::future::poll_fn(|cx| waiting.cell.poll(cx.waker())).await.ok()
+}

@@ -1,0 +1,140 @@
+//! Calls whose reply comes from another actor, or from a task.
+
+use std::{any::Any, future::poll_fn, marker::PhantomData, pin::Pin, sync::Arc, task::Poll};
+
+use actor_wire::drop_safely;
+
+use crate::{
+    BoxFuture, CallScope, Callable, CancelToken, Method, MethodInfo, OnceReply, Outcome, Reply, SystemError,
+    call::{
+        delegated::ReplySource,
+        parts::CallParts,
+        reply_cell::ReplyReceiver,
+        surroundings::{Surroundings, within},
+    },
+    catch_panic,
+    system::{Change, Work, method::ResultToOf},
+};
+
+/// The work of a method that delegates its reply.
+pub(super) struct Delegating<M, Args, To> {
+    parts: Option<(Args, To)>,
+    waiting: Option<DelegatedCall>,
+    method: PhantomData<fn() -> M>,
+}
+
+impl<M, Args, To> Delegating<M, Args, To> {
+    pub(crate) fn new(args: Args, result_to: To, method: &'static MethodInfo, call: Option<&CallParts>) -> Self {
+        let answer = call.and_then(|call| call.answer.clone());
+        let cancel = call.and_then(|call| call.cancel.clone());
+        let once = call.and_then(|call| call.once.clone());
+        Self {
+            parts: Some((args, result_to)),
+            waiting: Some(DelegatedCall { method, scope: None, answer, once, cancel, owes_reply: false }),
+            method: PhantomData,
+        }
+    }
+}
+
+impl<M: Method<A>, A: ?Sized + Callable> Work<A> for Delegating<M, M::Args, ResultToOf<M, A>> {
+    fn begin<'a>(&mut self, actor: &'a mut A, context: &'a A::Context) -> BoxFuture<'a, ()> {
+        let (Some((args, result_to)), Some(mut waiting)) = (self.parts.take(), self.waiting.take()) else {
+            return Box::pin(std::future::ready(()));
+        };
+        let is_stored = waiting.once.is_some();
+        Box::pin(async move {
+            let reply = match M::delegate(actor, context, args).await.0 {
+                ReplySource::Ready(reply) => return result_to.send(M::Reply::split(reply)),
+                ReplySource::Later(reply) => reply,
+            };
+            waiting.owes_reply = true;
+            let scope = CallScope::current();
+            // The actor does not wait, so the other actor may call it without a deadlock.
+            waiting.scope = if is_stored { scope.clone() } else { scope.as_ref().map(CallScope::beside) };
+            let mut rest: BoxFuture<'static, ()> =
+                Box::pin(async move { waiting.finish(reply, |reply| result_to.send(M::Reply::split(reply))).await });
+            if is_stored {
+                return rest.await;
+            }
+            // The first poll sends the call to the other actor, so that calls keep their order.
+            let is_over = poll_fn(|cx| Poll::Ready(rest.as_mut().poll(cx).is_ready())).await;
+            if !is_over && let Some(scope) = scope {
+                scope.run_beside_actor(rest);
+            }
+        })
+    }
+
+    fn with_arguments(&mut self, change: Change<'_>) {
+        change(self.parts.as_mut().map(|(args, _)| args as _));
+    }
+
+    fn take_arguments(&mut self) -> Option<Box<dyn Any + Send>> {
+        Some(Box::new(self.parts.take()?.0))
+    }
+}
+
+/// A call that waits for its reply without its actor. If this is dropped early, the call fails.
+struct DelegatedCall {
+    method: &'static MethodInfo,
+    scope: Option<CallScope>,
+    /// `None` for a one-way message.
+    answer: Option<Arc<dyn ReplyReceiver>>,
+    /// Set if the actor has to wait for the reply, because it stores it.
+    once: Option<Arc<OnceReply>>,
+    /// Cancelled when the caller gives up.
+    cancel: Option<CancelToken>,
+    /// `true` once the method has returned without a reply. Until then, its job reports failures.
+    owes_reply: bool,
+}
+
+impl DelegatedCall {
+    async fn finish<T>(mut self, mut reply: BoxFuture<'static, Result<T, SystemError>>, done: impl FnOnce(T)) {
+        let result = self.wait(reply.as_mut()).await;
+        drop_safely(reply);
+        match (result, self.once.take()) {
+            (Ok(reply), _) => {
+                self.owes_reply = false;
+                done(reply);
+            }
+            (Err(error), Some(once)) => {
+                self.owes_reply = false;
+                once.record_failure(error);
+            }
+            (Err(error), None) => self.fail(error),
+        }
+    }
+
+    /// Polls `reply` as a part of the call, which passes its deadline, trace and metadata on.
+    async fn wait<T>(
+        &self,
+        mut reply: Pin<&mut (dyn Future<Output = Result<T, SystemError>> + Send)>,
+    ) -> Result<T, SystemError> {
+        let mut surroundings = Surroundings::from(self.scope.clone());
+        poll_fn(move |cx| {
+            if self.cancel.as_ref().is_some_and(|cancel| cancel.poll(cx.waker())) {
+                return Poll::Ready(Err(SystemError::Cancelled));
+            }
+            within(&mut surroundings, || catch_panic(|| reply.as_mut().poll(cx))).unwrap_or_else(|message| {
+                Poll::Ready(Err(SystemError::Panicked { method: self.method.name().into(), message }))
+            })
+        })
+        .await
+    }
+
+    fn fail(&mut self, error: SystemError) {
+        if !std::mem::take(&mut self.owes_reply) {
+            return;
+        }
+        match (self.answer.take(), &self.scope) {
+            (Some(answer), _) => answer.fail(error),
+            (None, Some(scope)) => scope.dead_letter(self.method, error),
+            (None, None) => {}
+        }
+    }
+}
+
+impl Drop for DelegatedCall {
+    fn drop(&mut self) {
+        self.fail(SystemError::ActorStopped { outcome: Outcome::Unknown });
+    }
+}

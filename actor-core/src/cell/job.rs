@@ -1,0 +1,285 @@
+//! One piece of work for an actor.
+
+use std::{any::Any, marker::PhantomData, sync::Arc, time::Instant};
+
+use actor_wire::now_or_never;
+
+use super::{delegating::Delegating, mailbox::MailboxItem};
+use crate::{
+    BoxFuture, CallScope, Callable, CancelToken, Method, MethodInfo,
+    call::{
+        parts::{CallParts, Purpose},
+        reply_cell::ReplyReceiver,
+        result_to::{Receiver, ResultTo},
+    },
+    system::{
+        self, Change, Envelope, Job, JobKind, Message, Open, SharedWork, Work,
+        method::{ReceiverOf, ResultToOf},
+    },
+};
+
+impl<A: ?Sized + Callable> Envelope<A> {
+    /// Returns the called method, or `None` for work that is not a method call.
+    #[inline]
+    pub(crate) fn method(&self) -> Option<&'static MethodInfo> {
+        match self {
+            Self::Message(message) => Some(message.method()),
+            Self::Job(job) => job.method,
+        }
+    }
+
+    /// Returns `true` for a one-way message with neither a deadline nor a trace, unless it is a job for an `async fn`.
+    #[inline]
+    pub(super) fn is_message(&self) -> bool {
+        match self {
+            Self::Message(_) => true,
+            Self::Job(job) => job.call.is_none() && job.kind == JobKind::Now,
+        }
+    }
+
+    pub(crate) fn purpose(&self) -> Purpose {
+        match self {
+            Self::Message(_) => Purpose::Work,
+            Self::Job(job) => job.call.as_ref().map_or(Purpose::Work, |call| call.purpose),
+        }
+    }
+
+    /// Returns the call that this one descends from.
+    #[inline]
+    pub(crate) fn parent(&self) -> Option<&CallScope> {
+        match self {
+            Self::Message(_) => None,
+            Self::Job(job) => job.call.as_ref()?.parent.as_ref(),
+        }
+    }
+
+    /// Returns `true` if the caller no longer waits for the call.
+    pub(crate) fn is_over(&self, now: Instant) -> bool {
+        let Self::Job(job) = self else { return false };
+        job.call.as_ref().is_some_and(|call| {
+            call.deadline.is_some_and(|deadline| deadline <= now)
+                || call.cancel.as_ref().is_some_and(CancelToken::is_cancelled)
+        })
+    }
+
+    /// Takes the parts of a call beside its method and arguments.
+    pub(super) fn take_call(&mut self) -> Option<Box<CallParts>> {
+        match self {
+            Self::Message(_) => None,
+            Self::Job(job) => job.call.take(),
+        }
+    }
+
+    /// Takes the receiver of the result, if there is one.
+    pub(super) fn take_answer(&mut self) -> Option<Arc<dyn ReplyReceiver>> {
+        match self {
+            Self::Message(_) => None,
+            Self::Job(job) => job.call.as_mut()?.answer.take(),
+        }
+    }
+
+    /// Takes the work of a job that interleaves with others.
+    pub(super) fn take_shared(&mut self) -> Option<Box<SharedWork<A>>> {
+        match self {
+            Self::Message(_) => None,
+            Self::Job(job) => job.shared.take(),
+        }
+    }
+
+    /// Returns the job, or puts the message into one.
+    pub(crate) fn into_job(self) -> Box<Job<A>> {
+        match self {
+            Self::Message(message) => message.open(IntoJob),
+            Self::Job(job) => job,
+        }
+    }
+
+    /// Counts another full mailbox that redirects this. Returns the new count.
+    pub(crate) fn redirected(self) -> (Self, u8) {
+        let mut job = self.into_job();
+        let call = job.call.get_or_insert_default();
+        call.redirects = call.redirects.saturating_add(1);
+        let redirects = call.redirects;
+        (Self::Job(job), redirects)
+    }
+}
+
+impl<A: ?Sized + Callable> From<Box<Job<A>>> for Envelope<A> {
+    fn from(job: Box<Job<A>>) -> Self {
+        Self::Job(job)
+    }
+}
+
+impl<A: ?Sized + Callable> Job<A> {
+    /// Creates a job that invokes `M`.
+    #[inline]
+    pub(crate) fn invoke<M: Method<A>>(
+        args: M::Args,
+        receiver: ReceiverOf<M, A>,
+        call: Option<Box<CallParts>>,
+    ) -> Box<Self> {
+        let (method, result_to) = (Some(M::INFO), ResultTo(receiver));
+        let (args, result_to) = if M::INTERLEAVES {
+            match M::share(args, result_to) {
+                Ok(work) => {
+                    let shared = Some(Box::new(work));
+                    return Box::new(Job { method, kind: JobKind::Shared, call, shared, work: Nothing });
+                }
+                Err(unshared) => unshared,
+            }
+        } else {
+            (args, result_to)
+        };
+        if M::DELEGATES {
+            let work = Delegating::<M, _, _>::new(args, result_to, M::INFO, call.as_deref());
+            return Box::new(Job { method, kind: JobKind::Async, call, shared: None, work });
+        }
+        let kind = if M::INFO.is_async() { JobKind::Async } else { JobKind::Now };
+        let work = Invocation::<M, _, _> { parts: Some((args, result_to)), method: PhantomData };
+        Box::new(Job { method, kind, call, shared: None, work })
+    }
+
+    /// Creates a job that runs `run` on the actor. Failures go to `answer`.
+    pub(crate) fn run(
+        run: impl FnOnce(&mut A, &A::Context) + Send + 'static,
+        answer: Arc<dyn ReplyReceiver>,
+    ) -> Box<Self> {
+        let call = Some(CallParts::of_work(answer));
+        Box::new(Job { method: None, kind: JobKind::Now, call, shared: None, work: Now(Some(run)) })
+    }
+
+    /// Sets what a job is for that is not a method call.
+    pub(crate) fn meant_as(mut self: Box<Self>, purpose: Purpose) -> Box<Self> {
+        if let Some(call) = &mut self.call {
+            call.purpose = purpose;
+        }
+        self
+    }
+
+    /// Creates a job that runs an asynchronous closure. Failures go to `answer`.
+    pub(crate) fn begin(
+        begin: impl for<'a> FnOnce(&'a mut A, &'a A::Context) -> BoxFuture<'a, ()> + Send + 'static,
+        answer: Arc<dyn ReplyReceiver>,
+    ) -> Box<Self> {
+        let call = Some(CallParts::of_work(answer));
+        Box::new(Job { method: None, kind: JobKind::Async, call, shared: None, work: Later(Some(begin)) })
+    }
+
+    /// Creates a job with nothing to do, for the rest of one that was refused.
+    pub(super) fn without_work(method: Option<&'static MethodInfo>, call: Option<Box<CallParts>>) -> Box<Self> {
+        Box::new(Job { method, kind: JobKind::Now, call, shared: None, work: Nothing })
+    }
+}
+
+impl<A: ?Sized + Callable> MailboxItem for Envelope<A> {
+    #[inline]
+    fn is_shared(&self) -> bool {
+        matches!(self, Self::Job(job) if job.kind == JobKind::Shared)
+    }
+
+    #[inline]
+    fn is_urgent(&self) -> bool {
+        self.method().is_some_and(MethodInfo::is_urgent)
+    }
+
+    #[inline]
+    fn is_plain(&self) -> bool {
+        match self {
+            Self::Message(message) => !message.method().is_urgent(),
+            Self::Job(job) => job.call.is_none() && !self.is_shared() && !self.is_urgent(),
+        }
+    }
+
+    fn describe(&self) -> (Option<&'static MethodInfo>, Option<CallScope>) {
+        (self.method(), self.parent().cloned())
+    }
+}
+
+/// Opens a message by putting it into a job.
+struct IntoJob;
+
+impl<A: ?Sized + Callable> Open<A> for IntoJob {
+    type Output = Box<Job<A>>;
+
+    fn with<M: system::OneWay<A>>(self, args: M::Args) -> Box<Job<A>> {
+        M::job(args)
+    }
+}
+
+#[allow(private_interfaces, reason = "only this crate uses the items")]
+impl<M: Method<A>, A: ?Sized + Callable> system::OneWay<A> for M {
+    type Args = M::Args;
+    const INFO: &'static MethodInfo = M::INFO;
+
+    #[inline(always)]
+    fn invoke<'a>(actor: &'a mut A, context: &'a A::Context, args: M::Args) -> impl Future + Send + 'a {
+        <M as Method<A>>::invoke(actor, context, args)
+    }
+
+    fn job(args: M::Args) -> Box<Job<A>> {
+        Job::invoke::<M>(args, Receiver::OneWay, None)
+    }
+}
+
+struct Invocation<M, Args, To> {
+    parts: Option<(Args, To)>,
+    method: PhantomData<fn() -> M>,
+}
+
+impl<M: Method<A>, A: ?Sized + Callable> Work<A> for Invocation<M, M::Args, ResultToOf<M, A>> {
+    #[inline]
+    fn run(&mut self, actor: &mut A, context: &A::Context) {
+        if const { !M::INFO.is_async() }
+            && let Some((args, result_to)) = self.parts.take()
+            && let Some(result) = now_or_never(M::invoke(actor, context, args))
+        {
+            result_to.send(result);
+        }
+    }
+
+    fn begin<'a>(&mut self, actor: &'a mut A, context: &'a A::Context) -> BoxFuture<'a, ()> {
+        if const { M::INFO.is_async() }
+            && let Some((args, result_to)) = self.parts.take()
+        {
+            return Box::pin(async move { result_to.send(M::invoke(actor, context, args).await) });
+        }
+        Box::pin(std::future::ready(()))
+    }
+
+    fn with_arguments(&mut self, change: Change<'_>) {
+        change(self.parts.as_mut().map(|(args, _)| args as _));
+    }
+
+    fn take_arguments(&mut self) -> Option<Box<dyn Any + Send>> {
+        Some(Box::new(self.parts.take()?.0))
+    }
+}
+
+/// The work of a job that keeps its real work in the field `shared`.
+struct Nothing;
+
+impl<A: ?Sized + Callable> Work<A> for Nothing {}
+
+struct Now<F>(Option<F>);
+
+impl<A: ?Sized + Callable, F: FnOnce(&mut A, &A::Context) + Send> Work<A> for Now<F> {
+    fn run(&mut self, actor: &mut A, context: &A::Context) {
+        if let Some(run) = self.0.take() {
+            run(actor, context);
+        }
+    }
+}
+
+struct Later<F>(Option<F>);
+
+impl<A: ?Sized + Callable, F> Work<A> for Later<F>
+where
+    F: for<'a> FnOnce(&'a mut A, &'a A::Context) -> BoxFuture<'a, ()> + Send,
+{
+    fn begin<'a>(&mut self, actor: &'a mut A, context: &'a A::Context) -> BoxFuture<'a, ()> {
+        match self.0.take() {
+            Some(begin) => begin(actor, context),
+            None => Box::pin(std::future::ready(())),
+        }
+    }
+}

@@ -1,0 +1,90 @@
+//! References to actors in this process, whatever their type.
+
+use std::{
+    fmt,
+    sync::Arc,
+    task::{Poll, Waker},
+};
+
+use crate::{
+    ActorSystem, AnyLocal, Callable, Local, WeakAnyLocal, WeakLocal,
+    call::enqueue::Stop,
+    lifecycle::ending::Ended,
+    system::{AnyLocalActor, Ticket},
+};
+
+impl<S: ActorSystem> Ticket<S> {
+    /// Waits until the job has room in the mailbox. `asked` is the actor that it was meant for.
+    pub(crate) fn poll_admitted(&self, asked: &dyn AnyLocalActor<S>, waker: &Waker) -> Poll<()> {
+        self.taker(asked).poll_admitted(self.number, waker)
+    }
+
+    /// Removes the job if it has not begun. Returns `false` if it has.
+    pub(crate) fn withdraw(&self, asked: &dyn AnyLocalActor<S>) -> bool {
+        self.taker(asked).withdraw(self.number)
+    }
+
+    fn taker<'a>(&'a self, asked: &'a dyn AnyLocalActor<S>) -> &'a dyn AnyLocalActor<S> {
+        self.redirected.as_ref().map_or(asked, |taker| &*taker.0)
+    }
+}
+
+impl<A: ?Sized + Callable> Local<A> {
+    /// Returns a reference that does not keep the actor alive.
+    #[must_use]
+    pub fn downgrade(&self) -> WeakLocal<A> {
+        WeakLocal(Arc::downgrade(&self.0))
+    }
+
+    /// Returns a reference without the actor's type.
+    #[must_use]
+    pub fn erase(&self) -> AnyLocal<A::System> {
+        AnyLocal(self.0.clone())
+    }
+
+    pub(crate) fn stop(&self) {
+        self.0.stop(Stop::AfterCurrent);
+    }
+
+    pub(crate) fn ended(&self) -> Ended {
+        self.0.ended()
+    }
+}
+
+impl<A: ?Sized + Callable> Clone for Local<A> {
+    fn clone(&self) -> Self {
+        Self(self.0.clone())
+    }
+}
+
+impl<A: ?Sized + Callable> fmt::Debug for Local<A> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Local({})", self.0.name())
+    }
+}
+
+impl<A: ?Sized + Callable> WeakLocal<A> {
+    /// Returns the actor, unless it is gone.
+    #[must_use]
+    pub fn upgrade(&self) -> Option<Local<A>> {
+        self.0.upgrade().map(Local)
+    }
+
+    /// Returns a weak reference without the actor's type, or `None` if the actor is gone.
+    #[must_use]
+    pub fn erase(&self) -> Option<WeakAnyLocal<A::System>> {
+        Some(WeakAnyLocal(self.0.clone())).filter(|actor| !actor.is_gone())
+    }
+}
+
+impl<A: ?Sized + Callable> Clone for WeakLocal<A> {
+    fn clone(&self) -> Self {
+        Self(self.0.clone())
+    }
+}
+
+impl<A: ?Sized + Callable> fmt::Debug for WeakLocal<A> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("WeakLocal")
+    }
+}

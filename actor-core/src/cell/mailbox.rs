@@ -1,0 +1,616 @@
+//! The mailbox of one actor: it holds the actor's state, and the jobs that wait for it.
+//!
+//! The state lies in a slot of its own. A call of a short `fn` takes it out and puts it back, with one atomic exchange
+//! each, and checks one flag. Everything else is under a lock, which is never held while user code runs.
+//!
+//! No work is lost between the slot and the lock. A thread that leaves work to another one (a waiting job, a stop)
+//! raises the flag first, and then tries to take the state. A thread that gives the state back puts it into the slot
+//! first, and then checks the flag. If the first thread finds the slot empty, its exchange came before that of the
+//! second thread. So the second thread sees the flag.
+
+use std::{
+    sync::atomic::Ordering::Relaxed,
+    task::{Poll, Waker},
+    time::Duration,
+};
+
+mod backlog;
+mod look;
+
+use self::backlog::{Backlog, MailboxState, NO_TICKET, QueuedJob, Sharing, find};
+pub(crate) use self::{
+    backlog::{LongRun, MailboxItem, Pushed},
+    look::Seen,
+};
+use super::sync::{AtomicBool, Mutex, MutexGuard, Ordering, Slot, lock};
+use crate::{
+    call::enqueue::Stop,
+    scheduler::estimate::{Estimates, RunMode},
+};
+use actor_wire::{store_waker, wake};
+
+/// How often a caller tries to take a state that another caller has. The pauses between the attempts double up to a
+/// limit. The first one takes about 0.5 us, and all of them together about 40 us.
+///
+/// Two cores that call one actor then take turns of several calls each. A queue costs more than this wait, and so does
+/// fetching the same cache line for each call. With six attempts, one call in forty was queued, and all others behind
+/// it. With waits of 8 to 16 pauses, calls took 1.4 times as long on cores that share no cache.
+#[cfg(not(loom))]
+const ATTEMPTS: u32 = 20;
+#[cfg(not(loom))]
+const PAUSES_MAX: u32 = 128;
+#[cfg(not(loom))]
+const PAUSES_MIN: u32 = 32;
+
+/// Holds the state `S` while the actor is idle, and the jobs `J` that wait for it.
+///
+/// Invariant: a thread that has taken the state gives it back with [`restore`](Self::restore) or [`next`](Self::next),
+/// or ends the actor. While jobs wait, a thread has the state.
+pub(crate) struct Mailbox<S, J> {
+    state: Slot<S>,
+    /// `true` if jobs wait, or the actor has to stop or has ended. Written under the lock.
+    attention: AtomicBool,
+    /// `true` if an activity has the state and is likely to keep it for long. A hint.
+    busy: std::sync::atomic::AtomicBool,
+    /// `true` if the actor was asked to stop. A hint.
+    stopping: std::sync::atomic::AtomicBool,
+    /// The place of the method that began last. A hint for tools.
+    latest: std::sync::atomic::AtomicU8,
+    /// The number of jobs that are accepted, at least 1. Further jobs wait for room, in order.
+    capacity: u32,
+    inner: Mutex<MailboxState<J>>,
+    estimates: Estimates,
+}
+
+/// The smallest and the largest number of messages that are taken out together.
+const MORE_MIN: usize = if cfg!(loom) { 1 } else { 4 };
+const MORE_MAX: usize = if cfg!(loom) { 2 } else { 16 };
+
+/// Messages that were taken out together, so that the mailbox is locked only once for all of them.
+pub(crate) struct Batch<J> {
+    waiting: [Option<QueuedJob<J>>; MORE_MAX],
+    next: usize,
+}
+
+impl<J> Batch<J> {
+    fn new() -> Self {
+        Self { waiting: [const { None }; MORE_MAX], next: MORE_MAX }
+    }
+
+    #[inline]
+    pub(crate) fn next(&mut self) -> Option<J> {
+        let waiting = self.waiting.get_mut(self.next)?.take()?;
+        self.next += 1;
+        Some(waiting.job)
+    }
+}
+
+/// The result of sending a message.
+pub(crate) enum Sent<S, J> {
+    /// The actor was idle: the sender has its state now, and schedules the actor.
+    Start(S),
+    Queued,
+    /// The message has to be [pushed](Mailbox::push).
+    NotPlain(J),
+}
+
+/// What an activity does next.
+pub(crate) enum Next<S, J> {
+    /// Run this.
+    Job(S, J),
+    /// Let other actors run first: jobs still wait.
+    Pause(S),
+    /// Nothing. The mailbox has taken the state back.
+    Idle,
+    /// End the actor.
+    Stop(S),
+}
+
+/// What an activity does next beside the jobs that interleave.
+pub(crate) enum NextShared<J> {
+    /// Run this job, too.
+    Job(J),
+    /// Nothing for now.
+    None,
+    /// Cancel all of them.
+    StopNow,
+}
+
+impl<S, J: MailboxItem> Mailbox<S, J> {
+    pub(crate) fn new(state: S, capacity: u32) -> Self {
+        Self::of(Slot::new(state), capacity)
+    }
+
+    /// Creates the mailbox of an actor that has no state yet. Jobs wait until the mailbox is [revived](Self::revive).
+    pub(crate) fn vacant(capacity: u32) -> Self {
+        let mailbox = Self::of(Slot::empty(), capacity);
+        mailbox.stop(Stop::AfterCurrent);
+        mailbox
+    }
+
+    fn of(state: Slot<S>, capacity: u32) -> Self {
+        Self {
+            state,
+            attention: AtomicBool::new(false),
+            busy: std::sync::atomic::AtomicBool::new(false),
+            stopping: std::sync::atomic::AtomicBool::new(false),
+            latest: std::sync::atomic::AtomicU8::new(u8::MAX),
+            capacity: capacity.max(1),
+            inner: Mutex::new(MailboxState { stop: Stop::No, ended: false, running: 0, tickets: 0, backlog: None }),
+            estimates: Estimates::default(),
+        }
+    }
+
+    /// Takes the state, if the method at `place` has proved short, and the actor is idle or will be in a moment.
+    #[inline]
+    pub(crate) fn take(&self, place: usize, limit: Duration) -> Option<(S, RunMode)> {
+        let mode = self.estimates.judge(place, limit);
+        if mode == RunMode::Schedule {
+            return None;
+        }
+        let state = match self.take_unless_needed() {
+            Some(state) => state,
+            None => self.take_in_turn()?,
+        };
+        Some((state, mode))
+    }
+
+    /// Takes the state, if the actor is idle and nothing waits for it.
+    #[inline]
+    pub(crate) fn take_unless_needed(&self) -> Option<S> {
+        if self.attention.load(Ordering::Acquire) { None } else { self.state.take() }
+    }
+
+    /// Waits a moment for another caller that runs a short method, and then takes the state.
+    #[cfg(not(loom))]
+    #[cold]
+    fn take_in_turn(&self) -> Option<S> {
+        let (mut pauses, mut began, mut state) = (PAUSES_MIN, None, None);
+        for _ in 0..ATTEMPTS {
+            if state.is_some() || self.busy.load(Ordering::Relaxed) {
+                break;
+            }
+            began.get_or_insert_with(actor_wire::now);
+            (0..pauses).for_each(|_| std::hint::spin_loop());
+            state = self.take_unless_needed();
+            pauses = PAUSES_MAX.min(2 * pauses);
+        }
+        crate::scheduler::pool::note_wait(actor_wire::now().saturating_duration_since(began?));
+        state
+    }
+
+    #[cfg(loom)]
+    fn take_in_turn(&self) -> Option<S> {
+        None
+    }
+
+    /// Takes the state for a caller that schedules the actor instead of running it at once.
+    #[inline]
+    pub(crate) fn take_for_later(&self) -> Option<S> {
+        // If this hint is outdated, queueing the message takes the state.
+        if self.busy.load(Relaxed) {
+            return None;
+        }
+        let state = self.take_unless_needed()?;
+        self.busy.store(true, Relaxed);
+        Some(state)
+    }
+
+    /// Returns `true` if no job waits.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.lock().backlog.as_ref().is_none_or(|backlog| backlog.queue.is_empty())
+    }
+
+    /// Returns `true` if the actor has ended.
+    pub(crate) fn has_ended(&self) -> bool {
+        self.attention.load(Ordering::Acquire) && self.lock().ended
+    }
+
+    /// Gives the state back. Returns it again if there is something to do.
+    #[inline]
+    pub(crate) fn restore(&self, state: S) -> Option<S> {
+        if self.attention.load(Relaxed) {
+            self.busy.store(true, Relaxed);
+            return Some(state);
+        }
+        // From now on, callers may wait a moment for the actor to become idle.
+        self.busy.store(false, Relaxed);
+        self.state.put(state);
+        if !self.attention.load(Ordering::Acquire) {
+            return None;
+        }
+        let state = self.state.take()?;
+        self.busy.store(true, Relaxed);
+        Some(state)
+    }
+
+    /// Returns what is known of the methods' run times.
+    #[inline]
+    pub(crate) fn estimates(&self) -> &Estimates {
+        &self.estimates
+    }
+
+    /// Tells callers whether it is worth waiting for the state. An activity calls this before each job and before it
+    /// pauses.
+    pub(crate) fn begins(&self, is_short: bool) {
+        self.busy.store(!is_short, Relaxed);
+    }
+
+    /// Queues `job`, or returns the state to run it with.
+    ///
+    /// At most `excess` jobs may be queued beyond the capacity. `descends` returns `true` if the job descends from a
+    /// running call.
+    pub(crate) fn push(
+        &self,
+        job: J,
+        excess: usize,
+        judged: Option<(usize, Duration)>,
+        descends: impl FnOnce(&J, &dyn Fn(u64) -> bool) -> bool,
+    ) -> Pushed<S, J> {
+        let mode = || judged.map_or(RunMode::Schedule, |(place, limit)| self.estimates.judge(place, limit));
+        if let Some(state) = self.take_for_later() {
+            return Pushed::Start(state, job, mode());
+        }
+        let mut inner = self.lock();
+        if inner.ended {
+            return Pushed::Ended(job);
+        }
+        if !inner.needs_attention() {
+            self.attention.store(true, Ordering::Release);
+            if let Some(state) = self.state.take() {
+                self.attention.store(false, Ordering::Release);
+                self.busy.store(true, Relaxed);
+                return Pushed::Start(state, job, mode());
+            }
+        }
+        let mut activity = None;
+        let pushed = inner.push(job, excess, self.room(), descends, &mut activity);
+        self.update(&inner);
+        drop(inner);
+        wake(activity);
+        pushed
+    }
+
+    /// Removes the oldest waiting job, to make room.
+    pub(crate) fn displace(&self) -> Option<J> {
+        let (job, admitted, activity) = {
+            let mut inner = self.lock();
+            let (job, admitted) = inner.pop(self.room())?;
+            self.update(&inner);
+            (job, admitted, inner.more_to_share())
+        };
+        wake(admitted);
+        wake(activity);
+        Some(job)
+    }
+
+    /// Waits until the job with this ticket has room. `waker` is woken when it has.
+    pub(crate) fn poll_admitted(&self, ticket: u64, waker: &Waker) -> Poll<()> {
+        // Dropped after the lock.
+        let _replaced;
+        let mut inner = self.lock();
+        let Some(backlog) = &mut inner.backlog else { return Poll::Ready(()) };
+        match backlog.index(ticket) {
+            Some(index) if index >= self.room() => {
+                _replaced = backlog.admitted.insert(ticket, waker.clone());
+                Poll::Pending
+            }
+            _ => Poll::Ready(()),
+        }
+    }
+
+    /// Removes a job that still waits for room or for its turn. The jobs behind it move up.
+    pub(crate) fn withdraw(&self, ticket: u64) -> Option<J> {
+        // Dropped after the lock.
+        let _own;
+        let (job, admitted, activity) = {
+            let mut inner = self.lock();
+            let backlog = inner.backlog.as_mut()?;
+            match backlog.index(ticket) {
+                Some(index) => {
+                    let waiting = backlog.queue.remove(index)?;
+                    _own = backlog.admitted.remove(&ticket);
+                    let admitted = if index < self.room() { backlog.admit(self.room()) } else { None };
+                    self.update(&inner);
+                    (waiting.job, admitted, if index == 0 { inner.more_to_share() } else { None })
+                }
+                None => {
+                    let nested = &mut backlog.sharing.as_mut()?.nested;
+                    let index = find(nested, ticket).ok()?;
+                    (nested.remove(index)?.job, None, None)
+                }
+            }
+        };
+        wake(admitted);
+        wake(activity);
+        Some(job)
+    }
+
+    /// A fast path of [`push`](Self::push), for messages that wait for their turn behind others, or until the idle
+    /// actor runs. Most messages between actors take it. `excess` returns how many may be queued beyond the capacity.
+    #[inline]
+    pub(crate) fn send(&self, message: J, excess: impl FnOnce() -> usize) -> Sent<S, J> {
+        let mut inner = self.lock();
+        let room = self.room();
+        if !message.is_plain() || inner.stop != Stop::No || inner.ended {
+            return Sent::NotPlain(message);
+        }
+        let backlog = inner.backlog();
+        let waiting = backlog.queue.len();
+        if waiting >= room && waiting - room >= excess() {
+            return Sent::NotPlain(message);
+        }
+        let is_first = backlog.queue.is_empty();
+        let waiting = backlog.waiting(message, false);
+        backlog.queue.push_back(waiting);
+        if !is_first {
+            return Sent::Queued;
+        }
+        self.attention.store(true, Ordering::Release);
+        match self.state.take() {
+            Some(state) => {
+                self.busy.store(true, Relaxed);
+                Sent::Start(state)
+            }
+            None => Sent::Queued,
+        }
+    }
+
+    /// Takes more messages, which can run one after the other behind the current one.
+    #[inline]
+    pub(crate) fn take_more(&self, more: &mut Option<Batch<J>>) {
+        if self.attention.load(Relaxed) {
+            self.take_all(more);
+        }
+    }
+
+    fn take_all(&self, more: &mut Option<Batch<J>>) {
+        let mut inner = self.lock();
+        let room = self.room();
+        if inner.stop != Stop::No {
+            return;
+        }
+        let Some(backlog) = &mut inner.backlog else { return };
+        // A few messages are taken one by one, and so are those that others wait behind for room.
+        let waiting = backlog.queue.len();
+        if waiting < MORE_MIN || waiting > room && !backlog.admitted.is_empty() {
+            return;
+        }
+        let more = more.get_or_insert_with(Batch::new);
+        more.next = 0;
+        for place in &mut more.waiting {
+            if !backlog.queue.front().is_some_and(|first| first.job.is_plain()) {
+                break;
+            }
+            *place = backlog.queue.pop_front();
+        }
+        self.update(&inner);
+    }
+
+    /// Puts back the messages that were taken and did not run.
+    pub(crate) fn put_back(&self, more: &mut Option<Batch<J>>) {
+        let Some(Batch { waiting, next }) = more else { return };
+        if waiting.get(*next).is_none_or(Option::is_none) {
+            return;
+        }
+        let mut inner = self.lock();
+        let backlog = inner.backlog();
+        // Urgent jobs may have come meanwhile.
+        let urgent = backlog.urgent();
+        for place in (0..MORE_MAX).rev() {
+            if let Some(waiting) = waiting[place].take() {
+                backlog.queue.insert(urgent, waiting);
+            }
+        }
+        self.update(&inner);
+    }
+
+    /// Puts back a job that was about to run, ahead of all others.
+    pub(crate) fn put_first(&self, job: J) {
+        let mut inner = self.lock();
+        inner.backlog().queue.push_front(QueuedJob { job, ticket: NO_TICKET });
+        self.update(&inner);
+    }
+
+    /// Frees the memory for waiting jobs, if none waits.
+    pub(crate) fn shrink(&self) {
+        let _freed = self.lock().take_unused_backlog();
+    }
+
+    /// Returns `true` if the actor was asked to stop. A hint: [`next`](Self::next) is exact.
+    #[inline]
+    pub(crate) fn is_stopping(&self) -> bool {
+        self.stopping.load(Relaxed)
+    }
+
+    /// Returns the next step for an activity. Takes the state back if there is nothing to do. With `pause`, other
+    /// actors run before the next job does.
+    #[inline]
+    pub(crate) fn next(&self, state: S, pause: bool) -> Next<S, J> {
+        let mut inner = self.lock();
+        inner.running = 0;
+        if let Some(backlog) = &mut inner.backlog {
+            backlog.activity = None;
+        }
+        if inner.stop != Stop::No {
+            return if pause { Next::Pause(state) } else { Next::Stop(state) };
+        }
+        if pause && inner.backlog.as_ref().is_some_and(|backlog| backlog.has_nested() || !backlog.queue.is_empty()) {
+            return Next::Pause(state);
+        }
+        if let Some(waiting) = inner.next_nested() {
+            return Next::Job(state, waiting.job);
+        }
+        if let Some(backlog) = &mut inner.backlog {
+            backlog.sharing = None;
+        }
+        match inner.pop(self.room()) {
+            Some((job, admitted)) => {
+                self.update(&inner);
+                drop(inner);
+                wake(admitted);
+                Next::Job(state, job)
+            }
+            None => {
+                self.busy.store(false, Relaxed);
+                self.state.put(state);
+                Next::Idle
+            }
+        }
+    }
+
+    /// Sets the running call, from which others can descend.
+    pub(crate) fn set_running(&self, call: u64) {
+        self.lock().running = call;
+    }
+
+    /// Adds a call to those that interleave. If it has no number, nothing can descend from it.
+    pub(crate) fn begin_shared(&self, call: Option<u64>) {
+        let mut inner = self.lock();
+        let sharing = inner.backlog().sharing.get_or_insert_with(Sharing::default);
+        sharing.calls.extend(call);
+    }
+
+    /// Removes a call that has ended from those that interleave.
+    pub(crate) fn end_shared(&self, call: u64) {
+        if let Some(sharing) = self.lock().sharing() {
+            sharing.calls.remove(&call);
+        }
+    }
+
+    /// Returns a job that may run beside the `pending` jobs that interleave. If there is none, `waker` is woken when
+    /// there is one, or when all of them have to be cancelled.
+    pub(crate) fn next_shared(&self, pending: usize, waker: &Waker) -> NextShared<J> {
+        // Dropped after the lock.
+        let _replaced;
+        let mut inner = self.lock();
+        if inner.stop == Stop::Now {
+            return NextShared::StopNow;
+        }
+        if let Some(waiting) = inner.next_nested() {
+            return NextShared::Job(waiting.job);
+        }
+        if pending < self.room()
+            && inner.can_share_more()
+            && let Some((job, admitted)) = inner.pop(self.room())
+        {
+            self.update(&inner);
+            drop(inner);
+            wake(admitted);
+            return NextShared::Job(job);
+        }
+        let activity = &mut inner.backlog().activity;
+        if !activity.as_ref().is_some_and(|known| known.will_wake(waker)) {
+            _replaced = activity.replace(waker.clone());
+        }
+        NextShared::None
+    }
+
+    /// Sets aside a job whose condition does not hold. If there is no room, returns this job, or one that `is_over`.
+    pub(crate) fn set_aside(&self, job: J, is_over: impl Fn(&J) -> bool) -> Option<J> {
+        let mut inner = self.lock();
+        let aside = &mut inner.backlog().aside;
+        let mut over = None;
+        if aside.len() >= self.room() {
+            match aside.iter().position(is_over) {
+                Some(place) => over = aside.remove(place),
+                None => return Some(job),
+            }
+        }
+        aside.push_back(job);
+        over
+    }
+
+    /// Takes the first job that was set aside and `is_ready` now. Only the holder of the state may call this.
+    pub(crate) fn take_aside(&self, is_ready: impl FnMut(&J) -> bool) -> Option<J> {
+        // Conditions are user code, so they run without the lock.
+        let mut aside = std::mem::take(&mut self.lock().backlog.as_mut()?.aside);
+        let job = aside.iter().position(is_ready).and_then(|place| aside.remove(place));
+        if !aside.is_empty() {
+            self.lock().backlog().aside = aside;
+        }
+        job
+    }
+
+    /// Asks the actor to stop. Returns its state if it is idle: the caller then has to end it.
+    pub(crate) fn stop(&self, stop: Stop) -> Option<S> {
+        let (state, activity) = {
+            let mut inner = self.lock();
+            inner.stop = inner.stop.max(stop);
+            self.stopping.store(true, Relaxed);
+            self.update(&inner);
+            match self.state.take() {
+                Some(state) => (Some(state), None),
+                None => (None, inner.told_to_stop()),
+            }
+        };
+        wake(activity);
+        state
+    }
+
+    /// Returns `true` if the running method has to be cancelled. Otherwise `waker` is woken when it has to be.
+    pub(crate) fn poll_stop_now(&self, waker: &Waker) -> bool {
+        let mut inner = self.lock();
+        if inner.stop == Stop::Now {
+            return true;
+        }
+        store_waker(&mut inner.backlog().activity, waker);
+        false
+    }
+
+    /// Prepares the mailbox for another state. Requests to stop the old state no longer count.
+    pub(crate) fn revive(&self) {
+        let mut inner = self.lock();
+        inner.stop = Stop::No;
+        self.stopping.store(false, Relaxed);
+        inner.ended = false;
+        inner.running = 0;
+        self.update(&inner);
+    }
+
+    /// Marks the actor as ended, and returns the jobs that were waiting.
+    pub(crate) fn end(&self) -> Vec<J> {
+        let backlog = {
+            let mut inner = self.lock();
+            inner.ended = true;
+            inner.running = 0;
+            self.update(&inner);
+            inner.backlog.take()
+        };
+        let Some(backlog) = backlog else { return Vec::new() };
+        let Backlog { queue, mut aside, sharing, admitted, .. } = *backlog;
+        admitted.into_values().for_each(Waker::wake);
+        let mut jobs = Vec::new();
+        while let Some(job) = aside.pop_front() {
+            jobs.push(job);
+        }
+        for mut queue in [sharing.map(|sharing| sharing.nested).unwrap_or_default(), queue] {
+            while let Some(waiting) = queue.pop_front() {
+                jobs.push(waiting.job);
+            }
+        }
+        jobs
+    }
+
+    /// Takes the state of an idle actor when the mailbox itself is dropped: no other thread can have it then.
+    pub(crate) fn take_idle_state(&mut self) -> Option<S> {
+        self.state.take()
+    }
+
+    /// Updates the flag `attention` after a change to what it stands for.
+    fn update(&self, inner: &MailboxState<J>) {
+        self.attention.store(inner.needs_attention(), Ordering::Release);
+    }
+
+    fn room(&self) -> usize {
+        usize::try_from(self.capacity).unwrap_or(usize::MAX)
+    }
+
+    #[inline]
+    fn lock(&self) -> MutexGuard<'_, MailboxState<J>> {
+        lock(&self.inner)
+    }
+}
+
+#[cfg(all(test, not(loom)))]
+mod tests;

@@ -1,0 +1,295 @@
+//! The jobs that wait in a mailbox, and their order. All of this is under the mailbox's lock.
+
+use std::{
+    collections::{BTreeMap, HashSet, VecDeque},
+    task::Waker,
+    time::Instant,
+};
+
+use crate::{CallScope, MethodInfo, call::enqueue::Stop, scheduler::estimate::RunMode};
+
+/// The properties of a job that matter to the mailbox.
+pub(crate) trait MailboxItem {
+    /// Returns `true` if the job may interleave with others of its kind.
+    fn is_shared(&self) -> bool;
+    /// Returns `true` if the job goes ahead of jobs that are not urgent.
+    fn is_urgent(&self) -> bool;
+    /// Returns `true` if the job simply waits for its turn: it is not urgent, does not interleave, descends from no call,
+    /// and cannot be cancelled.
+    fn is_plain(&self) -> bool;
+    /// Returns the method, and the call that the job descends from.
+    fn describe(&self) -> (Option<&'static MethodInfo>, Option<CallScope>) {
+        (None, None)
+    }
+}
+
+/// The result of pushing a job.
+pub(crate) enum Pushed<S, J> {
+    /// The actor was idle: the caller has its state now, and runs the job.
+    Start(S, J, RunMode),
+    /// The job waits under this ticket. `has_room` is `true` if it is within the capacity.
+    Queued { ticket: u64, has_room: bool },
+    /// There is no room, and the job may not wait for it.
+    Full(J),
+    /// The job descends from a running call, and so cannot wait for it.
+    Deadlock(J),
+    /// The actor has ended.
+    Ended(J),
+}
+
+/// A method that waits for something, for tools.
+#[derive(Clone)]
+pub(crate) struct LongRun {
+    pub(crate) method: Option<&'static MethodInfo>,
+    /// `None` if it is not known.
+    pub(crate) since: Option<Instant>,
+    pub(crate) scope: Option<CallScope>,
+}
+
+/// The methods of one actor that wait for something, by number.
+#[derive(Default)]
+pub(super) struct LongRuns {
+    runs: Vec<(u64, LongRun)>,
+    latest: u64,
+}
+
+impl LongRuns {
+    pub(super) fn add(&mut self, run: LongRun) -> u64 {
+        self.latest += 1;
+        self.runs.push((self.latest, run));
+        self.latest
+    }
+
+    pub(super) fn remove(&mut self, number: u64) -> Option<LongRun> {
+        let place = self.runs.iter().position(|(known, _)| *known == number)?;
+        Some(self.runs.swap_remove(place).1)
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.runs.is_empty()
+    }
+
+    pub(super) fn to_vec(&self) -> Vec<LongRun> {
+        self.runs.iter().map(|(_, run)| run.clone()).collect()
+    }
+}
+
+/// The first ticket of jobs that are not urgent.
+pub(super) const FIRST_TICKET: u64 = 1 << 63;
+/// The ticket of a job that cannot be withdrawn. It is below all others.
+pub(super) const NO_TICKET: u64 = 0;
+
+/// What the mailbox's lock guards.
+pub(super) struct MailboxState<J> {
+    pub(super) stop: Stop,
+    pub(super) ended: bool,
+    /// The number of the running call, if others can descend from it; 0 for none.
+    pub(super) running: u64,
+    /// Where the tickets of the next backlog begin. Callers may still have tickets of the last one.
+    pub(super) tickets: u32,
+    /// Created when something waits.
+    pub(super) backlog: Option<Box<Backlog<J>>>,
+}
+
+pub(super) struct Backlog<J> {
+    /// Ordered by ticket. Urgent jobs have lower tickets.
+    pub(super) queue: VecDeque<QueuedJob<J>>,
+    /// Jobs that were taken out of the queue, and wait for the condition of their method.
+    pub(super) aside: VecDeque<J>,
+    pub(super) next_ticket: u64,
+    pub(super) next_urgent: u64,
+    /// Woken when there is room for the jobs with these tickets.
+    pub(super) admitted: BTreeMap<u64, Waker>,
+    /// The jobs that interleave, while there are any.
+    pub(super) sharing: Option<Sharing<J>>,
+    /// The running methods that wait for something.
+    pub(super) runs: LongRuns,
+    /// Woken when the running job has to learn of a stop, or when more jobs can interleave with the running ones.
+    pub(super) activity: Option<Waker>,
+}
+
+/// Jobs that interleave.
+pub(super) struct Sharing<J> {
+    /// The numbers of the pending calls, if others can descend from them.
+    pub(super) calls: HashSet<u64>,
+    /// Jobs that descend from these calls, and so cannot wait for them to end. There is at most one for each waiting
+    /// caller, because one-way calls descend from nothing.
+    pub(super) nested: VecDeque<QueuedJob<J>>,
+}
+
+/// A job in the queue.
+///
+/// The field `job` comes first. The job is moved with this struct and then alone. At another place it would be read in
+/// other pieces than it was written in, which stalls the processor.
+#[repr(C)]
+pub(super) struct QueuedJob<J> {
+    pub(super) job: J,
+    pub(super) ticket: u64,
+}
+
+impl<J: MailboxItem> MailboxState<J> {
+    pub(super) fn needs_attention(&self) -> bool {
+        self.stop != Stop::No || self.ended || self.backlog.as_ref().is_some_and(|backlog| !backlog.queue.is_empty())
+    }
+
+    pub(super) fn backlog(&mut self) -> &mut Backlog<J> {
+        self.backlog.get_or_insert_with(|| Backlog::after(self.tickets.into()))
+    }
+
+    pub(super) fn take_unused_backlog(&mut self) -> Option<Box<Backlog<J>>> {
+        let unused = self.backlog.take_if(|backlog| backlog.is_unused())?;
+        self.tickets = (unused.next_ticket - FIRST_TICKET).max(unused.next_urgent) as u32;
+        Some(unused)
+    }
+
+    pub(super) fn sharing(&mut self) -> Option<&mut Sharing<J>> {
+        self.backlog.as_mut()?.sharing.as_mut()
+    }
+
+    /// Queues `job` behind the running ones. Sets `activity` to the waker of the jobs that interleave, if this job may
+    /// join them.
+    pub(super) fn push<S>(
+        &mut self,
+        job: J,
+        excess: usize,
+        room: usize,
+        descends: impl FnOnce(&J, &dyn Fn(u64) -> bool) -> bool,
+        activity: &mut Option<Waker>,
+    ) -> Pushed<S, J> {
+        let is_shared = job.is_shared();
+        let running = self.running;
+        let backlog = self.backlog();
+        if let Some(sharing) = &backlog.sharing {
+            if descends(&job, &|call| sharing.calls.contains(&call)) {
+                if !is_shared {
+                    return Pushed::Deadlock(job);
+                }
+                // Nested jobs go ahead of the queue anyway.
+                let waiting = backlog.waiting(job, false);
+                let ticket = waiting.ticket;
+                if let Some(sharing) = &mut backlog.sharing {
+                    sharing.nested.push_back(waiting);
+                }
+                *activity = backlog.activity.take();
+                return Pushed::Queued { ticket, has_room: true };
+            }
+        } else if running != 0 && descends(&job, &|call| call == running) {
+            return Pushed::Deadlock(job);
+        }
+        let has_room = backlog.queue.len() < room;
+        if !has_room && backlog.queue.len() - room >= excess {
+            return Pushed::Full(job);
+        }
+        let is_urgent = job.is_urgent();
+        let waiting = backlog.waiting(job, is_urgent);
+        let ticket = waiting.ticket;
+        let place = if is_urgent { backlog.urgent() } else { backlog.queue.len() };
+        if is_urgent {
+            backlog.queue.insert(place, waiting);
+        } else {
+            backlog.queue.push_back(waiting);
+        }
+        if is_shared && place == 0 {
+            *activity = self.more_to_share();
+        }
+        Pushed::Queued { ticket, has_room }
+    }
+
+    pub(super) fn next_nested(&mut self) -> Option<QueuedJob<J>> {
+        self.sharing()?.nested.pop_front()
+    }
+
+    /// Returns `true` if the first job in the queue may run beside those that interleave.
+    pub(super) fn can_share_more(&self) -> bool {
+        let first = self.backlog.as_ref().and_then(|backlog| backlog.queue.front());
+        self.stop == Stop::No && first.is_some_and(|first| first.job.is_shared())
+    }
+
+    /// Returns the waker of the jobs that interleave, if the queue has a new first job that may join them.
+    pub(super) fn more_to_share(&mut self) -> Option<Waker> {
+        if !self.can_share_more() {
+            return None;
+        }
+        let backlog = self.backlog.as_mut()?;
+        backlog.sharing.as_ref()?;
+        backlog.activity.take()
+    }
+
+    /// Returns the waker of the running jobs, if they have to learn of a stop. Jobs that interleave end first, unless
+    /// they are cancelled.
+    pub(super) fn told_to_stop(&mut self) -> Option<Waker> {
+        let backlog = self.backlog.as_mut()?;
+        if self.stop == Stop::Now || backlog.sharing.is_none() { backlog.activity.take() } else { None }
+    }
+
+    /// Removes the first job. Also returns the waker of the job that has room now.
+    #[inline]
+    pub(super) fn pop(&mut self, room: usize) -> Option<(J, Option<Waker>)> {
+        let backlog = self.backlog.as_mut()?;
+        let waiting = backlog.queue.pop_front()?;
+        Some((waiting.job, backlog.admit(room)))
+    }
+}
+
+impl<J> Backlog<J> {
+    /// Creates a backlog that does not give out the first `used` tickets.
+    fn after(used: u64) -> Box<Self> {
+        Box::new(Self {
+            queue: VecDeque::new(),
+            aside: VecDeque::new(),
+            next_ticket: FIRST_TICKET + used,
+            next_urgent: NO_TICKET + 1 + used,
+            admitted: BTreeMap::new(),
+            sharing: None,
+            runs: LongRuns::default(),
+            activity: None,
+        })
+    }
+
+    fn is_unused(&self) -> bool {
+        let has_jobs = !self.queue.is_empty() || !self.aside.is_empty() || self.sharing.is_some();
+        !has_jobs && self.admitted.is_empty() && self.runs.is_empty() && self.activity.is_none()
+    }
+
+    pub(super) fn waiting(&mut self, job: J, is_urgent: bool) -> QueuedJob<J> {
+        let next = if is_urgent { &mut self.next_urgent } else { &mut self.next_ticket };
+        let ticket = *next;
+        *next += 1;
+        QueuedJob { ticket, job }
+    }
+
+    /// Returns the number of urgent jobs that wait.
+    pub(super) fn urgent(&self) -> usize {
+        let (Ok(place) | Err(place)) = find(&self.queue, FIRST_TICKET);
+        place
+    }
+
+    pub(super) fn has_nested(&self) -> bool {
+        self.sharing.as_ref().is_some_and(|sharing| !sharing.nested.is_empty())
+    }
+
+    /// Returns the place in the queue of a job that still waits.
+    pub(super) fn index(&self, ticket: u64) -> Option<usize> {
+        find(&self.queue, ticket).ok()
+    }
+
+    /// Returns the waker of the job that has room now, after an accepted job has left.
+    #[inline]
+    pub(super) fn admit(&mut self, room: usize) -> Option<Waker> {
+        if self.admitted.is_empty() {
+            return None;
+        }
+        self.admitted.remove(&self.queue.get(room - 1)?.ticket)
+    }
+}
+
+/// Returns the place of the job with this ticket, or else the place where it would be.
+pub(super) fn find<J>(queue: &VecDeque<QueuedJob<J>>, ticket: u64) -> Result<usize, usize> {
+    queue.binary_search_by(|waiting| waiting.ticket.cmp(&ticket))
+}
+
+impl<J> Default for Sharing<J> {
+    fn default() -> Self {
+        Self { calls: HashSet::new(), nested: VecDeque::new() }
+    }
+}

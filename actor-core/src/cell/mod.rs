@@ -1,0 +1,24 @@
+//! One actor: its state, its mailbox, and running one job.
+//!
+//! Each actor has a cell, the `ActorCell`, which keeps its state behind a mailbox. An idle actor has no task. A short
+//! call runs on the caller's own task. All other work is an *activity*: it waits for the actor's turn in a *round*, a
+//! task that runs ready actors one after the other.
+
+pub(crate) mod activity;
+pub(crate) mod actor_cell;
+pub(crate) mod any_local;
+pub(crate) mod delegating;
+pub(crate) mod execute;
+pub(crate) mod implementation;
+pub(crate) mod interleaving;
+pub(crate) mod job;
+pub(crate) mod local_actor;
+#[cfg(all(test, loom))]
+mod loom_tests;
+pub(crate) mod mailbox;
+pub(crate) mod message;
+pub(crate) mod running_job;
+pub(crate) mod scheduling;
+pub(crate) mod shared;
+pub(crate) mod spare;
+pub(crate) mod sync;

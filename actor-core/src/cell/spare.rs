@@ -1,0 +1,108 @@
+//! Memory of ended actors and methods, for the next ones of the same type.
+//!
+//! Many actors are started by one thread and end on another. If that thread freed their memory, both would wait for each
+//! other in the allocator, which took a third of the time of such actors. So memory is kept, and passed on in batches.
+
+use std::{
+    any::Any,
+    cell::{Cell, RefCell},
+    mem,
+    pin::Pin,
+    sync::{
+        Mutex,
+        atomic::{AtomicBool, Ordering},
+    },
+    task::{Context, Poll, Waker},
+};
+
+use actor_wire::lock;
+
+use crate::BoxFuture;
+
+type Spare = Vec<Box<dyn Any + Send>>;
+
+/// Pieces of memory that a thread keeps, and passes on together.
+const BATCH: usize = 64;
+/// Batches that wait for a thread that starts actors.
+const BATCHES_MAX: usize = 32;
+/// Length of the longest piece that is kept, in bytes.
+const LENGTH_MAX: usize = 512;
+/// Futures of methods that a thread keeps.
+const FUTURES: usize = 64;
+/// Length of the longest future that is kept, in bytes.
+const FUTURE_LENGTH_MAX: usize = 1024;
+
+thread_local! {
+    static OWN: RefCell<Spare> = const { RefCell::new(Vec::new()) };
+    /// Futures that have ended, and so hold nothing. Each is a `Pin<Box<_>>`.
+    static ENDED: [Cell<Option<Box<dyn Any>>>; FUTURES] = const { [const { Cell::new(None) }; FUTURES] };
+}
+static BATCHES: Mutex<Vec<Spare>> = Mutex::new(Vec::new());
+/// A hint that saves looking there.
+static HAS_BATCHES: AtomicBool = AtomicBool::new(false);
+
+/// Keeps a piece of memory that holds nothing any more.
+pub(crate) fn keep(memory: Box<dyn Any + Send>) {
+    if size_of_val(&*memory) > LENGTH_MAX {
+        return;
+    }
+    // A thread that is ending may have lost its own.
+    let _ = OWN.try_with(|own| {
+        let mut own = own.borrow_mut();
+        if own.len() == BATCH {
+            let full = mem::replace(&mut *own, Vec::with_capacity(BATCH));
+            let mut batches = lock(&BATCHES);
+            if batches.len() < BATCHES_MAX {
+                batches.push(full);
+                HAS_BATCHES.store(true, Ordering::Relaxed);
+            }
+        }
+        own.push(memory);
+    });
+}
+
+/// Returns a piece of memory that held a `T`, if there is one.
+pub(crate) fn take<T: Any>() -> Option<Box<T>> {
+    // Memory of another type is freed here, so that it is not kept forever.
+    take_any()?.downcast().ok()
+}
+
+fn take_any() -> Option<Box<dyn Any + Send>> {
+    OWN.try_with(|own| {
+        let mut own = own.borrow_mut();
+        if own.is_empty() && HAS_BATCHES.load(Ordering::Relaxed) {
+            let mut batches = lock(&BATCHES);
+            *own = batches.pop()?;
+            HAS_BATCHES.store(!batches.is_empty(), Ordering::Relaxed);
+        }
+        own.pop()
+    })
+    .ok()?
+}
+
+/// Polls the future that `make` returns, and returns it as an error if it is pending.
+///
+/// A future that may be pending has to be boxed before its first poll. One that ends at once leaves its box to the next
+/// future with the same `key`.
+#[inline(always)]
+pub(super) fn poll_once<F: Future + Send + 'static>(
+    key: u64,
+    make: impl FnOnce() -> F,
+) -> Result<F::Output, BoxFuture<'static, F::Output>> {
+    // A thread that is ending may have lost its futures.
+    let replace = |future| ENDED.try_with(|ended| ended[key as usize % FUTURES].replace(future)).ok().flatten();
+    let mut future = match replace(None).map(<Box<dyn Any>>::downcast::<Pin<Box<F>>>) {
+        Some(Ok(mut ended)) => {
+            ended.set(make());
+            ended
+        }
+        _ => Box::new(Box::pin(make())),
+    };
+    let Poll::Ready(output) = Pin::as_mut(&mut *future).poll(&mut Context::from_waker(Waker::noop())) else {
+        return Err(*future);
+    };
+    if size_of::<F>() <= FUTURE_LENGTH_MAX {
+        replace(Some(future));
+    }
+    Ok(output)
+}

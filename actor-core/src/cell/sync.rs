@@ -1,0 +1,60 @@
+//! Synchronization types for the mailbox and for reply cells. They are loom's when loom explores their races.
+
+#[cfg(loom)]
+pub(crate) use loom::sync::{
+    Mutex, MutexGuard,
+    atomic::{AtomicBool, Ordering},
+};
+#[cfg(not(loom))]
+pub(crate) use std::sync::{
+    Mutex, MutexGuard,
+    atomic::{AtomicBool, Ordering},
+};
+
+#[cfg(not(loom))]
+pub(crate) use actor_wire::lock;
+
+#[cfg(loom)]
+pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(|poisoned| poisoned.into_inner())
+}
+
+/// Holds at most one value. The thread that takes it out owns it alone. A boxed value is exchanged by one atomic
+/// instruction. Each exchange synchronizes with the next one.
+pub(crate) struct Slot<T>(Exchange<T>);
+
+#[cfg(not(loom))]
+type Exchange<T> = crossbeam_utils::atomic::AtomicCell<Option<T>>;
+#[cfg(loom)]
+type Exchange<T> = Mutex<Option<T>>;
+
+impl<T> Slot<T> {
+    pub(crate) fn new(value: T) -> Self {
+        Self(Exchange::new(Some(value)))
+    }
+
+    pub(crate) fn empty() -> Self {
+        Self(Exchange::new(None))
+    }
+
+    #[inline]
+    pub(crate) fn take(&self) -> Option<T> {
+        self.swap(None)
+    }
+
+    #[inline]
+    pub(crate) fn put(&self, value: T) {
+        self.swap(Some(value));
+    }
+
+    #[cfg(not(loom))]
+    #[inline]
+    fn swap(&self, value: Option<T>) -> Option<T> {
+        self.0.swap(value)
+    }
+
+    #[cfg(loom)]
+    fn swap(&self, value: Option<T>) -> Option<T> {
+        std::mem::replace(&mut *lock(&self.0), value)
+    }
+}

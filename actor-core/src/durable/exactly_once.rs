@@ -1,0 +1,305 @@
+//! Calls that are repeated until they have a result, and take effect once.
+
+use std::{
+    any::Any,
+    fmt,
+    future::poll_fn,
+    marker::PhantomData,
+    pin::Pin,
+    sync::Arc,
+    task::{Context as TaskContext, Poll},
+    time::Duration,
+};
+
+use actor_wire::now;
+use bytes::Bytes;
+
+use crate::{
+    ActorSystem, Arguments, BoxFuture, Call, CallError, CallResult, Callable, Codec, CodecError, DecodeContext,
+    EncodeBuffer, EntityNames, FailureOf, InvocationDecoder, Local, Method, NameTable, Never, OnceId, OnceReply,
+    Outcome, Pauses, RemoteCall, Reply, RequirementOf, ResultHandler, Returned, SpawnSystem, SystemError,
+    SystemFailure, Target,
+    call::{
+        enqueue::EnqueueMode,
+        once::{self, OnceTicket},
+        parts::{CallParts, Opened},
+        record,
+        reply_cell::ReplyCell,
+        result_to::Receiver,
+    },
+    system::Job,
+    system::method::types_of,
+};
+
+/// A call that takes effect once, however often it has to be sent: see [`Call::exactly_once`].
+#[must_use = "a call does nothing until it is awaited"]
+pub struct ExactlyOnce<'a, M: Method<A>, A: ?Sized + Callable> {
+    /// `None` once the call has begun.
+    call: Option<Call<'a, M, A>>,
+    begin: fn(Call<'a, M, A>) -> Repeating<'a, M, A>,
+    running: Option<Repeating<'a, M, A>>,
+}
+
+/// How long a call that may have run is repeated. Entities keep results for twice as long.
+const REPEAT_TIME_MAX: Duration = Duration::from_secs(60 * 60);
+
+type Repeating<'a, M, A> = BoxFuture<'a, CallResult<M, A>>;
+
+impl<'a, M: Method<A>, A: ?Sized + Callable> Call<'a, M, A> {
+    /// Repeats the call until it has a result or its deadline passes. It takes effect at most once, even if the node of
+    /// its actor crashes in between.
+    ///
+    /// This is for entities: the call has a number, which an entity stores with its state, together with the result.
+    /// For other actors, the call is repeated only if it was not executed.
+    ///
+    /// If the entity's store fails until the deadline, the call fails with [`SystemError::Storage`]. A call that may
+    /// have run is repeated for at most an hour, because an entity does not keep results forever.
+    ///
+    /// # Cancel safety
+    /// If the future is dropped, the call is not sent again. It may have taken effect.
+    ///
+    #[doc = include_str!("../examples/exactly_once.md")]
+    pub fn exactly_once(self) -> ExactlyOnce<'a, M, A>
+    where
+        A::System: SpawnSystem,
+    {
+        ExactlyOnce { call: Some(self), begin: |call| Box::pin(repeat(call)), running: None }
+    }
+}
+
+impl<M: Method<A>, A: ?Sized + Callable> ExactlyOnce<'_, M, A> {
+    /// Limits how long the call may take, with all its repetitions: see [`Call::timeout`].
+    pub fn timeout(mut self, timeout: Duration) -> Self {
+        self.call = self.call.map(|call| call.timeout(timeout));
+        self
+    }
+}
+
+/// Nothing in it is structurally pinned.
+impl<M: Method<A>, A: ?Sized + Callable> Unpin for ExactlyOnce<'_, M, A> {}
+
+impl<M: Method<A>, A: ?Sized + Callable> Future for ExactlyOnce<'_, M, A> {
+    type Output = CallResult<M, A>;
+
+    fn poll(mut self: Pin<&mut Self>, cx: &mut TaskContext<'_>) -> Poll<Self::Output> {
+        if let Some(call) = self.call.take() {
+            self.running = Some((self.begin)(call));
+        }
+        #[allow(clippy::panic, reason = "what every future does that is polled after its end")]
+        let Some(running) = &mut self.running else { panic!("a call was polled after it had ended") };
+        let polled = running.as_mut().poll(cx);
+        if polled.is_ready() {
+            self.running = None;
+        }
+        polled
+    }
+}
+
+impl<M: Method<A>, A: ?Sized + Callable> fmt::Debug for ExactlyOnce<'_, M, A> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("ExactlyOnce").field("method", &M::INFO.name()).finish_non_exhaustive()
+    }
+}
+
+async fn repeat<M: Method<A>, A: ?Sized + Callable>(call: Call<'_, M, A>) -> CallResult<M, A>
+where
+    A::System: SpawnSystem,
+{
+    let Call { target, args, options, .. } = call;
+    let system = target.system();
+    let failed = |error: SystemError| CallError::System(error.into());
+    let Some(args) = args else { return Err(failed(SystemError::Cancelled)) };
+    let opened = options.open(system).map_err(failed)?;
+    let mut deadline = opened.deadline.unwrap_or_else(now);
+    let (pending, mut pauses) = (UnansweredCall::new(system, target.id()), Pauses::OF_CALLS);
+    let (mut may_have_run, mut of_store) = (false, None);
+    loop {
+        let begun = now();
+        let result = match target.as_local() {
+            Some(local) => {
+                let copied = copied::<M, A>(target, &args).map_err(CallError::System)?;
+                call_here::<M, A>(local, copied, pending.id(), opened.clone()).await
+            }
+            None => {
+                let encoder = record::<M, A>(target, &args).map_err(CallError::System)?;
+                let mut call = RemoteCall::of(opened.clone(), types_of::<A, M>());
+                call.once = Some(pending.id());
+                system.remote_call::<M::Reply>(target.id(), M::INFO, encoder, call).await
+            }
+        };
+        let error = match result {
+            Err(CallError::System(error)) => error,
+            result => return result,
+        };
+        may_have_run |= error.outcome() != Outcome::NotExecuted;
+        if may_have_run {
+            deadline = deadline.min(begun + REPEAT_TIME_MAX);
+        }
+        let known = (&error as &dyn Any).downcast_ref::<SystemError>();
+        if let Some(SystemError::Storage { actor, why, .. }) = known {
+            of_store = Some((actor.clone(), why.clone()));
+        }
+        let is_harmless = !may_have_run || system.stores_results(target.id());
+        let is_late = now() + pauses.peek() >= deadline;
+        let is_out_of_time = (is_late && is_transient(&error)) || matches!(known, Some(SystemError::Deadline { .. }));
+        if is_out_of_time && let Some((actor, why)) = of_store.take() {
+            let outcome = if may_have_run { Outcome::Unknown } else { Outcome::NotExecuted };
+            return Err(failed(SystemError::Storage { actor, why, outcome }));
+        }
+        if !is_harmless || !is_transient(&error) || is_late {
+            return Err(if !may_have_run || error.outcome() != Outcome::NotExecuted {
+                CallError::System(error)
+            } else if is_late {
+                failed(SystemError::Deadline { after: opened.timeout, outcome: Outcome::Unknown })
+            } else {
+                let why = format!("an earlier attempt may have run, and the last one has failed: {error}");
+                let actor = target.id().to_string().into();
+                failed(SystemError::Storage { actor, why: why.into(), outcome: Outcome::Unknown })
+            });
+        }
+        system.sleep_until(now() + pauses.take()).await;
+    }
+}
+
+/// Copies the arguments with the system's codec, because they need not be `Clone`.
+fn copied<M: Method<A>, A: ?Sized + Callable>(target: &Target<A>, args: &M::Args) -> Result<M::Args, FailureOf<A>>
+where
+    A::System: SpawnSystem,
+{
+    let mut decoder = target.system().reread(record::<M, A>(target, args)?)?;
+    M::Args::take(&mut decoder).map_err(|error| decoder.failure(M::INFO, &error).into())
+}
+
+/// Returns `true` if another attempt may succeed.
+fn is_transient<F: SystemFailure>(error: &F) -> bool {
+    match (error as &dyn Any).downcast_ref::<SystemError>() {
+        Some(error) => once::is_transient(error),
+        None => error.outcome() == Outcome::NotExecuted,
+    }
+}
+
+/// Calls an actor of this system. The result is encoded, so that the actor can store it.
+async fn call_here<M: Method<A>, A: ?Sized + Callable>(
+    local: &Local<A>,
+    args: M::Args,
+    id: OnceId,
+    opened: Opened,
+) -> CallResult<M, A> {
+    let failed = |error: SystemError| CallError::System(error.into());
+    let (system, deadline, timeout) = (local.0.system(), opened.deadline.unwrap_or_else(now), opened.timeout);
+    let cell = Arc::new(ReplyCell::<Bytes, Never, SystemError>::new());
+    let reply_to = cell.clone();
+    let once = OnceReply::new(id, move |result| reply_to.fill(result.map_err(CallError::System)));
+    once.set_types(types_of::<A, M>());
+    let (recorder, mut parts) = (once.clone(), CallParts::of_call(once.clone(), opened));
+    parts.once = Some(once.clone());
+    let receive = move |result: Returned<M, A>| {
+        M::Reply::answer(result, Recorder::<RequirementOf<A>> { once: recorder, requirement: PhantomData });
+    };
+    let job = Job::invoke::<M>(args, Receiver::Other(Box::new(receive)), Some(parts));
+    local.0.enqueue(job.into(), EnqueueMode::QUEUED).map_err(|refused| failed(refused.error))?;
+    let mut expiry = system.sleep_until(deadline);
+    let result = poll_fn(|cx| match cell.poll(cx.waker()) {
+        Poll::Ready(result) => Poll::Ready(result),
+        Poll::Pending => expiry
+            .as_mut()
+            .poll(cx)
+            .map(|()| Err(CallError::System(SystemError::Deadline { after: timeout, outcome: once.abandon() }))),
+    });
+    let result = match result.await {
+        Ok(result) => result,
+        Err(CallError::System(error)) => return Err(failed(error)),
+        Err(CallError::Actor(never)) => match never {},
+    };
+    let context = DecodeContext::new(system.clone());
+    let (is_value, mut result) = OnceReply::split(result);
+    let decoded = NameTable::scope(NameTable::at_end_of(&result).as_ref(), || match is_value {
+        true => M::Reply::decode_value(&mut result, &context).map(Ok),
+        false => M::Reply::decode_error(&mut result, &context).map(Err),
+    });
+    match decoded {
+        Ok(result) => result.map_err(CallError::Actor),
+        Err(error) => Err(failed(bad_reply(M::INFO.name(), &error))),
+    }
+}
+
+fn bad_reply(method: &str, error: &CodecError) -> SystemError {
+    SystemError::BadReply { method: method.into(), why: error.to_string().into() }
+}
+
+/// A call without a result, which is over when this is dropped.
+struct UnansweredCall<S: ActorSystem> {
+    system: S,
+    /// `None` if the system does not number its calls. Then each call is the first of its own caller.
+    ticket: Option<OnceTicket>,
+    caller: u64,
+}
+
+impl<S: ActorSystem> UnansweredCall<S> {
+    fn new(system: &S, target: &S::ActorId) -> Self {
+        let caller = system.mint_call_id();
+        let ticket = system.once_numbers().map(|numbers| numbers.begin(target, caller));
+        Self { system: system.clone(), ticket, caller }
+    }
+
+    fn id(&self) -> OnceId {
+        match self.system.once_numbers().zip(self.ticket) {
+            Some((numbers, ticket)) => numbers.id(ticket),
+            None => OnceId { caller: self.caller, number: 1, oldest: 1 },
+        }
+    }
+}
+
+impl<S: ActorSystem> Drop for UnansweredCall<S> {
+    fn drop(&mut self) {
+        if let Some((numbers, ticket)) = self.system.once_numbers().zip(self.ticket) {
+            numbers.end(ticket);
+        }
+    }
+}
+
+/// Encodes the result of a local call.
+struct Recorder<Q> {
+    once: Arc<OnceReply>,
+    requirement: PhantomData<fn() -> Q>,
+}
+
+impl<Q: 'static> Recorder<Q> {
+    fn record<T>(&self, is_value: bool, result: &T)
+    where
+        Q: Codec<T>,
+    {
+        let mut buffer = EncodeBuffer::new();
+        // The result is dropped before it is decoded, and with it what knows the names of its entities.
+        let (encoded, names) = EntityNames::collect(|| Q::encode(result, &mut buffer));
+        if let Some(table) = names.to_table() {
+            buffer.put_slice(table.bytes());
+        }
+        match encoded {
+            Ok(()) => self.once.record(is_value, &buffer.into_bytes()),
+            Err(error) => self.once.fail(bad_reply("exactly_once", &error)),
+        }
+    }
+}
+
+impl<Q: 'static> ResultHandler for Recorder<Q> {
+    type Requirement = Q;
+
+    fn on_return<T: 'static>(self, value: &T)
+    where
+        Q: Codec<T>,
+    {
+        self.record(true, value);
+    }
+
+    fn on_throw<E: 'static>(self, error: &E)
+    where
+        Q: Codec<E>,
+    {
+        self.record(false, error);
+    }
+
+    fn on_failure(self, error: SystemError) {
+        self.once.fail(error);
+    }
+}

@@ -1,0 +1,9 @@
+//! Stored state, reminders, and calls that take effect once.
+
+pub(crate) mod exactly_once;
+pub(crate) mod moved;
+pub(crate) mod pending_change;
+pub(crate) mod presence;
+pub(crate) mod reminders;
+pub(crate) mod storage;
+pub(crate) mod stored;

@@ -1,0 +1,93 @@
+//! The change that a method of a stored actor makes, until it is saved or lost.
+
+use std::{
+    cell::Cell,
+    mem,
+    sync::{Arc, Mutex},
+    task::{Poll, Waker},
+};
+
+use actor_wire::lock;
+
+use crate::call::surroundings::{as_stored_method, in_stored_method, in_unloading};
+
+thread_local! {
+    /// The change of the running method, once it was asked for.
+    static CURRENT: Cell<Option<PendingChange>> = const { Cell::new(None) };
+}
+
+/// The change of one method of an entity. For effects that must not be seen before the change is saved.
+#[derive(Debug, Clone)]
+pub struct PendingChange(Arc<Mutex<Fate>>);
+
+#[derive(Debug)]
+enum Fate {
+    Open(Vec<Waker>),
+    Decided { is_saved: bool },
+}
+
+impl PendingChange {
+    /// Returns the change of the method that this thread runs. Returns `None` outside of entities, and in a method that
+    /// only reads what is saved.
+    #[must_use]
+    #[inline]
+    pub fn current() -> Option<Self> {
+        in_stored_method().then(|| {
+            let change = CURRENT.take().unwrap_or_else(|| Self(Arc::new(Mutex::new(Fate::Open(Vec::new())))));
+            CURRENT.set(Some(change.clone()));
+            change
+        })
+    }
+
+    /// Returns `true` while this thread drops the state of an entity, which will be loaded again.
+    #[must_use]
+    pub fn is_unloading() -> bool {
+        in_unloading()
+    }
+
+    /// Returns `true` once the change is saved, and `false` once it is lost. Until then, `waker` is kept.
+    pub fn poll_saved(&self, waker: &Waker) -> Poll<bool> {
+        match &mut *lock(&self.0) {
+            Fate::Decided { is_saved } => Poll::Ready(*is_saved),
+            Fate::Open(wakers) => {
+                if !wakers.last().is_some_and(|last| last.will_wake(waker)) {
+                    wakers.push(waker.clone());
+                }
+                Poll::Pending
+            }
+        }
+    }
+}
+
+/// Decides what becomes of a method's change. If it is dropped before that, the change is lost.
+#[derive(Default)]
+pub(crate) struct OpenChange(Option<PendingChange>);
+
+impl OpenChange {
+    /// Runs a part of the method.
+    pub(crate) fn during<R>(&mut self, run: impl FnOnce() -> R) -> R {
+        struct LeaveChange<'a>(&'a mut Option<PendingChange>);
+        impl Drop for LeaveChange<'_> {
+            fn drop(&mut self) {
+                *self.0 = CURRENT.replace(self.0.take());
+            }
+        }
+        self.0 = CURRENT.replace(self.0.take());
+        let _leave = LeaveChange(&mut self.0);
+        as_stored_method(run)
+    }
+
+    pub(crate) fn decide(&mut self, is_saved: bool) {
+        let Some(change) = self.0.take() else { return };
+        let before = mem::replace(&mut *lock(&change.0), Fate::Decided { is_saved });
+        if let Fate::Open(wakers) = before {
+            wakers.into_iter().for_each(Waker::wake);
+        }
+    }
+}
+
+impl Drop for OpenChange {
+    fn drop(&mut self) {
+        self.decide(false);
+    }
+}

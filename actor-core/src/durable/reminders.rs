@@ -1,0 +1,112 @@
+//! Reminders: timers of entities, kept with their state in a store.
+
+use std::{
+    future::poll_fn,
+    sync::Arc,
+    time::{Duration, Instant, SystemTime},
+};
+
+use actor_wire::{FOR_EVER, now};
+
+use crate::{
+    Context, DistributedActor, Local, Never, ReminderHandler, SystemError, WeakLocal, call::reply_cell::ReplyCell,
+    lifecycle::hooks::named, system::Job,
+};
+
+/// The time of a reminder: a [`SystemTime`], or a [`Duration`] from now.
+pub trait ReminderTime {
+    /// Returns the time on the calendar.
+    fn on_calendar(self) -> SystemTime;
+}
+
+impl ReminderTime for SystemTime {
+    fn on_calendar(self) -> SystemTime {
+        self
+    }
+}
+
+impl ReminderTime for Duration {
+    fn on_calendar(self) -> SystemTime {
+        let now = calendar_time();
+        now.checked_add(self).unwrap_or(now + FOR_EVER)
+    }
+}
+
+/// Returns the time on the calendar. In a paused tokio runtime, it advances with the virtual time.
+#[must_use]
+pub fn calendar_time() -> SystemTime {
+    let (measured, real) = (now(), Instant::now());
+    let time = SystemTime::now();
+    match measured.checked_duration_since(real) {
+        Some(ahead) => time + ahead,
+        None => time - real.duration_since(measured),
+    }
+}
+
+impl<A: DistributedActor> Context<A> {
+    /// Calls this entity's method under `#[on_reminder]` at `at`, with this name.
+    ///
+    /// The time is a `SystemTime`, or a `Duration` from now. A reminder is saved with the entity's state. So it is called
+    /// even if every process has been restarted in between, on the node that runs the entity then. It is removed in the
+    /// same write that saves what its method has changed, so it takes effect once. If the method panics, or its change
+    /// cannot be saved, it is called again later.
+    ///
+    /// A second reminder of the same name replaces the first. An entity has at most 1000 reminders: a method that sets
+    /// more fails, and changes nothing.
+    ///
+    /// # Panics
+    /// If the actor is not an entity. Use [`after`](Self::after) for other actors.
+    ///
+    #[doc = include_str!("../examples/remind.md")]
+    pub fn remind(&self, name: &str, at: impl ReminderTime)
+    where
+        // Here and not on the impl, so that rustc reports what is missing.
+        A: ReminderHandler,
+    {
+        self.set_reminder(name, Some(at.on_calendar()));
+    }
+
+    /// Removes the reminder of this name, if there is one.
+    ///
+    /// # Panics
+    /// If the actor is not an entity.
+    pub fn cancel_reminder(&self, name: &str)
+    where
+        A: ReminderHandler,
+    {
+        self.set_reminder(name, None);
+    }
+
+    fn set_reminder(&self, name: &str, at: Option<SystemTime>) {
+        let is_entity = WeakLocal::upgrade(&self.me()).is_none_or(|me| me.0.set_reminder(name, at));
+        assert!(is_entity, "only entities have reminders, and {:?} is an ordinary actor: use `ctx.after`", self.id());
+    }
+}
+
+impl<A: DistributedActor> Local<A> {
+    /// Calls the method under `#[on_reminder]` when the actor's turn comes, if `take` then returns the name of a reminder.
+    /// Returns `true` if it did, after the actor's state is saved.
+    ///
+    /// # Errors
+    /// If the method panicked, or the state could not be saved or loaded.
+    pub async fn call_reminder(
+        &self,
+        take: impl FnOnce() -> Option<Box<str>> + Send + 'static,
+    ) -> Result<bool, SystemError> {
+        let cell = Arc::new(ReplyCell::<bool, Never, SystemError>::new());
+        let reply_to = cell.clone();
+        self.0.notify(Job::begin(
+            move |actor: &mut A, context| {
+                Box::pin(async move {
+                    let name = take();
+                    if let Some(name) = &name {
+                        named("on_reminder", context, actor.__on_reminder(context, name)).await;
+                    }
+                    reply_to.fill(Ok(name.is_some()));
+                })
+            },
+            cell.clone(),
+        ));
+        poll_fn(|cx| cell.poll(cx.waker())).await.map_err(SystemError::from)
+    }
+}

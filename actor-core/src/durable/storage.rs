@@ -1,0 +1,175 @@
+//! The store of an actor's state, and replies that wait until the state is saved.
+
+use std::{
+    any::Any,
+    fmt,
+    sync::{
+        Arc, Mutex, MutexGuard,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::{Instant, SystemTime},
+};
+
+use actor_wire::{lock, now};
+use bytes::Bytes;
+
+use super::pending_change::OpenChange;
+use crate::{
+    BoxFuture, DistributedActor, ExitReason, Local, OnceId, Outcome, Presence, SystemError,
+    call::{parts::Purpose, reply_cell::ReplyReceiver},
+    system::Envelope,
+};
+
+/// Loads and saves the state of one actor. For crates that keep actors in a store.
+pub trait Storage<A: DistributedActor>: Send + Sync + 'static {
+    /// Returns what says whether the actor runs on this system now. If it does not, its references send their calls
+    /// through the system, as to any remote actor.
+    fn presence(&self) -> &Arc<Presence>;
+
+    /// Loads the state. Called when the actor is called and has none.
+    ///
+    /// The actor may be dropped once there are no references to it. Keep `actor` for as long as the state shall stay
+    /// loaded. After [`SystemError::WrongNode`], the waiting calls and messages follow the actor to its new node.
+    fn load(&self, actor: Local<A>) -> BoxFuture<'static, Result<A, SystemError>>;
+
+    /// Asks the store whether this system still owns the state. Called before a state is read that may be
+    /// [stale](Presence::stale_max). Unless the answer is `true`, the state is loaded again.
+    fn confirm(&self) -> BoxFuture<'static, Result<bool, SystemError>> {
+        Box::pin(std::future::ready(Ok(true)))
+    }
+
+    /// Saves the state after a method that may have changed it, and then finishes `reply`.
+    ///
+    /// Without a state, nothing has changed, and `reply` only waits for earlier changes. Called while the actor waits,
+    /// so it must not block.
+    fn save(&self, state: Option<&A>, reply: HeldReply);
+
+    /// Sets a reminder, or removes it if there is no time. It is stored together with the state that is saved next.
+    fn set_reminder(&self, name: &str, at: Option<SystemTime>);
+
+    /// Called when the state was dropped.
+    fn unloaded(&self);
+
+    /// Returns the stored result of an earlier attempt of a call, if it took effect.
+    ///
+    /// An attempt can arrive after its caller has reported the call as over: see [`OnceId::oldest`]. Return empty bytes
+    /// for it, so that the method does not run again.
+    fn result_of(&self, call: OnceId) -> Option<Bytes>;
+
+    /// Stores the result of a call together with the state that is saved next.
+    fn keep_result(&self, call: OnceId, result: Bytes);
+}
+
+/// The reply of a method, kept back until the actor's state is saved. If it is dropped, the call fails.
+pub struct HeldReply {
+    /// `None` once the reply is finished.
+    answer: Option<Arc<dyn ReplyReceiver>>,
+    /// Counts this reply until it is finished.
+    presence: Arc<Presence>,
+    pub(crate) change: OpenChange,
+    pub(super) reports_change: bool,
+    held_at: Instant,
+}
+
+impl HeldReply {
+    pub(crate) fn new(answer: Arc<dyn ReplyReceiver>, presence: &Arc<Presence>) -> Self {
+        presence.reply_held();
+        let (presence, change) = (presence.clone(), OpenChange::default());
+        Self { answer: Some(answer), presence, change, reports_change: false, held_at: now() }
+    }
+
+    /// Returns `true` if the method may change the state. Its caller then relies on the state being the stored one, even
+    /// if nothing has changed. So the store has to confirm that this system owns it.
+    #[must_use]
+    pub fn reports_change(&self) -> bool {
+        self.reports_change
+    }
+
+    /// Sends the reply, after the store has confirmed that this system owns the state.
+    pub fn finish_confirmed(self) {
+        self.presence.confirm(self.held_at);
+        self.finish(Ok(()));
+    }
+
+    /// Sends the reply, or the error if the state could not be saved.
+    pub fn finish(mut self, saved: Result<(), SystemError>) {
+        self.end(saved);
+    }
+
+    fn end(&mut self, saved: Result<(), SystemError>) {
+        let Some(answer) = self.answer.take() else { return };
+        // Before the caller continues, which may read the state next.
+        self.change.decide(saved.is_ok());
+        self.presence.reply_finished();
+        match saved {
+            Ok(()) => answer.release(),
+            Err(error) => answer.fail(error),
+        }
+    }
+}
+
+impl Drop for HeldReply {
+    fn drop(&mut self) {
+        self.end(Err(SystemError::ActorStopped { outcome: Outcome::Unknown }));
+    }
+}
+
+impl fmt::Debug for HeldReply {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("HeldReply")
+    }
+}
+
+/// The part of an actor's cell that its store needs.
+pub(crate) struct Stored<A: DistributedActor> {
+    pub(crate) storage: Arc<dyn Storage<A>>,
+    pub(crate) presence: Arc<Presence>,
+    /// `true` if the running method has set or removed a reminder.
+    pub(super) has_set_reminders: AtomicBool,
+    /// `true` if the state was confirmed for the job that runs next.
+    pub(super) is_confirmed: AtomicBool,
+    pub(super) phase: Mutex<Phase>,
+    pub(crate) steps: Box<dyn StoredSteps<A>>,
+}
+
+/// What only stored actors do. Called through a pointer, so that it is not compiled for the others. `cell` is the
+/// actor's cell.
+pub(crate) trait StoredSteps<A: DistributedActor>: Send + Sync {
+    /// Wraps a job, so that its reply waits until the state is saved.
+    fn saves_after(&self, cell: &dyn Any, mail: Envelope<A>) -> Envelope<A>;
+    /// Loads the state if jobs wait for it.
+    fn load_if_wanted(&self, cell: &dyn Any);
+    /// Called when the state has ended.
+    fn was_unloaded(&self, cell: &dyn Any, reason: &ExitReason);
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Phase {
+    Unloaded,
+    Loading,
+    Loaded,
+}
+
+impl<A: DistributedActor> Stored<A> {
+    /// Returns `true` if the store has to be asked before this job runs. Jobs that may change the state are confirmed
+    /// after they have run, with their change.
+    pub(crate) fn needs_confirmation(&self, job: &Envelope<A>) -> bool {
+        if self.is_confirmed.swap(false, Ordering::Relaxed) {
+            return false;
+        }
+        match (job.method(), job.purpose()) {
+            (Some(method), _) if method.is_exclusive() => self.presence.is_doubted(),
+            (Some(_), _) | (None, Purpose::Timer) => !self.presence.is_fresh(),
+            (None, Purpose::Work | Purpose::Mark) => false,
+        }
+    }
+
+    pub(crate) fn set_reminder(&self, name: &str, at: Option<SystemTime>) {
+        self.storage.set_reminder(name, at);
+        self.has_set_reminders.store(true, Ordering::Relaxed);
+    }
+
+    pub(super) fn phase(&self) -> MutexGuard<'_, Phase> {
+        lock(&self.phase)
+    }
+}

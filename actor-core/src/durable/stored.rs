@@ -1,0 +1,325 @@
+//! Actors whose state is kept in a store. It is loaded when they are called, and saved before they reply.
+//!
+//! Such an actor has a cell for as long as there are references to it, or its state is loaded. Without a state, calls
+//! wait in its mailbox. A panic, or a change that could not be saved, ends only the state.
+
+use std::{
+    any::Any,
+    future::poll_fn,
+    sync::{
+        Arc, Mutex, Weak,
+        atomic::{AtomicBool, Ordering},
+    },
+};
+
+use actor_wire::now;
+
+use super::{
+    pending_change::OpenChange,
+    storage::{HeldReply, Phase, Storage, Stored, StoredSteps},
+};
+use crate::{
+    ActorSystem, BoxFuture, Context, DecodeContext, DistributedActor, Exit, ExitReason, IdOf, Local, MethodInfo, Never,
+    OnceReply, Outcome, SystemError, WeakLocal,
+    call::{
+        enqueue::Stop,
+        parts::Purpose,
+        reply_cell::{ReplyCell, ReplyReceiver},
+    },
+    cell::{
+        actor_cell::{ActorCell, CellState},
+        running_job::JobEnd,
+    },
+    lifecycle::hooks,
+    system::{Envelope, Job, LocalActor, Work},
+};
+
+/// Creates an actor whose state is kept in a store. The state is loaded with the first call.
+///
+/// Calls [`ActorSystem::actor_ready`] with `id`, and [`ActorSystem::resign_id`] when the actor is dropped.
+pub fn spawn_stored<A: DistributedActor>(system: &A::System, id: IdOf<A>, storage: Arc<dyn Storage<A>>) -> Local<A> {
+    let cell = Arc::new_cyclic(|me: &Weak<ActorCell<A>>| {
+        let stored = Stored {
+            presence: storage.presence().clone(),
+            storage,
+            has_set_reminders: AtomicBool::new(false),
+            is_confirmed: AtomicBool::new(false),
+            phase: Mutex::new(Phase::Unloaded),
+            steps: Box::new(Steps),
+        };
+        ActorCell::vacant(me.clone(), id, system.unguarded(), stored)
+    });
+    let local = Local(cell as Arc<dyn LocalActor<A>>);
+    local.0.system().actor_ready::<A>(local.0.id(), local.downgrade());
+    local
+}
+
+impl<A: DistributedActor> Local<A> {
+    /// Waits until the calls that wait for a stored actor now have run, failed or followed it to another node. Does not
+    /// load its state, and does not count as a call.
+    pub async fn drained(&self) {
+        let Some(cell) = self.cell() else { return };
+        let is_vacant =
+            cell.stored().is_some_and(|stored| *stored.phase() == Phase::Unloaded && cell.mailbox.is_empty());
+        if is_vacant || !cell.is_busy() {
+            return;
+        }
+        let reached = Arc::new(ReplyCell::<(), Never, SystemError>::new());
+        let reply_to = reached.clone();
+        self.0.notify(Job::run(move |_, _| reply_to.fill(Ok(())), reached.clone()).meant_as(Purpose::Mark));
+        let _ = poll_fn(|cx| reached.poll(cx.waker())).await;
+    }
+}
+
+impl<A: DistributedActor> ActorCell<A> {
+    pub(crate) fn stored(&self) -> Option<&Stored<A>> {
+        self.rare.as_ref()?.stored.as_ref()
+    }
+
+    /// Returns `true` if the state that was taken may be read, because it is not stale and all changes to it are saved.
+    /// No method can change it while it is taken.
+    #[inline]
+    pub(crate) fn may_read(&self) -> bool {
+        let Some(stored) = self.stored() else { return true };
+        stored.presence.note_call();
+        stored.presence.is_saved() && stored.presence.is_fresh() && !self.mailbox.is_stopping()
+    }
+
+    /// Asks the store whether the state is still this system's, before `state.first` runs. If it is not, the job waits
+    /// for the next state.
+    pub(crate) async fn confirm(self: Arc<Self>, mut state: Box<CellState<A>>) -> (Box<CellState<A>>, JobEnd) {
+        let Some(stored) = self.stored() else { return (state, JobEnd::Done) };
+        let asked_at = now();
+        let confirmed = stored.storage.confirm().await;
+        if confirmed == Ok(true) {
+            stored.presence.confirm(asked_at);
+            stored.is_confirmed.store(true, Ordering::Relaxed);
+            return (state, JobEnd::Done);
+        }
+        match (state.first.take(), confirmed) {
+            (Some(job), Err(error)) => self.refuse(job, error),
+            (Some(job), Ok(_)) => self.mailbox.put_first(job),
+            (None, _) => {}
+        }
+        (state, JobEnd::StoppedNow)
+    }
+
+    /// Loads the state if the actor is stored and jobs wait.
+    pub(crate) fn load_if_wanted(&self) {
+        if let Some(stored) = self.stored() {
+            stored.steps.load_if_wanted(self);
+        }
+    }
+}
+
+struct Steps;
+
+fn typed<A: DistributedActor>(cell: &dyn Any) -> Option<Arc<ActorCell<A>>> {
+    cell.downcast_ref::<ActorCell<A>>()?.me.upgrade()
+}
+
+impl<A: DistributedActor> StoredSteps<A> for Steps {
+    fn saves_after(&self, cell: &dyn Any, mail: Envelope<A>) -> Envelope<A> {
+        let purpose = mail.purpose();
+        let Some(cell) = typed::<A>(cell).filter(|_| purpose != Purpose::Mark) else { return mail };
+        let mut job = mail.into_job();
+        let (method, kind, call) = (job.method, job.kind, job.call.take());
+        let once = call.as_ref().and_then(|call| call.once.clone());
+        let answer = match call.as_ref().and_then(|call| call.answer.clone()) {
+            Some(answer) => answer,
+            None => Arc::new(DeadLetterOnFailure { cell: cell.clone(), method }),
+        };
+        let work = Saving { job: Some(job), answer, once, cell, purpose };
+        Envelope::Job(Box::new(Job { method, kind, call, shared: None, work }))
+    }
+
+    fn load_if_wanted(&self, cell: &dyn Any) {
+        let Some(cell) = typed::<A>(cell) else { return };
+        let Some(stored) = cell.stored() else { return };
+        {
+            let mut phase = stored.phase();
+            if *phase != Phase::Unloaded || cell.mailbox.is_empty() {
+                return;
+            }
+            *phase = Phase::Loading;
+        }
+        cell.run_task(Box::pin(load(Loading { cell: cell.clone(), has_state: None })));
+    }
+
+    fn was_unloaded(&self, cell: &dyn Any, reason: &ExitReason) {
+        let Some(cell) = typed::<A>(cell) else { return };
+        let Some(stored) = cell.stored() else { return };
+        // Makes jobs wait, however the state has ended.
+        cell.mailbox.stop(Stop::AfterCurrent);
+        if !stored.presence.is_here() {
+            // Jobs that wait for their condition follow the actor, too.
+            let aside: Vec<_> = std::iter::from_fn(|| cell.mailbox.take_aside(|_| true)).collect();
+            aside.into_iter().rev().for_each(|job| cell.mailbox.put_first(job));
+        }
+        // Before the next state can be loaded.
+        stored.storage.unloaded();
+        *stored.phase() = Phase::Unloaded;
+        if reason.exit() == Exit::StartFailed {
+            refuse_all(&cell, &SystemError::StartFailed { why: reason.to_string().into() });
+        }
+        cell.load_if_wanted();
+    }
+}
+
+fn refuse_all<A: DistributedActor>(cell: &ActorCell<A>, error: &SystemError) {
+    while let Some(job) = cell.mailbox.displace() {
+        cell.refuse(job, error.clone());
+    }
+}
+
+/// Sends the waiting jobs after an actor that has moved.
+fn pass_all_on<A: DistributedActor>(cell: &ActorCell<A>, moved: &SystemError) {
+    // Collected first, because they come back if the actor does.
+    let jobs: Vec<_> = std::iter::from_fn(|| cell.mailbox.displace()).collect();
+    for job in jobs {
+        cell.pass_on(job, moved);
+    }
+}
+
+/// An actor that is being loaded. If loading is given up, the waiting calls fail.
+struct Loading<A: DistributedActor> {
+    cell: Arc<ActorCell<A>>,
+    /// `None` while the store has not answered.
+    has_state: Option<bool>,
+}
+
+async fn load<A: DistributedActor>(mut loading: Loading<A>) {
+    let cell = loading.cell.clone();
+    let Some(stored) = cell.stored() else { return };
+    let me = Local(cell.clone() as Arc<dyn LocalActor<A>>);
+    let loaded = stored.storage.load(me).await;
+    loading.has_state = Some(loaded.is_ok());
+    match loaded {
+        Ok(actor) => {
+            let me = WeakLocal(cell.me() as Weak<dyn LocalActor<A>>);
+            let context = Context::of_entity(cell.system.clone(), cell.id.clone(), me);
+            *stored.phase() = Phase::Loaded;
+            if let Some(restart_state) = cell.restart_state() {
+                restart_state.occupy();
+            }
+            cell.mailbox.revive();
+            cell.occupy(CellState::new(actor, context), A::HAS_ON_START.then(|| hooks::start().into()));
+        }
+        Err(moved @ SystemError::WrongNode { .. }) => {
+            // Later messages of this system line up behind these.
+            pass_all_on(&cell, &moved);
+            stored.presence.set_here(false);
+            pass_all_on(&cell, &moved);
+        }
+        Err(error) => refuse_all(&cell, &error),
+    }
+}
+
+impl<A: DistributedActor> Drop for Loading<A> {
+    fn drop(&mut self) {
+        let Some(stored) = self.cell.stored() else { return };
+        match self.has_state {
+            Some(true) => return,
+            Some(false) => {}
+            None => refuse_all(&self.cell, &SystemError::ActorStopped { outcome: Outcome::NotExecuted }),
+        }
+        stored.storage.unloaded();
+        *stored.phase() = Phase::Unloaded;
+        // A job may have come in between.
+        self.cell.load_if_wanted();
+    }
+}
+
+/// The work of a job whose reply is kept back until the state is saved.
+struct Saving<A: DistributedActor> {
+    job: Option<Box<Job<A>>>,
+    answer: Arc<dyn ReplyReceiver>,
+    /// Set for a call that is to take effect once.
+    once: Option<Arc<OnceReply>>,
+    cell: Arc<ActorCell<A>>,
+    purpose: Purpose,
+}
+
+impl<A: DistributedActor> Saving<A> {
+    /// Takes the job, unless it has taken effect before. Then the former result is sent.
+    fn take(&mut self) -> Option<Box<Job<A>>> {
+        self.answer.hold();
+        let Some(stored) = self.cell.stored() else { return self.job.take() };
+        if self.purpose != Purpose::Timer {
+            stored.presence.note_call();
+        }
+        if let Some(once) = &self.once
+            && let Some(result) = stored.storage.result_of(once.id())
+        {
+            let method = self.job.as_ref().and_then(|job| job.method).map_or("", MethodInfo::name);
+            once.repeat(result, method, &DecodeContext::new(self.cell.system.clone()));
+            // It may still wait to be saved.
+            stored.storage.save(None, HeldReply::new(self.answer.clone(), &stored.presence));
+            return None;
+        }
+        self.job.take()
+    }
+
+    /// Called when a method, or other work on the state, has returned.
+    fn save(&self, method: Option<&'static MethodInfo>, actor: &A, mut change: OpenChange) {
+        let Self { answer, once, cell, purpose, .. } = self;
+        let Some(stored) = cell.stored() else { return answer.release() };
+        let may_have_changed =
+            stored.has_set_reminders.swap(false, Ordering::Relaxed) || method.is_none_or(MethodInfo::is_exclusive);
+        // If the actor has to stop, an earlier change may have been lost while the method has read it.
+        if !may_have_changed && stored.presence.is_saved() && !cell.mailbox.is_stopping() {
+            change.decide(true);
+            return answer.release();
+        }
+        if may_have_changed
+            && let Some(once) = once
+            && let Some(result) = once.to_stored(&DecodeContext::new(cell.system.clone()))
+        {
+            stored.storage.keep_result(once.id(), result);
+        }
+        let mut reply = HeldReply::new(answer.clone(), &stored.presence);
+        (reply.change, reply.reports_change) = (change, may_have_changed && *purpose != Purpose::Timer);
+        stored.storage.save(may_have_changed.then_some(actor), reply);
+    }
+}
+
+impl<A: DistributedActor> Work<A> for Saving<A> {
+    fn run(&mut self, actor: &mut A, context: &Context<A>) {
+        if let Some(mut job) = self.take() {
+            let mut change = OpenChange::default();
+            change.during(|| job.work.run(actor, context));
+            self.save(job.method, actor, change);
+        }
+    }
+
+    fn begin<'a>(&mut self, actor: &'a mut A, context: &'a Context<A>) -> BoxFuture<'a, ()> {
+        let job = self.take();
+        let (answer, once, cell) = (self.answer.clone(), self.once.clone(), self.cell.clone());
+        let saving = Self { job: None, answer, once, cell, purpose: self.purpose };
+        Box::pin(async move {
+            let Some(mut job) = job else { return };
+            let mut change = OpenChange::default();
+            {
+                let mut method = job.work.begin(&mut *actor, context);
+                poll_fn(|cx| change.during(|| method.as_mut().poll(cx))).await;
+            }
+            saving.save(job.method, actor, change);
+        })
+    }
+}
+
+/// The receiver of a message's result. If the message's change could not be saved, it becomes a dead letter.
+struct DeadLetterOnFailure<A: DistributedActor> {
+    cell: Arc<ActorCell<A>>,
+    method: Option<&'static MethodInfo>,
+}
+
+impl<A: DistributedActor> ReplyReceiver for DeadLetterOnFailure<A> {
+    fn begin(&self) -> bool {
+        true
+    }
+
+    fn fail(&self, error: SystemError) {
+        self.cell.dead_letter(self.method, error);
+    }
+}

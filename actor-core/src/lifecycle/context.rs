@@ -1,0 +1,323 @@
+//! The context that an actor's methods run in.
+
+use std::{
+    error::Error,
+    fmt,
+    sync::{Arc, Mutex, OnceLock, Weak},
+    time::Instant,
+};
+
+use actor_wire::lock;
+
+use crate::{
+    ActorRef, ActorSystem, AnyLocal, CallScope, Callable, CancelToken, Context, Exit, ExitReason, IdOf, Local,
+    MethodInfo, NodeId, Peer, Target, Termination, TraceParent, WeakLocal, system::SharedContext,
+};
+
+impl<A: ?Sized + Callable> Context<A> {
+    pub(crate) fn new(system: A::System, id: IdOf<A>, me: WeakLocal<A>) -> Self {
+        Self { system, id, me, scope: None, shared: OnceLock::new(), is_own: true, can_move: false }
+    }
+
+    /// Creates the context of an entity.
+    pub(crate) fn of_entity(system: A::System, id: IdOf<A>, me: WeakLocal<A>) -> Self {
+        let mut context = Self::new(system, id, me);
+        context.can_move = true;
+        context
+    }
+
+    /// Creates the context of one of several interleaved calls, or of the actor's main work. It has its own scope and
+    /// shares everything else.
+    pub(crate) fn for_call(&self, scope: Option<CallScope>) -> Self {
+        let shared = self.shared.get_or_init(Arc::default).clone();
+        let (system, id, me) = (self.system.clone(), self.id.clone(), self.me.clone());
+        Self { system, id, me, scope, shared: OnceLock::from(shared), is_own: false, can_move: self.can_move }
+    }
+
+    pub(crate) fn has_children(&self) -> bool {
+        self.shared.get().is_some_and(|shared| !lock(&shared.children).is_empty())
+    }
+
+    /// Keeps a child actor alive for as long as this one lives.
+    pub(crate) fn keep_child(&self, child: AnyLocal<A::System>) {
+        let mut children = lock(&self.shared.get_or_init(Arc::default).children);
+        children.retain(|child| !child.0.has_ended());
+        children.push(child);
+    }
+
+    /// Returns the exit reason, if the actor ends itself.
+    pub(crate) fn exit_reason(&self) -> Option<ExitReason> {
+        lock(&self.shared.get()?.exit).clone()
+    }
+
+    /// Ends the actor for this reason, unless it is already ending for another one. Does not wait for its clients to
+    /// stop.
+    pub(crate) fn end(&self, reason: ExitReason) {
+        self.note_exit(reason);
+        if let Some(me) = self.me.upgrade() {
+            me.0.stop_itself();
+        }
+    }
+
+    /// Records the exit reason, unless there already is one.
+    pub(crate) fn note_exit(&self, reason: ExitReason) {
+        lock(&self.shared.get_or_init(Arc::default).exit).get_or_insert(reason);
+    }
+
+    /// Returns the last value passed to `want_restart`.
+    pub(crate) fn wants_restart(&self) -> Option<bool> {
+        *lock(&self.shared.get()?.wants_restart)
+    }
+
+    /// Records that a method has panicked. The panic's text is included only if the settings allow sending it.
+    #[cold]
+    pub(crate) fn panicked(&self, method: Option<&'static MethodInfo>, text: Option<&str>) {
+        let text = if self.system.settings().send_panic_text { text } else { None };
+        self.shared.get_or_init(Arc::default).panicked(method, text);
+    }
+
+    /// Records that a hook panics. A hook is not called like a method, so `panicked` has no name to report afterwards.
+    #[cold]
+    pub(crate) fn panics_in(&self, hook: &'static str) {
+        *lock(&self.shared.get_or_init(Arc::default).exit) = Some(panicked_in(hook));
+    }
+
+    pub(crate) fn me(&self) -> WeakLocal<A> {
+        self.me.clone()
+    }
+
+    /// Keeps a token, and cancels it when the actor ends.
+    pub(crate) fn keep_token(&self, token: CancelToken) {
+        let mut tokens = lock(&self.shared.get_or_init(Arc::default).tokens);
+        // The main work has a context of its own, which it may still use while the state ends.
+        let Some(tokens) = &mut *tokens else { return token.cancel() };
+        tokens.retain(|token| !token.is_cancelled());
+        tokens.push(token);
+    }
+
+    /// Returns a mark of the actor's current state. The mailbox survives a restart, so work that a state has queued for
+    /// itself has to check that the state is still there.
+    pub(crate) fn state_mark(&self) -> StateMark<A::System> {
+        StateMark(Arc::downgrade(self.shared.get_or_init(Arc::default)))
+    }
+
+    pub(crate) fn set_me(&mut self, me: WeakLocal<A>) {
+        self.me = me;
+    }
+
+    /// Returns the actor's id.
+    pub fn id(&self) -> &IdOf<A> {
+        &self.id
+    }
+
+    /// Returns a reference to this actor.
+    ///
+    /// Do not store it in the actor's own state: it would keep the actor alive forever. Store a
+    /// [`downgrade`](ActorRef::downgrade)d reference there.
+    #[inline]
+    pub fn actor_ref(&self) -> ActorRef<A> {
+        match self.me.upgrade() {
+            Some(me) if !self.can_move => ActorRef::from_target(Target::resident(me)),
+            me => *self.ref_of_moving(me),
+        }
+    }
+
+    /// Returns a reference to an actor that may be on another node. Boxed, because the common case is faster if nothing
+    /// else writes to its result.
+    #[cold]
+    fn ref_of_moving(&self, me: Option<Local<A>>) -> Box<ActorRef<A>> {
+        Box::new(match me {
+            Some(me) => ActorRef::of_local(me),
+            None => ActorRef::of_remote(self.id.clone(), self.system.clone()),
+        })
+    }
+
+    /// Returns the system that the actor lives on.
+    pub fn system(&self) -> &A::System {
+        &self.system
+    }
+
+    /// Returns the deadline of the running call. Calls made by the method inherit it.
+    ///
+    #[doc = include_str!("../examples/deadline.md")]
+    pub fn deadline(&self) -> Option<Instant> {
+        self.scope.as_ref()?.deadline()
+    }
+
+    /// Returns the method that made the running call; `None` for a call from outside any actor.
+    ///
+    #[doc = include_str!("../examples/caller.md")]
+    pub fn caller(&self) -> Option<Caller> {
+        let parent = self.scope.as_ref()?.parent().filter(|parent| parent.depth() > 0)?;
+        Some(Caller { scope: parent.clone() })
+    }
+
+    /// Returns the node that the running call came from; `None` for a call from this node.
+    ///
+    /// Use it to identify the caller: the arguments of a call can contain anything. The example `chat` shows how.
+    pub fn peer(&self) -> Option<&Peer> {
+        self.scope.as_ref()?.parent()?.peer()
+    }
+
+    /// Returns the trace context of the running call.
+    pub fn trace_parent(&self) -> Option<TraceParent> {
+        self.scope.as_ref()?.trace()
+    }
+
+    /// Returns the W3C `tracestate` of the running call: see [`Call::trace_state`](crate::Call::trace_state).
+    pub fn trace_state(&self) -> Option<&str> {
+        self.scope.as_ref()?.trace_state()
+    }
+
+    /// Returns the value that the caller has sent with the running call, or with one that led to it, under this key.
+    ///
+    /// See [`Call::metadata`](crate::Call::metadata). A caller can send anything. To know who it is, use
+    /// [`peer`](Self::peer).
+    pub fn metadata(&self, key: &str) -> Option<&str> {
+        self.scope.as_ref()?.metadata()?.get(key)
+    }
+
+    /// Waits for the end of another actor, without keeping it alive. Completes at once if the actor has already ended.
+    ///
+    #[doc = include_str!("../examples/watch.md")]
+    pub fn watch<B: Callable<System = A::System> + ?Sized>(&self, other: &ActorRef<B>) -> Termination {
+        other.terminated()
+    }
+
+    /// Asks this actor to stop when the running method has ended.
+    ///
+    #[doc = include_str!("../examples/stop_itself.md")]
+    pub fn stop(&self) {
+        if let Some(me) = self.me.upgrade() {
+            me.stop();
+        }
+    }
+
+    /// Returns `true` if this actor was asked to stop, so that a long method can end early.
+    ///
+    /// When this changes, a pending `async fn` with `&mut self` is polled again.
+    #[must_use]
+    pub fn is_stopping(&self) -> bool {
+        self.me.upgrade().is_none_or(|me| me.0.is_stopping())
+    }
+
+    /// Sets whether a supervisor restarts this actor when it has ended, however it ends.
+    ///
+    /// This affects only supervisors that leave the decision to the actor. The last value counts. It is forgotten when
+    /// the actor's state is dropped.
+    pub fn want_restart(&self, wants: bool) {
+        *lock(&self.shared.get_or_init(Arc::default).wants_restart) = Some(wants);
+    }
+
+    /// Stops this actor because of an error, when the running method has ended.
+    ///
+    /// Watchers of this actor get [`Terminated::Failed`](crate::Terminated), with the error and its sources. If this is
+    /// called several times, the first error counts. The running method still answers its own call.
+    ///
+    #[doc = include_str!("../examples/fail.md")]
+    pub fn fail(&self, error: impl Into<Box<dyn Error + Send + Sync>>) {
+        self.end(ExitReason::of_error(Exit::Failed, &*error.into()));
+    }
+}
+
+impl<A: ?Sized + Callable> fmt::Debug for Context<A> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Context").field("id", &self.id).field("scope", &self.scope).finish_non_exhaustive()
+    }
+}
+
+/// The actor's main work may have another context, and so keep alive what all contexts share.
+impl<A: ?Sized + Callable> Drop for Context<A> {
+    fn drop(&mut self) {
+        if self.is_own
+            && let Some(shared) = self.shared.get()
+        {
+            shared.cancel_tokens();
+        }
+    }
+}
+
+/// Identifies one of the states that an actor has in turn.
+pub(crate) struct StateMark<S: ActorSystem>(Weak<SharedContext<S>>);
+
+impl<S: ActorSystem> StateMark<S> {
+    /// Returns `true` if the marked state was dropped. The next one begins only after that.
+    pub(crate) fn has_ended(&self) -> bool {
+        self.0.upgrade().is_none_or(|shared| lock(&shared.tokens).is_none())
+    }
+}
+
+impl<S: ActorSystem> Default for SharedContext<S> {
+    fn default() -> Self {
+        Self {
+            children: Mutex::default(),
+            exit: Mutex::default(),
+            wants_restart: Mutex::default(),
+            tokens: Mutex::new(Some(Vec::new())),
+        }
+    }
+}
+
+impl<S: ActorSystem> SharedContext<S> {
+    fn panicked(&self, method: Option<&'static MethodInfo>, text: Option<&str>) {
+        let mut exit = lock(&self.exit);
+        let why = match (method, &*exit) {
+            (Some(method), _) => format!("`{}` panicked", method.name()),
+            // The hook has already recorded the reason.
+            (None, Some(reason)) if reason.exit() == Exit::Panicked => reason.why().into(),
+            (None, _) => "its own work panicked".into(),
+        };
+        let why = text.map_or_else(|| why.clone(), |text| format!("{why}: {text}"));
+        *exit = Some(ExitReason::new(Exit::Panicked, why));
+    }
+
+    fn cancel_tokens(&self) {
+        let tokens = lock(&self.tokens).take();
+        tokens.iter().flatten().for_each(CancelToken::cancel);
+    }
+}
+
+impl<S: ActorSystem> Drop for SharedContext<S> {
+    fn drop(&mut self) {
+        self.cancel_tokens();
+    }
+}
+
+/// The actor and method that made a call.
+///
+#[doc = include_str!("../examples/caller.md")]
+#[derive(Clone)]
+pub struct Caller {
+    scope: CallScope,
+}
+
+impl Caller {
+    /// Returns the node that the call came from; `None` for this node.
+    #[must_use]
+    pub fn node(&self) -> Option<NodeId> {
+        self.scope.peer().map(Peer::node)
+    }
+
+    /// Returns the id of the calling actor, as printed.
+    #[must_use]
+    pub fn actor(&self) -> String {
+        self.scope.actor()
+    }
+
+    /// Returns the mangled name of the calling method.
+    #[must_use]
+    pub fn method(&self) -> String {
+        self.scope.method().into()
+    }
+}
+
+impl fmt::Debug for Caller {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Caller").field("actor", &self.actor()).field("method", &self.method()).finish_non_exhaustive()
+    }
+}
+
+/// Returns the exit reason of an actor whose hook has panicked.
+pub(crate) fn panicked_in(hook: &str) -> ExitReason {
+    ExitReason::new(Exit::Panicked, format_args!("its method under `#[{hook}]` panicked"))
+}

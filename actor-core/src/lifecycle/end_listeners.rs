@@ -1,0 +1,270 @@
+//! The listeners for an actor's end: tasks that wait for it, and linked actors.
+
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex, MutexGuard},
+    task::{Poll, Waker},
+};
+
+use actor_wire::{lock, wake};
+
+use super::{
+    ending::{Ending, HasEnding},
+    link::{ActorEnd, LinkKind},
+};
+use crate::{ActorSystem, CancelToken, ExitReason, LinkSignal, Terminated, WeakAnyLocal};
+
+/// The listeners for an actor's end. Created when the first one appears.
+pub(crate) struct EndListeners<S: ActorSystem> {
+    pub(crate) ending: Ending,
+    link_state: Mutex<LinkState<S>>,
+}
+
+pub(crate) struct LinkState<S: ActorSystem> {
+    /// Set once the actor has ended forever.
+    over: Option<ActorEnd>,
+    /// How many states the actor has had before this one.
+    pub(super) life: u64,
+    pub(crate) links: Links<S>,
+}
+
+/// The links of an actor's current state.
+pub(crate) struct Links<S: ActorSystem> {
+    entries: BTreeMap<S::ActorId, LinkEntry<S>>,
+    /// `true` if the actor is notified when linked actors end, and goes on.
+    pub(super) traps: bool,
+    /// The exit reason if something outside the actor stops it, such as the end of a linked actor.
+    pub(crate) asked: Option<ExitReason>,
+    /// `true` if the clients have been asked to stop before this actor.
+    asked_clients: bool,
+    /// Woken when the last client is gone.
+    drained: Option<Waker>,
+}
+
+/// The link to another actor.
+pub(super) struct LinkEntry<S: ActorSystem> {
+    peer: LinkedActor<S>,
+    pub(crate) kind: LinkKind,
+}
+
+/// Where a linked actor lives.
+#[derive(Clone)]
+pub(super) enum LinkedActor<S: ActorSystem> {
+    Here(WeakAnyLocal<S>),
+    /// On another node, with the token of the task that waits for its end.
+    Elsewhere(CancelToken),
+}
+
+impl<S: ActorSystem> LinkedActor<S> {
+    pub(crate) fn new(local: Option<WeakAnyLocal<S>>) -> Self {
+        local.map_or_else(|| Self::Elsewhere(CancelToken::new()), Self::Here)
+    }
+
+    /// Sends a signal to this actor, whose id is `to`. `sender` is needed for signals that add a link.
+    pub(crate) fn signal(
+        &self,
+        system: &S,
+        to: &S::ActorId,
+        from: &S::ActorId,
+        sender: Option<WeakAnyLocal<S>>,
+        signal: LinkSignal,
+    ) {
+        match self {
+            Self::Here(local) => {
+                if let Some(local) = local.upgrade() {
+                    local.0.link_signal(from.clone(), sender, signal);
+                }
+            }
+            Self::Elsewhere(_) => system.remote_link(to, from, signal),
+        }
+    }
+}
+
+/// The result of adding a link.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Added {
+    /// The actors had a link already.
+    Known,
+    First,
+    /// The actor has as many links as it may have.
+    Full,
+}
+
+/// Returns how a state of an actor has ended, and the links that it had. Its own reason goes before one from outside.
+pub(crate) fn end_of_state<S: ActorSystem>(
+    listeners: Option<&Arc<EndListeners<S>>>,
+    how: Terminated,
+    own_reason: Option<ExitReason>,
+) -> (ActorEnd, Option<Links<S>>) {
+    let links = listeners.map(|listeners| listeners.end(None));
+    let reason = own_reason.or_else(|| links.as_ref()?.asked.clone());
+    let how = match (how, &reason) {
+        (Terminated::Stopped, Some(reason)) => Terminated::Failed(Box::new(reason.clone())),
+        (how, _) => how,
+    };
+    (ActorEnd::of(how, reason), links)
+}
+
+impl<S: ActorSystem> EndListeners<S> {
+    /// Notifies all listeners that the actor has ended forever. `links` are those that were removed already.
+    pub(crate) fn announce(&self, system: &S, id: &S::ActorId, end: &ActorEnd, links: Option<Links<S>>) {
+        for links in links.into_iter().chain([self.end(Some(end))]) {
+            links.tell(system, id, end);
+        }
+        self.ending.set(end.how.clone());
+    }
+
+    pub(crate) fn link_state(&self) -> MutexGuard<'_, LinkState<S>> {
+        lock(&self.link_state)
+    }
+
+    /// Removes and returns the links of a state that has ended. `for_ever` is set if it was the last one.
+    pub(crate) fn end(&self, for_ever: Option<&ActorEnd>) -> Links<S> {
+        let mut link_state = self.link_state();
+        link_state.life += 1;
+        if let Some(end) = for_ever {
+            link_state.over.get_or_insert_with(|| end.clone());
+        }
+        let mut links = std::mem::take(&mut link_state.links);
+        drop(link_state);
+        wake(links.drained.take());
+        links
+    }
+
+    /// Adds a link that another actor has requested. Fails if this one has ended.
+    pub(super) fn admit(
+        &self,
+        from: S::ActorId,
+        peer: LinkedActor<S>,
+        kind: LinkKind,
+        limit: u32,
+    ) -> Result<Added, ActorEnd> {
+        let mut link_state = self.link_state();
+        if let Some(end) = &link_state.over {
+            return Err(end.clone());
+        }
+        let Some(kind) = link_state.links.admissible(kind) else { return Ok(Added::Known) };
+        Ok(link_state.links.add(from, peer, kind, limit))
+    }
+
+    /// Removes the given link kinds on this side. Returns the other actor, if there was a link.
+    pub(super) fn take_back(&self, id: &S::ActorId, kind: LinkKind) -> Option<LinkedActor<S>> {
+        let mut link_state = self.link_state();
+        let peer = link_state.links.entries.get(id)?.peer.clone();
+        let parted = link_state.links.part(id, kind);
+        let drained = link_state.links.drained();
+        drop(link_state);
+        if let Some(parted) = parted {
+            parted.cancel();
+        }
+        wake(drained);
+        Some(peer)
+    }
+
+    /// Waits until all clients are gone. Returns `None` if the state number `life` has ended instead.
+    pub(super) fn poll_drained(&self, life: u64, waker: &Waker) -> Poll<Option<()>> {
+        let mut link_state = self.link_state();
+        if link_state.life != life {
+            return Poll::Ready(None);
+        }
+        if !link_state.links.entries.values().any(|entry| entry.kind.client) {
+            return Poll::Ready(Some(()));
+        }
+        link_state.links.drained = Some(waker.clone());
+        Poll::Pending
+    }
+}
+
+impl<S: ActorSystem> LinkState<S> {
+    /// Returns the ids of linked actors.
+    pub(crate) fn ids(&self) -> Vec<S::ActorId> {
+        self.links.entries.keys().cloned().collect()
+    }
+}
+
+impl<S: ActorSystem> Links<S> {
+    pub(super) fn add(&mut self, id: S::ActorId, peer: LinkedActor<S>, kind: LinkKind, limit: u32) -> Added {
+        if let Some(known) = self.entries.get_mut(&id) {
+            known.kind = known.kind.and(kind);
+            return Added::Known;
+        }
+        if self.entries.len() >= usize::try_from(limit).unwrap_or(usize::MAX) {
+            return Added::Full;
+        }
+        self.entries.insert(id, LinkEntry { peer, kind });
+        Added::First
+    }
+
+    /// Removes the client kind if the clients have been asked to stop: there must be no new ones then. Returns `None`
+    /// if no kind is left.
+    fn admissible(&self, mut kind: LinkKind) -> Option<LinkKind> {
+        kind.client &= !self.asked_clients;
+        (kind != LinkKind::default()).then_some(kind)
+    }
+
+    /// Removes kinds from a link. Returns the entry if no kind is left.
+    fn part(&mut self, id: &S::ActorId, kind: LinkKind) -> Option<LinkEntry<S>> {
+        let entry = self.entries.get_mut(id)?;
+        entry.kind = entry.kind.without(kind);
+        if entry.kind == LinkKind::default() { self.entries.remove(id) } else { None }
+    }
+
+    pub(super) fn remove(&mut self, id: &S::ActorId) -> Option<LinkEntry<S>> {
+        self.entries.remove(id)
+    }
+
+    /// Returns the waker to wake if the last client is gone.
+    pub(crate) fn drained(&mut self) -> Option<Waker> {
+        if self.entries.values().any(|entry| entry.kind.client) { None } else { self.drained.take() }
+    }
+
+    /// Returns the clients that have to stop first, or `None` if there are none. The list is empty if they have been
+    /// asked before.
+    pub(super) fn clients_to_ask(&mut self) -> Option<Vec<(S::ActorId, LinkedActor<S>)>> {
+        let clients = self.entries.iter().filter(|(_, entry)| entry.kind.client);
+        let clients: Vec<_> = clients.map(|(id, entry)| (id.clone(), entry.peer.clone())).collect();
+        if clients.is_empty() {
+            return None;
+        }
+        let asked = std::mem::replace(&mut self.asked_clients, true);
+        Some(if asked { Vec::new() } else { clients })
+    }
+
+    /// Notifies all linked actors of this actor's end.
+    pub(crate) fn tell(self, system: &S, from: &S::ActorId, end: &ActorEnd) {
+        for (id, entry) in self.entries {
+            entry.cancel();
+            entry.peer.signal(system, &id, from, None, LinkSignal::Ended(end.reason.clone()));
+        }
+    }
+}
+
+impl<S: ActorSystem> LinkEntry<S> {
+    /// Stops waiting for the end of an actor on another node. Not to be called under a lock.
+    pub(crate) fn cancel(&self) {
+        if let LinkedActor::Elsewhere(token) = &self.peer {
+            token.cancel();
+        }
+    }
+}
+
+impl<S: ActorSystem> HasEnding for EndListeners<S> {
+    fn ending(&self) -> &Ending {
+        &self.ending
+    }
+}
+
+impl<S: ActorSystem> Default for EndListeners<S> {
+    fn default() -> Self {
+        Self {
+            ending: Ending::default(),
+            link_state: Mutex::new(LinkState { over: None, life: 0, links: Links::default() }),
+        }
+    }
+}
+
+impl<S: ActorSystem> Default for Links<S> {
+    fn default() -> Self {
+        Self { entries: BTreeMap::new(), traps: false, asked: None, asked_clients: false, drained: None }
+    }
+}

@@ -1,0 +1,252 @@
+//! Hooks: methods that run when an actor starts or stops, or when an actor that it watches has ended.
+
+use std::{
+    error::Error,
+    fmt,
+    future::poll_fn,
+    pin::pin,
+    sync::Arc,
+    task::{Poll, Waker},
+    time::Duration,
+};
+
+use actor_wire::after;
+
+use crate::{
+    ActorRef, ActorSystem, BoxFuture, Callable, CancelToken, Context, DistributedActor, Exit, ExitReason, Never,
+    SystemError, WeakLocal,
+    call::{
+        deadline::poll_expired,
+        reply_cell::{ReplyCell, ReplyReceiver},
+        surroundings::as_method,
+    },
+    catch_panic,
+    system::Job,
+};
+
+/// The return type of a method under `#[on_start]`: nothing, or a `Result` of nothing.
+#[diagnostic::on_unimplemented(
+    message = "a method under `#[on_start]` returns nothing, or a `Result` of nothing",
+    label = "write `Result<(), E>`, where `E` is an error or a text"
+)]
+pub trait StartOutcome {
+    /// Converts the returned value to a result.
+    ///
+    /// # Errors
+    /// The reason why the actor has not started.
+    fn outcome(self) -> Result<(), ExitReason>;
+}
+
+impl StartOutcome for () {
+    fn outcome(self) -> Result<(), ExitReason> {
+        Ok(())
+    }
+}
+
+impl<E: Into<Box<dyn Error + Send + Sync>>> StartOutcome for Result<(), E> {
+    fn outcome(self) -> Result<(), ExitReason> {
+        self.map_err(|error| ExitReason::of_error(Exit::StartFailed, &*error.into()))
+    }
+}
+
+/// An actor with a method under `#[on_terminated]`.
+#[diagnostic::on_unimplemented(
+    message = "`{Self}` has no method under `#[on_terminated]`",
+    label = "needs a method to call when the other actor ends",
+    note = "add `#[on_terminated] fn ended(&mut self, who: ActorId, how: Terminated)`, or await `ctx.watch(..)` instead"
+)]
+pub trait TerminationHandler {}
+
+/// An actor with a method under `#[on_reminder]`.
+#[diagnostic::on_unimplemented(
+    message = "`{Self}` has no method under `#[on_reminder]`",
+    label = "needs a method to call at that time",
+    note = "add `#[on_reminder] fn reminded(&mut self, name: &str)`"
+)]
+pub trait ReminderHandler {}
+
+/// A handle to a monitor, which reports the end of another actor to a method under `#[on_terminated]`.
+#[derive(Clone)]
+pub struct Monitor(CancelToken);
+
+impl Monitor {
+    /// Stops the monitor. A report that is already queued is still delivered.
+    ///
+    /// Dropping a monitor does not stop it.
+    pub fn cancel(&self) {
+        self.0.cancel();
+    }
+}
+
+impl fmt::Debug for Monitor {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Monitor")
+    }
+}
+
+/// Returns the job that starts an actor: the first one in its mailbox.
+pub(crate) fn start<A: DistributedActor>() -> Box<Job<A>> {
+    unattended(|actor: &mut A, context| {
+        Box::pin(async move {
+            run_start(actor, context).await;
+        })
+    })
+}
+
+/// Filled when an actor has started.
+pub(super) type StartCell = ReplyCell<(), Never, SystemError>;
+
+/// Returns the job that starts an actor, and fills `told` when the actor has started.
+pub(super) fn start_telling<A: DistributedActor>(told: Arc<StartCell>) -> Box<Job<A>> {
+    let tell = told.clone();
+    Job::begin(
+        move |actor: &mut A, context| {
+            Box::pin(async move {
+                if run_start(actor, context).await {
+                    tell.fill(Ok(()));
+                }
+            })
+        },
+        told,
+    )
+}
+
+/// Runs the start hook. Returns `false` if the actor could not start; it then ends.
+pub(super) async fn run_start<A: DistributedActor>(actor: &mut A, context: &Context<A>) -> bool {
+    let started = within_limit(
+        context.system(),
+        context.system().settings().hook_time_max,
+        named(ON_START, context, actor.__on_start(context)),
+    )
+    .await;
+    let reason = match started {
+        Some(Ok(())) => return true,
+        Some(Err(reason)) => reason,
+        None => {
+            let limit = context.system().settings().hook_time_max;
+            ExitReason::new(Exit::StartFailed, format_args!("it did not start within {} ms", limit.as_millis()))
+        }
+    };
+    context.end(reason);
+    false
+}
+
+/// Runs the stop hook of an actor that was asked to stop, until `given_up` returns `true`. An actor that could not
+/// start has nothing to stop.
+pub(crate) async fn stop<A: DistributedActor>(actor: &mut A, context: &Context<A>, given_up: impl Fn(&Waker) -> bool) {
+    let reason = context.exit_reason().unwrap_or_else(|| ExitReason::new(Exit::Stopped, "it was stopped"));
+    if reason.exit() == Exit::StartFailed {
+        return;
+    }
+    let mut hook = Box::pin(async { actor.__on_stop(context, &reason).await });
+    let contained = poll_fn(|cx| {
+        if given_up(cx.waker()) {
+            return Poll::Ready(());
+        }
+        // The panic hook has reported a panic; the actor ends all the same.
+        as_method(|| catch_panic(|| hook.as_mut().poll(cx))).unwrap_or(Poll::Ready(()))
+    });
+    within_limit(context.system(), context.system().settings().hook_time_max, contained).await;
+    // Dropping an unfinished hook may panic, too.
+    let _ = catch_panic(|| drop(hook));
+}
+
+impl<A: DistributedActor> Context<A> {
+    /// Calls this actor's method under `#[on_terminated]` once, when `other` has ended. If it has ended already, the
+    /// method is called at once.
+    ///
+    /// Several monitors of one actor each cause a call. A monitor keeps neither actor alive. It ends with this actor's
+    /// state: a restarted actor gets no reports from earlier monitors.
+    ///
+    #[doc = include_str!("../examples/monitor.md")]
+    pub fn monitor<B: Callable<System = A::System> + ?Sized>(&self, other: &ActorRef<B>) -> Monitor
+    where
+        // Here and not on the impl, so that rustc reports what is missing.
+        A: TerminationHandler,
+    {
+        let cancel = CancelToken::new();
+        self.keep_token(cancel.clone());
+        let (mut ended, id, me, token) = (other.terminated(), other.id().clone(), self.me(), cancel.clone());
+        let state = self.state_mark();
+        let told = async move {
+            let Some(how) = token.or_cancelled(&mut ended).await else { return };
+            if !token.is_cancelled()
+                && let Some(me) = WeakLocal::upgrade(&me)
+            {
+                me.0.notify(unattended(move |actor: &mut A, context| {
+                    if state.has_ended() {
+                        return Box::pin(async {});
+                    }
+                    Box::pin(named("on_terminated", context, actor.__on_terminated(context, id, how)))
+                }));
+            }
+            // The monitor has done its work: the context can forget it.
+            token.cancel();
+        };
+        drop(self.system().execute(Box::pin(told)));
+        Monitor(cancel)
+    }
+}
+
+pub(super) const ON_START: &str = "on_start";
+
+/// Returns the output of `run`. If it panics, the actor's exit reason names the hook.
+pub(crate) async fn named<A: DistributedActor, T>(
+    hook: &'static str,
+    context: &Context<A>,
+    run: impl Future<Output = T>,
+) -> T {
+    let mut run = pin!(run);
+    poll_fn(|cx| {
+        let unless_done = Panics { hook, context };
+        let polled = run.as_mut().poll(cx);
+        std::mem::forget(unless_done);
+        polled
+    })
+    .await
+}
+
+/// Reports a panic of its hook when it is dropped.
+struct Panics<'a, A: DistributedActor> {
+    hook: &'static str,
+    context: &'a Context<A>,
+}
+
+impl<A: DistributedActor> Drop for Panics<'_, A> {
+    fn drop(&mut self) {
+        self.context.panics_in(self.hook);
+    }
+}
+
+/// Creates a job without a waiting caller, which is not reported as a dead letter if it does not run.
+pub(super) fn unattended<A: ?Sized + Callable>(
+    begin: impl for<'a> FnOnce(&'a mut A, &'a A::Context) -> BoxFuture<'a, ()> + Send + 'static,
+) -> Box<Job<A>> {
+    Job::begin(begin, Arc::new(IgnoredResult))
+}
+
+struct IgnoredResult;
+
+impl ReplyReceiver for IgnoredResult {
+    fn begin(&self) -> bool {
+        true
+    }
+
+    fn fail(&self, _: SystemError) {}
+}
+
+/// Returns the output of `future`, if it ends within this time.
+pub(super) async fn within_limit<S: ActorSystem, T>(
+    system: &S,
+    limit: Duration,
+    future: impl Future<Output = T>,
+) -> Option<T> {
+    let (mut future, deadline, mut expiry) = (pin!(future), after(limit), None);
+    poll_fn(|cx| {
+        if let Poll::Ready(output) = future.as_mut().poll(cx) {
+            return Poll::Ready(Some(output));
+        }
+        poll_expired(&mut expiry, system, deadline, cx).map(|()| None)
+    })
+    .await
+}

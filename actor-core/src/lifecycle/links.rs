@@ -1,0 +1,323 @@
+//! Links between actors, and what happens to linked actors when one of them ends.
+//!
+//! Linked actors exchange [`LinkSignal`]s, within a node and between nodes.
+
+use std::{
+    future::poll_fn,
+    sync::{Arc, MutexGuard, OnceLock, Weak},
+    task::Poll,
+};
+
+use actor_wire::{after, wake};
+
+use super::{
+    end_listeners::{Added, EndListeners, LinkState, LinkedActor},
+    hooks::unattended,
+    link::{ActorEnd, LinkKind},
+};
+use crate::{
+    ActorRef, ActorSystem, AnyLocal, Callable, Context, DistributedActor, Exit, ExitReason, IdOf, LinkSignal,
+    Terminated, TerminationHandler, WeakAnyLocal,
+    call::enqueue::Stop,
+    cell::actor_cell::ActorCell,
+    system::{AnyLocalActor, Linkable, LocalActor},
+};
+
+impl<A: ?Sized + Callable> Context<A> {
+    /// Links this actor to another one, on any node. If one of them fails, the other one ends too.
+    ///
+    /// It ends with [`Exit::Linked`], whose cause is the exit reason of the first actor. An actor that has called
+    /// [`trap`](Self::trap) is notified instead. A normal end only removes the link. If `other` has ended already, all
+    /// this happens at once.
+    ///
+    /// A running method completes first, as with [`stop`](Self::stop). A link connects the current states of two
+    /// actors. A restart by a supervisor removes the link, and affects the other actor like any other end. A link keeps
+    /// neither actor alive. Linking twice has no further effect.
+    ///
+    #[doc = include_str!("../examples/link.md")]
+    pub fn link<B: Callable<System = A::System> + ?Sized>(&self, other: &ActorRef<B>) {
+        self.link_to(other, LinkKind::LINKED);
+    }
+
+    /// Undoes [`link`](Self::link) and [`depend_on`](Self::depend_on). This actor is no longer notified of the other
+    /// actor's end, unless the notification is in its queue already.
+    pub fn unlink<B: Callable<System = A::System> + ?Sized>(&self, other: &ActorRef<B>) {
+        if let Some(me) = self.me().upgrade() {
+            me.0.unlink_from(other.id());
+        }
+    }
+
+    /// Makes this actor a client of `server`, which may live on any node.
+    ///
+    /// A server that is asked to stop asks its clients to stop first. It serves them until the last one has ended, and
+    /// then stops. It waits for them as long as a method under `#[on_stop]` may take (10 s). The dependency lasts until
+    /// [`unlink`](Self::unlink), or until this actor ends or is restarted.
+    ///
+    /// A server that fails or is stopped at once does not wait for its clients. Add a [`link`](Self::link) if the
+    /// clients must be notified.
+    pub fn depend_on<B: Callable<System = A::System> + ?Sized>(&self, server: &ActorRef<B>) {
+        self.link_to(server, LinkKind::TO_SERVER);
+    }
+
+    fn link_to<B: Callable<System = A::System> + ?Sized>(&self, other: &ActorRef<B>, kind: LinkKind) {
+        if let Some(me) = self.me().upgrade() {
+            let local = ActorRef::local(other).map(|local| local.erase().downgrade());
+            me.0.link_to(other.id().clone(), local, kind);
+        }
+    }
+}
+
+impl<A: DistributedActor + TerminationHandler> Context<A> {
+    /// Keeps this actor running when linked actors end. Its method under `#[on_terminated]` is called instead, also for
+    /// normal ends.
+    ///
+    /// Best called where the actor starts.
+    pub fn trap(&self) {
+        if let Some(me) = self.me().upgrade() {
+            me.0.trap();
+        }
+    }
+}
+
+impl<S: ActorSystem> AnyLocal<S> {
+    /// Delivers a link signal from an actor on another node. For authors of actor systems.
+    pub fn link_signal(&self, from: S::ActorId, signal: LinkSignal) {
+        self.0.link_signal(from, None, signal);
+    }
+}
+
+/// What links need of an actor's cell. The rest does not depend on the actor's type, and is compiled once.
+pub(crate) trait LinkedCell<S: ActorSystem>: AnyLocalActor<S> {
+    fn listeners_slot(&self) -> &OnceLock<Arc<EndListeners<S>>>;
+    fn weak(&self) -> Weak<dyn LinkedCell<S>>;
+    /// Queues a call of the method under `#[on_terminated]`, for the state with the number `life`.
+    fn tell_of_end(&self, life: u64, who: S::ActorId, how: Terminated);
+    /// Stops the actor in order. The lock makes sure that it has not been restarted meanwhile.
+    fn stop_present_state(&self, locked: MutexGuard<'_, LinkState<S>>);
+}
+
+impl<A: DistributedActor> LinkedCell<A::System> for ActorCell<A> {
+    fn listeners_slot(&self) -> &OnceLock<Arc<EndListeners<A::System>>> {
+        &self.listeners
+    }
+
+    fn weak(&self) -> Weak<dyn LinkedCell<A::System>> {
+        self.me()
+    }
+
+    fn tell_of_end(&self, life: u64, who: IdOf<A>, how: Terminated) {
+        let listeners = self.listeners().clone();
+        self.notify(unattended(move |actor: &mut A, context| {
+            let is_same_state = listeners.link_state().life == life;
+            Box::pin(async move {
+                if is_same_state {
+                    actor.__on_terminated(context, who, how).await;
+                }
+            })
+        }));
+    }
+
+    fn stop_present_state(&self, locked: MutexGuard<'_, LinkState<A::System>>) {
+        let Some(state) = self.mailbox.stop(Stop::AfterCurrent) else { return };
+        drop(locked);
+        // Not on this stack, because linked actors may end each other in a long chain.
+        self.schedule(state, None);
+    }
+}
+
+impl<A: DistributedActor> Linkable<A::System> for ActorCell<A> {
+    fn trap(&self) {
+        self.listeners().link_state().links.traps = true;
+    }
+
+    fn link_to(&self, id: IdOf<A>, local: Option<WeakAnyLocal<A::System>>, kind: LinkKind) {
+        self.links().add_link(id, local, kind);
+    }
+
+    fn unlink_from(&self, id: &IdOf<A>) {
+        self.links().remove_link(id);
+    }
+
+    fn link_signal(&self, from: IdOf<A>, local: Option<WeakAnyLocal<A::System>>, signal: LinkSignal) {
+        self.links().receive(from, local, signal);
+    }
+}
+
+impl<A: DistributedActor> ActorCell<A> {
+    pub(crate) fn links(&self) -> &(dyn LinkedCell<A::System> + 'static) {
+        self
+    }
+
+    /// Makes the reason for which a linked actor has stopped this one its exit reason.
+    pub(crate) fn note_linked_end(&self, context: &Context<A>) {
+        let asked = self.listeners.get().and_then(|listeners| listeners.link_state().links.asked.clone());
+        if let Some(asked) = asked {
+            context.note_exit(asked);
+        }
+    }
+}
+
+impl<S: ActorSystem> dyn LinkedCell<S> {
+    fn listeners(&self) -> &Arc<EndListeners<S>> {
+        self.listeners_slot().get_or_init(Arc::default)
+    }
+
+    fn add_link(&self, id: S::ActorId, local: Option<WeakAnyLocal<S>>, kind: LinkKind) {
+        if id == *self.id() {
+            return;
+        }
+        let (peer, limit) = (LinkedActor::new(local), self.system().settings().links_max);
+        let added = self.listeners().link_state().links.add(id.clone(), peer.clone(), kind, limit);
+        match added {
+            Added::Full => return self.has_no_room_for(&id, kind),
+            Added::First => self.watch_if_elsewhere(id.clone(), peer.clone(), false),
+            // The signal is sent all the same: the peer may have removed the link meanwhile.
+            Added::Known => {}
+        }
+        self.signal(&id, &peer, if kind.linked { LinkSignal::Link } else { LinkSignal::Depend });
+    }
+
+    fn remove_link(&self, id: &S::ActorId) {
+        if let Some(peer) = self.take_back(id, LinkKind::TO_SERVER) {
+            self.signal(id, &peer, LinkSignal::Unlink);
+        }
+    }
+
+    fn receive(&self, from: S::ActorId, local: Option<WeakAnyLocal<S>>, signal: LinkSignal) {
+        let kind = match signal {
+            LinkSignal::Link => LinkKind::LINKED,
+            LinkSignal::Depend => LinkKind::TO_CLIENT,
+            LinkSignal::Unlink => return drop(self.take_back(&from, LinkKind::TO_CLIENT)),
+            LinkSignal::Ended(reason) => return self.linked_has_ended(&from, &ActorEnd::from(reason)),
+        };
+        let peer = LinkedActor::new(local);
+        match self.listeners().admit(from.clone(), peer.clone(), kind, self.system().settings().links_max) {
+            Ok(Added::First) => self.watch_if_elsewhere(from, peer, true),
+            Ok(Added::Known) => {}
+            Ok(Added::Full) => self.signal(&from, &peer, LinkSignal::Ended(self.too_many())),
+            Err(end) => self.signal(&from, &peer, LinkSignal::Ended(end.reason)),
+        }
+    }
+
+    fn signal(&self, to: &S::ActorId, peer: &LinkedActor<S>, signal: LinkSignal) {
+        peer.signal(self.system(), to, self.id(), Some(WeakAnyLocal(self.weak())), signal);
+    }
+
+    /// Removes the link to another actor on this side, and the dependency of the given kind.
+    fn take_back(&self, id: &S::ActorId, dependency: LinkKind) -> Option<LinkedActor<S>> {
+        self.listeners_slot().get()?.take_back(id, LinkKind::LINKED.and(dependency))
+    }
+
+    fn linked_has_ended(&self, from: &S::ActorId, end: &ActorEnd) {
+        let Some(listeners) = self.listeners_slot().get() else { return };
+        let mut link_state = listeners.link_state();
+        let Some(entry) = link_state.links.remove(from) else { return };
+        let drained = link_state.links.drained();
+        let (is_linked, traps, life) = (entry.kind.linked, link_state.links.traps, link_state.life);
+        if is_linked && !traps && !end.reason.is_normal() {
+            link_state.links.asked.get_or_insert_with(|| {
+                ExitReason::new(Exit::Linked, format_args!("linked actor {from} has ended")).caused_by(&end.reason)
+            });
+            self.stop_present_state(link_state);
+        } else {
+            drop(link_state);
+        }
+        entry.cancel();
+        wake(drained);
+        if is_linked && traps {
+            self.tell_of_end(life, from.clone(), end.how.clone());
+        }
+    }
+
+    /// Waits for the end of an actor on another node. `asked_for_it` is `true` if that actor has requested the link.
+    fn watch_if_elsewhere(&self, id: S::ActorId, peer: LinkedActor<S>, asked_for_it: bool) {
+        let LinkedActor::Elsewhere(token) = peer else { return };
+        let (system, me) = (self.system().clone(), self.weak());
+        let mut ended = system.remote_terminated(&id);
+        let watch = async move {
+            let Some(how) = token.or_cancelled(ended.as_mut()).await else { return };
+            if how == Terminated::NoSuchActor && asked_for_it {
+                // It has ended since. Its own signal says how, unless that is lost: wait for it first.
+                let late = system.sleep_until(after(system.settings().call_timeout));
+                if token.or_cancelled(late).await.is_none() {
+                    return;
+                }
+            }
+            if let Some(me) = Weak::upgrade(&me)
+                && !token.is_cancelled()
+            {
+                me.linked_has_ended(&id, &ActorEnd::of(how, None));
+            }
+        };
+        drop(self.system().execute(Box::pin(watch)));
+    }
+
+    /// Asks the clients to stop first. Returns `false` if there are none.
+    pub(crate) fn waits_for_clients(&self) -> bool {
+        let Some(listeners) = self.listeners_slot().get() else { return false };
+        let (clients, life) = {
+            let mut link_state = listeners.link_state();
+            let Some(clients) = link_state.links.clients_to_ask() else { return false };
+            (clients, link_state.life)
+        };
+        // The clients have been asked before.
+        if clients.is_empty() {
+            return true;
+        }
+        let Some(me) = self.weak().upgrade() else { return false };
+        let listeners = listeners.clone();
+        let mut expiry = self.system().sleep_until(after(self.system().settings().hook_time_max));
+        let stop = async move {
+            let drained = poll_fn(|cx| match listeners.poll_drained(life, cx.waker()) {
+                Poll::Pending => expiry.as_mut().poll(cx).map(Some),
+                drained => drained,
+            });
+            if drained.await.is_some() {
+                let link_state = listeners.link_state();
+                if link_state.life == life {
+                    me.stop_present_state(link_state);
+                }
+            }
+        };
+        if self.system().execute(Box::pin(stop)).is_err() {
+            return false;
+        }
+        for (id, client) in clients {
+            match client {
+                LinkedActor::Here(local) => {
+                    if let Some(local) = local.upgrade() {
+                        local.0.stop(Stop::AfterCurrent);
+                    }
+                }
+                LinkedActor::Elsewhere(_) => self.system().remote_stop(&id),
+            }
+        }
+        true
+    }
+
+    /// Stops in order, with an exit reason that comes from outside the actor.
+    pub(super) fn stop_because(&self, reason: ExitReason) {
+        self.listeners().link_state().links.asked.get_or_insert(reason);
+        self.stop_itself();
+    }
+
+    fn has_no_room_for(&self, id: &S::ActorId, kind: LinkKind) {
+        if !kind.linked {
+            return;
+        }
+        let reason = self.too_many();
+        let (traps, life) = {
+            let link_state = self.listeners().link_state();
+            (link_state.links.traps, link_state.life)
+        };
+        if traps {
+            return self.tell_of_end(life, id.clone(), Terminated::Failed(Box::new(reason)));
+        }
+        self.stop_because(reason);
+    }
+
+    fn too_many(&self) -> ExitReason {
+        let limit = self.system().settings().links_max;
+        ExitReason::new(Exit::Linked, format_args!("actor {} has reached its limit of {limit} links", self.id()))
+    }
+}

@@ -1,0 +1,197 @@
+//! The task of an actor's main work.
+
+use std::{
+    mem,
+    pin::Pin,
+    sync::{
+        Arc, Mutex, MutexGuard,
+        atomic::{AtomicBool, AtomicU8, Ordering},
+    },
+    task::{Context, Poll, Wake, Waker},
+    time::Duration,
+};
+
+use actor_wire::{lock, now};
+use tokio::task::coop;
+
+use crate::{
+    ActorSystem, BoxFuture,
+    call::surroundings::as_main,
+    scheduler::{
+        pool::Ready,
+        round::{STRETCH, collect, is_here, submit_here},
+    },
+};
+
+/// How many polls in a row have to be short before the work joins rounds.
+const SHORT_MIN: u32 = 16;
+/// How many polls in a round there are for each one that is measured.
+const SAMPLE_EVERY: u32 = 8;
+/// About how long a short poll takes, in nanoseconds.
+const NANOS: u32 = 300;
+
+/// The work was woken, and will be polled.
+const WOKEN: u8 = 1;
+/// The work is being polled.
+const RUNNING: u8 = 2;
+
+/// A task that also runs in [rounds](super::round).
+///
+/// If its polls are short, and an actor or another such task wakes it, it runs soon after on the same thread, as a ready
+/// actor does. Tasks that wake each other all the time would otherwise be moved from thread to thread by tokio. Longer
+/// work stays a task, because it would delay the rest of its round.
+pub(super) struct MainTask<S: ActorSystem>(Arc<SharedTask<S>>);
+
+struct SharedTask<S: ActorSystem> {
+    system: S,
+    /// [`WOKEN`], [`RUNNING`], both or neither.
+    stage: AtomicU8,
+    is_short: AtomicBool,
+    work: Mutex<MainWork>,
+}
+
+struct MainWork {
+    /// `None` once it has ended.
+    future: Option<BoxFuture<'static, ()>>,
+    /// Wakes the work. Refers to this value, and so is dropped with the future.
+    waker: Waker,
+    /// Wakes the task.
+    task: Waker,
+    polls: u32,
+    short_polls: u32,
+}
+
+impl<S: ActorSystem> MainTask<S> {
+    pub(crate) fn new(system: &S, future: BoxFuture<'static, ()>) -> Self {
+        let waker = Waker::noop();
+        let work =
+            MainWork { future: Some(future), waker: waker.clone(), task: waker.clone(), polls: 0, short_polls: 0 };
+        let shared = Arc::new(SharedTask {
+            system: system.unguarded(),
+            stage: AtomicU8::new(WOKEN),
+            is_short: AtomicBool::new(false),
+            work: Mutex::new(work),
+        });
+        shared.lock().waker = shared.clone().into();
+        Self(shared)
+    }
+}
+
+impl<S: ActorSystem> Future for MainTask<S> {
+    type Output = ();
+
+    fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
+        let shared = &self.0;
+        let _replaced = {
+            let mut work = shared.lock();
+            if work.future.is_none() {
+                return Poll::Ready(());
+            }
+            (!work.task.will_wake(cx.waker())).then(|| mem::replace(&mut work.task, cx.waker().clone()))
+        };
+        if shared.is_short.load(Ordering::Relaxed) {
+            collect(&shared.system, || shared.run(true))
+        } else {
+            shared.run(true)
+        }
+    }
+}
+
+impl<S: ActorSystem> Drop for MainTask<S> {
+    fn drop(&mut self) {
+        self.0.end();
+    }
+}
+
+impl<S: ActorSystem> SharedTask<S> {
+    /// Polls the work if it was woken, unless that happens elsewhere.
+    fn run(self: &Arc<Self>, measured: bool) -> Poll<()> {
+        if self.stage.compare_exchange(WOKEN, RUNNING, Ordering::AcqRel, Ordering::Relaxed).is_err() {
+            return Poll::Pending;
+        }
+        let polled = {
+            let mut work = self.lock();
+            let MainWork { future, waker, polls, .. } = &mut *work;
+            let Some(future) = future else { return Poll::Ready(()) };
+            *polls = polls.wrapping_add(1);
+            let began = (measured || *polls % SAMPLE_EVERY == 0).then(now);
+            let polled = as_main(|| future.as_mut().poll(&mut Context::from_waker(waker)));
+            if let Some(began) = began {
+                self.judge(&mut work, now().saturating_duration_since(began));
+            }
+            polled
+        };
+        if polled.is_ready() {
+            self.end();
+        } else if self.stage.fetch_and(!RUNNING, Ordering::AcqRel) & WOKEN != 0 {
+            self.clone().schedule();
+        }
+        polled
+    }
+
+    fn judge(&self, work: &mut MainWork, elapsed: Duration) {
+        let is_short = elapsed <= self.system.settings().inline_time_max;
+        work.short_polls = if is_short { work.short_polls.saturating_add(1) } else { 0 };
+        self.is_short.store(work.short_polls >= SHORT_MIN, Ordering::Relaxed);
+    }
+
+    fn schedule(self: Arc<Self>) {
+        if self.is_short.load(Ordering::Relaxed) && is_here(&self.system) {
+            submit_here(Box::new(WokenWork(self)));
+        } else {
+            self.wake_task();
+        }
+    }
+
+    fn wake_task(&self) {
+        let task = self.lock().task.clone();
+        task.wake();
+    }
+
+    fn end(&self) {
+        let ended = {
+            let mut work = self.lock();
+            (work.future.take(), mem::replace(&mut work.waker, Waker::noop().clone()))
+        };
+        drop(ended);
+    }
+
+    fn lock(&self) -> MutexGuard<'_, MainWork> {
+        lock(&self.work)
+    }
+}
+
+impl<S: ActorSystem> Wake for SharedTask<S> {
+    fn wake(self: Arc<Self>) {
+        if self.stage.fetch_or(WOKEN, Ordering::AcqRel) == 0 {
+            self.schedule();
+        }
+    }
+
+    fn wake_by_ref(self: &Arc<Self>) {
+        if self.stage.fetch_or(WOKEN, Ordering::AcqRel) == 0 {
+            self.clone().schedule();
+        }
+    }
+}
+
+/// Work that was woken, and waits for its turn in a round.
+struct WokenWork<S: ActorSystem>(Arc<SharedTask<S>>);
+
+impl<S: ActorSystem> Ready for WokenWork<S> {
+    fn run(self: Box<Self>) -> u32 {
+        if !coop::has_budget_remaining() {
+            // The round now yields, and continues with a new budget.
+            submit_here(self);
+            return STRETCH;
+        }
+        if self.0.run(false).is_ready() {
+            self.0.wake_task();
+        }
+        NANOS
+    }
+
+    fn abandon(self: Box<Self>) {
+        self.0.wake_task();
+    }
+}

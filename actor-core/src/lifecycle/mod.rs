@@ -1,0 +1,18 @@
+//! The life of an actor: its context, start, hooks, timers, links, restart and end.
+
+pub(crate) mod construct;
+pub(crate) mod context;
+pub(crate) mod end_listeners;
+pub(crate) mod ending;
+pub(crate) mod hooks;
+pub(crate) mod link;
+pub(crate) mod links;
+pub(crate) mod main_task;
+pub(crate) mod options;
+pub(crate) mod restart_state;
+pub(crate) mod restartable;
+pub(crate) mod spawn;
+pub(crate) mod start;
+pub(crate) mod start_gate;
+pub(crate) mod tasks;
+pub(crate) mod timers;

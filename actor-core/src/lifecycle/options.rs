@@ -1,0 +1,233 @@
+//! Options for spawning one actor.
+
+use std::{any::Any, fmt, num::NonZeroU32, sync::Arc};
+
+use super::restart_state::RestartState;
+use crate::{
+    ActorRef, Callable, DistributedActor, MethodInfo,
+    durable::storage::Stored,
+    scheduler::{dispatcher::Dispatcher, estimate::Estimates},
+};
+
+/// Options for spawning one actor, beside the settings of its system.
+///
+#[doc = include_str!("../examples/options.md")]
+pub struct SpawnOptions<A: ?Sized + Callable> {
+    pub(crate) mailbox_length_max: Option<NonZeroU32>,
+    pub(crate) overflow: Overflow<A>,
+    pub(crate) dispatcher: Option<Dispatcher>,
+    pub(crate) is_supervised: bool,
+    pub(crate) is_local_only: bool,
+}
+
+impl<A: ?Sized + Callable> SpawnOptions<A> {
+    /// Creates options that follow the system's settings.
+    #[must_use]
+    pub fn new() -> Self {
+        Self {
+            mailbox_length_max: None,
+            overflow: Overflow::Wait,
+            dispatcher: None,
+            is_supervised: false,
+            is_local_only: false,
+        }
+    }
+
+    /// Limits how many messages may wait for the actor, at least 1. For a reentrant actor, this also limits how many
+    /// methods interleave.
+    #[must_use]
+    pub fn mailbox(mut self, length_max: u32) -> Self {
+        self.mailbox_length_max = NonZeroU32::new(length_max.max(1));
+        self
+    }
+
+    /// Sets what happens to a message if the mailbox is full.
+    #[must_use]
+    pub fn overflow(mut self, overflow: Overflow<A>) -> Self {
+        self.overflow = overflow;
+        self
+    }
+
+    /// Assigns the actor to a dispatcher: it runs there, and never at the same time as other actors of that dispatcher.
+    ///
+    /// Without a dispatcher, an actor runs independently of others, wherever it is called and a thread is free.
+    #[must_use]
+    pub fn dispatcher(mut self, dispatcher: &Dispatcher) -> Self {
+        self.dispatcher = Some(dispatcher.clone());
+        self
+    }
+
+    /// The old name of [`dispatcher`](Self::dispatcher).
+    #[doc(hidden)]
+    #[must_use]
+    pub fn locality(self, dispatcher: &Dispatcher) -> Self {
+        self.dispatcher(dispatcher)
+    }
+
+    /// Makes system shutdown skip this actor, because its supervisor stops it in its turn. Only has an effect
+    /// on a [`RestartableActor`](crate::RestartableActor).
+    #[must_use]
+    pub fn supervised(mut self) -> Self {
+        self.is_supervised = true;
+        self
+    }
+
+    /// The old name of [`supervised`](Self::supervised).
+    #[doc(hidden)]
+    #[must_use]
+    pub fn stopped_in_turn(self) -> Self {
+        self.supervised()
+    }
+
+    /// Closes the actor to other nodes: they cannot call, stop, link or watch it, even with a reference.
+    #[must_use]
+    pub fn local_only(mut self) -> Self {
+        self.is_local_only = true;
+        self
+    }
+}
+
+impl<A: ?Sized + Callable> Default for SpawnOptions<A> {
+    fn default() -> Self {
+        Self::new()
+    }
+}
+
+impl<A: ?Sized + Callable> fmt::Debug for SpawnOptions<A> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("SpawnOptions")
+            .field("mailbox_length_max", &self.mailbox_length_max)
+            .field("overflow", &self.overflow)
+            .field("dispatcher", &self.dispatcher)
+            .finish()
+    }
+}
+
+/// What happens to a message if the actor's mailbox is full.
+///
+#[doc = include_str!("../examples/overflow.md")]
+#[non_exhaustive]
+pub enum Overflow<A: ?Sized + Callable> {
+    /// The message waits for room, in order, until its deadline. This is the default.
+    Wait,
+    /// The message fails with `Overloaded`.
+    Reject,
+    /// A call fails with `Overloaded`. A one-way call is dropped and counted as a dead letter.
+    DropNewest,
+    /// The oldest waiting message is removed to make room. If it is a call, it fails with `Overloaded`; a one-way call
+    /// becomes a dead letter.
+    DropOldest,
+    /// Another local actor of the same type receives the message. Acts like `Reject` if that actor is remote.
+    Redirect(ActorRef<A>),
+    /// A function decides for each message. It receives the called method, or `None` for `when_local`.
+    Decide(Decide<A>),
+    /// A function changes the message, and decides what happens to it then: see [`transform`](Self::transform).
+    ///
+    /// It may also send something else in its place, and return [`DropNewest`](Self::DropNewest).
+    ///
+    #[doc = include_str!("../examples/transform.md")]
+    Transform(Transform<A>),
+}
+
+impl<A: ?Sized + Callable> Overflow<A> {
+    /// Returns [`Transform`](Self::Transform) with this function.
+    pub fn transform(transform: impl Fn(&mut Overflowed<'_>) -> Self + Send + Sync + 'static) -> Self {
+        Self::Transform(Arc::new(transform))
+    }
+}
+
+/// A function that decides what happens to a message if the actor's mailbox is full.
+pub type Decide<A> = Arc<dyn Fn(Option<&'static MethodInfo>) -> Overflow<A> + Send + Sync>;
+
+/// A function that changes a message that found the actor's mailbox full.
+pub type Transform<A> = Arc<dyn Fn(&mut Overflowed<'_>) -> Overflow<A> + Send + Sync>;
+
+/// A message that found the mailbox of its actor full.
+pub struct Overflowed<'a> {
+    pub(crate) method: Option<&'static MethodInfo>,
+    pub(crate) arguments: Option<&'a mut dyn Any>,
+}
+
+impl Overflowed<'_> {
+    /// Returns the called method, or `None` for `when_local`.
+    #[must_use]
+    pub fn method(&self) -> Option<&'static MethodInfo> {
+        self.method
+    }
+
+    /// Returns the arguments, which can be changed, as a tuple: `(String,)` for a method with one `String`.
+    ///
+    /// Returns `None` if they have other types, or if the method is one of a reentrant actor and takes `&self`.
+    pub fn arguments<T: 'static>(&mut self) -> Option<&mut T> {
+        self.arguments.as_deref_mut()?.downcast_mut()
+    }
+}
+
+impl fmt::Debug for Overflowed<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Overflowed").field("method", &self.method.map(MethodInfo::name)).finish_non_exhaustive()
+    }
+}
+
+impl<A: ?Sized + Callable> fmt::Debug for Overflow<A> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Wait => f.write_str("Wait"),
+            Self::Reject => f.write_str("Reject"),
+            Self::DropNewest => f.write_str("DropNewest"),
+            Self::DropOldest => f.write_str("DropOldest"),
+            Self::Redirect(other) => f.debug_tuple("Redirect").field(other).finish(),
+            Self::Decide(_) => f.write_str("Decide"),
+            Self::Transform(_) => f.write_str("Transform"),
+        }
+    }
+}
+
+/// Options that few actors have.
+pub(crate) struct RareOptions<A: DistributedActor> {
+    pub(crate) overflow: Overflow<A>,
+    pub(crate) dispatcher: Option<Dispatcher>,
+    pub(crate) estimates: Estimates,
+    /// Set if the state can be replaced.
+    pub(crate) restart_state: Option<Arc<RestartState>>,
+    pub(crate) is_local_only: bool,
+    /// Set if the state is kept in a store.
+    pub(crate) stored: Option<Stored<A>>,
+}
+
+impl<A: DistributedActor> RareOptions<A> {
+    /// Returns the rare options among the arguments, or `None` if there are none.
+    pub(crate) fn of(options: SpawnOptions<A>, restart_state: Option<Arc<RestartState>>) -> Option<Box<Self>> {
+        let SpawnOptions { overflow, dispatcher, is_local_only, .. } = options;
+        match (overflow, dispatcher, restart_state) {
+            (Overflow::Wait, None, None) if !is_local_only => None,
+            (overflow, dispatcher, restart_state) => Some(Box::new(Self {
+                overflow,
+                dispatcher,
+                estimates: Estimates::default(),
+                restart_state,
+                is_local_only,
+                stored: None,
+            })),
+        }
+    }
+
+    pub(crate) fn of_stored(stored: Stored<A>) -> Box<Self> {
+        Box::new(Self {
+            overflow: Overflow::Wait,
+            dispatcher: None,
+            estimates: Estimates::default(),
+            restart_state: Some(RestartState::vacant()),
+            is_local_only: false,
+            stored: Some(stored),
+        })
+    }
+
+    /// Returns `true` if callers may not simply take the actor's state to run `method`: they have to enter its
+    /// dispatcher, or its changes have to be saved. The actor's mailbox then has no estimate of the method.
+    pub(crate) fn guards(&self, method: &MethodInfo) -> bool {
+        // A method with the actor's context can set reminders, which have to be saved.
+        let may_change = || method.is_exclusive() || (A::HAS_ON_REMINDER && method.uses_context());
+        self.dispatcher.is_some() || (self.stored.is_some() && may_change())
+    }
+}

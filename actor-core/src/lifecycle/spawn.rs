@@ -1,0 +1,124 @@
+//! Spawns actors.
+
+use std::sync::{Arc, Weak};
+
+use super::{options::SpawnOptions, restart_state::RestartState};
+use crate::{
+    ActorRef, ActorSystem, Callable, Context, DistributedActor, IdOf, Local, Never, WeakLocal,
+    cell::actor_cell::{ActorCell, CellState},
+    lifecycle::hooks,
+    system::LocalActor,
+};
+
+/// Spawns `actor` on `system`. The actor ends when the last reference to it is dropped.
+#[must_use = "an actor ends when the last reference to it is dropped"]
+pub fn spawn<A: DistributedActor>(system: &A::System, actor: A) -> ActorRef<A> {
+    spawn_with(system, SpawnOptions::new(), |_| actor)
+}
+
+/// Spawns the actor that `init` returns.
+///
+/// `init` receives the context of the future actor. References taken from the context at this point never work, not
+/// even later: take them in a method of the running actor.
+#[must_use = "an actor ends when the last reference to it is dropped"]
+pub fn spawn_with<A: DistributedActor>(
+    system: &A::System,
+    options: SpawnOptions<A>,
+    init: impl FnOnce(&Context<A>) -> A,
+) -> ActorRef<A> {
+    match try_spawn_with(system, options, |context| Ok::<_, Never>(init(context))) {
+        Ok(actor) => actor,
+        Err(never) => match never {},
+    }
+}
+
+/// Spawns the actor that `init` returns, unless `init` fails. If it fails or panics, the actor's id is given back.
+///
+/// # Errors
+/// Returns the error of `init`.
+pub fn try_spawn_with<A: DistributedActor, E>(
+    system: &A::System,
+    options: SpawnOptions<A>,
+    init: impl FnOnce(&Context<A>) -> Result<A, E>,
+) -> Result<ActorRef<A>, E> {
+    let unstarted = UnstartedActor::new(system);
+    let actor = init(&unstarted.context)?;
+    Ok(unstarted.spawn(actor, options))
+}
+
+/// An actor that is not spawned yet, with its id and its context. If dropped before `spawn`, it gives the id back.
+pub(super) struct UnstartedActor<A: DistributedActor> {
+    pub(crate) context: Context<A>,
+    assigned: AssignedId<A>,
+}
+
+/// An id that no actor has yet, and its system.
+pub(super) struct AssignedId<A: DistributedActor>(Option<(A::System, IdOf<A>)>);
+
+impl<A: DistributedActor> Drop for AssignedId<A> {
+    fn drop(&mut self) {
+        if let Some((system, id)) = self.0.take() {
+            system.resign_id(&id);
+        }
+    }
+}
+
+impl<A: DistributedActor> UnstartedActor<A> {
+    pub(crate) fn new(system: &A::System) -> Self {
+        let id = system.assign_id::<A>();
+        let system = system.unguarded();
+        let context = Context::new(system.clone(), id.clone(), WeakLocal(Weak::<ActorCell<A>>::new()));
+        Self { context, assigned: AssignedId(Some((system, id))) }
+    }
+
+    /// Spawns the actor.
+    pub(crate) fn spawn(self, actor: A, options: SpawnOptions<A>) -> ActorRef<A> {
+        ActorRef::of_local(Local(self.spawn_cell(actor, options, None) as Arc<dyn LocalActor<A>>))
+    }
+
+    /// Spawns the actor and returns its cell. With a `restart_state`, its state can be replaced, and its supervisor has to
+    /// start it.
+    pub(super) fn spawn_cell(
+        self,
+        actor: A,
+        options: SpawnOptions<A>,
+        restart_state: Option<Arc<RestartState>>,
+    ) -> Arc<ActorCell<A>> {
+        let Self { mut context, mut assigned } = self;
+        let known = || (context.system().clone(), context.id().clone());
+        let (system, id) = assigned.0.take().unwrap_or_else(known);
+        let starts_itself = A::HAS_ON_START && restart_state.is_none();
+        let cell = Arc::new_cyclic(|me: &Weak<ActorCell<A>>| {
+            context.set_me(WeakLocal(me.clone()));
+            ActorCell::new(me.clone(), id, system, CellState::new(actor, context), options, restart_state)
+        });
+        if starts_itself {
+            cell.notify(hooks::start::<A>());
+        }
+        cell.system.actor_ready::<A>(&cell.id, WeakLocal(cell.me()));
+        cell
+    }
+
+    pub(super) fn into_parts(self) -> (Context<A>, AssignedId<A>) {
+        (self.context, self.assigned)
+    }
+
+    pub(super) fn from_parts(context: Context<A>, assigned: AssignedId<A>) -> Self {
+        Self { context, assigned }
+    }
+}
+
+impl<A: ?Sized + Callable> Context<A> {
+    /// Spawns a child actor, which this actor keeps alive.
+    ///
+    /// The child ends with its parent at the latest, unless there are other references to it.
+    ///
+    #[doc = include_str!("../examples/child.md")]
+    pub fn spawn<B: DistributedActor<System = A::System>>(&self, child: B) -> ActorRef<B> {
+        let child = spawn(&self.system, child);
+        if let Some(local) = ActorRef::local(&child) {
+            self.keep_child(local.erase());
+        }
+        child
+    }
+}

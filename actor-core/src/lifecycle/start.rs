@@ -1,0 +1,277 @@
+//! Constructor calls, and the systems that start actors on other nodes.
+
+use std::{
+    fmt::{self, Debug, Display},
+    hash::Hash,
+    marker::PhantomData,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+
+use actor_wire::lock;
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+
+use super::construct::{Building, build_here, construct_here};
+use crate::{
+    ActorRef, ActorSystem, Arguments, BoxFuture, CallError, CodecError, Constructor, Context, DecodeContext, DecoderOf,
+    DistributedActor, FailureOf, IdOf, InvocationEncoder, MethodInfo, MethodTypes, Never, RemoteCall, Reply, Started,
+    SystemError,
+    call::{CallOptions, parts::Opened},
+    system::constructor::constructor_types,
+};
+
+/// A constructor call that can start an actor on any node.
+///
+/// Nothing happens until a system is asked to start the actor, with `node.spawn_on(node_id, spawn)`.
+/// `#[distributed(spawn)] fn create(..)` generates `Actor::spawn_create(..)`, which returns a `Spawn`.
+///
+/// It keeps its arguments and encodes them again for each start, so its clones can start the actor again and again.
+#[must_use = "no actor is started before a system is asked to"]
+pub struct Spawn<A: DistributedActor, E = Never> {
+    recipe: Arc<dyn Recipe<A, E>>,
+    name: Option<Arc<str>>,
+    owner: Option<Orphan>,
+    timeout: Option<Duration>,
+}
+
+/// Decides what happens to an actor when its owner's node is lost.
+///
+/// It is then unknown whether that node still runs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Orphan {
+    /// The actor is stopped.
+    #[default]
+    Stop,
+    /// The actor keeps running until it is stopped, or until the owner's node comes back and then shuts down in order.
+    LeaveRunning,
+}
+
+impl<A: DistributedActor, E: Send + 'static> Spawn<A, E> {
+    /// Creates the call of `M` with these arguments.
+    pub fn of<M: Constructor<A, Error = E>>(args: M::Args) -> Self {
+        let recipe = Arc::new(Recorded::<A, M> { args: Mutex::new(args), made: PhantomData });
+        Self { recipe, name: None, owner: None, timeout: None }
+    }
+
+    /// Registers the actor under this name on its node. The start fails with `NameTaken` if another actor has the name.
+    pub fn named(mut self, name: impl Into<String>) -> Self {
+        self.name = Some(name.into().into());
+        self
+    }
+
+    /// Ties the actor to the node that starts it.
+    ///
+    /// The actor is stopped when that node ends or is lost. Without an owner, it lives until it is stopped.
+    pub fn owned(self) -> Self {
+        self.orphan(Orphan::Stop)
+    }
+
+    /// Ties the actor to the node that starts it, and sets what happens if that node is lost.
+    pub fn orphan(mut self, orphan: Orphan) -> Self {
+        self.owner = Some(orphan);
+        self
+    }
+
+    /// Limits how long each start may take, at most 1 h.
+    ///
+    /// Without it, the system's default for calls applies (10 s). A start that a method asks for never gets more time
+    /// than that method has left.
+    pub fn timeout(mut self, timeout: Duration) -> Self {
+        self.timeout = Some(timeout);
+        self
+    }
+
+    /// Returns the constructor's description.
+    #[must_use]
+    pub fn constructor(&self) -> &'static MethodInfo {
+        self.recipe.info()
+    }
+
+    /// Returns the name that the actor will be registered under.
+    #[must_use]
+    pub fn name(&self) -> Option<&str> {
+        self.name.as_deref()
+    }
+
+    /// Returns what happens if the owner's node is lost, or `None` if the actor has no owner.
+    #[must_use]
+    pub fn owner(&self) -> Option<Orphan> {
+        self.owner
+    }
+}
+
+/// For implementers of actor systems.
+impl<A: DistributedActor, E: Send + 'static> Spawn<A, E> {
+    /// Returns the deadline, parent and trace of a start that begins now.
+    ///
+    /// # Errors
+    /// [`SystemError::Deadline`] if the calling method has no time left; [`SystemError::ChainTooLong`].
+    pub fn open(&self, system: &A::System) -> Result<RemoteCall, SystemError> {
+        let mut options = CallOptions::default();
+        options.timeout = self.timeout;
+        Ok(RemoteCall::of(options.open(system)?, self.recipe.types()))
+    }
+
+    /// Records the arguments in the order that [`InvocationEncoder`] specifies.
+    ///
+    /// # Errors
+    /// If an argument cannot be encoded.
+    pub fn record(&self, encoder: &mut <A::System as ActorSystem>::Encoder) -> Result<(), FailureOf<A>> {
+        self.recipe.record(encoder)
+    }
+
+    /// Decodes the id of the new actor.
+    ///
+    /// # Errors
+    /// When `input` does not hold one.
+    pub fn decode_id(&self, input: &mut Bytes, context: &DecodeContext) -> Result<IdOf<A>, CodecError> {
+        self.recipe.decode_id(input, context)
+    }
+
+    /// Decodes the constructor's own error.
+    ///
+    /// # Errors
+    /// When `input` does not hold one.
+    pub fn decode_error(&self, input: &mut Bytes, context: &DecodeContext) -> Result<E, CodecError> {
+        self.recipe.decode_error(input, context)
+    }
+
+    /// Runs the constructor on this system, with the arguments that `decoder` reads.
+    ///
+    /// The actor lives as long as there are local references to it. The caller is responsible for the actor's name and
+    /// owner.
+    ///
+    /// Dropping the future cancels the constructor at its next await.
+    ///
+    /// # Errors
+    /// The constructor's own; [`SystemError::BadArguments`], [`SystemError::Panicked`], [`SystemError::Deadline`].
+    pub fn start_here(
+        &self,
+        system: &A::System,
+        decoder: DecoderOf<A>,
+        call: RemoteCall,
+    ) -> BoxFuture<'static, Started<A, E>> {
+        self.recipe.start(system, decoder, call.open())
+    }
+}
+
+impl<A: DistributedActor, E: Send + 'static> Spawn<A, E> {
+    /// Runs the constructor, for an actor with this context.
+    pub(crate) fn build(&self, decoder: DecoderOf<A>, opened: Opened, context: Context<A>) -> Building<A, E> {
+        self.recipe.build(decoder, opened, context)
+    }
+}
+
+impl<A: DistributedActor, E> Clone for Spawn<A, E> {
+    fn clone(&self) -> Self {
+        Self { recipe: self.recipe.clone(), name: self.name.clone(), owner: self.owner, timeout: self.timeout }
+    }
+}
+
+impl<A: DistributedActor, E> Debug for Spawn<A, E> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Spawn")
+            .field("constructor", &self.recipe.info().name())
+            .field("name", &self.name)
+            .field("owner", &self.owner)
+            .field("timeout", &self.timeout)
+            .finish()
+    }
+}
+
+/// A constructor with its arguments.
+trait Recipe<A: DistributedActor, E>: Send + Sync {
+    fn info(&self) -> &'static MethodInfo;
+    fn types(&self) -> MethodTypes;
+    fn record(&self, encoder: &mut <A::System as ActorSystem>::Encoder) -> Result<(), FailureOf<A>>;
+    fn decode_id(&self, input: &mut Bytes, context: &DecodeContext) -> Result<IdOf<A>, CodecError>;
+    fn decode_error(&self, input: &mut Bytes, context: &DecodeContext) -> Result<E, CodecError>;
+    fn start(&self, system: &A::System, decoder: DecoderOf<A>, opened: Opened) -> BoxFuture<'static, Started<A, E>>;
+    fn build(&self, decoder: DecoderOf<A>, opened: Opened, context: Context<A>) -> Building<A, E>;
+}
+
+struct Recorded<A: DistributedActor, M: Constructor<A>> {
+    /// In a mutex, because arguments need not be `Sync`. Each start locks them while it encodes them.
+    args: Mutex<M::Args>,
+    made: PhantomData<fn() -> A>,
+}
+
+impl<A: DistributedActor, M: Constructor<A>> Recipe<A, M::Error> for Recorded<A, M> {
+    fn info(&self) -> &'static MethodInfo {
+        M::INFO
+    }
+
+    fn types(&self) -> MethodTypes {
+        constructor_types::<A, M>()
+    }
+
+    fn record(&self, encoder: &mut <A::System as ActorSystem>::Encoder) -> Result<(), FailureOf<A>> {
+        let args = lock(&self.args);
+        args.record(encoder)?;
+        M::Answer::record_types(encoder)?;
+        encoder.done()
+    }
+
+    fn decode_id(&self, input: &mut Bytes, context: &DecodeContext) -> Result<IdOf<A>, CodecError> {
+        M::Answer::decode_value(input, context)
+    }
+
+    fn decode_error(&self, input: &mut Bytes, context: &DecodeContext) -> Result<M::Error, CodecError> {
+        M::Answer::decode_error(input, context)
+    }
+
+    fn start(
+        &self,
+        system: &A::System,
+        decoder: DecoderOf<A>,
+        opened: Opened,
+    ) -> BoxFuture<'static, Started<A, M::Error>> {
+        construct_here::<A, M>(system, decoder, opened)
+    }
+
+    fn build(&self, decoder: DecoderOf<A>, opened: Opened, context: Context<A>) -> Building<A, M::Error> {
+        build_here::<A, M>(decoder, opened, context)
+    }
+}
+
+/// An actor system that can start actors on other nodes.
+///
+/// It is the trait behind `spawn_on`, for code that needs nothing else of a node.
+pub trait SpawnSystem: ActorSystem {
+    /// Identifies a node.
+    type Node: Clone + Eq + Ord + Hash + Debug + Display + Send + Sync + 'static;
+
+    /// Returns the id of this node.
+    fn this_node(&self) -> Self::Node;
+
+    /// Returns the node that an actor lives on.
+    fn node_of(id: &Self::ActorId) -> Self::Node;
+
+    /// Returns `true` if the system is shutting down or has shut down. The default returns `false`.
+    ///
+    /// Nothing that the shutdown would have to end may begin then.
+    fn is_shutting_down(&self) -> bool {
+        false
+    }
+
+    /// Returns a decoder for an invocation that was recorded here, as if another node had received it.
+    ///
+    /// # Errors
+    /// If something could not be encoded.
+    fn reread(&self, invocation: Self::Encoder) -> Result<Self::Decoder, Self::Error>;
+
+    /// Starts an actor on a node, which may be this one.
+    ///
+    /// # Errors
+    /// The constructor's own error, or the system's.
+    ///
+    /// # Cancel safety
+    /// If the future is dropped before it completes, no actor that it has started stays alive.
+    fn spawn_on<A: DistributedActor<System = Self>, E: Send + 'static>(
+        &self,
+        node: Self::Node,
+        spawn: Spawn<A, E>,
+    ) -> impl Future<Output = Result<ActorRef<A>, CallError<E, Self::Error>>> + Send;
+}

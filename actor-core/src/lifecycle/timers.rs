@@ -1,0 +1,119 @@
+//! Timers: delayed and periodic work of an actor.
+
+use std::{
+    fmt,
+    future::poll_fn,
+    sync::{Arc, Mutex},
+    time::{Duration, Instant},
+};
+
+use actor_wire::{after, lock, now};
+
+use crate::{
+    ActorSystem, CancelToken, Context, DistributedActor, Never, SystemError, WeakLocal,
+    call::{parts::Purpose, reply_cell::ReplyCell},
+    later,
+    system::Job,
+};
+
+/// Delayed or periodic work of an actor.
+///
+#[doc = include_str!("../examples/timer.md")]
+#[derive(Clone)]
+pub struct Timer(CancelToken);
+
+impl Timer {
+    /// Cancels the work, unless it is in the actor's queue already. Dropping a timer changes nothing.
+    pub fn cancel(&self) {
+        self.0.cancel();
+    }
+}
+
+impl fmt::Debug for Timer {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Timer")
+    }
+}
+
+impl<A: DistributedActor> Context<A> {
+    /// Runs `run` on the actor's state after `delay`, when the actor's turn comes.
+    ///
+    /// The timer does not keep the actor alive. It ends with the actor, or with its state if that is replaced. It
+    /// does not keep an entity loaded either, and ends when that is unloaded.
+    ///
+    #[doc = include_str!("../examples/after.md")]
+    pub fn after(&self, delay: Duration, run: impl FnOnce(&mut A, &Context<A>) + Send + 'static) -> Timer {
+        let mut run = Some(run);
+        self.tick(after(delay), None, move |actor, context| {
+            if let Some(run) = run.take() {
+                run(actor, context);
+            }
+        })
+    }
+
+    /// Runs `run` on the actor's state once every `period`. The first run is one period from now.
+    ///
+    /// If the actor is late, or the work takes longer than a period, the missed runs are skipped: the work is never
+    /// queued twice.
+    ///
+    #[doc = include_str!("../examples/every.md")]
+    pub fn every(&self, period: Duration, run: impl FnMut(&mut A, &Context<A>) + Send + 'static) -> Timer {
+        self.tick(after(period), Some(period), run)
+    }
+
+    fn tick(
+        &self,
+        first: Instant,
+        period: Option<Duration>,
+        mut run: impl FnMut(&mut A, &Context<A>) + Send + 'static,
+    ) -> Timer {
+        let cancel = CancelToken::new();
+        self.keep_token(cancel.clone());
+        let (system, me, token) = (self.system().clone(), self.me(), cancel.clone());
+        let state = self.state_mark();
+        let run = Arc::new(Mutex::new(move |actor: &mut A, context: &Context<A>| {
+            if !state.has_ended() {
+                run(actor, context);
+            }
+        }));
+        let ticks = async move {
+            let mut next = Some(first);
+            while let Some(at) = next {
+                if token.or_cancelled(system.sleep_until(at)).await.is_none() || !done(&me, &run).await {
+                    break;
+                }
+                next = period.map(|period| next_tick(at, period));
+            }
+            // The context can forget this timer.
+            token.cancel();
+        };
+        drop(self.system().execute(Box::pin(ticks)));
+        Timer(cancel)
+    }
+}
+
+/// Has the actor do the work, and waits for it. Returns `false` if the actor has ended.
+async fn done<A: DistributedActor, F>(me: &WeakLocal<A>, run: &Arc<Mutex<F>>) -> bool
+where
+    F: FnMut(&mut A, &Context<A>) + Send + 'static,
+{
+    let Some(actor) = me.upgrade() else { return false };
+    let cell = Arc::new(ReplyCell::<(), Never, SystemError>::new());
+    let (told, run) = (cell.clone(), run.clone());
+    let work = move |actor: &mut A, context: &Context<A>| {
+        lock(&run)(actor, context);
+        told.fill(Ok(()));
+    };
+    actor.0.notify(Job::run(work, cell.clone()).meant_as(Purpose::Timer));
+    // The timer does not keep the actor alive while it waits. Queued work does.
+    drop(actor);
+    poll_fn(|cx| cell.poll(cx.waker())).await.is_ok()
+}
+
+/// Returns the first time after `at`, by whole periods, that has not passed yet.
+fn next_tick(at: Instant, period: Duration) -> Instant {
+    let late = now().saturating_duration_since(at).as_nanos();
+    let period = period.max(Duration::from_millis(1));
+    let periods = u32::try_from(late / period.as_nanos()).unwrap_or(u32::MAX).saturating_add(1);
+    later(at, period.saturating_mul(periods))
+}

@@ -1,0 +1,491 @@
+//! Dispatchers: groups of actors that never run at the same time.
+//!
+//! A dispatcher is one task, its *strand*, which polls the activities of its actors one after the other. So code that
+//! runs on the strand has exclusive access to all actors of the dispatcher. It may take the state of any idle one, and
+//! such a call needs no queue. The actors run in the context in which the strand is polled.
+
+use std::{
+    cell::Cell,
+    collections::VecDeque,
+    fmt,
+    future::poll_fn,
+    io,
+    pin::Pin,
+    sync::{Arc, Mutex, MutexGuard, TryLockError},
+    task::{Context as TaskContext, Poll, Waker},
+    thread,
+    time::Instant,
+};
+
+use actor_wire::{lock, now, wake};
+use tokio::{
+    runtime::Handle,
+    task::{AbortHandle, coop::has_budget_remaining},
+};
+
+use super::{
+    future_set::FutureSet,
+    pool::Ready,
+    round::{ROUND_MAX, STRETCH},
+};
+use crate::{
+    ActorSystem, BoxFuture, CancelToken, Never, SystemError,
+    call::{
+        cancel::CancelOnDrop,
+        reply_cell::{ReplyCell, ReplyReceiver},
+        surroundings::as_method,
+    },
+    wake_later,
+};
+
+/// The number of activities that a strand polls before it yields to other tasks of its thread.
+const POLLS_MAX: usize = 64;
+
+/// A group of actors that never run at the same time. Clones refer to the same dispatcher.
+///
+/// At most one method of all its actors runs at any moment. While a method awaits, another one can continue. Calls
+/// between its actors run at once, without a hand-over, if the called actor is idle. Calls from outside wait for their
+/// turn on the dispatcher's queue. On a dispatcher made by [`new`](Self::new) they run at once if nothing else runs there
+/// and the method has proved short.
+///
+/// Assign actors to it with [`SpawnOptions::dispatcher`](crate::SpawnOptions::dispatcher). It ends when all its handles and
+/// all its actors are gone.
+///
+#[doc = include_str!("../examples/dispatcher.md")]
+#[derive(Clone)]
+pub struct Dispatcher(Arc<Held>);
+
+impl Dispatcher {
+    /// Creates a dispatcher on the threads of the system that its actors live on. It can move from thread to thread.
+    #[must_use]
+    pub fn new() -> Self {
+        Self::at(DispatcherHost::System)
+    }
+
+    /// Creates a dispatcher on another tokio runtime, for example one with a single thread. Its actors run only while
+    /// that runtime is driven.
+    #[must_use]
+    pub fn on(runtime: &Handle) -> Self {
+        Self::at(DispatcherHost::Runtime(runtime.clone()))
+    }
+
+    /// Creates a dispatcher on a new thread with this name, for methods that block.
+    ///
+    /// Timers and sockets are those of the runtime in which this function is called. The thread ends with that runtime
+    /// at the latest. If the runtime's clock is paused, time still passes while the thread works: use
+    /// [`new`](Self::new) for repeatable runs in virtual time.
+    ///
+    /// # Errors
+    /// Fails with the errors of [`std::thread::Builder::spawn`], if called outside a tokio runtime, and with
+    /// [`io::ErrorKind::InvalidInput`] if the name contains a zero byte.
+    pub fn thread(name: impl Into<String>) -> io::Result<Self> {
+        Self::thread_with(name, || {})
+    }
+
+    /// Creates a dispatcher on a new thread, and runs `begin` first on that thread.
+    ///
+    /// `begin` may pin the thread to a core, or change its priority. All else is as with `thread`.
+    ///
+    /// # Errors
+    /// Fails like `thread`.
+    pub fn thread_with(name: impl Into<String>, begin: impl FnOnce() + Send + 'static) -> io::Result<Self> {
+        let name = name.into();
+        // Thread names of the operating system end with a zero byte, so the thread's builder would panic.
+        if name.contains('\0') {
+            let why = format!("the name of a thread cannot contain a zero byte: {name:?}");
+            return Err(io::Error::new(io::ErrorKind::InvalidInput, why));
+        }
+        let runtime = Handle::try_current().map_err(io::Error::other)?;
+        let shared = Arc::<DispatcherState>::default();
+        // Created before the thread runs: dropping the strand has to find this flag set.
+        let strand = Strand::new(shared.clone(), false);
+        shared.lock().is_driven = true;
+        let driver = runtime.clone();
+        thread::Builder::new().name(name).spawn(move || {
+            begin();
+            driver.block_on(strand);
+        })?;
+        let guard = close_with(&runtime, &shared);
+        Ok(Self(Arc::new(Held { shared, host: DispatcherHost::Thread(guard) })))
+    }
+
+    /// Creates a dispatcher for methods that block, on the threads that tokio keeps for such work
+    /// ([`spawn_blocking`](tokio::task::spawn_blocking)).
+    ///
+    /// It occupies a thread only while one of its actors has something to do. Actors with a dispatcher each can block at
+    /// the same time, and share the runtime's pool of threads. The runtime's builder sets the size of the pool
+    /// (`max_blocking_threads`), and the priority of its threads (`on_thread_start`). All else is as with
+    /// [`thread`](Self::thread).
+    ///
+    /// # Errors
+    /// Fails if called outside a tokio runtime.
+    pub fn blocking() -> io::Result<Self> {
+        let runtime = Handle::try_current().map_err(io::Error::other)?;
+        let shared = Arc::<DispatcherState>::default();
+        let guard = close_with(&runtime, &shared);
+        Ok(Self(Arc::new(Held { shared, host: DispatcherHost::Pool(runtime, guard) })))
+    }
+
+    /// Runs `future` on this dispatcher, as if it belonged to one of its actors. Cancels it if the returned future is
+    /// dropped.
+    pub(crate) async fn run<S: ActorSystem, T: Send + 'static>(
+        &self,
+        system: &S,
+        mut future: BoxFuture<'static, T>,
+    ) -> Result<T, SystemError> {
+        let (cell, cancel) = (Arc::new(ReplyCell::<T, Never, SystemError>::new()), CancelToken::new());
+        let (result, given_up) = (FailUnlessFilled(cell.clone()), CancelOnDrop(cancel.clone()));
+        self.execute(
+            system,
+            Box::pin(async move {
+                if let Some(output) = cancel.or_cancelled(future.as_mut()).await {
+                    result.0.fill(Ok(output));
+                }
+            }),
+        );
+        let output = poll_fn(|cx| cell.poll(cx.waker())).await;
+        drop(given_up);
+        output.map_err(SystemError::from)
+    }
+
+    fn at(host: DispatcherHost) -> Self {
+        Self(Arc::new(Held { shared: Arc::default(), host }))
+    }
+
+    /// Returns `true` if the current thread is running an actor of this dispatcher.
+    #[must_use]
+    pub fn is_current(&self) -> bool {
+        CURRENT.get() == self.0.shared.address()
+    }
+
+    /// Enters the dispatcher on this thread, if none of its actors runs and it is not tied to a thread or runtime.
+    pub(crate) fn try_enter(&self) -> Option<Entered<'_>> {
+        if !matches!(self.0.host, DispatcherHost::System) {
+            return None;
+        }
+        let turn = self.0.shared.try_turn()?;
+        Some(Entered { _current: Current::enter(self.0.shared.address()), _turn: turn })
+    }
+
+    /// Has the strand poll `task`. The task is dropped if there is no strand to poll it.
+    pub(crate) fn execute<S: ActorSystem>(&self, system: &S, task: BoxFuture<'static, ()>) {
+        self.add(system, Task::Future(task));
+    }
+
+    /// Has the strand run `ready`.
+    pub(crate) fn submit<S: ActorSystem>(&self, system: &S, ready: Box<dyn Ready>) {
+        self.add(system, Task::Ready(ready));
+    }
+
+    fn add<S: ActorSystem>(&self, system: &S, task: Task) {
+        let shared = &self.0.shared;
+        let (driver, waker) = {
+            let mut inbox = shared.lock();
+            inbox.tasks.push_back(task);
+            let needs_driver = !inbox.is_driven && !matches!(self.0.host, DispatcherHost::Thread(_));
+            inbox.is_driven |= needs_driver;
+            let is_brief = matches!(self.0.host, DispatcherHost::Pool(..));
+            (needs_driver.then(|| Strand::new(shared.clone(), is_brief)), inbox.waker.take())
+        };
+        wake(waker);
+        match (&self.0.host, driver) {
+            (DispatcherHost::System, Some(strand)) => drop(system.execute(Box::pin(strand))),
+            (DispatcherHost::Runtime(runtime), Some(strand)) => drop(runtime.spawn(strand)),
+            (DispatcherHost::Pool(runtime, _), Some(strand)) => {
+                let driver = runtime.clone();
+                drop(runtime.spawn_blocking(move || driver.block_on(strand)));
+            }
+            (DispatcherHost::Thread(_), _) if !shared.lock().is_driven => shared.abandon(),
+            _ => {}
+        }
+    }
+}
+
+impl Default for Dispatcher {
+    fn default() -> Self {
+        Self::new()
+    }
+}
+
+impl PartialEq for Dispatcher {
+    fn eq(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.0, &other.0)
+    }
+}
+
+impl Eq for Dispatcher {}
+
+impl fmt::Debug for Dispatcher {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Dispatcher").field(&self.0.host).finish()
+    }
+}
+
+/// Reports on drop that there will be no result, unless there is one.
+struct FailUnlessFilled<T: Send>(Arc<ReplyCell<T, Never, SystemError>>);
+
+impl<T: Send> Drop for FailUnlessFilled<T> {
+    fn drop(&mut self) {
+        self.0.fail(SystemError::ShuttingDown);
+    }
+}
+
+/// Held by handles and actors, but not by the strand.
+struct Held {
+    shared: Arc<DispatcherState>,
+    host: DispatcherHost,
+}
+
+enum DispatcherHost {
+    System,
+    Runtime(Handle),
+    /// Holds the task that closes the dispatcher when the runtime ends.
+    Thread(AbortHandle),
+    /// The runtime's threads for blocking work. Holds such a task, too.
+    Pool(Handle, AbortHandle),
+}
+
+impl Drop for Held {
+    fn drop(&mut self) {
+        if let DispatcherHost::Thread(guard) | DispatcherHost::Pool(_, guard) = &self.host {
+            guard.abort();
+        }
+        self.shared.change(|inbox| inbox.is_left = true);
+    }
+}
+
+impl fmt::Debug for DispatcherHost {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::System => "System",
+            Self::Runtime(_) => "Runtime",
+            Self::Thread(_) => "Thread",
+            Self::Pool(..) => "Pool",
+        })
+    }
+}
+
+/// Has the dispatcher end with `runtime`. Only a task notices that its runtime has been shut down.
+fn close_with(runtime: &Handle, shared: &Arc<DispatcherState>) -> AbortHandle {
+    let close = Close(shared.clone());
+    let guard = runtime.spawn(async move {
+        let _close = close;
+        std::future::pending::<()>().await;
+    });
+    guard.abort_handle()
+}
+
+/// Closes a dispatcher when its runtime ends.
+struct Close(Arc<DispatcherState>);
+
+impl Drop for Close {
+    fn drop(&mut self) {
+        self.0.change(|inbox| inbox.is_over = true);
+    }
+}
+
+/// While this value exists, this thread runs an actor of a dispatcher, and no other thread does.
+pub(crate) struct Entered<'a> {
+    _current: Current,
+    _turn: MutexGuard<'a, ()>,
+}
+
+/// Shared by the strand and the threads that give it tasks.
+#[derive(Default)]
+struct DispatcherState {
+    inbox: Mutex<Inbox>,
+    /// Held while an actor runs: by the strand while it is polled, or by another thread for the time of one short
+    /// method.
+    turn: Mutex<()>,
+}
+
+enum Task {
+    Ready(Box<dyn Ready>),
+    Future(BoxFuture<'static, ()>),
+}
+
+#[derive(Default)]
+struct Inbox {
+    /// Actors that are ready, and methods that wait for something.
+    tasks: VecDeque<Task>,
+    /// The waker of the strand, while it waits.
+    waker: Option<Waker>,
+    /// `true` while there is a strand.
+    is_driven: bool,
+    /// `true` if no handle and no actor is left. Only what the strand polls can still add tasks.
+    is_left: bool,
+    /// `true` if the strand has to end at once and drop all that it polls.
+    is_over: bool,
+}
+
+impl DispatcherState {
+    fn change(&self, change: impl FnOnce(&mut Inbox)) {
+        let waker = {
+            let mut inbox = self.lock();
+            change(&mut inbox);
+            inbox.waker.take()
+        };
+        wake(waker);
+    }
+
+    /// Drops all tasks, since there is no strand to poll them: their calls fail, and their actors end.
+    fn abandon(&self) {
+        loop {
+            // One after the other, without the lock: dropping a task may add another one.
+            let task = self.lock().tasks.pop_front();
+            match task {
+                Some(Task::Ready(ready)) => ready.abandon(),
+                Some(Task::Future(task)) => drop(task),
+                None => return,
+            }
+        }
+    }
+
+    fn try_turn(&self) -> Option<MutexGuard<'_, ()>> {
+        match self.turn.try_lock() {
+            Ok(turn) => Some(turn),
+            Err(TryLockError::Poisoned(poisoned)) => Some(poisoned.into_inner()),
+            Err(TryLockError::WouldBlock) => None,
+        }
+    }
+
+    /// Returns an address that identifies this dispatcher while it exists.
+    fn address(&self) -> usize {
+        std::ptr::from_ref(self).addr()
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Inbox> {
+        lock(&self.inbox)
+    }
+}
+
+/// Polls the activities of one dispatcher, one after the other.
+struct Strand {
+    shared: Arc<DispatcherState>,
+    activities: FutureSet<BoxFuture<'static, ()>>,
+    /// `true` if it ends as soon as it has nothing to do. The next task then gets another strand.
+    is_brief: bool,
+    /// `true` once it has ended with nothing left.
+    has_ended: bool,
+    /// `true` if a woken method goes before the next ready actor.
+    woken_first: bool,
+    /// When it last let timers and sockets have their turn.
+    yielded_at: Instant,
+}
+
+impl Strand {
+    fn new(shared: Arc<DispatcherState>, is_brief: bool) -> Self {
+        Self { shared, activities: FutureSet::new(), is_brief, has_ended: false, woken_first: false, yielded_at: now() }
+    }
+
+    /// Polls the next activity that has something to do. Returns its estimated nanoseconds, or `None` if there is none.
+    fn poll_one(&mut self) -> Option<u32> {
+        let woken = if self.woken_first { self.activities.next_woken() } else { None };
+        let task = if woken.is_none() { self.shared.lock().tasks.pop_front() } else { None };
+        let (mut task, place, waker) = match task {
+            Some(Task::Ready(ready)) => return Some(ready.run()),
+            Some(Task::Future(task)) => {
+                let (place, waker) = self.activities.reserve();
+                (task, place, waker)
+            }
+            None => woken.or_else(|| self.activities.next_woken())?,
+        };
+        let is_over = task.as_mut().poll(&mut TaskContext::from_waker(&waker)).is_ready();
+        // A finished activity is dropped here, as a part of its run.
+        self.activities.settle(place, (!is_over).then_some(task));
+        Some(0)
+    }
+
+    /// Has the strand polled again. tokio looks for timers and sockets only at every 61st plain wake.
+    fn go_on_later(&mut self, waker: &Waker) {
+        let now = now();
+        if now.saturating_duration_since(self.yielded_at) < ROUND_MAX {
+            return waker.wake_by_ref();
+        }
+        self.yielded_at = now;
+        wake_later([waker.clone()]);
+    }
+}
+
+impl Future for Strand {
+    type Output = ();
+
+    fn poll(mut self: Pin<&mut Self>, cx: &mut TaskContext<'_>) -> Poll<()> {
+        let this = &mut *self;
+        let shared = this.shared.clone();
+        let Some(_turn) = shared.try_turn() else {
+            // Another thread runs a short method, which is about to end. Do not block on it: it may take longer than
+            // expected.
+            cx.waker().wake_by_ref();
+            return Poll::Pending;
+        };
+        let _current = Current::enter(shared.address());
+        // Messages between its own actors must not wake the strand: it decides below how to go on.
+        let _waker = shared.lock().waker.take();
+        let (mut polls, mut spent) = (0, 0_u32);
+        while polls < POLLS_MAX && spent < STRETCH && has_budget_remaining() {
+            // Woken methods and ready actors take turns, so that neither can keep the others waiting.
+            this.woken_first = !this.woken_first && this.activities.len() > 0;
+            let Some(nanos) = as_method(|| this.poll_one()) else { break };
+            (polls, spent) = (polls + 1, spent.saturating_add(nanos));
+        }
+        let is_woken = this.activities.listen(cx.waker()) > 0;
+        let is_given = {
+            // Dropped after the lock.
+            let _replaced;
+            let mut inbox = this.shared.lock();
+            let is_empty = inbox.tasks.is_empty();
+            if is_empty && this.activities.len() == 0 && (inbox.is_left || this.is_brief) {
+                // From here on, another strand may run.
+                (inbox.is_driven, this.has_ended) = (false, true);
+                return Poll::Ready(());
+            }
+            if inbox.is_over {
+                return Poll::Ready(());
+            }
+            _replaced = inbox.waker.replace(cx.waker().clone());
+            !is_empty
+        };
+        if is_woken || is_given {
+            this.go_on_later(cx.waker());
+        }
+        Poll::Pending
+    }
+}
+
+impl Drop for Strand {
+    fn drop(&mut self) {
+        if self.has_ended {
+            return;
+        }
+        // A runtime that has been shut down drops the strand on the thread that tried to spawn it. That thread may hold
+        // the turn already.
+        let _turn = (CURRENT.get() != self.shared.address()).then(|| self.shared.turn.lock());
+        let _current = Current::enter(self.shared.address());
+        self.activities = FutureSet::new();
+        self.shared.lock().is_driven = false;
+        self.shared.abandon();
+    }
+}
+
+thread_local! {
+    /// The address of the dispatcher whose actor this thread runs; 0 for none.
+    static CURRENT: Cell<usize> = const { Cell::new(0) };
+}
+
+/// While this value exists, this thread runs an actor of a dispatcher.
+struct Current {
+    outer: usize,
+}
+
+impl Current {
+    fn enter(address: usize) -> Self {
+        Self { outer: CURRENT.replace(address) }
+    }
+}
+
+impl Drop for Current {
+    fn drop(&mut self) {
+        CURRENT.set(self.outer);
+    }
+}

@@ -1,0 +1,251 @@
+//! Estimates which methods are short enough to run on their caller's task.
+
+use std::{
+    cell::Cell,
+    sync::{
+        OnceLock,
+        atomic::{AtomicU32, AtomicU64, Ordering},
+    },
+    time::Duration,
+};
+
+use actor_wire::OF_PROTOCOLS;
+
+use crate::MethodInfo;
+
+/// How many times short methods run between two measurements. Reading the clock twice costs more than the call itself.
+///
+/// Together with the measured run this makes a prime number, so that methods which are called in turn are measured in
+/// turn.
+const SAMPLE_EVERY: u8 = 60;
+
+/// How many methods have room for their estimates from the beginning. Most actors have no more, and need no extra
+/// memory for this.
+const FEW: usize = 4;
+
+/// The run times of methods that have proved short in any actor of this process. A hint for an actor that runs a method
+/// for the first time.
+///
+/// An entry holds the upper bits of a method's hash, and nanoseconds in the lower bits. Its index comes from the hash.
+static SHORT: [AtomicU64; 256] = [const { AtomicU64::new(0) }; 256];
+const NANOS: u64 = 0xffff;
+
+/// Returns how many nanoseconds the method has taken in another actor, if it has proved short there.
+#[inline]
+pub(crate) fn nanos_elsewhere(method: &MethodInfo) -> Option<u32> {
+    let known = SHORT.get(slot(method))?.load(Ordering::Relaxed);
+    ((known ^ method.hash()) & !NANOS == 0).then_some((known & NANOS) as u32)
+}
+
+/// Records for other actors how long the method took, if that was short.
+pub(crate) fn tell_others(method: &MethodInfo, elapsed: Option<Duration>) {
+    let nanos = elapsed.map_or(0, |elapsed| u64::try_from(elapsed.as_nanos()).unwrap_or(NANOS).clamp(1, NANOS));
+    let known = u64::from(nanos_elsewhere(method).unwrap_or(0));
+    // Small changes are not worth a write that all threads see.
+    if (known / 2..=known * 2).contains(&nanos) {
+        return;
+    }
+    if let Some(short) = SHORT.get(slot(method)) {
+        short.store(if nanos > 0 { method.hash() & !NANOS | nanos } else { 0 }, Ordering::Relaxed);
+    }
+}
+
+fn slot(method: &MethodInfo) -> usize {
+    usize::from((method.hash() >> 16) as u8)
+}
+
+/// A running estimate of the time that each method of one actor takes.
+///
+/// An estimate belongs to one actor, not to its type. Actors share no state this way, and a simulated network does not
+/// depend on anything outside it. Several threads may write at once, and a few changes may get lost.
+#[derive(Debug, Default)]
+pub(crate) struct Estimates {
+    /// Nanoseconds for each of the first methods; zero until it was measured once.
+    few: [AtomicU32; FEW],
+    /// Nanoseconds for each of the other methods, and for those of protocols. Boxed, since every actor has room for a
+    /// pointer to it.
+    others: OnceLock<Box<Others>>,
+}
+
+#[derive(Debug)]
+struct Others {
+    of_protocols: [AtomicU32; OF_PROTOCOLS],
+    own: Box<[AtomicU32]>,
+}
+
+impl Others {
+    fn of(methods: usize) -> Box<Self> {
+        let own = (FEW..methods).map(|_| AtomicU32::new(0)).collect();
+        Box::new(Self { of_protocols: Default::default(), own })
+    }
+
+    fn get(&self, place: usize) -> Option<&AtomicU32> {
+        self.of_protocols.get(usize::MAX - place).or_else(|| self.own.get(place.checked_sub(FEW)?))
+    }
+}
+
+/// How a method should run, by what is known of it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum RunMode {
+    /// It has not proved short.
+    Schedule,
+    /// It is short.
+    Inline,
+    /// It is short as far as is known, and has to be measured again.
+    InlineAndMeasure,
+}
+
+/// How a method should run, and how many nanoseconds it has taken; 0 if nothing is known.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Estimate {
+    pub(crate) mode: RunMode,
+    pub(crate) nanos: u32,
+    /// `true` if the time comes from other actors. `mode` does not depend on it, so that a simulated run does not
+    /// depend on anything outside it.
+    pub(crate) is_of_others: bool,
+}
+
+impl Estimate {
+    pub(crate) const UNKNOWN: Self = Self { mode: RunMode::Schedule, nanos: 0, is_of_others: false };
+
+    /// Returns `true` unless the method has proved short, in this actor or in others.
+    #[inline]
+    pub(crate) fn may_be_long(self) -> bool {
+        self.mode == RunMode::Schedule && !self.is_of_others
+    }
+}
+
+impl Estimates {
+    /// Returns what is known of the method at `place`.
+    #[inline]
+    pub(crate) fn estimate(&self, place: usize, limit: Duration) -> Estimate {
+        let nanos = self.nanos(place);
+        let mode = if nanos == 0 || nanos > nanos_of(limit) {
+            RunMode::Schedule
+        } else if is_sample() {
+            RunMode::InlineAndMeasure
+        } else {
+            RunMode::Inline
+        };
+        Estimate { mode, nanos, is_of_others: false }
+    }
+
+    #[inline]
+    fn nanos(&self, place: usize) -> u32 {
+        let known = self.few.get(place).or_else(|| self.others.get()?.get(place));
+        known.map_or(0, |nanos| nanos.load(Ordering::Relaxed))
+    }
+
+    /// Returns how the method at `place` should run.
+    #[inline]
+    pub(crate) fn judge(&self, place: usize, limit: Duration) -> RunMode {
+        self.estimate(place, limit).mode
+    }
+
+    /// Takes over what other actors know of the method at `place`, which runs here for the first time.
+    #[inline]
+    pub(crate) fn adopt(&self, place: usize, methods: usize, known: Estimate) {
+        match self.few.get(place) {
+            Some(nanos) => nanos.store(known.nanos, Ordering::Relaxed),
+            None => self.record(place, methods, Duration::from_nanos(known.nanos.into())),
+        }
+    }
+
+    /// Records a measurement. After one slow run, the next runs are scheduled; several fast runs are needed to run
+    /// inline again.
+    pub(crate) fn record(&self, place: usize, methods: usize, elapsed: Duration) {
+        let others = || self.others.get_or_init(|| Others::of(methods));
+        let Some(nanos) = self.few.get(place).or_else(|| others().get(place)) else { return };
+        let measured = u32::try_from(elapsed.as_nanos()).unwrap_or(u32::MAX).max(1);
+        let now = match nanos.load(Ordering::Relaxed) {
+            0 => measured,
+            known if measured > known => measured,
+            known => known - (known - measured) / 4,
+        };
+        nanos.store(now, Ordering::Relaxed);
+    }
+}
+
+/// Returns `true` if this run of a short method has to be measured.
+///
+/// Each thread counts its own runs. Two cores that call one actor would otherwise fetch a shared counter from each
+/// other on every call.
+#[inline]
+pub(crate) fn is_sample() -> bool {
+    thread_local! {
+        static UNTIL: Cell<u8> = const { Cell::new(SAMPLE_EVERY) };
+    }
+    let left = UNTIL.get().checked_sub(1);
+    UNTIL.set(left.unwrap_or(SAMPLE_EVERY));
+    left.is_none()
+}
+
+/// Returns the limit in the unit of the estimates. A limit of a second or more is no limit. `Duration::as_nanos` would
+/// multiply 128 bits.
+#[inline]
+fn nanos_of(limit: Duration) -> u32 {
+    if limit.as_secs() > 0 { u32::MAX } else { limit.subsec_nanos() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use actor_wire::estimate_place;
+
+    const LIMIT: Duration = Duration::from_micros(10);
+
+    #[test]
+    fn a_method_runs_inline_only_after_it_has_proved_short() {
+        let estimates = Estimates::default();
+        assert_eq!(estimates.judge(1, LIMIT), RunMode::Schedule);
+        estimates.record(1, 2, Duration::from_nanos(50));
+        assert_eq!(estimates.judge(1, LIMIT), RunMode::Inline);
+        assert_eq!(estimates.judge(0, LIMIT), RunMode::Schedule);
+    }
+
+    #[test]
+    fn each_method_has_an_estimate_of_its_own_however_many_there_are() {
+        let estimates = Estimates::default();
+        for position in (0..20).step_by(2) {
+            estimates.record(position, 20, Duration::from_nanos(50));
+        }
+        for position in 0..21 {
+            assert_eq!(
+                (estimates.judge(position, LIMIT) != RunMode::Schedule),
+                position < 20 && position.is_multiple_of(2),
+                "{position}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_method_of_a_protocol_shares_no_estimate_with_the_actors_own_methods() {
+        for methods in [0, 2, 20] {
+            let estimates = Estimates::default();
+            estimates.record(estimate_place(3), methods, Duration::from_nanos(50));
+            assert_ne!(estimates.judge(estimate_place(3), LIMIT), RunMode::Schedule);
+            assert_eq!(estimates.judge(estimate_place(4), LIMIT), RunMode::Schedule);
+            assert!((0..methods).all(|own| estimates.judge(own, LIMIT) == RunMode::Schedule));
+        }
+    }
+
+    #[test]
+    fn a_short_method_is_measured_again_from_time_to_time() {
+        let estimates = Estimates::default();
+        estimates.record(0, 1, Duration::from_nanos(50));
+        let measured = (0..1000).filter(|_| estimates.judge(0, LIMIT) == RunMode::InlineAndMeasure).count();
+        assert!(measured > 0);
+    }
+
+    #[test]
+    fn one_slow_run_is_enough_to_schedule_the_next() {
+        let estimates = Estimates::default();
+        estimates.record(0, 1, Duration::from_nanos(50));
+        estimates.record(0, 1, Duration::from_millis(50));
+        assert_eq!(estimates.judge(0, LIMIT), RunMode::Schedule);
+        for _ in 0..40 {
+            estimates.record(0, 1, Duration::from_nanos(50));
+        }
+        assert_ne!(estimates.judge(0, LIMIT), RunMode::Schedule);
+    }
+}

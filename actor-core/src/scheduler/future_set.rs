@@ -1,0 +1,171 @@
+//! A set of futures that one task polls, each when it was woken.
+//!
+//! A small replacement for `FuturesUnordered`, without unsafe code. The crate that has it would add four more to every
+//! user's build.
+
+use std::{
+    collections::VecDeque,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    task::{Wake, Waker},
+};
+
+use crate::cell::sync::{Mutex, lock};
+
+/// A set of members that knows which of them were woken.
+pub(crate) struct FutureSet<T> {
+    places: Vec<FutureSlot<T>>,
+    /// The places without a member.
+    free: Vec<usize>,
+    queue: Arc<WokenQueue>,
+}
+
+struct FutureSlot<T> {
+    member: Option<T>,
+    handle: Arc<Handle>,
+}
+
+/// Wakes the member at one place. A late wake may reach the next member at this place, which is then polled without
+/// need.
+struct Handle {
+    place: usize,
+    /// `true` if the place is in the list of woken places.
+    is_woken: AtomicBool,
+    queue: Arc<WokenQueue>,
+}
+
+/// The part that all members share.
+struct WokenQueue(Mutex<WokenState>);
+
+#[derive(Default)]
+struct WokenState {
+    /// The places that were woken, in order, each once.
+    woken: VecDeque<usize>,
+    /// Woken when a member is. Taken at the first wake, since one is enough.
+    task: Option<Waker>,
+}
+
+impl<T> FutureSet<T> {
+    pub(crate) fn new() -> Self {
+        Self { places: Vec::new(), free: Vec::new(), queue: Arc::new(WokenQueue(Mutex::new(WokenState::default()))) }
+    }
+
+    /// Returns the number of members.
+    pub(crate) fn len(&self) -> usize {
+        self.places.len() - self.free.len()
+    }
+
+    /// Has `waker` woken when a member is. Returns how many members were woken already.
+    pub(crate) fn listen(&self, waker: &Waker) -> usize {
+        // Dropped after the lock.
+        let _replaced;
+        let mut state = lock(&self.queue.0);
+        if !state.task.as_ref().is_some_and(|known| known.will_wake(waker)) {
+            _replaced = state.task.replace(waker.clone());
+        }
+        state.woken.len()
+    }
+
+    /// Reserves a place for a new member, and returns the waker for it.
+    pub(crate) fn reserve(&mut self) -> (Reserved, Waker) {
+        let place = self.free.pop().unwrap_or_else(|| {
+            let handle =
+                Handle { place: self.places.len(), is_woken: AtomicBool::new(false), queue: self.queue.clone() };
+            self.places.push(FutureSlot { member: None, handle: Arc::new(handle) });
+            self.places.len() - 1
+        });
+        (Reserved(place), Waker::from(self.places[place].handle.clone()))
+    }
+
+    /// Puts a member in the place that was reserved for it, or frees the place if there is none.
+    pub(crate) fn settle(&mut self, Reserved(place): Reserved, member: Option<T>) {
+        match member {
+            Some(member) => self.places[place].member = Some(member),
+            None => self.free.push(place),
+        }
+    }
+
+    /// Takes out the next member that was woken. Give it back with `settle`.
+    pub(crate) fn next_woken(&mut self) -> Option<(T, Reserved, Waker)> {
+        loop {
+            let place = lock(&self.queue.0).woken.pop_front()?;
+            let Some(FutureSlot { member, handle }) = self.places.get_mut(place) else { continue };
+            // Cleared before the member is polled, so that later wakes count.
+            handle.is_woken.store(false, Ordering::SeqCst);
+            if let Some(member) = member.take() {
+                return Some((member, Reserved(place), Waker::from(handle.clone())));
+            }
+        }
+    }
+}
+
+/// The place of a member that is being polled.
+pub(crate) struct Reserved(usize);
+
+impl Wake for Handle {
+    fn wake(self: Arc<Self>) {
+        self.wake_by_ref();
+    }
+
+    fn wake_by_ref(self: &Arc<Self>) {
+        if self.is_woken.swap(true, Ordering::SeqCst) {
+            return;
+        }
+        let task = {
+            let mut state = lock(&self.queue.0);
+            state.woken.push_back(self.place);
+            state.task.take()
+        };
+        if let Some(task) = task {
+            task.wake();
+        }
+    }
+}
+
+#[cfg(all(test, not(loom)))]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_member_is_polled_once_for_many_wakes_and_in_the_order_of_the_first() {
+        let mut futures = FutureSet::new();
+        let mut wakers = Vec::new();
+        for member in ["a", "b", "c"] {
+            let (place, waker) = futures.reserve();
+            futures.settle(place, Some(member));
+            wakers.push(waker);
+        }
+        for woken in [2, 0, 2, 2] {
+            wakers[woken].wake_by_ref();
+        }
+        assert_eq!(futures.listen(Waker::noop()), 2);
+        assert_eq!(futures.next_woken().unwrap().0, "c");
+        let (member, place, _) = futures.next_woken().unwrap();
+        assert_eq!(member, "a");
+        assert!(futures.next_woken().is_none());
+        // A wake during the poll counts.
+        wakers[0].wake_by_ref();
+        futures.settle(place, Some(member));
+        assert_eq!(futures.next_woken().unwrap().0, "a");
+    }
+
+    #[test]
+    fn a_place_is_used_again_and_a_late_wake_does_no_harm() {
+        let mut futures = FutureSet::new();
+        let (place, late) = futures.reserve();
+        futures.settle(place, Some(1));
+        late.wake_by_ref();
+        let (_, place, _) = futures.next_woken().unwrap();
+        futures.settle(place, None);
+        assert_eq!(futures.len(), 0);
+        late.wake_by_ref();
+        assert!(futures.next_woken().is_none());
+        let (place, _) = futures.reserve();
+        futures.settle(place, Some(2));
+        assert_eq!((futures.len(), futures.places.len()), (1, 1));
+        late.wake();
+        assert_eq!(futures.next_woken().unwrap().0, 2);
+    }
+}

@@ -1,0 +1,8 @@
+//! Decides which thread runs which actor, and when.
+
+pub(crate) mod dispatcher;
+pub(crate) mod estimate;
+pub(crate) mod future_set;
+pub(crate) mod pool;
+pub(crate) mod round;
+pub(crate) mod yielding;

@@ -1,0 +1,484 @@
+//! Rounds: tasks that run ready actors one after the other.
+//!
+//! An actor that has something to do gets no task of its own. It becomes *ready*: it joins a queue of the thread whose
+//! method has sent it a message, and runs there when that method has ended. A *round* is the task that works through
+//! such a queue. Actors that become ready elsewhere wait in a [`Pool`], where rounds look for more work. If no round is
+//! about to look there, a new one begins.
+//!
+//! A round takes the actor that has waited longest, and then those that became ready by that, the newest one first. So
+//! the work that follows from one message is done together, while its data is in the processor's cache. Actors that
+//! start others end before the next ones begin. After a few microseconds, it is the next waiting actor's turn.
+
+use std::{
+    borrow::Cow,
+    cell::{Cell, RefCell},
+    collections::VecDeque,
+    hint::spin_loop,
+    mem::{self, ManuallyDrop},
+    pin::Pin,
+    sync::{Arc, Weak, atomic::Ordering::Relaxed},
+    task::{Context, Poll},
+    time::Duration,
+};
+
+use actor_wire::now;
+use tokio::task::coop;
+
+use super::{
+    pool::{Pool, PoolState, Queue, Ready, Shelf, join, waited},
+    yielding::{wake_later, wake_yielded, workers},
+};
+use crate::{ActorSystem, call::surroundings::as_method, catch_panic};
+
+/// The estimated work of a round between two looks at the clock, in nanoseconds.
+pub(crate) const STRETCH: u32 = 50_000;
+/// The cost of running an actor, beside its methods, in nanoseconds.
+const OVERHEAD: u32 = 40;
+/// How long a round may keep its thread from timers, sockets and other tasks.
+pub(super) const ROUND_MAX: Duration = Duration::from_micros(200);
+/// A pause of about 1 us, in turns of a short loop.
+const PAUSE: u32 = 64;
+/// How many actors a round lets another thread add before it takes them. Batches disturb that thread less often, but
+/// much larger ones are slower.
+const BATCH: u32 = 96;
+/// The longest round in virtual time, where none passes while actors run. In stretches.
+const STRETCHES_MAX: u32 = 8;
+/// How long the newest actors go first before the one that has waited longest, in estimated nanoseconds. Short methods
+/// take less than half of their estimate, which includes reading the clock.
+const NEWEST_FIRST: u32 = 16_000;
+/// Waiting work that takes longer than this is worth another thread, in nanoseconds.
+const BACKLOG_MAX: u32 = 50_000;
+/// A round with less waiting work than this joins another one, in nanoseconds.
+const BACKLOG_MIN: u32 = 20_000;
+/// A round that waits for actors on other threads for more than this part of its time joins another one.
+const WAITED_SHARE: u32 = 3;
+/// How many actors may wait for a round that has not begun. If there are more, the task that sends to them keeps the
+/// thread, and another thread begins the round.
+const COMING_MAX: usize = 64;
+
+thread_local! {
+    /// The [`key`] of the system whose round runs on this thread; 0 for none.
+    static OF: Cell<usize> = const { Cell::new(0) };
+    /// The work that is ready on this thread while a round runs. Empty when the thread ends, so it needs no destructor.
+    /// Without one, access takes a fraction of the time.
+    static READY: RefCell<ManuallyDrop<Queue>> = const { RefCell::new(ManuallyDrop::new(VecDeque::new())) };
+    /// The work that became ready last. It joins the queue when more becomes ready, and mostly runs before that.
+    static NEWEST: Cell<Option<ManuallyDrop<Box<dyn Ready>>>> = const { Cell::new(None) };
+    /// How many actors at the front of the queue were there before the newest ones. The largest number if the newest
+    /// ones have to wait for all others.
+    static IN_ORDER: Cell<usize> = const { Cell::new(usize::MAX) };
+    /// The pool of that round.
+    static POOL: RefCell<Option<Arc<Pool>>> = const { RefCell::new(None) };
+    /// The pool that this thread used last, for systems without a pool of their own.
+    static LAST: RefCell<Option<(usize, Weak<Pool>)>> = const { RefCell::new(None) };
+}
+
+/// Runs `ready` soon. If this thread runs a round of the same system, `ready` joins its queue.
+#[inline]
+pub(crate) fn submit<S: ActorSystem>(system: &S, ready: Box<dyn Ready>) {
+    if is_here(system) {
+        return submit_here(ready);
+    }
+    submit_elsewhere(system, ready);
+}
+
+/// Adds `ready` to the queue of this thread.
+#[inline]
+pub(crate) fn submit_here(ready: Box<dyn Ready>) {
+    if let Some(previous) = NEWEST.replace(Some(ManuallyDrop::new(ready))) {
+        READY.with_borrow_mut(|queue| queue.push_back(ManuallyDrop::into_inner(previous)));
+    }
+}
+
+/// Returns `true` if what is submitted now joins the queue of this thread.
+#[inline]
+pub(crate) fn is_here<S: ActorSystem>(system: &S) -> bool {
+    OF.get() == key(system)
+}
+
+#[inline(never)]
+fn submit_elsewhere<S: ActorSystem>(system: &S, ready: Box<dyn Ready>) {
+    pool_of(system).add(system, |shared| shared.ready.push_back(ready));
+}
+
+/// Begins another round if actors wait for one. The round that was to run them may be on a thread that is blocked.
+#[doc(hidden)]
+pub fn run_ready_actors<S: ActorSystem>(system: &S) {
+    if let Some(pool) = &system.settings().pool {
+        pool.add(system, |shared| {
+            shared.clear_shelves();
+            shared.coming &= shared.ready.is_empty();
+        });
+    }
+}
+
+/// Lets all work that is ready on this thread run before what becomes ready now.
+#[inline]
+pub(crate) fn keep_order() {
+    IN_ORDER.set(usize::MAX);
+}
+
+/// Takes the newest work that is ready on this thread. With `in_order`, or if none is new, takes what has waited longest.
+#[inline]
+fn next(in_order: bool) -> Option<Box<dyn Ready>> {
+    let old = IN_ORDER.get();
+    if !in_order
+        && old != usize::MAX
+        && let Some(newest) = NEWEST.take()
+    {
+        return Some(ManuallyDrop::into_inner(newest));
+    }
+    with_ready(|queue| {
+        if !in_order && queue.len() > old {
+            return queue.pop_back();
+        }
+        let next = queue.pop_front();
+        // New actors stay new. Messages then collect at the few oldest ones, and most others are idle when one arrives.
+        IN_ORDER.set(queue.len().min(old.saturating_sub(1)));
+        next
+    })
+}
+
+/// Calls `run` with all work that is ready on this thread.
+#[inline]
+fn with_ready<R>(run: impl FnOnce(&mut Queue) -> R) -> R {
+    READY.with_borrow_mut(|queue| {
+        if let Some(newest) = NEWEST.take() {
+            queue.push_back(ManuallyDrop::into_inner(newest));
+        }
+        run(queue)
+    })
+}
+
+/// The data of the round that a thread runs.
+struct ThreadRound {
+    of: usize,
+    ready: Queue,
+    pool: Option<Arc<Pool>>,
+}
+
+impl ThreadRound {
+    /// Makes this the data of the current thread, and returns the previous data.
+    fn swap(self) -> Self {
+        let ready = with_ready(|ready| mem::replace(ready, self.ready));
+        Self { of: OF.replace(self.of), ready, pool: POOL.replace(self.pool) }
+    }
+}
+
+/// Polls the task of an actor. Actors that become ready meanwhile run in a round afterwards.
+pub(crate) fn collect<S: ActorSystem, R>(system: &S, run: impl FnOnce() -> R) -> R {
+    let outer = ThreadRound { of: key(system), ready: Queue::new(), pool: None }.swap();
+    let result = as_method(run);
+    let mut ready = outer.swap().ready;
+    if !ready.is_empty() {
+        pool_of(system).add(system, |shared| join(&mut shared.ready, &mut ready));
+    }
+    result
+}
+
+/// A thread whose round pauses while a method runs that may take long. Dropping this ends the pause.
+pub(crate) struct Away {
+    of: usize,
+    pool: Option<Arc<Pool>>,
+}
+
+impl Drop for Away {
+    fn drop(&mut self) {
+        OF.set(self.of);
+        if let Some(pool) = &self.pool {
+            pool.lock().rounds += 1;
+        }
+    }
+}
+
+/// Lets other threads run the work that is ready on this one, until the result is dropped. With `apart`, they may also
+/// run what becomes ready meanwhile.
+#[inline(never)]
+pub(crate) fn step_aside<S: ActorSystem>(system: &S, apart: bool) -> Option<Away> {
+    let of = OF.get();
+    if of == 0 || workers() == 1 {
+        return None;
+    }
+    // While the method runs, the round does not look after any queue.
+    let pool = POOL.with_borrow(Clone::clone);
+    let (mut ready, is_round) = (with_ready(mem::take), usize::from(pool.is_some()));
+    pool.as_ref().map_or_else(|| pool_of(system), Cow::Borrowed).add(system, |shared| {
+        shared.rounds -= is_round;
+        join(&mut shared.ready, &mut ready);
+    });
+    free_thread(system);
+    if apart {
+        OF.set(0);
+    }
+    Some(Away { of, pool })
+}
+
+/// The shelf on which a thread's ready work lies. Dropping this takes back what is still there.
+pub(crate) struct OnShelf(Arc<Shelf>);
+
+impl Drop for OnShelf {
+    fn drop(&mut self) {
+        let mut older = Queue::new();
+        self.0.exchange(&mut older);
+        with_ready(|ready| {
+            older.append(ready);
+            *ready = older;
+        });
+    }
+}
+
+/// Keeps the work that is ready on this thread within reach of [`run_ready_actors`], until the result is dropped. Unlike
+/// [`step_aside`], this wakes no thread, so it suits a method that has proved short.
+#[inline(never)]
+pub(crate) fn shelve_ready<S: ActorSystem>(system: &S) -> Option<OnShelf> {
+    let pool = system.settings().pool.as_ref().filter(|_| is_here(system))?;
+    with_ready(|ready| {
+        if ready.is_empty() {
+            return None;
+        }
+        let shelf = pool.shelf();
+        shelf.exchange(ready);
+        Some(OnShelf(shelf))
+    })
+}
+
+/// Lets other threads run the tasks that are ready on this one, and wait for sockets, while this thread is busy.
+pub(crate) fn free_thread<S: ActorSystem>(system: &S) {
+    wake_yielded();
+    // The second time wakes another thread, even if no task was ready.
+    free_next_task(system);
+    free_next_task(system);
+}
+
+/// Lets other threads have the task that tokio would run next on this thread.
+///
+/// tokio keeps the task that was woken last for the current thread. Spawning one more task releases it, so that it does
+/// not wait for a long method.
+fn free_next_task<S: ActorSystem>(system: &S) {
+    drop(system.execute(Box::pin(async {})));
+}
+
+/// Returns a number that identifies the system.
+#[inline]
+fn key<S: ActorSystem>(system: &S) -> usize {
+    std::ptr::from_ref(system.settings()).addr()
+}
+
+/// Returns the system's own pool, or else the pool that this thread used last, or a new one.
+fn pool_of<S: ActorSystem>(system: &S) -> Cow<'_, Arc<Pool>> {
+    if let Some(pool) = &system.settings().pool {
+        return Cow::Borrowed(pool);
+    }
+    let key = key(system);
+    // A thread that is ending may have lost this value.
+    let last = LAST.try_with(|last| last.borrow().as_ref().filter(|(of, _)| *of == key)?.1.upgrade());
+    Cow::Owned(last.ok().flatten().unwrap_or_else(|| {
+        let pool = Arc::new(Pool::default());
+        let _ = LAST.try_with(|last| last.replace(Some((key, Arc::downgrade(&pool)))));
+        pool
+    }))
+}
+
+impl Pool {
+    /// Waits while another thread keeps adding work, until there is a batch of it. The two threads then wait less for
+    /// each other's memory. Returns about how many nanoseconds it has waited.
+    fn gather(&self) -> u32 {
+        let (mut known, mut micros) = (0, 0);
+        loop {
+            // Each look disturbs the other thread, so the pauses grow.
+            let pause = 1 + known / 4;
+            (0..PAUSE * pause).for_each(|_| spin_loop());
+            micros += pause;
+            let waiting = u32::try_from(self.lock().ready.len()).unwrap_or(u32::MAX);
+            if waiting < known + pause || waiting >= BATCH {
+                return micros * 1000;
+            }
+            known = waiting;
+        }
+    }
+
+    /// Lets `add` append to the queue, and makes sure that a round looks there.
+    fn add<S: ActorSystem>(self: &Arc<Self>, system: &S, add: impl FnOnce(&mut PoolState)) {
+        let (is_coming, waiting) = {
+            let mut shared = self.lock();
+            add(&mut shared);
+            if shared.ready.is_empty() {
+                return;
+            }
+            self.waiting.store(true, Relaxed);
+            (mem::replace(&mut shared.coming, true), shared.ready.len())
+        };
+        if !is_coming {
+            let round = Round {
+                system: system.unguarded(),
+                pool: self.clone(),
+                ready: Queue::new(),
+                stage: RoundStage::Coming,
+            };
+            // Without a runtime the round is dropped, and abandons all work that waits here.
+            drop(system.execute(Box::pin(round)));
+        } else if waiting == COMING_MAX {
+            free_next_task(system);
+        }
+    }
+}
+
+/// The task that runs ready work, and the work that becomes ready by that.
+struct Round<S: ActorSystem> {
+    system: S,
+    pool: Arc<Pool>,
+    /// The ready work, while the round is not being polled.
+    ready: Queue,
+    stage: RoundStage,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+enum RoundStage {
+    Coming,
+    Running,
+    Over,
+}
+
+/// Nothing in it is structurally pinned.
+impl<S: ActorSystem> Unpin for Round<S> {}
+
+impl<S: ActorSystem> Future for Round<S> {
+    type Output = ();
+
+    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
+        if mem::replace(&mut self.stage, RoundStage::Running) == RoundStage::Coming {
+            let mut shared = self.pool.lock();
+            shared.coming = false;
+            shared.rounds += 1;
+            self.pool.waiting.store(false, Relaxed);
+            let ready = mem::take(&mut shared.ready);
+            drop(shared);
+            self.ready = ready;
+        }
+        let (of, ready, pool) = (key(&self.system), mem::take(&mut self.ready), Some(self.pool.clone()));
+        let outer = ThreadRound { of, ready, pool }.swap();
+        let is_over = as_method(|| self.run());
+        self.ready = outer.swap().ready;
+        if is_over {
+            self.stage = RoundStage::Over;
+            return Poll::Ready(());
+        }
+        // Continue after timers and sockets have had their turn.
+        wake_later([cx.waker().clone()]);
+        Poll::Pending
+    }
+}
+
+impl<S: ActorSystem> Round<S> {
+    /// Runs ready work. Returns `true` if nothing is left for this round.
+    fn run(&self) -> bool {
+        keep_order();
+        let mut waited_before = waited();
+        let began = now();
+        let mut looked = began;
+        let (mut spent, mut paused, mut turns, mut stretches) = (0_u32, 0, 0_u32, 0);
+        // When it is the turn of the actor that has waited longest, whatever is new.
+        let mut in_order_at = 0;
+        // `true` if another thread has added several pieces of work one after the other.
+        let mut is_fed = with_ready(|queue| queue.len() > 1);
+        loop {
+            let in_order = spent >= in_order_at;
+            if in_order {
+                in_order_at = spent + NEWEST_FIRST;
+            }
+            let Some(ready) = next(in_order) else {
+                if is_fed && workers() > 1 {
+                    paused += self.pool.gather();
+                }
+                let Some(mut queue) = self.pool.take() else { return true };
+                is_fed = queue.len() > 1;
+                with_ready(|ready| join(ready, &mut queue));
+                keep_order();
+                continue;
+            };
+            spent = spent.saturating_add(ready.run()).saturating_add(OVERHEAD);
+            turns += 1;
+            if spent.saturating_add(paused) < STRETCH {
+                continue;
+            }
+            let waiting = u32::try_from(with_ready(|queue| queue.len())).unwrap_or(u32::MAX);
+            // One interruption of the thread inflates an estimate for hundreds of runs, and the clock for one stretch. Work
+            // is only split if both say that it is worth it.
+            let before = mem::replace(&mut looked, now());
+            let took = u32::try_from((looked - before).as_nanos()).map_or(spent, |took| took.min(spent));
+            let mut backlog = (took / turns).saturating_mul(waiting);
+            let has_waited = waited() - mem::replace(&mut waited_before, waited()) > (looked - before) / WAITED_SHARE;
+            if backlog >= BACKLOG_MIN && self.pool.is_contended(has_waited, looked) {
+                backlog = 0;
+            }
+            if backlog > BACKLOG_MAX || self.pool.waiting.load(Relaxed) {
+                self.balance(backlog > BACKLOG_MAX && waiting > 1);
+                keep_order();
+            }
+            (spent, paused, turns, stretches, in_order_at) = (0, 0, 0, stretches + 1, 0);
+            let has_time = if looked == before { stretches < STRETCHES_MAX } else { looked - began < ROUND_MAX };
+            if has_time && coop::has_budget_remaining() {
+                continue;
+            }
+            return backlog < BACKLOG_MIN && with_ready(|queue| self.pool.merge(queue));
+        }
+    }
+
+    /// Takes the work that waits for any round. A round that has too much work leaves it to others, or gives away half
+    /// of its own.
+    fn balance(&self, has_too_much: bool) {
+        let mut half = Queue::new();
+        {
+            let mut shared = self.pool.lock();
+            if has_too_much && shared.coming {
+                return;
+            }
+            if !has_too_much || shared.rounds >= workers() {
+                self.pool.waiting.store(false, Relaxed);
+                return with_ready(|queue| join(queue, &mut shared.ready));
+            }
+            if shared.ready.is_empty() {
+                half = with_ready(|queue| {
+                    let kept = queue.len() / 2;
+                    queue.split_off(kept)
+                });
+            }
+        }
+        self.pool.add(&self.system, |shared| join(&mut shared.ready, &mut half));
+        free_next_task(&self.system);
+    }
+}
+
+impl<S: ActorSystem> Drop for Round<S> {
+    /// Abandons the remaining work. There is some only if the runtime was shut down.
+    fn drop(&mut self) {
+        let mut ready = mem::take(&mut self.ready);
+        match self.stage {
+            RoundStage::Coming => {
+                let mut shared = self.pool.lock();
+                shared.coming = false;
+                ready.append(&mut shared.ready);
+            }
+            RoundStage::Running => self.pool.lock().rounds -= 1,
+            RoundStage::Over => {}
+        }
+        for ready in ready {
+            // Panics of user code are caught already. This protects the remaining work from bugs in this crate.
+            let _ = catch_panic(|| ready.abandon());
+        }
+    }
+}
+
+/// A function that runs once, even if there is no runtime.
+pub(crate) struct RunOnce<F>(pub(crate) F);
+
+impl<F: FnOnce() + Send> Ready for RunOnce<F> {
+    fn run(self: Box<Self>) -> u32 {
+        let _ = catch_panic(self.0);
+        1000
+    }
+
+    fn abandon(self: Box<Self>) {
+        self.run();
+    }
+}

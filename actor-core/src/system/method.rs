@@ -1,0 +1,131 @@
+//! The methods of actors.
+
+use std::marker::PhantomData;
+
+use actor_wire::Described;
+
+use crate::{
+    Arguments, CallError, Callable, Delegated, FailureOf, MethodInfo, MethodTypes, Never, Reply, RequirementOf,
+    call::result_to::{Receiver, ResultTo},
+    system::{Message, Open, SharedWork},
+};
+
+/// A distributed method of `A`.
+///
+/// The actor is a type parameter, not an associated type. The header of the impl then carries the actor's privacy, so
+/// the generated items of a private actor can be public.
+pub trait Method<A: ?Sized + Callable>: 'static {
+    /// The method's arguments, as a tuple.
+    type Args: Arguments<RequirementOf<A>>;
+    /// The method's result.
+    type Reply: Reply<RequirementOf<A>>;
+    /// The method's description.
+    const INFO: &'static MethodInfo;
+
+    /// Runs the method.
+    ///
+    /// For a `fn`, this call does all the work, and the future is ready.
+    fn invoke<'a>(
+        actor: &'a mut A,
+        context: &'a A::Context,
+        args: Self::Args,
+    ) -> impl Future<Output = Returned<Self, A>> + Send + 'a;
+
+    /// `true` if the method returns its reply in a [`Delegated`]. [`delegate`](Self::delegate) then runs it, and `invoke`
+    /// is never called.
+    #[doc(hidden)]
+    const DELEGATES: bool = false;
+
+    /// Runs a method that delegates its reply.
+    #[doc(hidden)]
+    fn delegate<'a>(
+        actor: &'a mut A,
+        context: &'a A::Context,
+        args: Self::Args,
+    ) -> impl Future<Output = Delegated<DeclaredOf<Self, A>>> + Send + 'a {
+        let _ = (actor, context, args);
+        std::future::pending()
+    }
+
+    /// Passes the arguments to `send` as a message without a box, if the method supports it. The message is created in
+    /// place and not moved.
+    ///
+    /// # Errors
+    /// Returns the arguments if it does not.
+    #[doc(hidden)]
+    fn pack<R>(args: Self::Args, send: impl FnOnce(A::Message) -> R) -> Result<R, Self::Args> {
+        let _ = send;
+        Err(args)
+    }
+
+    /// The condition that calls of the method wait for.
+    #[doc(hidden)]
+    const READY: Option<fn(&A) -> bool> = None;
+
+    /// `true` if the method can interleave with others of its kind: a method with `&self` of a reentrant actor.
+    #[doc(hidden)]
+    const INTERLEAVES: bool = false;
+
+    /// Returns the work that runs the method interleaved with others of its kind, if it can.
+    #[doc(hidden)]
+    fn share(args: Self::Args, result_to: ResultToOf<Self, A>) -> Result<SharedWork<A>, Unshared<Self, A>>
+    where
+        Self: Sized,
+    {
+        Err((args, result_to))
+    }
+}
+
+/// A method that can interleave with others of its kind.
+#[doc(hidden)]
+pub trait SharedMethod<A: ?Sized + Callable>: Method<A> {
+    /// Runs the method.
+    fn invoke_shared<'a>(
+        actor: &'a A,
+        context: &'a A::Context,
+        args: Self::Args,
+    ) -> impl Future<Output = Returned<Self, A>> + Send + 'a;
+}
+
+/// The value that a call of `M` returns.
+pub type ValueOf<M, A> = <<M as Method<A>>::Reply as Reply<RequirementOf<A>>>::Value;
+/// The method's own error.
+pub type ThrownOf<M, A> = <<M as Method<A>>::Reply as Reply<RequirementOf<A>>>::Error;
+/// The type that the method returns, as written in its signature.
+pub type DeclaredOf<M, A> = <<M as Method<A>>::Reply as Reply<RequirementOf<A>>>::Declared;
+/// The result of the method itself.
+pub type Returned<M, A> = Result<ValueOf<M, A>, ThrownOf<M, A>>;
+/// The result of a call through a reference.
+pub type CallResult<M, A> = Result<ValueOf<M, A>, CallError<ThrownOf<M, A>, FailureOf<A>>>;
+
+/// Where the result of a method goes.
+#[doc(hidden)]
+pub type ResultToOf<M, A> = ResultTo<<M as Method<A>>::Reply, <A as Callable>::System>;
+/// The parts of a call that cannot interleave.
+#[doc(hidden)]
+pub type Unshared<M, A> = (<M as Method<A>>::Args, ResultToOf<M, A>);
+/// Who receives the result of a method.
+pub(crate) type ReceiverOf<M, A> = Receiver<<M as Method<A>>::Reply, <A as Callable>::System>;
+
+pub(crate) const fn types_of<A: ?Sized + Callable, M: Method<A>>() -> MethodTypes {
+    MethodTypes::of::<RequirementOf<A>, MethodOf<A, M>>()
+}
+
+/// Describes a method, for [`MethodTypes`].
+struct MethodOf<A: ?Sized, M>(PhantomData<(M, A)>);
+
+impl<A: ?Sized + Callable, M: Method<A>> Described<RequirementOf<A>> for MethodOf<A, M> {
+    const INFO: &'static MethodInfo = M::INFO;
+    type Args = M::Args;
+    type Reply = M::Reply;
+}
+
+impl<A: ?Sized + Callable> Message<A> for Never {
+    fn method(&self) -> &'static MethodInfo {
+        match *self {}
+    }
+
+    fn open<O: Open<A>>(self, _: O) -> O::Output {
+        match self {}
+    }
+}

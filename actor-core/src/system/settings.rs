@@ -1,0 +1,105 @@
+//! The settings of the local runtime.
+
+use std::{sync::Arc, time::Duration};
+
+use crate::{
+    TracePropagator,
+    call::trace::{Propagator, spans_are_wanted},
+    scheduler::pool::Pool,
+};
+
+/// Limits and timeouts of the local runtime.
+///
+/// A system returns them from [`ActorSystem::settings`](crate::ActorSystem::settings).
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Settings {
+    /// The timeout of a call that sets none. Default: 10 s.
+    pub call_timeout: Duration,
+    /// The longest timeout of a call. Longer ones are cut to it. Default: 1 h.
+    pub call_timeout_max: Duration,
+    /// Limits how many calls can be nested in one another. Default: 32.
+    pub chain_length_max: u32,
+    /// Limits the messages that wait for one actor, and the interleaved methods of a reentrant actor. Default: 1,024.
+    pub mailbox_length_max: u32,
+    /// Limits the one-way messages that a full mailbox accepts from running methods, beyond its length. Default:
+    /// 16,777,216.
+    ///
+    /// Such a message never waits for room, because its receiver may be waiting for its sender. Beyond this limit it
+    /// fails with `Overloaded`.
+    pub mailbox_excess_max: usize,
+    /// `true` if the text of a panic is sent to callers on other nodes. Default: `false`.
+    pub send_panic_text: bool,
+    /// Limits how long a method may take to be run on its caller's task. Default: 10 us.
+    ///
+    /// This is about twice the cost of waking another thread.
+    pub inline_time_max: Duration,
+    /// Limits how long a method under `#[on_start]` or `#[on_stop]` may take. Default: 10 s.
+    pub hook_time_max: Duration,
+    /// Limits the links of one actor, including those made by other actors. Default: 65,536.
+    pub links_max: u32,
+    /// Limits the messages that an actor handles before other actors of its thread run. Default: 32.
+    ///
+    /// For methods that have proved short, the limit is eight times as high. An actor also pauses after about 100 us.
+    pub activity_length_max: u32,
+    /// Set if spans are exported: see [`propagate_traces`](Self::propagate_traces).
+    pub(crate) propagator: Option<Propagator>,
+    /// Set if all actors of the system run on one runtime: see [`on_one_runtime`](Self::on_one_runtime).
+    pub(crate) pool: Option<Arc<Pool>>,
+}
+
+impl Settings {
+    /// Returns the default settings as a static reference.
+    #[must_use]
+    pub fn default_ref() -> &'static Self {
+        static DEFAULT: Settings = Settings::new();
+        &DEFAULT
+    }
+
+    /// Creates the default settings.
+    #[must_use]
+    pub const fn new() -> Self {
+        Self {
+            call_timeout: Duration::from_secs(10),
+            call_timeout_max: Duration::from_secs(3600),
+            chain_length_max: 32,
+            mailbox_length_max: 1024,
+            mailbox_excess_max: 16_777_216,
+            send_panic_text: false,
+            inline_time_max: Duration::from_micros(10),
+            hook_time_max: Duration::from_secs(10),
+            links_max: 65_536,
+            activity_length_max: 32,
+            propagator: None,
+            pool: None,
+        }
+    }
+
+    /// Connects the spans of calls with a library that exports them.
+    #[must_use]
+    pub fn propagate_traces(mut self, propagator: impl TracePropagator) -> Self {
+        self.propagator = Some(Propagator::new(propagator));
+        self
+    }
+
+    /// Returns the propagator, if a subscriber may want the spans of calls.
+    #[inline]
+    pub(crate) fn propagator(&self) -> Option<&dyn TracePropagator> {
+        if spans_are_wanted() { self.propagator.as_ref().map(Propagator::get) } else { None }
+    }
+
+    /// Lets threads share the work of all actors that have these settings.
+    ///
+    /// Use it only for a system whose [`execute`](crate::ActorSystem::execute) always uses the same runtime.
+    #[must_use]
+    pub fn on_one_runtime(mut self) -> Self {
+        self.pool = Some(Arc::default());
+        self
+    }
+}
+
+impl Default for Settings {
+    fn default() -> Self {
+        Self::new()
+    }
+}

@@ -1,0 +1,158 @@
+//! The context of a decoder: the system that references belong to, and the limits.
+
+use std::{any::Any, cell::RefCell, fmt, sync::Arc};
+
+use super::{DecodeLimits, DecodeMemory, Schema, stack};
+
+/// The context of a decoder: the actor system that resolves references, and the limits for decoded values.
+///
+/// Every [`Codec::decode`](super::Codec::decode) gets one.
+///
+/// serde cannot pass it through a `Deserialize` impl. Codecs for serde types therefore open a [`scope`](Self::scope): a
+/// thread-local that lasts for one synchronous decode.
+#[derive(Clone)]
+pub struct DecodeContext {
+    system: Arc<dyn Any + Send + Sync>,
+    limits: DecodeLimits,
+    memory: Option<Arc<dyn DecodeMemory>>,
+    written: Option<Arc<Schema>>,
+    is_named: bool,
+    json: Option<&'static JsonForms>,
+}
+
+/// The forms of JSON that only a gateway knows.
+#[derive(Debug)]
+pub struct JsonForms {
+    /// Decodes base64. With `is_strict`, only the standard alphabet with padding is accepted.
+    pub bytes: fn(text: &str, is_strict: bool) -> Result<Vec<u8>, String>,
+    /// Prints the pieces of one value.
+    pub text: fn(pieces: &[u8]) -> Result<String, String>,
+}
+
+thread_local! {
+    static CURRENT: RefCell<Option<DecodeContext>> = const { RefCell::new(None) };
+}
+
+impl DecodeContext {
+    /// Creates a context for `system`, with the default limits.
+    pub fn new<S: Clone + Send + Sync + 'static>(system: S) -> Self {
+        Self::of(Arc::new(system))
+    }
+
+    pub(super) fn of(system: Arc<dyn Any + Send + Sync>) -> Self {
+        Self { system, limits: DecodeLimits::default(), memory: None, written: None, is_named: false, json: None }
+    }
+
+    /// Returns the context for the parts of a value that is written with names.
+    pub(super) fn of_named_value(&self) -> Self {
+        Self { is_named: true, ..self.clone() }
+    }
+
+    /// Returns `true` if the innermost scope is that of a value with names.
+    pub(super) fn is_in_named_value() -> bool {
+        CURRENT.with_borrow(|current| current.as_ref().is_some_and(|context| context.is_named))
+    }
+
+    /// Makes [`Postcard`](crate::Postcard) read a gateway's JSON, and describe the human-readable forms of types.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_json(mut self, forms: Option<&'static JsonForms>) -> Self {
+        self.json = forms;
+        self
+    }
+
+    #[inline]
+    pub(super) fn json(&self) -> Option<&'static JsonForms> {
+        self.json
+    }
+
+    /// Returns `true` if the innermost scope reads or describes a gateway's JSON.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_in_json() -> bool {
+        CURRENT.with_borrow(|current| current.as_ref().is_some_and(|context| context.json.is_some()))
+    }
+
+    /// Sets the limits for decoded values.
+    #[must_use]
+    pub fn with_limits(mut self, limits: DecodeLimits) -> Self {
+        stack::allow_depth(limits.depth_max);
+        self.limits = limits;
+        self
+    }
+
+    /// Sets the memory that decoded values share with those of other calls.
+    #[must_use]
+    pub fn with_memory(mut self, memory: Arc<dyn DecodeMemory>) -> Self {
+        self.memory = Some(memory);
+        self
+    }
+
+    /// Sets the structure in which the value was written, if it differs from that of the type to decode.
+    ///
+    /// Use it for one value of another version of a method: see [`MethodSchema`](crate::MethodSchema).
+    #[must_use]
+    pub fn with_written(mut self, written: Option<Arc<Schema>>) -> Self {
+        self.written = written;
+        self
+    }
+
+    /// Returns the structure in which the value was written, if it differs from that of the type to decode.
+    #[must_use]
+    #[inline]
+    pub fn written(&self) -> Option<&Schema> {
+        self.written.as_deref()
+    }
+
+    /// Returns the memory that decoded values share, if it is limited.
+    #[must_use]
+    pub fn memory(&self) -> Option<&dyn DecodeMemory> {
+        self.memory.as_deref()
+    }
+
+    /// Returns the limits for decoded values.
+    #[must_use]
+    pub fn limits(&self) -> &DecodeLimits {
+        &self.limits
+    }
+
+    /// Runs `decode` with this context, so that it can deserialize references.
+    pub fn scope<R>(&self, decode: impl FnOnce() -> R) -> R {
+        /// Restores the outer context, even if `decode` panics.
+        struct RestoreContext(Option<DecodeContext>);
+        impl Drop for RestoreContext {
+            fn drop(&mut self) {
+                CURRENT.with(|current| *current.borrow_mut() = self.0.take());
+            }
+        }
+        let _restore = RestoreContext(CURRENT.with(|current| current.borrow_mut().replace(self.clone())));
+        decode()
+    }
+
+    /// Returns the context of the innermost [`scope`](Self::scope), for a `Deserialize` impl that decodes nested bytes.
+    #[must_use]
+    pub fn current() -> Option<Self> {
+        CURRENT.with_borrow(Clone::clone).map(|context| context.with_json(None))
+    }
+
+    /// Returns the system of the innermost scope.
+    #[doc(hidden)]
+    pub fn current_system<S: Clone + 'static>() -> Result<S, &'static str> {
+        CURRENT.with(|current| match &*current.borrow() {
+            None => Err("a reference can only be decoded by an actor system; open a `DecodeContext::scope`"),
+            // A client could otherwise reach actors that the gateway does not expose.
+            Some(Self { json: Some(_), is_named: true, .. }) => Err("only nodes can pass a reference to an actor"),
+            Some(context) => context
+                .system
+                .downcast_ref::<S>()
+                .cloned()
+                .ok_or("the reference belongs to another type of actor system"),
+        })
+    }
+}
+
+impl fmt::Debug for DecodeContext {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("DecodeContext").field("limits", &self.limits).finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,77 @@
+//! Encoding and decoding of values that are sent between nodes.
+
+mod buffer;
+mod context;
+mod memory;
+mod named;
+mod postcard;
+#[cfg(feature = "protobuf")]
+mod protobuf;
+mod schema;
+mod stack;
+mod trial;
+
+use std::fmt::Display;
+
+use bytes::Bytes;
+
+#[cfg(feature = "protobuf")]
+pub use self::protobuf::Protobuf;
+pub use self::{
+    buffer::{EncodeBuffer, Segments},
+    context::{DecodeContext, JsonForms},
+    memory::DecodeMemory,
+    named::Piece,
+    postcard::{DecodeLimits, Postcard},
+    schema::{Described, Follows, Member, MethodSchema, MethodTypes, Mismatch, Results, Schema, Shape},
+    trial::Trial,
+};
+
+/// Encodes and decodes values of type `T`.
+///
+/// `Q: Codec<T>` means that `T` meets the serialization requirement `Q`.
+///
+/// A requirement is an uninhabited type such as [`Postcard`]. Because this is a relation between two types, an
+/// actor can be generic over its requirement, and a parameter that does not meet it is a compile error.
+#[diagnostic::on_unimplemented(
+    message = "`{T}` cannot be a parameter, result or error of a distributed method",
+    label = "does not meet the serialization requirement `{Self}`",
+    note = "for `Postcard`: derive `serde::Serialize` and `serde::Deserialize` on `{T}`, or on what it holds"
+)]
+pub trait Codec<T> {
+    /// Appends `value` to `out`.
+    ///
+    /// # Errors
+    /// If the value cannot be written in this encoding. The caller discards what was appended until then.
+    fn encode(value: &T, out: &mut EncodeBuffer) -> Result<(), CodecError>;
+
+    /// Takes one value from the front of `input`.
+    ///
+    /// # Errors
+    /// If `input` does not hold a value of this type, or the value exceeds the limits of `context`.
+    fn decode(input: &mut Bytes, context: &DecodeContext) -> Result<T, CodecError>;
+
+    /// Returns the structure of `T` in this encoding, so that nodes can compare their versions of a method.
+    ///
+    /// `with_defaults` also finds out which fields may be absent, which takes longer. A codec that implements this has to
+    /// obey [`DecodeContext::written`]. By default, only the names of types are compared.
+    #[must_use]
+    fn schema(with_defaults: bool) -> Schema {
+        let _ = with_defaults;
+        Schema::opaque::<T>()
+    }
+}
+
+/// The error of a value that could not be encoded or decoded.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{why}")]
+pub struct CodecError {
+    why: Box<str>,
+}
+
+impl CodecError {
+    /// Creates an error with this description.
+    pub fn new(why: impl Display) -> Self {
+        Self { why: why.to_string().into() }
+    }
+}

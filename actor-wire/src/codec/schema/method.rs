@@ -1,0 +1,274 @@
+//! The types of whole methods, and how the values of another version of a method are read.
+
+use std::{
+    cell::Cell,
+    collections::BTreeMap,
+    fmt,
+    sync::{Arc, Mutex},
+};
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+
+use super::{Mismatch, Schema, compare::compare, shape::Shape};
+use crate::{
+    Arguments, DecodeContext, DecodeLimits, MethodInfo, Reply,
+    codec::{CodecError, postcard::deserialize},
+    hash::hash_bytes,
+    lock::lock,
+};
+
+/// The types of a method, which are described when another node needs to know them.
+///
+/// Every node sends the [`structure`](Self::structure) of a method with its name. If two nodes have different ones, they
+/// exchange their [`schema`](Self::schema)s.
+#[derive(Clone, Copy)]
+pub struct MethodTypes {
+    describe: fn(with_defaults: bool) -> MethodSchema,
+}
+
+/// The structures that were found out in this process, by the addresses of the functions that describe them.
+static STRUCTURES: Mutex<BTreeMap<usize, Known>> = Mutex::new(BTreeMap::new());
+
+#[derive(Clone, Copy)]
+struct Known {
+    types: MethodTypes,
+    structure: u64,
+    /// The structure of the results alone.
+    results: u64,
+}
+
+thread_local! {
+    /// Some of them, so that most calls need no lock.
+    static RECENT: [Cell<(usize, u64)>; 64] = const { [const { Cell::new((0, 0)) }; 64] };
+}
+
+impl MethodTypes {
+    #[doc(hidden)]
+    pub const fn of<Q, M: Described<Q>>() -> Self {
+        Self { describe: MethodSchema::of::<Q, M> }
+    }
+
+    /// Returns a hash of the method's name and the structure of all parameters and results. It is never 0.
+    ///
+    /// The first call for a method takes some microseconds: it calls the types' `Deserialize` with made-up values, in a
+    /// scope of `context`.
+    #[must_use]
+    #[inline]
+    pub fn structure(self, context: &DecodeContext) -> u64 {
+        let address = self.describe as usize;
+        RECENT.with(|recent| {
+            let slot = &recent[(address >> 4) % recent.len()];
+            let (known, structure) = slot.get();
+            if known == address {
+                return structure;
+            }
+            let structure = self.find_out(context).structure;
+            slot.set((address, structure));
+            structure
+        })
+    }
+
+    /// Returns a hash of the structure of the method's value and of its error.
+    #[doc(hidden)]
+    pub fn structure_of_results(self, context: &DecodeContext) -> u64 {
+        self.find_out(context).results
+    }
+
+    fn find_out(self, context: &DecodeContext) -> Known {
+        let (address, structures) = (self.describe as usize, || lock(&STRUCTURES));
+        if let Some(known) = structures().get(&address) {
+            return *known;
+        }
+        let schema = context.scope(|| (self.describe)(false));
+        let results = postcard::to_allocvec(&(&schema.value, &schema.error)).unwrap_or_default();
+        let structure = hash_bytes(&schema.to_bytes()).max(1);
+        let known = Known { types: self, structure, results: hash_bytes(&results) };
+        structures().insert(address, known);
+        known
+    }
+
+    /// Returns `true` if both describe the same method with the same types. Two descriptions of the same method may still
+    /// count as different.
+    #[must_use]
+    #[inline]
+    pub fn is(self, other: Self) -> bool {
+        self.describe as usize == other.describe as usize
+    }
+
+    /// Finds the method that has this structure in this process, if it was asked for before.
+    #[must_use]
+    pub fn with_structure(structure: u64) -> Option<Self> {
+        let structures = lock(&STRUCTURES);
+        structures.values().find(|known| known.structure == structure).map(|known| known.types)
+    }
+
+    /// Describes the types, and which of their fields have defaults.
+    #[must_use]
+    pub fn schema(self, context: &DecodeContext) -> MethodSchema {
+        context.scope(|| (self.describe)(true))
+    }
+}
+
+impl fmt::Debug for MethodTypes {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("MethodTypes")
+    }
+}
+
+/// The structure of the parameters and results of one version of a method.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MethodSchema {
+    pub(super) method: Box<str>,
+    /// The names and types of the parameters.
+    pub(super) parameters: Vec<(Box<str>, Schema)>,
+    pub(super) value: Schema,
+    pub(super) error: Schema,
+}
+
+/// The structures in which another version of a method writes its results. `None` stands for the same as here.
+#[derive(Debug, Clone, Default)]
+#[non_exhaustive]
+pub struct Results {
+    /// The method's value.
+    pub value: Option<Arc<Schema>>,
+    /// The method's own error.
+    pub error: Option<Arc<Schema>>,
+}
+
+impl Results {
+    /// Returns the structures by which only results with names can be read.
+    #[must_use]
+    pub fn unknown() -> Self {
+        let unknown = Some(Arc::new(Schema::opaque::<()>()));
+        Self { value: unknown.clone(), error: unknown }
+    }
+}
+
+impl MethodSchema {
+    fn of<Q, M: Described<Q>>(with_defaults: bool) -> Self {
+        Self::new(M::INFO, M::Args::schemas(with_defaults), M::Reply::schemas(with_defaults))
+    }
+
+    fn new(method: &MethodInfo, parameters: Vec<Schema>, [value, error]: [Schema; 2]) -> Self {
+        let names = method.parameters().iter().map(|parameter| parameter.name).chain(std::iter::repeat(""));
+        let parameters = names.map(Into::into).zip(parameters).collect();
+        Self { method: method.name().into(), parameters, value, error }
+    }
+
+    /// Returns the name and the type of each parameter.
+    pub fn parameters(&self) -> impl Iterator<Item = (&str, &Schema)> {
+        self.parameters.iter().map(|(name, schema)| (&**name, schema))
+    }
+
+    /// Returns the type of the method's value.
+    #[must_use]
+    pub fn value(&self) -> &Schema {
+        &self.value
+    }
+
+    /// Returns the type of the method's own error. That of a method without one is opaque.
+    #[must_use]
+    pub fn error(&self) -> &Schema {
+        &self.error
+    }
+
+    /// Encodes the schema for another node.
+    #[must_use]
+    pub fn to_bytes(&self) -> Vec<u8> {
+        // It consists of names and numbers, so encoding it cannot fail.
+        postcard::to_allocvec(self).unwrap_or_default()
+    }
+
+    /// Decodes the schema of another node.
+    ///
+    /// # Errors
+    /// If it is not a schema, or refers to parts that it does not have.
+    pub fn from_bytes(mut bytes: Bytes) -> Result<Self, CodecError> {
+        let schema: Self = deserialize(&mut bytes, &DecodeLimits::default(), None)?;
+        let is_valid = schema.parameters.iter().all(|(_, value)| value.is_valid());
+        if bytes.is_empty() && is_valid && schema.value.is_valid() && schema.error.is_valid() {
+            Ok(schema)
+        } else {
+            Err(CodecError::new("the schema contradicts itself"))
+        }
+    }
+
+    /// Compares this version of a method with that of a caller, which must have come from [`MethodTypes::schema`].
+    ///
+    /// Returns the structure in which the caller writes each parameter, for [`DecodeContext::with_written`]. `None`
+    /// stands for the same as here.
+    ///
+    /// [`DecodeContext::with_written`]: crate::DecodeContext::with_written
+    ///
+    /// # Errors
+    /// If this program cannot read the caller's arguments, or the caller cannot read the results.
+    pub fn accept(&self, caller: &Self) -> Result<Vec<Option<Arc<Schema>>>, Mismatch> {
+        self.accept_with(caller, false)
+    }
+
+    /// Like [`accept`](Self::accept), for a caller that may read values with names. Version 0.1.0 does not.
+    ///
+    /// # Errors
+    /// If this program cannot read the caller's arguments, or the caller cannot read the results.
+    pub fn accept_with(&self, caller: &Self, reads_names: bool) -> Result<Vec<Option<Arc<Schema>>>, Mismatch> {
+        caller.results(self, reads_names).map_err(Mismatch::in_result)?;
+        let parameters = self.parameters.iter().enumerate();
+        parameters.map(|(index, (name, ours))| self.parameter(index, name, ours, caller)).collect()
+    }
+
+    fn parameter(
+        &self,
+        index: usize,
+        name: &str,
+        ours: &Schema,
+        caller: &Self,
+    ) -> Result<Option<Arc<Schema>>, Mismatch> {
+        let has = |schema: &Self, name: &str| schema.parameters.iter().any(|(known, _)| **known == *name);
+        let Some((their_name, theirs)) = caller.parameters.get(index) else {
+            return match ours.shape(0) {
+                Shape::Option(_) => Ok(Some(Arc::new(Schema::of(Vec::new())))),
+                // As if the peer sent it without its fields, which then need defaults.
+                Shape::Struct(of_type, _) => {
+                    written(&Schema::of(vec![Shape::Struct(of_type.clone(), Vec::new())]), ours, name, true)
+                }
+                _ => {
+                    let why = "the peer does not send this parameter, and it is neither an `Option` nor a struct";
+                    Err(Mismatch::new(name, why))
+                }
+            };
+        };
+        // A parameter may get another name. But two that have changed places would be taken for each other.
+        if **their_name != *name && (has(caller, name) || has(self, their_name)) {
+            return Err(Mismatch::new(name, format!("the peer sends `{their_name}` in its place")));
+        }
+        written(theirs, ours, name, true)
+    }
+
+    /// Returns the structures in which another version of the method writes its results.
+    ///
+    /// # Errors
+    /// If this program cannot read them.
+    pub fn results_of(&self, callee: &Self) -> Result<Results, Mismatch> {
+        self.results(callee, true)
+    }
+
+    fn results(&self, callee: &Self, have_names: bool) -> Result<Results, Mismatch> {
+        Ok(Results {
+            value: written(&callee.value, &self.value, "the result", have_names)?,
+            error: written(&callee.error, &self.error, "the error", have_names)?,
+        })
+    }
+}
+
+fn written(theirs: &Schema, ours: &Schema, path: &str, have_names: bool) -> Result<Option<Arc<Schema>>, Mismatch> {
+    Ok(compare(theirs, ours, path, have_names)?.map(Arc::new))
+}
+
+/// A method or a constructor.
+#[doc(hidden)]
+pub trait Described<Q> {
+    const INFO: &'static MethodInfo;
+    type Args: Arguments<Q>;
+    type Reply: Reply<Q>;
+}

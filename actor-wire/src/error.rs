@@ -1,0 +1,599 @@
+//! The errors of calls: the method's own error, or the system's.
+
+use std::{
+    any::Any,
+    fmt::{self, Debug, Display},
+    time::Duration,
+};
+
+use serde::{Deserialize, Serialize};
+
+use crate::NodeId;
+
+/// The error of a call: the method's own error, or a failure of the system.
+///
+/// `E` is the method's own error. It keeps its type even if the actor lives on another node. `F` is the error of the
+/// actor system.
+///
+/// `E` needs only `Display` and `Debug`, so that `?` also works with `Result<T, String>`. So this error has no
+/// `source`. Its text includes the causes of an error that prints them with `{:#}`, as `anyhow::Error` does.
+///
+/// A method may return the `CallError` of a call that it has made. Its caller gets that as [`Actor`](Self::Actor), and
+/// never with the outcome [`NotExecuted`](Outcome::NotExecuted), because the method has run. [`flatten`](Self::flatten)
+/// merges the two.
+///
+#[doc = include_str!("examples/call_error.md")]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum CallError<E = Never, F = SystemError> {
+    /// The method ran and returned this error.
+    Actor(E),
+    /// The transport or the runtime failed. [`SystemFailure::outcome`] tells whether the method ran.
+    System(F),
+}
+
+impl<E, F> CallError<CallError<E, F>, F> {
+    /// Merges the error of a call with that of the call which its method has made.
+    pub fn flatten(self) -> CallError<E, F> {
+        match self {
+            Self::Actor(nested) => nested,
+            Self::System(error) => CallError::System(error),
+        }
+    }
+}
+
+impl<E: Display, F: Display> Display for CallError<E, F> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Actor(error) => {
+                let whole = format!("{error:#}");
+                let has_causes = whole.strip_prefix(&error.to_string()).is_some_and(|rest| rest.starts_with(": "));
+                if has_causes { f.write_str(&whole) } else { Display::fmt(error, f) }
+            }
+            Self::System(error) => Display::fmt(error, f),
+        }
+    }
+}
+
+impl<E: Display + Debug, F: Display + Debug> std::error::Error for CallError<E, F> {}
+
+/// Lets `?` convert a system error to the error of a call.
+impl<E, F> From<F> for CallError<E, F> {
+    fn from(error: F) -> Self {
+        Self::System(error)
+    }
+}
+
+/// Lets `?` convert the error of a call to a system error, if the method has no error of its own.
+impl From<CallError> for SystemError {
+    fn from(error: CallError) -> Self {
+        match error {
+            CallError::Actor(never) => match never {},
+            CallError::System(error) => error,
+        }
+    }
+}
+
+/// The error of a method that has no error of its own. It has no values.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Never {}
+
+impl Display for Never {
+    fn fmt(&self, _: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match *self {}
+    }
+}
+
+impl std::error::Error for Never {}
+
+/// Tells whether a failed call ran.
+///
+#[doc = include_str!("examples/outcome.md")]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub enum Outcome {
+    /// The method did not run and will not run: it is safe to send the call again.
+    NotExecuted,
+    /// The method may have run, or may still run.
+    Unknown,
+    /// The method ran, but its reply was lost or could not be made.
+    Executed,
+}
+
+/// The error type of an actor system, as opposed to the method's own error.
+///
+/// The local runtime reports its own failures (a stopped actor, a deadlock, ..) as a [`SystemError`]. The error type of
+/// every system can be made from it.
+pub trait SystemFailure: std::error::Error + From<SystemError> + Send + Sync + 'static {
+    /// Tells whether the call ran.
+    fn outcome(&self) -> Outcome;
+}
+
+impl SystemFailure for SystemError {
+    fn outcome(&self) -> Outcome {
+        SystemError::outcome(self)
+    }
+}
+
+/// A failure of the transport or the runtime, as opposed to the method's own error.
+///
+/// The protocol fixes the set of variants: the position of a variant is its code on the wire, as listed in
+/// `docs/protocol.md`.
+///
+#[doc = include_str!("examples/system_error.md")]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
+#[non_exhaustive]
+pub enum SystemError {
+    /// The actor has ended, or never existed. Not executed.
+    #[error(
+        "no actor {actor}: it has ended or never existed (an actor ends once the last reference to it was dropped, unless \
+         `retain` or `register` keeps it)"
+    )]
+    UnknownActor {
+        /// The id that was called, as printed.
+        actor: Box<str>,
+    },
+    /// The actor has no method of this name. Not executed.
+    #[error("the actor has no distributed method `{method}`; do both sides run the same version?")]
+    UnknownMethod {
+        /// The method's mangled name.
+        method: Box<str>,
+    },
+    /// Caller and callee disagree on the method's parameters or result. Not executed.
+    #[error("`{method}` has different signatures: `{ours}` here, `{theirs}` there")]
+    SignatureMismatch {
+        /// The method's mangled name.
+        method: Box<str>,
+        /// The signature that the caller knows.
+        ours: Box<str>,
+        /// The signature that the callee has.
+        theirs: Box<str>,
+    },
+    /// The arguments could not be decoded by the callee. Not executed.
+    #[error("the arguments of `{method}` could not be decoded: {why}")]
+    BadArguments {
+        /// The method's mangled name.
+        method: Box<str>,
+        /// The decoder's error.
+        why: Box<str>,
+    },
+    /// The arguments could not be encoded by the caller. Not executed.
+    #[error("the arguments of `{method}` could not be encoded: {why}")]
+    Unencodable {
+        /// The method's mangled name.
+        method: Box<str>,
+        /// The encoder's error.
+        why: Box<str>,
+    },
+    /// A limit of the callee's node or of the actor's mailbox is reached. Not executed.
+    #[error("overloaded: {what}")]
+    Overloaded {
+        /// The limit that was reached.
+        what: Box<str>,
+    },
+    /// The node is shutting down and takes no new calls. Not executed.
+    #[error("the node is shutting down")]
+    ShuttingDown,
+    /// The call would wait for itself. Not executed.
+    ///
+    /// The actor is already running a call that led to this one, and cannot run both: it is not reentrant, or one of
+    /// the two methods takes `&mut self`.
+    #[error("deadlock: the call would wait for itself ({})", .chain.join(" -> "))]
+    Deadlock {
+        /// The chain of calls, from the first to this one, each as `method of actor`.
+        chain: Vec<String>,
+    },
+    /// More calls are nested than the limit allows. Not executed.
+    #[error("more than {limit} calls are nested; is this a loop?")]
+    ChainTooLong {
+        /// The limit on this node.
+        limit: u32,
+    },
+    /// The encoded arguments are longer than a message may be. Not executed.
+    #[error("the arguments take {length} bytes, and the limit of a message is {limit}")]
+    MessageTooLarge {
+        /// Length of the encoded arguments, in bytes.
+        length: u64,
+        /// The limit, in bytes.
+        limit: u64,
+    },
+    /// No connection to the node could be made. Not executed.
+    #[error("cannot connect to {address}: {why}")]
+    Connect {
+        /// The address or addresses that were tried.
+        address: Box<str>,
+        /// The error of the last attempt.
+        why: Box<str>,
+    },
+    /// The peer is not allowed to make this call. Not executed.
+    #[error("not authorized: {why}")]
+    Unauthorized {
+        /// The reason for the refusal.
+        why: Box<str>,
+    },
+    /// The node that the reference points to has restarted, and its actors are gone. Not executed.
+    #[error("node {old} has been replaced by {new} at its address; its actors are gone")]
+    NodeReplaced {
+        /// The id of the node before the restart, which the reference points to.
+        old: NodeId,
+        /// The id of the node that answers now.
+        new: NodeId,
+    },
+    /// Nothing is registered under this name. Not executed.
+    #[error("nothing is registered as `{name}`")]
+    UnknownName {
+        /// The name that was looked up.
+        name: Box<str>,
+    },
+    /// Another actor is already registered under this name. Nothing was changed.
+    #[error("the name `{name}` is taken by another actor")]
+    NameTaken {
+        /// The name.
+        name: Box<str>,
+    },
+    /// Nothing is known about the node: no address, no session. Not executed.
+    #[error("unknown node {node}: connect to its address first")]
+    UnknownNode {
+        /// The node's id.
+        node: NodeId,
+    },
+    /// The id belongs to an actor of another type. Not executed.
+    #[error("actor {actor} is not a `{expected}`")]
+    WrongType {
+        /// The actor's id, as printed.
+        actor: Box<str>,
+        /// The type that was asked for.
+        expected: Box<str>,
+    },
+    /// The text is not an address, or no transport of this node supports its scheme. Not executed.
+    #[error("{}", bad_address(.address, .why))]
+    BadAddress {
+        /// The text. If it is empty, `why` is the whole message.
+        address: Box<str>,
+        /// The reason why it cannot be used.
+        why: Box<str>,
+    },
+    /// The limits of a node contradict each other. Nothing was started.
+    #[error("bad limits: {why}")]
+    BadLimits {
+        /// The limits that are wrong, and what they have to be.
+        why: Box<str>,
+    },
+    /// The deadline of the call passed.
+    #[error("no reply within {} ms ({})", .after.as_millis(), outcome_in_words(*.outcome))]
+    Deadline {
+        /// The time that the call was given.
+        after: Duration,
+        /// `NotExecuted` while the call waited on this node, `Unknown` afterwards.
+        outcome: Outcome,
+    },
+    /// The actor ended before it answered.
+    #[error("the actor stopped before it replied ({})", outcome_in_words(*.outcome))]
+    ActorStopped {
+        /// `NotExecuted` for a call that was queued, `Unknown` for the one that was running.
+        outcome: Outcome,
+    },
+    /// The connection to the node was lost while the call was in flight. The method may have run.
+    #[error("{0}")]
+    Network(NetworkError),
+    /// The method panicked; its actor has ended. Executed.
+    #[error("`{method}` panicked{}", .message.as_deref().map(|text| format!(": {text}")).unwrap_or_default())]
+    Panicked {
+        /// The method's mangled name.
+        method: Box<str>,
+        /// The panic's text. A node sends it only if it is configured to.
+        message: Option<Box<str>>,
+    },
+    /// The reply could not be decoded by the caller. Executed.
+    #[error("the reply of `{method}` could not be decoded: {why}")]
+    BadReply {
+        /// The method's mangled name.
+        method: Box<str>,
+        /// The decoder's error.
+        why: Box<str>,
+    },
+    /// The encoded result is longer than a message may be, or cannot be encoded at all. Executed.
+    #[error("the result takes {length} bytes, but there is room for only {limit}")]
+    ReplyTooLarge {
+        /// Length of the encoded result, in bytes.
+        length: u64,
+        /// The limit, in bytes.
+        limit: u64,
+    },
+    /// The method's own error, as text, because its node does not send the error's type. Executed.
+    #[error("{text}")]
+    Opaque {
+        /// The error, as displayed by its node.
+        text: Box<str>,
+    },
+    /// The caller cancelled the call before it had ended. The method may have run.
+    #[error("the call was cancelled")]
+    Cancelled,
+    /// The node has no such constructor, so the actor cannot be started there. Not executed.
+    #[error("node {node} cannot start an actor by `{constructor}`: {why}")]
+    UnknownConstructor {
+        /// The constructor's mangled name.
+        constructor: Box<str>,
+        /// The node that was asked.
+        node: NodeId,
+        /// The constructors that the node has instead, and the program that it runs.
+        why: Box<str>,
+    },
+    /// The actor was created, but its method under `#[on_start]` failed. Executed.
+    #[error("the actor could not start: {why}")]
+    StartFailed {
+        /// The reason and its causes, in words.
+        why: Box<str>,
+    },
+    /// The actor's state could not be loaded from its store, or a change could not be saved there.
+    #[error("{actor}: {why} ({})", outcome_in_words(*.outcome))]
+    Storage {
+        /// The actor, as its type and its key.
+        actor: Box<str>,
+        /// The reason, in words.
+        why: Box<str>,
+        /// `NotExecuted` if the call has changed nothing, `Unknown` if the store may have saved the change.
+        outcome: Outcome,
+    },
+    /// A service that speaks another protocol has failed.
+    #[error("the service has failed at `{method}`: {why} ({})", outcome_in_words(*.outcome))]
+    Service {
+        /// The method's mangled name.
+        method: Box<str>,
+        /// The service's own words.
+        why: Box<str>,
+        /// `Unknown`, unless the service tells whether the method ran.
+        outcome: Outcome,
+    },
+    /// The actor may exist, but it does not run on the node that was asked. Not executed.
+    #[error("no actor {actor} of this node: {why}")]
+    WrongNode {
+        /// The actor's id, as printed.
+        actor: Box<str>,
+        /// What the node knows of the actor's place.
+        why: Box<str>,
+    },
+}
+
+impl SystemError {
+    /// Returns `true` if the error may mean that the actor runs elsewhere now, or will soon be back.
+    #[must_use]
+    pub fn may_have_moved(&self) -> bool {
+        matches!(
+            self,
+            Self::UnknownActor { .. }
+                | Self::WrongNode { .. }
+                | Self::ActorStopped { .. }
+                | Self::Connect { .. }
+                | Self::Network(_)
+                | Self::NodeReplaced { .. }
+                | Self::ShuttingDown
+                | Self::UnknownNode { .. }
+        )
+    }
+
+    /// Tells whether the call ran.
+    #[must_use]
+    pub fn outcome(&self) -> Outcome {
+        match self {
+            Self::Deadline { outcome, .. }
+            | Self::ActorStopped { outcome }
+            | Self::Storage { outcome, .. }
+            | Self::Service { outcome, .. } => *outcome,
+            Self::Network(_) | Self::Cancelled => Outcome::Unknown,
+            Self::Panicked { .. }
+            | Self::BadReply { .. }
+            | Self::ReplyTooLarge { .. }
+            | Self::Opaque { .. }
+            | Self::StartFailed { .. } => Outcome::Executed,
+            // No catch-all: a new variant has to state its outcome.
+            Self::UnknownActor { .. }
+            | Self::WrongNode { .. }
+            | Self::UnknownMethod { .. }
+            | Self::SignatureMismatch { .. }
+            | Self::BadArguments { .. }
+            | Self::Unencodable { .. }
+            | Self::Overloaded { .. }
+            | Self::ShuttingDown
+            | Self::Deadlock { .. }
+            | Self::ChainTooLong { .. }
+            | Self::MessageTooLarge { .. }
+            | Self::Connect { .. }
+            | Self::Unauthorized { .. }
+            | Self::NodeReplaced { .. }
+            | Self::UnknownName { .. }
+            | Self::NameTaken { .. }
+            | Self::UnknownNode { .. }
+            | Self::WrongType { .. }
+            | Self::BadAddress { .. }
+            | Self::BadLimits { .. }
+            | Self::UnknownConstructor { .. } => Outcome::NotExecuted,
+        }
+    }
+}
+
+impl SystemError {
+    /// Returns the name of the variant, for statistics.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn variant_name(&self) -> &'static str {
+        macro_rules! name {
+            ($($variant:ident)*) => { match self { $(SystemError::$variant { .. } => stringify!($variant),)* } };
+        }
+        name! {
+            ActorStopped BadAddress BadArguments BadLimits BadReply Cancelled ChainTooLong Connect Deadline Deadlock
+            MessageTooLarge NameTaken Network NodeReplaced Opaque Overloaded Panicked ReplyTooLarge Service ShuttingDown
+            SignatureMismatch StartFailed Storage Unauthorized Unencodable UnknownActor UnknownConstructor UnknownMethod
+            UnknownName UnknownNode WrongNode WrongType
+        }
+    }
+
+    /// Returns this error for a call of which a part has run, so that its outcome is not `NotExecuted`.
+    #[doc(hidden)]
+    pub fn after_execution(mut self) -> Self {
+        if let Self::Deadline { outcome, .. } | Self::ActorStopped { outcome } | Self::Storage { outcome, .. } =
+            &mut self
+            && *outcome == Outcome::NotExecuted
+        {
+            *outcome = Outcome::Unknown;
+        }
+        if self.outcome() == Outcome::NotExecuted { Self::Opaque { text: self.to_string().into() } } else { self }
+    }
+}
+
+fn bad_address(address: &str, why: &str) -> String {
+    if address.is_empty() { why.into() } else { format!("`{address}` is not an address this node can use: {why}") }
+}
+
+fn outcome_in_words(outcome: Outcome) -> &'static str {
+    match outcome {
+        Outcome::NotExecuted => "the method did not run",
+        Outcome::Unknown => "the method may have run",
+        Outcome::Executed => "the method ran",
+    }
+}
+
+/// The connection to a node was lost while it was in use.
+///
+#[doc = include_str!("examples/network_error.md")]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NetworkError {
+    node: NodeId,
+    why: Box<str>,
+}
+
+impl NetworkError {
+    /// Creates the error for a lost connection to `node`. The sentence `why` gives the reason.
+    #[must_use]
+    pub fn new(node: NodeId, why: impl Into<Box<str>>) -> Self {
+        Self { node, why: why.into() }
+    }
+
+    /// Returns the node whose connection was lost.
+    #[must_use]
+    pub fn node(&self) -> NodeId {
+        self.node
+    }
+}
+
+impl Display for NetworkError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "the connection to node {} was lost: {}", self.node, self.why)
+    }
+}
+
+impl std::error::Error for NetworkError {}
+
+/// An alias of [`NetworkError`].
+pub type ConnectionLost = NetworkError;
+
+/// Converts a system's own error to a [`SystemError`].
+pub fn system_error<F: SystemFailure>(error: &F) -> SystemError {
+    match (error as &dyn Any).downcast_ref::<SystemError>() {
+        Some(error) => error.clone(),
+        None => SystemError::Opaque { text: error.to_string().into() },
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_failure_says_whether_the_method_ran() {
+        use Outcome::{Executed, NotExecuted, Unknown};
+        // In the order of the enum.
+        let expected = [
+            ("UnknownActor", NotExecuted),
+            ("UnknownMethod", NotExecuted),
+            ("SignatureMismatch", NotExecuted),
+            ("BadArguments", NotExecuted),
+            ("Unencodable", NotExecuted),
+            ("Overloaded", NotExecuted),
+            ("ShuttingDown", NotExecuted),
+            ("Deadlock", NotExecuted),
+            ("ChainTooLong", NotExecuted),
+            ("MessageTooLarge", NotExecuted),
+            ("Connect", NotExecuted),
+            ("Unauthorized", NotExecuted),
+            ("NodeReplaced", NotExecuted),
+            ("UnknownName", NotExecuted),
+            ("NameTaken", NotExecuted),
+            ("UnknownNode", NotExecuted),
+            ("WrongType", NotExecuted),
+            ("BadAddress", NotExecuted),
+            ("BadLimits", NotExecuted),
+            // These two carry their outcome, which is `NotExecuted` in this test.
+            ("Deadline", NotExecuted),
+            ("ActorStopped", NotExecuted),
+            ("Network", Unknown),
+            ("Panicked", Executed),
+            ("BadReply", Executed),
+            ("ReplyTooLarge", Executed),
+            ("Opaque", Executed),
+            ("Cancelled", Unknown),
+            ("UnknownConstructor", NotExecuted),
+            ("StartFailed", Executed),
+            // These carry their outcome, too.
+            ("Storage", NotExecuted),
+            ("Service", NotExecuted),
+            ("WrongNode", NotExecuted),
+        ];
+        // A variant is encoded as its position and its fields, and zeros are valid fields of all types that occur.
+        let variant = |position: usize| {
+            let mut encoded = [0; 64];
+            encoded[0] = position as u8;
+            crate::Postcard::take_own::<SystemError>(&encoded).ok().map(|(error, _)| error)
+        };
+        for (position, (name, outcome)) in expected.into_iter().enumerate() {
+            let error = variant(position).unwrap();
+            assert!(format!("{error:?}").starts_with(name), "{error:?} is not {name}");
+            assert_eq!(error.outcome(), outcome, "{name}");
+        }
+        assert_eq!(variant(expected.len()), None, "a variant is missing in this test");
+        for outcome in [NotExecuted, Unknown, Executed] {
+            assert_eq!(SystemError::Deadline { after: Duration::ZERO, outcome }.outcome(), outcome);
+            assert_eq!(SystemError::ActorStopped { outcome }.outcome(), outcome);
+        }
+    }
+
+    #[test]
+    fn the_question_mark_converts_between_errors_of_calls_and_of_the_system() {
+        fn start() -> Result<(), SystemError> {
+            Err(SystemError::ShuttingDown)
+        }
+        fn call() -> Result<(), CallError> {
+            Ok(start()?)
+        }
+        fn call_with_an_error_of_its_own() -> Result<(), CallError<String>> {
+            Ok(start()?)
+        }
+        fn system() -> Result<(), SystemError> {
+            Ok(call()?)
+        }
+        assert_eq!(call(), Err(CallError::System(SystemError::ShuttingDown)));
+        assert_eq!(call_with_an_error_of_its_own(), Err(CallError::System(SystemError::ShuttingDown)));
+        assert_eq!(system(), Err(SystemError::ShuttingDown));
+    }
+
+    #[test]
+    fn what_an_error_says_of_an_actor_or_address_is_the_reason_it_was_given() {
+        let unknown = SystemError::UnknownActor { actor: "1.2".into() };
+        assert!(unknown.to_string().starts_with("no actor 1.2: it has ended or never existed"));
+        let elsewhere = SystemError::WrongNode { actor: "1.2".into(), why: "it is elsewhere".into() };
+        assert_eq!(elsewhere.to_string(), "no actor 1.2 of this node: it is elsewhere");
+        let text =
+            |address: &str| SystemError::BadAddress { address: address.into(), why: "too far".into() }.to_string();
+        assert_eq!(text("moon://1"), "`moon://1` is not an address this node can use: too far");
+        assert_eq!(text(""), "too far");
+    }
+
+    #[test]
+    fn connection_lost_is_an_alias_of_the_network_error() {
+        let lost: ConnectionLost = NetworkError::new(NodeId::from_bits(1), "reset");
+        assert_eq!(lost.node(), NodeId::from_bits(1));
+    }
+
+    #[test]
+    fn a_system_error_stays_small() {
+        assert!(std::mem::size_of::<SystemError>() <= 56, "{}", std::mem::size_of::<SystemError>());
+    }
+}

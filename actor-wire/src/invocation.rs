@@ -1,0 +1,225 @@
+//! Traits with which an actor system encodes arguments, decodes them, and receives results.
+
+use crate::{Codec, MethodInfo, Schema, SystemError, catch_panic};
+
+/// Records one invocation in a system's own format.
+///
+/// The methods are called in a fixed order: arguments from left to right, the error type if the
+/// method has one, the return type, [`done`](Self::done). A system may encode at once, or wait until `done`.
+pub trait InvocationEncoder: Send + 'static {
+    /// The serialization requirement that arguments meet.
+    type Requirement;
+    /// The system's error.
+    type Error;
+
+    /// Reserved for methods with generic parameters of their own, and never called: such methods cannot be distributed.
+    ///
+    /// It is not called for the parameters of a generic actor either. A system tells `Cell<u8>` from `Cell<u16>` by the
+    /// types that the other methods of this trait receive, or by [`MethodTypes::structure`](crate::MethodTypes::structure).
+    ///
+    /// # Errors
+    /// If the system supports no generic calls.
+    fn record_generic_substitution<T: 'static>(&mut self) -> Result<(), Self::Error> {
+        Ok(())
+    }
+
+    /// Records the next argument.
+    ///
+    /// # Errors
+    /// When it cannot be encoded.
+    fn record_argument<T: 'static>(&mut self, value: &T) -> Result<(), Self::Error>
+    where
+        Self::Requirement: Codec<T>;
+
+    /// Records the type of the method's own error.
+    ///
+    /// # Errors
+    /// When the system refuses it.
+    fn record_error_type<T: 'static>(&mut self) -> Result<(), Self::Error>
+    where
+        Self::Requirement: Codec<T>,
+    {
+        Ok(())
+    }
+
+    /// Records the type of the method's value.
+    ///
+    /// # Errors
+    /// When the system refuses it.
+    fn record_return_type<T: 'static>(&mut self) -> Result<(), Self::Error>
+    where
+        Self::Requirement: Codec<T>,
+    {
+        Ok(())
+    }
+
+    /// Completes the invocation. This is the place to add a checksum, a signature or a length.
+    ///
+    /// # Errors
+    /// When the invocation as a whole cannot be sent.
+    fn done(&mut self) -> Result<(), Self::Error>;
+}
+
+/// Reads one invocation, in the order in which it was recorded.
+pub trait InvocationDecoder: Send + 'static {
+    /// The serialization requirement that arguments meet.
+    type Requirement;
+    /// The system's error.
+    type Error: std::fmt::Display;
+
+    /// Returns the next argument, in its exact type.
+    ///
+    /// # Errors
+    /// When there is none, or not one of this type.
+    fn next_argument<T: 'static>(&mut self) -> Result<T, Self::Error>
+    where
+        Self::Requirement: Codec<T>;
+
+    /// Checks that nothing is left after the last argument.
+    ///
+    /// # Errors
+    /// When arguments, or bytes, are left.
+    fn done(&mut self) -> Result<(), Self::Error> {
+        Ok(())
+    }
+
+    /// Returns the error of a call of `method` whose arguments could not be decoded.
+    ///
+    /// The default is [`BadArguments`](SystemError::BadArguments). A system may return a more specific error.
+    fn failure(&self, method: &'static MethodInfo, error: &Self::Error) -> SystemError {
+        SystemError::BadArguments { method: method.name().into(), why: error.to_string().into() }
+    }
+
+    /// Returns a guard that lives as long as the arguments, such as a permit for the memory that they take.
+    ///
+    /// It is dropped when the method has returned, or together with the arguments of a call that does not run.
+    fn into_permit(self) -> Option<Permit>
+    where
+        Self: Sized,
+    {
+        None
+    }
+}
+
+/// A guard that is held until it is dropped: see [`InvocationDecoder::into_permit`].
+pub type Permit = Box<dyn Send>;
+
+/// Receives the result of one invocation.
+///
+/// Exactly one of its methods is called, unless the system shuts down and drops the handler.
+pub trait ResultHandler: Send + 'static {
+    /// The serialization requirement that results meet.
+    type Requirement;
+
+    /// Handles the value that the method returned; `()` if it returns nothing.
+    fn on_return<T: 'static>(self, value: &T)
+    where
+        Self::Requirement: Codec<T>;
+
+    /// Handles the method's own error.
+    fn on_throw<E: 'static>(self, error: &E)
+    where
+        Self::Requirement: Codec<E>;
+
+    /// Handles a call that could not run, or not to its end. Report this to the caller as early as possible.
+    fn on_failure(self, error: SystemError);
+
+    /// Called on the method's thread just before the method begins. Later calls of the actor cannot overtake it any more.
+    #[inline]
+    fn on_begin() {}
+
+    /// Returns `true` for a one-way message. If its actor has moved, it is forwarded instead of failing.
+    fn is_one_way(&self) -> bool {
+        false
+    }
+
+    /// Handles a one-way message that was forwarded to another node.
+    fn on_forwarded(self)
+    where
+        Self: Sized,
+    {
+    }
+}
+
+/// The arguments of a method, as a tuple.
+pub trait Arguments<Q>: Send + Sized + 'static {
+    /// Records the arguments from left to right.
+    ///
+    /// # Errors
+    /// If an argument cannot be encoded.
+    fn record<E: InvocationEncoder<Requirement = Q>>(&self, encoder: &mut E) -> Result<(), E::Error>;
+
+    /// Decodes the arguments from left to right, and checks that nothing is left.
+    ///
+    /// # Errors
+    /// If an argument cannot be decoded, or something is left.
+    fn take<D: InvocationDecoder<Requirement = Q>>(decoder: &mut D) -> Result<Self, D::Error>;
+
+    /// Returns the structure of each argument: see [`Codec::schema`].
+    fn schemas(with_defaults: bool) -> Vec<Schema>;
+}
+
+/// Decodes the arguments of `method`. The returned permit has to live as long as the arguments.
+pub fn decode_arguments<Args: Arguments<D::Requirement>, D: InvocationDecoder>(
+    method: &'static MethodInfo,
+    mut decoder: D,
+) -> Result<(Args, Option<Permit>), SystemError> {
+    // The user's `Deserialize` runs here, on the system's own task. If it panics, the caller has sent bad arguments.
+    let decoded = catch_panic(|| Args::take(&mut decoder).map_err(|error| decoder.failure(method, &error)));
+    match decoded {
+        Ok(Ok(args)) => Ok((args, decoder.into_permit())),
+        Ok(Err(error)) => Err(error),
+        // The panic message stays on this node, as for any panic.
+        Err(_) => {
+            let why = "a `Deserialize` impl panicked".into();
+            Err(SystemError::BadArguments { method: method.name().into(), why })
+        }
+    }
+}
+
+macro_rules! arguments {
+    ($($argument:ident)*) => {
+        #[diagnostic::do_not_recommend]
+        impl<Q, $($argument: Send + 'static),*> Arguments<Q> for ($($argument,)*)
+        where
+            $(Q: Codec<$argument>),*
+        {
+            #[allow(non_snake_case, unused_variables)]
+            fn record<Encoder: InvocationEncoder<Requirement = Q>>(
+                &self,
+                encoder: &mut Encoder,
+            ) -> Result<(), Encoder::Error> {
+                let ($($argument,)*) = self;
+                $(encoder.record_argument($argument)?;)*
+                Ok(())
+            }
+
+            fn take<Decoder: InvocationDecoder<Requirement = Q>>(
+                decoder: &mut Decoder,
+            ) -> Result<Self, Decoder::Error> {
+                let arguments = ($(decoder.next_argument::<$argument>()?,)*);
+                decoder.done()?;
+                Ok(arguments)
+            }
+
+            #[allow(unused_variables)]
+            fn schemas(with_defaults: bool) -> Vec<Schema> {
+                vec![$(<Q as Codec<$argument>>::schema(with_defaults)),*]
+            }
+        }
+    };
+}
+
+arguments!();
+arguments!(A);
+arguments!(A B);
+arguments!(A B C);
+arguments!(A B C D);
+arguments!(A B C D E);
+arguments!(A B C D E F);
+arguments!(A B C D E F G);
+arguments!(A B C D E F G H);
+arguments!(A B C D E F G H I);
+arguments!(A B C D E F G H I J);
+arguments!(A B C D E F G H I J K);
+arguments!(A B C D E F G H I J K L);

@@ -1,0 +1,63 @@
+//! What two nodes have to agree on: ids, errors, exit reasons, the descriptions of methods, and the encoding of values.
+//!
+//! This crate runs no actor and has no I/O. Applications depend on the facade crate, `distributed-actor`, which
+//! re-exports what they need.
+
+// Tools that know nothing of actors.
+mod clock;
+mod future;
+mod hash;
+mod lock;
+mod log;
+mod panics;
+mod pauses;
+
+// Ids and errors.
+mod dead_letter;
+mod entity_names;
+mod error;
+mod exit;
+mod identity;
+mod text_error;
+
+// Encoding, and the descriptions of methods.
+mod codec;
+mod invocation;
+mod method_info;
+mod reply;
+
+#[cfg(feature = "protobuf")]
+pub use self::codec::Protobuf;
+pub use self::{
+    clock::later,
+    codec::{
+        Codec, CodecError, DecodeContext, DecodeLimits, DecodeMemory, EncodeBuffer, Follows, Member, MethodSchema,
+        MethodTypes, Mismatch, Postcard, Results, Schema, Segments, Shape, Trial,
+    },
+    dead_letter::DeadLetter,
+    error::{CallError, ConnectionLost, NetworkError, Never, Outcome, SystemError, SystemFailure},
+    exit::{Cause, Exit, ExitReason, Terminated},
+    future::BoxFuture,
+    identity::{ActorId, ActorIdentity, NodeId, ParseIdError},
+    invocation::{Arguments, InvocationDecoder, InvocationEncoder, Permit, ResultHandler},
+    log::{LogLimit, LogLine, OneLine},
+    method_info::{MethodInfo, Parameter},
+    panics::catch_panic,
+    pauses::Pauses,
+    reply::{As, Reply},
+    text_error::TextError,
+};
+// For the other crates of the project.
+#[doc(hidden)]
+pub use self::{
+    clock::{FOR_EVER, after, now},
+    codec::{Described, JsonForms, Piece},
+    entity_names::{EntityNames, NameTable},
+    error::system_error,
+    future::{now_or_never, store_waker, wake},
+    invocation::decode_arguments,
+    lock::lock,
+    method_info::{MethodParts, OF_PROTOCOLS, Registered, estimate_place},
+    panics::drop_safely,
+    reply::{NotResult, Probe},
+};
