@@ -9,7 +9,9 @@ use crate::{
 
 impl<A: ?Sized + Callable> Target<A> {
     pub(crate) fn local(local: Local<A>) -> Self {
-        let Some(presence) = local.0.presence() else { return Self(TargetPlace::Local(local)) };
+        let Some(presence) = local.0.owner().map(|owner| owner.presence().clone()) else {
+            return Self(TargetPlace::Local(local));
+        };
         let (id, system) = (local.0.id().clone(), local.0.system().clone());
         Self(TargetPlace::Remote(Arc::new(RemoteTarget { id, system, hold: None, home: Some((local, presence)) })))
     }

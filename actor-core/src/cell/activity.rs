@@ -14,10 +14,10 @@ use actor_wire::{drop_safely, now};
 use tracing::Span;
 
 use super::{
-    actor_cell::{ActorCell, CellState, StateParts},
+    actor_cell::{ActorCell, CellState, JobEnd, PendingMethod, StateParts},
     interleaving::Interleaving,
     mailbox::{Batch, MailboxItem, Next},
-    running_job::{JobEnd, PendingMethod, Ran, RunningJob},
+    running_job::{Ran, RunningJob},
 };
 use crate::{
     ActorSystem, Context, DistributedActor, ErrorType, Measured, MethodInfo, Outcome, SystemError, Terminated,
@@ -125,7 +125,7 @@ impl<A: DistributedActor> ActorCell<A> {
         let mut turn = Turn { inline, ..Turn::NEW };
         // Most turns consist of one message.
         if !A::HAS_CONDITIONS
-            && self.stored().is_none()
+            && self.owner().is_none()
             && let Some(Envelope::Message(message)) = &state.first
         {
             let method = message.method();
@@ -151,19 +151,21 @@ impl<A: DistributedActor> ActorCell<A> {
             state = match self.take_next(state, turn, &mut taken) {
                 Continue(state) => state,
                 Break(progress) => {
-                    // Most stored actors are idle most of the time, and there are many of them.
-                    if self.stored().is_some() {
+                    // Actors whose state comes and goes are idle most of the time, and there are many of them.
+                    if self.owner().is_some() {
                         self.mailbox.shrink();
                     }
                     return progress;
                 }
             };
-            if let Some(stored) = self.stored() {
-                if state.first.as_ref().is_some_and(|job| stored.needs_confirmation(job)) {
-                    self.mailbox.put_back(&mut taken);
-                    return turn.waits_for(Box::pin(self.clone().confirm(state)));
-                }
-                state.first = state.first.take().map(|job| stored.steps.saves_after(&**self, job));
+            if let Some(owner) = self.owner() {
+                state = match owner.prepare(self, state) {
+                    Ok(state) => state,
+                    Err(first) => {
+                        self.mailbox.put_back(&mut taken);
+                        return turn.waits_for(first);
+                    }
+                };
             }
             let method = state.first.as_ref().and_then(Envelope::method);
             let estimate = self.begin_job(method, &mut turn);

@@ -12,26 +12,27 @@ use tracing::Span;
 
 use super::mailbox::{Mailbox, Pushed, Sent};
 use crate::{
-    ActorSystem, BoxFuture, CallScope, Context, DeadLetter, DistributedActor, IdOf, Measured, MethodInfo, Outcome,
-    SystemError, Terminated, TraceParent,
+    ActorSystem, BoxFuture, CallScope, Context, DeadLetter, Dispatcher, DistributedActor, ExitReason, IdOf, Measured,
+    MethodInfo, Outcome, SystemError, Terminated, TraceParent,
     call::{
         enqueue::{EnqueueMode, Stop, Tried, WhenFull},
         parts::Opened,
         scope::Named,
         spans::{callee_span, note_panic},
-        surroundings::{OpensScope, Surroundings, as_method, as_unloading, catch_within},
+        surroundings::{OpensScope, Surroundings, as_method, catch_within},
     },
     catch_panic,
     cell::spare,
-    durable::storage::Stored,
     lifecycle::{
         end_listeners::{EndListeners, Links, end_of_state},
         hooks,
         link::ActorEnd,
-        options::{Overflow, Overflowed, RareOptions, SpawnOptions},
+        options::{Overflow, Overflowed, SpawnOptions},
         restart_state::RestartState,
     },
+    scheduler::estimate::Estimates,
     scheduler::{estimate::RunMode, round::RunOnce},
+    system::Owner,
     system::{Enqueued, Envelope, Job, LocalActor, OpenCall, Refused, RunNow, Ticket, report},
 };
 
@@ -47,6 +48,53 @@ pub(crate) struct ActorCell<A: DistributedActor> {
     /// Set if the actor has unusual options. Boxed, because that is rare.
     pub(crate) rare: Option<Box<RareOptions<A>>>,
     pub(crate) me: Weak<Self>,
+}
+
+/// Options that few actors have.
+pub(crate) struct RareOptions<A: DistributedActor> {
+    pub(super) overflow: Overflow<A>,
+    pub(super) dispatcher: Option<Dispatcher>,
+    pub(super) estimates: Estimates,
+    /// Set if the state can be replaced.
+    restart_state: Option<Arc<RestartState>>,
+    pub(super) is_local_only: bool,
+    owner: Option<Box<dyn StateOwner<A>>>,
+}
+
+/// Owns an actor whose state comes and goes: it provides a state when jobs wait, and sees each job before it runs.
+///
+/// Its code is reached through a pointer, so it is not compiled for other actors.
+pub(crate) trait StateOwner<A: DistributedActor>: Owner {
+    /// Returns `true` if calls of `method` have to pass [`prepare`](Self::prepare), and so may not run on their caller's
+    /// task.
+    fn guards(&self, method: &MethodInfo) -> bool;
+    /// Returns `true` if a caller that has taken the state may read it.
+    fn may_read(&self) -> bool;
+    /// Called when a job was queued. The actor may be without a state.
+    fn state_is_needed(&self, cell: &ActorCell<A>);
+    /// Prepares `state.first`, the job that runs next. The error is work that the job has to wait for.
+    fn prepare(
+        &self,
+        cell: &Arc<ActorCell<A>>,
+        state: Box<CellState<A>>,
+    ) -> Result<Box<CellState<A>>, PendingMethod<A>>;
+    /// Drops a state that has ended.
+    fn drop_state(&self, state: Option<Box<CellState<A>>>);
+    /// Called when the actor can get another state.
+    fn state_has_ended(&self, cell: &ActorCell<A>, reason: &ExitReason);
+}
+
+/// A pending method, with the actor's state. Its output says what the method's end means for the actor.
+pub(crate) type PendingMethod<A> = BoxFuture<'static, (Box<CellState<A>>, JobEnd)>;
+
+/// What the end of one job means for its actor.
+pub(crate) enum JobEnd {
+    /// The actor goes on.
+    Done,
+    /// The actor ends with the job.
+    Panicked,
+    /// The actor was asked to end.
+    StoppedNow,
 }
 
 /// The part of an actor that the mailbox guards, in memory that another actor may use later.
@@ -113,15 +161,34 @@ impl<A: DistributedActor> ActorCell<A> {
         restart_state: Option<Arc<RestartState>>,
     ) -> Self {
         let capacity = options.mailbox_length_max.map_or(system.settings().mailbox_length_max, Into::into);
-        let rare = RareOptions::of(options, restart_state);
+        let SpawnOptions { overflow, dispatcher, is_local_only, .. } = options;
+        let is_plain =
+            matches!((&overflow, &dispatcher, &restart_state), (Overflow::Wait, None, None)) && !is_local_only;
+        let rare = (!is_plain).then(|| {
+            let estimates = Estimates::default();
+            Box::new(RareOptions { overflow, dispatcher, estimates, restart_state, is_local_only, owner: None })
+        });
         let mailbox = Mailbox::new(state, capacity);
         Self { mailbox, id, system, listeners: OnceLock::new(), rare, me }
     }
 
-    /// Creates an actor without a state, which it gets when it is called.
-    pub(crate) fn vacant(me: Weak<Self>, id: IdOf<A>, system: A::System, stored: Stored<A>) -> Self {
+    /// Creates an actor without a state, which `owner` provides when the actor is called.
+    pub(crate) fn vacant(me: Weak<Self>, id: IdOf<A>, system: A::System, owner: Box<dyn StateOwner<A>>) -> Self {
         let mailbox = Mailbox::vacant(system.settings().mailbox_length_max);
-        Self { mailbox, id, system, listeners: OnceLock::new(), rare: Some(RareOptions::of_stored(stored)), me }
+        let rare = Some(Box::new(RareOptions {
+            overflow: Overflow::Wait,
+            dispatcher: None,
+            estimates: Estimates::default(),
+            restart_state: Some(RestartState::vacant()),
+            is_local_only: false,
+            owner: Some(owner),
+        }));
+        Self { mailbox, id, system, listeners: OnceLock::new(), rare, me }
+    }
+
+    #[inline]
+    pub(crate) fn owner(&self) -> Option<&dyn StateOwner<A>> {
+        self.rare.as_ref()?.owner.as_deref()
     }
 
     /// Opens the scope of a call of `method` that begins now.
@@ -150,10 +217,9 @@ impl<A: DistributedActor> ActorCell<A> {
             && !restart_state.is_over()
         {
             let wants_restart = state.as_ref().and_then(|state| state.context.wants_restart());
-            if self.stored().is_some() {
-                as_unloading(|| CellState::end(state))
-            } else {
-                CellState::end(state)
+            match self.owner() {
+                Some(owner) => owner.drop_state(state),
+                None => CellState::end(state),
             }
             // Before the actor can get another state, which may be linked again.
             if let Some(links) = links {
@@ -161,8 +227,8 @@ impl<A: DistributedActor> ActorCell<A> {
             }
             if restart_state.vacate(end.reason.clone(), wants_restart) {
                 self.note_end(&end.reason);
-                if let Some(stored) = self.stored() {
-                    stored.steps.was_unloaded(self, &end.reason);
+                if let Some(owner) = self.owner() {
+                    owner.state_has_ended(self, &end.reason);
                 }
                 return;
             }
@@ -336,7 +402,9 @@ impl<A: DistributedActor> ActorCell<A> {
                 Ok(Enqueued::Started)
             }
             Pushed::Queued { ticket, has_room } => {
-                self.load_if_wanted();
+                if let Some(owner) = self.owner() {
+                    owner.state_is_needed(self);
+                }
                 Ok(Enqueued::Waiting(Ticket { number: ticket, has_room, redirected: None }))
             }
             Pushed::Full(job) => {
@@ -403,7 +471,9 @@ impl<A: DistributedActor> LocalActor<A, Context<A>> for ActorCell<A> {
             return Tried::NotNow;
         }
         match self.mailbox.take(method.place(), self.system.settings().inline_time_max) {
-            Some(taken) if self.may_read() => self.run_taken(taken, method, open, run),
+            Some(taken) if self.owner().is_none_or(|owner| owner.may_read() && !self.mailbox.is_stopping()) => {
+                self.run_taken(taken, method, open, run)
+            }
             Some((state, _)) => {
                 self.give_back(state);
                 Tried::NotNow
@@ -549,7 +619,7 @@ impl<A: DistributedActor> ActorCell<A> {
     /// no work, else soon.
     pub(super) fn end_unreferenced(&mut self, here: bool) {
         let Some(state) = self.mailbox.take_idle_state() else {
-            if self.stored().is_some() {
+            if self.owner().is_some() {
                 self.system.resign_id(&self.id);
             }
             return;

@@ -5,14 +5,15 @@ use std::{
     fmt,
     sync::Arc,
     task::{Poll, Waker},
-    time::SystemTime,
 };
 
 use super::{actor_cell::ActorCell, implementation::Implementation};
 use crate::{
     ActorState, ActorSystem, AnyLocal, Callable, CancelToken, DecoderOf, DistributedActor, Entry, HandlerOf, IdOf,
-    IncomingCall, Local, MethodInfo, MethodTypes, Presence, ResultHandler, SystemError, Terminated, WeakAnyLocal,
-    call::enqueue::Stop, lifecycle::ending::Ended, system::AnyLocalActor,
+    IncomingCall, Local, MethodInfo, MethodTypes, ResultHandler, SystemError, Terminated, WeakAnyLocal,
+    call::enqueue::Stop,
+    lifecycle::ending::Ended,
+    system::{AnyLocalActor, Owner},
 };
 
 impl<S: ActorSystem> AnyLocal<S> {
@@ -108,7 +109,7 @@ impl<S: ActorSystem> AnyLocal<S> {
     /// Returns `true` if the actor's state is kept in a store.
     #[must_use]
     pub fn is_stored(&self) -> bool {
-        self.0.presence().is_some()
+        self.0.owner().is_some()
     }
 
     /// Returns `true` if the actor is closed to other nodes, see
@@ -282,15 +283,8 @@ impl<A: DistributedActor> AnyLocalActor<A::System> for ActorCell<A> {
         self.mailbox.has_ended() && !self.may_return()
     }
 
-    fn presence(&self) -> Option<Arc<Presence>> {
-        self.stored().map(|stored| stored.presence.clone())
-    }
-
-    fn set_reminder(&self, name: &str, at: Option<SystemTime>) -> bool {
-        self.stored().is_some_and(|stored| {
-            stored.set_reminder(name, at);
-            true
-        })
+    fn owner(&self) -> Option<&dyn Owner> {
+        ActorCell::owner(self).map(|owner| owner as _)
     }
 
     fn into_local(self: Arc<Self>, wanted: TypeId) -> Option<Box<dyn Any>> {

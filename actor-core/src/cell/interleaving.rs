@@ -6,9 +6,9 @@ use std::{
 };
 
 use super::{
-    actor_cell::{ActorCell, CellState, StateParts},
+    actor_cell::{ActorCell, CellState, JobEnd, StateParts},
     mailbox::NextShared,
-    running_job::{Interruption, JobEnd, RunningJob},
+    running_job::{Interruption, RunningJob},
 };
 use crate::{
     BoxFuture, CallScope, Context, DistributedActor, Measured,

@@ -12,8 +12,8 @@ use std::{
 use actor_wire::now_or_never;
 
 use super::{
-    actor_cell::{ActorCell, CellState, StateParts},
-    running_job::{Interruption, JobEnd, Ran, RunningJob},
+    actor_cell::{ActorCell, CellState, JobEnd, StateParts},
+    running_job::{Interruption, Ran, RunningJob},
 };
 use crate::{
     BoxFuture, Context, DistributedActor, MethodInfo, SystemError,

@@ -8,7 +8,7 @@ use std::{
 use actor_wire::{drop_safely, now};
 
 use super::{
-    actor_cell::{ActorCell, CellState},
+    actor_cell::{ActorCell, CellState, JobEnd, PendingMethod},
     mailbox::{LongRun, MailboxItem},
 };
 use crate::{
@@ -24,9 +24,6 @@ use crate::{
     statistics::counting::{note_running, took},
     system::{AnyLocalActor, Envelope, report},
 };
-
-/// A pending method, with the actor's state. Its output says what the method's end means for the actor.
-pub(super) type PendingMethod<A> = BoxFuture<'static, (Box<CellState<A>>, JobEnd)>;
 
 /// The state after a job, and how the job has ended. Or, as an error, the method if it is pending after its first
 /// poll. It is then polled again without being woken.
@@ -336,7 +333,7 @@ impl<'a, S: ActorSystem> RunningJob<'a, S> {
         // Only a call from another node can end early, and only if its method does not always run to completion.
         let call = self.call.as_ref()?;
         let completes =
-            |method: &MethodInfo| method.completes() || (method.is_exclusive() && self.cell.presence().is_some());
+            |method: &MethodInfo| method.completes() || (method.is_exclusive() && self.cell.owner().is_some());
         let cancel = call.cancel.as_ref().filter(|_| !self.method.is_some_and(completes))?;
         if cancel.poll(cx.waker()) {
             return Some(Interruption::GivenUp(SystemError::Cancelled));
@@ -389,14 +386,4 @@ fn is_wanted(call: &CallParts) -> Result<(), Option<SystemError>> {
         Some(answer) if !answer.begin() => Err(None),
         _ => Ok(()),
     }
-}
-
-/// What the end of one job means for its actor.
-pub(crate) enum JobEnd {
-    /// The actor goes on.
-    Done,
-    /// The actor ends with the job.
-    Panicked,
-    /// The actor was asked to end.
-    StoppedNow,
 }

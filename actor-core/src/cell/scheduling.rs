@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use super::actor_cell::{ActorCell, CellState};
+use super::actor_cell::{ActorCell, CellState, RareOptions};
 use crate::{
     ActorSystem, BoxFuture, DistributedActor, MethodInfo,
     call::enqueue::Tried,
-    lifecycle::options::{Overflow, RareOptions},
+    lifecycle::options::Overflow,
     scheduler::{
         dispatcher::{Dispatcher, Entered},
         estimate::{Estimate, Estimates, RunMode, nanos_elsewhere, tell_others},
@@ -58,11 +58,14 @@ impl<A: DistributedActor> ActorCell<A> {
         }
     }
 
-    /// Returns the estimates that `method` is in. Callers outside the actor's dispatcher see only those of the mailbox.
+    /// Returns the estimates that `method` is in. Callers see only those of the mailbox, which leaves out the methods
+    /// that they may not simply run: those on a dispatcher, and those that the owner guards.
     #[inline]
     pub(crate) fn estimates(&self, method: &MethodInfo) -> &Estimates {
         match &self.rare {
-            Some(rare) if rare.guards(method) => &rare.estimates,
+            Some(rare) if rare.dispatcher.is_some() || self.owner().is_some_and(|owner| owner.guards(method)) => {
+                &rare.estimates
+            }
             _ => self.mailbox.estimates(),
         }
     }

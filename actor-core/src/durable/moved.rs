@@ -11,52 +11,55 @@ use crate::{
     system::{Envelope, report},
 };
 
-impl<A: DistributedActor> ActorCell<A> {
-    /// Forwards a one-way message. A call fails with `moved`, and its caller sends it again.
-    pub(super) fn pass_on(&self, mail: Envelope<A>, moved: &SystemError) {
-        let mut job = mail.into_job();
-        let is_one_way = job.call.as_ref().and_then(|call| call.answer.as_ref()).is_none_or(|to| to.is_one_way());
-        if let Some(method) = job.method
-            && is_one_way
-            && let Some(args) = job.work.take_arguments()
-        {
-            return self.forward(method, args, job.call.take());
-        }
-        if let Some(unsent) = job.call.as_ref().and_then(|call| call.unsent.as_ref()) {
-            *lock(&unsent.0) = job.work.take_arguments();
-        }
-        self.refuse(job.into(), moved.clone());
+/// Forwards a one-way message. A call fails with `moved`, and its caller sends it again.
+pub(super) fn pass_on<A: DistributedActor>(cell: &ActorCell<A>, mail: Envelope<A>, moved: &SystemError) {
+    let mut job = mail.into_job();
+    let is_one_way = job.call.as_ref().and_then(|call| call.answer.as_ref()).is_none_or(|to| to.is_one_way());
+    if let Some(method) = job.method
+        && is_one_way
+        && let Some(args) = job.work.take_arguments()
+    {
+        return forward(cell, method, args, job.call.take());
     }
+    if let Some(unsent) = job.call.as_ref().and_then(|call| call.unsent.as_ref()) {
+        *lock(&unsent.0) = job.work.take_arguments();
+    }
+    cell.refuse(job.into(), moved.clone());
+}
 
-    fn forward(&self, method: &'static MethodInfo, args: Box<dyn Any + Send>, parts: Option<Box<CallParts>>) {
-        let CallParts { answer, parent, trace, deadline, timeout, .. } = parts.map(|parts| *parts).unwrap_or_default();
-        let timeout = if deadline.is_some() { timeout } else { FOR_EVER };
-        let (system, id) = (self.system.clone(), self.id.clone());
-        let mut forwarding = Box::pin(async move {
-            let sent = match entry::<A>(method) {
-                Some(entry) => {
-                    let call = RemoteCall::of(Opened { deadline, timeout, parent, trace }, entry.types);
-                    let mut encoder = system.make_invocation_encoder_for(&id, method);
-                    match (entry.record)(&*args, &mut encoder) {
-                        Ok(()) => system.remote_call_void(&id, method, encoder, call).await,
-                        Err(error) => Err(error),
-                    }
-                }
-                None => Err(SystemError::UnknownMethod { method: method.name().into() }.into()),
-            };
-            drop_safely(args);
-            match (sent, answer) {
-                (Ok(()), Some(answer)) => answer.forwarded(),
-                (Ok(()), None) => {}
-                (Err(error), Some(answer)) => answer.fail(system_error(&error)),
-                (Err(error), None) => {
-                    report(&system, DeadLetter::new(id.to_string(), method.name(), system_error(&error)));
+fn forward<A: DistributedActor>(
+    cell: &ActorCell<A>,
+    method: &'static MethodInfo,
+    args: Box<dyn Any + Send>,
+    parts: Option<Box<CallParts>>,
+) {
+    let CallParts { answer, parent, trace, deadline, timeout, .. } = parts.map(|parts| *parts).unwrap_or_default();
+    let timeout = if deadline.is_some() { timeout } else { FOR_EVER };
+    let (system, id) = (cell.system.clone(), cell.id.clone());
+    let mut forwarding = Box::pin(async move {
+        let sent = match entry::<A>(method) {
+            Some(entry) => {
+                let call = RemoteCall::of(Opened { deadline, timeout, parent, trace }, entry.types);
+                let mut encoder = system.make_invocation_encoder_for(&id, method);
+                match (entry.record)(&*args, &mut encoder) {
+                    Ok(()) => system.remote_call_void(&id, method, encoder, call).await,
+                    Err(error) => Err(error),
                 }
             }
-        });
-        // The first poll sends the message, so that messages keep their order.
-        if now_or_never(forwarding.as_mut()).is_none() {
-            self.run_task(forwarding);
+            None => Err(SystemError::UnknownMethod { method: method.name().into() }.into()),
+        };
+        drop_safely(args);
+        match (sent, answer) {
+            (Ok(()), Some(answer)) => answer.forwarded(),
+            (Ok(()), None) => {}
+            (Err(error), Some(answer)) => answer.fail(system_error(&error)),
+            (Err(error), None) => {
+                report(&system, DeadLetter::new(id.to_string(), method.name(), system_error(&error)));
+            }
         }
+    });
+    // The first poll sends the message, so that messages keep their order.
+    if now_or_never(forwarding.as_mut()).is_none() {
+        cell.run_task(forwarding);
     }
 }

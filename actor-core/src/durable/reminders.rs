@@ -8,8 +8,9 @@ use std::{
 
 use actor_wire::{FOR_EVER, now};
 
+use super::storage::Stored;
 use crate::{
-    Context, DistributedActor, Local, Never, ReminderHandler, SystemError, WeakLocal, call::reply_cell::ReplyCell,
+    Context, DistributedActor, Local, Never, ReminderHandler, SystemError, call::reply_cell::ReplyCell,
     lifecycle::hooks::named, system::Job,
 };
 
@@ -78,7 +79,8 @@ impl<A: DistributedActor> Context<A> {
     }
 
     fn set_reminder(&self, name: &str, at: Option<SystemTime>) {
-        let is_entity = WeakLocal::upgrade(&self.me()).is_none_or(|me| me.0.set_reminder(name, at));
+        let Some(cell) = self.me.upgrade().and_then(|me| me.cell()) else { return };
+        let is_entity = Stored::of(&cell).map(|stored| stored.set_reminder(name, at)).is_some();
         assert!(is_entity, "only entities have reminders, and {:?} is an ordinary actor: use `ctx.after`", self.id());
     }
 }

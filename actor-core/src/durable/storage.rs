@@ -1,7 +1,6 @@
 //! The store of an actor's state, and replies that wait until the state is saved.
 
 use std::{
-    any::Any,
     fmt,
     sync::{
         Arc, Mutex, MutexGuard,
@@ -15,7 +14,7 @@ use bytes::Bytes;
 
 use super::pending_change::OpenChange;
 use crate::{
-    BoxFuture, DistributedActor, ExitReason, Local, OnceId, Outcome, Presence, SystemError,
+    BoxFuture, DistributedActor, Local, OnceId, Outcome, Presence, SystemError,
     call::{parts::Purpose, reply_cell::ReplyReceiver},
     system::Envelope,
 };
@@ -120,7 +119,7 @@ impl fmt::Debug for HeldReply {
     }
 }
 
-/// The part of an actor's cell that its store needs.
+/// The owner of a stored actor.
 pub(crate) struct Stored<A: DistributedActor> {
     pub(crate) storage: Arc<dyn Storage<A>>,
     pub(crate) presence: Arc<Presence>,
@@ -129,18 +128,6 @@ pub(crate) struct Stored<A: DistributedActor> {
     /// `true` if the state was confirmed for the job that runs next.
     pub(super) is_confirmed: AtomicBool,
     pub(super) phase: Mutex<Phase>,
-    pub(crate) steps: Box<dyn StoredSteps<A>>,
-}
-
-/// What only stored actors do. Called through a pointer, so that it is not compiled for the others. `cell` is the
-/// actor's cell.
-pub(crate) trait StoredSteps<A: DistributedActor>: Send + Sync {
-    /// Wraps a job, so that its reply waits until the state is saved.
-    fn saves_after(&self, cell: &dyn Any, mail: Envelope<A>) -> Envelope<A>;
-    /// Loads the state if jobs wait for it.
-    fn load_if_wanted(&self, cell: &dyn Any);
-    /// Called when the state has ended.
-    fn was_unloaded(&self, cell: &dyn Any, reason: &ExitReason);
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

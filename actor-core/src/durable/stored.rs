@@ -14,23 +14,23 @@ use std::{
 
 use actor_wire::now;
 
+use super::moved::pass_on;
 use super::{
     pending_change::OpenChange,
-    storage::{HeldReply, Phase, Storage, Stored, StoredSteps},
+    storage::{HeldReply, Phase, Storage, Stored},
 };
 use crate::{
     ActorSystem, BoxFuture, Context, DecodeContext, DistributedActor, Exit, ExitReason, IdOf, Local, MethodInfo, Never,
-    OnceReply, Outcome, SystemError, WeakLocal,
+    OnceReply, Outcome, Presence, SystemError, WeakLocal,
+    call::surroundings::as_unloading,
     call::{
         enqueue::Stop,
         parts::Purpose,
         reply_cell::{ReplyCell, ReplyReceiver},
     },
-    cell::{
-        actor_cell::{ActorCell, CellState},
-        running_job::JobEnd,
-    },
+    cell::actor_cell::{ActorCell, CellState, JobEnd, PendingMethod, StateOwner},
     lifecycle::hooks,
+    system::Owner,
     system::{Envelope, Job, LocalActor, Work},
 };
 
@@ -45,9 +45,8 @@ pub fn spawn_stored<A: DistributedActor>(system: &A::System, id: IdOf<A>, storag
             has_set_reminders: AtomicBool::new(false),
             is_confirmed: AtomicBool::new(false),
             phase: Mutex::new(Phase::Unloaded),
-            steps: Box::new(Steps),
         };
-        ActorCell::vacant(me.clone(), id, system.unguarded(), stored)
+        ActorCell::vacant(me.clone(), id, system.unguarded(), Box::new(stored))
     });
     let local = Local(cell as Arc<dyn LocalActor<A>>);
     local.0.system().actor_ready::<A>(local.0.id(), local.downgrade());
@@ -60,7 +59,7 @@ impl<A: DistributedActor> Local<A> {
     pub async fn drained(&self) {
         let Some(cell) = self.cell() else { return };
         let is_vacant =
-            cell.stored().is_some_and(|stored| *stored.phase() == Phase::Unloaded && cell.mailbox.is_empty());
+            Stored::of(&cell).is_some_and(|stored| *stored.phase() == Phase::Unloaded && cell.mailbox.is_empty());
         if is_vacant || !cell.is_busy() {
             return;
         }
@@ -71,73 +70,36 @@ impl<A: DistributedActor> Local<A> {
     }
 }
 
-impl<A: DistributedActor> ActorCell<A> {
-    pub(crate) fn stored(&self) -> Option<&Stored<A>> {
-        self.rare.as_ref()?.stored.as_ref()
-    }
-
-    /// Returns `true` if the state that was taken may be read, because it is not stale and all changes to it are saved.
-    /// No method can change it while it is taken.
-    #[inline]
-    pub(crate) fn may_read(&self) -> bool {
-        let Some(stored) = self.stored() else { return true };
-        stored.presence.note_call();
-        stored.presence.is_saved() && stored.presence.is_fresh() && !self.mailbox.is_stopping()
-    }
-
-    /// Asks the store whether the state is still this system's, before `state.first` runs. If it is not, the job waits
-    /// for the next state.
-    pub(crate) async fn confirm(self: Arc<Self>, mut state: Box<CellState<A>>) -> (Box<CellState<A>>, JobEnd) {
-        let Some(stored) = self.stored() else { return (state, JobEnd::Done) };
-        let asked_at = now();
-        let confirmed = stored.storage.confirm().await;
-        if confirmed == Ok(true) {
-            stored.presence.confirm(asked_at);
-            stored.is_confirmed.store(true, Ordering::Relaxed);
-            return (state, JobEnd::Done);
-        }
-        match (state.first.take(), confirmed) {
-            (Some(job), Err(error)) => self.refuse(job, error),
-            (Some(job), Ok(_)) => self.mailbox.put_first(job),
-            (None, _) => {}
-        }
-        (state, JobEnd::StoppedNow)
-    }
-
-    /// Loads the state if the actor is stored and jobs wait.
-    pub(crate) fn load_if_wanted(&self) {
-        if let Some(stored) = self.stored() {
-            stored.steps.load_if_wanted(self);
-        }
+impl<A: DistributedActor> Stored<A> {
+    /// Returns the owner of a stored actor, and `None` for any other.
+    pub(super) fn of(cell: &ActorCell<A>) -> Option<&Self> {
+        (cell.owner()? as &dyn Any).downcast_ref()
     }
 }
 
-struct Steps;
-
-fn typed<A: DistributedActor>(cell: &dyn Any) -> Option<Arc<ActorCell<A>>> {
-    cell.downcast_ref::<ActorCell<A>>()?.me.upgrade()
+impl<A: DistributedActor> Owner for Stored<A> {
+    fn presence(&self) -> &Arc<Presence> {
+        &self.presence
+    }
 }
 
-impl<A: DistributedActor> StoredSteps<A> for Steps {
-    fn saves_after(&self, cell: &dyn Any, mail: Envelope<A>) -> Envelope<A> {
-        let purpose = mail.purpose();
-        let Some(cell) = typed::<A>(cell).filter(|_| purpose != Purpose::Mark) else { return mail };
-        let mut job = mail.into_job();
-        let (method, kind, call) = (job.method, job.kind, job.call.take());
-        let once = call.as_ref().and_then(|call| call.once.clone());
-        let answer = match call.as_ref().and_then(|call| call.answer.clone()) {
-            Some(answer) => answer,
-            None => Arc::new(DeadLetterOnFailure { cell: cell.clone(), method }),
-        };
-        let work = Saving { job: Some(job), answer, once, cell, purpose };
-        Envelope::Job(Box::new(Job { method, kind, call, shared: None, work }))
+impl<A: DistributedActor> StateOwner<A> for Stored<A> {
+    fn guards(&self, method: &MethodInfo) -> bool {
+        // A method with the actor's context can set reminders, which have to be saved.
+        method.is_exclusive() || (A::HAS_ON_REMINDER && method.uses_context())
     }
 
-    fn load_if_wanted(&self, cell: &dyn Any) {
-        let Some(cell) = typed::<A>(cell) else { return };
-        let Some(stored) = cell.stored() else { return };
+    /// The state may be read if it is not stale, and all changes to it are saved. No method can change it while it is
+    /// taken.
+    fn may_read(&self) -> bool {
+        self.presence.note_call();
+        self.presence.is_saved() && self.presence.is_fresh()
+    }
+
+    fn state_is_needed(&self, cell: &ActorCell<A>) {
+        let Some(cell) = cell.me().upgrade() else { return };
         {
-            let mut phase = stored.phase();
+            let mut phase = self.phase();
             if *phase != Phase::Unloaded || cell.mailbox.is_empty() {
                 return;
             }
@@ -146,24 +108,77 @@ impl<A: DistributedActor> StoredSteps<A> for Steps {
         cell.run_task(Box::pin(load(Loading { cell: cell.clone(), has_state: None })));
     }
 
-    fn was_unloaded(&self, cell: &dyn Any, reason: &ExitReason) {
-        let Some(cell) = typed::<A>(cell) else { return };
-        let Some(stored) = cell.stored() else { return };
+    fn prepare(
+        &self,
+        cell: &Arc<ActorCell<A>>,
+        mut state: Box<CellState<A>>,
+    ) -> Result<Box<CellState<A>>, PendingMethod<A>> {
+        if state.first.as_ref().is_some_and(|job| self.needs_confirmation(job)) {
+            return Err(Box::pin(confirm(cell.clone(), state)));
+        }
+        state.first = state.first.take().map(|job| saves_after(cell, job));
+        Ok(state)
+    }
+
+    fn drop_state(&self, state: Option<Box<CellState<A>>>) {
+        as_unloading(|| CellState::end(state));
+    }
+
+    fn state_has_ended(&self, cell: &ActorCell<A>, reason: &ExitReason) {
         // Makes jobs wait, however the state has ended.
         cell.mailbox.stop(Stop::AfterCurrent);
-        if !stored.presence.is_here() {
+        if !self.presence.is_here() {
             // Jobs that wait for their condition follow the actor, too.
             let aside: Vec<_> = std::iter::from_fn(|| cell.mailbox.take_aside(|_| true)).collect();
             aside.into_iter().rev().for_each(|job| cell.mailbox.put_first(job));
         }
         // Before the next state can be loaded.
-        stored.storage.unloaded();
-        *stored.phase() = Phase::Unloaded;
+        self.storage.unloaded();
+        *self.phase() = Phase::Unloaded;
         if reason.exit() == Exit::StartFailed {
-            refuse_all(&cell, &SystemError::StartFailed { why: reason.to_string().into() });
+            refuse_all(cell, &SystemError::StartFailed { why: reason.to_string().into() });
         }
-        cell.load_if_wanted();
+        self.state_is_needed(cell);
     }
+}
+
+/// Asks the store whether the state is still this system's, before `state.first` runs. If it is not, the job waits for the
+/// next state.
+async fn confirm<A: DistributedActor>(
+    cell: Arc<ActorCell<A>>,
+    mut state: Box<CellState<A>>,
+) -> (Box<CellState<A>>, JobEnd) {
+    let Some(stored) = Stored::of(&cell) else { return (state, JobEnd::Done) };
+    let asked_at = now();
+    let confirmed = stored.storage.confirm().await;
+    if confirmed == Ok(true) {
+        stored.presence.confirm(asked_at);
+        stored.is_confirmed.store(true, Ordering::Relaxed);
+        return (state, JobEnd::Done);
+    }
+    match (state.first.take(), confirmed) {
+        (Some(job), Err(error)) => cell.refuse(job, error),
+        (Some(job), Ok(_)) => cell.mailbox.put_first(job),
+        (None, _) => {}
+    }
+    (state, JobEnd::StoppedNow)
+}
+
+/// Wraps a job, so that its reply waits until the state is saved.
+fn saves_after<A: DistributedActor>(cell: &Arc<ActorCell<A>>, mail: Envelope<A>) -> Envelope<A> {
+    let purpose = mail.purpose();
+    if purpose == Purpose::Mark {
+        return mail;
+    }
+    let mut job = mail.into_job();
+    let (method, kind, call) = (job.method, job.kind, job.call.take());
+    let once = call.as_ref().and_then(|call| call.once.clone());
+    let answer = match call.as_ref().and_then(|call| call.answer.clone()) {
+        Some(answer) => answer,
+        None => Arc::new(DeadLetterOnFailure { cell: cell.clone(), method }),
+    };
+    let work = Saving { job: Some(job), answer, once, cell: cell.clone(), purpose };
+    Envelope::Job(Box::new(Job { method, kind, call, shared: None, work }))
 }
 
 fn refuse_all<A: DistributedActor>(cell: &ActorCell<A>, error: &SystemError) {
@@ -177,7 +192,7 @@ fn pass_all_on<A: DistributedActor>(cell: &ActorCell<A>, moved: &SystemError) {
     // Collected first, because they come back if the actor does.
     let jobs: Vec<_> = std::iter::from_fn(|| cell.mailbox.displace()).collect();
     for job in jobs {
-        cell.pass_on(job, moved);
+        pass_on(cell, job, moved);
     }
 }
 
@@ -190,7 +205,7 @@ struct Loading<A: DistributedActor> {
 
 async fn load<A: DistributedActor>(mut loading: Loading<A>) {
     let cell = loading.cell.clone();
-    let Some(stored) = cell.stored() else { return };
+    let Some(stored) = Stored::of(&cell) else { return };
     let me = Local(cell.clone() as Arc<dyn LocalActor<A>>);
     let loaded = stored.storage.load(me).await;
     loading.has_state = Some(loaded.is_ok());
@@ -217,7 +232,7 @@ async fn load<A: DistributedActor>(mut loading: Loading<A>) {
 
 impl<A: DistributedActor> Drop for Loading<A> {
     fn drop(&mut self) {
-        let Some(stored) = self.cell.stored() else { return };
+        let Some(stored) = Stored::of(&self.cell) else { return };
         match self.has_state {
             Some(true) => return,
             Some(false) => {}
@@ -226,7 +241,7 @@ impl<A: DistributedActor> Drop for Loading<A> {
         stored.storage.unloaded();
         *stored.phase() = Phase::Unloaded;
         // A job may have come in between.
-        self.cell.load_if_wanted();
+        stored.state_is_needed(&self.cell);
     }
 }
 
@@ -244,7 +259,7 @@ impl<A: DistributedActor> Saving<A> {
     /// Takes the job, unless it has taken effect before. Then the former result is sent.
     fn take(&mut self) -> Option<Box<Job<A>>> {
         self.answer.hold();
-        let Some(stored) = self.cell.stored() else { return self.job.take() };
+        let Some(stored) = Stored::of(&self.cell) else { return self.job.take() };
         if self.purpose != Purpose::Timer {
             stored.presence.note_call();
         }
@@ -263,7 +278,7 @@ impl<A: DistributedActor> Saving<A> {
     /// Called when a method, or other work on the state, has returned.
     fn save(&self, method: Option<&'static MethodInfo>, actor: &A, mut change: OpenChange) {
         let Self { answer, once, cell, purpose, .. } = self;
-        let Some(stored) = cell.stored() else { return answer.release() };
+        let Some(stored) = Stored::of(cell) else { return answer.release() };
         let may_have_changed =
             stored.has_set_reminders.swap(false, Ordering::Relaxed) || method.is_none_or(MethodInfo::is_exclusive);
         // If the actor has to stop, an earlier change may have been lost while the method has read it.

@@ -2,12 +2,7 @@
 
 use std::{any::Any, fmt, num::NonZeroU32, sync::Arc};
 
-use super::restart_state::RestartState;
-use crate::{
-    ActorRef, Callable, DistributedActor, MethodInfo,
-    durable::storage::Stored,
-    scheduler::{dispatcher::Dispatcher, estimate::Estimates},
-};
+use crate::{ActorRef, Callable, MethodInfo, scheduler::dispatcher::Dispatcher};
 
 /// Options for spawning one actor, beside the settings of its system.
 ///
@@ -180,54 +175,5 @@ impl<A: ?Sized + Callable> fmt::Debug for Overflow<A> {
             Self::Decide(_) => f.write_str("Decide"),
             Self::Transform(_) => f.write_str("Transform"),
         }
-    }
-}
-
-/// Options that few actors have.
-pub(crate) struct RareOptions<A: DistributedActor> {
-    pub(crate) overflow: Overflow<A>,
-    pub(crate) dispatcher: Option<Dispatcher>,
-    pub(crate) estimates: Estimates,
-    /// Set if the state can be replaced.
-    pub(crate) restart_state: Option<Arc<RestartState>>,
-    pub(crate) is_local_only: bool,
-    /// Set if the state is kept in a store.
-    pub(crate) stored: Option<Stored<A>>,
-}
-
-impl<A: DistributedActor> RareOptions<A> {
-    /// Returns the rare options among the arguments, or `None` if there are none.
-    pub(crate) fn of(options: SpawnOptions<A>, restart_state: Option<Arc<RestartState>>) -> Option<Box<Self>> {
-        let SpawnOptions { overflow, dispatcher, is_local_only, .. } = options;
-        match (overflow, dispatcher, restart_state) {
-            (Overflow::Wait, None, None) if !is_local_only => None,
-            (overflow, dispatcher, restart_state) => Some(Box::new(Self {
-                overflow,
-                dispatcher,
-                estimates: Estimates::default(),
-                restart_state,
-                is_local_only,
-                stored: None,
-            })),
-        }
-    }
-
-    pub(crate) fn of_stored(stored: Stored<A>) -> Box<Self> {
-        Box::new(Self {
-            overflow: Overflow::Wait,
-            dispatcher: None,
-            estimates: Estimates::default(),
-            restart_state: Some(RestartState::vacant()),
-            is_local_only: false,
-            stored: Some(stored),
-        })
-    }
-
-    /// Returns `true` if callers may not simply take the actor's state to run `method`: they have to enter its
-    /// dispatcher, or its changes have to be saved. The actor's mailbox then has no estimate of the method.
-    pub(crate) fn guards(&self, method: &MethodInfo) -> bool {
-        // A method with the actor's context can set reminders, which have to be saved.
-        let may_change = || method.is_exclusive() || (A::HAS_ON_REMINDER && method.uses_context());
-        self.dispatcher.is_some() || (self.stored.is_some() && may_change())
     }
 }

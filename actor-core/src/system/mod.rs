@@ -18,7 +18,7 @@ use std::{
     any::{Any, TypeId},
     sync::{Arc, Mutex, OnceLock, Weak},
     task::{Poll, Waker},
-    time::{Instant, SystemTime},
+    time::Instant,
 };
 
 use crate::{
@@ -521,10 +521,8 @@ pub(crate) trait AnyLocalActor<S: ActorSystem>: Linkable<S> {
     fn has_on_stop(&self) -> bool;
     fn is_supervised(&self) -> bool;
     fn is_local_only(&self) -> bool;
-    /// Returns whether an actor that can move between systems runs here now. Returns `None` for others.
-    fn presence(&self) -> Option<Arc<Presence>>;
-    /// Sets or removes a reminder of an entity. Returns `false` if the actor is not one.
-    fn set_reminder(&self, name: &str, at: Option<SystemTime>) -> bool;
+    /// Returns the owner of an actor whose state comes and goes.
+    fn owner(&self) -> Option<&dyn Owner>;
     /// Returns the actor as a boxed `Local<B>`, if its type is `B`, or it implements the protocol `B`. `wanted` is the
     /// id of `B`.
     fn into_local(self: Arc<Self>, wanted: TypeId) -> Option<Box<dyn Any>>;
@@ -533,6 +531,12 @@ pub(crate) trait AnyLocalActor<S: ActorSystem>: Linkable<S> {
     fn look(&self, waiting_max: usize) -> ActorState<S::ActorId>;
     fn may_be_stuck(&self) -> bool;
     fn is_busy(&self) -> bool;
+}
+
+/// The owner of an actor whose state comes and goes, for code that does not know the actor's type.
+pub(crate) trait Owner: Any + Send + Sync {
+    /// Returns what says whether the actor runs on this system now.
+    fn presence(&self) -> &Arc<Presence>;
 }
 
 /// An actor in this process, for its callers. `A` may be a protocol that the actor implements.
