@@ -4,8 +4,9 @@
 //! Users depend on the facade crate, `distributed-actor`, which re-exports what they need. To write a transport, start
 //! at [`Transport`].
 
+mod builder;
 mod clock;
-pub mod cluster;
+mod extensions;
 pub mod health;
 mod limits;
 mod lock;
@@ -18,11 +19,29 @@ mod transport;
 #[cfg(feature = "proofs")]
 pub use self::transport::PeerCertificate;
 pub use self::{
+    builder::{NodeBuilder, env::EnvError},
+    extensions::{
+        cluster,
+        foreign::table::{Foreign, ForeignCall},
+    },
     limits::{Limits, LimitsError},
     node::{
-        DefaultTransport, Encoded, EncodedCall, EncodedItems, EnvError, ErrorPolicy, Foreign, ForeignCall, NamedActor,
-        Node, NodeBuilder, PeerIdentity, PeerInfo, Publisher, RefusedConnection, RefusedReason, SlowSubscriber,
-        Streaming, WrittenArguments,
+        Node,
+        calls::{
+            dynamic::{EncodedCall, NamedActor},
+            encoded::{Encoded, EncodedItems, WrittenArguments},
+            error_policy::ErrorPolicy,
+        },
+        connect::{
+            identity::PeerIdentity,
+            peers::PeerInfo,
+            refused::{RefusedConnection, RefusedReason},
+            transports::DefaultTransport,
+        },
+        streams::{
+            publisher::{Publisher, SlowSubscriber},
+            streaming::Streaming,
+        },
     },
     protocol::SessionStats,
     transport::{
@@ -35,5 +54,8 @@ pub use self::{
 pub mod __private {
     pub use inventory;
 
-    pub use crate::node::{DiscoveryFromEnv, ErrorJudge, ErrorReport, TlsFiles, TlsFilesError, TransportFromEnv};
+    pub use crate::{
+        builder::env::{DiscoveryFromEnv, TlsFiles, TlsFilesError, TransportFromEnv},
+        node::calls::encoded::{ErrorJudge, ErrorReport},
+    };
 }

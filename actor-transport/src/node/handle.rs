@@ -10,7 +10,7 @@ use actor_core::{
     try_spawn_with,
 };
 
-use super::{Guard, Inner, Link, Node, NodeStage, state::peers::PeerInfo};
+use super::{Guard, Inner, Link, Node, NodeStage, connect::peers::PeerInfo};
 use crate::{Address, IntoAddress};
 
 impl Drop for Guard {
@@ -20,25 +20,25 @@ impl Drop for Guard {
 }
 
 impl Node {
-    pub(super) fn guarded(inner: Arc<Inner>) -> Self {
+    pub(crate) fn guarded(inner: Arc<Inner>) -> Self {
         let guard = Some(Arc::new(Guard { inner: inner.clone() }));
         Self { inner, guard, link: OnceLock::new() }
     }
 
     #[inline]
-    pub(super) fn without_guard(inner: Arc<Inner>) -> Self {
+    pub(crate) fn without_guard(inner: Arc<Inner>) -> Self {
         Self { inner, guard: None, link: OnceLock::new() }
     }
 
     /// Returns the remembered link if it leads to `node` and is open.
     #[inline]
-    pub(super) fn known_link(&self, node: NodeId) -> Option<&Arc<Link>> {
+    pub(crate) fn known_link(&self, node: NodeId) -> Option<&Arc<Link>> {
         self.link.get().filter(|link| link.peer() == node && !link.is_closed())
     }
 
     /// Remembers a link for [`known_link`](Self::known_link). Only the first link is kept. Once its connection is lost,
     /// each call looks up the new link in the peer table.
-    pub(super) fn remember_link(&self, link: &Arc<Link>) {
+    pub(crate) fn remember_link(&self, link: &Arc<Link>) {
         let _ = self.link.set(link.clone());
     }
 

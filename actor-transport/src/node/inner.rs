@@ -16,23 +16,23 @@ use tokio::{runtime::EnterGuard, task::JoinHandle};
 
 use super::{
     Inner, Node, NodeStage,
-    connections::refused::{RefusedConnection, RefusedReason},
-    passing::is_noting,
-    state::constructors::Constructors,
+    calls::passing::is_noting,
+    connect::refused::{RefusedConnection, RefusedReason},
 };
 use crate::{
     Address,
+    extensions::spawn::constructors::Constructors,
     protocol::{HelloConfig, Secret, feature},
     transport::{Connection, TransportError},
 };
 
 impl Inner {
     /// Returns the constructors that other nodes may call.
-    pub(super) fn constructors(&self) -> &Constructors<Node> {
+    pub(crate) fn constructors(&self) -> &Constructors<Node> {
         self.constructors.get_or_init(Constructors::of_this_binary)
     }
 
-    pub(super) fn mint_call(&self) -> u64 {
+    pub(crate) fn mint_call(&self) -> u64 {
         // Zero means "no call".
         match self.next_call.fetch_add(1, Ordering::Relaxed) {
             0 => self.next_call.fetch_add(1, Ordering::Relaxed),
@@ -40,7 +40,7 @@ impl Inner {
         }
     }
 
-    pub(super) fn stage(&self) -> NodeStage {
+    pub(crate) fn stage(&self) -> NodeStage {
         match self.state.load(Ordering::Acquire) {
             0 => NodeStage::Running,
             1 => NodeStage::Draining,
@@ -50,24 +50,24 @@ impl Inner {
 
     /// Enters the user's runtime, if the node has its own. While the guard is held, tasks that user code spawns on the
     /// node's threads run on the user's runtime.
-    pub(super) fn enter_users_runtime(&self) -> Option<EnterGuard<'_>> {
+    pub(crate) fn enter_users_runtime(&self) -> Option<EnterGuard<'_>> {
         self.own_runtime.as_ref().map(|_| self.runtime.enter())
     }
 
     /// Adds an actor of this node that has just started.
-    pub(super) fn add_actor(&self, id: &ActorId, actor: WeakAnyLocal<Node>, type_name: &'static str) {
+    pub(crate) fn add_actor(&self, id: &ActorId, actor: WeakAnyLocal<Node>, type_name: &'static str) {
         self.actors.insert_new(id.instance(), actor, type_name);
     }
 
     /// Returns the local actor with this id.
-    pub(super) fn local(&self, id: &ActorId) -> Result<AnyLocal<Node>, SystemError> {
+    pub(crate) fn local(&self, id: &ActorId) -> Result<AnyLocal<Node>, SystemError> {
         let actor = if id.node() == self.id { self.actors.get(id.instance()) } else { None };
         actor.ok_or_else(|| SystemError::UnknownActor { actor: id.to_string().into() })
     }
 
     /// Returns the actor for a new reference, or `None` if it is not a local one. `protocol` and `type_name` are the
     /// reference's type.
-    pub(super) fn resolve(
+    pub(crate) fn resolve(
         &self,
         id: &ActorId,
         protocol: TypeId,
@@ -87,7 +87,7 @@ impl Inner {
     }
 
     /// Returns the context for references in data that this node decodes.
-    pub(super) fn decode_context(self: &Arc<Self>) -> DecodeContext {
+    pub(crate) fn decode_context(self: &Arc<Self>) -> DecodeContext {
         let mut limits = DecodeLimits::default();
         limits.depth_max = self.limits.decode_depth_max;
         limits.heap_base_bytes = self.limits.decode_heap_base_bytes;
@@ -95,7 +95,7 @@ impl Inner {
         DecodeContext::new(Node::without_guard(self.clone())).with_limits(limits)
     }
 
-    pub(super) fn hello(&self, expected: Option<NodeId>, sessions: u64) -> HelloConfig {
+    pub(crate) fn hello(&self, expected: Option<NodeId>, sessions: u64) -> HelloConfig {
         let mut hello = HelloConfig::new(self.id, self.limits.clone());
         hello.name.clone_from(&self.name);
         hello.addresses = self.addresses.iter().map(Address::to_string).collect();
@@ -110,7 +110,7 @@ impl Inner {
     ///
     /// # Errors
     /// Fails if the operating system has no random bits.
-    pub(super) fn secret(&self, connection: &dyn Connection) -> Result<Option<Secret>, TransportError> {
+    pub(crate) fn secret(&self, connection: &dyn Connection) -> Result<Option<Secret>, TransportError> {
         #[cfg(feature = "proofs")]
         if let Some(key) = self.shared_secret {
             let mut nonce = [0; 32];
@@ -123,7 +123,7 @@ impl Inner {
     }
 
     /// Reports an incoming connection that was refused.
-    pub(super) fn refused(&self, remote: &str, reason: RefusedReason) {
+    pub(crate) fn refused(&self, remote: &str, reason: RefusedReason) {
         let (from, why) = (OneLine(remote), OneLine(&reason));
         match reason.is_about_identity().then(|| self.alarms.connection_lines.admit(reason.to_string())).flatten() {
             Some(line) => {
@@ -137,7 +137,7 @@ impl Inner {
     }
 
     /// Removes the text of a panic from an error, unless this node may send such texts.
-    pub(super) fn without_panic_text(&self, error: SystemError) -> SystemError {
+    pub(crate) fn without_panic_text(&self, error: SystemError) -> SystemError {
         match error {
             SystemError::Panicked { method, .. } if !self.settings.send_panic_text => {
                 SystemError::Panicked { method, message: None }
@@ -146,7 +146,7 @@ impl Inner {
         }
     }
 
-    pub(super) fn dead_letter(&self, letter: &DeadLetter) {
+    pub(crate) fn dead_letter(&self, letter: &DeadLetter) {
         self.dead_letters.fetch_add(1, Ordering::Relaxed);
         self.statistics.note_failure(&letter.actor, &letter.method, true, &|| letter.error.to_string());
         if let Some(hook) = &self.on_dead_letter {
@@ -155,7 +155,7 @@ impl Inner {
         }
     }
 
-    pub(super) fn dead_letter_count(&self) -> u64 {
+    pub(crate) fn dead_letter_count(&self) -> u64 {
         self.dead_letters.load(Ordering::Relaxed)
     }
 
@@ -168,12 +168,12 @@ impl Inner {
     }
 
     /// Runs a task on the runtime of the actors.
-    pub(super) fn run(&self, task: BoxFuture<'static, ()>) -> JoinHandle<()> {
+    pub(crate) fn run(&self, task: BoxFuture<'static, ()>) -> JoinHandle<()> {
         self.runtime.spawn(task)
     }
 
     /// Runs a future. Returns `None` if the node is closed first.
-    pub(super) async fn unless_closed<T>(&self, run: impl Future<Output = T>) -> Option<T> {
+    pub(crate) async fn unless_closed<T>(&self, run: impl Future<Output = T>) -> Option<T> {
         let (mut run, mut closed) = (pin!(run), pin!(self.closed.notified()));
         poll_fn(|cx| {
             if self.stage() == NodeStage::Closed {
@@ -188,7 +188,7 @@ impl Inner {
     }
 
     /// Runs a task that ends with the node.
-    pub(super) fn run_until_closed<F: Future<Output = ()> + Send + 'static>(
+    pub(crate) fn run_until_closed<F: Future<Output = ()> + Send + 'static>(
         self: Arc<Self>,
         run: impl FnOnce(Arc<Self>) -> F,
     ) {

@@ -6,71 +6,20 @@
 //! the state that all handles of a node share, and a `Link` leads to a peer. Their methods are in files that are named
 //! after what they do.
 
-// What users call.
-mod builder;
-mod diagnose;
-mod dynamic;
-mod encoded;
-mod env;
-mod foreign;
-mod handle;
-mod health;
-#[cfg(feature = "metrics")]
-mod metrics;
-mod publisher;
-mod snapshot;
-mod spawn;
-mod streaming;
-
-// The way of a call to another node, and of its reply.
-mod call;
-mod link;
-mod reader;
-mod reader_state;
-mod reply;
-mod serve;
-mod serving;
-pub(crate) mod shared_session;
-mod writer;
-
-// What is used on this way.
-mod arguments;
-mod authorize;
-mod error_policy;
-pub(crate) mod outbox;
-mod passing;
-mod references;
-pub(crate) mod reply_cell;
-mod streams;
-mod versions;
-
-// What keeps a node going while threads are blocked, and for callers on other threads.
-mod other_threads;
-mod takeover;
-mod watchdog;
-
-// Other requests to nodes.
-mod ask;
-mod construct;
-mod operation;
-mod watch;
-
-// How a node and its connections begin and end.
-mod closing;
-mod connections;
-mod join;
-mod link_guard;
-mod member_log;
-mod own_runtime;
-mod shutdown;
-mod start;
-
-// The parts of a node.
-#[cfg(feature = "entities")]
-mod entities;
-mod inner;
-pub(crate) mod state;
-mod system;
+pub(crate) mod actors;
+pub(crate) mod alarms;
+pub(crate) mod calls;
+pub(crate) mod connect;
+pub(crate) mod handle;
+pub(crate) mod inner;
+pub(crate) mod link;
+pub(crate) mod other_threads;
+pub(crate) mod own_runtime;
+pub(crate) mod shutdown;
+pub(crate) mod stalls;
+pub(crate) mod streams;
+pub(crate) mod system;
+pub(crate) mod watchdog;
 
 use std::{
     collections::HashMap,
@@ -89,55 +38,31 @@ use tokio::{
     task::AbortHandle,
 };
 
-#[cfg(feature = "entities")]
-use self::state::entities::{Entities, Introduced};
 use self::{
-    connections::{identity::Authorize, refused::OnRefused, transports::Transports},
-    own_runtime::OwnRuntime,
-    shared_session::SharedSession,
-    state::{
-        actors::Actors,
-        alarms::Alarms,
-        callee_versions::CalleeVersions,
-        constructors::Constructors,
-        foreign_actors::ForeignActors,
-        held::HeldActors,
-        lent::LentActors,
-        memory::Memory,
+    actors::{held::HeldActors, kept::RetainedActors, lent::LentActors, table::Actors, watches::Watches},
+    alarms::Alarms,
+    calls::{callee_versions::CalleeVersions, error_policy::ErrorPolicy, running::Running},
+    connect::{
+        identity::{Authorize, PeerIdentity},
         peers::{KnownAddresses, Peers},
-        retained::RetainedActors,
-        running::Running,
-        session_order::SessionOrder,
-        spawned::SpawnedActors,
-        stalls::Stalls,
-        tunnels::Tunnels,
-        watches::Watches,
-        writer_turns::WriterTurns,
+        refused::OnRefused,
+        transports::Transports,
     },
+    link::{memory::Memory, session_order::SessionOrder, shared_session::SharedSession, writer_turns::WriterTurns},
+    own_runtime::OwnRuntime,
+    stalls::Stalls,
 };
+#[cfg(feature = "entities")]
+use crate::extensions::entities::table::{Entities, Introduced};
 use crate::{
     Address, Limits,
-    cluster::{Board, Discovery, MembershipQueue},
+    extensions::{
+        cluster::{Board, Discovery, MembershipQueue},
+        foreign::table::ForeignActors,
+        relay::tunnels::Tunnels,
+        spawn::{constructors::Constructors, places::SpawnedActors},
+    },
     message_buffer::KeepsBuffers,
-};
-
-pub use self::{
-    builder::NodeBuilder,
-    connections::{
-        identity::PeerIdentity,
-        refused::{RefusedConnection, RefusedReason},
-        transports::DefaultTransport,
-    },
-    dynamic::{EncodedCall, NamedActor},
-    encoded::{Encoded, EncodedItems, ErrorJudge, ErrorReport, WrittenArguments},
-    env::{DiscoveryFromEnv, EnvError, TlsFiles, TlsFilesError, TransportFromEnv},
-    error_policy::ErrorPolicy,
-    publisher::{Publisher, SlowSubscriber},
-    state::{
-        foreign_actors::{Foreign, ForeignCall},
-        peers::PeerInfo,
-    },
-    streaming::Streaming,
 };
 
 /// A node, which runs local actors and calls actors on other nodes.
@@ -169,72 +94,72 @@ struct Guard {
 #[repr(align(64))]
 pub(crate) struct Inner {
     pub(crate) id: NodeId,
-    name: String,
-    addresses: Vec<Address>,
+    pub(crate) name: String,
+    pub(crate) addresses: Vec<Address>,
     /// The address of a node that does not listen.
-    nowhere: Address,
+    pub(crate) nowhere: Address,
     pub(crate) limits: Limits,
-    trusted_proxies: Vec<IpAddr>,
-    settings: Settings,
-    errors: ErrorPolicy,
-    transports: Transports,
-    runtime: Handle,
+    pub(crate) trusted_proxies: Vec<IpAddr>,
+    pub(crate) settings: Settings,
+    pub(crate) errors: ErrorPolicy,
+    pub(crate) transports: Transports,
+    pub(crate) runtime: Handle,
     /// The runtime that serves connections and the membership.
     pub(crate) io: Handle,
     /// Keeps that runtime alive, if it is the node's own.
-    own_runtime: Option<OwnRuntime>,
+    pub(crate) own_runtime: Option<OwnRuntime>,
     /// `true` if the runtime that serves connections has several threads.
-    has_workers: bool,
-    stalls: Arc<Stalls>,
-    actors: Actors<Node>,
-    retained: RetainedActors<Node>,
-    foreign: Arc<ForeignActors<Node>>,
+    pub(crate) has_workers: bool,
+    pub(crate) stalls: Arc<Stalls>,
+    pub(crate) actors: Actors<Node>,
+    pub(crate) retained: RetainedActors<Node>,
+    pub(crate) foreign: Arc<ForeignActors<Node>>,
     /// Actors that other nodes have spawned here.
-    spawned: SpawnedActors<Node>,
+    pub(crate) spawned: SpawnedActors<Node>,
     /// Actors that this node keeps alive for other nodes.
-    lent: LentActors<Node>,
+    pub(crate) lent: LentActors<Node>,
     /// Actors that other nodes keep alive for this one.
-    held: Arc<HeldActors>,
+    pub(crate) held: Arc<HeldActors>,
     /// Connections that other nodes relay.
-    tunnels: Tunnels<Node>,
-    constructors: OnceLock<Constructors<Node>>,
+    pub(crate) tunnels: Tunnels<Node>,
+    pub(crate) constructors: OnceLock<Constructors<Node>>,
     #[cfg(feature = "entities")]
-    entities: Entities<Node>,
+    pub(crate) entities: Entities<Node>,
     pub(crate) peers: Peers<Link>,
-    known_at: KnownAddresses,
+    pub(crate) known_at: KnownAddresses,
     pub(crate) contacts: Vec<Address>,
     pub(crate) discoveries: Vec<Arc<dyn Discovery>>,
     pub(crate) board: Board,
     pub(crate) membership_queue: MembershipQueue,
     /// Memory for data from peers, and for the arguments decoded from it.
-    inbound: Arc<Memory>,
+    pub(crate) inbound: Arc<Memory>,
     /// Memory for data that waits to be sent to peers.
-    outbound: Arc<Memory>,
-    tasks: Mutex<Vec<AbortHandle>>,
-    state: AtomicU8,
-    closed: Notify,
-    next_call: AtomicU64,
-    once_numbers: OnceNumbers,
-    statistics: Statistics,
-    alarms: Alarms,
+    pub(crate) outbound: Arc<Memory>,
+    pub(crate) tasks: Mutex<Vec<AbortHandle>>,
+    pub(crate) state: AtomicU8,
+    pub(crate) closed: Notify,
+    pub(crate) next_call: AtomicU64,
+    pub(crate) once_numbers: OnceNumbers,
+    pub(crate) statistics: Statistics,
+    pub(crate) alarms: Alarms,
     /// Actors whose oldest waiting call was the same at the last snapshots, and since when.
-    waiting: Mutex<HashMap<u64, (u64, Instant)>>,
-    dead_letters: AtomicU64,
-    on_dead_letter: Option<OnDeadLetter>,
-    on_refused: Option<OnRefused>,
-    authorize: Option<Authorize>,
-    shared_secret: Option<[u8; 32]>,
-    cluster_name: Option<String>,
+    pub(crate) waiting: Mutex<HashMap<u64, (u64, Instant)>>,
+    pub(crate) dead_letters: AtomicU64,
+    pub(crate) on_dead_letter: Option<OnDeadLetter>,
+    pub(crate) on_refused: Option<OnRefused>,
+    pub(crate) authorize: Option<Authorize>,
+    pub(crate) shared_secret: Option<[u8; 32]>,
+    pub(crate) cluster_name: Option<String>,
     /// When the node was started.
-    begun: Instant,
+    pub(crate) begun: Instant,
 }
 
 /// The hook that is called for one-way calls that have failed.
-type OnDeadLetter = Box<dyn Fn(&DeadLetter) + Send + Sync>;
+pub(crate) type OnDeadLetter = Box<dyn Fn(&DeadLetter) + Send + Sync>;
 
 /// The stage of a node's life.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum NodeStage {
+pub(crate) enum NodeStage {
     Running = 0,
     /// New calls from other nodes are refused. Accepted calls finish.
     Draining = 1,
@@ -244,43 +169,43 @@ enum NodeStage {
 /// The link to a peer, from the first call that needs it until its connection is lost.
 pub(crate) struct Link {
     /// The link itself, for what outlives the borrow of a caller.
-    this: Weak<Link>,
-    peer: NodeId,
-    session_order: SessionOrder,
-    inner: Arc<Inner>,
+    pub(crate) this: Weak<Link>,
+    pub(crate) peer: NodeId,
+    pub(crate) session_order: SessionOrder,
+    pub(crate) inner: Arc<Inner>,
     /// The peer's identity, once there is a connection.
-    identity: OnceLock<PeerIdentity>,
+    pub(crate) identity: OnceLock<PeerIdentity>,
     /// The caller scope of calls that come from outside any actor of the peer.
-    caller: OnceLock<CallScope>,
+    pub(crate) caller: OnceLock<CallScope>,
     /// The context for references in the peer's replies.
-    context: DecodeContext,
+    pub(crate) context: DecodeContext,
     /// The context for references in the peer's calls. Their arguments count towards the node's memory.
-    context_of_arguments: DecodeContext,
-    session: SharedSession,
+    pub(crate) context_of_arguments: DecodeContext,
+    pub(crate) session: SharedSession,
     /// Notified when the link is attached or closed.
-    changed: Notify,
+    pub(crate) changed: Notify,
     /// Notified when the writer has ended.
-    gone: Notify,
-    ended: AtomicBool,
+    pub(crate) gone: Notify,
+    pub(crate) ended: AtomicBool,
     /// `true` once the session is closed. Can be read without the session's lock.
-    closed: AtomicBool,
+    pub(crate) closed: AtomicBool,
     /// When the latest data has arrived, in nanoseconds after the session has begun.
-    arrived: AtomicU64,
+    pub(crate) arrived: AtomicU64,
     /// The incoming calls that are queued or running.
-    running: Mutex<Running>,
+    pub(crate) running: Mutex<Running>,
     /// Number of calls in `running`. A call that was run at once is not among them, and need not take the lock to find
     /// out.
-    running_count: AtomicUsize,
+    pub(crate) running_count: AtomicUsize,
     /// Number of the peer's casts that are queued or running.
-    casts: AtomicUsize,
-    watches: Watches,
-    callee_versions: CalleeVersions,
+    pub(crate) casts: AtomicUsize,
+    pub(crate) watches: Watches,
+    pub(crate) callee_versions: CalleeVersions,
     #[cfg(feature = "entities")]
-    introduced: Introduced,
+    pub(crate) introduced: Introduced,
     /// Limits how many packets of the peer are in flight through this node.
-    relayed: Arc<Semaphore>,
-    reader: Mutex<Option<AbortHandle>>,
-    writer: Mutex<Option<AbortHandle>>,
-    writer_turns: WriterTurns,
-    _buffers: KeepsBuffers,
+    pub(crate) relayed: Arc<Semaphore>,
+    pub(crate) reader: Mutex<Option<AbortHandle>>,
+    pub(crate) writer: Mutex<Option<AbortHandle>>,
+    pub(crate) writer_turns: WriterTurns,
+    pub(crate) _buffers: KeepsBuffers,
 }

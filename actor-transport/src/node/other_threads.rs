@@ -31,7 +31,7 @@ impl Inner {
     }
 
     /// Waits until `deadline` on the clock of the node's runtime, even if the program does not drive that runtime.
-    pub(super) fn sleep_until(&self, deadline: Instant) -> BoxFuture<'static, ()> {
+    pub(crate) fn sleep_until(&self, deadline: Instant) -> BoxFuture<'static, ()> {
         let is_on_runtime = is_current(&self.runtime);
         // A task runs only while its runtime does, so the runtime's timer is enough for it.
         if is_on_runtime && tokio::task::try_id().is_some() {
@@ -49,7 +49,7 @@ impl Inner {
     ///
     /// # Errors
     /// `Deadline` if the runtime is stalled when `time` has passed, and `Connect` if the runtime has ended.
-    pub(super) async fn on_runtime<T: Send + 'static>(
+    pub(crate) async fn on_runtime<T: Send + 'static>(
         &self,
         time: Duration,
         work: BoxFuture<'static, Result<T, SystemError>>,
@@ -72,7 +72,7 @@ impl Inner {
     }
 
     /// Polls user code within the node's runtime, unless the caller's thread has a runtime.
-    pub(super) async fn with_runtime<T>(&self, work: impl Future<Output = T>) -> T {
+    pub(crate) async fn with_runtime<T>(&self, work: impl Future<Output = T>) -> T {
         let mut work = pin!(work);
         poll_fn(|cx| {
             let _runtime = Handle::try_current().is_err().then(|| self.runtime.enter());

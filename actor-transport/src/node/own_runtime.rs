@@ -23,7 +23,7 @@ impl OwnRuntime {
     ///
     /// Returns `None` if the user's runtime has a single thread: the user has chosen that on purpose, for example for a
     /// test in virtual time. Also returns `None` if no threads are available.
-    pub(super) fn start() -> Option<Self> {
+    pub(crate) fn start() -> Option<Self> {
         if Handle::current().runtime_flavor() != RuntimeFlavor::MultiThread {
             return None;
         }
@@ -43,13 +43,13 @@ impl OwnRuntime {
         }
     }
 
-    pub(super) fn handle(&self) -> &Handle {
+    pub(crate) fn handle(&self) -> &Handle {
         #[allow(clippy::expect_used, reason = "it is taken when this is dropped")]
         self.0.as_ref().expect("the runtime is there until the end").handle()
     }
 
     /// Listens on an address. The socket belongs to this runtime, if there is one.
-    pub(super) async fn listen(
+    pub(crate) async fn listen(
         own: Option<&Self>,
         transport: &Arc<dyn Transport>,
         address: &Address,

@@ -10,7 +10,7 @@ use std::{
 use actor_core::{AnyLocal, BoxFuture, later};
 use tokio::runtime::Handle;
 
-use super::{Inner, Link, NodeStage, reply::NodeReply, watchdog};
+use super::{Inner, Link, NodeStage, calls::reply::NodeReply, watchdog};
 use crate::{
     clock::now,
     lock::lock,
@@ -28,7 +28,7 @@ const SAVE_TIME_MIN: Duration = Duration::from_secs(1);
 const GOODBYE_TIME: Duration = Duration::from_millis(100);
 
 impl Inner {
-    pub(super) async fn shutdown(self: &Arc<Self>) {
+    pub(crate) async fn shutdown(self: &Arc<Self>) {
         if Handle::try_current().is_ok() {
             return self.shut_down_in_stages().await;
         }
@@ -106,7 +106,7 @@ impl Inner {
     /// Returns `true` for a request of a peer that is served although the node is shutting down.
     #[cold]
     #[cfg_attr(not(feature = "entities"), allow(unused_variables, reason = "only entities need this"))]
-    pub(super) fn serves_while_leaving(&self, instance: u64, request: &NodeReply, body: &[u8]) -> bool {
+    pub(crate) fn serves_while_leaving(&self, instance: u64, request: &NodeReply, body: &[u8]) -> bool {
         #[cfg(feature = "entities")]
         if self.concerns_moving_entity(instance, request, body) {
             return true;
@@ -151,7 +151,7 @@ impl Inner {
     }
 
     /// Closes the node at once.
-    pub(super) fn close(self: &Arc<Self>) {
+    pub(crate) fn close(self: &Arc<Self>) {
         if self.stage() != NodeStage::Closed {
             self.stop_listening();
             let links = self.stop_all();

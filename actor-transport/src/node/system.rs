@@ -11,17 +11,19 @@ use actor_core::{
     MethodInfo, OnceNumbers, Postcard, RemoteCall, Reply, Settings, Statistics, SystemError, Terminated, WeakLocal,
 };
 
-#[cfg(feature = "entities")]
-use super::state::entities::table_name;
 use super::{
     Node,
-    arguments::{NodeDecoder, NodeEncoder},
-    call::{Calling, PendingCast, encode_chain, key_of, name_method, outgoing},
-    dynamic::NodeHandler,
-    operation::Operation,
-    passing::{is_noting, note},
+    calls::{
+        arguments::{NodeDecoder, NodeEncoder},
+        dynamic::NodeHandler,
+        operation::Operation,
+        passing::{is_noting, note},
+        send::{Calling, PendingCast, encode_chain, key_of, name_method, outgoing},
+    },
 };
 use crate::clock::now;
+#[cfg(feature = "entities")]
+use crate::extensions::entities::table::table_name;
 
 impl ActorSystem for Node {
     type ActorId = ActorId;

@@ -12,7 +12,10 @@ use std::{
 use actor_core::{catch_panic, run_ready_actors, wake_yielded_on};
 use tokio::runtime::Handle;
 
-use super::{Inner, Node, reader, takeover, writer};
+use super::{
+    Inner, Node,
+    link::{reader, takeover, writer},
+};
 use crate::{clock::now, lock::lock};
 
 /// Pause between two looks while a thread of a runtime is busy, and while all of them sleep.
@@ -51,7 +54,7 @@ struct Look {
 }
 
 /// Watches a node until it is closed or dropped.
-pub(super) fn watch(inner: &Arc<Inner>) {
+pub(crate) fn watch(inner: &Arc<Inner>) {
     let handles = [&inner.io].into_iter().chain(inner.own_runtime.as_ref().map(|_| &inner.runtime));
     let runtimes = handles.map(WatchedRuntime::new).collect();
     let mut watchdog = lock(&WATCHDOG);
@@ -64,7 +67,7 @@ pub(super) fn watch(inner: &Arc<Inner>) {
     }
 }
 
-pub(super) fn forget(inner: &Arc<Inner>) {
+pub(crate) fn forget(inner: &Arc<Inner>) {
     let mut watchdog = lock(&WATCHDOG);
     let is_it = |node: &WatchedNode| node.inner.as_ptr() == Arc::as_ptr(inner);
     let forgotten = watchdog.nodes.iter().position(is_it).map(|place| watchdog.nodes.swap_remove(place));

@@ -53,7 +53,7 @@ fn operations<'a>(text: &'a str, before: &str) -> BTreeSet<&'a str> {
 
 #[test]
 fn the_documentation_lists_every_operation_that_needs_permission() {
-    let mut in_code = operations(include_str!("../../../actor-transport/src/node/operation.rs"), "info(\"");
+    let mut in_code = operations(include_str!("../../../actor-transport/src/node/calls/operation.rs"), "info(\"");
     let security = include_str!("../../../SECURITY.md");
     for free in ["holds", "release"] {
         assert!(in_code.remove(free) && security.contains(&format!("`{free}`")), "{free}");
@@ -61,5 +61,5 @@ fn the_documentation_lists_every_operation_that_needs_permission() {
     assert!(in_code.remove("diagnose") && security.contains("`diagnose` needs the permission of `snapshot`"));
     assert!(in_code.contains("snapshot"));
     assert_eq!(operations(security, "| `"), in_code);
-    assert_eq!(operations(include_str!("../../../actor-transport/src/node/builder.rs"), "| `"), in_code);
+    assert_eq!(operations(include_str!("../../../actor-transport/src/builder/mod.rs"), "| `"), in_code);
 }

@@ -22,10 +22,12 @@ use super::{
 use crate::{
     Limits, Sender, TransportError,
     node::{
-        outbox::Outbox,
-        reply_cell::ReplyCell,
-        shared_session::{Notifications, ReaderStage, SentBy, SharedSession},
-        state::memory::Memory,
+        calls::reply_cell::ReplyCell,
+        link::{
+            memory::Memory,
+            outbox::Outbox,
+            shared_session::{Notifications, ReaderStage, SentBy, SharedSession},
+        },
     },
     protocol::{Frame, OutgoingCall, Session},
 };

@@ -1,0 +1,264 @@
+//! Configures a node from environment variables.
+
+mod hooks;
+mod values;
+mod variables;
+
+use std::{ffi::OsString, sync::Arc};
+
+use actor_core::SystemError;
+
+use self::variables::{Variable, Variables};
+use super::NodeBuilder;
+use crate::{
+    Address,
+    extensions::cluster::DefaultMembership,
+    node::connect::{announced::Advertised, transports::Transports},
+    protocol::CLUSTER_NAME_LENGTH_MAX,
+};
+
+pub use self::{
+    hooks::{DiscoveryFromEnv, TlsFiles, TlsFilesError, TransportFromEnv},
+    variables::EnvError,
+};
+
+/// The built-in schemes that need certificates, and the features that provide them.
+const SECURE_SCHEMES: [(&str, &str); 3] = [("tls", "`tls`"), ("quic", "`quic`"), ("wss", "`tls` and `websocket`")];
+
+impl NodeBuilder {
+    /// Reads settings from the environment variables that begin with `prefix` and an underscore.
+    ///
+    /// | variable | contains |
+    /// |---|---|
+    /// | `LISTEN` | the addresses to [`listen`](Self::listen) on |
+    /// | `ADVERTISE` | the addresses to [`advertise`](Self::advertise) |
+    /// | `JOIN` | the contacts to [`join`](Self::join) |
+    /// | `DISCOVER` | addresses whose domain names have the IP addresses of all members |
+    /// | `NAME`, `CLUSTER_NAME` | the [`name`](Self::name) and the [`cluster_name`](Self::cluster_name) |
+    /// | `LABELS` | [labels](Self::label), as in `zone=a,disk=ssd` |
+    /// | `TLS_CERT`, `TLS_KEY` | PEM files with the node's certificate chain and key, for `tls`, `quic` and `wss` |
+    /// | `TLS_CA`, `TLS_CRL` | PEM files with the trusted authorities and their revocation lists |
+    /// | `TLS_SPIFFE_IDS` | the SPIFFE IDs or trust domains of the servers that the node accepts at any host |
+    /// | `SECRET_FILE` | a file with the shared secret: 32 bytes, raw, in hexadecimal or in base64 |
+    /// | `TRUSTED_PROXIES` | the IP addresses of [trusted proxies](Self::trusted_proxy) |
+    /// | `CALL_TIMEOUT`, `DRAIN_TIME` | the default timeout of calls, and the time for calls at shutdown: `500ms`, `10s`, `2m` |
+    /// | `DANGER_ALLOW_PLAINTEXT` | `true` for [`danger_allow_plaintext`](Self::danger_allow_plaintext) |
+    ///
+    /// Lists are separated by commas. Spaces around values and the letter case of keywords do not matter. Renewed
+    /// certificate files apply from the next connection on.
+    ///
+    /// A variable replaces what the builder has, so set defaults and your own transports before this call. With the
+    /// feature `cluster`, a node that has `LISTEN` and no contacts is the first member of its cluster, unless it
+    /// listens on `0.0.0.0` and advertises nothing.
+    ///
+    /// # Errors
+    /// Fails with the name of a variable that is malformed, or that is missing although others need it. Also fails if
+    /// there is no variable at all and the node does not listen.
+    ///
+    /// Other variables with the prefix are ignored, unless they look like a misspelling of one of these.
+    ///
+    /// # Examples
+    /// ```no_run
+    /// # use actor_transport::Node;
+    /// # async fn start() -> Result<(), Box<dyn std::error::Error>> {
+    /// // SHOP_LISTEN=tls://0.0.0.0:5301 SHOP_ADVERTISE=tls://shop-0.shop:5301 ..
+    /// let node = Node::builder().from_env("SHOP")?.start().await?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub fn from_env(self, prefix: &str) -> Result<Self, EnvError> {
+        self.from_vars(prefix, std::env::vars_os())
+    }
+
+    /// Reads the settings of [`from_env`](Self::from_env) from a list of names and values.
+    ///
+    /// # Errors
+    /// Those of `from_env`.
+    ///
+    /// # Examples
+    /// ```
+    /// # use actor_transport::Node;
+    /// let error = Node::builder().from_vars("SHOP", [("SHOP_LISTN", "tcp://127.0.0.1:5301")]).unwrap_err();
+    /// assert_eq!(error.to_string(), "SHOP_LISTN: there is no such setting; did you mean SHOP_LISTEN?");
+    /// ```
+    pub fn from_vars(
+        self,
+        prefix: &str,
+        vars: impl IntoIterator<Item = (impl Into<OsString>, impl Into<OsString>)>,
+    ) -> Result<Self, EnvError> {
+        let vars = vars.into_iter().map(|(name, value)| (name.into(), value.into())).collect();
+        self.configure(&Variables::new(prefix, vars)?)
+    }
+
+    fn configure(mut self, variables: &Variables) -> Result<Self, EnvError> {
+        if variables.is_empty() && self.listen.is_empty() {
+            return Err(variables.error(Variable::Listen, "it is not set, and neither is any other setting"));
+        }
+        self.read_settings(variables)?;
+        self.read_certificates(variables)?;
+        let transports = Transports::new(self.transports.clone());
+        if let Some(name) = variables.text(Variable::Name) {
+            let checked = transports.name_in_certificates(name.into(), &[]);
+            checked.map_err(|error| variables.error(Variable::Name, error))?;
+        }
+        self.read_addresses(variables, &transports)?;
+        Ok(self)
+    }
+
+    fn read_settings(&mut self, variables: &Variables) -> Result<(), EnvError> {
+        if let Some(name) = variables.text(Variable::Name) {
+            self.name = name.into();
+        }
+        if let Some(name) = variables.text(Variable::ClusterName) {
+            if name.len() > CLUSTER_NAME_LENGTH_MAX {
+                let why = format!("it is longer than {CLUSTER_NAME_LENGTH_MAX} bytes");
+                return Err(variables.error(Variable::ClusterName, why));
+            }
+            self.cluster_name = Some(name.into());
+        }
+        if let Some(labels) = variables.list(Variable::Labels, values::label)? {
+            self.joining.labels.extend(labels);
+            self.joining.check_labels().map_err(|error| variables.error(Variable::Labels, error))?;
+        }
+        if let Some(proxies) = variables.list(Variable::TrustedProxies, values::ip_address)? {
+            self.trusted_proxies = proxies;
+        }
+        if let Some(plaintext) = variables.one(Variable::DangerAllowPlaintext, values::boolean)? {
+            self.plaintext = plaintext;
+        }
+        if let Some(secret) = variables.one(Variable::SecretFile, values::secret_in_file)? {
+            self.shared_secret = Some(secret);
+        }
+        if let Some(time) = variables.one(Variable::CallTimeout, values::duration)? {
+            self.limits.call_deadline = time;
+            self.limits.validate().map_err(|error| variables.error(Variable::CallTimeout, error))?;
+        }
+        if let Some(time) = variables.one(Variable::DrainTime, values::duration)? {
+            self.limits.drain_time_max = time;
+            self.limits.validate().map_err(|error| variables.error(Variable::DrainTime, error))?;
+        }
+        Ok(())
+    }
+
+    fn read_certificates(&mut self, variables: &Variables) -> Result<(), EnvError> {
+        use Variable::{TlsCa, TlsCert, TlsCrl, TlsKey, TlsSpiffeIds};
+        for (set, needed) in
+            [(TlsCert, TlsKey), (TlsKey, TlsCert), (TlsCert, TlsCa), (TlsCrl, TlsCa), (TlsSpiffeIds, TlsCa)]
+        {
+            if variables.text(set).is_some() && variables.text(needed).is_none() {
+                return Err(variables.missing(needed, set));
+            }
+        }
+        let path = |variable| variables.text(variable).map(Into::into);
+        let Some(authorities) = path(TlsCa) else { return Ok(()) };
+        let files = TlsFiles {
+            identity: path(TlsCert).zip(path(TlsKey)),
+            authorities,
+            revocations: path(TlsCrl),
+            spiffe_ids: variables.list(TlsSpiffeIds, |id| Ok(id.to_owned()))?,
+        };
+        let mut hooks = inventory::iter::<TransportFromEnv>.into_iter().peekable();
+        if hooks.peek().is_none() {
+            return Err(variables.error(TlsCa, "certificates need the feature `tls` or `quic`"));
+        }
+        for TransportFromEnv(transport) in hooks {
+            self.transports.push(transport(&files).map_err(|error| match error {
+                TlsFilesError::Certificate(why) => variables.error(TlsCert, why),
+                TlsFilesError::Key(why) => variables.error(TlsKey, why),
+                TlsFilesError::Pair(why) => {
+                    variables.error(TlsKey, format!("it cannot be used with {}: {why}", variables.name(TlsCert)))
+                }
+                TlsFilesError::Authorities(why) => variables.error(TlsCa, why),
+                TlsFilesError::Revocations(why) => variables.error(TlsCrl, why),
+                TlsFilesError::SpiffeIds(why) => variables.error(TlsSpiffeIds, why),
+            })?);
+        }
+        Ok(())
+    }
+
+    fn read_addresses(&mut self, variables: &Variables, transports: &Transports) -> Result<(), EnvError> {
+        use Variable::{Advertise, Discover, Join, Listen};
+        let mut read = |variable| {
+            let addresses = variables.list(variable, values::address)?;
+            for address in addresses.iter().flatten() {
+                check(variables, variable, address, transports)?;
+                self.sources.push((address.clone(), variables.name(variable)));
+            }
+            Ok::<_, EnvError>(addresses)
+        };
+        let (listen, advertise, join, discover) = (read(Listen)?, read(Advertise)?, read(Join)?, read(Discover)?);
+        let unchecked = |addresses: Vec<Address>| addresses.into_iter().map(Ok).collect::<Vec<_>>();
+        if let Some(listen) = listen {
+            self.listen = unchecked(listen);
+        }
+        if let Some(advertise) = advertise {
+            self.advertise = unchecked(advertise);
+        }
+        let is_set = |variable: &Variable| variables.text(*variable).is_some();
+        if let Some(set) = [Advertise, Join, Discover].into_iter().find(is_set).filter(|_| self.listen.is_empty()) {
+            return Err(variables.missing(Listen, set));
+        }
+
+        let valid =
+            |addresses: &[Result<Address, SystemError>]| addresses.iter().flatten().cloned().collect::<Vec<_>>();
+        let listeners = valid(&self.listen);
+        let advertised =
+            Advertised::new(valid(&self.advertise), &listeners).map_err(|error| variables.error(Advertise, error))?;
+        let unreachable = listeners.iter().find(|at| at.is_unspecified() && !advertised.replaces(at, &listeners));
+        let can_join =
+            self.joining.membership.is_some() || inventory::iter::<DefaultMembership>.into_iter().next().is_some();
+        if let Some(set) = [Join, Discover].into_iter().find(is_set) {
+            if !can_join {
+                return Err(variables.error(set, "joining a cluster needs the feature `cluster`"));
+            }
+            if let Some(listener) = unreachable {
+                let why = format!("other members cannot connect to `{listener}`; set the address that they should use");
+                return Err(variables.error(Advertise, why));
+            }
+        }
+        if let Some(join) = join {
+            self.joining.contacts = Some(unchecked(join));
+        }
+        if let Some(discover) = discover {
+            let hook = inventory::iter::<DiscoveryFromEnv>.into_iter().next();
+            let hook = hook.ok_or_else(|| variables.error(Discover, "discovery needs the feature `cluster`"))?;
+            let discoveries: Result<Vec<Arc<_>>, _> = discover.into_iter().map(hook.0).collect();
+            self.joining.discoveries = discoveries.map_err(|error| variables.error(Discover, error))?;
+        }
+        if can_join && unreachable.is_none() && [Listen, Discover].iter().any(is_set) {
+            self.joining.contacts.get_or_insert_default();
+        }
+        Ok(())
+    }
+}
+
+/// Checks that the node can use an address for the purpose of its variable.
+fn check(
+    variables: &Variables,
+    variable: Variable,
+    address: &Address,
+    transports: &Transports,
+) -> Result<(), EnvError> {
+    let secure = SECURE_SCHEMES.iter().find(|(scheme, _)| *scheme == address.scheme());
+    let lacks = |needed| {
+        let why = format!("it is not set, but `{address}` in {} needs it", variables.name(variable));
+        Err(variables.error(needed, why))
+    };
+    let has_authorities = variables.text(Variable::TlsCa).is_some();
+    match (transports.serving(address), secure) {
+        // Only other nodes connect to it.
+        _ if variable == Variable::Advertise => Ok(()),
+        (Ok(_), Some(_)) if variable == Variable::Listen && has_authorities => {
+            variables.text(Variable::TlsCert).map_or_else(|| lacks(Variable::TlsCert), |_| Ok(()))
+        }
+        (Ok(_), _) if variable != Variable::Listen && (address.is_unspecified() || address.server().1 == Some(0)) => {
+            Err(variables.error(variable, format!("no node can be reached at `{address}`")))
+        }
+        (Ok(_), _) => Ok(()),
+        (Err(_), Some((_, features))) if has_authorities => {
+            Err(variables.error(variable, format!("`{address}` needs a program with the features {features}")))
+        }
+        (Err(_), Some(_)) => lacks(Variable::TlsCert),
+        (Err(error), None) => Err(variables.error(variable, error)),
+    }
+}

@@ -1,0 +1,376 @@
+//! The builder for nodes.
+
+pub(crate) mod env;
+pub(crate) mod start;
+
+use std::{fmt, net::IpAddr, sync::Arc, time::Duration};
+
+use actor_core::{DeadLetter, MethodInfo, NodeId, Settings, SystemError, TracePropagator};
+
+#[cfg(feature = "entities")]
+use crate::extensions::entities::types::EntityTypes;
+use crate::{
+    Address, IntoAddress, Limits, Transport,
+    extensions::cluster::{Contained, Discovery, Membership, join::Joining},
+    node::{
+        Node, OnDeadLetter,
+        calls::error_policy::ErrorPolicy,
+        connect::{
+            identity::{Authorize, PeerIdentity},
+            refused::{OnRefused, RefusedConnection},
+        },
+    },
+};
+
+/// Configures and starts a [`Node`].
+///
+#[cfg_attr(not(doctest), doc = include_str!("../examples/builder.md"))]
+pub struct NodeBuilder {
+    pub(crate) id: Option<NodeId>,
+    pub(crate) name: String,
+    pub(crate) listen: Vec<Result<Address, SystemError>>,
+    pub(crate) advertise: Vec<Result<Address, SystemError>>,
+    /// The environment variables that addresses come from, for errors.
+    pub(crate) sources: Vec<(Address, String)>,
+    pub(crate) transports: Vec<Arc<dyn Transport>>,
+    pub(crate) limits: Limits,
+    pub(crate) errors: ErrorPolicy,
+    pub(crate) on_dead_letter: Option<OnDeadLetter>,
+    pub(crate) on_refused: Option<OnRefused>,
+    pub(crate) settings: Settings,
+    pub(crate) send_panic_text: bool,
+    pub(crate) plaintext: bool,
+    pub(crate) trusted_proxies: Vec<IpAddr>,
+    pub(crate) authorize: Option<Authorize>,
+    pub(crate) shared_secret: Option<[u8; 32]>,
+    pub(crate) cluster_name: Option<String>,
+    pub(crate) joining: Joining,
+    #[cfg(feature = "entities")]
+    pub(crate) entity_types: EntityTypes,
+}
+
+/// Maximum number of contacts.
+const CONTACTS_MAX: usize = 1024;
+
+impl Node {
+    /// Returns a builder for a node.
+    #[must_use]
+    pub fn builder() -> NodeBuilder {
+        NodeBuilder::new()
+    }
+}
+
+impl NodeBuilder {
+    fn new() -> Self {
+        Self {
+            id: None,
+            name: String::new(),
+            listen: Vec::new(),
+            advertise: Vec::new(),
+            sources: Vec::new(),
+            transports: Vec::new(),
+            limits: Limits::default(),
+            errors: ErrorPolicy::All,
+            on_dead_letter: None,
+            on_refused: None,
+            settings: Settings::default(),
+            send_panic_text: false,
+            plaintext: false,
+            trusted_proxies: Vec::new(),
+            authorize: None,
+            shared_secret: None,
+            cluster_name: None,
+            joining: Joining::default(),
+            #[cfg(feature = "entities")]
+            entity_types: EntityTypes::default(),
+        }
+    }
+
+    /// Sets a human-readable name. Only the first 255 bytes are sent to peers.
+    ///
+    /// If the node shows certificates to its peers, the name must be one of those in the certificates, or match one
+    /// with a wildcard. The default is the first of them.
+    #[must_use]
+    pub fn name(mut self, name: impl Into<String>) -> Self {
+        self.name = name.into();
+        self
+    }
+
+    /// Listens on this address. Can be called several times.
+    ///
+    /// With port 0, the system chooses a free port. The node announces the address to its peers, with the host as it is
+    /// given here, unless it [advertises](Self::advertise) another one.
+    #[must_use]
+    pub fn listen(mut self, address: impl IntoAddress) -> Self {
+        self.listen.push(address.into_address());
+        self
+    }
+
+    /// Announces this address to other nodes, in place of those on which the node listens with the same scheme.
+    ///
+    /// Use it for a node that listens on `0.0.0.0`, or is behind NAT or a published port. Can be called several times.
+    /// Port 0 stands for the port of the listener. A `wss` address can stand for a `ws` listener behind a proxy.
+    ///
+    /// ```
+    /// # use actor_transport::Node;
+    /// let builder = Node::builder().listen("tls://0.0.0.0:5301").advertise("tls://shop-0.shop:5301");
+    /// ```
+    #[must_use]
+    pub fn advertise(mut self, address: impl IntoAddress) -> Self {
+        self.advertise.push(address.into_address());
+        self
+    }
+
+    /// Adds a transport. It replaces any earlier transport for the same scheme.
+    #[must_use]
+    pub fn transport(mut self, transport: impl Transport) -> Self {
+        self.transports.push(Arc::new(transport));
+        self
+    }
+
+    /// Replaces the default limits.
+    ///
+    #[cfg_attr(not(doctest), doc = include_str!("../examples/limits.md"))]
+    #[must_use]
+    pub fn limits(mut self, limits: Limits) -> Self {
+        self.limits = limits;
+        self
+    }
+
+    /// Trusts a proxy to limit its own clients: [`Limits::connections_per_address_max`] does not apply to connections
+    /// from this address. Can be called several times.
+    ///
+    /// All clients behind a proxy share its address, so they would otherwise share 64 connections.
+    ///
+    /// ```
+    /// # use actor_transport::Node;
+    /// let builder = Node::builder().trusted_proxy([10, 0, 0, 5]);
+    /// ```
+    #[must_use]
+    pub fn trusted_proxy(mut self, address: impl Into<IpAddr>) -> Self {
+        self.trusted_proxies.push(address.into().to_canonical());
+        self
+    }
+
+    /// Sets the timeout of calls that do not set their own. The default is 10 s.
+    #[must_use]
+    pub fn call_timeout(mut self, timeout: Duration) -> Self {
+        self.limits.call_deadline = timeout;
+        self
+    }
+
+    /// Sets which method errors are sent with their types. The others arrive without their types. By default, all are
+    /// sent with them.
+    #[must_use]
+    pub fn errors(mut self, policy: ErrorPolicy) -> Self {
+        self.errors = policy;
+        self
+    }
+
+    /// Sets a hook that is called for each one-way call that fails.
+    ///
+    /// The hook runs on the node's own tasks, so it must not block. If it panics, nothing else is affected.
+    #[must_use]
+    pub fn on_dead_letter(mut self, hook: impl Fn(&DeadLetter) + Send + Sync + 'static) -> Self {
+        self.on_dead_letter = Some(Box::new(hook));
+        self
+    }
+
+    /// Sets a hook that is called for each incoming connection that is refused, with the reason.
+    ///
+    /// Typical reasons are a bad certificate, another cluster or an unauthorized peer. The hook is not called for
+    /// connections that are part of normal operation: a peer that only asks for the node's id, or two nodes that dial
+    /// each other at the same time.
+    ///
+    /// The hook runs on the tasks that perform handshakes, so it must not block. If it panics, nothing else is
+    /// affected.
+    #[must_use]
+    pub fn on_refused(mut self, hook: impl Fn(&RefusedConnection) + Send + Sync + 'static) -> Self {
+        self.on_refused = Some(Box::new(hook));
+        self
+    }
+
+    /// Connects the spans of calls with a library that exports them, such as OpenTelemetry.
+    ///
+    /// The spans of a request are then in one trace, on whichever nodes they are.
+    #[must_use]
+    pub fn propagate_traces(mut self, propagator: impl TracePropagator) -> Self {
+        self.settings = self.settings.propagate_traces(propagator);
+        self
+    }
+
+    /// Sets whether panic messages are sent to callers on other nodes. The default is `false`, because they may contain
+    /// secrets.
+    #[must_use]
+    pub fn send_panic_text(mut self, send: bool) -> Self {
+        self.send_panic_text = send;
+        self
+    }
+
+    /// Sets a hook that decides what each peer may do.
+    ///
+    /// The node calls the hook for each call and cast of a peer. If it returns `false`, the call fails with
+    /// [`SystemError::Unauthorized`], and its arguments are not decoded. The hook runs on the task that serves the
+    /// peer, so it must not block. If it panics, the call is refused.
+    ///
+    /// The hook also decides about the node's own operations:
+    ///
+    /// | method | what the peer can do with it |
+    /// |---|---|
+    /// | `distributed_actor::Node::lookup` | find actors by name, and entities by key |
+    /// | `distributed_actor::Node::watch` | learn when an actor ends |
+    /// | `distributed_actor::Node::stop` | stop any actor |
+    /// | `distributed_actor::Node::link` | link its actors to those of this node; also needs `stop` and `watch` |
+    /// | `distributed_actor::Node::hold` | keep actors alive through references from a third node |
+    /// | `distributed_actor::Node::relay` | reach other nodes through this one |
+    /// | `distributed_actor::Node::register` | name an actor that it starts here |
+    /// | `distributed_actor::Node::gossip` | take part in the cluster |
+    /// | `distributed_actor::Node::remind` | as a member, have the due reminders of entities called |
+    /// | `distributed_actor::Node::snapshot` | list the actors, entities, connections, problems and latest failures of this node |
+    /// | `distributed_actor::Node::inspect` | see the calls, links and failures of one actor |
+    ///
+    /// List what you allow. A hook that only excludes an actor's methods still lets peers stop that actor.
+    ///
+    /// Without a hook, peers may do everything, except for peers without a certificate on a transport that uses
+    /// certificates: they may call methods, look up names and watch actors.
+    ///
+    /// ```
+    /// # use actor_transport::Node;
+    /// let builder = Node::builder().authorize(|peer, method| match peer.proven_name() {
+    ///     Some("admin") => true,
+    ///     Some(_) => method.actor() == "Shop" || method.name() == "distributed_actor::Node::lookup",
+    ///     None => false,
+    /// });
+    /// ```
+    #[must_use]
+    pub fn authorize(mut self, hook: impl Fn(&PeerIdentity, &MethodInfo) -> bool + Send + Sync + 'static) -> Self {
+        self.authorize = Some(Box::new(hook));
+        self
+    }
+
+    /// Sets a secret that all nodes of a cluster share.
+    ///
+    /// Both sides of each connection must prove that they know the secret before anything else about them is checked.
+    /// The secret itself is never sent. Use 32 random bytes, not a password.
+    ///
+    /// The secret proves that a node belongs to the cluster. It encrypts nothing. If others can reach the connection,
+    /// use a transport with encryption; the proof is then bound to the encrypted connection.
+    ///
+    /// Needs the feature `shared-secret`.
+    #[cfg(feature = "proofs")]
+    #[must_use]
+    pub fn shared_secret(mut self, secret: [u8; 32]) -> Self {
+        self.shared_secret = Some(secret);
+        self
+    }
+
+    /// Sets the name of the cluster that the node belongs to.
+    ///
+    /// Nodes connect only to nodes with the same cluster name, or with none if they have none themselves.
+    ///
+    /// Give each cluster a name of its own if a wrong contact could otherwise merge two of them, such as staging and
+    /// production. Clients that do not [join](Self::join) need the name as well. The name is no secret and proves
+    /// nothing: see [`shared_secret`](Self::shared_secret).
+    ///
+    /// ```
+    /// # use actor_transport::Node;
+    /// let builder = Node::builder().cluster_name("orders-staging");
+    /// ```
+    ///
+    /// A call to a node of another cluster fails with [`SystemError::Unauthorized`], which contains the name of that
+    /// cluster.
+    #[must_use]
+    pub fn cluster_name(mut self, name: impl Into<String>) -> Self {
+        self.cluster_name = Some(name.into());
+        self
+    }
+
+    /// Makes the node join a cluster through any of these contacts.
+    ///
+    /// If no contact answers, the node forms a new cluster. Others join it when they are started with this node's
+    /// address. Nodes can be started in any order: each contact is tried until it has answered once.
+    ///
+    /// Can be called several times. With an empty list or `None`, the node is the first of its cluster.
+    ///
+    /// The node must [`listen`](Self::listen) on an address that the other members can reach, or
+    /// [`advertise`](Self::advertise) one. `0.0.0.0` is not such an address. The node does not start if a contact can
+    /// never answer, because no transport serves its scheme or because it is `0.0.0.0`.
+    ///
+    /// On a runtime with several threads, the node serves its connections on two threads of its own, so that busy user
+    /// code cannot make it look dead; see [`share_threads`](Self::share_threads).
+    ///
+    /// Needs the feature `cluster`, or a [`membership`](Self::membership).
+    ///
+    #[cfg_attr(not(doctest), doc = include_str!("../examples/join.md"))]
+    #[must_use]
+    pub fn join<C>(mut self, contacts: C) -> Self
+    where
+        C: IntoIterator,
+        C::Item: IntoAddress,
+    {
+        let contacts = contacts.into_iter().take(CONTACTS_MAX).map(IntoAddress::into_address);
+        self.joining.contacts.get_or_insert_default().extend(contacts);
+        self
+    }
+
+    /// Makes the node join a cluster, as [`join`](Self::join) does, through contacts that `discovery` finds.
+    ///
+    /// Can be called several times.
+    #[must_use]
+    pub fn discover(mut self, discovery: impl Discovery) -> Self {
+        self.joining.contacts.get_or_insert_default();
+        self.joining.discoveries.push(Arc::new(Contained(discovery)));
+        self
+    }
+
+    /// Adds a label that the other members see: [`Member::labels`](crate::cluster::Member::labels).
+    ///
+    /// All labels together may have at most 1 KiB.
+    #[must_use]
+    pub fn label(mut self, key: impl Into<String>, value: impl Into<String>) -> Self {
+        self.joining.labels.insert(key.into(), value.into());
+        self
+    }
+
+    /// Makes a member of a cluster serve its connections on the threads of your runtime, as other nodes do.
+    ///
+    /// A single call then takes some microseconds less. But if your code keeps all threads busy for 5 s, the node looks
+    /// dead.
+    #[must_use]
+    pub fn share_threads(mut self, share: bool) -> Self {
+        self.joining.shares_threads = share;
+        self
+    }
+
+    /// Replaces the protocol that finds out which nodes are members.
+    #[must_use]
+    pub fn membership(mut self, membership: impl Membership) -> Self {
+        self.joining.membership = Some(Arc::new(membership));
+        self
+    }
+
+    /// Allows the node to listen without encryption on addresses that other machines can reach.
+    ///
+    /// Anyone on the network path can then read and change every call.
+    #[must_use]
+    pub fn danger_allow_plaintext(mut self) -> Self {
+        self.plaintext = true;
+        self
+    }
+
+    /// Sets the node's id, which is random by default. Meant for tests that must be repeatable.
+    ///
+    /// Never use an id twice: references rely on unique ids. Peers that check certificates refuse an id that was not
+    /// made for the node's name.
+    #[must_use]
+    pub fn id(mut self, id: NodeId) -> Self {
+        self.id = Some(id);
+        self
+    }
+}
+
+impl fmt::Debug for NodeBuilder {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("NodeBuilder").field("name", &self.name).field("listen", &self.listen).finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,227 @@
+//! Starts a node.
+
+use std::{
+    mem,
+    ops::RangeInclusive,
+    sync::{
+        Arc, Mutex, OnceLock,
+        atomic::{AtomicU8, AtomicU64},
+    },
+};
+
+use actor_core::{BoxFuture, NodeId, OnceNumbers, Statistics, SystemError};
+use tokio::{
+    runtime::{Handle, RuntimeFlavor},
+    sync::Notify,
+};
+
+use super::NodeBuilder;
+#[cfg(feature = "entities")]
+use crate::extensions::entities::table::Entities;
+use crate::{
+    Address,
+    clock::now,
+    extensions::{
+        cluster::{Board, Labels, MembershipQueue, join::Joined},
+        foreign::table::ForeignActors,
+        relay::tunnels::Tunnels,
+        spawn::places::SpawnedActors,
+    },
+    node::{
+        Inner, Node, NodeStage,
+        actors::{kept::RetainedActors, lent::LentActors, table::Actors},
+        alarms::Alarms,
+        connect::{
+            accept,
+            announced::Advertised,
+            identity::mint_id,
+            peers::{KnownAddresses, Peers},
+            transports::Transports,
+        },
+        link::memory::Memory,
+        own_runtime::OwnRuntime,
+    },
+    protocol::CLUSTER_NAME_LENGTH_MAX,
+    transport::TransportError,
+};
+
+/// Allowed lengths of a cluster's name, in bytes.
+const CLUSTER_NAME_LENGTHS: RangeInclusive<usize> = 1..=CLUSTER_NAME_LENGTH_MAX;
+
+impl NodeBuilder {
+    /// Starts the node on the current tokio runtime.
+    ///
+    /// # Errors
+    /// - [`SystemError::BadAddress`] if the node cannot listen on an address: no transport serves its scheme, it is in
+    ///   use, or it is unencrypted and other machines can reach it. For a member of a cluster, also if other nodes
+    ///   cannot connect to the address, or if the node does not listen at all.
+    /// - [`SystemError::BadAddress`] if a contact can never answer, because no transport serves its scheme or because
+    ///   it is `0.0.0.0`.
+    /// - [`SystemError::BadAddress`] if an advertised address is `0.0.0.0`, or has the scheme of no listener.
+    /// - [`SystemError::BadLimits`] if the limits contradict each other, or if the cluster's name or labels have an
+    ///   invalid length.
+    /// - [`SystemError::Unauthorized`] if the node's name is not in the certificates that it shows.
+    ///
+    /// # Panics
+    /// Panics outside a tokio runtime.
+    pub async fn start(self) -> Result<Node, SystemError> {
+        self.starting().await
+    }
+
+    /// Boxed for the reason given at [`Inner::serve`].
+    fn starting(mut self) -> BoxFuture<'static, Result<Node, SystemError>> {
+        let sources = mem::take(&mut self.sources);
+        Box::pin(async move { self.begin().await.map_err(|error| with_source(error, &sources)) })
+    }
+
+    async fn begin(mut self) -> Result<Node, SystemError> {
+        self.limits.validate().map_err(|error| SystemError::BadLimits { why: error.to_string().into() })?;
+        let transports = Transports::new(mem::take(&mut self.transports));
+        if let Some(name) = self.cluster_name.as_ref().filter(|name| !CLUSTER_NAME_LENGTHS.contains(&name.len())) {
+            let (length, most) = (name.len(), CLUSTER_NAME_LENGTHS.end());
+            let why = format!("the cluster's name has {length} bytes, but must have 1 to {most}");
+            return Err(SystemError::BadLimits { why: why.into() });
+        }
+        let listen = mem::take(&mut self.listen).into_iter().collect::<Result<Vec<_>, _>>()?;
+        let advertised =
+            Advertised::new(mem::take(&mut self.advertise).into_iter().collect::<Result<_, _>>()?, &listen)?;
+        let (name, proven) = transports.name_in_certificates(mem::take(&mut self.name), advertised.addresses())?;
+        self.name = name;
+        let joined = mem::take(&mut self.joining).prepare(!listen.is_empty())?;
+        if let Some(joined) = &joined {
+            joined.check_contacts(&transports)?;
+        }
+        let own_runtime = joined.as_ref().and_then(Joined::own_runtime);
+        let mut listeners = Vec::new();
+        for address in &listen {
+            if joined.is_some() && !advertised.replaces(address, &listen) {
+                Joined::check_listen(address)?;
+            }
+            let wrong = |why: String| SystemError::BadAddress { address: address.to_string().into(), why: why.into() };
+            let transport = transports.serving(address)?;
+            if transport.is_exposed(address) && !self.plaintext {
+                return Err(wrong(
+                    "it is not encrypted, and other machines can reach it; use a transport with encryption, or build the node with `danger_allow_plaintext()`"
+                        .into(),
+                ));
+            }
+            let listener = OwnRuntime::listen(own_runtime.as_ref(), transport, address).await;
+            listeners.push(listener.map_err(|error| match error {
+                // The full text of this error would repeat the address.
+                TransportError::Address { why, .. } => wrong(why),
+                error => wrong(error.to_string()),
+            })?);
+        }
+        let id = self.id.map_or_else(|| mint_id(&proven), Ok)?;
+        let addresses =
+            advertised.announced(&listeners.iter().map(|listener| listener.address()).collect::<Vec<_>>())?;
+        transports.warn_of_uncertified_hosts(&addresses);
+        #[cfg(feature = "entities")]
+        let entity_types = mem::take(&mut self.entity_types);
+        let inner = self.build(id, addresses, transports, own_runtime, joined.as_ref());
+        crate::node::watchdog::watch(&inner);
+        #[cfg(feature = "entities")]
+        entity_types.start(&inner)?;
+        inner.start_log(joined.is_some());
+        if let Some(joined) = joined {
+            joined.start(&inner);
+        }
+        for listener in listeners {
+            accept::listen(&inner, listener);
+        }
+        #[cfg(feature = "entities")]
+        if let Err(error) = crate::extensions::entities::placement::check_stores(&inner).await {
+            inner.close();
+            return Err(error);
+        }
+        Ok(Node::guarded(inner))
+    }
+
+    fn build(
+        self,
+        id: NodeId,
+        addresses: Vec<Address>,
+        transports: Transports,
+        own_runtime: Option<OwnRuntime>,
+        joined: Option<&Joined>,
+    ) -> Arc<Inner> {
+        let runtime = Handle::current();
+        let io = own_runtime.as_ref().map_or(&runtime, OwnRuntime::handle).clone();
+        let has_workers = io.runtime_flavor() == RuntimeFlavor::MultiThread && io.metrics().num_workers() > 1;
+        let mut settings = self.settings.on_one_runtime();
+        settings.call_timeout = self.limits.call_deadline;
+        settings.call_timeout_max = self.limits.call_deadline_max;
+        settings.chain_length_max = self.limits.call_chain_length_max;
+        settings.mailbox_length_max = self.limits.mailbox_length_max;
+        settings.links_max = self.limits.links_per_actor_max;
+        settings.hook_time_max = self.limits.hook_time_max;
+        settings.send_panic_text = self.send_panic_text;
+        let labels = joined.map_or_else(Labels::new, |joined| joined.labels.clone());
+        Arc::new(Inner {
+            nowhere: nowhere(id),
+            board: Board::new(id, self.name.clone(), addresses.clone(), labels),
+            contacts: joined.map_or_else(Vec::new, |joined| joined.contacts.clone()),
+            discoveries: joined.map_or_else(Vec::new, |joined| joined.discoveries.clone()),
+            membership_queue: MembershipQueue::default(),
+            io,
+            own_runtime,
+            inbound: Memory::new(self.limits.inbound_bytes_per_node_max),
+            outbound: Memory::new(self.limits.outbound_bytes_per_node_max),
+            // Call numbers have 64 bits and count up from a start that comes from the node's random id.
+            once_numbers: OnceNumbers::default(),
+            next_call: AtomicU64::new((id.to_bits() as u64) | 1),
+            id,
+            name: self.name,
+            addresses,
+            limits: self.limits,
+            trusted_proxies: self.trusted_proxies,
+            settings,
+            errors: self.errors,
+            transports,
+            runtime,
+            has_workers,
+            stalls: Arc::default(),
+            actors: Actors::new(),
+            retained: RetainedActors::new(),
+            foreign: ForeignActors::new(),
+            spawned: SpawnedActors::new(),
+            lent: LentActors::new(),
+            held: Arc::default(),
+            tunnels: Tunnels::new(),
+            constructors: OnceLock::new(),
+            #[cfg(feature = "entities")]
+            entities: Entities::new(),
+            peers: Peers::new(),
+            known_at: KnownAddresses::default(),
+            tasks: Mutex::default(),
+            state: AtomicU8::new(NodeStage::Running as u8),
+            closed: Notify::new(),
+            statistics: Statistics::default(),
+            alarms: Alarms::default(),
+            waiting: Mutex::default(),
+            dead_letters: AtomicU64::new(0),
+            on_dead_letter: self.on_dead_letter,
+            on_refused: self.on_refused,
+            authorize: self.authorize,
+            shared_secret: self.shared_secret,
+            cluster_name: self.cluster_name,
+            begun: now(),
+        })
+    }
+}
+
+/// Adds the environment variable that an address comes from to an error about that address.
+fn with_source(mut error: SystemError, sources: &[(Address, String)]) -> SystemError {
+    if let SystemError::BadAddress { address, why } = &mut error
+        && let Some((_, variable)) = sources.iter().find(|(source, _)| source.as_str() == &**address)
+    {
+        *why = format!("{why} (the address is from {variable})").into();
+    }
+    error
+}
+
+fn nowhere(id: NodeId) -> Address {
+    let text = format!("none://{id}");
+    #[allow(clippy::expect_used, reason = "the text is an address whatever the id")]
+    text.parse().expect("scheme, separator and rest are there")
+}

@@ -1,0 +1,123 @@
+//! Logs the start of a node, the changes of its cluster, and what keeps it from joining.
+
+use std::{
+    collections::BTreeMap,
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use actor_core::{LogLimit, NodeId, OneLine};
+use tokio::time::timeout;
+
+use super::{ClusterEvent, ClusterEvents, Member, MemberState};
+use crate::{
+    clock::now,
+    health::ProblemKind,
+    node::{Inner, NodeStage},
+};
+
+const TARGET: &str = "distributed_actor::members";
+/// The longest pause between looks at what is due.
+const PERIOD: Duration = Duration::from_millis(500);
+/// The news that a member has left may come this long after the news that it is gone.
+const LATE_NEWS_TIME: Duration = Duration::from_millis(500);
+/// How long a member has to be unreachable for a warning. One that has died is declared dead before.
+const UNREACHABLE_TIME: Duration = Duration::from_secs(10);
+
+impl Inner {
+    /// Logs that the node has started. Called before its membership starts, so that no member is missed.
+    pub(crate) fn start_log(self: &Arc<Self>, is_member: bool) {
+        let cluster = self.cluster_name.as_ref().map(|name| tracing::field::display(OneLine(name)));
+        tracing::info!(target: TARGET, cluster, "node {} has started", self.board.own().title());
+        if is_member {
+            let events = ClusterEvents::new(self.board.views());
+            self.clone().run_until_closed(|inner| MemberLog::new(inner).run(events));
+        }
+    }
+}
+
+struct MemberLog {
+    inner: Arc<Inner>,
+    /// Members that seem to have died or cannot be reached, and when that is logged.
+    doubtful: BTreeMap<NodeId, (Member, Instant)>,
+    join_lines: LogLimit,
+    unreachable_lines: LogLimit,
+}
+
+impl MemberLog {
+    fn new(inner: Arc<Inner>) -> Self {
+        Self {
+            inner,
+            doubtful: BTreeMap::new(),
+            join_lines: LogLimit::default(),
+            unreachable_lines: LogLimit::default(),
+        }
+    }
+
+    async fn run(mut self, mut events: ClusterEvents) {
+        while self.inner.stage() == NodeStage::Running {
+            self.log_what_is_due();
+            match timeout(PERIOD, events.next()).await {
+                Ok(Some(event)) => self.note(event),
+                Ok(None) => return,
+                Err(_) => {}
+            }
+        }
+    }
+
+    fn note(&mut self, event: ClusterEvent) {
+        match event {
+            ClusterEvent::Snapshot(_) => {}
+            ClusterEvent::Joined(member) => {
+                if let Some((dead, _)) = self.doubtful.remove(&member.id()) {
+                    self.log(&dead);
+                }
+                self.log(&member.with_state(MemberState::Alive));
+            }
+            ClusterEvent::Changed { member, .. } if member.is_alive() => drop(self.doubtful.remove(&member.id())),
+            ClusterEvent::Changed { member, .. } => {
+                self.doubtful.entry(member.id()).or_insert_with(|| (member, now() + UNREACHABLE_TIME));
+            }
+            ClusterEvent::Departed(member) if member.state() == MemberState::Left => {
+                self.doubtful.remove(&member.id());
+                self.log(&member);
+            }
+            ClusterEvent::Departed(member) => drop(self.doubtful.insert(member.id(), (member, now() + LATE_NEWS_TIME))),
+        }
+    }
+
+    fn log_what_is_due(&mut self) {
+        let (now, view) = (now(), self.inner.board.view());
+        let due: Vec<_> = self.doubtful.iter().filter(|(_, (_, at))| *at <= now).map(|(id, _)| *id).collect();
+        for id in due {
+            if let Some((member, _)) = self.doubtful.remove(&id) {
+                let is_gone = matches!(member.state(), MemberState::Dead | MemberState::Replaced);
+                self.log(view.departure_of(id).filter(|_| is_gone).unwrap_or(&member));
+            }
+        }
+        for (problem, _) in self.inner.join_findings().into_iter().filter(|(_, is_due)| *is_due) {
+            let subject = (problem.kind == ProblemKind::Refused).then_some(&problem.message);
+            if self.join_lines.admit(subject).is_some() {
+                tracing::warn!(node = %self.inner.board.own().short_name(), ready = !problem.blocks_readiness, "{problem}");
+            }
+        }
+    }
+
+    fn log(&self, member: &Member) {
+        let (node, members) = (self.inner.board.own().short_name(), self.inner.board.view().members().len());
+        let title = member.title();
+        match member.state() {
+            MemberState::Alive => tracing::info!(target: TARGET, %node, members, "member {title} has joined"),
+            MemberState::Left => tracing::info!(target: TARGET, %node, members, "member {title} has left"),
+            MemberState::Dead => tracing::warn!(target: TARGET, %node, members, "member {title} is dead"),
+            MemberState::Replaced => {
+                tracing::warn!(target: TARGET, %node, members, "member {title} is dead, and a new node has its address");
+            }
+            MemberState::Unreachable | MemberState::Suspect => {
+                if let Some(line) = self.unreachable_lines.admit(member.id()) {
+                    tracing::warn!(target: TARGET, %node, members, skipped = line.skipped, "member {title} cannot be reached");
+                }
+            }
+        }
+    }
+}

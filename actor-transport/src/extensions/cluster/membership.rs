@@ -1,0 +1,175 @@
+//! The interface between a node and its membership protocol.
+
+use std::{any::Any, fmt, sync::Arc};
+
+use actor_core::{BoxFuture, NodeId, SystemError};
+use bytes::Bytes;
+
+use super::{News, discovery::Discovery, member::Member};
+use crate::{Address, Limits, node::Inner};
+
+/// Finds out which nodes belong to a cluster, and reports them to its node.
+///
+/// The feature `cluster` of `distributed-actor` provides an implementation. Every node that
+/// [joins](crate::NodeBuilder::join) a cluster uses it, unless its builder is given another one.
+pub trait Membership: Send + Sync + 'static {
+    /// Checks the configuration of this membership. Called when a node is built.
+    ///
+    /// # Errors
+    /// [`SystemError::BadLimits`] with the reason. The node is then not built.
+    fn check(&self) -> Result<(), SystemError> {
+        Ok(())
+    }
+
+    /// Runs the membership until [`Host::next`] returns `None`.
+    ///
+    /// Called once, before the node is returned to the user. The future runs on threads that user code cannot block.
+    fn run(&self, host: Host) -> BoxFuture<'static, ()>;
+}
+
+/// The membership of nodes that are not given another one. The facade crate registers it.
+#[derive(Debug)]
+pub struct DefaultMembership(pub fn() -> Arc<dyn Membership>);
+
+inventory::collect!(DefaultMembership);
+
+/// The node's interface for its membership: connections, news about them, and a place for the view.
+///
+/// It does not keep the node running.
+#[derive(Clone)]
+pub struct Host {
+    inner: Arc<Inner>,
+}
+
+impl Host {
+    pub(crate) fn new(inner: Arc<Inner>) -> Self {
+        Self { inner }
+    }
+
+    /// Returns this node as a member.
+    #[must_use]
+    pub fn own(&self) -> &Member {
+        self.inner.board.own()
+    }
+
+    /// Returns the addresses that the user has given for joining the cluster.
+    #[must_use]
+    pub fn contacts(&self) -> &[Address] {
+        &self.inner.contacts
+    }
+
+    /// Returns the discoveries that find more addresses for joining the cluster.
+    #[must_use]
+    pub fn discoveries(&self) -> &[Arc<dyn Discovery>] {
+        &self.inner.discoveries
+    }
+
+    /// Returns the node's limits.
+    #[must_use]
+    pub fn limits(&self) -> &Limits {
+        &self.inner.limits
+    }
+
+    /// Sends a message to the membership of another node, ahead of calls and replies. Connects first if necessary.
+    ///
+    /// Never waits. The last messages before a connection is lost may not arrive.
+    ///
+    /// # Errors
+    /// [`SystemError::UnknownNode`] without an address of the node, `MessageTooLarge` if the message is longer than a
+    /// chunk, `Overloaded` if 1 MiB waits for the connection, or the reason why there is no connection.
+    pub fn send(&self, node: NodeId, payload: Bytes) -> Result<(), SystemError> {
+        let link = self.inner.link_by_id(node)?;
+        link.with(|session| session.system(payload))
+    }
+
+    /// Tells the node where a member can be reached. Attempts to connect to a member are at most 500 ms apart.
+    pub fn introduce(&self, node: NodeId, addresses: &[Address]) {
+        if node != self.inner.id {
+            self.inner.peers.learn(node, addresses.iter().cloned());
+            self.inner.peers.set_member(node, true);
+        }
+    }
+
+    /// Tells the node that another node is no longer a member. Attempts to connect to it become as rare as to any other
+    /// node.
+    pub fn forget(&self, node: NodeId) {
+        self.inner.peers.set_member(node, false);
+    }
+
+    /// Connects to the node at an address, and returns its id.
+    ///
+    /// # Errors
+    /// See [`Node::connect`](crate::Node::connect).
+    pub async fn connect(&self, address: &Address) -> Result<NodeId, SystemError> {
+        let linked = self.inner.link_at(address).await;
+        let connected = linked.and_then(|link| link.failure().map_or(Ok(link.peer()), Err));
+        self.inner.board.attempts.connected(address, connected.clone().map(drop));
+        connected
+    }
+
+    /// Asks one of the [discoveries](Self::discoveries), and notes the result for the node's
+    /// [health](crate::Node::health).
+    ///
+    /// # Errors
+    /// See [`Discovery::addresses`].
+    pub async fn discover(&self, discovery: &Arc<dyn Discovery>) -> Result<Vec<Address>, SystemError> {
+        let position = self.discoveries().iter().position(|known| Arc::ptr_eq(known, discovery)).unwrap_or(usize::MAX);
+        self.inner.board.attempts.discovers(position);
+        let found = discovery.addresses().await;
+        self.inner.board.attempts.discovered(position, &found);
+        found
+    }
+
+    /// Returns `true` if there is a connection to that node.
+    #[must_use]
+    pub fn is_connected(&self, node: NodeId) -> bool {
+        self.inner.peers.attached(node).is_some()
+    }
+
+    /// Ends the connection to a dead node, so that calls to it fail at once.
+    pub fn disconnect(&self, node: NodeId) {
+        self.inner.disconnect_dead(node);
+    }
+
+    /// Waits for the next news. Returns `None` when the node has ended.
+    ///
+    /// # Cancel safety
+    /// No news is lost if the future is dropped.
+    pub async fn next(&self) -> Option<News> {
+        self.inner.membership_queue.next().await
+    }
+
+    /// Posts the current members and the recently departed ones, the latest at the end. The node itself is added.
+    pub fn post(&self, members: Vec<Member>, departed: Vec<Member>) {
+        self.inner.board.post(members, departed);
+    }
+
+    /// Offers a value to users, in addition to the view, through [`Cluster::lent`](super::Cluster::lent). Only the
+    /// first call has an effect.
+    pub fn lend(&self, thing: Arc<dyn Any + Send + Sync>) {
+        let _ = self.inner.board.lent.set(thing);
+    }
+
+    /// Returns the load of the node: the number of its actors, plus the number of calls from other nodes that wait or
+    /// run there.
+    #[must_use]
+    pub fn load(&self) -> u64 {
+        (self.inner.actor_count() + self.inner.peers.calls_in()) as u64
+    }
+
+    /// Reports that the other members have been notified of this node's departure.
+    pub fn left(&self) {
+        self.inner.membership_queue.left();
+    }
+
+    /// Runs a task in the background, where user code cannot block it.
+    pub fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
+        self.inner.serve(Box::pin(task));
+    }
+}
+
+impl fmt::Debug for Host {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Host").field(self.own()).finish()
+    }
+}

@@ -1,0 +1,53 @@
+//! Describes entities and their stores for tools.
+
+use actor_entity::{EntityId, EntityReport};
+
+use crate::{
+    node::Inner,
+    snapshot::{EntitySnapshot, Histogram, StoreSnapshot},
+};
+
+impl Inner {
+    pub(crate) fn stores(&self) -> Vec<StoreSnapshot> {
+        let mut stores = Vec::new();
+        for hosted in &*self.entities.hosts() {
+            let report = hosted.host.store_report();
+            stores.push(StoreSnapshot {
+                entity_type: hosted.host.kind().into(),
+                works: report.outage.is_none(),
+                latency: Histogram::of(&report.latencies, report.seconds),
+                errors: report.errors,
+                last_error: report.last_error.or(report.outage).map(|error| error.to_string()).unwrap_or_default(),
+            });
+        }
+        stores
+    }
+
+    /// Returns the loaded entities whose keys contain a text, and those with this key that would run here.
+    pub(crate) fn find_entities(&self, text: &str, limit: usize) -> Vec<EntitySnapshot> {
+        let mut found = Vec::new();
+        for hosted in self.entities.hosts().iter().filter(|_| limit > 0) {
+            let (id, loaded) = (EntityId::new(hosted.host.kind(), text), hosted.host.search(text, limit));
+            let is_loaded = loaded.first().is_some_and(|entity| entity.id == id);
+            if !is_loaded && !text.is_empty() && self.owner_of(&id).is_none_or(|owner| owner == self.id) {
+                found.push(EntitySnapshot { entity_type: id.kind().into(), key: text.into(), ..Default::default() });
+            }
+            found.extend(loaded.into_iter().map(describe));
+        }
+        found.sort_by_key(|entity| entity.key != text);
+        found.truncate(limit);
+        found
+    }
+}
+
+fn describe(entity: EntityReport) -> EntitySnapshot {
+    let (reminder, at) = entity.reminder.unzip();
+    EntitySnapshot {
+        entity_type: entity.id.kind().into(),
+        key: entity.id.key().into(),
+        loaded: true,
+        bytes: entity.bytes,
+        reminder: reminder.unwrap_or_default().into(),
+        remind_at: at.map(|milliseconds| milliseconds as f64 / 1e3),
+    }
+}

@@ -1,0 +1,73 @@
+//! Names of entities, and errors that name them.
+
+use actor_core::SystemError;
+use actor_entity::EntityId;
+
+use crate::extensions::cluster::Member;
+
+/// Returns the label of members that host entities of this kind.
+pub(crate) fn label(kind: &str) -> String {
+    format!("entities/{kind}")
+}
+
+/// The label of a type whose store belongs to a single node.
+pub(crate) const PRIVATE: &str = "private";
+
+/// The label of a type whose store is shared. The member also stands in for others that have lost the store. A member with
+/// the label `shared` does not.
+pub(crate) const POOLED: &str = "pooled";
+
+/// Returns `true` if the member runs entities of this kind for others that have lost the store.
+pub(crate) fn can_stand_in(member: &Member, kind: &str) -> bool {
+    member.labels().get(&label(kind)).is_some_and(|store| store == POOLED)
+}
+
+/// Returns the name by which a member reports whether it reaches the store of a kind.
+pub(crate) fn store_news(kind: &str, has_store: bool) -> String {
+    format!("{SCHEME}://?{}={kind}", if has_store { "with-store" } else { "without-store" })
+}
+
+/// Returns the kind in such a name, and `true` if the member reaches its store.
+pub(crate) fn read_store_news(name: &str) -> Option<(&str, bool)> {
+    match name.strip_prefix("entity://?")?.split_once('=')? {
+        ("with-store", kind) => Some((kind, true)),
+        ("without-store", kind) => Some((kind, false)),
+        _ => None,
+    }
+}
+
+/// Returns the error for an entity on whose place the nodes do not agree yet.
+pub(crate) fn moving(id: &EntityId) -> SystemError {
+    SystemError::WrongNode { actor: id.to_string().into(), why: "it is moving to another node".into() }
+}
+
+/// The scheme of an address that names an entity.
+const SCHEME: &str = "entity";
+
+/// Returns the name by which nodes look up an entity. It is also the entity's address in an introduction.
+pub(crate) fn look_up_name(id: &EntityId) -> String {
+    format!("{SCHEME}://{id}")
+}
+
+/// Returns `true` if this is the name of an entity, and not of a registered actor.
+pub(crate) fn is_name(name: &str) -> bool {
+    name.starts_with("entity://")
+}
+
+/// Returns the error of a node that neither hosts an entity's type, nor knows a node that does.
+pub(crate) fn not_hosted(id: &EntityId) -> SystemError {
+    let why = "no node that is known here hosts its type; call `NodeBuilder::entities` on one, and connect to it";
+    SystemError::WrongNode { actor: id.to_string().into(), why: why.into() }
+}
+
+/// Returns the entity with this name.
+pub(crate) fn entity_named(name: &str) -> Option<EntityId> {
+    let (kind, key) = name.strip_prefix(SCHEME)?.strip_prefix("://")?.split_once('/')?;
+    Some(EntityId::new(kind, key))
+}
+
+/// Returns the error of a node that cannot host this kind of entities.
+pub(crate) fn refused(kind: &str, why: &str) -> SystemError {
+    // Without an address, the error shows only the reason.
+    SystemError::BadAddress { address: "".into(), why: format!("entities `{kind}`: {why}").into() }
+}

@@ -1,0 +1,228 @@
+//! Decides which member of a cluster runs an entity.
+//!
+//! Every member computes this by itself, from the members that it sees. While two members disagree, the store lets only
+//! one of them save.
+
+use std::{sync::Arc, time::Duration};
+
+use actor_core::{BoxFuture, NodeId, Pauses, RemoteCall, SystemError};
+use actor_entity::{EntityId, Placement};
+
+use super::names::{PRIVATE, can_stand_in, label, look_up_name, refused};
+use crate::{
+    clock::now,
+    extensions::cluster::{ClusterView, Member},
+    node::{Inner, calls::operation::Operation},
+};
+
+/// How long a former owner may take to answer, before it is asked again.
+const ANSWER_TIME_MAX: Duration = Duration::from_secs(2);
+/// How long a former owner that is connected may take for the methods that run or wait there.
+const FINISH_TIME_MAX: Duration = Duration::from_secs(60);
+/// The pauses between questions to such an owner.
+const PAUSES: Pauses = Pauses::new(Duration::from_millis(5), Duration::from_millis(200));
+/// How long a node that has just started waits for its cluster, before it takes entities from nodes that it does not know.
+const JOIN_TIME_MAX: Duration = Duration::from_secs(5);
+
+/// Returns the member that runs an entity: the one with the highest hash of member and entity. If a member joins or
+/// leaves, only the entities that it wins or had move.
+pub(crate) fn owner(view: &ClusterView, id: &EntityId) -> Option<NodeId> {
+    owner_among(view.members().iter(), id)
+}
+
+fn owner_among<'a>(members: impl Iterator<Item = &'a Member>, id: &EntityId) -> Option<NodeId> {
+    // A node that belongs to no cluster has no labels.
+    let mut members = members.filter(|member| !member.labels().is_empty()).peekable();
+    members.peek()?;
+    let (label, entity) = (label(id.kind()), id.actor_id().node().to_bits() as u64);
+    let hosts = members.filter(|member| member.labels().contains_key(&label)).map(Member::id);
+    hosts.max_by_key(|host| (mixed(host.to_bits() as u64 ^ entity), *host))
+}
+
+/// Returns an error text if several members host the kind, but cannot share a store.
+pub(crate) fn conflict(view: &ClusterView, kind: &str) -> Option<String> {
+    view.others().next()?;
+    let label = label(kind);
+    let own = view.get(view.own_id())?;
+    // A former incarnation of this node may still be a member.
+    let is_another = |member: &&Member| member.id() == own.id() || member.addresses() != own.addresses();
+    let hosts: Vec<_> = view
+        .members()
+        .iter()
+        .filter(is_another)
+        .filter_map(|member| Some((member, member.labels().get(&label)?)))
+        .collect();
+    if hosts.len() < 2 || hosts.iter().all(|(_, store)| *store != PRIVATE) {
+        return None;
+    }
+    let names: Vec<_> = hosts.iter().map(|(member, _)| member.to_string()).collect();
+    Some(format!(
+        "several nodes host it, but one of them keeps it in a store that the others cannot open ({}); use a store \
+         that all of them can reach, such as `PostgresStore`",
+        names.join(", ")
+    ))
+}
+
+/// Mixes all bits of a number (splitmix64).
+fn mixed(number: u64) -> u64 {
+    let mixed = number.wrapping_add(0x9e37_79b9_7f4a_7c15);
+    let mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+    let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
+    mixed ^ (mixed >> 31)
+}
+
+/// The placement of a node's entities.
+pub(crate) struct Owners(pub(crate) Arc<Inner>);
+
+impl Placement for Owners {
+    fn is_here(&self, id: &EntityId) -> bool {
+        self.0.owner_of(id).is_none_or(|owner| owner == self.0.id)
+    }
+
+    fn is_settled(&self, id: &EntityId) -> bool {
+        let entities = &self.0.entities;
+        !entities.moves.has_searches() || entities.existing(id).is_none_or(|route| !route.line.lock().has_task)
+    }
+
+    fn has_stand_ins(&self, kind: &str) -> bool {
+        !self.0.stand_ins(kind).is_empty()
+    }
+
+    fn set_has_store(&self, kind: &str, has_store: bool) {
+        self.0.set_has_store(kind, has_store);
+    }
+
+    fn was_taken(&self, id: &EntityId, owner: NodeId) {
+        self.0.was_taken(id, owner);
+    }
+
+    fn refusal(&self, id: &EntityId) -> Option<String> {
+        conflict(&self.0.board.view(), id.kind())
+    }
+
+    fn lets_go(&self, id: &EntityId, owner: NodeId) -> BoxFuture<'static, bool> {
+        let (inner, id) = (self.0.clone(), id.clone());
+        Box::pin(async move { inner.lets_go(&id, owner).await })
+    }
+
+    fn reads_reminders(&self, kind: &str) -> bool {
+        self.0.reads_reminders(kind)
+    }
+
+    fn pass_reminders(&self, kind: &str, ids: &[EntityId]) -> Vec<BoxFuture<'static, ()>> {
+        self.0.pass_reminders(kind, ids)
+    }
+}
+
+impl Inner {
+    /// Returns the member that runs an entity, or that stands in for it. Returns `None` if no member hosts its type.
+    pub(crate) fn owner_of(&self, id: &EntityId) -> Option<NodeId> {
+        let current = self.board.view();
+        // A node that has left does not take entities from its former cluster, as long as it reaches that.
+        let left = self.board.left_view();
+        let counts = |member: &&Member| left.is_none() || self.peers.attached(member.id()).is_some();
+        let members = || left.unwrap_or(&current).members().iter().filter(counts);
+        let Some(first) = owner_among(members(), id) else { return left.and_then(|_| owner(&current, id)) };
+        let lacks_store = |node| self.entities.moves.lacks_store(node, id.kind());
+        if !lacks_store(first) {
+            return Some(first);
+        }
+        let stand_ins = members().filter(|member| can_stand_in(member, id.kind()) && !lacks_store(member.id()));
+        owner_among(stand_ins, id).or(Some(first))
+    }
+
+    /// Lets this node's references call an entity directly, if it runs here. Returns `true` if it does.
+    pub(crate) fn arrive(&self, id: &EntityId) -> bool {
+        self.entities.host(id.kind()).is_some_and(|host| host.arrive(id.key()))
+    }
+
+    /// Asks the owner of an entity to save it and to let it go. Returns `false` if the owner does not agree yet.
+    async fn lets_go(self: &Arc<Self>, id: &EntityId, owner: NodeId) -> bool {
+        if owner == self.id {
+            return true;
+        }
+        let mut views = self.board.views();
+        let has_joined = |view: &ClusterView| view.others().next().is_some() || !view.departed().is_empty();
+        if !self.contacts.is_empty() || !self.discoveries.is_empty() {
+            // The owner may be a member that this node has not heard of yet.
+            let joined = async { views.wait_for(has_joined).await.is_ok() };
+            let _ = tokio::time::timeout(JOIN_TIME_MAX, joined).await;
+        }
+        if self.board.view().get(owner).is_none() && self.peers.attached(owner).is_none() {
+            return true;
+        }
+        let (patience_ends, mut pauses) = (now() + FINISH_TIME_MAX, PAUSES);
+        // An owner without its store cannot save anything.
+        while now() < patience_ends && !self.entities.moves.lacks_store(owner, id.kind()) {
+            if self.owner_of(id).is_some_and(|next| next != self.id) {
+                return false;
+            }
+            let Ok(link) = self.link_by_id(owner) else { break };
+            let call = RemoteCall::new(ANSWER_TIME_MAX);
+            match link.ask_within::<_, actor_core::ActorId>(Operation::LookUp, &look_up_name(id), &call).await {
+                Ok(found) => return found.node() != owner,
+                // It finishes its methods. If it is silent instead, its connection ends within seconds.
+                Err(SystemError::ShuttingDown | SystemError::Deadline { .. }) if link.is_attached() => {}
+                Err(_) => break,
+            }
+            tokio::time::sleep(pauses.take()).await;
+        }
+        true
+    }
+}
+
+/// How long a node looks for other members that host the same type, if its store belongs to it alone.
+const SEARCH_TIME_MAX: Duration = Duration::from_secs(1);
+
+/// Checks that no other member hosts a type whose store belongs to this node alone.
+pub(crate) async fn check_stores(inner: &Arc<Inner>) -> Result<(), SystemError> {
+    let hosts = inner.entities.hosts();
+    let private = hosts.iter().filter(|hosted| !hosted.is_shared).map(|hosted| hosted.host.kind());
+    let kinds: Vec<_> = private.collect();
+    if kinds.is_empty() || (inner.contacts.is_empty() && inner.discoveries.is_empty()) {
+        return Ok(());
+    }
+    let is_alone = || inner.board.view().others().next().is_none() && inner.board.contact_failure().is_none();
+    let found = async {
+        while is_alone() {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    };
+    let _ = tokio::time::timeout(SEARCH_TIME_MAX, found).await;
+    let view = inner.board.view();
+    match kinds.iter().find_map(|kind| Some((kind, conflict(&view, kind)?))) {
+        Some((kind, why)) => Err(refused(kind, &why)),
+        None => Ok(()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cluster::{Labels, MemberState};
+
+    fn view(ids: impl IntoIterator<Item = u128>) -> ClusterView {
+        let labels = || Labels::from([(label("Account"), String::new())]);
+        let member = |id| Member::new(NodeId::from_bits(id), String::new(), Vec::new(), labels(), MemberState::Alive);
+        ClusterView::new(NodeId::from_bits(1), ids.into_iter().map(member).collect(), Vec::new())
+    }
+
+    #[test]
+    fn entities_are_spread_evenly_and_few_move_when_a_member_leaves() {
+        let (four, three) = (view([1, 2, 3, 4]), view([1, 2, 4]));
+        let mut counts = [0; 5];
+        for key in 0..10_000 {
+            let id = EntityId::new("Account", &key.to_string());
+            let before = owner(&four, &id).unwrap();
+            counts[before.to_bits() as usize] += 1;
+            let after = owner(&three, &id).unwrap();
+            assert!(before == after || before == NodeId::from_bits(3), "{id} has moved without need");
+        }
+        assert!(counts[1..].iter().all(|count| (2300..2700).contains(count)), "{counts:?}");
+    }
+
+    #[test]
+    fn members_that_do_not_host_the_type_get_no_entities() {
+        assert_eq!(owner(&view([1, 2]), &EntityId::new("Room", "1")), None);
+    }
+}

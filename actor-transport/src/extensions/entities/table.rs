@@ -1,0 +1,211 @@
+//! The entities of a node, and those that it has references to.
+
+use std::{
+    any::TypeId,
+    collections::{HashMap, VecDeque},
+    sync::{Arc, Mutex, Weak, atomic::AtomicUsize},
+};
+
+use actor_core::{ActorId, ActorSystem, Callable, Local, NameTable, NodeId, SystemError};
+use actor_entity::{AnyHost, EntityId};
+
+use super::{line::Line, moves::Moves};
+use crate::{lock::lock, snapshot::EntityTypeSnapshot};
+
+pub(crate) struct Entities<S: ActorSystem> {
+    hosts: Mutex<Arc<[HostedType<S>]>>,
+    routes: Arc<Routes>,
+    /// The numbers under which other nodes call the entities of this one.
+    numbers: Mutex<HashMap<ActorId, u64>>,
+    pub(crate) moves: Moves,
+}
+
+/// A type of entities that the node hosts.
+pub(crate) struct HostedType<S: ActorSystem> {
+    pub(crate) ty: TypeId,
+    /// `false` if the store belongs to this node alone.
+    pub(crate) is_shared: bool,
+    /// The kind by which nodes of version 0.1.0 ask for it, if that is another one.
+    pub(crate) former_kind: Option<&'static str>,
+    pub(crate) host: Arc<dyn AnyHost<S>>,
+}
+
+impl<S: ActorSystem> Entities<S> {
+    pub(crate) fn new() -> Self {
+        Self {
+            hosts: Mutex::new(Arc::new([])),
+            routes: Arc::default(),
+            numbers: Mutex::default(),
+            moves: Moves::default(),
+        }
+    }
+
+    pub(crate) fn host_types(&self, hosts: Vec<HostedType<S>>) {
+        *lock(&self.hosts) = hosts.into();
+    }
+
+    pub(crate) fn hosts(&self) -> Arc<[HostedType<S>]> {
+        lock(&self.hosts).clone()
+    }
+
+    pub(crate) fn host(&self, kind: &str) -> Option<Arc<dyn AnyHost<S>>> {
+        self.hosts().iter().find(|hosted| hosted.host.kind() == kind).map(|hosted| hosted.host.clone())
+    }
+
+    /// Returns what is known of an entity that may run elsewhere.
+    pub(crate) fn route(&self, id: EntityId) -> Arc<Route> {
+        self.routes.get_or_add(id)
+    }
+
+    /// Returns the route to an entity, if one is in use.
+    pub(crate) fn existing(&self, id: &EntityId) -> Option<Arc<Route>> {
+        self.routes.get(id.actor_id().node())
+    }
+
+    /// Returns what is known of the entity with this id.
+    pub(crate) fn known(&self, id: &ActorId) -> Result<Arc<Route>, SystemError> {
+        let node = id.node();
+        let known = self.routes.get(node).or_else(|| Some(self.route(self.id_of(node)?)));
+        known.ok_or(SystemError::UnknownNode { node })
+    }
+
+    /// Returns the entity whose references have this id, if this node knows it.
+    pub(crate) fn id_of(&self, node: NodeId) -> Option<EntityId> {
+        let hosted = self.hosts().iter().find_map(|hosted| hosted.host.id_of(node));
+        hosted.or_else(|| self.routes.get(node).map(|route| route.id.clone())).or_else(|| in_name_table(node))
+    }
+
+    /// Returns the local handle of an entity, if this node hosts its type.
+    pub(crate) fn resolve<A: Callable<System = S> + ?Sized + 'static>(
+        &self,
+        id: &ActorId,
+    ) -> Result<Option<Local<A>>, SystemError> {
+        let entity = self.id_of(id.node()).ok_or(SystemError::UnknownNode { node: id.node() })?;
+        let Some(local) = self.host(entity.kind()).and_then(|host| host.entity(entity.key())) else { return Ok(None) };
+        let wrong =
+            || SystemError::WrongType { actor: entity.to_string().into(), expected: std::any::type_name::<A>().into() };
+        local.downcast().ok_or_else(wrong).map(Some)
+    }
+
+    /// Returns the number under which other nodes call an entity. `mint` makes a new one.
+    pub(crate) fn number(&self, id: &EntityId, mint: impl FnOnce() -> u64) -> u64 {
+        *lock(&self.numbers).entry(id.actor_id()).or_insert_with(mint)
+    }
+
+    /// Forgets and returns the number of an entity that has no references left.
+    pub(crate) fn resign(&self, id: &ActorId) -> Option<u64> {
+        lock(&self.numbers).remove(id)
+    }
+
+    /// Returns the types that the node hosts, and how many entities of each are loaded.
+    pub(crate) fn loaded(&self) -> Vec<EntityTypeSnapshot> {
+        let describe = |HostedType { host, .. }: &HostedType<S>| EntityTypeSnapshot {
+            name: host.kind().to_owned(),
+            loaded: host.loaded() as u64,
+        };
+        self.hosts().iter().map(describe).collect()
+    }
+
+    /// Saves and unloads all entities.
+    pub(crate) async fn save_all(&self) {
+        for hosted in &*self.hosts() {
+            hosted.host.save_all().await;
+        }
+    }
+
+    /// Returns the work of saving and unloading the entities of each type, without running their waiting calls.
+    pub(crate) fn stop_all(&self) -> Vec<actor_core::BoxFuture<'static, ()>> {
+        let hosts = self.hosts();
+        let hosts = hosts.iter().map(|hosted| hosted.host.clone());
+        hosts.map(|host| Box::pin(async move { host.stop_all().await }) as _).collect()
+    }
+
+    /// Ends all entities at once.
+    pub(crate) fn close(&self) {
+        // The hosts refer to the node.
+        let hosts = std::mem::replace(&mut *lock(&self.hosts), Arc::new([]));
+        for hosted in &*hosts {
+            hosted.host.close();
+        }
+    }
+}
+
+/// Returns the name of an entity as a [`NameTable`] has it.
+pub(crate) fn table_name(id: &EntityId) -> String {
+    [id.kind(), id.key()].join("\0")
+}
+
+/// Returns an entity of the message or the state that is being decoded.
+fn in_name_table(node: NodeId) -> Option<EntityId> {
+    let name = NameTable::find(node)?;
+    let (kind, key) = name.split_once('\0')?;
+    // A peer cannot give an entity the id of another one.
+    Some(EntityId::new(kind, key)).filter(|id| id.actor_id().node() == node)
+}
+
+/// Entities that run elsewhere, by the first part of their ids.
+#[derive(Default)]
+struct Routes(Mutex<HashMap<NodeId, Weak<Route>>>);
+
+/// Knows where an entity runs. Kept by the references to the entity.
+pub(crate) struct Route {
+    pub(crate) id: EntityId,
+    table: Arc<Routes>,
+    pub(crate) line: Line,
+    /// The node that has sent a reference to the entity.
+    pub(crate) via: Mutex<Option<NodeId>>,
+}
+
+impl Routes {
+    fn get(&self, node: NodeId) -> Option<Arc<Route>> {
+        lock(&self.0).get(&node).and_then(Weak::upgrade)
+    }
+
+    fn get_or_add(self: &Arc<Self>, id: EntityId) -> Arc<Route> {
+        let (node, table) = (id.actor_id().node(), self.clone());
+        // Under one lock: a second route would replace the first one, and take the name with it when it is dropped.
+        let mut routes = lock(&self.0);
+        if let Some(route) = routes.get(&node).and_then(Weak::upgrade) {
+            return route;
+        }
+        let route = Arc::new(Route { id, table, line: Line::default(), via: Mutex::new(None) });
+        routes.insert(node, Arc::downgrade(&route));
+        route
+    }
+}
+
+impl Drop for Route {
+    fn drop(&mut self) {
+        let (node, mut routes) = (self.id.actor_id().node(), lock(&self.table.0));
+        // There may be a new one.
+        if routes.get(&node).is_some_and(|route| route.strong_count() == 0) {
+            routes.remove(&node);
+        }
+    }
+}
+
+/// The entities that a peer has introduced most recently. Keeps them known until their references have been read.
+#[derive(Default)]
+pub(crate) struct Introduced {
+    routes: Mutex<VecDeque<Arc<Route>>>,
+    /// How many entities this node had for the peer before there was a connection.
+    early: AtomicUsize,
+}
+
+/// As many as a peer introduces before it starts again.
+const INTRODUCED_MAX: usize = 4096;
+
+impl Introduced {
+    /// Returns `true` if a session without a connection can still introduce this many entities.
+    pub(crate) fn has_early_room(&self, count: usize) -> bool {
+        self.early.fetch_add(count, std::sync::atomic::Ordering::Relaxed).saturating_add(count) <= INTRODUCED_MAX
+    }
+
+    pub(crate) fn add(&self, route: Arc<Route>) {
+        let mut introduced = lock(&self.routes);
+        let oldest = if introduced.len() >= INTRODUCED_MAX { introduced.pop_front() } else { None };
+        introduced.push_back(route);
+        drop(introduced);
+        drop(oldest);
+    }
+}

@@ -1,0 +1,94 @@
+//! The types of entities that a node hosts.
+
+use std::{any::TypeId, sync::Arc};
+
+use actor_core::{DistributedActor, SystemError};
+use actor_entity::{AnyHost, EntityId, former_kind_of};
+
+use super::{names::refused, table::HostedType};
+use crate::{
+    extensions::cluster::Member,
+    node::{Inner, Node},
+};
+
+/// The types of entities that a builder has collected.
+#[derive(Default)]
+pub(crate) struct EntityTypes(pub(crate) Vec<EntityType>);
+
+pub(crate) struct EntityType {
+    pub(crate) ty: TypeId,
+    pub(crate) former_kind: Option<&'static str>,
+    pub(crate) is_reentrant: bool,
+    pub(crate) is_shared: bool,
+    pub(crate) host: MakeHost,
+}
+
+type MakeHost = Box<dyn FnOnce(&Arc<Inner>) -> Arc<dyn AnyHost<Node>> + Send>;
+
+impl EntityTypes {
+    /// Returns the kind that version 0.1.0 gives `A`, unless a type that was added earlier has it. That version hosts
+    /// only one instance of a generic type, so its states go to the first one.
+    pub(crate) fn former_kind<A: DistributedActor>(&self) -> Option<&'static str> {
+        former_kind_of::<A>().filter(|kind| self.0.iter().all(|earlier| earlier.former_kind != Some(kind)))
+    }
+
+    /// Creates the hosts.
+    ///
+    /// # Errors
+    /// If two types have the same name, or a type cannot be an entity.
+    pub(crate) fn start(self, inner: &Arc<Inner>) -> Result<(), SystemError> {
+        let mut hosts = Vec::<HostedType<Node>>::new();
+        for EntityType { ty, former_kind, is_reentrant, is_shared, host } in self.0 {
+            let host = host(inner);
+            let kind = host.kind();
+            if is_reentrant {
+                return Err(refused(
+                    kind,
+                    "a reentrant actor cannot be an entity, since a commit could contain half of a method",
+                ));
+            }
+            let is_taken = |name: &&str| {
+                hosts.iter().any(|hosted| hosted.host.kind() == *name || hosted.former_kind == Some(name))
+            };
+            if let Some(kind) = [kind].into_iter().chain(former_kind).find(is_taken) {
+                let why = "two types have this name; give one another by `#[distributed_actor(name = \"..\")]`";
+                return Err(refused(kind, why));
+            }
+            hosts.push(HostedType { ty, is_shared, former_kind, host });
+        }
+        if !hosts.is_empty() {
+            inner.entities.host_types(hosts);
+            inner.clone().run_until_closed(follow_members);
+        }
+        Ok(())
+    }
+}
+
+impl Inner {
+    /// Returns the id of an entity that a node of version 0.1.0 may have named by its former kind.
+    pub(crate) fn with_current_kind(&self, id: EntityId) -> EntityId {
+        let hosts = self.entities.hosts();
+        match hosts.iter().find(|hosted| hosted.former_kind == Some(id.kind())) {
+            Some(hosted) => EntityId::new(hosted.host.kind(), id.key()),
+            None => id,
+        }
+    }
+}
+
+/// Moves entities whenever the members have changed.
+async fn follow_members(inner: Arc<Inner>) {
+    let mut views = inner.board.views();
+    let mut lost = Vec::new();
+    while views.changed().await.is_ok() {
+        views.mark_unchanged();
+        let view = inner.board.view();
+        let is_division_over = lost.iter().any(|id| view.get(*id).is_some());
+        lost = view.departed().iter().map(Member::id).collect();
+        for hosted in &*inner.entities.hosts() {
+            hosted.host.rebalance();
+            if is_division_over {
+                hosted.host.check_owned();
+            }
+        }
+    }
+}

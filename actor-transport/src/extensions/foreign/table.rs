@@ -1,0 +1,103 @@
+//! Actors that live outside of all nodes: services that speak another protocol.
+
+use std::{
+    any::TypeId,
+    collections::HashMap,
+    sync::{
+        Arc, Mutex, Weak,
+        atomic::{AtomicUsize, Ordering},
+    },
+};
+
+use actor_core::{ActorId, ActorSystem, AnyRef, BoxFuture, CallError, MethodInfo, RemoteCall, SystemError};
+
+use crate::{lock::lock, node::calls::encoded::Encoded};
+
+/// A service that speaks another protocol, and is called like an actor: see [`Node::foreign`](crate::Node::foreign).
+pub trait Foreign: Send + Sync + 'static {
+    /// Runs a call. Dropping the future cancels the call. The node does so at its deadline.
+    fn call(&self, call: ForeignCall) -> BoxFuture<'static, Result<Encoded, CallError<Encoded>>>;
+}
+
+/// A call of a [`Foreign`] actor.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct ForeignCall {
+    /// The method.
+    pub method: &'static MethodInfo,
+    /// The encoded arguments.
+    pub arguments: Encoded,
+    /// The call's deadline, trace and metadata.
+    pub options: RemoteCall,
+}
+
+/// The foreign actors to which there are references.
+pub(crate) struct ForeignActors<S: ActorSystem> {
+    actors: Mutex<HashMap<u64, Weak<ForeignActor<S>>>>,
+    /// The length of `actors`. Most nodes have none, and need not take the lock.
+    count: AtomicUsize,
+}
+
+/// A foreign actor. The last reference to it drops it.
+pub(crate) struct ForeignActor<S: ActorSystem> {
+    pub(crate) id: ActorId,
+    table: Arc<ForeignActors<S>>,
+    pub(crate) service: Arc<dyn Foreign>,
+    protocol: TypeId,
+    any: fn(&S, ActorId) -> AnyRef<S>,
+}
+
+impl<S: ActorSystem> ForeignActors<S> {
+    pub(crate) fn new() -> Arc<Self> {
+        Arc::new(Self { actors: Mutex::default(), count: AtomicUsize::new(0) })
+    }
+
+    /// Adds a service. `any` makes a reference to it without its type.
+    pub(crate) fn add(
+        self: &Arc<Self>,
+        id: ActorId,
+        service: Arc<dyn Foreign>,
+        protocol: TypeId,
+        any: fn(&S, ActorId) -> AnyRef<S>,
+    ) -> Arc<ForeignActor<S>> {
+        let actor = Arc::new(ForeignActor { id, table: self.clone(), service, protocol, any });
+        self.change(|actors| actors.insert(id.instance(), Arc::downgrade(&actor)));
+        actor
+    }
+
+    pub(crate) fn get(&self, id: &ActorId) -> Option<Arc<ForeignActor<S>>> {
+        if self.count.load(Ordering::Acquire) == 0 {
+            return None;
+        }
+        let actor = lock(&self.actors).get(&id.instance()).and_then(Weak::upgrade);
+        actor.filter(|actor| actor.id == *id)
+    }
+
+    fn change<R>(&self, change: impl FnOnce(&mut HashMap<u64, Weak<ForeignActor<S>>>) -> R) -> R {
+        let mut actors = lock(&self.actors);
+        let result = change(&mut actors);
+        self.count.store(actors.len(), Ordering::Release);
+        result
+    }
+}
+
+impl<S: ActorSystem> ForeignActor<S> {
+    /// Returns an error if references to the actor are of another type than `protocol`.
+    pub(crate) fn check_type(&self, protocol: TypeId, type_name: &str) -> Result<(), SystemError> {
+        if self.protocol == protocol {
+            return Ok(());
+        }
+        Err(SystemError::WrongType { actor: self.id.to_string().into(), expected: type_name.into() })
+    }
+
+    /// Returns a reference for calls from other nodes.
+    pub(crate) fn any(&self, system: &S) -> AnyRef<S> {
+        (self.any)(system, self.id)
+    }
+}
+
+impl<S: ActorSystem> Drop for ForeignActor<S> {
+    fn drop(&mut self) {
+        self.table.change(|actors| actors.remove(&self.id.instance()));
+    }
+}

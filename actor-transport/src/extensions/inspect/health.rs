@@ -1,0 +1,83 @@
+//! Collects the problems of a node.
+
+use crate::{
+    clock::now,
+    extensions::cluster::{Finding, Joiner},
+    health::{Problem, ProblemKind},
+    node::{Inner, Node, NodeStage},
+};
+
+impl Node {
+    /// Returns what is wrong with this node and its cluster. The list is empty if all is well.
+    ///
+    /// Problems that keep the node from being [ready](Self::is_ready) come first. The probes of the gateway and the
+    /// console, the console's page and the metric `actor.node.problems` show this list. The call never waits.
+    ///
+    /// ```
+    /// # async fn example(node: actor_transport::Node) {
+    /// for problem in node.health() {
+    ///     eprintln!("{problem}");
+    /// }
+    /// # }
+    /// ```
+    #[must_use]
+    pub fn health(&self) -> Vec<Problem> {
+        self.inner.health()
+    }
+
+    /// Returns `true` if the node should receive requests.
+    ///
+    /// A node is not ready while it shuts down, while a store does not work, and until it has joined its cluster. It may
+    /// be ready alone if it has no contacts or is one of them, unless another contact refuses it. Problems of other
+    /// members never make it unready.
+    #[must_use]
+    pub fn is_ready(&self) -> bool {
+        self.readiness().is_ok()
+    }
+
+    /// Checks that the node is [ready](Self::is_ready), for a probe that anyone may ask.
+    ///
+    /// # Errors
+    /// Returns the reason in a few words, without names, addresses and keys.
+    pub fn readiness(&self) -> Result<(), &'static str> {
+        self.health()
+            .iter()
+            .find(|problem| problem.blocks_readiness)
+            .map_or(Ok(()), |problem| Err(problem.kind.summary()))
+    }
+}
+
+impl Inner {
+    pub(crate) fn health(&self) -> Vec<Problem> {
+        if self.stage() != NodeStage::Running {
+            return vec![Problem::new(ProblemKind::ShuttingDown, true, ProblemKind::ShuttingDown.summary())];
+        }
+        let mut problems: Vec<_> = self.join_findings().into_iter().map(|(problem, _)| problem).collect();
+        #[cfg(feature = "entities")]
+        problems.extend(self.store_problems());
+        for member in self.board.view().others().filter(|member| !member.is_alive()) {
+            let message = format!("member {} is {}", member.title(), member.state());
+            problems.push(Problem::new(ProblemKind::MemberUnreachable, false, message));
+        }
+        for member in self.board.dead() {
+            problems.push(Problem::new(ProblemKind::MemberDead, false, format!("member {} is dead", member.title())));
+        }
+        problems.sort_by_key(|problem| (!problem.blocks_readiness, problem.kind));
+        problems
+    }
+
+    /// Returns what keeps the node from its cluster.
+    pub(crate) fn join_findings(&self) -> Vec<Finding> {
+        let view = self.board.view();
+        if view.has_left() {
+            return Vec::new();
+        }
+        self.board.attempts.findings(&Joiner {
+            contacts: &self.contacts,
+            has_discoveries: !self.discoveries.is_empty(),
+            is_own: &|address| self.is_at(address),
+            view: &view,
+            age: now().saturating_duration_since(self.begun),
+        })
+    }
+}

@@ -1,0 +1,121 @@
+//! Publishes a node's figures through the `metrics` crate.
+
+use std::{collections::HashMap, sync::Arc, time::Duration};
+
+use actor_core::{CallSide, LATENCY_BOUNDS, LATENCY_BUCKETS, MethodInfo};
+use metrics::{
+    Histogram, Label, Unit, counter, describe_counter, describe_gauge, describe_histogram, gauge, histogram,
+};
+
+use crate::{
+    health::ProblemKind,
+    node::{Inner, Node},
+};
+
+impl Node {
+    /// Publishes the node's figures through the [`metrics`](https://docs.rs/metrics) crate, again after each period.
+    ///
+    /// Any exporter that is installed receives them. Calls cost nothing more, because the node counts them anyway.
+    /// Publishing ends when the node closes. Call this once.
+    ///
+    /// | metric | labels | |
+    /// |---|---|---|
+    /// | `rpc.server.call.duration`, `rpc.client.call.duration` | `rpc.system.name`, `rpc.method`, and `error.type` for failed calls | histograms, in seconds |
+    /// | `rpc.server.call.failures`, `rpc.client.call.failures` | `rpc.system.name`, `rpc.method` | counters |
+    /// | `actor.running` | `actor.type` | a gauge |
+    /// | `actor.dead_letters` | | a counter |
+    /// | `actor.late_replies` | | a counter |
+    /// | `actor.node.problems` | `kind` | a gauge: see [`health`](Self::health) |
+    /// | `actor.node.ready` | | a gauge, 1 or 0 |
+    /// | `actor.entities.loaded` | `entity.type` | a gauge |
+    /// | `actor.store.request.duration` | `entity.type` | a histogram, in seconds |
+    /// | `actor.store.errors` | `entity.type` | a counter |
+    ///
+    /// Needs the feature `metrics`. Use [`Histogram::BOUNDS`](crate::snapshot::Histogram::BOUNDS) as the exporter's buckets.
+    pub fn publish_metrics(&self, period: Duration) {
+        describe();
+        self.inner.clone().run_until_closed(move |inner| publish(inner, period.max(Duration::from_millis(100))));
+    }
+}
+
+fn describe() {
+    let (run_time, round_trip) = ("run time of methods on this node", "time until the replies of other nodes");
+    describe_histogram!("rpc.server.call.duration", Unit::Seconds, run_time);
+    describe_histogram!("rpc.client.call.duration", Unit::Seconds, round_trip);
+    describe_counter!("rpc.server.call.failures", Unit::Count, "calls of methods on this node that have failed");
+    describe_counter!("rpc.client.call.failures", Unit::Count, "calls to other nodes that have failed");
+    describe_gauge!("actor.running", Unit::Count, "actors that run on this node");
+    describe_counter!("actor.dead_letters", Unit::Count, "one-way messages that have failed");
+    describe_counter!("actor.late_replies", Unit::Count, "replies whose callers had given up");
+    describe_gauge!("actor.node.problems", Unit::Count, "problems of this node");
+    describe_gauge!("actor.node.ready", Unit::Count, "1 if this node is ready for requests");
+    describe_gauge!("actor.entities.loaded", Unit::Count, "entities that are loaded on this node");
+    describe_histogram!("actor.store.request.duration", Unit::Seconds, "time of requests to the store");
+    describe_counter!("actor.store.errors", Unit::Count, "requests to the store that have failed");
+}
+
+async fn publish(inner: Arc<Inner>, period: Duration) {
+    let mut published = HashMap::<_, [u64; LATENCY_BUCKETS]>::new();
+    loop {
+        for totals in inner.statistics.methods() {
+            counter!(names(totals.side).1, labels(totals.method, None)).absolute(totals.failures);
+        }
+        for totals in inner.statistics.durations() {
+            let (name, labels) = (names(totals.side).0, labels(totals.method, totals.error_type));
+            let before = published.entry((name, totals.method.name().to_owned(), totals.error_type)).or_default();
+            record(&histogram!(name, labels), &totals.latencies, before);
+        }
+        #[cfg(feature = "entities")]
+        for hosted in &*inner.entities.hosts() {
+            let (name, report) = ("actor.store.request.duration", hosted.host.store_report());
+            let labels = vec![Label::new("entity.type", hosted.host.kind().to_owned())];
+            gauge!("actor.entities.loaded", labels.clone()).set(hosted.host.loaded() as f64);
+            counter!("actor.store.errors", labels.clone()).absolute(report.errors);
+            let before = published.entry((name, hosted.host.kind().to_owned(), None)).or_default();
+            record(&histogram!(name, labels), &report.latencies, before);
+        }
+        let problems = inner.health();
+        for kind in ProblemKind::ALL {
+            let count = problems.iter().filter(|problem| problem.kind == *kind).count();
+            gauge!("actor.node.problems", "kind" => kind.name()).set(count as f64);
+        }
+        gauge!("actor.node.ready").set(u8::from(!problems.iter().any(|problem| problem.blocks_readiness)));
+        for (actor_type, running) in inner.running_by_type().await {
+            gauge!("actor.running", "actor.type" => actor_type).set(running as f64);
+        }
+        counter!("actor.dead_letters").absolute(inner.dead_letter_count());
+        counter!("actor.late_replies").absolute(inner.statistics.late_replies());
+        tokio::time::sleep(period).await;
+    }
+}
+
+/// Returns the metrics for durations and failures.
+fn names(side: CallSide) -> (&'static str, &'static str) {
+    match side {
+        CallSide::Callee => ("rpc.server.call.duration", "rpc.server.call.failures"),
+        CallSide::Caller => ("rpc.client.call.duration", "rpc.client.call.failures"),
+    }
+}
+
+fn labels(method: &MethodInfo, error_type: Option<&'static str>) -> Vec<Label> {
+    let labels =
+        [Label::new("rpc.system.name", "distributed_actor"), Label::new("rpc.method", method.rpc_name().to_string())];
+    labels.into_iter().chain(error_type.map(|name| Label::new("error.type", name))).collect()
+}
+
+/// Records the latencies that were not published before.
+fn record(histogram: &Histogram, latencies: &[u64; LATENCY_BUCKETS], published: &mut [u64; LATENCY_BUCKETS]) {
+    for (bucket, (now, before)) in latencies.iter().zip(published).enumerate() {
+        let more = now.saturating_sub(std::mem::replace(before, *now));
+        if more > 0 {
+            histogram.record_many(middle(bucket), usize::try_from(more).unwrap_or(usize::MAX));
+        }
+    }
+}
+
+/// Returns a time within a bucket, in seconds.
+fn middle(bucket: usize) -> f64 {
+    let lower = bucket.checked_sub(1).and_then(|below| LATENCY_BOUNDS.get(below)).copied().unwrap_or(0);
+    let upper = LATENCY_BOUNDS.get(bucket).copied().unwrap_or(2 * lower);
+    (lower + upper) as f64 / 2e9
+}

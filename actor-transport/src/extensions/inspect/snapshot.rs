@@ -1,0 +1,395 @@
+//! Collects what a node reports about itself.
+
+use std::{
+    collections::{BTreeMap, HashMap},
+    sync::Arc,
+    time::{Duration, Instant, SystemTime, UNIX_EPOCH},
+};
+
+use actor_core::{ActorId, ActorState, AnyLocal, NodeId, SystemError, WeakAnyLocal};
+use tokio::task::yield_now;
+
+use crate::{
+    clock::now,
+    lock::lock,
+    node::{Inner, Link, Node, calls::operation::Operation},
+    snapshot::{
+        ActorDetails, ActorSummary, ConnectionSnapshot, ExitRecord, FailureRecord, Flow, NodeSnapshot, RunningMethod,
+        SnapshotRequest, TypeSnapshot, WaitingCall,
+    },
+};
+
+/// The maximum number of waiting calls that are listed for one actor.
+const WAITING_MAX: usize = 100;
+/// How long a method may run, or a call may wait, before its actor is listed as stuck.
+const STUCK_TIME: Duration = Duration::from_secs(1);
+
+impl Node {
+    /// Returns the state of this node: its actors, connections, methods, supervisors, and latest failures.
+    ///
+    /// Works while the node is busy. With very many actors, it takes some milliseconds of this thread. To let other tasks
+    /// run meanwhile, use [`snapshot_of`](Self::snapshot_of).
+    ///
+    /// A snapshot also turns on what is recorded only while a tool is watching, for one minute: errors that methods
+    /// return, and which actors call which others.
+    ///
+    #[cfg_attr(not(doctest), doc = include_str!("../../examples/snapshot.md"))]
+    #[must_use]
+    pub fn snapshot(&self, request: &SnapshotRequest) -> NodeSnapshot {
+        self.inner.snapshot(request)
+    }
+
+    /// Returns the state of another node, or of this one.
+    ///
+    /// # Errors
+    /// - [`SystemError::Unauthorized`] if the node does not let this one look inside. Its `authorize` hook is called
+    ///   with the method `distributed_actor::Node::snapshot`.
+    /// - [`SystemError::UnknownNode`] and [`SystemError::Connect`] if the node cannot be reached.
+    pub async fn snapshot_of(&self, node: NodeId, request: &SnapshotRequest) -> Result<NodeSnapshot, SystemError> {
+        if node == self.inner.id {
+            return Ok(self.inner.snapshot_in_steps(request).await);
+        }
+        let link = self.inner.link_by_id(node)?;
+        link.ask(Operation::Snapshot, request).await
+    }
+
+    /// Returns everything that is known about one actor, on this node or another one.
+    ///
+    /// # Errors
+    /// [`SystemError::UnknownActor`] if it does not run any more, and the errors of [`snapshot_of`](Self::snapshot_of).
+    /// The `authorize` hook of the other node is called with the method `distributed_actor::Node::inspect`.
+    pub async fn inspect(&self, actor: &ActorId) -> Result<ActorDetails, SystemError> {
+        if actor.node() == self.inner.id {
+            return self.inner.details(actor);
+        }
+        let link = self.inner.link_by_id(actor.node())?;
+        link.ask(Operation::Inspect, actor).await
+    }
+}
+
+impl Inner {
+    fn snapshot(&self, request: &SnapshotRequest) -> NodeSnapshot {
+        let (clock, names) = self.watched(request);
+        let mut found = Found::new(self, request, &names, &clock);
+        self.actors.steps().for_each(|actors| found.look_at(&actors));
+        self.describe(found)
+    }
+
+    /// Takes a snapshot, and lets other tasks run meanwhile.
+    pub(crate) async fn snapshot_in_steps(&self, request: &SnapshotRequest) -> NodeSnapshot {
+        let (clock, names) = self.watched(request);
+        let mut found = Found::new(self, request, &names, &clock);
+        for actors in self.actors.steps() {
+            found.look_at(&actors);
+            yield_now().await;
+        }
+        self.describe(found)
+    }
+
+    /// Notes that a tool is watching, if it is. Returns what a snapshot begins with.
+    fn watched(&self, request: &SnapshotRequest) -> (Clock, Names) {
+        if request.record {
+            self.statistics.watch();
+            self.measure_round_trips();
+        }
+        (Clock::new(), self.retained.names())
+    }
+
+    fn describe(&self, mut found: Found<'_>) -> NodeSnapshot {
+        found.add_latest();
+        let Found { running, listed, stuck, count, waiting, clock, .. } = found;
+        *lock(&self.waiting) = waiting;
+        let connections = self.connections();
+        NodeSnapshot {
+            node: self.id.to_string(),
+            name: self.name.clone(),
+            addresses: self.addresses.iter().map(ToString::to_string).collect(),
+            cluster: self.cluster_name.clone().unwrap_or_default(),
+            taken_at: clock.unix,
+            uptime_seconds: clock.now.saturating_duration_since(self.begun).as_secs_f64(),
+            actors: count,
+            dead_letters: self.dead_letter_count(),
+            late_replies: self.statistics.late_replies(),
+            streams: connections.iter().map(|connection| connection.streams).sum(),
+            connections,
+            types: self.types(&running),
+            methods: self.statistics.methods().into_iter().map(Into::into).collect(),
+            listed,
+            stuck,
+            supervisors: self.statistics.supervisors().describe().into_iter().map(Into::into).collect(),
+            exits: self.exits(clock),
+            failures: self.failures(clock, |_| true),
+            flows: self.flows(),
+            #[cfg(feature = "entities")]
+            entities: self.entities.loaded(),
+            #[cfg(not(feature = "entities"))]
+            entities: Vec::new(),
+        }
+    }
+
+    pub(crate) fn details(&self, id: &ActorId) -> Result<ActorDetails, SystemError> {
+        let actor = self.local(id)?;
+        let (clock, names) = (Clock::new(), self.retained.names());
+        let state = actor.look(WAITING_MAX);
+        let text = id.to_string();
+        Ok(ActorDetails {
+            summary: summary(*id, &actor, &state, &names, &clock),
+            callers: state.running.iter().flat_map(|call| call.callers.clone()).collect(),
+            mailbox_length_max: state.mailbox_length_max.into(),
+            waiting: state
+                .waiting
+                .into_iter()
+                .map(|job| WaitingCall { method: job.method.into(), callers: job.callers })
+                .collect(),
+            links: state.links.iter().map(ToString::to_string).collect(),
+            failures: self.failures(&clock, |actor| actor == text),
+        })
+    }
+
+    /// Returns how many actors of each type run.
+    #[cfg(feature = "metrics")]
+    pub(crate) async fn running_by_type(&self) -> BTreeMap<&'static str, u64> {
+        // Types without actors stay in the list, so that tools see them fall to zero.
+        let mut running: BTreeMap<_, _> = self.actors.started().into_keys().map(|name| (name, 0)).collect();
+        for actors in self.actors.steps() {
+            for actor in actors.iter().filter_map(|(_, actor)| actor.upgrade()) {
+                *running.entry(actor.type_name()).or_default() += 1;
+            }
+            yield_now().await;
+        }
+        running
+    }
+
+    /// Describes all types of actors that run or have run. `running` is the number of actors that run now.
+    fn types(&self, running: &BTreeMap<&'static str, u64>) -> Vec<TypeSnapshot> {
+        let failed = self.statistics.failed_actors();
+        let describe = |(name, started): (&'static str, u64)| TypeSnapshot {
+            name: name.into(),
+            running: running.get(name).copied().unwrap_or(0),
+            started,
+            failed: failed.get(name).copied().unwrap_or(0),
+        };
+        self.actors.started().into_iter().map(describe).collect()
+    }
+
+    fn exits(&self, clock: &Clock) -> Vec<ExitRecord> {
+        let mut exits = Vec::new();
+        self.statistics.exits(|exit| {
+            exits.push(ExitRecord {
+                at: clock.unix_at(exit.at),
+                actor: exit.actor.to_string(),
+                actor_type: exit.actor_type.into(),
+                reason: exit.reason.to_string(),
+                failed: !exit.reason.is_normal(),
+            });
+        });
+        exits
+    }
+
+    fn failures(&self, clock: &Clock, is_wanted: impl Fn(&str) -> bool) -> Vec<FailureRecord> {
+        let mut failures = Vec::new();
+        self.statistics.failures(|failure| {
+            let actor = failure.actor.to_string();
+            if is_wanted(&actor) {
+                let (method, error) = (failure.method.clone(), failure.error.clone());
+                failures.push(FailureRecord {
+                    at: clock.unix_at(failure.at),
+                    actor,
+                    method,
+                    error,
+                    one_way: failure.one_way,
+                });
+            }
+        });
+        failures
+    }
+
+    /// Adds up the calls between methods to calls between types.
+    fn flows(&self) -> Vec<Flow> {
+        let mut flows = BTreeMap::<_, u64>::new();
+        for flow in self.statistics.flows() {
+            let from = flow.from.rsplit_once("::").map_or("", |(actor, _)| actor).to_owned();
+            let to = flow.to.name().rsplit_once("::").map_or("", |(actor, _)| actor);
+            *flows.entry((from, to, flow.node.unwrap_or(self.id))).or_default() += flow.calls;
+        }
+        let describe = |((from, to, node), calls): (_, u64)| Flow {
+            from,
+            to: String::from(to),
+            node: NodeId::to_string(&node),
+            calls,
+        };
+        flows.into_iter().map(describe).collect()
+    }
+
+    fn connections(&self) -> Vec<ConnectionSnapshot> {
+        let describe = |link: Arc<Link>| {
+            let stats = link.session.peek(|session| session.stats());
+            ConnectionSnapshot {
+                peer: link.peer().to_string(),
+                name: link.identity.get().map(|peer| peer.claimed_name().to_owned()).unwrap_or_default(),
+                address: self.peers.addresses(link.peer()).first().map(ToString::to_string).unwrap_or_default(),
+                connected: link.is_attached(),
+                age_seconds: link.age().as_secs_f64(),
+                calls_out: stats.calls_out as u64,
+                calls_in: stats.calls_in as u64,
+                waiting: stats.waiting as u64,
+                waiting_bytes: stats.waiting_bytes + stats.answers_bytes + stats.output_bytes as u64,
+                streams: stats.streams as u64,
+                bytes_out: stats.bytes_out,
+                bytes_in: stats.bytes_in,
+                round_trip_seconds: stats.round_trip.map(|time| time.as_secs_f64()),
+            }
+        };
+        self.peers.links().into_iter().map(describe).collect()
+    }
+}
+
+/// Names by instance number.
+type Names = HashMap<u64, Vec<String>>;
+
+/// What was found so far among the node's actors.
+struct Found<'a> {
+    node: NodeId,
+    request: &'a SnapshotRequest,
+    names: &'a Names,
+    clock: &'a Clock,
+    /// By type, how many actors run.
+    running: BTreeMap<&'static str, u64>,
+    /// The type of the last actor, and how many there were of it in a row. Most actors have the type of the one before.
+    latest: (&'static str, u64),
+    listed: Vec<ActorSummary>,
+    stuck: Vec<ActorSummary>,
+    count: u64,
+    waited: HashMap<u64, (u64, Instant)>,
+    waiting: HashMap<u64, (u64, Instant)>,
+}
+
+impl<'a> Found<'a> {
+    fn new(inner: &Inner, request: &'a SnapshotRequest, names: &'a Names, clock: &'a Clock) -> Self {
+        Self {
+            node: inner.id,
+            request,
+            names,
+            clock,
+            running: BTreeMap::new(),
+            latest: ("", 0),
+            listed: Vec::new(),
+            stuck: Vec::new(),
+            count: 0,
+            waited: std::mem::take(&mut *lock(&inner.waiting)),
+            waiting: HashMap::new(),
+        }
+    }
+
+    fn look_at(&mut self, actors: &[(u64, WeakAnyLocal<Node>)]) {
+        actors.iter().for_each(|(instance, actor)| self.look(ActorId::new(self.node, *instance), actor));
+    }
+
+    fn look(&mut self, id: ActorId, actor: &WeakAnyLocal<Node>) {
+        let Some(actor) = actor.upgrade() else { return };
+        self.count += 1;
+        let name = actor.type_name();
+        if !std::ptr::eq(self.latest.0, name) {
+            self.add_latest();
+            self.latest = (name, 0);
+        }
+        self.latest.1 += 1;
+        let limit = self.request.listed_max();
+        let is_listed = self.listed.len() < limit && self.is_wanted(id, name);
+        let may_be_stuck = self.stuck.len() < limit && actor.may_be_stuck();
+        if !is_listed && !may_be_stuck {
+            return;
+        }
+        let state = actor.look(0);
+        let mut summary = summary(id, &actor, &state, self.names, self.clock);
+        if may_be_stuck {
+            summary.problem = self.problem(id, &state, &mut summary);
+        }
+        if is_listed {
+            self.listed.push(summary.clone());
+        }
+        if !summary.problem.is_empty() {
+            self.stuck.push(summary);
+        }
+    }
+
+    /// Adds the latest actors to the number for their type.
+    fn add_latest(&mut self) {
+        if self.latest.1 > 0 {
+            *self.running.entry(self.latest.0).or_default() += self.latest.1;
+        }
+    }
+
+    /// Describes why the actor may need attention. Returns an empty text if it does not.
+    fn problem(&mut self, id: ActorId, state: &ActorState<ActorId>, summary: &mut ActorSummary) -> String {
+        let now = self.clock.now;
+        // The method of an actor that does not wait for anything was not timed. But if the same call has been the first
+        // in the queue for some time, the method has been running for at least as long.
+        if let Some(oldest) = state.oldest {
+            let before = self.waited.get(&id.instance()).filter(|(known, _)| *known == oldest);
+            let since = before.map_or(now, |(_, since)| *since);
+            self.waiting.insert(id.instance(), (oldest, since));
+            let waited = now.saturating_duration_since(since).as_secs_f64();
+            if let Some(running) = &mut summary.running {
+                running.running_seconds = running.running_seconds.max(waited);
+            } else if waited >= STUCK_TIME.as_secs_f64() {
+                return "calls wait, and no method runs".into();
+            }
+        }
+        match &summary.running {
+            _ if state.queue >= state.mailbox_length_max as usize => {
+                format!("the mailbox is full: {} calls and messages wait", state.queue)
+            }
+            Some(running) if running.running_seconds >= STUCK_TIME.as_secs_f64() => {
+                format!("`{}` has been running for {:.1} s", running.method, running.running_seconds)
+            }
+            _ => String::new(),
+        }
+    }
+
+    fn is_wanted(&self, id: ActorId, type_name: &str) -> bool {
+        let text = &*self.request.search;
+        text.is_empty()
+            || type_name.contains(text)
+            || self.names.get(&id.instance()).is_some_and(|names| names.iter().any(|name| name.contains(text)))
+            || id.to_string().contains(text)
+    }
+}
+
+fn summary(
+    id: ActorId,
+    actor: &AnyLocal<Node>,
+    state: &ActorState<ActorId>,
+    names: &Names,
+    clock: &Clock,
+) -> ActorSummary {
+    let running = state.running.iter().min_by_key(|call| call.since.unwrap_or(clock.now));
+    ActorSummary {
+        id: id.to_string(),
+        actor_type: actor.type_name().into(),
+        names: names.get(&id.instance()).cloned().unwrap_or_default(),
+        queue: state.queue as u64,
+        running: running.map(|call| RunningMethod {
+            method: call.method.method().into(),
+            running_seconds: call.since.map_or(0.0, |since| clock.now.saturating_duration_since(since).as_secs_f64()),
+        }),
+        problem: String::new(),
+    }
+}
+
+/// The time of a snapshot, on both clocks.
+struct Clock {
+    now: Instant,
+    unix: f64,
+}
+
+impl Clock {
+    fn new() -> Self {
+        let unix = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs_f64();
+        Self { now: now(), unix }
+    }
+
+    fn unix_at(&self, at: Instant) -> f64 {
+        self.unix - self.now.saturating_duration_since(at).as_secs_f64()
+    }
+}

@@ -1,0 +1,163 @@
+//! A connection that other nodes relay.
+
+use std::{
+    collections::VecDeque,
+    sync::Arc,
+    task::{Context, Poll, ready},
+};
+
+use actor_core::{NodeId, ResultHandler, SystemError};
+use bytes::{Bytes, BytesMut};
+use serde::{Deserialize, Serialize};
+use tokio::sync::mpsc;
+
+use super::tunnels::{IncomingPacket, TunnelEnd, TunnelNumber};
+use crate::{
+    Proof,
+    node::{Link, Node},
+    transport::{Connection, Receiver, Sender, TransportError},
+};
+
+/// Maximum length of a packet, in bytes.
+const PACKET_LENGTH: usize = 32 * 1024;
+
+/// The header before the bytes of a packet.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) enum Packet {
+    /// Looks for a route to a node. `route` contains the nodes so far, beginning with the one that asks. The answer is
+    /// the complete route.
+    Open { to: NodeId, route: Vec<NodeId>, tunnel: u64 },
+    /// Bytes for the other end of a tunnel. An empty packet means the end of the stream.
+    Data { route: Vec<NodeId>, tunnel: TunnelNumber },
+}
+
+/// This node's end of a tunnel.
+pub(crate) struct Tunnel {
+    receiver: TunnelReceiver,
+    sender: TunnelSender,
+}
+
+struct TunnelReceiver {
+    link: Arc<Link>,
+    end: Arc<TunnelEnd>,
+    incoming: mpsc::Receiver<IncomingPacket<Node>>,
+}
+
+struct TunnelSender {
+    /// The link to the first node on the route.
+    link: Arc<Link>,
+    /// The nodes from this one to the other end.
+    route: Vec<NodeId>,
+    end: Arc<TunnelEnd>,
+}
+
+impl Tunnel {
+    /// Creates this node's end of a tunnel.
+    ///
+    /// # Errors
+    /// [`SystemError::Overloaded`] if there are too many tunnels.
+    pub(crate) fn new(link: Arc<Link>, route: Vec<NodeId>, number: TunnelNumber) -> Result<Self, SystemError> {
+        let to = route.last().copied().unwrap_or(link.inner.id);
+        let end = Arc::new(TunnelEnd::new(to, link.peer(), number));
+        let incoming = link.inner.tunnels.open(&end, link.inner.limits.connections_per_listener_max)?;
+        let receiver = TunnelReceiver { link: link.clone(), end: end.clone(), incoming };
+        Ok(Self { receiver, sender: TunnelSender { link, route, end } })
+    }
+}
+
+impl Connection for Tunnel {
+    fn remote(&self) -> String {
+        format!("relay {}", self.sender.link.peer())
+    }
+
+    /// Returns `true`, because each connection on the route protects the data, by itself or with checksums.
+    fn keeps_integrity(&self) -> bool {
+        true
+    }
+
+    fn proof(&self) -> Proof {
+        let has_certificates = self.sender.link.identity.get().is_some_and(|relay| *relay.proof() != Proof::None);
+        Proof::Relayed { node: self.sender.end.to, has_certificates }
+    }
+
+    fn split(self: Box<Self>) -> (Box<dyn Receiver>, Box<dyn Sender>) {
+        (Box::new(self.receiver), Box::new(self.sender))
+    }
+}
+
+impl Receiver for TunnelReceiver {
+    fn poll_receive(&mut self, cx: &mut Context<'_>, into: &mut BytesMut) -> Poll<Result<usize, TransportError>> {
+        match ready!(self.incoming.poll_recv(cx)) {
+            Some((bytes, reply)) => {
+                into.extend_from_slice(&bytes);
+                reply.on_return(&());
+                Poll::Ready(Ok(bytes.len()))
+            }
+            None => Poll::Ready(self.end.failure().map_or(Ok(0), |why| Err(TransportError::Other(why.clone())))),
+        }
+    }
+}
+
+impl Drop for TunnelReceiver {
+    fn drop(&mut self) {
+        self.link.inner.tunnels.remove(&self.end);
+    }
+}
+
+impl TunnelSender {
+    fn send(&self, bytes: Bytes) {
+        self.end.sent();
+        let packet = Packet::Data { route: self.route.clone(), tunnel: self.end.number };
+        let (inner, end) = (self.link.inner.clone(), self.end.clone());
+        self.link.inner.send_in_order::<()>(self.link.clone(), packet, bytes, move |answer| {
+            if let Err(error) = answer {
+                inner.tunnels.fail(&end, format!("node {}, which relays to it, says: {error}", end.relay));
+            }
+            end.answered();
+        });
+    }
+}
+
+impl Sender for TunnelSender {
+    fn poll_send(&mut self, cx: &mut Context<'_>, batch: &mut VecDeque<Bytes>) -> Poll<Result<(), TransportError>> {
+        loop {
+            if let Some(why) = self.end.failure() {
+                return Poll::Ready(Err(TransportError::Other(why.clone())));
+            }
+            if batch.is_empty() {
+                return Poll::Ready(Ok(()));
+            }
+            if !self.end.has_room(cx) {
+                return Poll::Pending;
+            }
+            self.send(packet_of(batch));
+        }
+    }
+
+    fn poll_close(&mut self, _: &mut Context<'_>) -> Poll<Result<(), TransportError>> {
+        if self.end.failure().is_none() {
+            self.send(Bytes::new());
+        }
+        Poll::Ready(Ok(()))
+    }
+}
+
+/// Takes as much from the front of `batch` as fits into a packet.
+fn packet_of(batch: &mut VecDeque<Bytes>) -> Bytes {
+    let mut packet = BytesMut::new();
+    while let Some(mut front) = batch.pop_front() {
+        let room = PACKET_LENGTH - packet.len();
+        let part = front.split_to(room.min(front.len()));
+        if !front.is_empty() {
+            batch.push_front(front);
+        }
+        if packet.is_empty() && (part.len() == PACKET_LENGTH || batch.is_empty()) {
+            return part;
+        }
+        packet.extend_from_slice(&part);
+        if packet.len() == PACKET_LENGTH {
+            break;
+        }
+    }
+    packet.freeze()
+}

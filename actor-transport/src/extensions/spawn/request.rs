@@ -1,0 +1,236 @@
+//! Spawns actors on other nodes.
+
+use std::{
+    future::poll_fn,
+    pin::Pin,
+    sync::Arc,
+    task::{Context, Poll, ready},
+};
+
+use actor_core::{
+    ActorId, ActorRef, ActorSystem, CallError, DistributedActor, InvocationEncoder, NodeId, Postcard, RemoteCall,
+    Spawn, SpawnSystem, SystemError,
+};
+
+use super::construct::{Reserved, Wanted};
+use crate::{
+    extensions::cluster::{Member, Placement},
+    node::{
+        Inner, Node, NodeStage,
+        calls::{
+            arguments::{NodeDecoder, NodeEncoder},
+            operation::NODE_INSTANCE,
+            send::{PendingReply, begin, decode, encode_chain, key_of, outgoing},
+        },
+    },
+    protocol::ReplyBody,
+};
+
+impl Node {
+    /// Spawns an actor on a node by calling one of its constructors, which is marked `#[distributed(spawn)]`.
+    ///
+    /// The actor lives until it is stopped. An [owned](Spawn::owned) actor also stops when this node ends. A node with
+    /// no room for more actors of its peers first stops actors whose peers are gone.
+    ///
+    /// `node` can also be this node. Then no connection is used, but the arguments are still encoded and decoded, so
+    /// that they arrive as they would on another node.
+    ///
+    /// # Errors
+    /// - The constructor's own error.
+    /// - [`SystemError::UnknownConstructor`] if the program on that node has no such constructor.
+    /// - [`SystemError::SignatureMismatch`] if the constructor has another signature there.
+    /// - [`SystemError::NameTaken`] if another actor has the name that this one is to be registered under.
+    /// - [`SystemError::Panicked`] if the constructor panicked.
+    /// - [`SystemError::Network`] if the connection to the node was lost.
+    /// - Any other error that a call can fail with.
+    ///
+    /// If the outcome is `Unknown`, the actor may have been started. An owned actor ends with this node at the latest.
+    ///
+    /// # Cancel safety
+    /// If the future is dropped early, the actor is stopped as soon as it has started.
+    ///
+    #[cfg_attr(not(doctest), doc = include_str!("../../examples/spawn_on.md"))]
+    pub async fn spawn_on<A: DistributedActor<System = Self>, E: Send + 'static>(
+        &self,
+        node: NodeId,
+        spawn: Spawn<A, E>,
+    ) -> Result<ActorRef<A>, CallError<E>> {
+        let call = spawn.open(self).map_err(CallError::System)?;
+        if node == self.inner.id {
+            self.spawn_here(&spawn, call).await
+        } else {
+            self.spawn_there(node, &spawn, call).await
+        }
+    }
+
+    /// Spawns an actor on the node that `placement` chooses.
+    ///
+    /// The placement chooses among the live members of the cluster, including this node. Otherwise, this method works
+    /// like [`spawn_on`](Self::spawn_on).
+    ///
+    /// # Errors
+    /// [`SystemError::Connect`] if the placement chooses none of them, and the errors of [`spawn_on`](Self::spawn_on).
+    /// If the chosen node fails, no other node is tried.
+    ///
+    /// # Cancel safety
+    /// If the future is dropped early, the actor is stopped as soon as it has started.
+    ///
+    #[cfg_attr(not(doctest), doc = include_str!("../../examples/spawn_where.md"))]
+    pub async fn spawn_where<A: DistributedActor<System = Self>, E: Send + 'static>(
+        &self,
+        placement: impl Placement,
+        spawn: Spawn<A, E>,
+    ) -> Result<ActorRef<A>, CallError<E>> {
+        let view = self.cluster().view();
+        let alive: Vec<_> = view.members().iter().filter(|member| member.is_alive()).cloned().collect();
+        let chosen = placement.choose(&alive).filter(|chosen| alive.iter().map(Member::id).any(|id| id == *chosen));
+        // Dropped before the `await`, because the placement need not be `Send`.
+        drop(placement);
+        match chosen {
+            Some(node) => self.spawn_on(node, spawn).await,
+            None => {
+                let why = format!("the placement chooses none of the members that are alive, which are: {view}");
+                Err(CallError::System(SystemError::Connect { address: "a member".into(), why: why.into() }))
+            }
+        }
+    }
+
+    async fn spawn_here<A: DistributedActor<System = Self>, E: Send + 'static>(
+        &self,
+        spawn: &Spawn<A, E>,
+        call: RemoteCall,
+    ) -> Result<ActorRef<A>, CallError<E>> {
+        let unless_closed = || match self.inner.stage() {
+            NodeStage::Closed => Err(CallError::System(SystemError::ShuttingDown)),
+            NodeStage::Running | NodeStage::Draining => Ok(()),
+        };
+        unless_closed()?;
+        let name = spawn.name().map(|name| Reserved::new(&self.inner, name.into()));
+        let name = name.transpose().map_err(CallError::System)?;
+        let NodeEncoder { body, .. } = recorded(spawn, NodeEncoder::default()).map_err(CallError::System)?;
+        let decoder = NodeDecoder::new(body.into_bytes(), self.inner.decode_context());
+        let actor = self.inner.with_runtime(spawn.start_here(self, decoder, call)).await?;
+        let local = self.inner.local(actor.id()).map_err(CallError::System)?;
+        if let Some(name) = name {
+            name.register(actor.id(), local).map_err(CallError::System)?;
+        }
+        self.retain(&actor).map_err(CallError::System)?;
+        unless_closed()?;
+        Ok(actor)
+    }
+
+    async fn spawn_there<A: DistributedActor<System = Self>, E: Send + 'static>(
+        &self,
+        node: NodeId,
+        spawn: &Spawn<A, E>,
+        call: RemoteCall,
+    ) -> Result<ActorRef<A>, CallError<E>> {
+        let constructor = spawn.constructor();
+        let mut encoder = NodeEncoder::default();
+        let wanted = Wanted { name: spawn.name().map(Into::into), owner: spawn.owner() };
+        encoder.record_argument(&wanted).map_err(CallError::System)?;
+        let NodeEncoder { mut body, references, .. } = recorded(spawn, encoder).map_err(CallError::System)?;
+        let link = self.inner.link_by_id(node).map_err(CallError::System)?;
+        let passed = link.pass(references, &mut body);
+        passed.map_err(|what| CallError::System(SystemError::Overloaded { what }))?;
+        let chain = encode_chain(&call);
+        let key = key_of(constructor, call.types.map(|types| (types, &*link)));
+        let outgoing = outgoing(NODE_INSTANCE, key, &call, &chain);
+        let bad = |why| CallError::System(SystemError::BadReply { method: constructor.name().into(), why });
+        let reply = match begin(link.clone(), &outgoing, body) {
+            Ok(reply) => Starting { inner: self.inner.clone(), reply: Some(reply) }.await,
+            Err(error) => Err(error),
+        };
+        let reply = reply.map_err(CallError::System)?;
+        let context = link.context_of(&reply, key.structure);
+        match reply {
+            ReplyBody::Value(body) => {
+                let id = decode(body, |body| spawn.decode_id(body, &context)).map_err(bad)?;
+                if id.node() != node {
+                    return Err(bad("it is an actor of another node".into()));
+                }
+                self.resolve(&id).map_err(CallError::System)
+            }
+            ReplyBody::Thrown(body) => {
+                Err(CallError::Actor(decode(body, |body| spawn.decode_error(body, &context)).map_err(bad)?))
+            }
+        }
+    }
+}
+
+impl SpawnSystem for Node {
+    type Node = NodeId;
+
+    fn this_node(&self) -> NodeId {
+        self.id()
+    }
+
+    fn node_of(id: &ActorId) -> NodeId {
+        id.node()
+    }
+
+    fn is_shutting_down(&self) -> bool {
+        self.inner.stage() != NodeStage::Running
+    }
+
+    fn reread(&self, invocation: NodeEncoder) -> Result<NodeDecoder, SystemError> {
+        match invocation.failed {
+            Some(why) => Err(SystemError::Unencodable { method: "a constructor".into(), why }),
+            None => Ok(NodeDecoder::new(invocation.body.into_bytes(), self.inner.decode_context())),
+        }
+    }
+
+    async fn spawn_on<A: DistributedActor<System = Self>, E: Send + 'static>(
+        &self,
+        node: NodeId,
+        spawn: Spawn<A, E>,
+    ) -> Result<ActorRef<A>, CallError<E>> {
+        self.spawn_on(node, spawn).await
+    }
+}
+
+/// Appends the constructor's arguments to what is already encoded.
+fn recorded<A: DistributedActor<System = Node>, E: Send + 'static>(
+    spawn: &Spawn<A, E>,
+    mut encoder: NodeEncoder,
+) -> Result<NodeEncoder, SystemError> {
+    spawn.record(&mut encoder)?;
+    match &encoder.failed {
+        Some(why) => Err(SystemError::Unencodable { method: spawn.constructor().name().into(), why: why.clone() }),
+        None => Ok(encoder),
+    }
+}
+
+/// Waits for the id of an actor that is started on another node. If it is dropped early, the actor is stopped.
+struct Starting {
+    inner: Arc<Inner>,
+    /// `None` once the reply has arrived.
+    reply: Option<PendingReply<'static>>,
+}
+
+impl Future for Starting {
+    type Output = Result<ReplyBody, SystemError>;
+
+    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
+        let Some(reply) = &mut self.reply else { return Poll::Ready(Err(SystemError::Cancelled)) };
+        let reply = ready!(reply.poll(cx));
+        self.reply = None;
+        Poll::Ready(reply)
+    }
+}
+
+impl Drop for Starting {
+    /// Waits for the reply in a task, and then stops the actor. Cancelling the call instead would leak the actor if it
+    /// had just been started. The call's deadline bounds the wait.
+    fn drop(&mut self) {
+        let Some(mut reply) = self.reply.take() else { return };
+        let node = Node::without_guard(self.inner.clone());
+        self.inner.run(Box::pin(async move {
+            if let Ok(ReplyBody::Value(body)) = poll_fn(|cx| reply.poll(cx)).await
+                && let Ok(id) = Postcard::read_own::<ActorId>(&body)
+            {
+                node.remote_stop(&id);
+            }
+        }));
+    }
+}

@@ -1,0 +1,234 @@
+//! Actors that this node keeps alive for its peers, because it has sent them references.
+
+use std::{
+    collections::{BTreeMap, BTreeSet, HashMap},
+    mem,
+    sync::{Arc, Mutex, MutexGuard},
+    time::{Duration, Instant},
+};
+
+use actor_core::{ActorId, ActorSystem, AnyLocal, NodeId, later};
+use tokio::sync::Notify;
+
+use super::held::{HeldActor, ReferenceCounts};
+use crate::{Limits, clock::now, extensions::foreign::table::ForeignActor, lock::lock};
+
+/// After this time, a peer is asked whether it still has a reference. It may have discarded the message, for example
+/// with a cancelled call.
+pub(crate) const CHECK_PAUSE: Duration = Duration::from_secs(60);
+
+pub(crate) struct LentActors<S: ActorSystem> {
+    loans: Mutex<Loans<S>>,
+    /// Notifies the task that checks loans when none are left.
+    emptied: Notify,
+}
+
+struct Loans<S: ActorSystem> {
+    peers: BTreeMap<NodeId, HashMap<ActorId, Loan<S>>>,
+    /// Number of loans to all peers.
+    count: usize,
+    is_checking: bool,
+    /// Peers whose connection was lost, and which may come back.
+    awaited: BTreeSet<NodeId>,
+    closed: bool,
+}
+
+/// An actor that is kept alive for one peer.
+struct Loan<S: ActorSystem> {
+    #[allow(dead_code, reason = "it is there to be dropped")]
+    keep: KeepAlive<S>,
+    /// References that were sent to the peer, and that it has not released.
+    references: u64,
+    /// When to ask the peer whether it has them. `None` once it has confirmed.
+    check_at: Option<Instant>,
+}
+
+/// Keeps an actor alive.
+#[derive(Clone)]
+pub(crate) enum KeepAlive<S: ActorSystem> {
+    /// An actor of this process.
+    Local(#[allow(dead_code, reason = "it is there to be dropped")] AnyLocal<S>),
+    /// A service that speaks another protocol.
+    Foreign(#[allow(dead_code, reason = "it is there to be dropped")] Arc<ForeignActor<S>>),
+    /// An actor of another node, which keeps it alive for this one.
+    Held(Arc<HeldActor>),
+    /// The name of an entity, until it is sent. It is never lent.
+    #[cfg(feature = "entities")]
+    Entity(Arc<crate::extensions::entities::table::Route>),
+}
+
+impl<S: ActorSystem> LentActors<S> {
+    pub(crate) fn new() -> Self {
+        Self { loans: Mutex::new(Loans::new(false)), emptied: Notify::new() }
+    }
+
+    /// Keeps actors alive for a peer, once for each reference that it is sent.
+    ///
+    /// # Errors
+    /// Fails if the peer, or all peers together, would have references to more actors than allowed.
+    pub(crate) fn lend(
+        &self,
+        limits: &Limits,
+        peer: NodeId,
+        references: impl Iterator<Item = (ActorId, KeepAlive<S>)>,
+    ) -> Result<(), Box<str>> {
+        let mut all = lock(&self.loans);
+        if all.closed {
+            return Ok(());
+        }
+        let Loans { peers, count, .. } = &mut *all;
+        let loans = peers.entry(peer).or_default();
+        for (id, keep) in references {
+            let check_at = Some(later(now(), CHECK_PAUSE));
+            if let Some(loan) = loans.get_mut(&id) {
+                loan.references += 1;
+                loan.check_at = check_at;
+                continue;
+            }
+            if loans.len() >= limits.references_per_peer_max {
+                let limit = limits.references_per_peer_max;
+                return Err(format!("node {peer} holds references to {limit} actors, which is the limit").into());
+            }
+            if *count >= limits.references_max {
+                return Err(format!("other nodes hold references to {count} actors, which is the limit").into());
+            }
+            loans.insert(id, Loan { keep, references: 1, check_at });
+            *count += 1;
+        }
+        Ok(())
+    }
+
+    /// Returns `true` if the caller has to start the task that checks loans.
+    pub(crate) fn begin_checking(&self) -> bool {
+        let mut loans = lock(&self.loans);
+        loans.count > 0 && !mem::replace(&mut loans.is_checking, true)
+    }
+
+    /// Records that the peer has dropped references.
+    pub(crate) fn release(&self, peer: NodeId, released: ReferenceCounts) {
+        // Dropped without the lock, because these may be the actors' last references.
+        let mut gone = Vec::new();
+        let mut all = lock(&self.loans);
+        let Some(loans) = all.peers.get_mut(&peer) else { return };
+        for (id, references) in released {
+            let Some(loan) = loans.get_mut(&id) else { continue };
+            loan.references = loan.references.saturating_sub(references);
+            if loan.references == 0 {
+                gone.extend(loans.remove(&id));
+            } else {
+                loan.check_at = Some(later(now(), CHECK_PAUSE));
+            }
+        }
+        all.count -= gone.len();
+        self.note_if_empty(all);
+        drop(gone);
+    }
+
+    /// Ends all loans to a peer that is gone for good.
+    pub(crate) fn forget(&self, peer: NodeId) {
+        let mut loans = lock(&self.loans);
+        let gone = loans.peers.remove(&peer);
+        loans.count -= gone.as_ref().map_or(0, HashMap::len);
+        self.note_if_empty(loans);
+        drop(gone);
+    }
+
+    fn note_if_empty(&self, loans: MutexGuard<'_, Loans<S>>) {
+        let is_empty = loans.count == 0 && loans.is_checking;
+        drop(loans);
+        if is_empty {
+            self.emptied.notify_one();
+        }
+    }
+
+    /// Waits until no loans are left to check.
+    pub(crate) async fn emptied(&self) {
+        self.emptied.notified().await;
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        lock(&self.loans).count == 0
+    }
+
+    /// Ends all loans, because the node ends.
+    pub(crate) fn close(&self) {
+        let gone = mem::replace(&mut *lock(&self.loans), Loans::new(true));
+        drop(gone);
+    }
+
+    /// Returns `true` if `peer` holds references that this node has sent.
+    pub(crate) fn has(&self, peer: NodeId) -> bool {
+        lock(&self.loans).peers.get(&peer).is_some_and(|loans| !loans.is_empty())
+    }
+
+    /// Schedules a check of all loans to a peer that is back. Messages about references did not arrive while its
+    /// connection was lost.
+    pub(crate) fn check_all(&self, peer: NodeId) {
+        for loan in lock(&self.loans).peers.get_mut(&peer).into_iter().flat_map(HashMap::values_mut) {
+            loan.check_at = Some(now());
+        }
+    }
+
+    /// Returns the actors to ask each peer about, with their numbers of references. Returns `None` if nothing is left
+    /// to check.
+    pub(crate) fn due(&self) -> Option<Vec<(NodeId, ReferenceCounts)>> {
+        let mut loans = lock(&self.loans);
+        let now = now();
+        let mut is_checked = true;
+        let mut due = Vec::new();
+        for (peer, loans) in &loans.peers {
+            let unchecked = loans.iter().filter_map(|(id, loan)| Some((id, loan, loan.check_at?)));
+            let mut of_peer = Vec::new();
+            for (id, loan, check_at) in unchecked {
+                is_checked = false;
+                if check_at <= now {
+                    of_peer.push((*id, loan.references));
+                }
+            }
+            if !of_peer.is_empty() {
+                of_peer.sort_unstable();
+                due.push((*peer, of_peer));
+            }
+        }
+        loans.is_checking = !is_checked;
+        (!is_checked).then_some(due)
+    }
+
+    /// Records which of these actors the peer still has references to.
+    pub(crate) fn checked(&self, peer: NodeId, asked: &[(ActorId, u64)], holds: &[bool]) {
+        let mut gone = Vec::new();
+        let mut all = lock(&self.loans);
+        let Some(loans) = all.peers.get_mut(&peer) else { return };
+        for ((id, references), holds) in asked.iter().zip(holds) {
+            // Skip actors to which another reference was sent since the question.
+            let Some(loan) = loans.get_mut(id).filter(|loan| loan.references == *references) else { continue };
+            if *holds {
+                loan.check_at = None;
+            } else {
+                gone.extend(loans.remove(id));
+            }
+        }
+        all.count -= gone.len();
+        self.note_if_empty(all);
+        drop(gone);
+    }
+    /// Records that a lost peer may come back. Returns `false` if this is known already.
+    pub(crate) fn await_return(&self, peer: NodeId) -> bool {
+        lock(&self.loans).awaited.insert(peer)
+    }
+
+    pub(crate) fn awaits(&self, peer: NodeId) -> bool {
+        lock(&self.loans).awaited.contains(&peer)
+    }
+
+    /// Records that a lost peer has come back, or never will.
+    pub(crate) fn await_no_more(&self, peer: NodeId) {
+        lock(&self.loans).awaited.remove(&peer);
+    }
+}
+
+impl<S: ActorSystem> Loans<S> {
+    fn new(closed: bool) -> Self {
+        Self { peers: BTreeMap::new(), count: 0, is_checking: false, awaited: BTreeSet::new(), closed }
+    }
+}

@@ -1,0 +1,346 @@
+//! Keeps actors alive as long as other nodes have references to them.
+//!
+//! Both nodes count every reference that one of them sends. `state/lent.rs` has the actors that this node keeps alive
+//! for others, and `state/held.rs` those that others keep alive for this one.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
+
+use actor_core::{ActorId, EncodeBuffer, NameTable, NodeId, Postcard, SystemError};
+use bytes::Bytes;
+use serde::de::DeserializeOwned;
+
+use super::{
+    held::HeldActor,
+    lent::{CHECK_PAUSE, KeepAlive},
+};
+use crate::{
+    Address,
+    clock::now,
+    node::{
+        Inner, Link, NodeStage,
+        calls::{
+            operation::Operation,
+            passing::{Passed, is_noting, note, noting},
+        },
+        connect::peers::relay_in,
+        streams::remote::is_list,
+    },
+};
+
+/// Maximum number of actors in one message about references.
+const BATCH_MAX: usize = 1024;
+/// Pause between attempts to reconnect to a lost peer. Dials have longer pauses of their own.
+const RETURN_PAUSE: Duration = Duration::from_millis(100);
+/// How long one such attempt waits for the connection.
+const RETURN_STEP: Duration = Duration::from_secs(1);
+/// How long actors live on after a peer has said goodbye. Other nodes that received references from the peer ask for
+/// the actors in this time.
+const GOODBYE_PAUSE: Duration = Duration::from_secs(1);
+/// References that are dropped within this time are reported together.
+const RELEASE_PAUSE: Duration = Duration::from_millis(10);
+
+impl Inner {
+    /// Describes a reference that is being encoded.
+    pub(crate) fn passed(&self, id: &ActorId) -> Passed {
+        #[cfg(feature = "entities")]
+        if id.is_entity() {
+            return Passed::Actor { id: *id, keep: self.entities.known(id).ok().map(KeepAlive::Entity) };
+        }
+        let keep = if id.node() == self.id {
+            let local = self.actors.get(id.instance()).map(KeepAlive::Local);
+            local.or_else(|| self.foreign.get(id).map(KeepAlive::Foreign))
+        } else {
+            self.held.get(id).map(KeepAlive::Held)
+        };
+        Passed::Actor { id: *id, keep }
+    }
+
+    fn check_loans(self: &Arc<Self>) {
+        if self.lent.begin_checking() {
+            self.clone().run_until_closed(check);
+        }
+    }
+
+    /// Returns what keeps the actor alive for a new reference on this node. A reference that is being decoded counts as
+    /// received.
+    pub(crate) fn hold(self: &Arc<Self>, id: &ActorId) -> Option<Arc<HeldActor>> {
+        if !is_noting() {
+            return if id.node() == self.id { None } else { self.held.get(id) };
+        }
+        let held = self.held_actor(id);
+        note(Passed::Actor { id: *id, keep: Some(KeepAlive::Held(held.clone())) });
+        Some(held)
+    }
+
+    /// Holds an actor for a reference that `peer` has sent as a plain id.
+    pub(crate) fn hold_from(self: &Arc<Self>, peer: NodeId, id: &ActorId) -> Arc<HeldActor> {
+        let held = self.held_actor(id);
+        held.arrived_from(peer);
+        held
+    }
+
+    /// Returns the actor for a reference that has just arrived.
+    fn held_actor(self: &Arc<Self>, id: &ActorId) -> Arc<HeldActor> {
+        let (held, is_first) = self.held.get_or_insert(id);
+        if is_first {
+            self.clone().run_until_closed(release);
+        }
+        held
+    }
+
+    /// Handles the end of a link. If the connection was lost, actors live on for a while, so that the peer finds them
+    /// when it comes back.
+    pub(crate) fn references_lost(self: &Arc<Self>, peer: NodeId, was_attached: bool, has_ended: bool) {
+        if self.stage() == NodeStage::Closed {
+            return;
+        }
+        if was_attached && self.peers.attached(peer).is_none() {
+            self.peers.departed(peer, has_ended, self.limits.reconnect_time_max);
+            self.forget_departed();
+        }
+        let held = self.held.from(peer);
+        self.hold_at_their_nodes(peer, &held);
+        if has_ended {
+            if self.lent.has(peer) {
+                self.clone().run_until_closed(move |inner| async move {
+                    tokio::time::sleep(GOODBYE_PAUSE).await;
+                    inner.lent.forget(peer);
+                });
+            }
+            return;
+        }
+        if !was_attached {
+            // The references were never sent.
+            if !self.lent.awaits(peer) {
+                self.lent.forget(peer);
+            }
+            return;
+        }
+        if (self.lent.has(peer) || !held.is_empty()) && self.lent.await_return(peer) {
+            self.clone().run_until_closed(move |inner| async move {
+                if inner.comes_back(peer).await {
+                    inner.lent.check_all(peer);
+                    inner.check_loans();
+                } else {
+                    inner.lent.forget(peer);
+                }
+                inner.lent.await_no_more(peer);
+            });
+        }
+    }
+
+    pub(crate) fn forget_departed(&self) {
+        self.peers.forget_departed(|| self.held.nodes());
+    }
+
+    /// Asks other nodes to keep their actors alive for this one, because the peer that did so is gone.
+    fn hold_at_their_nodes(self: &Arc<Self>, peer: NodeId, held: &[Arc<HeldActor>]) {
+        let mut by_node = BTreeMap::<_, Vec<_>>::new();
+        for held in held {
+            let node = held.id().node();
+            if node != peer && node != self.id && !held.is_from(node) {
+                by_node.entry(node).or_default().push(held.clone());
+            }
+        }
+        for (node, held) in by_node {
+            self.clone().run_until_closed(move |inner| async move {
+                if !inner.comes_back(node).await {
+                    return;
+                }
+                let Some(link) = inner.peers.attached(node) else { return };
+                for batch in held.chunks(BATCH_MAX) {
+                    let ids: Vec<_> = batch.iter().map(|held| held.id()).collect();
+                    if link.ask::<_, ()>(Operation::Hold, &ids).await.is_ok() {
+                        batch.iter().for_each(|held| held.arrived_from(node));
+                    }
+                }
+            });
+        }
+    }
+
+    /// Tries to reconnect to a peer. Returns `false` if the time for it has passed, or if the peer was restarted.
+    async fn comes_back(self: &Arc<Self>, peer: NodeId) -> bool {
+        let mut left = self.limits.reconnect_time_max;
+        while !left.is_zero() {
+            let began = now();
+            match self.link_by_id(peer) {
+                Ok(link) => {
+                    let _ = tokio::time::timeout(left.min(RETURN_STEP), link.settled()).await;
+                    if link.is_attached() {
+                        return true;
+                    }
+                }
+                Err(SystemError::NodeReplaced { .. }) => return false,
+                // This node cannot dial the peer. Wait until the peer connects.
+                Err(_) => {}
+            }
+            tokio::time::sleep(RETURN_PAUSE).await;
+            // If a step has taken longer than it can, this node was not running. That does not count against the peer.
+            left = left.saturating_sub(now().saturating_duration_since(began).min(RETURN_STEP + 2 * RETURN_PAUSE));
+        }
+        false
+    }
+}
+
+impl Link {
+    /// Prepares the peer for references in a message that is about to be sent: tells it the addresses of the actors'
+    /// nodes, and keeps the actors alive for it. Also begins to send the message's streams, and adds their numbers and
+    /// the names of its entities to `body`.
+    ///
+    /// # Errors
+    /// Fails if the peer, or all peers together, would have references to more actors than allowed, or if too many
+    /// streams are open.
+    #[inline]
+    pub(crate) fn pass(&self, references: Vec<Passed>, body: &mut EncodeBuffer) -> Result<(), Box<str>> {
+        if references.is_empty() { Ok(()) } else { self.pass_some(references, body) }
+    }
+
+    fn pass_some(&self, mut references: Vec<Passed>, body: &mut EncodeBuffer) -> Result<(), Box<str>> {
+        let streams = references.extract_if(.., |passed| !matches!(passed, Passed::Actor { .. })).collect();
+        self.send_streams(streams, body)?;
+        #[cfg(feature = "entities")]
+        self.name_entities(&references, body)?;
+        self.lend(references)
+    }
+
+    /// Keeps the actors of these references alive for the peer.
+    pub(crate) fn lend(&self, references: Vec<Passed>) -> Result<(), Box<str>> {
+        if references.is_empty() {
+            return Ok(());
+        }
+        let ids = || {
+            references.iter().filter_map(|passed| if let Passed::Actor { id, .. } = passed { Some(id) } else { None })
+        };
+        let nodes: BTreeSet<_> = ids().filter(|id| !id.is_entity()).map(|id| id.node()).collect();
+        self.introduce(nodes);
+        let kept = references.into_iter().filter_map(|passed| match passed {
+            Passed::Actor { id, keep } if !id.is_entity() => Some((id, keep?)),
+            _ => None,
+        });
+        self.inner.lent.lend(&self.inner.limits, self.peer, kept)?;
+        self.inner.check_loans();
+        Ok(())
+    }
+
+    /// Tells the peer the addresses of nodes that a message refers to.
+    fn introduce(&self, nodes: impl IntoIterator<Item = NodeId>) {
+        let introduce = |node: NodeId, addresses: &[Address]| {
+            if node != self.peer && node != self.inner.id {
+                let addresses: Vec<_> = addresses.iter().map(Address::to_string).collect();
+                self.with(|session| session.introduce(node, &addresses));
+            }
+        };
+        for node in nodes {
+            let addresses = self.inner.peers.addresses(node);
+            for relay in addresses.iter().filter_map(relay_in) {
+                introduce(relay, &self.inner.peers.addresses(relay));
+            }
+            introduce(node, &addresses);
+        }
+    }
+
+    /// Decodes data from the peer, counts the references in it, and begins to read its streams.
+    #[inline]
+    pub(crate) fn decode<R>(&self, body: &mut Bytes, decode: impl FnOnce(&mut Bytes) -> R) -> R {
+        let names = NameTable::at_end_of(body);
+        let (decoded, references) = noting(|| NameTable::scope(names.as_ref(), || decode(body)));
+        let rest = names.map_or(body.len(), |names| without_names(body, &names));
+        if !references.is_empty() {
+            self.accept(references, &body[..rest]);
+        }
+        decoded
+    }
+
+    fn accept(&self, references: Vec<Passed>, body: &[u8]) {
+        for passed in references {
+            match passed {
+                Passed::Actor { keep: Some(KeepAlive::Held(held)), .. } => held.arrived_from(self.peer()),
+                Passed::Arriving(stream) => self.claim_stream(&stream, body),
+                Passed::Actor { .. } | Passed::Departing(_) => {}
+            }
+        }
+    }
+
+    // The peer's messages about references. Only `hold` needs permission: the others concern references that this node
+    // has sent or received already.
+
+    pub(crate) fn release(&self, body: &[u8]) -> Result<(), SystemError> {
+        let released = read(Operation::Release, body)?;
+        self.inner.lent.release(self.peer(), released);
+        Ok(())
+    }
+
+    pub(crate) fn holds(&self, body: &[u8]) -> Result<Vec<bool>, SystemError> {
+        let actors: Vec<ActorId> = read(Operation::Holds, body)?;
+        let holds = |id| self.inner.held.get(id).is_some_and(|held| held.is_from(self.peer()));
+        Ok(actors.iter().map(holds).collect())
+    }
+
+    pub(crate) fn hold(&self, body: &[u8]) -> Result<(), SystemError> {
+        self.may_ask(Operation::Hold)?;
+        let actors: Vec<ActorId> = read(Operation::Hold, body)?;
+        let own = actors.iter().filter(|id| id.node() == self.inner.id);
+        self.lend(own.map(|id| self.inner.passed(id)).collect()).map_err(|what| SystemError::Overloaded { what })
+    }
+}
+
+/// Removes the names of entities from the end of a message, once all its values are read. Returns the length of what
+/// is left before them.
+#[cold]
+fn without_names(rest: &mut Bytes, names: &NameTable) -> usize {
+    // A value may have ended like a table.
+    let Some(length) = rest.len().checked_sub(names.bytes().len()) else { return rest.len() };
+    if length == 0 || is_list(&rest[..length]) {
+        rest.truncate(length);
+    }
+    length
+}
+
+fn read<T: DeserializeOwned>(operation: Operation, body: &[u8]) -> Result<Vec<T>, SystemError> {
+    let values: Vec<T> = Postcard::read_own(body).map_err(|error| operation.bad_arguments(&error))?;
+    if values.len() > BATCH_MAX {
+        return Err(operation.bad_arguments(&format_args!("more than {BATCH_MAX} actors")));
+    }
+    Ok(values)
+}
+
+/// Regularly asks peers whether they still have the references that were sent to them.
+async fn check(inner: Arc<Inner>) {
+    loop {
+        let emptied = tokio::time::timeout(CHECK_PAUSE / 2, inner.lent.emptied()).await;
+        if emptied.is_ok() && !inner.lent.is_empty() {
+            continue;
+        }
+        let Some(due) = inner.lent.due() else { return };
+        for (peer, loans) in due {
+            let Some(link) = inner.peers.attached(peer) else { continue };
+            for asked in loans.chunks(BATCH_MAX) {
+                let ids: Vec<_> = asked.iter().map(|(id, _)| *id).collect();
+                match link.ask::<_, Vec<bool>>(Operation::Holds, &ids).await {
+                    Ok(holds) => inner.lent.checked(peer, asked, &holds),
+                    // The peer is asked again next time.
+                    Err(_) => break,
+                }
+            }
+        }
+    }
+}
+
+/// Tells peers which references were dropped.
+async fn release(inner: Arc<Inner>) {
+    loop {
+        inner.held.dropped().await;
+        tokio::time::sleep(RELEASE_PAUSE).await;
+        for (peer, released) in inner.held.take_released() {
+            // A peer that is not connected asks about its references when it is back.
+            let Some(link) = inner.peers.attached(peer) else { continue };
+            for batch in released.chunks(BATCH_MAX) {
+                link.tell(Operation::Release, &batch.to_vec());
+            }
+        }
+    }
+}

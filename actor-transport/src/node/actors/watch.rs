@@ -1,0 +1,144 @@
+//! Watches over nodes and over actors of other nodes, and serves the watches of peers.
+
+use std::{
+    future::pending,
+    sync::{Arc, Weak},
+    task::{Wake, Waker},
+};
+
+use actor_core::{ActorId, NetworkError, Never, NodeId, SystemError, Terminated};
+use tokio::sync::oneshot;
+
+use crate::node::{
+    Inner, Link, Node,
+    calls::operation::{NODE_INSTANCE, Operation},
+};
+
+impl Node {
+    /// Waits until the connection to a node is lost, and returns the reason.
+    ///
+    /// If there is no connection yet, the node makes one. If none can be made, the node counts as lost.
+    ///
+    /// The watch begins with this call, not with the first poll. It ends with the first loss: watch the node again if
+    /// it comes back. Dropping the future has no effect on the connection.
+    ///
+    /// With this node's own id, waits until this node closes.
+    pub fn watch_node(&self, node: NodeId) -> impl Future<Output = NetworkError> + Send + use<> {
+        let inner = self.inner.clone();
+        // When a link is lost, all its watches end. This one watches no actor, so nothing else can end it.
+        let lost = (node != inner.id).then(|| inner.link_by_id(node)).map(|link| {
+            link.map(|link| {
+                let Ok(lost) = link.watches.add(NODE_INSTANCE, || Ok::<_, Never>(()));
+                lost
+            })
+        });
+        async move {
+            match lost {
+                None => {
+                    inner.unless_closed(pending::<()>()).await;
+                    NetworkError::new(node, "the node has ended")
+                }
+                Some(Err(error)) => NetworkError::new(node, error.to_string()),
+                Some(Ok(lost)) => match lost.await {
+                    Ok(Terminated::NodeLost(lost)) => lost,
+                    _ => NetworkError::new(node, "this node has ended"),
+                },
+            }
+        }
+    }
+}
+
+impl Inner {
+    /// Waits for the end of an actor, wherever it runs.
+    pub(crate) async fn watch(self: &Arc<Self>, target: ActorId) -> Terminated {
+        /// Waits for the end of an actor. If dropped early, tells the peer that the watch is over, unless others still
+        /// wait.
+        struct Watch<'a> {
+            link: &'a Link,
+            instance: u64,
+            ended: Option<oneshot::Receiver<Terminated>>,
+        }
+        impl Drop for Watch<'_> {
+            fn drop(&mut self) {
+                drop(self.ended.take());
+                let Self { link, instance, .. } = *self;
+                link.watches.remove_closed(instance, || link.with(|session| session.unwatch(instance)));
+            }
+        }
+
+        if self.foreign.get(&target).is_some() {
+            // Nothing tells when such a service ends, and the next call may find it again.
+            self.unless_closed(pending::<()>()).await;
+            return Terminated::Stopped;
+        }
+        if target.node() == self.id {
+            return match self.local(&target) {
+                Ok(actor) => {
+                    let ended = actor.terminated();
+                    drop(actor);
+                    ended.await
+                }
+                Err(_) => Terminated::NoSuchActor,
+            };
+        }
+        let link = match self.link_by_id(target.node()) {
+            Ok(link) => link,
+            Err(error) => return not_reached(target.node(), &error),
+        };
+        let instance = target.instance();
+        let ended = match link.watches.add(instance, || link.with(|session| session.watch(instance))) {
+            Ok(ended) => ended,
+            Err(error) => return not_reached(target.node(), &error),
+        };
+        let mut watch = Watch { link: &link, instance, ended: Some(ended) };
+        match watch.ended.as_mut() {
+            Some(ended) => ended.await.unwrap_or_else(|_| not_reached(target.node(), &SystemError::ShuttingDown)),
+            None => Terminated::NoSuchActor,
+        }
+    }
+}
+
+fn not_reached(node: NodeId, error: &SystemError) -> Terminated {
+    Terminated::NodeLost(NetworkError::new(node, error.to_string()))
+}
+
+impl Link {
+    /// Begins to watch an actor of this node for the peer.
+    pub(crate) fn serve_watch(self: &Arc<Self>, instance: u64) {
+        // A peer that may not watch does not learn whether the actor exists.
+        let actor = self.inner.actors.open_to_peers(instance).filter(|_| self.may_ask(Operation::Watch).is_ok());
+        let how = match actor.map(|actor| Box::pin(actor.terminated())) {
+            Some(end) => self.watches.serve(instance, end, &self.end_waker(instance)),
+            None => Some(Terminated::NoSuchActor),
+        };
+        if let Some(how) = how {
+            self.with(|session| session.terminated(instance, how));
+        }
+    }
+
+    /// Tells the peer which of the actors that it watches have ended.
+    pub(crate) fn tell_ends(self: &Arc<Self>) {
+        for (instance, how) in self.watches.take_ended(|instance| self.end_waker(instance)) {
+            self.with(|session| session.terminated(instance, how));
+        }
+    }
+
+    fn end_waker(self: &Arc<Self>, instance: u64) -> Waker {
+        Arc::new(EndWaker { link: Arc::downgrade(self), instance }).into()
+    }
+}
+
+/// Wakes the writer of a link when an actor ends that the peer watches.
+struct EndWaker {
+    link: Weak<Link>,
+    instance: u64,
+}
+
+impl Wake for EndWaker {
+    fn wake(self: Arc<Self>) {
+        let Some(link) = self.link.upgrade() else { return };
+        if link.watches.wake(self.instance) {
+            link.session.writer.notify_one();
+        }
+    }
+}

@@ -1,0 +1,212 @@
+//! Encodes and decodes the arguments of calls.
+
+use std::{cell::Cell, mem, sync::Arc};
+
+use actor_core::{
+    Codec, CodecError, DecodeContext, DecodeMemory, EncodeBuffer, InvocationDecoder, InvocationEncoder, MethodInfo,
+    Permit, Postcard, SystemError,
+};
+use bytes::Bytes;
+
+use super::{
+    encoded::{EncodedItems, WrittenArguments},
+    passing::{Passed, noting, noting_into},
+};
+use crate::node::{Link, link::memory::Share, streams::remote::is_list};
+
+/// Encodes the arguments of one call.
+#[derive(Default)]
+pub struct NodeEncoder {
+    pub(crate) body: EncodeBuffer,
+    /// The references among the arguments.
+    pub(crate) references: Vec<Passed>,
+    /// Why an argument could not be encoded. The node adds the method's name, which is not known here.
+    pub(crate) failed: Option<Box<str>>,
+}
+
+impl InvocationEncoder for NodeEncoder {
+    type Requirement = Postcard;
+    type Error = SystemError;
+
+    fn record_argument<T: 'static>(&mut self, value: &T) -> Result<(), SystemError>
+    where
+        Postcard: Codec<T>,
+    {
+        let encoded = noting_into(&mut self.references, || Postcard::encode(value, &mut self.body));
+        if let Err(error) = encoded {
+            self.failed.get_or_insert_with(|| error.to_string().into());
+        }
+        Ok(())
+    }
+
+    fn done(&mut self) -> Result<(), SystemError> {
+        Ok(())
+    }
+}
+
+/// Decodes the arguments of one call.
+pub struct NodeDecoder {
+    body: Bytes,
+    source: ArgumentSource,
+    /// How the caller writes the arguments, if not as this version of the method does, and the number of those read.
+    written: Option<WrittenArguments>,
+    read: usize,
+    /// The part of the node's memory that the arguments take up, in bytes.
+    held: u64,
+}
+
+/// Where a call comes from.
+enum ArgumentSource {
+    /// This node. The arguments do not count towards the node's memory, because no peer controls their size.
+    /// Boxed, so that the decoder of a peer's call is cheap to move.
+    Here(Box<(DecodeContext, Vec<Option<EncodedItems>>)>),
+    Peer(Arc<Link>),
+}
+
+thread_local! {
+    /// The part of the node's memory taken by the value that this thread is decoding, in bytes.
+    static TAKEN: Cell<u64> = const { Cell::new(0) };
+    /// `true` if the value needed more memory than it was allowed.
+    static REFUSED: Cell<bool> = const { Cell::new(false) };
+}
+
+impl NodeDecoder {
+    pub(crate) fn new(body: Bytes, context: DecodeContext) -> Self {
+        Self { body, source: ArgumentSource::Here(Box::new((context, Vec::new()))), written: None, read: 0, held: 0 }
+    }
+
+    /// Decodes the arguments of a peer's call. They count towards the peer's share of the node's memory.
+    #[inline]
+    pub(crate) fn of_peer(body: Bytes, link: Arc<Link>) -> Self {
+        Self { body, source: ArgumentSource::Peer(link), written: None, read: 0, held: 0 }
+    }
+
+    /// Sets the streams that the arguments of a local call refer to.
+    pub(crate) fn set_streams(&mut self, streams: Vec<EncodedItems>) {
+        if let ArgumentSource::Here(here) = &mut self.source {
+            here.1 = streams.into_iter().map(Some).collect();
+        }
+    }
+
+    /// Sets how the caller writes the arguments from here on, if it has another version of the method.
+    #[inline]
+    pub(crate) fn set_written(&mut self, written: Option<WrittenArguments>) {
+        (self.written, self.read) = (written, 0);
+    }
+}
+
+impl DecodeMemory for Share {
+    fn take(&self, bytes: usize) -> bool {
+        let is_taken = Share::take(self, bytes as u64);
+        if is_taken {
+            TAKEN.set(TAKEN.get() + bytes as u64);
+        } else {
+            REFUSED.set(true);
+        }
+        is_taken
+    }
+
+    fn give_back(&self, bytes: usize) {
+        Share::give_back(self, bytes as u64);
+        TAKEN.set(TAKEN.get().saturating_sub(bytes as u64));
+    }
+}
+
+impl InvocationDecoder for NodeDecoder {
+    type Requirement = Postcard;
+    type Error = CodecError;
+
+    fn next_argument<T: 'static>(&mut self) -> Result<T, CodecError>
+    where
+        Postcard: Codec<T>,
+    {
+        /// Records how much memory was taken, even if a `Deserialize` impl panics.
+        struct Note<'a>(&'a mut u64);
+        impl Drop for Note<'_> {
+            #[inline]
+            fn drop(&mut self) {
+                *self.0 += TAKEN.take();
+            }
+        }
+        REFUSED.set(false);
+        let _note = Note(&mut self.held);
+        let position = self.read;
+        self.read += 1;
+        let decode = |body: &mut Bytes, context: &DecodeContext| match &self.written {
+            None => Postcard::decode(body, context),
+            Some(written) => {
+                let written = written.get(position).cloned().flatten();
+                Postcard::decode(body, &context.clone().with_written(written))
+            }
+        };
+        match &mut self.source {
+            ArgumentSource::Here(here) => {
+                let (context, streams) = &mut **here;
+                if streams.is_empty() {
+                    return decode(&mut self.body, context);
+                }
+                let (decoded, passed) = noting(|| decode(&mut self.body, context));
+                for passed in passed {
+                    if let Passed::Arriving(stream) = passed {
+                        stream.read_here(streams, context);
+                    }
+                }
+                decoded
+            }
+            ArgumentSource::Peer(link) => link.decode(&mut self.body, |body| decode(body, &link.context_of_arguments)),
+        }
+    }
+
+    #[inline]
+    fn done(&mut self) -> Result<(), CodecError> {
+        match self.body.len() {
+            0 => Ok(()),
+            _ if is_list(&self.body) => Ok(()),
+            // The peer's version of the method has more parameters.
+            _ if self.written.is_some() => Ok(()),
+            left => Err(CodecError::new(format_args!("{left} bytes follow the last argument"))),
+        }
+    }
+
+    fn failure(&self, method: &'static MethodInfo, error: &CodecError) -> SystemError {
+        if REFUSED.take() {
+            return SystemError::Overloaded { what: error.to_string().into() };
+        }
+        SystemError::BadArguments { method: method.name().into(), why: error.to_string().into() }
+    }
+
+    #[inline]
+    fn into_permit(mut self) -> Option<Permit> {
+        let bytes = mem::take(&mut self.held);
+        match &self.source {
+            ArgumentSource::Peer(link) if bytes > 0 => {
+                Some(Box::new(ArgumentMemory { share: link.session.inbound.clone(), bytes }))
+            }
+            _ => None,
+        }
+    }
+}
+
+impl Drop for NodeDecoder {
+    /// Frees the memory of arguments that could not be decoded or were dropped.
+    #[inline]
+    fn drop(&mut self) {
+        if let ArgumentSource::Peer(link) = &self.source
+            && self.held > 0
+        {
+            link.session.inbound.give_back(self.held);
+        }
+    }
+}
+
+/// The memory that the arguments of a call take up, freed on drop.
+struct ArgumentMemory {
+    share: Arc<Share>,
+    bytes: u64,
+}
+
+impl Drop for ArgumentMemory {
+    fn drop(&mut self) {
+        self.share.give_back(self.bytes);
+    }
+}

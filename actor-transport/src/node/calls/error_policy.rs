@@ -1,0 +1,52 @@
+//! Which errors of methods are sent to other nodes with their types.
+
+use std::{any::TypeId, collections::HashSet};
+
+/// Selects which method errors are sent to other nodes with their types.
+///
+/// All others reach the caller as [`SystemError::Opaque`](actor_core::SystemError::Opaque), with the text of an error
+/// that is a `String`, or else with the name of its type.
+#[derive(Debug, Clone, Default)]
+#[non_exhaustive]
+pub enum ErrorPolicy {
+    /// Sends all errors with their types.
+    #[default]
+    All,
+    /// Sends no error with its type.
+    None,
+    /// Sends errors of these types with their types: see [`only`](Self::only).
+    Only(HashSet<TypeId>),
+}
+
+impl ErrorPolicy {
+    /// Sends only errors of type `E` with their types. Add further types with [`and`](Self::and).
+    #[must_use]
+    pub fn only<E: 'static>() -> Self {
+        Self::Only(HashSet::from([TypeId::of::<E>()]))
+    }
+
+    /// Adds a type.
+    #[must_use]
+    pub fn and<E: 'static>(mut self) -> Self {
+        if let Self::Only(types) = &mut self {
+            types.insert(TypeId::of::<E>());
+        }
+        self
+    }
+
+    pub(crate) fn allows<E: 'static>(&self) -> bool {
+        match self {
+            Self::All => true,
+            Self::None => false,
+            Self::Only(types) => types.contains(&TypeId::of::<E>()),
+        }
+    }
+}
+
+/// Describes an error whose type is not sent: the text of a string, or else the name of the error's type.
+pub(crate) fn opaque_text<E: 'static>(error: &E) -> Box<str> {
+    match (error as &dyn std::any::Any).downcast_ref::<String>() {
+        Some(text) => text.as_str().into(),
+        None => format!("an error of type {}", std::any::type_name::<E>()).into(),
+    }
+}

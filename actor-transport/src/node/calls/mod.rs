@@ -1,0 +1,17 @@
+//! Sends and serves calls and operations.
+
+pub(crate) mod arguments;
+pub(crate) mod ask;
+pub(crate) mod callee_versions;
+pub(crate) mod dynamic;
+pub(crate) mod encoded;
+pub(crate) mod error_policy;
+pub(crate) mod operation;
+pub(crate) mod passing;
+pub(crate) mod reply;
+pub(crate) mod reply_cell;
+pub(crate) mod running;
+pub(crate) mod send;
+pub(crate) mod serve;
+pub(crate) mod serving;
+pub(crate) mod versions;

@@ -1,0 +1,310 @@
+//! Collects the references and streams in a message while it is encoded or decoded.
+
+use std::{
+    cell::{Cell, RefCell},
+    mem::{self, ManuallyDrop},
+    sync::{Arc, Mutex, OnceLock, atomic::AtomicBool},
+    task::{Context, Poll},
+    time::{Duration, Instant},
+};
+
+use actor_core::{ActorId, DecodeContext, EncodeBuffer, SystemError, catch_panic};
+
+use super::encoded::EncodedItems;
+use crate::{
+    clock::now,
+    node::{Link, Node, actors::lent::KeepAlive},
+    protocol::{ItemsRoom, OutgoingItems},
+};
+
+/// How long items wait for further ones that are sent together with them.
+pub(crate) const BATCH_TIME_MAX: Duration = Duration::from_micros(200);
+
+/// How far back a stream that is decoded again is looked for, in references and streams.
+const RETRIED_MAX: usize = 64;
+
+/// Items of fewer bytes get room for many at once.
+const SHORT: usize = 64;
+
+thread_local! {
+    static NOTING: Cell<Noting> = const { Cell::new(Noting::Off) };
+    /// A list for each message that this thread works on and that refers to something, the innermost last. It has
+    /// no destructor, because those of other thread-locals may send messages.
+    static LISTS: RefCell<ManuallyDrop<Vec<Vec<Passed>>>> = const { RefCell::new(ManuallyDrop::new(Vec::new())) };
+}
+
+/// What was noted for the innermost message. Most messages refer to nothing, and touch only this flag.
+#[derive(Clone, Copy, PartialEq)]
+enum Noting {
+    /// There is no message. Users may also serialize references for their own purposes.
+    Off,
+    Nothing,
+    Some,
+}
+
+/// What a message refers to.
+pub(crate) enum Passed {
+    Actor {
+        id: ActorId,
+        /// Keeps the actor alive. `None` if nothing on this node does.
+        keep: Option<KeepAlive<Node>>,
+    },
+    /// A stream that this node sends.
+    Departing(Box<Departing>),
+    /// A stream that this node has received.
+    Arriving(Arc<Arriving>),
+}
+
+/// The items of a stream to another node.
+pub(crate) trait ItemSource: Send {
+    /// Adds the items that are ready, until the batch is full. Returns `Pending` if the next item is not ready.
+    fn poll_encode(&mut self, cx: &mut Context<'_>, batch: &mut ItemBatch) -> Poll<()>;
+
+    /// Returns the type of the stream, for messages about errors.
+    fn name(&self) -> &'static str;
+}
+
+/// The next items of a stream, while they are encoded.
+///
+/// It is in use for millions of items a second. So it has the message itself and not a reference to it, and one number
+/// says up to where nothing has to be checked.
+pub(crate) struct ItemBatch {
+    items: OutgoingItems,
+    room: ItemsRoom,
+    /// The length of the complete items, in bytes.
+    length: usize,
+    /// An item that ends before this is not too long, and leaves room for another one.
+    unchecked: usize,
+    /// When the batch was begun.
+    began: Instant,
+    /// The number of items at which the clock and the room matter.
+    next_look: u32,
+}
+
+impl ItemBatch {
+    /// Adds the items that `source` has ready. Fails if the source has panicked, with the text of the panic.
+    pub(crate) fn fill(
+        items: &mut OutgoingItems,
+        source: &mut dyn ItemSource,
+        cx: &mut Context<'_>,
+        room: ItemsRoom,
+        began: Instant,
+    ) -> Result<Poll<()>, Option<Box<str>>> {
+        let length = items.body.len();
+        let mut batch = Self { items: mem::take(items), room, length, unchecked: 0, began, next_look: 0 };
+        let filled = catch_panic(|| source.poll_encode(cx, &mut batch));
+        // An item that has failed or panicked may be there in part.
+        batch.items.body.truncate(batch.length);
+        *items = batch.items;
+        filled
+    }
+
+    /// Returns `true` if another item may be added.
+    #[inline]
+    pub(crate) fn has_room(&mut self) -> bool {
+        self.items.count < self.next_look || self.look()
+    }
+
+    /// Returns `true` if there is room for another item, and the others should not leave without it. Looks at the clock
+    /// often enough to be late by [`BATCH_TIME_MAX`] at most, if the next items take as long as these.
+    fn look(&mut self) -> bool {
+        let OutgoingItems { count, body, end } = &mut self.items;
+        let bytes_max = usize::try_from(self.room.bytes).unwrap_or(usize::MAX);
+        if end.is_some() || self.length >= bytes_max {
+            return false;
+        }
+        let took = now().saturating_duration_since(self.began);
+        let times = if took < BATCH_TIME_MAX / 16 { 16 } else { 2 };
+        self.next_look = self.room.count.min(count.saturating_mul(times).max(1));
+        if *count >= self.next_look || took > BATCH_TIME_MAX {
+            return false;
+        }
+        let item_max = usize::try_from(self.room.item_bytes_max).unwrap_or(usize::MAX);
+        self.unchecked = bytes_max.min(self.length.saturating_add(item_max));
+        if let Some(each @ ..SHORT) = self.length.checked_div(*count as usize) {
+            body.reserve(each * (self.next_look - *count) as usize);
+        }
+        true
+    }
+
+    /// Adds the item that `encode` writes.
+    #[inline]
+    pub(crate) fn add(&mut self, encode: impl FnOnce(&mut EncodeBuffer) -> Result<(), SystemError>) {
+        let encoded = encode(&mut self.items.body);
+        let end = self.items.body.len();
+        if encoded.is_err() || end >= self.unchecked {
+            return self.check(encoded, end);
+        }
+        self.items.count += 1;
+        self.length = end;
+    }
+
+    #[cold]
+    fn check(&mut self, encoded: Result<(), SystemError>, end: usize) {
+        let (length, limit) = ((end - self.length) as u64, self.room.item_bytes_max);
+        if encoded.is_ok() && length <= limit {
+            self.items.count += 1;
+            self.length = end;
+            self.next_look = 0;
+        } else {
+            self.finish(encoded.and(Err(SystemError::MessageTooLarge { length, limit })));
+        }
+    }
+
+    /// Adds the end of the stream.
+    pub(crate) fn finish(&mut self, end: Result<(), SystemError>) {
+        self.items.end = Some(end);
+        self.next_look = 0;
+    }
+}
+
+/// A stream in a message that is about to be sent.
+pub(crate) struct Departing {
+    pub(crate) source: Box<dyn ItemSource>,
+    pub(crate) sent: Arc<SentStream>,
+}
+
+/// What remains of a stream where it was sent.
+#[derive(Default)]
+pub(crate) struct SentStream {
+    /// The link and the stream's number on it.
+    pub(crate) on: OnceLock<(Arc<Link>, u64)>,
+    /// `true` if the stream is an argument of a call that is still waiting for its reply.
+    pub(crate) ends_with_call: AtomicBool,
+}
+
+/// A stream in a message that is being decoded.
+pub(crate) struct Arriving {
+    /// The position among the message's streams.
+    pub(crate) position: usize,
+    /// Where the items come from, once the message is decoded.
+    pub(crate) from: OnceLock<Result<Feed, SystemError>>,
+}
+
+/// Where the items of a stream come from.
+pub(crate) enum Feed {
+    /// The link, and the stream's number on it.
+    Peer(Arc<Link>, u64),
+    /// The items of a local call with encoded arguments.
+    Here(Mutex<EncodedItems>, DecodeContext),
+}
+
+/// Runs `run`, and returns the references and streams that it encodes or decodes.
+#[inline]
+pub(crate) fn noting<R>(run: impl FnOnce() -> R) -> (R, Vec<Passed>) {
+    let mut noted = Vec::new();
+    (noting_into(&mut noted, run), noted)
+}
+
+/// Runs `run`, and adds the references and streams that it encodes or decodes to those of the message's earlier parts.
+#[inline]
+pub(crate) fn noting_into<R>(noted: &mut Vec<Passed>, run: impl FnOnce() -> R) -> R {
+    /// Ends the message, even if `run` panics.
+    struct Restore<'a>(&'a mut Vec<Passed>, Noting);
+    impl Drop for Restore<'_> {
+        #[inline]
+        fn drop(&mut self) {
+            if NOTING.replace(self.1) == Noting::Some {
+                end_list(self.0);
+            }
+        }
+    }
+    let outer = NOTING.replace(Noting::Nothing);
+    if !noted.is_empty() {
+        continue_list(noted);
+    }
+    let _restore = Restore(noted, outer);
+    run()
+}
+
+/// Calls `change` with the list of the innermost message.
+#[cold]
+fn with_list<R>(change: impl FnOnce(&mut Vec<Passed>) -> R) -> R {
+    LISTS.with_borrow_mut(|lists| {
+        let has_list = NOTING.replace(Noting::Some) == Noting::Some;
+        let mut list = lists.pop_if(|_| has_list).unwrap_or_default();
+        let result = change(&mut list);
+        lists.push(list);
+        result
+    })
+}
+
+#[cold]
+fn continue_list(earlier: &mut Vec<Passed>) {
+    with_list(|list| mem::swap(list, earlier));
+}
+
+#[cold]
+fn end_list(into: &mut Vec<Passed>) {
+    LISTS.with_borrow_mut(|lists| {
+        *into = lists.pop().unwrap_or_default();
+        lists.shrink_to_fit();
+    });
+}
+
+pub(crate) fn is_noting() -> bool {
+    NOTING.get() != Noting::Off
+}
+
+pub(crate) fn note(passed: Passed) {
+    if is_noting() {
+        with_list(|noted| {
+            // An untagged enum tries its variants in turn, and drops the streams of those that fail.
+            if let Passed::Arriving(new) = &passed {
+                let is_dropped = |old: &Arc<Arriving>| old.position == new.position && Arc::strong_count(old) == 1;
+                let recent = noted.len().saturating_sub(RETRIED_MAX);
+                let is_retried = |old: &Passed| matches!(old, Passed::Arriving(old) if is_dropped(old));
+                if let Some(old) = noted[recent..].iter().position(is_retried) {
+                    noted.remove(recent + old);
+                }
+            }
+            noted.push(passed);
+        });
+    }
+}
+
+/// Adds a stream to the message that is being encoded. Returns its position among the message's streams, or the stream
+/// if there is no message.
+pub(crate) fn note_departing(stream: Departing) -> Result<usize, Departing> {
+    if !is_noting() {
+        return Err(stream);
+    }
+    with_list(|noted| {
+        let position = noted.iter().filter(|passed| matches!(passed, Passed::Departing(_))).count();
+        noted.push(Passed::Departing(Box::new(stream)));
+        Ok(position)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn refer_to(position: usize) {
+        note(Passed::Arriving(Arc::new(Arriving { position, from: OnceLock::new() })));
+    }
+
+    fn positions(noted: &[Passed]) -> Vec<usize> {
+        let position = |passed: &_| if let Passed::Arriving(stream) = passed { Some(stream.position) } else { None };
+        noted.iter().filter_map(position).collect()
+    }
+
+    #[test]
+    fn a_message_keeps_its_references_apart_from_those_of_nested_messages() {
+        refer_to(0);
+        let ((), mut outer) = noting(|| {
+            assert_eq!(positions(&noting(|| refer_to(1)).1), [1]);
+            refer_to(2);
+            assert!(noting(|| ()).1.is_empty());
+            let panics = || {
+                refer_to(3);
+                panic!("on purpose")
+            };
+            assert!(catch_panic(|| noting::<()>(panics)).is_err());
+            refer_to(4);
+        });
+        noting_into(&mut outer, || refer_to(5));
+        assert_eq!(positions(&outer), [2, 4, 5]);
+        assert!(!is_noting());
+    }
+}

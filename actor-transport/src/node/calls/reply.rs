@@ -1,0 +1,238 @@
+//! Sends the results of a peer's calls.
+
+use std::sync::Arc;
+
+use actor_core::{
+    ActorId, CallSide, Codec, DeadLetter, EncodeBuffer, ErrorType, MethodInfo, OnceId, OnceReply, Outcome, Postcard,
+    ResultHandler, SystemError,
+};
+use bytes::Bytes;
+
+use super::{error_policy::opaque_text, passing::noting};
+use crate::{
+    node::Link,
+    protocol::{InboundCastKey, InboundKey, RemoteMethod, Reply},
+};
+
+/// What a peer has sent: a call that waits for a reply, or a cast that takes up room.
+pub(crate) enum Origin {
+    Call(InboundKey),
+    Cast(Option<InboundCastKey>),
+    /// A call that is to take effect once. Its result is stored before it is sent.
+    Once(Arc<OnceReply>),
+}
+
+/// Answers one call of a peer, exactly once. If it is dropped without an answer, the call fails.
+pub struct NodeReply {
+    link: Arc<Link>,
+    origin: Origin,
+    instance: u64,
+    method: Arc<RemoteMethod>,
+    /// The method as this node knows it, once it was found.
+    info: Option<&'static MethodInfo>,
+    answered: bool,
+}
+
+impl NodeReply {
+    #[inline]
+    pub(crate) fn new(link: Arc<Link>, origin: Origin, instance: u64, method: Arc<RemoteMethod>) -> Self {
+        if matches!(origin, Origin::Cast(_)) {
+            link.cast_begun();
+        }
+        Self { link, origin, instance, method, info: None, answered: false }
+    }
+
+    /// Sets the method as this node knows it.
+    pub(crate) fn found(&mut self, info: &'static MethodInfo) {
+        self.info = Some(info);
+    }
+
+    /// Counts a call of an actor's method that has failed.
+    fn count_failure(&self, error_type: ErrorType, error: &dyn Fn() -> String) {
+        if let Some(info) = self.info {
+            let inner = &self.link.inner;
+            let actor = ActorId::new(inner.id, self.instance);
+            inner.statistics.failed_with(info, CallSide::Callee, &actor, error_type, error);
+        }
+    }
+
+    /// Returns the call's key, if the call can be cancelled.
+    pub(crate) fn key(&self) -> Option<InboundKey> {
+        match self.origin {
+            Origin::Call(key) => Some(key),
+            Origin::Cast(_) | Origin::Once(_) => None,
+        }
+    }
+
+    /// Returns the method, as described by the peer.
+    pub(crate) fn method(&self) -> &Arc<RemoteMethod> {
+        &self.method
+    }
+
+    pub(crate) fn fail(mut self, error: SystemError) {
+        self.failed(error);
+    }
+
+    /// Returns a handler that records the result, and what sends it when it is stored.
+    pub(crate) fn recorded(self, id: OnceId) -> (Self, Arc<OnceReply>) {
+        let (link, instance, method) = (self.link.clone(), self.instance, self.method.clone());
+        let once = OnceReply::new(id, move |result| match result {
+            Ok(result) => self.send_recorded(result),
+            Err(error) => self.fail(error),
+        });
+        (Self { link, origin: Origin::Once(once.clone()), instance, method, info: None, answered: false }, once)
+    }
+
+    fn send_recorded(mut self, result: Bytes) {
+        let (is_value, result) = OnceReply::split(result);
+        let mut buffer = EncodeBuffer::new();
+        buffer.put_bytes(result);
+        self.send(!is_value, &mut buffer);
+    }
+
+    pub(crate) fn answer_with<T>(self, result: Result<T, SystemError>)
+    where
+        Postcard: Codec<T>,
+    {
+        match result {
+            Ok(value) => self.encoded(&value),
+            Err(error) => self.fail(error),
+        }
+    }
+
+    /// Answers with a value.
+    pub(crate) fn encoded<T>(mut self, value: &T)
+    where
+        Postcard: Codec<T>,
+    {
+        self.answer(value, false);
+    }
+
+    /// Answers with the method's result, or with its own error if `thrown` is set.
+    fn answer<T>(&mut self, value: &T, thrown: bool)
+    where
+        Postcard: Codec<T>,
+    {
+        if matches!(self.origin, Origin::Cast(_)) {
+            return self.done();
+        }
+        let mut buffer = EncodeBuffer::new();
+        let (encoded, references) = noting(|| Postcard::encode(value, &mut buffer));
+        if let Err(error) = encoded {
+            let why = format!("it could not be encoded: {error}").into();
+            return self.failed(SystemError::BadReply { method: self.method.name.clone(), why });
+        }
+        if let Err(why) = self.link.pass(references, &mut buffer) {
+            return self.failed(SystemError::BadReply { method: self.method.name.clone(), why });
+        }
+        self.send(thrown, &mut buffer);
+    }
+
+    fn failed(&mut self, error: SystemError) {
+        // Set this first: if the code below panics, the drop must not answer again.
+        self.answered = true;
+        self.count_failure(ErrorType::of(&error), &|| error.to_string());
+        let error = self.link.inner.without_panic_text(error);
+        match &self.origin {
+            &Origin::Call(key) => {
+                self.link.no_longer_running(key);
+                self.link.with(|session| session.reply(key, Reply::System(error)));
+            }
+            Origin::Once(once) => once.fail(error),
+            Origin::Cast(_) => {
+                let actor = ActorId::new(self.link.inner.id, self.instance).to_string();
+                self.link.inner.dead_letter(&DeadLetter::new(actor, &*self.method.name, error));
+                self.done();
+            }
+        }
+    }
+
+    fn send(&mut self, thrown: bool, body: &mut EncodeBuffer) {
+        self.answered = true;
+        let key = match &self.origin {
+            Origin::Call(key) => *key,
+            Origin::Once(once) => return once.record(!thrown, &std::mem::take(body).into_bytes()),
+            Origin::Cast(_) => return,
+        };
+        self.link.no_longer_running(key);
+        let is_taken = self.link.with(|session| {
+            let (length, limit) = (body.len() as u64, self.link.room_for_reply(session, body.len()));
+            if length > limit {
+                return session.reply(key, Reply::System(SystemError::ReplyTooLarge { length, limit }));
+            }
+            if let Err(error) = session.check_readable(body) {
+                let why = format!("it could not be encoded: {error}").into();
+                return session
+                    .reply(key, Reply::System(SystemError::BadReply { method: self.method.name.clone(), why }));
+            }
+            session.reply_with(key, thrown, body)
+        });
+        if !is_taken {
+            self.link.inner.statistics.late_reply();
+        }
+    }
+
+    /// Marks a cast as done, and frees its room.
+    fn done(&mut self) {
+        self.answered = true;
+        if let Origin::Cast(key) = &mut self.origin
+            && let Some(key) = key.take()
+        {
+            self.link.cast_ended();
+            self.link.with(|session| session.cast_done(key));
+        }
+    }
+}
+
+impl ResultHandler for NodeReply {
+    type Requirement = Postcard;
+
+    #[inline]
+    fn on_return<T: 'static>(mut self, value: &T)
+    where
+        Postcard: Codec<T>,
+    {
+        self.answer(value, false);
+    }
+
+    fn on_throw<E: 'static>(mut self, error: &E)
+    where
+        Postcard: Codec<E>,
+    {
+        self.count_failure(ErrorType::own::<E>(), &|| format!("an error of type {}", std::any::type_name::<E>()));
+        // The call is counted once, even if its error cannot be sent.
+        self.info = None;
+        if self.link.inner.errors.allows::<E>() {
+            self.answer(error, true);
+        } else {
+            let text = opaque_text(error);
+            self.failed(SystemError::Opaque { text });
+        }
+    }
+
+    fn on_failure(mut self, error: SystemError) {
+        self.failed(error);
+    }
+
+    fn is_one_way(&self) -> bool {
+        matches!(self.origin, Origin::Cast(_))
+    }
+
+    fn on_forwarded(mut self) {
+        self.done();
+    }
+}
+
+impl Drop for NodeReply {
+    /// Fails a call that was not answered, because its actor panicked or stopped.
+    fn drop(&mut self) {
+        if !self.answered {
+            let error = if std::thread::panicking() {
+                SystemError::Panicked { method: self.method.name.clone(), message: None }
+            } else {
+                SystemError::ActorStopped { outcome: Outcome::Unknown }
+            };
+            self.failed(error);
+        }
+    }
+}

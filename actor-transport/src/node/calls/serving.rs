@@ -1,0 +1,298 @@
+//! What a reader remembers to serve its peer: the requests that it has not served yet, and the actors that they call.
+
+use std::{
+    collections::VecDeque,
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use actor_core::{ActorId, AnyLocal, IncomingCall, MethodInfo, MethodTypes, SystemError, WeakAnyLocal};
+use bytes::Bytes;
+
+use super::{
+    encoded::WrittenArguments,
+    reply::{NodeReply, Origin},
+    versions::CallerVersions,
+};
+use crate::{
+    clock::now,
+    node::{Inner, Link, Node, actors::table::Shard},
+    protocol::{Event, InboundCall, RemoteMethod, Session},
+};
+
+/// Maximum number of actors that a reader remembers. When it is reached, the reader forgets all of them.
+const ACTORS_MAX: usize = 1024;
+
+/// Arguments of this length, in bytes, may take milliseconds to decode.
+pub(crate) const LONG_ARGUMENTS: usize = 256 * 1024;
+
+/// One connection's view of this node's actors.
+pub(crate) struct Serving {
+    inner: Arc<Inner>,
+    link: Arc<Link>,
+    pub(crate) events: VecDeque<Event>,
+    /// The actors that this peer has called, so that calling one again needs no lock.
+    actors: Shard<Node>,
+    /// Methods that were compared with the peer's.
+    checked: Vec<Checked>,
+    versions: CallerVersions,
+    /// The call that waits for the peer's version of its method. Nothing after it is served before.
+    pub(crate) waiting: Option<Arrived>,
+    /// The number of events that were looked at before the latest ones arrived.
+    learned: usize,
+    /// The part of the node's memory that waiting requests take up, in bytes.
+    held_back: u64,
+    /// The number of events after which the replies so far are sent.
+    pub(crate) half: Option<usize>,
+}
+
+/// A method that the peer has in the same version, or in one that this node can read.
+struct Checked {
+    method: Arc<RemoteMethod>,
+    types: MethodTypes,
+    written: Option<WrittenArguments>,
+}
+
+/// A method of an actor that the peer has called.
+pub(crate) struct Callee {
+    pub(crate) instance: u64,
+    pub(crate) actor: AnyLocal<Node>,
+    pub(crate) method: Arc<RemoteMethod>,
+    pub(crate) info: &'static MethodInfo,
+    /// How the peer writes the arguments, if it has another version of the method.
+    pub(crate) written: Option<WrittenArguments>,
+}
+
+/// A call or a cast whose actor and method have to be found.
+pub(crate) struct Arrived {
+    pub(crate) instance: u64,
+    pub(crate) body: Bytes,
+    pub(crate) reply: NodeReply,
+    pub(crate) incoming: IncomingCall,
+}
+
+/// Maximum number of compared methods that a reader remembers.
+const CHECKED_MAX: usize = 64;
+
+impl Serving {
+    pub(crate) fn new(link: Arc<Link>) -> Self {
+        Self {
+            inner: link.inner.clone(),
+            link,
+            events: VecDeque::new(),
+            actors: Shard::default(),
+            checked: Vec::new(),
+            versions: CallerVersions::default(),
+            waiting: None,
+            learned: 0,
+            held_back: 0,
+            half: None,
+        }
+    }
+
+    /// Takes the events out of the session, while it is locked.
+    pub(crate) fn take_events(&mut self, session: &mut Session) {
+        self.learned = self.events.len();
+        if self.events.is_empty() {
+            session.take_events(&mut self.events);
+        } else {
+            let mut latest = VecDeque::new();
+            session.take_events(&mut latest);
+            self.events.append(&mut latest);
+        }
+        self.half = session.half(self.events.len());
+    }
+
+    /// Returns `true` if there is nothing to serve, because only replies have arrived, or because a call waits.
+    pub(crate) fn has_nothing(&self) -> bool {
+        (self.events.is_empty() && self.waiting.is_none()) || self.versions.is_waiting()
+    }
+
+    /// Learns the addresses of the nodes to which the received data refers. This must happen before the data is used.
+    ///
+    /// Schemas are exchanged here, too, because both nodes may wait for one.
+    pub(crate) fn learn(&mut self) {
+        for event in self.events.range(self.learned..) {
+            match event {
+                #[cfg(feature = "entities")]
+                Event::Introduced { node, addresses } if self.link.hear_of_entity(*node, addresses) => {}
+                Event::Introduced { node, addresses } if *node != self.inner.id => {
+                    self.inner.peers.hear(*node, self.link.ways_to(addresses));
+                }
+                Event::Schema { structure, is_answer: false, schema } => self.link.answer_schema(*structure, schema),
+                Event::Schema { structure, is_answer: true, schema } => self.versions.answered(*structure, schema),
+                _ => {}
+            }
+        }
+        if self.versions.is_waiting() {
+            self.hold_back();
+        }
+    }
+
+    /// Counts the latest requests as memory that the peer takes up, because they have to wait. Refuses them if there is
+    /// too little.
+    fn hold_back(&mut self) {
+        for event in self.events.split_off(self.learned) {
+            let (origin, call) = match event {
+                Event::Call(key, call) if !self.has_room_for(&call) => (Origin::Call(key), call),
+                Event::Cast(key, call) if !self.has_room_for(&call) => (Origin::Cast(Some(key)), call),
+                mut event => {
+                    // Short arguments must not keep their read buffer alive, which is not counted.
+                    if let Event::Call(_, call) | Event::Cast(_, call) = &mut event
+                        && call.body.len() < LONG_ARGUMENTS
+                    {
+                        call.body = Bytes::copy_from_slice(&call.body);
+                    }
+                    self.events.push_back(event);
+                    continue;
+                }
+            };
+            let what = "the node is out of memory for calls that wait for a decision".into();
+            NodeReply::new(self.link.clone(), origin, call.instance, call.method)
+                .fail(SystemError::Overloaded { what });
+        }
+    }
+
+    fn has_room_for(&mut self, call: &InboundCall) -> bool {
+        let length = (call.body.len() + call.ancestry.as_ref().map_or(0, |ancestry| ancestry.chain.len())) as u64;
+        let has_room = self.link.session.inbound.take(length);
+        self.held_back += if has_room { length } else { 0 };
+        has_room
+    }
+
+    /// Frees the memory that was counted for waiting requests, unless they still wait.
+    pub(crate) fn end_round(&mut self) {
+        if self.waiting.is_none() && self.held_back > 0 {
+            self.link.session.inbound.give_back(std::mem::take(&mut self.held_back));
+        }
+    }
+
+    /// Returns the call and what was found for it. Otherwise, the call fails, or waits for the peer's version of its
+    /// method.
+    pub(crate) fn unless_waiting<T>(
+        &mut self,
+        call: Arrived,
+        found: Result<Option<T>, SystemError>,
+    ) -> Option<(T, Arrived)> {
+        match found {
+            Ok(Some(found)) => return Some((found, call)),
+            Ok(None) => self.waiting = Some(call),
+            Err(error) => call.reply.fail(error),
+        }
+        None
+    }
+
+    /// Finds a method, and its actor unless that is known. Returns `None` if the peer has to send its version of the
+    /// method first.
+    pub(crate) fn callee(
+        &mut self,
+        instance: u64,
+        actor: Option<AnyLocal<Node>>,
+        method: &Arc<RemoteMethod>,
+    ) -> Result<Option<Callee>, SystemError> {
+        let actor = actor.map_or_else(|| self.actor(instance), Ok)?;
+        let Some((info, types)) = actor.method_and_types(method.hash) else {
+            return Err(SystemError::UnknownMethod { method: method.name.clone() });
+        };
+        let written = self.compare(method, info, types)?;
+        Ok(written.map(|written| Callee { instance, actor, method: method.clone(), info, written }))
+    }
+
+    fn actor(&mut self, instance: u64) -> Result<AnyLocal<Node>, SystemError> {
+        if let Some(actor) = self.actors.get(&instance).and_then(WeakAnyLocal::upgrade) {
+            return Ok(actor);
+        }
+        self.actors.remove(&instance);
+        let actor = self.inner.local(&ActorId::new(self.inner.id, instance))?;
+        if actor.is_local_only() {
+            let why = format!("actor {} is closed to other nodes", ActorId::new(self.inner.id, instance)).into();
+            return Err(SystemError::Unauthorized { why });
+        }
+        if self.actors.len() >= ACTORS_MAX {
+            self.actors.clear();
+        }
+        self.actors.insert(instance, actor.downgrade());
+        Ok(actor)
+    }
+
+    /// Compares the peer's version of a method with this node's, once. Returns `None` if the peer has to send its types
+    /// first.
+    #[inline]
+    pub(crate) fn compare(
+        &mut self,
+        method: &Arc<RemoteMethod>,
+        info: &'static MethodInfo,
+        types: MethodTypes,
+    ) -> Result<Option<Option<WrittenArguments>>, SystemError> {
+        let is_known = |known: &&Checked| Arc::ptr_eq(&known.method, method) && known.types.is(types);
+        match self.checked.iter().find(is_known) {
+            Some(known) => Ok(Some(known.written.clone())),
+            None => self.compare_first(method, info, types),
+        }
+    }
+
+    fn compare_first(
+        &mut self,
+        method: &Arc<RemoteMethod>,
+        info: &'static MethodInfo,
+        types: MethodTypes,
+    ) -> Result<Option<Option<WrittenArguments>>, SystemError> {
+        if *info.name() != *method.name {
+            return Err(SystemError::UnknownMethod { method: method.name.clone() });
+        }
+        let Some(written) = self.versions.compare(&self.link, method, info, types).transpose()? else {
+            return Ok(None);
+        };
+        if self.checked.len() >= CHECKED_MAX {
+            self.checked.clear();
+        }
+        self.checked.push(Checked { method: method.clone(), types, written: written.clone() });
+        Ok(Some(written))
+    }
+}
+
+/// The longest time in which a reader serves calls, and runs methods itself, before it lets other tasks run and
+/// schedules the rest. 200 us were not enough for a read full of short calls, about 1,000 of them.
+const INLINE_TIME_MAX: Duration = Duration::from_millis(1);
+/// Number of calls and other events between two looks at the clock.
+const EVENTS_PER_LOOK: u32 = 16;
+/// Limits how long a reader serves what it has read, and whether it runs methods itself.
+pub(crate) struct Budget {
+    /// When the data was read.
+    pub(crate) arrived: Instant,
+    /// When the reader last let other tasks run.
+    since: Instant,
+    events: u32,
+    /// `true` once the first turn is over. The remaining calls are scheduled instead of run.
+    spent: bool,
+}
+
+impl Budget {
+    pub(crate) fn new() -> Self {
+        let now = now();
+        Self { arrived: now, since: now, events: 0, spent: false }
+    }
+
+    pub(crate) fn begin_turn(&mut self) {
+        self.since = now();
+    }
+
+    /// Has the remaining calls scheduled instead of run.
+    pub(crate) fn spend(&mut self) {
+        self.spent = true;
+    }
+
+    /// Counts an event. Returns `true` if other tasks should run before the next one.
+    pub(crate) fn is_over(&mut self) -> bool {
+        self.events += 1;
+        let is_over = self.events.is_multiple_of(EVENTS_PER_LOOK)
+            && now().saturating_duration_since(self.since) > INLINE_TIME_MAX;
+        self.spent |= is_over;
+        is_over
+    }
+
+    /// Returns `true` if the reader may run a method itself.
+    pub(crate) fn allows_inline(&self) -> bool {
+        !self.spent
+    }
+}

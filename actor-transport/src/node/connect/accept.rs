@@ -1,0 +1,342 @@
+//! Accepts connections from other nodes.
+
+use std::{
+    collections::HashMap,
+    future::poll_fn,
+    net::IpAddr,
+    pin::pin,
+    sync::{
+        Arc, Mutex,
+        atomic::{AtomicBool, Ordering},
+    },
+    task::Poll,
+    time::Duration,
+};
+
+use bytes::BytesMut;
+use tokio::{
+    sync::{OwnedSemaphorePermit, Semaphore},
+    time::timeout,
+};
+
+use super::{
+    announced::retain_meaningful,
+    dial::{receive, send},
+    identity::check,
+    network::{network_of, site_of},
+    refused::RefusedReason,
+    turns::{Turn, Turns},
+};
+use crate::{
+    lock::lock,
+    node::{
+        Inner, Link, NodeStage,
+        link::{Carries, reader, writer},
+    },
+    protocol::{CloseReason, Goodbye, Handshake, HelloConfig, PeerHello, Progress, Reject},
+    transport::{Connection, Listener, Receiver, Sender},
+};
+
+/// Pauses after a connection could not be accepted, for example for lack of file descriptors.
+const PAUSE_MIN: Duration = Duration::from_millis(10);
+const PAUSE_MAX: Duration = Duration::from_millis(500);
+/// Maximum number of connections that are told at the same time that there is no room. Others are closed without an
+/// answer.
+const REFUSALS_MAX: usize = 32;
+
+/// Starts a task that accepts connections until the node ends.
+pub(crate) fn listen(inner: &Arc<Inner>, listener: Box<dyn Listener>) {
+    let task = inner.serve(Box::pin(accept(inner.clone(), listener)));
+    lock(&inner.tasks).push(task.abort_handle());
+}
+
+async fn accept(inner: Arc<Inner>, mut listener: Box<dyn Listener>) {
+    let turns = Turns::new(inner.limits.handshakes_pending_max);
+    let refusals = Arc::new(Semaphore::new(REFUSALS_MAX));
+    let open = Arc::new(Open::new(&inner));
+    let mut pause = PAUSE_MIN;
+    loop {
+        match listener.accept().await {
+            Ok(connection) => {
+                pause = PAUSE_MIN;
+                let remote = connection.remote();
+                let site = site_of(&remote);
+                // Connections beyond the handshake limit wait for their turn. Those beyond the connection limit do not
+                // wait, or a single address could keep all others out.
+                if let Some(slot) = open.make_room(&remote, &site, &turns).await {
+                    inner.serve(Box::pin(welcome(inner.clone(), connection, turns.queue(&site), slot)));
+                } else if let Ok(permit) = refusals.clone().try_acquire_owned() {
+                    inner.serve(Box::pin(turn_away(inner.clone(), connection, permit)));
+                } else {
+                    inner.refused(&remote, RefusedReason::Rejected(Reject::TooManyConnections));
+                }
+            }
+            Err(error) => {
+                let (error, address) = (actor_core::OneLine(error).to_string(), listener.address());
+                if let Some(line) = inner.alarms.connection_lines.admit(&error) {
+                    tracing::warn!(%error, %address, skipped = line.skipped, "a connection could not be accepted");
+                }
+                tokio::time::sleep(pause).await;
+                pause = (pause * 2).min(PAUSE_MAX);
+            }
+        }
+    }
+}
+
+/// Performs the handshake of a new connection when its turn comes, and keeps its slot until the link ends.
+///
+/// If no link is made, the slot is freed before the turn ends: parameters are dropped from the last to the first.
+async fn welcome(inner: Arc<Inner>, connection: Box<dyn Connection>, mut turn: Turn, slot: ConnectionSlot) {
+    let inbound = InboundConnection::new(&inner, &*connection);
+    if inner.unless_closed(turn.comes()).await.is_none() {
+        return;
+    }
+    if let Some(link) = unless_lost(&inbound, &mut turn, greet(&inbound, connection, true)).await {
+        drop(turn);
+        link.gone().await;
+        drop(slot);
+    }
+}
+
+impl Inner {
+    /// Performs the handshake of a connection that other nodes relay.
+    pub(crate) async fn welcome_relayed(self: Arc<Self>, connection: Box<dyn Connection>) {
+        let inbound = InboundConnection::new(&self, &*connection);
+        greet(&inbound, connection, true).await;
+    }
+
+    /// Returns the link for a connection that a peer has dialed, if this connection is to have one.
+    fn accept(self: &Arc<Self>, hello: &PeerHello) -> Result<Arc<Link>, Reject> {
+        if self.stage() != NodeStage::Running {
+            return Err(Reject::ShuttingDown);
+        }
+        let accepted = self.peers.decide(self.id, hello, |order| Link::new(self, hello.node, order))?;
+        if accepted.is_new {
+            writer::start(&accepted.link);
+        }
+        if let Some(superseded) = accepted.superseded {
+            superseded.say_goodbye(Goodbye::Duplicate);
+        }
+        Ok(accepted.link)
+    }
+}
+
+/// Runs the handshake. Returns `None` if another connection takes its turn.
+async fn unless_lost(
+    inbound: &InboundConnection<'_>,
+    turn: &mut Turn,
+    greet: impl Future<Output = Option<Arc<Link>>>,
+) -> Option<Arc<Link>> {
+    let (mut greet, mut lost) = (pin!(greet), pin!(turn.is_lost()));
+    poll_fn(|cx| match greet.as_mut().poll(cx) {
+        Poll::Pending => lost.as_mut().poll(cx).map(|()| {
+            inbound.refused(RefusedReason::Displaced);
+            None
+        }),
+        greeted => greeted,
+    })
+    .await
+}
+
+/// Tells the peer that there is no room for its connection.
+async fn turn_away(inner: Arc<Inner>, connection: Box<dyn Connection>, permit: OwnedSemaphorePermit) {
+    let inbound = InboundConnection::new(&inner, &*connection);
+    greet(&inbound, connection, false).await;
+    drop(permit);
+}
+
+/// Performs the handshake within its time limit.
+async fn greet(inbound: &InboundConnection<'_>, connection: Box<dyn Connection>, admitted: bool) -> Option<Arc<Link>> {
+    let inner = inbound.inner;
+    let shake_hands = shake_hands(inbound, connection, admitted);
+    match inner.unless_closed(timeout(inner.limits.handshake_time_max, shake_hands)).await? {
+        Ok(link) => link,
+        Err(_) => {
+            inbound.refused(RefusedReason::TimedOut);
+            None
+        }
+    }
+}
+
+/// An incoming connection during its handshake.
+struct InboundConnection<'a> {
+    inner: &'a Arc<Inner>,
+    remote: String,
+    /// `true` once the refusal was reported. The handshake may go on for a while, so that the peer can read the reason.
+    is_told_of: AtomicBool,
+}
+
+impl<'a> InboundConnection<'a> {
+    fn new(inner: &'a Arc<Inner>, connection: &dyn Connection) -> Self {
+        Self { inner, remote: connection.remote(), is_told_of: AtomicBool::new(false) }
+    }
+
+    fn refused(&self, reason: RefusedReason) {
+        if !self.is_told_of.swap(true, Ordering::Relaxed) {
+            self.inner.refused(&self.remote, reason);
+        }
+    }
+}
+
+async fn shake_hands(
+    inbound: &InboundConnection<'_>,
+    mut connection: Box<dyn Connection>,
+    admitted: bool,
+) -> Option<Arc<Link>> {
+    let inner = inbound.inner;
+    if let Err(error) = connection.establish().await {
+        inbound.refused(error.into());
+        return None;
+    }
+    let (proof, carries) = (connection.proof(), Carries::of(&*connection));
+    let secret = inner.secret(&*connection).ok()?;
+    let (mut receiver, mut sender) = connection.split();
+    let mut own = HelloConfig { secret, ..inner.hello(None, 0) };
+    retain_meaningful(&mut own.addresses, &inbound.remote, &proof);
+    let mut handshake = Handshake::listen(own);
+    let mut input = BytesMut::new();
+    let mut hello = loop {
+        match handshake.receive(&mut input) {
+            Ok(Some(Progress::Offered(hello))) => break hello,
+            Ok(Some(Progress::Rejected(reject))) => {
+                inbound.refused(RefusedReason::RejectedByPeer(reject));
+                return None;
+            }
+            Ok(_) => send(&mut handshake, &mut *sender).await.ok()?,
+            Err(error) => {
+                inbound.refused(RefusedReason::Handshake(error));
+                part(handshake, receiver, sender).await;
+                return None;
+            }
+        }
+        match receive(&mut *receiver, &mut input).await {
+            Ok(0) => {
+                inbound.refused(RefusedReason::Broken(CloseReason::EndOfStream.to_string().into()));
+                return None;
+            }
+            Ok(_) => {}
+            Err(error) => {
+                inbound.refused(error.into());
+                return None;
+            }
+        }
+    };
+    retain_meaningful(&mut hello.addresses, &inbound.remote, &proof);
+    // `accept` takes effect at once, so it comes last.
+    let room = if admitted { Ok(()) } else { Err(Reject::TooManyConnections) };
+    let decision = room.and_then(|()| check(&proof, &hello)).and_then(|()| inner.accept(&hello));
+    let link = match decision {
+        Ok(link) => link,
+        Err(reject) => {
+            handshake.reject(&reject);
+            inbound.refused(RefusedReason::Rejected(reject));
+            part(handshake, receiver, sender).await;
+            return None;
+        }
+    };
+    // Attach the link before sending the answer, so that a simultaneous dial of this node finds it taken.
+    let agreed = handshake.accept().ok()?;
+    if !link.attach(agreed, proof, inbound.remote.clone(), carries) {
+        return None;
+    }
+    if let Err(error) = send(&mut handshake, &mut *sender).await {
+        link.end(&CloseReason::TransportError(error.to_string().into()));
+        return None;
+    }
+    link.set_sender(sender, carries.bulk_streams);
+    reader::start(&link, receiver, input, carries);
+    Some(link)
+}
+
+/// Sends the refusal, and gives the peer time to read it. Closing the connection with unread input would discard the
+/// refusal.
+async fn part(mut handshake: Handshake, mut receiver: Box<dyn Receiver>, mut sender: Box<dyn Sender>) {
+    if send(&mut handshake, &mut *sender).await.is_err() {
+        return;
+    }
+    let _ = poll_fn(|cx| sender.poll_close(cx)).await;
+    let mut ignored = BytesMut::new();
+    // Bounded by the handshake's time limit, and by the length that a hello may have.
+    for _ in 0..8 {
+        match receive(&mut *receiver, &mut ignored).await {
+            Ok(0) | Err(_) => return,
+            Ok(_) => ignored.clear(),
+        }
+    }
+}
+
+/// Counts the open connections, in total and by remote network.
+struct Open {
+    in_all_max: usize,
+    per_network_max: usize,
+    trusted_proxies: Vec<IpAddr>,
+    state: Mutex<(usize, HashMap<String, usize>)>,
+}
+
+/// A slot for one connection, freed on drop.
+struct ConnectionSlot {
+    open: Arc<Open>,
+    network: String,
+}
+
+/// The limit that a connection would exceed.
+enum Full {
+    /// The listener has its maximum number of connections.
+    Listener,
+    /// The remote network has its maximum number of connections.
+    Network,
+}
+
+impl Open {
+    fn new(inner: &Inner) -> Self {
+        Self {
+            in_all_max: inner.limits.connections_per_listener_max,
+            per_network_max: inner.limits.connections_per_address_max,
+            trusted_proxies: inner.trusted_proxies.clone(),
+            state: Mutex::default(),
+        }
+    }
+
+    /// Returns a slot for a connection. If the listener is full, connections that have not finished their handshakes
+    /// make way.
+    async fn make_room(self: &Arc<Self>, remote: &str, site: &str, turns: &Turns) -> Option<ConnectionSlot> {
+        loop {
+            match self.admit(remote) {
+                Ok(slot) => return Some(slot),
+                Err(Full::Network) => return None,
+                Err(Full::Listener) => turns.displace(site)?.gone().await,
+            }
+        }
+    }
+
+    fn admit(self: &Arc<Self>, remote: &str) -> Result<ConnectionSlot, Full> {
+        let network = network_of(remote);
+        let is_proxy = remote.parse().is_ok_and(|remote: IpAddr| self.trusted_proxies.contains(&remote.to_canonical()));
+        let mut state = lock(&self.state);
+        let (in_all, by_network) = &mut *state;
+        let here = by_network.get(&network).copied().unwrap_or(0);
+        if here >= self.per_network_max && !is_proxy {
+            return Err(Full::Network);
+        }
+        if *in_all >= self.in_all_max {
+            return Err(Full::Listener);
+        }
+        *in_all += 1;
+        by_network.insert(network.clone(), here + 1);
+        Ok(ConnectionSlot { open: self.clone(), network })
+    }
+}
+
+impl Drop for ConnectionSlot {
+    fn drop(&mut self) {
+        let mut state = lock(&self.open.state);
+        let (in_all, by_network) = &mut *state;
+        *in_all -= 1;
+        if let Some(here) = by_network.get_mut(&self.network) {
+            *here -= 1;
+            if *here == 0 {
+                by_network.remove(&self.network);
+            }
+        }
+    }
+}

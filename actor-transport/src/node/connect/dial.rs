@@ -1,0 +1,535 @@
+//! Connects to other nodes.
+
+use std::{collections::VecDeque, future::poll_fn, io, pin::pin, sync::Arc, task::Poll, time::Duration};
+
+use actor_core::{BoxFuture, NodeId, SystemError, later};
+use bytes::BytesMut;
+use tokio::time::{timeout, timeout_at};
+
+use super::{
+    announced::retain_meaningful,
+    identity::{check, is_id_for},
+    peers::{Ownership, relay_in},
+};
+use crate::{
+    Address, Proof,
+    clock::now,
+    extensions::relay::forward,
+    node::{
+        Inner, Link,
+        link::{
+            Carries,
+            guard::{LinkGuard, LinkTask},
+            reader, writer,
+        },
+    },
+    protocol::{
+        Agreed, CloseReason, Goodbye, Handshake, HandshakeError, HelloConfig, PeerHello, Progress, Reject, Session,
+    },
+    transport::{
+        Connection, DialTarget, Receiver, Sender, TransportError,
+        names::covers_host,
+        sockets::{HEAD_START, IsExpected, first_success},
+    },
+};
+
+/// How long to wait for the connection that the peer prefers, before dialing again.
+const DUPLICATE_WAIT: Duration = Duration::from_secs(1);
+/// The id that a dialer expects in order to learn which node is at an address. No node has it.
+const NO_NODE: NodeId = NodeId::from_bits(0);
+/// How often in a row the same other node has to answer before it counts as a replacement: at an address that the
+/// expected node has announced, and at any other. A load balancer would have chosen differently by then.
+const ANSWERS_AT_OWN_ADDRESS: usize = 2;
+const ANSWERS_AT_ANY_ADDRESS: usize = 8;
+/// Maximum number of connections through a load balancer in one dial.
+const BALANCED_ATTEMPTS_MAX: usize = 64;
+
+/// Starts a task that dials the peer of a link without a connection.
+fn start(link: &Arc<Link>) {
+    let guard = LinkGuard::new(link, LinkTask::Dialer);
+    link.inner.serve(Box::pin(async move {
+        dial(&guard.link).await;
+        guard.release();
+    }));
+}
+
+async fn dial(link: &Arc<Link>) {
+    let (inner, node) = (&link.inner, link.peer());
+    if let Some(retry_at) = inner.peers.retry_at(node)
+        && timeout_at(retry_at.into(), link.settled()).await.is_ok()
+    {
+        return;
+    }
+    let mut tried = String::new();
+    let mut last = String::new();
+    let mut replaced = None;
+    let mut refused = false;
+    // Stays `true` if no address has a listener.
+    let mut is_gone = true;
+    let mut addresses = inner.by_preference(inner.peers.addresses(node));
+    if addresses.iter().any(|address| !address.is_unspecified()) {
+        addresses.retain(|address| !(address.is_unspecified() && inner.addresses.contains(address)));
+    }
+    for address in addresses {
+        let until = later(now(), inner.limits.handshake_time_max);
+        let attempt = loop {
+            let attempt = match inner.peers.begin_dial(link) {
+                Some(sessions) => before_it_settles(link, reach(inner, &address, node, sessions)).await,
+                // This node has accepted the peer's connection.
+                None => Some(Err(Failure::Duplicate)),
+            };
+            let Some(attempt) = attempt else { return };
+            if !matches!(attempt, Err(Failure::Duplicate)) || now() >= until {
+                break attempt;
+            }
+            // The peer prefers its own dial. That connection arrives soon, unless it fails.
+            inner.peers.pause_dial(link);
+            if timeout(DUPLICATE_WAIT.min(inner.limits.handshake_time_max), link.settled()).await.is_ok() {
+                return;
+            }
+        };
+        is_gone &= matches!(attempt, Err(Failure::Gone(_)));
+        match attempt {
+            Ok(connection) => {
+                inner.peers.connected(&connection.hello());
+                connection.begin(link);
+                return;
+            }
+            // The expected node may still answer at another address.
+            Err(Failure::Replaced(new)) => {
+                last = format!("node {new} answers there");
+                if inner.proves_replacement(&address, node, new) {
+                    replaced = Some(new);
+                }
+            }
+            Err(Failure::Duplicate) => last = "the peer wanted to connect by itself, and did not".into(),
+            Err(Failure::Refused(why)) => {
+                refused = true;
+                last = why;
+            }
+            Err(Failure::Address(why) | Failure::Gone(why) | Failure::Other(why)) => last = why,
+        }
+        tried = if tried.is_empty() { address.to_string() } else { format!("{tried}, {address}") };
+    }
+    if !inner.peers.give_up(link) {
+        return;
+    }
+    if let Some(new) = replaced {
+        inner.peers.replaced(node, new);
+        return link.fail(SystemError::NodeReplaced { old: node, new });
+    }
+    let error = not_connected(&tried, refused, last);
+    inner.peers.failed(node, is_gone.then(|| error.clone()), |failures| backoff(inner, failures));
+    link.fail(error);
+}
+
+/// Connects to a node. If another one answers, tries again: the address may be that of a load balancer.
+async fn reach(inner: &Arc<Inner>, address: &Address, node: NodeId, sessions: u64) -> Result<Connected, Failure> {
+    let until = later(now(), inner.limits.dial_time_max);
+    let answers_max = match inner.peers.ownership(node, address) {
+        // The member's own addresses are tried next.
+        Ownership::NotOfMember => return connect(inner, address, Some(node), sessions).await,
+        Ownership::OfMember | Ownership::Announced => ANSWERS_AT_OWN_ADDRESS,
+        Ownership::Unknown => ANSWERS_AT_ANY_ADDRESS,
+    };
+    let (mut other, mut attempts) = (None, 0);
+    loop {
+        let attempt = connect(inner, address, Some(node), sessions).await;
+        attempts += 1;
+        let answered = match &attempt {
+            Ok(_) | Err(Failure::Duplicate) => node,
+            Err(Failure::Replaced(new)) => *new,
+            Err(_) => return attempt,
+        };
+        if other.replace(answered).is_some_and(|before| before != answered) {
+            inner.known_at.set_shared(address);
+        }
+        let attempts_max = if inner.known_at.is_shared(address) { BALANCED_ATTEMPTS_MAX } else { answers_max };
+        if answered == node || attempts >= attempts_max || now() >= until {
+            return attempt;
+        }
+    }
+}
+
+/// Returns the error for calls that wait for a connection. `refused` is `true` if one side did not accept the other's
+/// identity.
+fn not_connected(tried: &str, refused: bool, why: String) -> SystemError {
+    if refused {
+        SystemError::Unauthorized { why: format!("{tried}: {why}").into() }
+    } else {
+        SystemError::Connect { address: tried.into(), why: why.into() }
+    }
+}
+
+/// Runs `attempt`. Returns `None` if the link is attached or closed first.
+async fn before_it_settles<T>(link: &Link, attempt: impl Future<Output = T>) -> Option<T> {
+    let (mut attempt, mut settled) = (pin!(attempt), pin!(link.settled()));
+    poll_fn(|cx| {
+        if let Poll::Ready(result) = attempt.as_mut().poll(cx) {
+            return Poll::Ready(Some(result));
+        }
+        settled.as_mut().poll(cx).map(|()| None)
+    })
+    .await
+}
+
+/// Returns half of the exponential pause plus a random part of up to the same length, so that many nodes do not
+/// reconnect at once.
+fn backoff(inner: &Inner, failures: u32) -> Duration {
+    let limits = &inner.limits;
+    let pause = limits.backoff_min.saturating_mul(1 << failures.min(16)).min(limits.backoff_max);
+    // Derived from the node's random id, so that a simulated run can be repeated.
+    let jitter = inner.id.to_bits().wrapping_mul(u128::from(failures) * 2 + 1) >> 64 & 0x3ff;
+    pause / 2 + pause.mul_f64(jitter as f64 / 2048.0)
+}
+
+/// A connection whose handshake has succeeded.
+pub(crate) struct Connected {
+    pub(crate) agreed: Agreed,
+    proof: Proof,
+    remote: String,
+    carries: Carries,
+    receiver: Box<dyn Receiver>,
+    sender: Box<dyn Sender>,
+    rest: BytesMut,
+}
+
+impl Connected {
+    /// Returns the peer's hello, without the addresses that are of no use here.
+    fn hello(&self) -> PeerHello {
+        let mut hello = self.agreed.peer().clone();
+        retain_meaningful(&mut hello.addresses, &self.remote, &self.proof);
+        hello
+    }
+
+    /// Begins the session on this connection, unless the link has got another connection in the meantime.
+    pub(crate) fn begin(self, link: &Arc<Link>) {
+        if link.attach(self.agreed, self.proof, self.remote, self.carries) {
+            link.set_sender(self.sender, self.carries.bulk_streams);
+            reader::start(link, self.receiver, self.rest, self.carries);
+        }
+    }
+}
+
+/// The reason why a connection could not be made.
+pub(crate) enum Failure {
+    /// Another node answers at the address.
+    Replaced(NodeId),
+    /// There is already a connection, or one is being made.
+    Duplicate,
+    /// One side does not accept the other's identity.
+    Refused(String),
+    /// The address has no listener.
+    Gone(String),
+    /// The transport cannot use the address.
+    Address(String),
+    Other(String),
+}
+
+impl From<TransportError> for Failure {
+    fn from(error: TransportError) -> Self {
+        match error {
+            TransportError::Refused(_) | TransportError::RefusedByPeer(_) => Self::Refused(error.to_string()),
+            TransportError::Address { why, .. } => Self::Address(why),
+            TransportError::Io(error) if error.kind() == io::ErrorKind::ConnectionRefused => {
+                Self::Gone(error.to_string())
+            }
+            error => Self::Other(error.to_string()),
+        }
+    }
+}
+
+impl From<SystemError> for Failure {
+    fn from(error: SystemError) -> Self {
+        match error {
+            SystemError::Unauthorized { why } => Self::Refused(why.into()),
+            error => Self::Other(error.to_string()),
+        }
+    }
+}
+
+impl From<Reject> for Failure {
+    fn from(reject: Reject) -> Self {
+        let why = format!("refused by the peer: {reject}");
+        match reject {
+            Reject::NodeReplaced { actual } => Self::Replaced(actual),
+            Reject::Duplicate => Self::Duplicate,
+            Reject::Unauthorized(_)
+            | Reject::SecretRequired
+            | Reject::SecretDiffers
+            | Reject::NoSecret
+            | Reject::NotItsName
+            | Reject::OtherCluster(_) => Self::Refused(why),
+            _ => Self::Other(why),
+        }
+    }
+}
+
+impl From<HandshakeError> for Failure {
+    fn from(error: HandshakeError) -> Self {
+        match error {
+            HandshakeError::NodeReplaced { actual, .. } => Self::Replaced(actual),
+            HandshakeError::SecretRequired
+            | HandshakeError::SecretDiffers
+            | HandshakeError::NoSecret
+            | HandshakeError::OtherCluster { .. } => Self::Refused(format!("refused the peer: {error}")),
+            error => Self::Other(error.to_string()),
+        }
+    }
+}
+
+impl Inner {
+    /// Returns the link to a node. If there is none, creates it and starts to dial.
+    pub(crate) fn link_by_id(self: &Arc<Self>, node: NodeId) -> Result<Arc<Link>, SystemError> {
+        let (link, is_new) = self.peers.link(node, |order| Link::new(self, node, order))?;
+        if is_new {
+            writer::start(&link);
+            start(&link);
+        }
+        Ok(link)
+    }
+
+    /// Returns the link to the node that answers at `address`. By then the link is attached, or has failed.
+    ///
+    /// The node at the address is first asked for its id, on a separate connection, and then dialed like any other.
+    /// Without the id, two nodes that dial each other at the same time would keep both connections, because they would
+    /// have no common rule to choose one.
+    pub(crate) fn link_at<'a>(
+        self: &'a Arc<Self>,
+        address: &'a Address,
+    ) -> BoxFuture<'a, Result<Arc<Link>, SystemError>> {
+        Box::pin(self.find_at(address))
+    }
+
+    async fn find_at(self: &Arc<Self>, address: &Address) -> Result<Arc<Link>, SystemError> {
+        self.transports.serving(address)?;
+        let attached = || self.known_at.get(address).and_then(|node| self.peers.attached(node));
+        if let Some(link) = attached() {
+            return Ok(link);
+        }
+        let turn = self.known_at.asking(address);
+        let _turn = turn.lock().await;
+        if let Some(link) = attached() {
+            return Ok(link);
+        }
+        let node = self.who_is_at(address).await?;
+        self.known_at.set(address, node);
+        if node == self.id {
+            let why = "it is this node itself".into();
+            return Err(SystemError::Connect { address: address.to_string().into(), why });
+        }
+        self.peers.answered(node, address);
+        let link = self.link_by_id(node)?;
+        link.settled().await;
+        let found_others = match link.failure() {
+            Some(SystemError::NodeReplaced { .. }) => true,
+            Some(_) => self.known_at.is_shared(address),
+            None => false,
+        };
+        if found_others && let Some(link) = self.link_to_any_at(address).await {
+            return Ok(link);
+        }
+        Ok(link)
+    }
+
+    /// Begins a session with whichever node answers, for a load balancer that does not lead to the same node again.
+    async fn link_to_any_at(self: &Arc<Self>, address: &Address) -> Option<Arc<Link>> {
+        let connection = connect(self, address, None, 0).await.ok()?;
+        let hello = connection.hello();
+        self.known_at.set(address, hello.node);
+        self.peers.answered(hello.node, address);
+        // The link was not dialed, so the connection competes with others as an incoming one does.
+        let accepted = self.peers.decide(self.id, &hello, |order| Link::new(self, hello.node, order)).ok()?;
+        if accepted.is_new {
+            writer::start(&accepted.link);
+        }
+        connection.begin(&accepted.link);
+        Some(accepted.link)
+    }
+
+    /// Puts addresses that do not leave the machine first. Otherwise the order stays.
+    fn by_preference(&self, mut addresses: Vec<Address>) -> Vec<Address> {
+        addresses.sort_by_key(|address| !self.is_local(address));
+        addresses
+    }
+
+    fn is_local(&self, address: &Address) -> bool {
+        self.transports.get(address).is_some_and(|transport| transport.is_local())
+    }
+
+    /// Returns `true` if `node` must have ended, given that `new` answers at `address`.
+    fn proves_replacement(&self, address: &Address, node: NodeId, new: NodeId) -> bool {
+        if self.known_at.is_shared(address) || self.is_of_another_machine(address, node) {
+            return false;
+        }
+        // The node may be on another machine, behind a proxy on this one.
+        let has_others = || self.peers.addresses(node).len() > 1;
+        match self.peers.ownership(node, address) {
+            Ownership::OfMember => true,
+            Ownership::NotOfMember => false,
+            _ if address.is_unspecified() => new != self.id && !has_others(),
+            _ => !(address.is_loopback() && new == self.id && has_others()),
+        }
+    }
+
+    /// Returns the test for the names that a certificate at an IP address may have in place of that address.
+    fn expected_names(&self, address: &Address, expected: Option<NodeId>) -> Option<IsExpected> {
+        if !address.is_numeric() {
+            return None;
+        }
+        let services: Vec<String> =
+            self.discoveries.iter().filter_map(|at| at.service_name()).map(Into::into).collect();
+        Some(Arc::new(move |name| {
+            expected.is_some_and(|node| is_id_for(node, name)) || services.iter().any(|host| covers_host(name, host))
+        }))
+    }
+
+    /// Returns `true` if `node` may use this address only locally on another machine. On this machine, the address then
+    /// leads to a different node.
+    fn is_of_another_machine(&self, address: &Address, node: NodeId) -> bool {
+        self.is_local(address) && !self.peers.addresses(node).iter().all(|address| self.is_local(address))
+    }
+
+    /// Returns `true` if this node itself answers at `address`.
+    pub(crate) fn is_at(&self, address: &Address) -> bool {
+        self.addresses.contains(address) || self.known_at.get(address) == Some(self.id)
+    }
+
+    /// Asks for the id of the node at `address`. A node reveals its id when a dialer expects another one.
+    async fn who_is_at(self: &Arc<Self>, address: &Address) -> Result<NodeId, SystemError> {
+        let (refused, why) = match connect(self, address, Some(NO_NODE), 0).await {
+            Ok(connection) => return Ok(connection.agreed.peer().node),
+            Err(Failure::Replaced(node)) => return Ok(node),
+            Err(Failure::Duplicate) => (false, Reject::Duplicate.to_string()),
+            Err(Failure::Refused(why)) => (true, why),
+            Err(Failure::Address(why)) => {
+                return Err(SystemError::BadAddress { address: address.to_string().into(), why: why.into() });
+            }
+            Err(Failure::Gone(why) | Failure::Other(why)) => (false, why),
+        };
+        Err(not_connected(address.as_str(), refused, why))
+    }
+}
+
+/// Connects and performs the handshake, within the time limit of a dial. `sessions` is the number of earlier sessions
+/// at the time of the decision to dial.
+async fn connect(
+    inner: &Arc<Inner>,
+    address: &Address,
+    expected: Option<NodeId>,
+    sessions: u64,
+) -> Result<Connected, Failure> {
+    let time = inner.limits.dial_time_max;
+    let until = later(now(), time).into();
+    let silent = |_| Failure::Other(format!("no reply within {} ms", time.as_millis()));
+    if let Some(relay) = relay_in(address) {
+        let attempt = async {
+            let tunnel = forward::connect(inner, relay, expected.unwrap_or(NO_NODE)).await?;
+            shake_hands(inner, Box::new(tunnel), expected, sessions).await
+        };
+        return timeout_at(until, attempt).await.map_err(silent)?;
+    }
+    let transport = inner.transports.get(address).ok_or_else(|| Failure::Other(inner.transports.none_fits()))?;
+    let sockets = timeout_at(until, transport.sockets_of(address)).await.map_err(silent)??;
+    let is_asking = expected == Some(NO_NODE);
+    // The outer error lets the next IP address be tried.
+    let attempt = |target: Option<DialTarget>| async move {
+        let attempt = async {
+            let connection = match &target {
+                Some(target) => transport.connect_to(address, target).await?,
+                None => transport.connect(address).await?,
+            };
+            shake_hands(inner, connection, expected, sessions).await
+        };
+        match timeout_at(until, attempt).await.map_err(silent)? {
+            Err(Failure::Replaced(node)) if is_asking && node != inner.id => Ok(Err(Failure::Replaced(node))),
+            result => result.map(Ok),
+        }
+    };
+    let names = inner.expected_names(address, expected);
+    let mut attempts: Vec<_> = sockets.iter().map(|at| attempt(Some(DialTarget::new(*at, names.clone())))).collect();
+    if attempts.is_empty() {
+        attempts.push(attempt(None));
+    }
+    // Even the last address gets half of the time.
+    let head_start = HEAD_START.min(time / 2 / u32::try_from(attempts.len()).unwrap_or(u32::MAX));
+    first_success(attempts, head_start).await.map_err(|failures| {
+        let telling = failures.into_iter().min_by_key(|failure| match failure {
+            Failure::Duplicate => 0,
+            Failure::Refused(_) => 1,
+            Failure::Replaced(_) if is_asking => 2,
+            // The expected node may be at an address that is silent.
+            Failure::Address(_) | Failure::Other(_) => 3,
+            Failure::Replaced(_) => 4,
+            Failure::Gone(_) => 5,
+        });
+        telling.unwrap_or_else(|| Failure::Other("the host has no address".into()))
+    })?
+}
+
+async fn shake_hands(
+    inner: &Arc<Inner>,
+    mut connection: Box<dyn Connection>,
+    expected: Option<NodeId>,
+    sessions: u64,
+) -> Result<Connected, Failure> {
+    connection.establish().await?;
+    let (proof, remote, carries) = (connection.proof(), connection.remote(), Carries::of(&*connection));
+    let secret = inner.secret(&*connection)?;
+    let (mut receiver, mut sender) = connection.split();
+    let mut own = HelloConfig { secret, ..inner.hello(expected, sessions) };
+    retain_meaningful(&mut own.addresses, &remote, &proof);
+    let mut handshake = Handshake::dial(own);
+    let mut rest = BytesMut::new();
+    loop {
+        // Look for an answer even if sending failed: an acceptor that refuses this node may say why without reading.
+        let sent = send(&mut handshake, &mut *sender).await;
+        if receive(&mut *receiver, &mut rest).await? == 0 {
+            sent?;
+            return Err(Failure::Other(CloseReason::EndOfStream.to_string()));
+        }
+        match handshake.receive(&mut rest) {
+            Ok(Some(Progress::Accepted(agreed))) => {
+                if let Err(reject) = check(&proof, agreed.peer()) {
+                    part(inner, agreed, carries, &mut *sender, &reject).await;
+                    return Err(Failure::Refused(format!("refused the peer: {reject}")));
+                }
+                return Ok(Connected { agreed, proof, remote, carries, receiver, sender, rest });
+            }
+            Ok(Some(Progress::Rejected(reject))) => return Err(reject.into()),
+            Ok(Some(Progress::Offered(_)) | None) => {}
+            Err(error) => {
+                // Tell the acceptor, if it still reads.
+                let _ = send(&mut handshake, &mut *sender).await;
+                return Err(error.into());
+            }
+        }
+    }
+}
+
+/// Tells the acceptor, for which the session has already begun, why it ends.
+async fn part(inner: &Inner, agreed: Agreed, carries: Carries, sender: &mut dyn Sender, reject: &Reject) {
+    let mut session = Session::new(inner.limits.clone());
+    session.attach_to(now(), agreed, carries.checksum, carries.bulk_streams);
+    session.goodbye(Goodbye::Protocol(reject.to_string().into()));
+    let (mut batch, mut bulk) = (VecDeque::new(), vec![VecDeque::new(); carries.bulk_streams]);
+    session.transmit_all(now(), usize::MAX, &mut batch, &mut bulk);
+    for (stream, batch) in bulk.iter_mut().enumerate() {
+        if poll_fn(|cx| sender.poll_send_bulk(cx, stream, batch)).await.is_err() {
+            return;
+        }
+    }
+    if poll_fn(|cx| sender.poll_send(cx, &mut batch)).await.is_ok() {
+        let _ = poll_fn(|cx| sender.poll_close(cx)).await;
+    }
+}
+
+/// Sends the pending bytes of the handshake.
+pub(crate) async fn send(handshake: &mut Handshake, sender: &mut dyn Sender) -> Result<(), TransportError> {
+    let mut batch = handshake.transmit().into_iter().collect();
+    std::future::poll_fn(|cx| sender.poll_send(cx, &mut batch)).await
+}
+
+pub(crate) async fn receive(receiver: &mut dyn Receiver, into: &mut BytesMut) -> Result<usize, TransportError> {
+    std::future::poll_fn(|cx| receiver.poll_receive(cx, into)).await
+}

@@ -1,0 +1,181 @@
+//! The identity of a peer, and how it is proven.
+
+use std::sync::Arc;
+
+use actor_core::{MethodInfo, NodeId, SystemError};
+
+use super::network::network_of;
+use crate::{
+    Proof,
+    protocol::{Agreed, PeerHello, Reject},
+};
+
+/// The identity of a peer, as passed to the hook of [`NodeBuilder::authorize`](crate::NodeBuilder::authorize).
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub struct PeerIdentity {
+    node: NodeId,
+    name: String,
+    remote: String,
+    proof: Proof,
+    shares_secret: bool,
+    account: Arc<str>,
+}
+
+impl PeerIdentity {
+    pub(crate) fn new(agreed: &Agreed, proof: Proof, remote: String) -> Self {
+        let peer = agreed.peer();
+        let (node, name, shares_secret) = (peer.node, peer.name.clone(), agreed.shares_secret());
+        let mut identity = Self { node, name, remote, proof, shares_secret, account: Arc::default() };
+        identity.account = match identity.proven_name() {
+            Some(name) => format!("`{name}`").into(),
+            None => network_of(&identity.remote).into(),
+        };
+        identity
+    }
+
+    /// Returns the key by which limits count the peer, whatever its node id: its proven name or, without one, the
+    /// network that it connects from.
+    pub(crate) fn account(&self) -> &Arc<str> {
+        &self.account
+    }
+
+    /// Returns the peer's node id.
+    ///
+    /// The id is proven if [`proven_name`](Self::proven_name) returns a name: no certificate for another name fits this
+    /// id.
+    #[must_use]
+    pub fn node(&self) -> NodeId {
+        self.node
+    }
+
+    /// Returns the name that the peer claims, proven or not. Empty if it claims none.
+    #[must_use]
+    pub fn claimed_name(&self) -> &str {
+        &self.name
+    }
+
+    /// Returns the peer's name if its certificate proves it.
+    #[must_use]
+    pub fn proven_name(&self) -> Option<&str> {
+        match self.proof {
+            #[cfg(feature = "proofs")]
+            Proof::Certificate(_) => Some(&self.name),
+            _ => None,
+        }
+    }
+
+    /// Returns what the transport has proven about the peer.
+    #[must_use]
+    pub fn proof(&self) -> &Proof {
+        &self.proof
+    }
+
+    /// Returns `true` if the peer has proven that it knows this node's shared secret.
+    #[must_use]
+    pub fn shares_secret(&self) -> bool {
+        self.shares_secret
+    }
+
+    /// Returns `true` if the peer cannot connect to this node directly, and other nodes relay its traffic.
+    ///
+    /// Only the relaying nodes vouch for the peer's identity.
+    #[must_use]
+    pub fn is_relayed(&self) -> bool {
+        matches!(self.proof, Proof::Relayed { .. })
+    }
+
+    /// Returns `true` if the peer has proven nothing, on a transport on which other peers show certificates.
+    pub(crate) fn is_stranger(&self) -> bool {
+        match self.proof {
+            #[cfg(feature = "proofs")]
+            Proof::Anonymous => !self.shares_secret,
+            Proof::Relayed { has_certificates, .. } => has_certificates && !self.shares_secret,
+            _ => false,
+        }
+    }
+
+    /// Returns the address that the peer connects from. The format depends on the transport.
+    #[must_use]
+    pub fn remote(&self) -> &str {
+        &self.remote
+    }
+}
+
+/// The hook that decides which peer may call which method.
+pub(crate) type Authorize = Box<dyn Fn(&PeerIdentity, &MethodInfo) -> bool + Send + Sync>;
+
+/// Checks that a hello agrees with what the connection has proven.
+///
+/// A peer with a certificate must use a name from it, and an id made for that name or its wildcard. A peer without a certificate must
+/// not use an id made for a name.
+pub(crate) fn check(proof: &Proof, hello: &PeerHello) -> Result<(), Reject> {
+    let holds = match proof {
+        Proof::None => true,
+        Proof::Relayed { node, .. } => *node == hello.node,
+        #[cfg(feature = "proofs")]
+        Proof::Anonymous => is_id_for(hello.node, ""),
+        #[cfg(feature = "proofs")]
+        Proof::Certificate(certificate) => {
+            let covers = |name: &str| crate::transport::names::covers(name, &hello.name);
+            certificate.names().iter().any(|name| covers(name) && is_id_for(hello.node, name))
+        }
+    };
+    if holds { Ok(()) } else { Err(Reject::NotItsName) }
+}
+
+/// Creates a random id for a node that starts. `proven` is the name that the node's certificates prove, or empty.
+///
+/// 64 bits of the id are random. The others are a hash of these bits and the name. So a node with a certificate for
+/// another name, or with none, cannot claim this id.
+pub(crate) fn mint_id(proven: &str) -> Result<NodeId, SystemError> {
+    let mut bits = [0; 16];
+    getrandom::fill(&mut bits)
+        .map_err(|error| SystemError::BadLimits { why: format!("no random bits for the node's id: {error}").into() })?;
+    Ok(commit(bits, proven))
+}
+
+#[cfg(feature = "proofs")]
+fn commit(bits: [u8; 16], name: &str) -> NodeId {
+    use sha2::{Digest, Sha256};
+
+    let [a, b, c, d, e, f, g, h, ..] = bits;
+    let random = [a, b, c, d, e, f, g, h];
+    let mut hash = Sha256::new();
+    hash.update(b"distributed-actor, node id");
+    hash.update(random);
+    hash.update(name.as_bytes());
+    let hash: [u8; 32] = hash.finalize().into();
+    let [i, j, k, l, m, n, o, p, ..] = hash;
+    NodeId::from_bits(u128::from_be_bytes([a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p]))
+}
+
+#[cfg(feature = "proofs")]
+pub(crate) fn is_id_for(node: NodeId, name: &str) -> bool {
+    commit(node.to_bits().to_be_bytes(), name) == node
+}
+
+#[cfg(not(feature = "proofs"))]
+pub(crate) fn is_id_for(_: NodeId, _: &str) -> bool {
+    false
+}
+
+/// Without proofs, there is no name to bind the id to, so all bits are random.
+#[cfg(not(feature = "proofs"))]
+fn commit(bits: [u8; 16], _: &str) -> NodeId {
+    NodeId::from_bits(u128::from_be_bytes(bits))
+}
+
+#[cfg(all(test, feature = "proofs"))]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_id_is_good_for_the_name_that_it_was_made_for() {
+        let (one, other) = (mint_id("node0").unwrap(), mint_id("node0").unwrap());
+        assert_ne!(one, other);
+        assert!(is_id_for(one, "node0") && is_id_for(other, "node0"));
+        assert!(!is_id_for(one, "node1") && !is_id_for(one, ""));
+        assert!(is_id_for(mint_id("").unwrap(), ""));
+    }
+}

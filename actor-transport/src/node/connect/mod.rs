@@ -1,0 +1,11 @@
+//! How connections to other nodes begin: dialed, accepted, or relayed by other nodes.
+
+pub(crate) mod accept;
+pub(crate) mod announced;
+pub(crate) mod dial;
+pub(crate) mod identity;
+pub(crate) mod network;
+pub(crate) mod peers;
+pub(crate) mod refused;
+pub(crate) mod transports;
+pub(crate) mod turns;

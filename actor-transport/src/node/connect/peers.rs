@@ -1,0 +1,579 @@
+//! The nodes that are known, the links to them, and their addresses.
+
+use std::{
+    collections::{BTreeMap, HashMap, HashSet},
+    sync::{Arc, Mutex},
+    time::{Duration, Instant},
+};
+
+use actor_core::{NodeId, SystemError, later};
+
+use crate::{
+    Address,
+    clock::now,
+    lock::lock,
+    node::link::session_order::{SessionOrder, SessionOrders},
+    protocol::{PeerHello, Reject, SessionStats, survives},
+};
+
+/// Maximum number of known nodes. When it is reached, those without a link are forgotten.
+const PEERS_MAX: usize = 65_536;
+/// Maximum number of nodes known only by hearsay: from an introduction, or from a connection that they made. When it is
+/// reached, those without a link are forgotten. Nodes that the user has named, that this node has dialed or has
+/// references to are kept.
+const HEARSAY_MAX: usize = 8192;
+/// The longest pause between attempts to reach a member of the cluster, so that calls succeed soon after a partition
+/// ends. Also applies to addresses without a listener, because such an attempt is short.
+const SHORT_PAUSE_MAX: Duration = Duration::from_millis(500);
+/// Maximum number of addresses remembered for one node.
+const ADDRESSES_MAX: usize = 16;
+/// Maximum number of addresses for which a node remembers who answered.
+const KNOWN_MAX: usize = 4096;
+
+/// What the table asks of a link.
+pub(crate) trait PeerLink {
+    fn peer(&self) -> NodeId;
+    fn is_attached(&self) -> bool;
+    fn is_closed(&self) -> bool;
+    fn stats(&self) -> SessionStats;
+}
+
+pub(crate) struct Peers<L> {
+    table: Mutex<PeerTable<L>>,
+}
+
+struct PeerTable<L> {
+    peers: BTreeMap<NodeId, KnownNode<L>>,
+    orders: SessionOrders,
+    /// Number of peers known only by hearsay.
+    hearsay: usize,
+    /// No node is forgotten before this time.
+    forget_next: Option<Instant>,
+    closed: bool,
+}
+
+struct KnownNode<L> {
+    addresses: Vec<Address>,
+    /// The addresses that the peer, the membership or the user has called the peer's own. Others may be shared.
+    announced: Vec<Address>,
+    link: Option<Arc<L>>,
+    /// `true` if this node has a reason of its own to know the peer. Otherwise, the peer is hearsay.
+    is_wanted: bool,
+    /// `true` if the user or the membership has named the peer. It is then remembered after it has departed.
+    is_named: bool,
+    /// `true` if the peer has made the first connection, and no other node has introduced it. It will do so again if
+    /// it comes back, whereas nodes are introduced only once.
+    is_client: bool,
+    /// Set once the peer has departed: the time from which it is forgotten, unless this node has references to it.
+    forget_at: Option<Instant>,
+    /// `true` for a member of the cluster. The pauses between attempts to reach it stay short.
+    is_member: bool,
+    replaced_by: Option<NodeId>,
+    /// Number of sessions with the peer so far. Tells a dial that crossed this node's own from one after a lost
+    /// connection.
+    sessions: u64,
+    failures: u32,
+    /// The peer is not dialed before this time.
+    retry_at: Option<Instant>,
+    /// The error of calls until `retry_at`, set if none of the peer's addresses had a listener.
+    gone: Option<SystemError>,
+    dial: Dial,
+}
+
+/// The state of the dial for a link that is not attached.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Dial {
+    /// The dialer pauses, or waits for the peer to connect. Any connection from the peer is accepted.
+    Waiting,
+    /// A connection is being made. If the peer dials at the same time, one of the two connections survives.
+    UnderWay,
+    /// The peer's connection was accepted, so none has to be made.
+    Accepted,
+}
+
+/// What is known about the relation of a node to one of its addresses.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Ownership {
+    /// The node is a member, and announces the address.
+    OfMember,
+    /// The node is a member, and announces other addresses.
+    NotOfMember,
+    /// The node announces the address.
+    Announced,
+    /// The node has answered there, or is said to. It may be the address of a load balancer.
+    Unknown,
+}
+
+/// The link for a connection that was accepted.
+pub(crate) struct AcceptedLink<L> {
+    pub(crate) link: Arc<L>,
+    pub(crate) is_new: bool,
+    /// The link that it replaces.
+    pub(crate) superseded: Option<Arc<L>>,
+}
+
+/// Information about a known node.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct PeerInfo {
+    /// The node's id.
+    pub id: NodeId,
+    /// The node's known addresses.
+    pub addresses: Vec<Address>,
+    /// `true` if there is a connection to the node.
+    pub connected: bool,
+    /// Statistics of the session, such as calls, bytes and anomalies. Present while there is a connection or one is
+    /// being made.
+    pub session: Option<SessionStats>,
+}
+
+impl<L: PeerLink> Peers<L> {
+    pub(crate) fn new() -> Self {
+        let table = PeerTable {
+            peers: BTreeMap::new(),
+            orders: SessionOrders::default(),
+            hearsay: 0,
+            forget_next: None,
+            closed: false,
+        };
+        Self { table: Mutex::new(table) }
+    }
+
+    /// Returns the link to a node, and `true` if it was created by `open` just now.
+    pub(crate) fn link(
+        &self,
+        node: NodeId,
+        open: impl FnOnce(SessionOrder) -> Arc<L>,
+    ) -> Result<(Arc<L>, bool), SystemError> {
+        let mut table = lock(&self.table);
+        if table.closed {
+            return Err(SystemError::ShuttingDown);
+        }
+        let PeerTable { peers, orders, .. } = &mut *table;
+        let peer = peers.get_mut(&node).ok_or(SystemError::UnknownNode { node })?;
+        if let Some(new) = peer.replaced_by {
+            return Err(SystemError::NodeReplaced { old: node, new });
+        }
+        if let Some(link) = &peer.link {
+            return Ok((link.clone(), false));
+        }
+        if peer.addresses.is_empty() {
+            return Err(SystemError::UnknownNode { node });
+        }
+        if let (Some(error), Some(retry_at)) = (&peer.gone, peer.retry_at)
+            && now() < retry_at
+        {
+            return Err(error.clone());
+        }
+        let link = open(orders.next(node));
+        peer.link = Some(link.clone());
+        peer.dial = Dial::Waiting;
+        Ok((link, true))
+    }
+
+    /// Decides whether a connection dialed by `hello.node` becomes the link to that node. `own` is this node's id.
+    ///
+    /// If two nodes dial each other at the same time, one connection survives. Both nodes choose the same one
+    /// (`docs/protocol.md`, section 3).
+    pub(crate) fn decide(
+        &self,
+        own: NodeId,
+        hello: &PeerHello,
+        open: impl FnOnce(SessionOrder) -> Arc<L>,
+    ) -> Result<AcceptedLink<L>, Reject> {
+        let mut table = lock(&self.table);
+        if table.closed {
+            return Err(Reject::ShuttingDown);
+        }
+        let is_unknown = !table.peers.contains_key(&hello.node);
+        table.heard_of(hello.node).is_client |= is_unknown;
+        let PeerTable { peers, orders, .. } = &mut *table;
+        let peer = peers.entry(hello.node).or_default();
+        let mut superseded = None;
+        let known = match peer.link.take() {
+            Some(link) if link.is_attached() => {
+                // A dialer that knows of this session must have lost it. Any other dial crossed it on the way.
+                if hello.expected.is_none() || hello.sessions < peer.sessions {
+                    peer.link = Some(link);
+                    return Err(Reject::Duplicate);
+                }
+                superseded = Some(link);
+                None
+            }
+            Some(link) if link.is_closed() => None,
+            Some(link) if peer.dial != Dial::UnderWay || survives(hello.node, own) => Some(link),
+            Some(link) => {
+                peer.link = Some(link);
+                return Err(Reject::Duplicate);
+            }
+            None => None,
+        };
+        let is_new = known.is_none();
+        let link = known.unwrap_or_else(|| open(orders.next(hello.node)));
+        peer.link = Some(link.clone());
+        peer.dial = Dial::Accepted;
+        peer.began(hello);
+        Ok(AcceptedLink { link, is_new, superseded })
+    }
+
+    /// Records that a dialed connection has succeeded.
+    pub(crate) fn connected(&self, hello: &PeerHello) {
+        lock(&self.table).wanted(hello.node).began(hello);
+    }
+
+    /// Records that a connection is about to be made for this link. Returns the number of sessions so far, or `None` if
+    /// the peer's connection was accepted, so that no dial is needed.
+    pub(crate) fn begin_dial(&self, link: &Arc<L>) -> Option<u64> {
+        self.set_dial(link, Dial::UnderWay)
+    }
+
+    /// Records that no connection is being made for this link at the moment.
+    pub(crate) fn pause_dial(&self, link: &Arc<L>) {
+        self.set_dial(link, Dial::Waiting);
+    }
+
+    /// Gives up the attempt to connect this link, so that the next call starts a new one. Returns `false` if the peer's
+    /// connection was accepted in the meantime.
+    pub(crate) fn give_up(&self, link: &Arc<L>) -> bool {
+        let gives_up = self.set_dial(link, Dial::Waiting).is_some();
+        if gives_up {
+            self.lost(link);
+        }
+        gives_up
+    }
+
+    fn set_dial(&self, link: &Arc<L>, dial: Dial) -> Option<u64> {
+        match lock(&self.table).peers.get_mut(&link.peer()) {
+            Some(peer)
+                if peer.dial != Dial::Accepted && peer.link.as_ref().is_some_and(|known| Arc::ptr_eq(known, link)) =>
+            {
+                peer.dial = dial;
+                Some(peer.sessions)
+            }
+            _ => None,
+        }
+    }
+
+    /// Records that the node has just answered at this address. The next dial starts there, without a pause.
+    pub(crate) fn answered(&self, node: NodeId, address: &Address) {
+        let mut table = lock(&self.table);
+        let peer = table.named(node);
+        peer.failures = 0;
+        peer.retry_at = None;
+        peer.replaced_by = None;
+        peer.addresses.retain(|known| known != address);
+        peer.addresses.insert(0, address.clone());
+        peer.addresses.truncate(ADDRESSES_MAX);
+    }
+
+    /// Records that a node was restarted and has a new id.
+    pub(crate) fn replaced(&self, old: NodeId, new: NodeId) {
+        if let Some(peer) = lock(&self.table).peers.get_mut(&old) {
+            peer.replaced_by = Some(new);
+        }
+    }
+
+    /// Removes a link that has failed or was lost.
+    pub(crate) fn lost(&self, link: &Arc<L>) {
+        let mut table = lock(&self.table);
+        let Some(peer) = table.peers.get_mut(&link.peer()) else { return };
+        if !peer.link.as_ref().is_some_and(|known| Arc::ptr_eq(known, link)) {
+            return;
+        }
+        peer.link = None;
+        // A client that cannot be dialed is unknown until it connects again, whether or not there are references to it.
+        if peer.addresses.is_empty() && !peer.is_member && peer.replaced_by.is_none() {
+            table.hearsay -= usize::from(!peer.is_wanted);
+            table.peers.remove(&link.peer());
+        }
+    }
+
+    /// Records that a peer `has_ended`, or else that its connection was lost and that it has `time` to come back.
+    pub(crate) fn departed(&self, node: NodeId, has_ended: bool, time: Duration) {
+        let mut table = lock(&self.table);
+        let Some(peer) = table.peers.get_mut(&node).filter(|peer| !peer.is_named && (has_ended || peer.is_client))
+        else {
+            return;
+        };
+        let at = if has_ended { now() } else { later(now(), time) };
+        peer.forget_at = Some(at);
+        table.forget_next = Some(table.forget_next.map_or(at, |next| next.min(at)));
+    }
+
+    /// Forgets the departed peers whose time has come, except for those to which this node has references.
+    pub(crate) fn forget_departed(&self, referenced: impl FnOnce() -> HashSet<NodeId>) {
+        let now = now();
+        if lock(&self.table).forget_next.is_none_or(|next| next > now) {
+            return;
+        }
+        let referenced = referenced();
+        let mut table = lock(&self.table);
+        table.peers.retain(|node, peer| {
+            peer.forget_at.is_none_or(|at| at > now) || peer.link.is_some() || referenced.contains(node)
+        });
+        table.hearsay = table.peers.values().filter(|peer| !peer.is_wanted).count();
+        table.forget_next = table.peers.values().filter_map(|peer| peer.forget_at).min();
+    }
+
+    /// Records a failed dial. The next one has to wait. If the addresses had no listener, calls fail with `gone` until
+    /// then.
+    pub(crate) fn failed(&self, node: NodeId, gone: Option<SystemError>, pause: impl FnOnce(u32) -> Duration) {
+        if let Some(peer) = lock(&self.table).peers.get_mut(&node) {
+            peer.gone = gone;
+            let pause = pause(peer.failures);
+            let pause = if peer.is_member || peer.gone.is_some() { pause.min(SHORT_PAUSE_MAX) } else { pause };
+            peer.retry_at = Some(later(now(), pause));
+            peer.failures = peer.failures.saturating_add(1);
+        }
+    }
+
+    pub(crate) fn retry_at(&self, node: NodeId) -> Option<Instant> {
+        lock(&self.table).peers.get(&node)?.retry_at
+    }
+
+    pub(crate) fn addresses(&self, node: NodeId) -> Vec<Address> {
+        lock(&self.table).peers.get(&node).map(|peer| peer.addresses.clone()).unwrap_or_default()
+    }
+
+    /// Returns whose address this is, as far as this node can tell.
+    pub(crate) fn ownership(&self, node: NodeId, address: &Address) -> Ownership {
+        match lock(&self.table).peers.get(&node) {
+            Some(peer) if peer.announced.contains(address) && peer.is_member => Ownership::OfMember,
+            Some(peer) if peer.announced.contains(address) => Ownership::Announced,
+            Some(peer) if peer.is_member && !peer.announced.is_empty() => Ownership::NotOfMember,
+            _ => Ownership::Unknown,
+        }
+    }
+
+    /// Returns `true` if the node is known. The caller makes a reference to it, so the node is no longer hearsay.
+    ///
+    /// `is_counted` is `true` if this node will notice when the reference is dropped.
+    pub(crate) fn knows(&self, node: NodeId, is_counted: bool) -> bool {
+        let mut table = lock(&self.table);
+        let is_known = table.peers.contains_key(&node);
+        if is_known && is_counted {
+            table.wanted(node);
+        } else if is_known {
+            table.named(node);
+        }
+        is_known
+    }
+
+    /// Adds addresses of a node that the user or the membership has named. Known addresses stay.
+    pub(crate) fn learn(&self, node: NodeId, addresses: impl IntoIterator<Item = Address>) {
+        lock(&self.table).named(node).learn_own(addresses);
+    }
+
+    /// Records whether the node is a member of the cluster.
+    pub(crate) fn set_member(&self, node: NodeId, is_member: bool) {
+        let mut table = lock(&self.table);
+        if is_member {
+            table.named(node).is_member = true;
+        } else if let Some(peer) = table.peers.get_mut(&node) {
+            peer.is_member = false;
+        }
+    }
+
+    /// Returns `true` for a peer from outside the cluster, if there is one.
+    pub(crate) fn is_outsider(&self, node: NodeId) -> bool {
+        let table = lock(&self.table);
+        !table.peers.get(&node).is_some_and(|peer| peer.is_member) && table.peers.values().any(|peer| peer.is_member)
+    }
+
+    /// Adds addresses of a node that a peer has named.
+    pub(crate) fn hear(&self, node: NodeId, addresses: impl IntoIterator<Item = Address>) {
+        let mut table = lock(&self.table);
+        let peer = table.heard_of(node);
+        (peer.is_client, peer.forget_at) = (false, None);
+        peer.learn(addresses);
+    }
+
+    pub(crate) fn list(&self) -> Vec<PeerInfo> {
+        lock(&self.table)
+            .peers
+            .iter()
+            .map(|(id, peer)| PeerInfo {
+                id: *id,
+                addresses: peer.addresses.clone(),
+                connected: peer.link.as_ref().is_some_and(|link| link.is_attached()),
+                session: peer.link.as_ref().map(|link| link.stats()),
+            })
+            .collect()
+    }
+
+    /// Returns the number of calls from all peers that are queued or running on this node.
+    pub(crate) fn calls_in(&self) -> usize {
+        self.links().iter().map(|link| link.stats().calls_in).sum()
+    }
+
+    pub(crate) fn links(&self) -> Vec<Arc<L>> {
+        lock(&self.table).peers.values().filter_map(|peer| peer.link.clone()).collect()
+    }
+
+    pub(crate) fn attached(&self, node: NodeId) -> Option<Arc<L>> {
+        lock(&self.table).peers.get(&node)?.link.clone().filter(|link| link.is_attached())
+    }
+
+    /// Prevents new links, and returns the existing ones.
+    pub(crate) fn close(&self) -> Vec<Arc<L>> {
+        let mut table = lock(&self.table);
+        table.closed = true;
+        table.peers.values_mut().filter_map(|peer| peer.link.take()).collect()
+    }
+}
+
+impl<L> PeerTable<L> {
+    /// Returns the entry of a node that is known by hearsay, and adds it if necessary.
+    fn heard_of(&mut self, node: NodeId) -> &mut KnownNode<L> {
+        if !self.peers.contains_key(&node) {
+            self.make_room();
+            if self.hearsay >= HEARSAY_MAX {
+                self.peers.retain(|_, peer| peer.is_wanted || peer.link.is_some());
+                self.hearsay = self.peers.values().filter(|peer| !peer.is_wanted).count();
+            }
+            self.hearsay += 1;
+        }
+        self.peers.entry(node).or_default()
+    }
+
+    /// Returns the entry of a node that this one has its own reason to know, and adds it if necessary.
+    fn wanted(&mut self, node: NodeId) -> &mut KnownNode<L> {
+        if !self.peers.contains_key(&node) {
+            self.make_room();
+            self.hearsay += 1;
+        }
+        let peer = self.peers.entry(node).or_default();
+        if !std::mem::replace(&mut peer.is_wanted, true) {
+            self.hearsay -= 1;
+        }
+        peer
+    }
+
+    fn named(&mut self, node: NodeId) -> &mut KnownNode<L> {
+        let peer = self.wanted(node);
+        (peer.is_named, peer.forget_at) = (true, None);
+        peer
+    }
+
+    fn make_room(&mut self) {
+        if self.peers.len() >= PEERS_MAX {
+            self.peers.retain(|_, peer| peer.link.is_some());
+            self.hearsay = self.peers.values().filter(|peer| !peer.is_wanted).count();
+        }
+    }
+}
+
+impl<L> Default for KnownNode<L> {
+    fn default() -> Self {
+        Self {
+            addresses: Vec::new(),
+            announced: Vec::new(),
+            link: None,
+            is_wanted: false,
+            is_named: false,
+            is_client: false,
+            forget_at: None,
+            is_member: false,
+            replaced_by: None,
+            sessions: 0,
+            failures: 0,
+            retry_at: None,
+            gone: None,
+            dial: Dial::Waiting,
+        }
+    }
+}
+
+impl<L> KnownNode<L> {
+    fn began(&mut self, hello: &PeerHello) {
+        self.sessions = self.sessions.max(hello.sessions).saturating_add(1);
+        self.forget_at = None;
+        self.failures = 0;
+        self.retry_at = None;
+        self.replaced_by = None;
+        self.learn_own(hello.addresses.iter().filter_map(|address| address.parse().ok()));
+    }
+
+    fn learn_own(&mut self, addresses: impl IntoIterator<Item = Address>) {
+        for address in addresses {
+            if self.announced.len() < ADDRESSES_MAX && !self.announced.contains(&address) {
+                self.announced.push(address.clone());
+            }
+            self.learn([address]);
+        }
+    }
+
+    fn learn(&mut self, addresses: impl IntoIterator<Item = Address>) {
+        for address in addresses {
+            // Relays are used only if no direct address is known.
+            let is_relay = |address: &Address| relay_in(address).is_some();
+            if !is_relay(&address) {
+                self.addresses.retain(|known| !is_relay(known));
+            } else if !self.addresses.iter().all(is_relay) {
+                continue;
+            }
+            if self.addresses.len() < ADDRESSES_MAX && !self.addresses.contains(&address) {
+                self.addresses.push(address);
+            }
+        }
+    }
+}
+
+/// Remembers which node answered last at an address.
+#[derive(Default)]
+pub(crate) struct KnownAddresses(Mutex<Known>);
+
+#[derive(Default)]
+struct Known {
+    nodes: HashMap<Address, NodeId>,
+    /// Addresses at which several nodes answer in turn, as behind a load balancer.
+    shared: HashSet<Address>,
+    /// Locked by the task that asks which node is at an address. Other tasks wait for the answer.
+    asking: HashMap<Address, Arc<tokio::sync::Mutex<()>>>,
+}
+
+impl KnownAddresses {
+    pub(crate) fn get(&self, address: &Address) -> Option<NodeId> {
+        lock(&self.0).nodes.get(address).copied()
+    }
+
+    pub(crate) fn set(&self, address: &Address, node: NodeId) {
+        let mut known = lock(&self.0);
+        if known.nodes.len() >= KNOWN_MAX {
+            known.nodes.clear();
+        }
+        known.nodes.insert(address.clone(), node);
+    }
+
+    pub(crate) fn is_shared(&self, address: &Address) -> bool {
+        lock(&self.0).shared.contains(address)
+    }
+
+    pub(crate) fn set_shared(&self, address: &Address) {
+        let mut known = lock(&self.0);
+        if known.shared.len() >= KNOWN_MAX {
+            known.shared.clear();
+        }
+        known.shared.insert(address.clone());
+    }
+
+    pub(crate) fn asking(&self, address: &Address) -> Arc<tokio::sync::Mutex<()>> {
+        let mut known = lock(&self.0);
+        // Remove the locks that no task holds or waits for.
+        known.asking.retain(|_, turn| Arc::strong_count(turn) > 1);
+        known.asking.entry(address.clone()).or_default().clone()
+    }
+}
+
+/// The scheme of an address that names a node through which another one is reached.
+const RELAY_SCHEME: &str = "relay";
+
+/// Returns the address for all nodes that can be reached through `relay`.
+pub(crate) fn address_through(relay: NodeId) -> Option<Address> {
+    format!("{RELAY_SCHEME}://{relay}").parse().ok()
+}
+
+/// Returns the node that this address names as a relay.
+pub(crate) fn relay_in(address: &Address) -> Option<NodeId> {
+    if address.scheme() == RELAY_SCHEME { address.rest().parse().ok() } else { None }
+}

@@ -1,0 +1,112 @@
+//! The end of a link: goodbyes, failures, and what depends on the peer.
+
+use std::sync::{Arc, atomic::Ordering};
+
+use actor_core::{OneLine, SystemError, Terminated};
+
+use super::outbox::Outbox;
+use crate::{
+    lock::lock,
+    node::Link,
+    protocol::{CloseReason, Goodbye},
+};
+
+impl Link {
+    /// Ends the link for the given reason.
+    pub(crate) fn end(self: &Arc<Self>, why: &CloseReason) {
+        if !self.is_closed() {
+            tracing::debug!(peer = %self.peer, why = %OneLine(why), "a link has ended");
+        }
+        // Removed first, so that a caller that learns of the loss and calls again gets a new link.
+        self.inner.peers.lost(self);
+        self.close(why);
+    }
+
+    /// Sends a goodbye, and closes the link.
+    pub(crate) fn say_goodbye(&self, goodbye: Goodbye) {
+        if self.is_attached() {
+            self.with(|session| session.goodbye(goodbye.clone()));
+            // Try to send the goodbye here: if the node is being dropped, its tasks may not run any more.
+            self.session.flush_now();
+        }
+        self.close(&CloseReason::OwnGoodbye(goodbye));
+    }
+
+    /// Says goodbye if all calls of the peer are answered. It then knows that the later ones were not executed.
+    pub(crate) fn say_goodbye_if_idle(&self, goodbye: &Goodbye) -> bool {
+        let is_idle = self.with(|session| {
+            let is_idle = session.stats().calls_in == 0;
+            if is_idle {
+                session.goodbye(goodbye.clone());
+            }
+            is_idle
+        });
+        if is_idle {
+            self.say_goodbye(goodbye.clone());
+        }
+        is_idle
+    }
+
+    /// Closes the link. Calls that were sent fail as lost, and waiting calls fail as not connected.
+    pub(crate) fn close(&self, why: &CloseReason) {
+        self.with(|session| {
+            session.close(why, self.peer);
+            self.closed.store(true, Ordering::Release);
+        });
+        self.after_close(why);
+    }
+
+    /// Closes a link that never had a connection: all its calls fail with `error`.
+    pub(crate) fn fail(&self, error: SystemError) {
+        let why = CloseReason::TransportError(error.to_string().into());
+        self.with(|session| {
+            session.refuse_all(error, self.peer);
+            self.closed.store(true, Ordering::Release);
+        });
+        self.after_close(&why);
+    }
+
+    fn after_close(&self, why: &CloseReason) {
+        let running = std::mem::take(&mut *lock(&self.running));
+        for token in running.into_tokens() {
+            token.cancel();
+        }
+        let lost = actor_core::NetworkError::new(self.peer, why.to_string());
+        self.watches.lose(&Terminated::NodeLost(lost));
+        let has_ended = matches!(why, CloseReason::PeerGoodbye(Goodbye::Done | Goodbye::ShuttingDown));
+        self.inner.spawned.without_owner(self.peer, has_ended);
+        self.inner.tunnels.lost(self.peer, &why.to_string());
+        self.inner.references_lost(self.peer, self.identity.get().is_some(), has_ended);
+        self.inner.membership_queue.connection(self.peer, self.failure());
+        self.changed.notify_waiters();
+        self.session.writer.notify_one();
+        if let Some(reader) = lock(&self.reader).take() {
+            reader.abort();
+        }
+    }
+
+    /// Records that the writer has ended.
+    pub(crate) fn writer_ended(&self) {
+        *self.session.outbox() = Outbox::default();
+        self.ended.store(true, Ordering::Release);
+        self.gone.notify_waiters();
+    }
+
+    pub(crate) async fn gone(&self) {
+        loop {
+            let gone = self.gone.notified();
+            if self.ended.load(Ordering::Acquire) {
+                return;
+            }
+            gone.await;
+        }
+    }
+
+    /// Cuts the connection, even if there is data left to send.
+    pub(crate) fn abort(&self) {
+        if let Some(writer) = lock(&self.writer).take() {
+            writer.abort();
+        }
+        self.writer_ended();
+    }
+}

@@ -1,0 +1,318 @@
+//! The link to one peer. Its session is shared by callers, reader and writer.
+
+pub(crate) mod authorize;
+pub(crate) mod closing;
+pub(crate) mod guard;
+pub(crate) mod memory;
+pub(crate) mod outbox;
+pub(crate) mod reader;
+pub(crate) mod reader_state;
+pub(crate) mod session_order;
+pub(crate) mod shared_session;
+pub(crate) mod takeover;
+pub(crate) mod writer;
+pub(crate) mod writer_turns;
+
+use std::{
+    sync::{
+        Arc, Mutex, OnceLock,
+        atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering},
+    },
+    time::{Duration, Instant},
+};
+
+use actor_core::{CallScope, CancelToken, NodeId, Peer, RemoteCall, SystemError};
+use tokio::{
+    sync::{Notify, Semaphore},
+    task::AbortHandle,
+};
+
+use self::{
+    outbox::Outbox,
+    session_order::SessionOrder,
+    shared_session::{SentBy, SharedSession},
+    writer_turns::WriterTurns,
+};
+use super::{
+    Inner, Link,
+    actors::watches::Watches,
+    calls::callee_versions::CalleeVersions,
+    connect::{identity::PeerIdentity, peers::PeerLink},
+};
+#[cfg(feature = "entities")]
+use crate::extensions::entities::table::Introduced;
+use crate::{
+    Proof,
+    clock::now,
+    lock::lock,
+    message_buffer::KeepsBuffers,
+    protocol::{Agreed, InboundKey, Session, SessionStats},
+    transport::{Connection, Sender},
+};
+
+/// Maximum number of streams for large messages on one connection.
+const BULK_STREAMS_MAX: usize = 64;
+
+/// How a connection carries frames.
+#[derive(Clone, Copy)]
+pub(crate) struct Carries {
+    /// `true` if each frame has a checksum.
+    pub(crate) checksum: bool,
+    /// Number of additional streams for large messages.
+    pub(crate) bulk_streams: usize,
+    pub(crate) has_costly_writes: bool,
+}
+
+impl Carries {
+    pub(crate) fn of(connection: &dyn Connection) -> Self {
+        Self {
+            checksum: !connection.keeps_integrity(),
+            bulk_streams: connection.bulk_streams().min(BULK_STREAMS_MAX),
+            has_costly_writes: connection.has_costly_writes(),
+        }
+    }
+}
+
+impl Link {
+    pub(crate) fn new(inner: &Arc<Inner>, peer: NodeId, session_order: SessionOrder) -> Arc<Self> {
+        let inbound = inner.inbound.share();
+        Arc::new_cyclic(|this| Self {
+            this: this.clone(),
+            peer,
+            session_order,
+            inner: inner.clone(),
+            identity: OnceLock::new(),
+            caller: OnceLock::new(),
+            context: inner.decode_context(),
+            context_of_arguments: inner.decode_context().with_memory(inbound.clone()),
+            session: SharedSession::new(Session::new(inner.limits.clone()), inbound, inner.outbound.share()),
+            changed: Notify::new(),
+            gone: Notify::new(),
+            ended: AtomicBool::new(false),
+            closed: AtomicBool::new(false),
+            arrived: AtomicU64::new(0),
+            running: Mutex::default(),
+            running_count: AtomicUsize::new(0),
+            casts: AtomicUsize::new(0),
+            watches: Watches::default(),
+            callee_versions: CalleeVersions::default(),
+            #[cfg(feature = "entities")]
+            introduced: Introduced::default(),
+            relayed: Arc::new(Semaphore::new(inner.limits.relayed_per_peer_max)),
+            reader: Mutex::default(),
+            writer: Mutex::default(),
+            writer_turns: WriterTurns::default(),
+            _buffers: KeepsBuffers::new(),
+        })
+    }
+
+    /// Returns the link itself. `None` only while it is being dropped.
+    pub(crate) fn this(&self) -> Option<Arc<Self>> {
+        self.this.upgrade()
+    }
+
+    pub(crate) fn peer(&self) -> NodeId {
+        self.peer
+    }
+
+    /// Records when data has arrived.
+    pub(crate) fn has_arrived(&self, at: Instant) {
+        let age = at.saturating_duration_since(self.session.begun);
+        let nanos = age.as_secs().saturating_mul(1_000_000_000).saturating_add(age.subsec_nanos().into());
+        self.arrived.store(nanos, Ordering::Relaxed);
+    }
+
+    /// Returns the time from the start of a call until the latest data has arrived, without reading the clock.
+    pub(crate) fn time_since_start(&self, call: &RemoteCall) -> Duration {
+        let deadline = call.deadline.saturating_duration_since(self.session.begun);
+        let arrived = Duration::from_nanos(self.arrived.load(Ordering::Relaxed));
+        arrived.saturating_sub(deadline.saturating_sub(call.timeout))
+    }
+
+    /// Returns how long the link has existed.
+    pub(crate) fn age(&self) -> Duration {
+        now().saturating_duration_since(self.session.begun)
+    }
+
+    /// Returns `true` if other nodes relay this link's traffic.
+    pub(crate) fn is_relayed(&self) -> bool {
+        self.identity.get().is_some_and(PeerIdentity::is_relayed)
+    }
+
+    pub(crate) fn caller(&self) -> Option<&CallScope> {
+        self.caller.get()
+    }
+
+    /// Runs an operation on the session. The writer sends its data.
+    #[inline]
+    pub(crate) fn with<R>(&self, run: impl FnOnce(&mut Session) -> R) -> R {
+        self.session.update(SentBy::Writer, run)
+    }
+
+    /// Returns how long a reply may be, in bytes. Returns 0 if too much data already waits for the peer.
+    #[inline]
+    pub(crate) fn room_for_reply(&self, session: &Session, length: usize) -> u64 {
+        let limit = session.agreed().message_length_max;
+        if self.session.outbound.has_room(length as u64) { limit } else { 0 }
+    }
+
+    /// Checks that a message may wait until the peer takes it.
+    ///
+    /// # Errors
+    /// Fails with `Overloaded` if too much data already waits for the peer.
+    #[inline]
+    pub(crate) fn admit(&self, length: usize) -> Result<(), SystemError> {
+        if self.session.outbound.has_room(length as u64) {
+            return Ok(());
+        }
+        Err(SystemError::Overloaded {
+            what: "the peer does not read the data that is queued for it, and memory has run out".into(),
+        })
+    }
+
+    #[inline]
+    pub(crate) fn is_closed(&self) -> bool {
+        self.closed.load(Ordering::Acquire)
+    }
+
+    /// Returns the error of calls on this link, once it is closed.
+    pub(crate) fn failure(&self) -> Option<SystemError> {
+        // A closed session refuses this watch with the same error as a call.
+        self.with(|session| if session.is_closed() { session.watch(0).err() } else { None })
+    }
+
+    pub(crate) fn is_attached(&self) -> bool {
+        self.session.peek(|session| session.is_attached() && !session.is_closed())
+    }
+
+    /// Returns `true` if calls or casts of the peer are running, or their answers are not sent yet.
+    ///
+    /// A link that is still being dialed serves no calls, whatever waits for its connection.
+    pub(crate) fn serves_calls(&self) -> bool {
+        self.casts.load(Ordering::Acquire) > 0
+            || self.session.peek(|session| {
+                let has_to_send = session.is_attached() && session.wants_transmit() && !session.is_closed();
+                session.stats().calls_in > 0 || has_to_send
+            })
+    }
+
+    /// Gives the session its connection. Returns `false` if it already has one, or is closed.
+    pub(crate) fn attach(&self, agreed: Agreed, proof: Proof, remote: String, carries: Carries) -> bool {
+        let identity = PeerIdentity::new(&agreed, proof, remote);
+        let attached = self.with(|session| {
+            let free = !session.is_attached() && !session.is_closed();
+            if free {
+                let peer = Peer::new(identity.node(), identity.proven_name(), identity.remote());
+                let _ = self.caller.set(CallScope::of_peer(peer));
+                let _ = self.identity.set(identity);
+                session.attach_to(now(), agreed, carries.checksum, carries.bulk_streams);
+                session.set_costly_writes(carries.has_costly_writes);
+            }
+            free
+        });
+        self.changed.notify_waiters();
+        if attached {
+            self.inner.membership_queue.connection(self.peer, None);
+        }
+        attached
+    }
+
+    /// Sets the sending half of the connection, and lets the writer use it.
+    pub(crate) fn set_sender(&self, sender: Box<dyn Sender>, bulk_streams: usize) {
+        *self.session.outbox() = Outbox::new(sender, bulk_streams);
+        self.session.writer.notify_one();
+    }
+
+    /// Waits until the link is attached or closed.
+    pub(crate) async fn settled(&self) {
+        self.until(|session| session.is_attached() || session.is_closed()).await;
+    }
+
+    /// Waits until the link is closed.
+    pub(crate) async fn closed(&self) {
+        self.until(Session::is_closed).await;
+    }
+
+    async fn until(&self, is_so: impl Fn(&Session) -> bool) {
+        loop {
+            let changed = self.changed.notified();
+            if self.session.peek(|session| is_so(session)) {
+                return;
+            }
+            changed.await;
+        }
+    }
+
+    /// Records an incoming call that is not answered yet. `token` cancels it.
+    pub(crate) fn running(&self, key: InboundKey, token: CancelToken) {
+        let mut running = lock(&self.running);
+        running.insert(key, token);
+        self.running_count.store(running.count(), Ordering::Release);
+    }
+
+    #[inline]
+    pub(crate) fn no_longer_running(&self, key: InboundKey) {
+        if self.running_count.load(Ordering::Acquire) > 0 {
+            let mut running = lock(&self.running);
+            running.remove(key);
+            self.running_count.store(running.count(), Ordering::Release);
+        }
+    }
+
+    /// Records that a cast of the peer was accepted.
+    pub(crate) fn cast_begun(&self) {
+        self.casts.fetch_add(1, Ordering::AcqRel);
+    }
+
+    /// Records that a cast of the peer is done.
+    pub(crate) fn cast_ended(&self) {
+        self.casts.fetch_sub(1, Ordering::AcqRel);
+    }
+
+    /// Cancels an incoming call. One that waits for its actor is answered at once: it would otherwise keep its slot for as
+    /// long as the actor is stuck.
+    pub(crate) fn cancel(&self, key: InboundKey) {
+        let Some(token) = lock(&self.running).get(key).cloned() else { return };
+        let instance = self.session.update(SentBy::NextOperation, |session| session.callee(key));
+        match instance.and_then(|instance| self.inner.actors.get(instance)) {
+            Some(actor) => actor.cancel(&token),
+            None => token.cancel(),
+        }
+    }
+
+    pub(crate) fn set_reader(&self, reader: AbortHandle) {
+        *lock(&self.reader) = Some(reader);
+        if self.is_closed()
+            && let Some(reader) = lock(&self.reader).take()
+        {
+            reader.abort();
+        }
+    }
+
+    pub(crate) fn set_writer(&self, writer: AbortHandle) {
+        *lock(&self.writer) = Some(writer);
+    }
+
+    /// Returns the next deadline of the session.
+    pub(crate) fn next_timeout(&self) -> Option<std::time::Instant> {
+        self.session.peek(|session| session.next_timeout())
+    }
+}
+
+impl PeerLink for Link {
+    fn peer(&self) -> NodeId {
+        self.peer
+    }
+
+    fn is_attached(&self) -> bool {
+        Self::is_attached(self)
+    }
+
+    fn is_closed(&self) -> bool {
+        Self::is_closed(self)
+    }
+
+    fn stats(&self) -> SessionStats {
+        self.session.peek(|session| session.stats())
+    }
+}

@@ -1,0 +1,228 @@
+//! The task that receives data, one for each connection.
+
+use std::{
+    future::poll_fn,
+    mem,
+    sync::Arc,
+    task::{Poll, Waker},
+    time::{Duration, Instant},
+};
+
+use actor_core::{wake_later, yield_now};
+use bytes::BytesMut;
+
+use super::{Carries, reader_state::ReaderState, shared_session::ReaderStage};
+use crate::{
+    clock::now,
+    node::{
+        Link,
+        calls::{
+            serve::{self, Served},
+            serving::Budget,
+        },
+    },
+    protocol::{CloseReason, Session},
+    transport::Receiver,
+};
+
+/// A reader that has more to read lets other tasks run after this time, whatever it has read. Other connections,
+/// including new ones, wait for it.
+const TURN_TIME_MAX: Duration = Duration::from_micros(200);
+
+pub(crate) fn start(link: &Arc<Link>, receiver: Box<dyn Receiver>, rest: BytesMut, carries: Carries) {
+    spawn(ReaderState::new(link, receiver, rest, carries), false);
+}
+
+/// Goes on reading in a new task, because a method blocks the thread of the old one.
+pub(crate) fn take_over(mut reader: Box<ReaderState>) {
+    let link = &reader.guard.link;
+    link.inner.stalls.reader_blocked();
+    link.session_order.end_round();
+    reader.budget.spend();
+    spawn(reader, true);
+}
+
+fn spawn(reader: Box<ReaderState>, is_serving: bool) {
+    let link = reader.guard.link.clone();
+    let task = link.inner.serve(Box::pin(async move {
+        read(reader, is_serving).await;
+    }));
+    link.set_reader(task.abort_handle());
+}
+
+/// Reads until the link ends, or until another task takes over. `is_serving` is `true` if this task has taken over.
+async fn read(mut reader: Box<ReaderState>, mut is_serving: bool) -> Option<()> {
+    let link = &reader.guard.link.clone();
+    let mut has_woken = false;
+    let mut turn = TimeSlice::begin();
+    if !is_serving {
+        link.session_order.comes().await;
+    }
+    // Number of streams for large messages that were checked for waiting data since the first stream has last received
+    // something.
+    let mut looked = 0;
+    loop {
+        if is_serving || !reader.incoming().bytes.is_empty() {
+            let mut taken;
+            (reader, taken) = if mem::take(&mut is_serving) { serve(link, reader)? } else { take(link, reader)? };
+            let news = &mut reader.news;
+            // Also wake callers whose replies came before an invalid frame.
+            if !news.is_empty() {
+                // The reader of a stream can wait until all was read. Yielding to it would wake another thread.
+                if news.has_replies() {
+                    link.session.send_chunks(news);
+                    has_woken = true;
+                }
+                wake(link, link.session.deliver(news, || link.inner.statistics.late_reply())).await;
+            }
+            while taken.is_ok() && !reader.serving.has_nothing() {
+                yield_now().await;
+                reader.budget.begin_turn();
+                (reader, taken) = serve(link, reader)?;
+            }
+            if let Err(why) = taken {
+                link.end(&why);
+                return None;
+            }
+            if reader.incoming().has_more || turn.is_over() {
+                link.session.send_chunks(&mut reader.news);
+                yield_now().await;
+                turn = TimeSlice::begin();
+            }
+            if reader.incoming().has_more {
+                continue;
+            }
+        }
+        let ReaderState { inputs: streams, stream, news, .. } = &mut *reader;
+        if stream.is_none() {
+            looked = 0;
+        }
+        if let Some(waits) = streams.bulk.iter().skip(looked).position(|bulk| bulk.waits) {
+            *stream = Some(looked + waits);
+            looked += waits + 1;
+            continue;
+        }
+        looked = streams.bulk.len();
+        let mut waits = false;
+        let received = poll_fn(|cx| {
+            let received = streams.poll_receive(cx);
+            if received.is_pending() {
+                link.session.send_chunks(news);
+                waits = true;
+            }
+            received
+        })
+        .await;
+        *stream = received.0;
+        // If more data is already there, the woken callers run first. Otherwise, they would wait until all of it is
+        // processed.
+        if mem::take(&mut has_woken) && !waits {
+            yield_now().await;
+            waits = true;
+        }
+        if waits {
+            turn = TimeSlice::begin();
+        }
+        let why = match received.1 {
+            Ok(0) if streams.get(*stream).bytes.is_empty() => CloseReason::EndOfStream,
+            Ok(0) => CloseReason::Truncated,
+            Ok(_) => continue,
+            Err(error) => CloseReason::TransportError(error.to_string().into()),
+        };
+        let goodbye = link.session.peek(|session| session.goodbye_heard().cloned());
+        // Streams that are still open may have more data.
+        if why == CloseReason::EndOfStream {
+            streams.get(*stream).open = false;
+            if streams.main.open || (goodbye.is_some() && streams.bulk.iter().any(|bulk| bulk.open)) {
+                continue;
+            }
+        }
+        link.end(&goodbye.map_or(why, CloseReason::PeerGoodbye));
+        return None;
+    }
+}
+
+/// Processes what was read, and sends the answers to the peer's calls in one write.
+///
+/// Callers whose replies have arrived run afterwards, and send their next calls themselves: see `SentBy::LastCaller`.
+fn take(link: &Arc<Link>, mut reader: Box<ReaderState>) -> Served {
+    let ReaderState { inputs, stream, serving, budget, news, .. } = &mut *reader;
+    let (stream, incoming) = (*stream, inputs.get(*stream));
+    *budget = Budget::new();
+    link.has_arrived(budget.arrived);
+    let received = link.session.receive(news, |session| {
+        let received = session.receive_some(budget.arrived, stream, &mut incoming.bytes);
+        incoming.has_more = received == Ok(true);
+        let received = received.and_then(|_| keep_to_share(link, session));
+        incoming.waits = stream.is_some_and(|stream| session.bulk_waits(stream));
+        serving.take_events(session);
+        received
+    });
+    // A woken caller may immediately call an actor that its reply refers to.
+    serving.learn();
+    if serving.has_nothing() {
+        if news.has_chunks_late {
+            link.session.send_chunks(news);
+        }
+        return Some((reader, received));
+    }
+    if received.is_ok() { serve(link, reader) } else { Some((reader, received)) }
+}
+
+/// Discards incomplete messages if the peer holds more of the node's memory than it may. Fails if that is not enough.
+fn keep_to_share(link: &Link, session: &mut Session) -> Result<(), CloseReason> {
+    link.session.inbound.report(session.buffered_bytes());
+    if link.session.inbound.is_exceeded() { session.refuse_incomplete() } else { Ok(()) }
+}
+
+/// Serves what was read, or as much of it as fits into one turn.
+fn serve(link: &Arc<Link>, reader: Box<ReaderState>) -> Served {
+    link.session.set_reader(ReaderStage::Serving);
+    let served = serve::serve(link, reader)?;
+    link.session.set_reader(ReaderStage::Reading);
+    Some(served)
+}
+
+/// Wakes the callers whose replies came in one read, all of them together, and has their next calls sent once they have
+/// run.
+///
+/// If a worker thread wakes tasks one by one, it wakes another worker for the first of them. That worker takes the
+/// task, finds no more, and sleeps again: with 1,024 calls in flight, once for every 23 of them. Tasks that yield are
+/// instead woken together, in reverse order, once the worker has run what was ready before. So this function wakes the
+/// callers as if each of them had yielded. The reader yields before all of them, and therefore runs last.
+///
+/// With one thread, they are simply woken in order. That saves the system call which tokio makes for tasks that yield.
+async fn wake(link: &Link, callers: &mut Vec<Waker>) {
+    if let [caller] = &mut callers[..] {
+        caller.wake_by_ref();
+        return callers.clear();
+    }
+    link.session.set_reader(ReaderStage::Waking);
+    poll_fn(|cx| {
+        if callers.is_empty() {
+            return Poll::Ready(());
+        }
+        callers.push(cx.waker().clone());
+        if link.inner.has_workers {
+            wake_later(callers.drain(..).rev());
+        } else {
+            callers.drain(..).for_each(Waker::wake);
+        }
+        Poll::Pending
+    })
+    .await;
+    link.session.set_reader(ReaderStage::Reading);
+}
+
+/// The time since a reader last let other tasks run.
+struct TimeSlice(Instant);
+
+impl TimeSlice {
+    fn begin() -> Self {
+        Self(now())
+    }
+
+    fn is_over(&self) -> bool {
+        now().saturating_duration_since(self.0) > TURN_TIME_MAX
+    }
+}

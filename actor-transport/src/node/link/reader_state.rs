@@ -1,0 +1,99 @@
+//! Everything that a task needs to read from a connection. It can pass from one task to another.
+
+use std::{
+    sync::Arc,
+    task::{Context, Poll},
+};
+
+use bytes::BytesMut;
+
+use super::{
+    Carries,
+    guard::{LinkGuard, LinkTask},
+    shared_session::Notifications,
+};
+use crate::{
+    node::{
+        Link,
+        calls::serving::{Budget, Serving},
+    },
+    protocol::ByteStreamId,
+    transport::{Receiver, TransportError},
+};
+
+pub(crate) struct ReaderState {
+    pub(crate) guard: LinkGuard,
+    pub(crate) inputs: Inputs,
+    /// The stream whose data is being processed.
+    pub(crate) stream: ByteStreamId,
+    pub(crate) serving: Serving,
+    pub(crate) budget: Budget,
+    pub(crate) news: Notifications,
+}
+
+impl ReaderState {
+    /// `rest` is what has arrived behind the handshake.
+    pub(crate) fn new(link: &Arc<Link>, receiver: Box<dyn Receiver>, rest: BytesMut, carries: Carries) -> Box<Self> {
+        let incoming = |bytes| Incoming { open: true, bytes, waits: false, has_more: false };
+        let bulk = (0..carries.bulk_streams).map(|_| incoming(BytesMut::new())).collect();
+        Box::new(Self {
+            guard: LinkGuard::new(link, LinkTask::Reader),
+            inputs: Inputs { receiver, main: incoming(rest), bulk, turn: 0 },
+            stream: None,
+            serving: Serving::new(link.clone()),
+            budget: Budget::new(),
+            news: Notifications::default(),
+        })
+    }
+
+    /// Returns the stream whose data is being processed.
+    pub(crate) fn incoming(&mut self) -> &mut Incoming {
+        self.inputs.get(self.stream)
+    }
+}
+
+/// The streams of a connection.
+pub(crate) struct Inputs {
+    receiver: Box<dyn Receiver>,
+    pub(crate) main: Incoming,
+    /// The streams for large messages.
+    pub(crate) bulk: Vec<Incoming>,
+    /// The stream to look at first. It changes each time, so that all streams make progress.
+    turn: usize,
+}
+
+pub(crate) struct Incoming {
+    /// `true` until the stream has ended.
+    pub(crate) open: bool,
+    /// Data that has arrived, and was not processed yet.
+    pub(crate) bytes: BytesMut,
+    /// `true` if the data must wait for something that has not arrived yet on the first stream.
+    pub(crate) waits: bool,
+    /// `true` if `bytes` has complete frames left that can be processed.
+    pub(crate) has_more: bool,
+}
+
+impl Inputs {
+    pub(crate) fn get(&mut self, stream: ByteStreamId) -> &mut Incoming {
+        stream.and_then(|stream| self.bulk.get_mut(stream)).unwrap_or(&mut self.main)
+    }
+
+    pub(crate) fn poll_receive(&mut self, cx: &mut Context<'_>) -> Poll<(ByteStreamId, Result<usize, TransportError>)> {
+        for _ in 0..=self.bulk.len() {
+            let stream = self.turn.checked_sub(1);
+            self.turn = if self.turn == self.bulk.len() { 0 } else { self.turn + 1 };
+            let polled = match stream {
+                None if self.main.open => self.receiver.poll_receive(cx, &mut self.main.bytes),
+                None => Poll::Pending,
+                Some(number) => match self.bulk.get_mut(number).filter(|bulk| bulk.open && !bulk.waits) {
+                    Some(bulk) => self.receiver.poll_receive_bulk(cx, number, &mut bulk.bytes),
+                    None => Poll::Pending,
+                },
+            };
+            if let Poll::Ready(received) = polled {
+                return Poll::Ready((stream, received));
+            }
+        }
+        Poll::Pending
+    }
+}

@@ -1,0 +1,354 @@
+//! A session that callers, the reader and the writer share, and the rule for which of them sends its data.
+//!
+//! The rule: a task that leaves data in the session sends it itself, or wakes the writer. It does neither while the
+//! reader is busy, because the reader looks for data when it has finished. `protocol/tests/sending.rs` checks this with
+//! loom.
+
+#[cfg(not(loom))]
+use std::sync::{Mutex, MutexGuard, atomic::AtomicUsize};
+use std::{
+    sync::{Arc, PoisonError, atomic::Ordering},
+    task::{Context, Waker},
+    time::Instant,
+};
+
+#[cfg(loom)]
+use loom::sync::{Mutex, MutexGuard, atomic::AtomicUsize};
+#[cfg(not(loom))]
+use tokio::sync::Notify;
+
+#[cfg(loom)]
+use self::model::Notify;
+use super::{
+    memory::Share,
+    outbox::{Flushed, Outbox},
+};
+use crate::{
+    clock::now,
+    protocol::{CloseReason, Delivery, Session},
+};
+
+/// Bytes taken from the session for one write: enough for the largest socket buffers, and few enough that a ping does
+/// not wait long behind them.
+const WRITE_LENGTH: usize = 256 * 1024;
+
+/// A session behind a lock, with the sending half of its connection.
+pub(crate) struct SharedSession {
+    state: Mutex<SessionState>,
+    /// Held by the task that is sending.
+    outbox: Mutex<Outbox>,
+    /// Number of replies that their callers have not taken yet. Callers take them without the lock.
+    untaken: AtomicUsize,
+    /// Wakes the writer: there is something to send, or a deadline has moved.
+    pub(crate) writer: Notify,
+    /// The session's share of the node's memory for received data.
+    pub(crate) inbound: Arc<Share>,
+    /// The session's share of the node's memory for data that waits to be sent.
+    pub(crate) outbound: Arc<Share>,
+    pub(crate) begun: Instant,
+}
+
+struct SessionState {
+    session: Session,
+    reader: ReaderStage,
+    /// `true` from the arrival of replies until the first write after all of them were taken.
+    has_replies: bool,
+    /// Number of bytes that the transport was given and has not taken yet.
+    stalled_bytes: u64,
+}
+
+/// What the reader is doing.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum ReaderStage {
+    Reading,
+    /// It serves the peer's calls, and sends the replies when it has finished.
+    Serving,
+    /// The callers that it has woken run. If none of them sends, the reader wakes the writer afterwards.
+    Waking,
+}
+
+/// Selects the task that sends what an operation leaves in the session.
+#[derive(Clone, Copy)]
+pub(crate) enum SentBy {
+    Writer,
+    ThisTask,
+    /// The last of the callers whose replies have arrived together, since most of them call again. A caller sends
+    /// earlier if there is enough for a write. So 64 calls in flight take two writes, and a lone caller never waits.
+    LastCaller,
+    /// No task yet: the operation adds no data, or its task goes on with another one, which decides.
+    NextOperation,
+}
+
+impl SharedSession {
+    pub(crate) fn new(session: Session, inbound: Arc<Share>, outbound: Arc<Share>) -> Self {
+        let state = SessionState { session, reader: ReaderStage::Reading, has_replies: false, stalled_bytes: 0 };
+        Self {
+            state: Mutex::new(state),
+            outbox: Mutex::default(),
+            untaken: AtomicUsize::new(0),
+            writer: Notify::default(),
+            inbound,
+            outbound,
+            begun: now(),
+        }
+    }
+
+    pub(crate) fn peek<R>(&self, look: impl FnOnce(&Session) -> R) -> R {
+        look(&self.lock().session)
+    }
+
+    /// Runs an operation, wakes the tasks that it concerns, and has its data sent.
+    #[inline(always)]
+    pub(crate) fn update<R>(&self, sent_by: SentBy, run: impl FnOnce(&mut Session) -> R) -> R {
+        let mut state = self.lock();
+        let result = run(&mut state.session);
+        self.unlock(state, sent_by);
+        result
+    }
+
+    /// Runs an operation of the reader. The reader has to [`deliver`](Self::deliver) the notifications, once it has
+    /// learned what the replies refer to, and to [`send_chunks`](Self::send_chunks).
+    pub(crate) fn receive<R>(&self, news: &mut Notifications, run: impl FnOnce(&mut Session) -> R) -> R {
+        let mut state = self.lock();
+        let result = run(&mut state.session);
+        news.take_from(&mut state.session);
+        let replies = news.deliveries.iter().filter(|delivery| delivery.reply.is_some()).count();
+        if replies > 0 {
+            // Under the lock, so that no caller takes itself for the last one.
+            self.untaken.fetch_add(replies, Ordering::Relaxed);
+            state.has_replies = true;
+        }
+        news.has_chunks_due = state.session.has_chunks_due();
+        news.has_chunks_late = state.session.has_chunks_late();
+        self.unlock(state, if news.has_chunks_due { SentBy::NextOperation } else { SentBy::Writer });
+        result
+    }
+
+    /// Records what the reader does next. When it goes back to reading, the data that was left to it is sent.
+    pub(crate) fn set_reader(&self, stage: ReaderStage) {
+        let mut state = self.lock();
+        let has_served = std::mem::replace(&mut state.reader, stage) == ReaderStage::Serving;
+        if stage == ReaderStage::Reading {
+            if has_served {
+                state.session.make_room_for_casts(|| self.inbound.is_plentiful());
+            }
+            let sends = has_served && !state.session.timeout_moved();
+            self.unlock(state, if sends { SentBy::ThisTask } else { SentBy::Writer });
+        }
+    }
+
+    /// Handles the timeouts that are due. Time in which this node has not read does not count against the peer.
+    pub(crate) fn handle_timeout(&self, now: Instant) -> Result<(), CloseReason> {
+        let mut state = self.lock();
+        state.session.excuse_absence(now);
+        if state.reader == ReaderStage::Serving {
+            state.session.excuse_silence(now);
+        }
+        let handled = state.session.handle_timeout(now);
+        self.unlock(state, SentBy::Writer);
+        handled
+    }
+
+    /// Returns when the writer has to run next: see `Session::plan_turn`.
+    pub(crate) fn plan_turn(&self, own: Option<Instant>) -> Option<Instant> {
+        self.lock().session.plan_turn(own)
+    }
+
+    /// Ends an operation. This is the only place that decides which task sends.
+    fn unlock(&self, mut state: MutexGuard<'_, SessionState>, sent_by: SentBy) {
+        let SessionState { session, reader, has_replies, stalled_bytes } = &mut *state;
+        // A new call changes nothing of what was received.
+        if !matches!(sent_by, SentBy::LastCaller) {
+            self.inbound.report(session.buffered_bytes());
+        }
+        self.outbound.report(session.unsent_bytes() + *stalled_bytes);
+        let is_due = *reader == ReaderStage::Reading && session.wants_transmit();
+        let (sends, wakes_writer) = match sent_by {
+            SentBy::Writer => (false, is_due),
+            SentBy::ThisTask => (is_due, false),
+            SentBy::LastCaller => {
+                let expected = self.untaken.load(Ordering::Acquire);
+                let is_ready = session.has_enough(expected) || (expected == 0 && session.is_last_caller(*has_replies));
+                (is_ready && *reader != ReaderStage::Serving && !session.timeout_moved(), is_due)
+            }
+            SentBy::NextOperation => (false, false),
+        };
+        if session.has_notifications() {
+            self.notify(state)
+        } else {
+            drop(state)
+        }
+        if sends {
+            self.flush_now();
+        } else if wakes_writer {
+            self.writer.notify_one();
+        }
+    }
+
+    #[inline(never)]
+    fn notify(&self, mut state: MutexGuard<'_, SessionState>) {
+        let mut news = Notifications::default();
+        news.take_from(&mut state.session);
+        drop(state);
+        self.deliver(&mut news, || ()).drain(..).for_each(Waker::wake);
+    }
+
+    /// Puts the replies into the cells of their callers, and calls `late` for each caller that has given up. Returns
+    /// the wakers of all tasks to wake.
+    pub(crate) fn deliver<'a>(&self, news: &'a mut Notifications, late: impl Fn()) -> &'a mut Vec<Waker> {
+        for Delivery { to, reply } in news.deliveries.drain(..) {
+            let is_reply = reply.is_some();
+            match to.deliver(reply) {
+                Some(waker) => news.wakers.push(waker),
+                None if is_reply => {
+                    self.reply_taken();
+                    late();
+                }
+                None => {}
+            }
+        }
+        &mut news.wakers
+    }
+
+    /// Records that a caller has taken its reply, or will never take it.
+    #[inline]
+    pub(crate) fn reply_taken(&self) {
+        self.untaken.fetch_sub(1, Ordering::AcqRel);
+    }
+
+    /// Returns `true` if callers are about to take their replies, and may then call again.
+    pub(crate) fn expects_callers(&self) -> bool {
+        self.untaken.load(Ordering::Acquire) > 0 || self.peek(Session::answers_not_taken) > 0
+    }
+
+    /// Sends chunks that the peer has made room for, and reports those that have arrived. The reader does this itself,
+    /// because waking the writer for each of them takes longer.
+    pub(crate) fn send_chunks(&self, news: &mut Notifications) {
+        if std::mem::take(&mut news.has_chunks_due) {
+            self.flush_now();
+        }
+    }
+
+    /// Sends all pending data. The writer takes over if the transport stalls, or if another task is sending and may
+    /// have missed the latest data.
+    #[inline(never)]
+    pub(crate) fn flush_now(&self) {
+        let cx = &mut Context::from_waker(Waker::noop());
+        if !self.outbox.try_lock().is_ok_and(|mut outbox| matches!(self.flush(&mut outbox, cx), Flushed::Done)) {
+            self.writer.notify_one();
+        }
+    }
+
+    /// Sends all pending data. `cx` is woken when a stalled transport takes more.
+    pub(crate) fn poll_flush(&self, cx: &mut Context<'_>) -> Flushed {
+        self.flush(&mut self.outbox(), cx)
+    }
+
+    fn flush(&self, outbox: &mut Outbox, cx: &mut Context<'_>) -> Flushed {
+        let stalled_before = outbox.len();
+        let flushed = outbox.flush(cx, |outbox| self.fill(outbox));
+        if outbox.len() != stalled_before {
+            let mut state = self.lock();
+            state.stalled_bytes = outbox.len() as u64;
+            self.unlock(state, SentBy::NextOperation);
+        }
+        flushed
+    }
+
+    /// Moves data from the session to the outbox. Returns `true` if there is more.
+    fn fill(&self, outbox: &mut Outbox) -> bool {
+        let mut state = self.lock();
+        let SessionState { session, has_replies, .. } = &mut *state;
+        // Before the session is attached, `transmit_all` only updates its deadlines. From then on, its data has to wait
+        // for the sender.
+        if !session.wants_transmit() || (session.is_attached() && !outbox.has_sender()) {
+            return false;
+        }
+        if session.timeout_moved() {
+            // The writer may sleep until the old deadline.
+            self.writer.notify_one();
+        }
+        *has_replies &= self.untaken.load(Ordering::Acquire) > 0;
+        // Only large messages, and others queued behind them, need the current time.
+        let now = if session.has_lanes() { now() } else { self.begun };
+        session.transmit_all(now, WRITE_LENGTH, &mut outbox.main, &mut outbox.bulk);
+        let has_more = session.wants_transmit();
+        self.unlock(state, SentBy::NextOperation);
+        has_more
+    }
+
+    pub(crate) fn outbox(&self) -> MutexGuard<'_, Outbox> {
+        self.outbox.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    #[inline]
+    fn lock(&self) -> MutexGuard<'_, SessionState> {
+        if cfg!(not(loom))
+            && let Ok(state) = self.state.try_lock()
+        {
+            return state;
+        }
+        self.lock_contended()
+    }
+
+    /// Spins for up to some microseconds before it sleeps. The other task can then take the lock several times in a
+    /// row, and the data stays in one core's cache.
+    #[cold]
+    fn lock_contended(&self) -> MutexGuard<'_, SessionState> {
+        #[cfg(not(loom))]
+        for pauses in [4, 8, 16, 32, 64] {
+            (0..pauses).for_each(|_| std::hint::spin_loop());
+            if let Ok(state) = self.state.try_lock() {
+                return state;
+            }
+        }
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// The tasks to wake and the replies to deliver after an operation on the session.
+#[derive(Default)]
+pub(crate) struct Notifications {
+    wakers: Vec<Waker>,
+    deliveries: Vec<Delivery>,
+    /// `true` if the reader has to call [`SharedSession::send_chunks`].
+    has_chunks_due: bool,
+    /// `true` if it has to do so before it reads on, because the peer may be waiting.
+    pub(crate) has_chunks_late: bool,
+}
+
+impl Notifications {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.wakers.is_empty() && self.deliveries.is_empty()
+    }
+
+    pub(crate) fn has_replies(&self) -> bool {
+        !self.deliveries.is_empty()
+    }
+
+    fn take_from(&mut self, session: &mut Session) {
+        session.take_wakers(&mut self.wakers);
+        session.take_deliveries(&mut self.deliveries);
+    }
+}
+
+#[cfg(loom)]
+mod model {
+    use loom::sync::atomic::{AtomicBool, Ordering};
+
+    /// The permit of tokio's `Notify`, which loom cannot look into.
+    #[derive(Default)]
+    pub(crate) struct Notify(AtomicBool);
+
+    impl Notify {
+        pub(crate) fn notify_one(&self) {
+            self.0.swap(true, Ordering::AcqRel);
+        }
+
+        pub(crate) async fn notified(&self) {
+            if !self.0.swap(false, Ordering::AcqRel) {
+                std::future::pending().await
+            }
+        }
+    }
+}

@@ -1,0 +1,144 @@
+//! The task that sends data. Each link has one from its beginning. It runs no user code, so that pings are sent in
+//! time.
+
+use std::{
+    future::poll_fn,
+    sync::Arc,
+    task::Poll,
+    time::{Duration, Instant},
+};
+
+use actor_core::{later, yield_now};
+use tokio::time::timeout;
+
+use super::{
+    guard::{LinkGuard, LinkTask},
+    outbox::Flushed,
+};
+use crate::{
+    clock::now,
+    message_buffer,
+    node::Link,
+    protocol::{CloseReason, Session},
+};
+
+/// How often the writer lets other tasks run while callers are expected to append calls. This bounds the delay if a
+/// caller does not call again.
+const YIELDS_MAX: u32 = 3;
+
+/// Time for the reader to read what the peer has sent before a write has failed.
+const READ_TIME: Duration = Duration::from_millis(100);
+
+/// How often the watchdog wakes a writer in vain before it starts another one.
+const REMINDERS_MAX: u32 = 2;
+
+/// Starts the writer of a link. An earlier one ends when it runs again.
+pub(crate) fn start(link: &Arc<Link>) {
+    let number = link.writer_turns.replace_writer();
+    let task = link.inner.serve(Box::pin(write(LinkGuard::new(link, LinkTask::Writer), number)));
+    link.set_writer(task.abort_handle());
+}
+
+/// Wakes the writer if it has work, and replaces it if it does not run. tokio keeps the task that was woken last for the
+/// thread that has woken it, even while that thread is blocked.
+pub(crate) fn remind(link: &Arc<Link>) {
+    let has_work = |session: &Session| session.wants_transmit() || session.next_timeout().is_some_and(|at| at <= now());
+    if link.is_closed() || !(link.writer_turns.is_awaited() || link.session.peek(has_work)) {
+        return;
+    }
+    if link.writer_turns.remind() < REMINDERS_MAX { link.session.writer.notify_one() } else { start(link) }
+}
+
+async fn write(guard: LinkGuard, number: u32) {
+    let link = &guard.link;
+    let mut wake_at = None;
+    // Since when the transport has been stalled, and how often it had taken data by then.
+    let mut stalled: Option<(Instant, u64)> = None;
+    loop {
+        // Callers that are ready to run append their calls first, so that one write sends all of them. Without this, a
+        // link with 64 calls in flight managed a third of the calls per second.
+        for _ in 0..YIELDS_MAX {
+            yield_now().await;
+            if !link.session.expects_callers() {
+                break;
+            }
+        }
+        if !link.writer_turns.begin_turn(number) {
+            // This task may have taken a wake-up that was meant for the new writer.
+            link.session.writer.notify_one();
+            return guard.release();
+        }
+        link.tell_ends();
+        // Read once: if the process is paused during this turn, the next one notices that it is late.
+        let began = now();
+        if let (Some((since, _)), Some(planned)) = (&mut stalled, wake_at) {
+            *since = later(*since, began.saturating_duration_since(planned));
+        }
+        if link.next_timeout().is_some_and(|timeout| timeout <= began) {
+            message_buffer::free_unused(began);
+            if let Err(why) = link.session.handle_timeout(began) {
+                link.end(&why);
+            }
+        }
+        // Checked before the flush, so that the flush includes everything up to the goodbye. If another task was
+        // sending when the goodbye was added, it may have missed it.
+        let is_closed = link.is_closed();
+        let flushed = poll_fn(|cx| Poll::Ready(link.session.poll_flush(cx))).await;
+        match flushed {
+            Flushed::Done => stalled = None,
+            // A slow transport that takes some bytes now and then is not stalled, even if there are always more. Once
+            // the link is closed, progress no longer extends the time.
+            Flushed::Stalled { taken } if stalled.is_none_or(|(_, before)| before != taken && !is_closed) => {
+                stalled = Some((now(), taken));
+            }
+            Flushed::Stalled { .. } => {}
+            Flushed::Failed(error) => {
+                // The peer may have said goodbye before it closed the connection. Then the reader ends the link.
+                let _ = timeout(READ_TIME, link.closed()).await;
+                link.end(&CloseReason::TransportError(error.to_string().into()));
+                break;
+            }
+        }
+        if is_closed && stalled.is_none() {
+            break;
+        }
+        let stall_end = stalled.map(|(since, _)| later(since, link.inner.limits.write_stall_max));
+        if stall_end.is_some_and(|end| end <= began) {
+            link.end(&CloseReason::write_stalled(link.inner.limits.write_stall_max));
+            break;
+        }
+        wake_at = link.session.plan_turn(stall_end);
+        // While the transport is stalled, it also wakes this task when it is ready: the flush above has registered the
+        // waker.
+        wait(link, wake_at, stalled.is_some()).await;
+    }
+    poll_fn(|cx| {
+        link.session.outbox().close(cx);
+        Poll::Ready(())
+    })
+    .await;
+    link.inner.peers.lost(link);
+    // This also records that the writer has ended.
+    drop(guard);
+}
+
+/// Waits for work, for `wake_at` or, while stalled, for any wake-up.
+async fn wait(link: &Link, wake_at: Option<Instant>, stalled: bool) {
+    let work = link.session.writer.notified();
+    tokio::pin!(work);
+    let mut sleep = wake_at.map(|at| Box::pin(tokio::time::sleep_until(at.into())));
+    let mut polled = false;
+    poll_fn(|cx| {
+        if work.as_mut().poll(cx).is_ready() {
+            return Poll::Ready(());
+        }
+        if let Some(sleep) = &mut sleep
+            && sleep.as_mut().poll(cx).is_ready()
+        {
+            return Poll::Ready(());
+        }
+        // If neither work nor time has caused the second poll, the transport is ready again.
+        if stalled && std::mem::replace(&mut polled, true) { Poll::Ready(()) } else { Poll::Pending }
+    })
+    .await;
+}

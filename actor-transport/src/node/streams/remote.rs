@@ -1,0 +1,364 @@
+//! Streams of items between nodes: the task that sends one, and the end that reads one.
+
+use std::{
+    any::type_name,
+    borrow::Cow,
+    mem,
+    pin::Pin,
+    sync::{Arc, Mutex, OnceLock, atomic::Ordering},
+    task::{Context, Poll, ready},
+    time::Instant,
+};
+
+use actor_core::{CodecError, DecodeContext, EncodeBuffer, Schema, SystemError, catch_panic};
+use bytes::Bytes;
+
+use crate::{
+    clock::now,
+    lock::lock,
+    node::{
+        Link,
+        calls::{
+            encoded::EncodedItems,
+            passing::{
+                Arriving, BATCH_TIME_MAX, Departing, Feed, ItemBatch, ItemSource, Passed, SentStream, is_noting, note,
+                note_departing, noting,
+            },
+        },
+        link::shared_session::SentBy,
+    },
+    protocol::{InboundItems, ItemsRoom, OutgoingItems},
+};
+
+/// Number of batches of items that are sent together.
+const TOGETHER: u32 = 8;
+
+/// Number of items that are decoded together, in one loop. A call for each item costs more than decoding a number.
+const DECODED_MAX: u32 = 512;
+
+/// Length of a stream's number where a message refers to it, and of the number of such streams, in bytes.
+const NUMBER_LENGTH: usize = 8;
+
+/// Dropped together with the argument or the result that the stream was part of. If that was an argument of a call, the
+/// call has ended, and will not refer to the stream any more.
+pub(crate) struct Ticket(Arc<SentStream>);
+
+impl Departing {
+    /// Adds a stream to the message that is being encoded. Returns its position among the message's streams, or the
+    /// source if there is no message.
+    pub(crate) fn depart(source: Box<dyn ItemSource>) -> Result<(usize, Ticket), Box<dyn ItemSource>> {
+        let sent = Arc::new(SentStream::default());
+        let stream = Self { source, sent: sent.clone() };
+        note_departing(stream).map(|position| (position, Ticket(sent))).map_err(|stream| stream.source)
+    }
+
+    /// Returns the items, to read them here.
+    pub(crate) fn into_source(self) -> Box<dyn ItemSource> {
+        self.source
+    }
+}
+
+/// Notes that these streams are arguments of a call, which drops them when it has ended.
+#[inline]
+pub(crate) fn end_with_call(passed: &[Passed]) {
+    for passed in passed {
+        if let Passed::Departing(stream) = passed {
+            stream.sent.ends_with_call.store(true, Ordering::Relaxed);
+        }
+    }
+}
+
+impl Drop for Ticket {
+    fn drop(&mut self) {
+        if let Some((link, number)) = self.0.on.get()
+            && self.0.ends_with_call.load(Ordering::Relaxed)
+        {
+            link.with(|session| session.abandon_items(*number));
+        }
+    }
+}
+
+/// Returns `true` if the rest of a message is a list of streams, which follows the last value.
+pub(crate) fn is_list(rest: &[u8]) -> bool {
+    let count = rest.last_chunk::<NUMBER_LENGTH>().map(|count| u64::from_le_bytes(*count));
+    count.is_some_and(|count| count > 0 && count.checked_add(1) == Some((rest.len() / NUMBER_LENGTH) as u64))
+        && rest.len().is_multiple_of(NUMBER_LENGTH)
+}
+
+/// Returns the number of the stream at this position in the list at the end of a message.
+fn in_list(message: &[u8], position: usize) -> Option<u64> {
+    let (message, count) = message.split_last_chunk::<NUMBER_LENGTH>()?;
+    let before_end = usize::try_from(u64::from_le_bytes(*count)).ok()?.checked_sub(position)?;
+    let start = message.len().checked_sub(before_end.checked_mul(NUMBER_LENGTH)?)?;
+    message.get(start..)?.first_chunk::<NUMBER_LENGTH>().map(|number| u64::from_le_bytes(*number))
+}
+
+impl Link {
+    /// Begins to send the streams of a message, and appends the list of their numbers to it.
+    ///
+    /// # Errors
+    /// Fails if too many streams are open, or if the link is closed.
+    pub(crate) fn send_streams(&self, streams: Vec<Passed>, body: &mut EncodeBuffer) -> Result<(), Box<str>> {
+        let mut count = 0_u64;
+        for passed in streams {
+            if let (Passed::Departing(stream), Some(link)) = (passed, self.this()) {
+                let Departing { source, sent } = *stream;
+                let number = self.with(|session| session.open_items(now())).map_err(|error| error.to_string())?;
+                let _ = sent.on.set((link.clone(), number));
+                let sending = ItemSender { link, number, source, items: OutgoingItems::default(), is_over: false };
+                self.inner.run(Box::pin(sending));
+                body.put_slice(&number.to_le_bytes());
+                count += 1;
+            }
+        }
+        if count > 0 {
+            body.put_slice(&count.to_le_bytes());
+        }
+        Ok(())
+    }
+
+    /// Begins to read a stream from a message that was just decoded. `rest` is what is left of the message.
+    pub(crate) fn claim_stream(&self, stream: &Arc<Arriving>, rest: &[u8]) {
+        let (Some(link), Some(number)) = (self.this(), in_list(rest, stream.position)) else { return };
+        let claimed = self.with(|session| session.claim_items(now(), number));
+        let is_claimed = claimed.is_ok();
+        let _ = stream.from.set(claimed.map(|()| Feed::Peer(link, number)));
+        // The value may have been dropped already, for example because a later part of the message is invalid.
+        if is_claimed && Arc::strong_count(stream) == 1 {
+            self.with(|session| session.close_items(number));
+        }
+    }
+}
+
+/// The task that sends the items of a stream.
+struct ItemSender {
+    link: Arc<Link>,
+    number: u64,
+    source: Box<dyn ItemSource>,
+    /// Items that the reader had no room for.
+    items: OutgoingItems,
+    is_over: bool,
+}
+
+impl Future for ItemSender {
+    type Output = ();
+
+    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
+        let began = now();
+        loop {
+            let queued = self.poll_queue(cx, began);
+            // On this task, because waking the writer for each batch takes longer than to send it.
+            self.link.session.update(SentBy::ThisTask, |_| ());
+            match queued {
+                Poll::Ready(true) if now().saturating_duration_since(began) < BATCH_TIME_MAX => {}
+                Poll::Ready(true) => {
+                    cx.waker().wake_by_ref();
+                    return Poll::Pending;
+                }
+                ended => return ended.map(drop),
+            }
+        }
+    }
+}
+
+impl ItemSender {
+    /// Queues items until there is no room, or none is ready, or until it is time to send them. Returns `true` if there may
+    /// be more, and `false` if the stream has ended.
+    fn poll_queue(&mut self, cx: &mut Context<'_>, began: Instant) -> Poll<bool> {
+        for _ in 0..TOGETHER {
+            let (now, number, items) = (now(), self.number, &mut self.items);
+            let sent = self.link.session.update(SentBy::NextOperation, |session| {
+                let sent = session.poll_send_items(now, number, items, cx.waker());
+                items.body.set_compact_only(!session.may_send_names());
+                sent
+            });
+            let Some(room) = ready!(sent) else {
+                self.is_over = true;
+                return Poll::Ready(false);
+            };
+            // Items of a slow source do not wait for more of them.
+            if now.saturating_duration_since(began) > BATCH_TIME_MAX {
+                break;
+            }
+            if self.fill(cx, room, now).is_pending() && self.items.count == 0 {
+                return Poll::Pending;
+            }
+        }
+        Poll::Ready(true)
+    }
+
+    /// Takes items that are ready, as many as there is room for.
+    fn fill(&mut self, cx: &mut Context<'_>, room: ItemsRoom, now: Instant) -> Poll<()> {
+        let Self { source, items, link, .. } = self;
+        let (filled, references) = noting(|| ItemBatch::fill(items, &mut **source, cx, room, now));
+        let filled = filled.unwrap_or_else(|message| {
+            let message = message.filter(|_| link.inner.settings.send_panic_text);
+            items.end = Some(Err(SystemError::Panicked { method: source.name().into(), message }));
+            Poll::Ready(())
+        });
+        if let Err(what) = link.pass(references, &mut items.body) {
+            *items = OutgoingItems { end: Some(Err(SystemError::Overloaded { what })), ..OutgoingItems::default() };
+        }
+        filled
+    }
+}
+
+impl Drop for ItemSender {
+    /// Ends the stream if its task is dropped, because the runtime has ended.
+    fn drop(&mut self) {
+        if !self.is_over {
+            self.link.with(|session| session.end_items(self.number, Err(SystemError::ShuttingDown)));
+        }
+    }
+}
+
+impl Arriving {
+    /// Begins to read the stream from those of a local call.
+    pub(crate) fn read_here(&self, streams: &mut [Option<EncodedItems>], context: &DecodeContext) {
+        if let Some(items) = streams.get_mut(self.position).and_then(Option::take) {
+            let _ = self.from.set(Ok(Feed::Here(Mutex::new(items), context.clone())));
+        }
+    }
+}
+
+/// The end of a stream that reads it on another node than its source.
+pub(crate) struct Reading {
+    stream: Arc<Arriving>,
+    /// The items that were decoded last. They count as part of the peer's share of memory until the next ones follow.
+    items: Option<InboundItems>,
+    /// The structure in which the items are written, if the peer has another version of their type.
+    written: Option<Arc<Schema>>,
+    /// The error that follows the items that were decoded last.
+    failed: Option<SystemError>,
+    is_over: bool,
+}
+
+/// Decodes this many items, and appends them to the list. Those before an invalid item are good.
+pub(crate) type DecodeItems<T> = fn(&mut Bytes, usize, &DecodeContext, &mut Vec<T>) -> Result<(), CodecError>;
+
+impl Reading {
+    /// Reads the stream at this position of the message that is being decoded. Returns `None` if there is no message.
+    pub(crate) fn arrive(position: usize, written: Option<Arc<Schema>>) -> Option<Self> {
+        is_noting().then(|| {
+            let stream = Arc::new(Arriving { position, from: OnceLock::new() });
+            note(Passed::Arriving(stream.clone()));
+            Self { stream, items: None, written, failed: None, is_over: false }
+        })
+    }
+
+    /// Returns the next item, or the end. Items that have arrived together are decoded together: those behind the next one
+    /// join `more`, the last one first. It has to be empty.
+    pub(crate) fn poll_next<T>(
+        &mut self,
+        cx: &mut Context<'_>,
+        decode: DecodeItems<T>,
+        more: &mut Vec<T>,
+    ) -> Poll<Option<Result<T, SystemError>>> {
+        if let Some(error) = self.failed.take() {
+            return Poll::Ready(Some(Err(error)));
+        }
+        if self.is_over {
+            return Poll::Ready(None);
+        }
+        let (link, number) = match self.stream.from.get() {
+            Some(Ok(Feed::Peer(link, number))) => (link, *number),
+            Some(Ok(Feed::Here(items, context))) => {
+                let next = lock(items).as_mut().poll_next(cx);
+                let item = ready!(next).map(|item| {
+                    let (mut item, context) = (item?, context.clone().with_written(self.written.clone()));
+                    match why_undecodable(catch_panic(|| decode(&mut item, 1, &context, more))) {
+                        Some(why) => Err(bad_item::<T>(why)),
+                        None => more.pop().ok_or_else(|| bad_item::<T>("it is missing".into())),
+                    }
+                });
+                self.is_over = !matches!(item, Some(Ok(_)));
+                return Poll::Ready(item);
+            }
+            Some(Err(error)) => {
+                self.is_over = true;
+                return Poll::Ready(Some(Err(error.clone())));
+            }
+            None => {
+                self.is_over = true;
+                return Poll::Ready(Some(Err(bad_item::<T>("the message does not say which stream it is".into()))));
+            }
+        };
+        if self.items.as_ref().is_none_or(|items| items.count == 0) {
+            // A reader that always finds items must let other tasks run.
+            ready!(tokio::task::coop::poll_proceed(cx)).made_progress();
+            match ready!(link.session.update(SentBy::ThisTask, |session| session.poll_items(now(), number, cx.waker())))
+            {
+                Some(Ok(items)) => self.items = Some(items),
+                end => {
+                    self.is_over = true;
+                    return Poll::Ready(end.and_then(Result::err).map(Err));
+                }
+            }
+        }
+        let Some(items) = &mut self.items else { return Poll::Ready(None) };
+        let context = match &self.written {
+            None => Cow::Borrowed(&link.context),
+            written => Cow::Owned(link.context.clone().with_written(written.clone())),
+        };
+        let count = items.count.min(DECODED_MAX);
+        items.count -= count;
+        let decoded = link.decode(&mut items.body, |body| catch_panic(|| decode(body, count as usize, &context, more)));
+        let mut why = why_undecodable(decoded);
+        if why.is_none() && items.count == 0 && !items.body.is_empty() && !is_list(&items.body) {
+            // The last item was not read to its end.
+            more.pop();
+            why = Some("bytes follow it".into());
+        }
+        if let Some(why) = why {
+            self.close();
+            self.failed = Some(bad_item::<T>(why));
+        }
+        // The items before a bad one are good.
+        more.reverse();
+        Poll::Ready(more.pop().map(Ok).or_else(|| self.failed.take().map(Err)))
+    }
+
+    fn close(&mut self) {
+        if !mem::replace(&mut self.is_over, true)
+            && let Some(Ok(Feed::Peer(link, number))) = self.stream.from.get()
+        {
+            self.items = None;
+            link.with(|session| session.close_items(*number));
+        }
+    }
+}
+
+/// Returns why an item could not be decoded. The outer error is a panic.
+fn why_undecodable(decoded: Result<Result<(), CodecError>, Option<Box<str>>>) -> Option<Box<str>> {
+    match decoded {
+        Ok(decoded) => decoded.err().map(|error| error.to_string().into()),
+        Err(_) => Some("a `Deserialize` impl panicked".into()),
+    }
+}
+
+fn bad_item<T>(why: Box<str>) -> SystemError {
+    SystemError::BadReply { method: format!("an item of type {}", type_name::<T>()).into(), why }
+}
+
+impl Drop for Reading {
+    fn drop(&mut self) {
+        self.close();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_list_of_streams_is_found_at_the_end_of_a_message() {
+        let list = |numbers: &[u64]| numbers.iter().flat_map(|number| number.to_le_bytes()).collect::<Vec<_>>();
+        let message = [b"arguments".to_vec(), list(&[70, 80, 2])].concat();
+        assert_eq!([0, 1, 2].map(|position| in_list(&message, position)), [Some(70), Some(80), None]);
+        assert!(is_list(&message[9..]) && !is_list(&message) && !is_list(&message[10..]));
+        for wrong in [&[][..], &[0], &[1], &[1, 1, 3], &[u64::MAX, u64::MAX]] {
+            assert!(!is_list(&list(wrong)), "{wrong:?}");
+            assert!(in_list(&list(wrong), 5).is_none(), "{wrong:?}");
+        }
+    }
+}

@@ -1,0 +1,349 @@
+//! Streams as arguments and results.
+
+use std::{
+    any::{Any, type_name},
+    fmt::{self, Display},
+    future::poll_fn,
+    mem,
+    pin::Pin,
+    sync::{
+        Arc, Mutex,
+        atomic::{AtomicBool, Ordering},
+    },
+    task::{Context, Poll, ready},
+};
+
+use actor_core::{CodecError, Follows, Postcard, SystemError, Trial};
+use futures_core::Stream;
+use serde::{
+    Deserialize, Deserializer, Serialize, Serializer,
+    de::{DeserializeOwned, Error as _},
+    ser::Error as _,
+};
+
+use super::remote::{DecodeItems, Reading, Ticket};
+use crate::{
+    lock::lock,
+    node::calls::passing::{Departing, ItemBatch, ItemSource},
+};
+
+/// A stream that can be an argument or a result of a distributed method.
+///
+/// [`new`](Self::new) makes one from any [`Stream`]. The other end reads it with [`next`](Self::next), or as a `Stream`
+/// of `Result<T, SystemError>`.
+///
+/// A stream is passed like any other value: alone, or in a `Vec`, an `Option`, a `Result` or a struct. Within a node,
+/// its items are moved. To another node they are sent, and that node limits how many are in flight. So a slow reader
+/// slows down the source, and nothing else.
+///
+/// # Endings
+/// `next` returns
+/// - `None` when the stream has finished and all items were read;
+/// - [`SystemError::Network`] if the node of the source was lost;
+/// - another error if the source has failed, has panicked, or an item could not be sent.
+///
+/// After an error, the stream has ended. No item is lost, repeated or reordered before it.
+///
+/// Dropping the reading end drops the source. A stream neither occupies its actor nor keeps it alive.
+///
+/// # Deadlines
+/// The deadline of a call that returns a stream applies until the reader has the stream. After that, the stream may
+/// take any time. It ends if no item is sent or read for [`Limits::stream_idle_max`](crate::Limits::stream_idle_max).
+///
+/// A method that takes a stream runs until it has read it. So a call of such a method may take 1 h, unless
+/// [`Call::timeout`](actor_core::Call::timeout) sets another limit.
+///
+/// # Examples
+/// ```
+/// # use actor_core::distributed_actor;
+/// # use actor_transport::{Node, Streaming};
+/// struct Counter;
+///
+/// #[distributed_actor(crate = actor_core, system = Node)]
+/// impl Counter {
+///     #[distributed]
+///     fn count(&self, to: u64) -> Streaming<u64> {
+///         Streaming::from_iter(1..=to)
+///     }
+///
+///     #[distributed]
+///     async fn sum(&self, mut numbers: Streaming<u64>) -> u64 {
+///         let mut sum = 0;
+///         while let Some(Ok(number)) = numbers.next().await {
+///             sum += number;
+///         }
+///         sum
+///     }
+/// }
+///
+/// # #[tokio::main(flavor = "current_thread")]
+/// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// let node = Node::builder().start().await?;
+/// let counter = node.spawn(Counter);
+/// let mut numbers = counter.count(3).await?;
+/// assert_eq!(numbers.next().await.transpose()?, Some(1));
+/// assert_eq!(counter.sum(numbers).await?, 2 + 3);
+/// # Ok(())
+/// # }
+/// ```
+pub struct Streaming<T> {
+    /// Locked only to encode the stream, which needs no exclusive reference.
+    items: Mutex<Items<T>>,
+}
+
+type Boxed<T> = Pin<Box<dyn Stream<Item = T> + Send>>;
+
+enum Items<T> {
+    Plain(Boxed<T>),
+    Results(Boxed<Result<T, SystemError>>),
+    /// The last field has items that have arrived with an earlier one, the next one last.
+    Remote(Reading, DecodeItems<T>, Vec<T>),
+    /// The items of an array in a gateway's JSON.
+    #[cfg(feature = "gateway")]
+    Listed(std::vec::IntoIter<T>),
+    /// The stream was sent to another node.
+    Sent(Box<Sent>),
+    Ended,
+}
+
+/// A stream in a message.
+struct Sent {
+    /// The position among the streams of the message.
+    position: usize,
+    /// Set if the value around the stream is written with names. Then its types were not compared with the reader's, and
+    /// the items need names, too.
+    is_named: Arc<AtomicBool>,
+    /// `None` for the copy that a trial has read.
+    _ticket: Option<Ticket>,
+}
+
+impl<T> Streaming<T> {
+    /// Creates a stream of the items of `stream`.
+    pub fn new(stream: impl Stream<Item = T> + Send + 'static) -> Self {
+        Self::of(Items::Plain(Box::pin(stream)))
+    }
+
+    /// Creates a stream that ends with the first error of `stream`.
+    ///
+    /// The reader gets the error as [`SystemError::Opaque`], with its text. A [`SystemError`] is passed on as it is.
+    pub fn from_results<E: Display + 'static>(stream: impl Stream<Item = Result<T, E>> + Send + 'static) -> Self {
+        Self::of(Items::Results(Box::pin(Results(Box::pin(stream)))))
+    }
+
+    /// Returns the next item, or `None` if the stream has finished.
+    ///
+    /// # Errors
+    /// Returns the error with which the stream has ended.
+    ///
+    /// # Cancel safety
+    /// No item is lost if the future is dropped.
+    pub async fn next(&mut self) -> Option<Result<T, SystemError>> {
+        // Apart from the others, because the result would otherwise be copied together with the room for an error.
+        if let Some(item) = self.items.get_mut().unwrap_or_else(|poisoned| poisoned.into_inner()).take_arrived() {
+            return Some(Ok(item));
+        }
+        poll_fn(|cx| self.poll_item(cx)).await
+    }
+
+    fn of(items: Items<T>) -> Self {
+        Self { items: Mutex::new(items) }
+    }
+
+    fn poll_item(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<T, SystemError>>> {
+        self.items.get_mut().unwrap_or_else(|poisoned| poisoned.into_inner()).poll_next(cx)
+    }
+}
+
+impl<T> Items<T> {
+    /// Returns the next item if it has arrived with an earlier one, like most.
+    #[inline]
+    fn take_arrived(&mut self) -> Option<T> {
+        if let Self::Remote(_, _, more) = self { more.pop() } else { None }
+    }
+
+    fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<T, SystemError>>> {
+        if let Some(item) = self.take_arrived() {
+            return Poll::Ready(Some(Ok(item)));
+        }
+        Poll::Ready(ready!(self.poll_more(cx)).map(|item| item.map_err(|error| *error)))
+    }
+
+    /// Returns the next item, which has not arrived yet. Errors are boxed, because a short result is passed on faster.
+    fn poll_more(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<T, Box<SystemError>>>> {
+        let next = match self {
+            Self::Plain(stream) => ready!(stream.as_mut().poll_next(cx)).map(Ok),
+            Self::Results(stream) => ready!(stream.as_mut().poll_next(cx)),
+            Self::Remote(reading, decode, more) => ready!(reading.poll_next(cx, *decode, more)),
+            #[cfg(feature = "gateway")]
+            Self::Listed(items) => items.next().map(Ok),
+            Self::Sent(_) | Self::Ended => None,
+        };
+        if !matches!(next, Some(Ok(_))) {
+            *self = Self::Ended;
+        }
+        Poll::Ready(next.map(|item| item.map_err(Box::new)))
+    }
+}
+
+impl<T: Send + 'static> FromIterator<T> for Streaming<T> {
+    /// Creates a stream of items that are all there.
+    fn from_iter<I: IntoIterator<Item = T>>(items: I) -> Self {
+        let items: Vec<T> = items.into_iter().collect();
+        Self::new(Ready(items.into_iter()))
+    }
+}
+
+/// Nothing in it is structurally pinned.
+impl<T> Unpin for Streaming<T> {}
+
+impl<T> Stream for Streaming<T> {
+    type Item = Result<T, SystemError>;
+
+    fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
+        self.poll_item(cx)
+    }
+}
+
+impl<T> fmt::Debug for Streaming<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(type_name::<Self>())
+    }
+}
+
+/// Writes the position of the stream among those of its message. The items follow in messages of their own.
+impl<T: Serialize + DeserializeOwned + Send + 'static> Serialize for Streaming<T> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let mut items = lock(&self.items);
+        let only_sent = || S::Error::custom("a stream can only be part of a message from one node to another");
+        match &*items {
+            Items::Sent(sent) if Trial::is_running() => {
+                Trial::meets_stream(&sent.is_named);
+                return (sent.position, Follows::<T>::new()).serialize(serializer);
+            }
+            Items::Sent(_) => return Err(S::Error::custom("the stream was sent already")),
+            // A made-up stream shows how its items are written.
+            #[cfg(feature = "gateway")]
+            Items::Listed(items) if Trial::is_running() => return items.as_slice().serialize(serializer),
+            _ if Trial::is_running() => return Err(only_sent()),
+            _ => {}
+        }
+        let is_named = Arc::new(AtomicBool::new(false));
+        let source = Box::new(Encoding(mem::replace(&mut *items, Items::Ended), is_named.clone()));
+        match Departing::depart(source) {
+            Ok((position, ticket)) => {
+                *items = Items::Sent(Box::new(Sent { position, is_named, _ticket: Some(ticket) }));
+                (position, Follows::<T>::new()).serialize(serializer)
+            }
+            Err(_) => Err(only_sent()),
+        }
+    }
+}
+
+impl<'de, T: Serialize + DeserializeOwned + Send + 'static> Deserialize<'de> for Streaming<T> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        // All items are there, so a bad one is refused before the method runs.
+        #[cfg(feature = "gateway")]
+        if actor_core::DecodeContext::is_in_json() {
+            return Vec::deserialize(deserializer).map(|items| Self::of(Items::Listed(items.into_iter())));
+        }
+        let (position, items) = <(usize, Follows<T>)>::deserialize(deserializer)?;
+        if items.is_made_up() {
+            return Ok(Self::of(Items::Ended));
+        }
+        if Trial::is_running() {
+            return Ok(Self::of(Items::Sent(Box::new(Sent { position, is_named: Arc::default(), _ticket: None }))));
+        }
+        let reading = Reading::arrive(position, items.written());
+        let reading = reading.ok_or_else(|| D::Error::custom("a stream can only be read from a node's message"))?;
+        let decode: DecodeItems<T> = if items.is_named() { Postcard::decode_named } else { Postcard::decode_many };
+        Ok(Self::of(Items::Remote(reading, decode, Vec::new())))
+    }
+}
+
+/// Encodes the items of a stream, all with names if the flag is set.
+struct Encoding<T>(Items<T>, Arc<AtomicBool>);
+
+impl<T: Serialize + DeserializeOwned + 'static> Encoding<T> {
+    #[cold]
+    fn poll_named(&mut self, cx: &mut Context<'_>, batch: &mut ItemBatch) -> Poll<()> {
+        while batch.has_room() {
+            match ready!(self.0.poll_next(cx)) {
+                Some(Ok(item)) => batch.add(|out| Postcard::encode_named(&item, out).map_err(unencodable::<T>)),
+                end => return self.end(end.transpose().map(drop), batch),
+            }
+        }
+        Poll::Ready(())
+    }
+
+    #[cold]
+    fn end(&mut self, how: Result<(), SystemError>, batch: &mut ItemBatch) -> Poll<()> {
+        self.0 = Items::Ended;
+        batch.finish(how);
+        Poll::Ready(())
+    }
+}
+
+impl<T: Serialize + DeserializeOwned + Send + 'static> ItemSource for Encoding<T> {
+    fn poll_encode(&mut self, cx: &mut Context<'_>, batch: &mut ItemBatch) -> Poll<()> {
+        if self.1.load(Ordering::Relaxed) {
+            return self.poll_named(cx, batch);
+        }
+        let encoder = Postcard::encoder::<T>();
+        while batch.has_room() {
+            let item = match &mut self.0 {
+                // Most items come from here.
+                Items::Plain(stream) => match ready!(stream.as_mut().poll_next(cx)) {
+                    Some(item) => item,
+                    None => return self.end(Ok(()), batch),
+                },
+                items => match ready!(items.poll_next(cx)) {
+                    Some(Ok(item)) => item,
+                    Some(Err(error)) => return self.end(Err(error), batch),
+                    None => return self.end(Ok(()), batch),
+                },
+            };
+            batch.add(|out| encoder.encode(&item, out).map_err(unencodable::<T>));
+        }
+        Poll::Ready(())
+    }
+
+    fn name(&self) -> &'static str {
+        type_name::<Streaming<T>>()
+    }
+}
+
+#[cold]
+fn unencodable<T>(error: CodecError) -> SystemError {
+    let method = format!("an item of type {}", type_name::<T>()).into();
+    SystemError::Unencodable { method, why: error.to_string().into() }
+}
+
+/// The items of a list.
+struct Ready<T>(std::vec::IntoIter<T>);
+
+impl<T> Unpin for Ready<T> {}
+
+impl<T> Stream for Ready<T> {
+    type Item = T;
+
+    fn poll_next(mut self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<Option<T>> {
+        Poll::Ready(self.0.next())
+    }
+}
+
+/// A stream whose errors become system errors.
+struct Results<S>(Pin<Box<S>>);
+
+impl<T, E: Display + 'static, S: Stream<Item = Result<T, E>>> Stream for Results<S> {
+    type Item = Result<T, SystemError>;
+
+    fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
+        let next = ready!(self.0.as_mut().poll_next(cx));
+        Poll::Ready(next.map(|item| {
+            item.map_err(|error| match (&error as &dyn Any).downcast_ref::<SystemError>() {
+                Some(error) => error.clone(),
+                None => SystemError::Opaque { text: error.to_string().into() },
+            })
+        }))
+    }
+}
