@@ -5,9 +5,9 @@ use bytes::Bytes;
 use crate::{EntityId, Record};
 
 /// Stands for a state without a reminder.
-const NEVER: u64 = u64::MAX;
+pub(crate) const NEVER: u64 = u64::MAX;
 /// The length of a state's version and reminder.
-const HEAD_LENGTH: usize = 12;
+pub(crate) const HEAD_LENGTH: usize = 12;
 
 /// Returns kind and key, with a zero byte in between.
 pub(crate) fn key_of(id: &EntityId) -> Vec<u8> {

@@ -10,13 +10,15 @@
 use std::{
     any::type_name,
     collections::{HashMap, HashSet},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError},
 };
 
 use actor_core::{__macro::implements_protocols, BoxFuture, DistributedActor, NodeId};
+use bytes::Bytes;
 
 use crate::{
-    Change, Claim, Claimed, DuePage, Entities, EntityId, Epoch, Record, Saved, StateStore, StoreError, kind_of,
+    Change, Claim, Claimed, DuePage, Edit, Entities, EntityId, EntryPage, EntryStore, Epoch, KeyRange, Record, Saved,
+    StateStore, StoreError, VacantPage, kind_of,
 };
 
 /// The end of a copy. The kind of its original stands before it, behind a zero byte.
@@ -34,7 +36,8 @@ impl<A: DistributedActor> Entities<A> {
             formers.push(Former { kind: path, gets_copies: false });
         }
         if !formers.is_empty() {
-            let wrap = |store| Arc::new(FormerKinds { store, kind, formers, copies: Mutex::default() }) as _;
+            let (owner, copies) = Default::default();
+            let wrap = |store| Arc::new(FormerKinds { store, kind, formers, owner, copies }) as _;
             self.store = self.store.take().map(wrap);
         }
         self
@@ -46,6 +49,8 @@ struct FormerKinds {
     store: Arc<dyn StateStore>,
     kind: &'static str,
     formers: Vec<Former>,
+    /// This node, once it has claimed an entity.
+    owner: OnceLock<NodeId>,
     /// For each entity that this node owns in that epoch, the row that gets copies, and the epoch of that row.
     copies: Mutex<HashMap<(EntityId, Epoch), (EntityId, Epoch)>>,
 }
@@ -70,6 +75,7 @@ impl FormerKinds {
         let rows = self.take_over(owner, ids).await?;
         let (mut imports, mut updates, mut kept, mut unneeded) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
         for (entity, (id, epoch, stored)) in entities.into_iter().zip(rows) {
+            let stored = stored.filter(|record| !record.is_vacant());
             let (state, original) = stored.clone().map(without_mark).unzip();
             let original = original.flatten();
             // All instances of a generic type have the same former kind.
@@ -130,6 +136,28 @@ impl FormerKinds {
         ids.into_iter().map(won).collect()
     }
 
+    /// Removes the rows from which deleted entities were imported. Otherwise they would be imported again.
+    async fn remove_originals<'a>(&self, changes: impl Iterator<Item = &'a Change>) -> Result<(), StoreError> {
+        let deleted = changes.filter(|change| change.id.kind() == self.kind && change.record.as_deleted().is_some());
+        let formers = || self.formers.iter().filter(|former| !former.gets_copies);
+        let ids = deleted.flat_map(|change| formers().map(|former| EntityId::new(former.kind, change.id.key())));
+        let ids: Vec<_> = ids.collect();
+        let Some(owner) = self.owner.get().filter(|_| !ids.is_empty()) else { return Ok(()) };
+        let rows = self.take_over(*owner, ids).await?;
+        let removals = rows.iter().filter(|(.., record)| record.is_some());
+        let removals =
+            removals.map(|(id, epoch, _)| Change { id: id.clone(), epoch: *epoch, record: Record::deleted(&[], None) });
+        let removals: Vec<_> = removals.collect();
+        if !removals.is_empty() && self.store.save(removals).await?.contains(&Saved::Fenced) {
+            return Err(self.contested());
+        }
+        self.store.release(rows.into_iter().map(|(id, epoch, _)| (id, epoch)).collect()).await
+    }
+
+    fn inner_entries(&self) -> Result<&dyn EntryStore, StoreError> {
+        self.store.entries().ok_or_else(|| StoreError::new("the store has no entries"))
+    }
+
     /// Saves changes, and writes their results to these places.
     async fn save_at(&self, changes: Vec<Change>, places: &[usize], results: &mut [Saved]) -> Result<(), StoreError> {
         let saved = if changes.is_empty() { Vec::new() } else { self.store.save(changes).await? };
@@ -144,7 +172,11 @@ impl FormerKinds {
         StoreError::new(format_args!("another node has claimed a state of `{}` under its former name", self.kind))
     }
 
+    /// Returns the copy of a record. A vacant one gets no mark, so that its row is removed.
     fn marked(&self, record: &Record) -> Record {
+        if record.is_vacant() {
+            return record.clone();
+        }
         Record { bytes: [&record.bytes, &[0][..], self.kind.as_bytes(), MARK].concat().into(), ..*record }
     }
 
@@ -162,7 +194,7 @@ impl FormerKinds {
 }
 
 /// Returns the state in a former row and, if it is a copy, the kind of its original.
-fn without_mark(mut record: Record) -> (Record, Option<bytes::Bytes>) {
+fn without_mark(mut record: Record) -> (Record, Option<Bytes>) {
     let Some(rest) = record.bytes.strip_suffix(MARK) else { return (record, None) };
     let Some(end) = rest.iter().rposition(|byte| *byte == 0) else { return (record, None) };
     let original = record.bytes.slice(end + 1..rest.len());
@@ -173,6 +205,7 @@ fn without_mark(mut record: Record) -> (Record, Option<bytes::Bytes>) {
 impl StateStore for FormerKinds {
     fn claim(&self, owner: NodeId, claims: Vec<Claim>) -> BoxFuture<'_, Result<Vec<Claimed>, StoreError>> {
         Box::pin(async move {
+            self.owner.get_or_init(|| owner);
             let mut results = self.store.claim(owner, claims.clone()).await?;
             for former in &self.formers {
                 let mut entities = Vec::new();
@@ -194,6 +227,7 @@ impl StateStore for FormerKinds {
 
     fn save(&self, changes: Vec<Change>) -> BoxFuture<'_, Result<Vec<Saved>, StoreError>> {
         Box::pin(async move {
+            self.remove_originals(changes.iter()).await?;
             let (mut places, mut copies) = (Vec::new(), Vec::new());
             for (place, change) in changes.iter().enumerate() {
                 if let Some((id, epoch)) = self.copies().get(&(change.id.clone(), change.epoch)).cloned() {
@@ -248,7 +282,48 @@ impl StateStore for FormerKinds {
         })
     }
 
+    /// Includes states that are not imported yet, unless other instances of a generic type share their kind.
+    fn keys(&self, range: KeyRange, limit: usize) -> BoxFuture<'_, Result<Vec<EntityId>, StoreError>> {
+        Box::pin(async move {
+            let mut ids = self.store.keys(range.clone(), limit).await?;
+            for former in self.formers.iter().filter(|former| !former.gets_copies || !self.kind.contains('<')) {
+                ids.extend(self.store.keys(KeyRange { kind: former.kind.into(), ..range.clone() }, limit).await?);
+            }
+            let mut ids = self.renamed(ids);
+            ids.sort_unstable();
+            ids.truncate(limit);
+            Ok(ids)
+        })
+    }
+
+    fn vacant(&self, kind: String, after: Option<String>) -> BoxFuture<'_, Result<VacantPage, StoreError>> {
+        self.store.vacant(kind, after)
+    }
+
+    /// A copy has to contain the whole state.
+    fn entries(&self) -> Option<&dyn EntryStore> {
+        self.store.entries().filter(|_| self.formers.iter().all(|former| !former.gets_copies)).map(|_| self as _)
+    }
+
     fn is_shared(&self) -> bool {
         self.store.is_shared()
+    }
+}
+
+impl EntryStore for FormerKinds {
+    fn save_with(&self, changes: Vec<(Change, Vec<Edit>)>) -> BoxFuture<'_, Result<Vec<Saved>, StoreError>> {
+        Box::pin(async move {
+            self.remove_originals(changes.iter().map(|(change, _)| change)).await?;
+            self.inner_entries()?.save_with(changes).await
+        })
+    }
+
+    fn read(
+        &self,
+        id: EntityId,
+        epoch: Epoch,
+        after: Option<Bytes>,
+    ) -> BoxFuture<'_, Result<Option<EntryPage>, StoreError>> {
+        Box::pin(async move { self.inner_entries()?.read(id, epoch, after).await })
     }
 }

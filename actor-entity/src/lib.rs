@@ -7,6 +7,7 @@ mod activation;
 mod any_host;
 mod batches;
 mod committer;
+mod edit;
 #[cfg(any(feature = "etcd", feature = "file"))]
 mod encoded;
 #[cfg(feature = "etcd")]
@@ -16,6 +17,7 @@ mod file_store;
 mod former_kinds;
 mod fuzz;
 mod host;
+mod key_range;
 mod kind;
 mod loaded;
 mod memory_store;
@@ -42,13 +44,18 @@ pub use self::file_store::FileStore;
 pub use self::postgres_store::PostgresStore;
 pub use self::{
     any_host::AnyHost,
+    edit::Edit,
     host::Host,
+    key_range::KeyRange,
     kind::{former_kind_of, kind_of},
     memory_store::MemoryStore,
     options::Entities,
     placement::Placement,
     report::{EntityReport, StoreReport},
-    store::{Change, Claim, Claimed, DuePage, EntityId, Epoch, Record, Saved, StateStore, StoreError},
+    store::{
+        Change, Claim, Claimed, DuePage, EntityId, EntryPage, EntryStore, Epoch, Record, Saved, StateStore, StoreError,
+        VacantPage,
+    },
 };
 
 /// Entry points for the fuzzer. Not for use by hand.

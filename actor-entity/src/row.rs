@@ -16,13 +16,15 @@ pub(crate) struct Row {
 
 impl Row {
     /// Gives the row to `by`, unless another node has it and `replaces` is not its epoch.
-    pub(crate) fn claim(&mut self, by: NodeId, replaces: Option<Epoch>) -> Claimed {
+    ///
+    /// A new row begins above `removed`, the highest epoch of all rows that the store has removed.
+    pub(crate) fn claim(&mut self, by: NodeId, replaces: Option<Epoch>, removed: Option<Epoch>) -> Claimed {
         if let (Some(owner), Some(epoch)) = (self.owner, self.epoch)
             && replaces != Some(epoch)
         {
             return Claimed::Held { epoch, owner };
         }
-        let epoch = self.epoch.map_or(Epoch::MIN, |epoch| epoch.saturating_add(1));
+        let epoch = self.epoch.or(removed).map_or(Epoch::MIN, |epoch| epoch.saturating_add(1));
         (self.epoch, self.owner) = (Some(epoch), Some(by));
         Claimed::Won { epoch, record: self.record.clone() }
     }

@@ -10,6 +10,8 @@ use actor_core::{ActorId, BoxFuture, NodeId};
 use bytes::Bytes;
 use sha2::{Digest, Sha256};
 
+use crate::{Edit, KeyRange, key_range::least};
+
 /// Keeps the state of entities, one row each.
 ///
 /// A row has an owner, which is a node, and an epoch, which rises with each new owner. A change is written only by the
@@ -21,6 +23,8 @@ use sha2::{Digest, Sha256};
 /// After an error, the outcome is unknown: the request may still arrive at the store later. The entity is then claimed
 /// again, which fences such a request. A batch that has failed is sent again in halves, so a store may refuse a whole
 /// batch because of one row: only that row's entity sees the error.
+///
+/// A store that wraps another one must pass on the methods that have defaults, too.
 ///
 /// `actor_testkit::store_contract!` generates the tests that every store must pass.
 pub trait StateStore: Send + Sync + 'static {
@@ -36,8 +40,10 @@ pub trait StateStore: Send + Sync + 'static {
     /// If the store cannot be reached, or cannot write.
     fn save(&self, changes: Vec<Change>) -> BoxFuture<'_, Result<Vec<Saved>, StoreError>>;
 
-    /// Gives entities up, so that any node can claim them. Rows with another epoch stay as they are. Rows are never
-    /// deleted, so that their epochs keep rising.
+    /// Gives entities up, so that any node can claim them. Rows with another epoch stay as they are.
+    ///
+    /// A store may remove a row that has no record or a [vacant](Record::is_vacant) one, with its entries. The later
+    /// epochs of that key must still be higher than all before. A store that cannot ensure this keeps the row.
     ///
     /// # Errors
     /// If the store cannot be reached, or cannot write.
@@ -68,10 +74,85 @@ pub trait StateStore: Send + Sync + 'static {
         Box::pin(async move { Ok(DuePage { ids: self.due(now, UNPAGED_MAX).await?, next: None }) })
     }
 
+    /// Returns the first `limit` entities in a range that have a state, in the order of their keys' bytes.
+    ///
+    /// Leaves out rows without a record, and [deleted](Record::as_deleted) entities. Returns fewer than `limit` only at
+    /// the end of the range.
+    ///
+    /// # Errors
+    /// If the store cannot be reached. The default always fails.
+    fn keys(&self, range: KeyRange, limit: usize) -> BoxFuture<'_, Result<Vec<EntityId>, StoreError>> {
+        let (_, store) = ((range, limit), std::any::type_name::<Self>());
+        let error = StoreError::new(format_args!("`{store}` cannot list keys: it lacks `StateStore::keys`"));
+        Box::pin(std::future::ready(Err(error)))
+    }
+
+    /// Returns a page of the rows of a kind that [`release`](Self::release) would remove.
+    ///
+    /// A node that crashes leaves such rows behind, and another one then releases them. `after` is
+    /// [`VacantPage::next`] of the page before. The default returns none, which suits a store that removes no rows.
+    ///
+    /// # Errors
+    /// If the store cannot be reached.
+    fn vacant(&self, kind: String, after: Option<String>) -> BoxFuture<'_, Result<VacantPage, StoreError>> {
+        let _ = (kind, after);
+        Box::pin(std::future::ready(Ok(VacantPage::default())))
+    }
+
+    /// Returns the store's entries, if it has them. Without them, each change writes an entity's whole state.
+    fn entries(&self) -> Option<&dyn EntryStore> {
+        None
+    }
+
     /// Returns `false` if only this process can open the store, so that the nodes of a cluster cannot share it.
     fn is_shared(&self) -> bool {
         true
     }
+}
+
+/// Keeps entries beside each row of a [`StateStore`], so that a large state can be written in parts.
+///
+/// An entry is a key and a value, and belongs to one entity. [`StateStore::save`] leaves entries as they are.
+pub trait EntryStore: Send + Sync {
+    /// Writes each change whose epoch is the row's epoch, and applies its edits in their order.
+    ///
+    /// A change and its edits are written together, or not at all.
+    ///
+    /// # Errors
+    /// If the store cannot be reached or cannot write, or if the key of an entry is too long.
+    fn save_with(&self, changes: Vec<(Change, Vec<Edit>)>) -> BoxFuture<'_, Result<Vec<Saved>, StoreError>>;
+
+    /// Returns a page of the entries behind `after`, in the order of their keys' bytes. An empty page is the end.
+    ///
+    /// Returns `None` if `epoch` is not the row's epoch.
+    ///
+    /// # Errors
+    /// If the store cannot be reached.
+    fn read(
+        &self,
+        id: EntityId,
+        epoch: Epoch,
+        after: Option<Bytes>,
+    ) -> BoxFuture<'_, Result<Option<EntryPage>, StoreError>>;
+}
+
+/// The keys and values of some entries: see [`EntryStore::read`].
+pub type EntryPage = Vec<(Bytes, Bytes)>;
+
+/// Fails if the key of an entry is too long.
+pub(crate) fn check_edits(changes: &[(Change, Vec<Edit>)]) -> Result<(), StoreError> {
+    for (Change { id, .. }, edits) in changes {
+        for edit in edits {
+            if let Edit::Put { key, .. } = edit
+                && key.len() > Edit::KEY_LENGTH_MAX
+            {
+                let (length, limit) = (key.len(), Edit::KEY_LENGTH_MAX);
+                let why = format!("an entry of {id} has a key of {length} bytes, and the limit is {limit}");
+                return Err(StoreError::new(why));
+            }
+        }
+    }
+    Ok(())
 }
 
 /// How many due entities are read from a store that has no pages.
@@ -137,6 +218,29 @@ pub struct Record {
     pub remind_at: Option<u64>,
 }
 
+/// What the record of a deleted entity begins with. Its version is 0, which a state may have as well.
+pub(crate) const DELETED: &[u8] = &[0xc1, 4];
+
+impl Record {
+    /// Creates the record of an entity without a state. `rest` is what outlives the state, such as open posts.
+    #[must_use]
+    pub fn deleted(rest: &[u8], remind_at: Option<u64>) -> Self {
+        Self { bytes: [DELETED, rest].concat().into(), version: 0, remind_at }
+    }
+
+    /// Returns what is left of a deleted entity, or `None` if the record has a state.
+    #[must_use]
+    pub fn as_deleted(&self) -> Option<&[u8]> {
+        self.bytes.strip_prefix(DELETED).filter(|_| self.version == 0)
+    }
+
+    /// Returns `true` if the entity is deleted, and nothing of it has to be kept.
+    #[must_use]
+    pub fn is_vacant(&self) -> bool {
+        self.as_deleted().is_some_and(<[u8]>::is_empty) && self.remind_at.is_none()
+    }
+}
+
 /// The result of a change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Saved {
@@ -155,11 +259,32 @@ pub struct DuePage {
     pub next: Option<(u64, EntityId)>,
 }
 
+/// Rows with nothing to keep: see [`StateStore::vacant`].
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct VacantPage {
+    /// Each row's entity, epoch and owner. A page may be empty although more follow.
+    pub rows: Vec<(EntityId, Epoch, Option<NodeId>)>,
+    /// The last key that was read, if more may follow.
+    pub next: Option<String>,
+}
+
+/// How many rows are looked at for a [`VacantPage`].
+pub(crate) const VACANT_PAGE_MAX: usize = 4096;
+
 /// An error of a store. Whether the request has had an effect is unknown.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{why}")]
 pub struct StoreError {
     why: Box<str>,
+}
+
+impl VacantPage {
+    /// Creates the page of the least of these rows.
+    pub(crate) fn of(rows: impl Iterator<Item = (EntityId, Epoch, Option<NodeId>)>) -> Self {
+        let rows = least(rows, VACANT_PAGE_MAX);
+        let next = rows.last().filter(|_| rows.len() == VACANT_PAGE_MAX).map(|(id, ..)| id.key().into());
+        Self { rows, next }
+    }
 }
 
 impl StoreError {
@@ -247,6 +372,18 @@ impl<S: StateStore + ?Sized> StateStore for Arc<S> {
         limit: usize,
     ) -> BoxFuture<'a, Result<DuePage, StoreError>> {
         (**self).due_of_kind(kind, now, after, limit)
+    }
+
+    fn keys(&self, range: KeyRange, limit: usize) -> BoxFuture<'_, Result<Vec<EntityId>, StoreError>> {
+        (**self).keys(range, limit)
+    }
+
+    fn vacant(&self, kind: String, after: Option<String>) -> BoxFuture<'_, Result<VacantPage, StoreError>> {
+        (**self).vacant(kind, after)
+    }
+
+    fn entries(&self) -> Option<&dyn EntryStore> {
+        (**self).entries()
     }
 
     fn is_shared(&self) -> bool {

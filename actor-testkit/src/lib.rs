@@ -4,6 +4,7 @@
 //! - To test an actor system: the [`contract`] suite, which every system must pass.
 //! - To test a transport: the [`conformance!`] suite, which every transport must pass, and [`Faulty`], which breaks the
 //!   connections of any transport at any byte.
+//! - To test entities: a [`Network::cluster`], and with the feature `stores` a `ShakyStore`, which fails or stalls.
 //! - To test a store for entities: `store_contract!`, with the feature `stores`.
 //! - To test a program under attack and failure: a [`RawPeer`] that sends hand-made frames, a [`TcpProxy`] that cuts,
 //!   stalls and delays connections, [`poll_then_drop`] to cancel a future at each of its steps, a count of the
@@ -24,11 +25,15 @@ mod raw_peer;
 mod scenario;
 mod seeds;
 #[cfg(feature = "stores")]
+mod shaky_store;
+#[cfg(feature = "stores")]
 pub mod stores;
 
 /// The protocol of a [`RawPeer`]: frames, hellos, and the rules that nodes follow.
 pub use actor_transport::protocol;
 
+#[cfg(feature = "stores")]
+pub use self::shaky_store::{ShakyStore, StoreLine};
 pub use self::{
     captured_log::CapturedLog,
     conformance::TransportUnderTest,

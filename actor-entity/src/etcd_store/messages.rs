@@ -64,7 +64,7 @@ pub(super) struct TxnRequest {
     pub(super) failure: Vec<RequestOp>,
 }
 
-/// The condition that a key was last written in a revision.
+/// The condition that a key was last written in a revision, or has a value.
 #[derive(Clone, Message, Serialize)]
 pub(super) struct Compare {
     #[prost(int32, tag = "2")]
@@ -72,9 +72,12 @@ pub(super) struct Compare {
     #[prost(bytes = "vec", tag = "3")]
     #[serde(with = "as_base64")]
     key: Vec<u8>,
-    #[prost(uint64, required, tag = "6")]
-    #[serde(with = "as_text")]
-    mod_revision: u64,
+    #[prost(uint64, optional, tag = "6")]
+    #[serde(serialize_with = "as_text::serialize_some", skip_serializing_if = "Option::is_none")]
+    mod_revision: Option<u64>,
+    #[prost(bytes = "vec", tag = "7")]
+    #[serde(with = "as_base64", skip_serializing_if = "Vec::is_empty")]
+    value: Vec<u8>,
 }
 
 #[derive(Clone, Message, Serialize)]
@@ -109,8 +112,16 @@ impl RequestOp {
     /// Runs `success` if the key was last written in this revision, and otherwise `failure`. A missing key has revision 0.
     pub(super) fn if_written_in(key: Vec<u8>, mod_revision: u64, success: Vec<Self>, failure: Vec<Self>) -> Self {
         const MOD: i32 = 2;
-        let compare = vec![Compare { target: MOD, key, mod_revision }];
+        let compare = vec![Compare { target: MOD, key, mod_revision: Some(mod_revision), value: Vec::new() }];
         Self { request_txn: Some(TxnRequest { compare, success, failure }), ..Self::default() }
+    }
+
+    /// Deletes a key if it has this value, which is not empty.
+    pub(super) fn delete_if(key: Vec<u8>, value: Vec<u8>) -> Self {
+        const VALUE: i32 = 3;
+        let compare = vec![Compare { target: VALUE, key: key.clone(), mod_revision: None, value }];
+        let request = TxnRequest { compare, success: vec![Self::delete(key)], failure: Vec::new() };
+        Self { request_txn: Some(request), ..Self::default() }
     }
 
     /// Returns `true` if the operation may write a value.
@@ -205,6 +216,10 @@ mod as_text {
 
     pub(super) fn serialize<S: Serializer>(number: &u64, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.collect_str(number)
+    }
+
+    pub(super) fn serialize_some<S: Serializer>(number: &Option<u64>, serializer: S) -> Result<S::Ok, S::Error> {
+        serialize(&number.unwrap_or_default(), serializer)
     }
 
     pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u64, D::Error> {

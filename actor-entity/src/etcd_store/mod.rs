@@ -13,11 +13,12 @@ use tokio::task::JoinSet;
 
 pub use self::options::EtcdOptions;
 use self::{
-    messages::{KeyValue, RangeRequest, RequestOp, ResponseOp, TxnRequest, TxnResponse},
+    messages::{KeyValue, RangeRequest, RangeResponse, RequestOp, ResponseOp, TxnRequest, TxnResponse},
     servers::Servers,
 };
 use crate::{
-    Change, Claim, Claimed, DuePage, EntityId, Epoch, Saved, StateStore, StoreError,
+    Change, Claim, Claimed, DuePage, EntityId, Epoch, KeyRange, Record, Saved, StateStore, StoreError, VacantPage,
+    edit::successor,
     encoded::{id_of, key_of, read_record, write_record},
 };
 
@@ -59,6 +60,8 @@ const LENGTH_MAX: usize = 1 << 20;
 const STATE_LENGTH_MAX: usize = 1 << 25;
 /// Maximum number of marks that are read at once, each with its state.
 const MARKS_MAX: usize = 1024;
+/// Maximum number of rows that a listing reads at once. etcd sends their states, too.
+const LISTED_MAX: usize = 128;
 
 impl EtcdStore {
     /// Connects to the servers of an etcd cluster.
@@ -152,6 +155,24 @@ impl EtcdStore {
         TxnRequest { compare: Vec::new(), success: rows, failure: unused.into_iter().collect() }
     }
 
+    /// Reads the first owners or states in a range.
+    async fn list(&self, what: u8, range: &KeyRange, limit: usize) -> Result<RangeResponse, StoreError> {
+        let key_for = |key: &str| self.key(what, &key_of(&EntityId::new(&range.kind, key)));
+        let first = key_for(&range.prefix);
+        // No text has this byte.
+        let range_end = [&*first, &[u8::MAX]].concat();
+        let key = first.max(range.after.as_ref().map(|after| successor(&key_for(after))).unwrap_or_default());
+        if key >= range_end {
+            return Ok(RangeResponse::default());
+        }
+        self.servers.ask(&RangeRequest { key, range_end, limit: limit.clamp(1, LISTED_MAX) as u64 }).await
+    }
+
+    /// Returns the entity of an owner or a state.
+    fn id_in(&self, found: &KeyValue) -> Result<EntityId, StoreError> {
+        found.key.get(self.prefix.len() + 1..).and_then(id_of).ok_or_else(unreadable)
+    }
+
     /// Reads a page of marks, of one kind or of all. Deletes those whose state has another time by now.
     async fn due_page(
         &self,
@@ -226,9 +247,12 @@ impl StateStore for EtcdStore {
 
     fn release(&self, held: Vec<(EntityId, Epoch)>) -> BoxFuture<'_, Result<(), StoreError>> {
         Box::pin(async move {
+            let mut vacant = Vec::new();
+            write_record(&Record::deleted(&[], None), &mut vacant);
             let rows = held.iter().map(|(id, epoch)| {
-                let holder = self.key(OWNER, &key_of(id));
-                RequestOp::if_written_in(holder.clone(), epoch.get(), vec![RequestOp::delete(holder)], Vec::new())
+                let [holder, state] = [OWNER, STATE].map(|kind| self.key(kind, &key_of(id)));
+                let deletes = vec![RequestOp::delete(holder.clone()), RequestOp::delete_if(state, vacant.clone())];
+                RequestOp::if_written_in(holder, epoch.get(), deletes, Vec::new())
             });
             self.run(rows.collect()).await.map(drop)
         })
@@ -257,6 +281,43 @@ impl StateStore for EtcdStore {
         limit: usize,
     ) -> BoxFuture<'a, Result<DuePage, StoreError>> {
         Box::pin(self.due_page(Some(kind), now, after, limit))
+    }
+
+    fn keys(&self, mut range: KeyRange, limit: usize) -> BoxFuture<'_, Result<Vec<EntityId>, StoreError>> {
+        Box::pin(async move {
+            let (mut ids, mut has_more) = (Vec::new(), true);
+            while has_more && ids.len() < limit {
+                let page = self.list(STATE, &range, limit - ids.len()).await?;
+                has_more = page.more;
+                for state in &page.kvs {
+                    let id = self.id_in(state)?;
+                    range.after = Some(id.key().into());
+                    // A state that cannot be read is listed, so that an operator can replace it.
+                    ids.extend(
+                        read_record(&state.value).is_none_or(|state| state.as_deleted().is_none()).then_some(id),
+                    );
+                }
+            }
+            Ok(ids)
+        })
+    }
+
+    fn vacant(&self, kind: String, after: Option<String>) -> BoxFuture<'_, Result<VacantPage, StoreError>> {
+        Box::pin(async move {
+            // A vacant row without an owner is gone already.
+            let holders = self.list(OWNER, &KeyRange { kind, prefix: String::new(), after }, LISTED_MAX).await?;
+            let ids = holders.kvs.iter().map(|holder| self.id_in(holder)).collect::<Result<Vec<_>, _>>()?;
+            let states = self.run(ids.iter().map(|id| RequestOp::get(self.key(STATE, &key_of(id)))).collect()).await?;
+            let next = ids.last().filter(|_| holders.more).map(|id| id.key().into());
+            let mut rows = Vec::new();
+            for ((id, holder), (_, state)) in ids.into_iter().zip(holders.kvs).zip(states) {
+                if found(state)?.is_none_or(|state| read_record(&state.value).is_some_and(|state| state.is_vacant())) {
+                    let owner = holder.value.try_into().ok().map(|bits| NodeId::from_bits(u128::from_be_bytes(bits)));
+                    rows.push((id, Epoch::new(holder.mod_revision).ok_or_else(unreadable)?, owner));
+                }
+            }
+            Ok(VacantPage { rows, next })
+        })
     }
 }
 

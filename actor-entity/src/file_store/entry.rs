@@ -4,12 +4,13 @@ use actor_core::NodeId;
 
 use super::disk::Fields;
 use crate::{
-    Epoch, Record,
-    encoded::{read_record, remind_at_of, write_record},
+    Edit, Epoch, Record,
+    encoded::{self, read_record, remind_at_of, write_record},
     row::Row,
+    store::DELETED,
 };
 
-/// Maximum length of a state.
+/// Maximum length of a state, together with its edits.
 pub(super) const STATE_LENGTH_MAX: usize = 1 << 30;
 /// The action, and the lengths of the id and the state.
 const HEAD_LENGTH: usize = 9;
@@ -20,8 +21,9 @@ pub(super) struct LogEntry<'a> {
     pub(super) action: Action,
     /// Kind and key, with a zero byte in between.
     pub(super) id: &'a [u8],
+    /// Not written for an edit.
     pub(super) holder: Holder,
-    /// The encoded record. Empty for none.
+    /// The encoded record, which is empty for none. An edit has [two parts](Self::parts) here.
     pub(super) state: &'a [u8],
 }
 
@@ -31,6 +33,37 @@ pub(super) enum Action {
     Replace = 1,
     /// Changes the holder of a row, whose state stays where it is.
     Hand = 2,
+    /// Removes a row and its entries. New rows begin above its epoch.
+    Remove = 3,
+    /// Keeps the highest epoch of the removed rows, when the segment with their removal is cleaned away.
+    Floor = 4,
+    /// Sets one of a row's entries. The parts are its key and its value.
+    Put = 5,
+    /// Removes a range of a row's entries. The parts are its start and its end.
+    Erase = 6,
+}
+
+/// What a row's record is.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Content {
+    Nothing,
+    State,
+    /// A deleted entity of which something has to be kept.
+    Rest,
+    /// A deleted entity of which nothing has to be kept.
+    Deleted,
+}
+
+impl Action {
+    fn is_edit(self) -> bool {
+        matches!(self, Self::Put | Self::Erase)
+    }
+}
+
+impl Content {
+    pub(super) fn is_vacant(self) -> bool {
+        matches!(self, Self::Nothing | Self::Deleted)
+    }
 }
 
 /// The epoch and the owner of a row, each zero for none.
@@ -43,11 +76,17 @@ impl<'a> LogEntry<'a> {
         let action = match fields.u8()? {
             1 => Action::Replace,
             2 => Action::Hand,
+            3 => Action::Remove,
+            4 => Action::Floor,
+            5 => Action::Put,
+            6 => Action::Erase,
             _ => return None,
         };
         let (id_length, state_length) = (fields.u32()?, fields.u32()?);
-        let (id, holder) = (fields.bytes(id_length)?, Holder(fields.array()?));
-        Some(Self { action, id, holder, state: fields.bytes(state_length)? })
+        let id = fields.bytes(id_length)?;
+        let holder = if action.is_edit() { Holder::default() } else { Holder(fields.array()?) };
+        let entry = Self { action, id, holder, state: fields.bytes(state_length)? };
+        (!action.is_edit() || entry.parts().is_some()).then_some(entry)
     }
 
     /// Passes each entry of a frame to `visit`, with its position and its bytes.
@@ -66,7 +105,7 @@ impl<'a> LogEntry<'a> {
         out.push(self.action as u8);
         out.extend((self.id.len() as u32).to_be_bytes());
         out.extend((self.state.len() as u32).to_be_bytes());
-        for part in [self.id, &self.holder.0, self.state] {
+        for part in [self.id, if self.action.is_edit() { &[] } else { &self.holder.0 }, self.state] {
             out.extend_from_slice(part);
         }
         out
@@ -77,6 +116,33 @@ impl<'a> LogEntry<'a> {
         let mut state = Vec::new();
         write_record(record, &mut state);
         LogEntry { action: Action::Replace, id, holder, state: &state }.encode()
+    }
+
+    /// Encodes the entry for an edit, unless that changes nothing.
+    pub(super) fn editing(id: &[u8], edit: &Edit) -> Option<Vec<u8>> {
+        let (action, (first, second)) = match edit {
+            Edit::Put { key, value } => (Action::Put, (&**key, &**value)),
+            _ => (Action::Erase, edit.removed()?),
+        };
+        let state = [&(first.len() as u32).to_be_bytes(), first, second].concat();
+        Some(LogEntry { action, id, holder: Holder::default(), state: &state }.encode())
+    }
+
+    /// Returns the two parts of an edit.
+    pub(super) fn parts(self) -> Option<(&'a [u8], &'a [u8])> {
+        let mut fields = Fields(self.state);
+        let length = fields.u32()?;
+        Some((fields.bytes(length)?, fields.0))
+    }
+
+    pub(super) fn content(self) -> Content {
+        let Some(bytes) = self.state.get(encoded::HEAD_LENGTH..) else { return Content::Nothing };
+        // A state is not copied to find out that it is one.
+        match bytes.starts_with(DELETED).then(|| self.record()).flatten() {
+            Some(record) if record.is_vacant() => Content::Deleted,
+            Some(record) if record.as_deleted().is_some() => Content::Rest,
+            _ => Content::State,
+        }
     }
 
     pub(super) fn record(self) -> Option<Record> {

@@ -93,7 +93,7 @@ impl Log {
         let (frame_head, content) = frame.split_at_mut(FRAME_HEAD_LENGTH);
         frame_head.copy_from_slice(&encode_frame_head(self.last.end, content));
 
-        let writer = self.take_writer()?;
+        let writer = self.take_writer((self.length() / 16).clamp(SEGMENT_LENGTHS.start, SEGMENT_LENGTHS.end))?;
         let (path, offset) = (segment_path(&self.folder, self.last.start), self.last.end - self.last.start);
         if let Err(error) = write_at(&writer, &frame, offset).and_then(|()| writer.sync_data()) {
             // Gives the room back. If this fails too, `take_writer` tries again.
@@ -154,12 +154,25 @@ impl Log {
         Snapshot { folder: self.folder.clone(), bounds, _keeps_segments: self.snapshots.clone() }
     }
 
-    fn start(&self) -> u64 {
+    /// Begins a new segment if the last one has frames before `position`, so that it can be removed.
+    pub(super) fn seal_before(&mut self, position: u64) -> io::Result<()> {
+        if self.last.start < position.min(self.last.end) {
+            self.writer = Some(self.take_writer(0)?);
+        }
+        Ok(())
+    }
+
+    pub(super) fn end(&self) -> u64 {
+        self.last.end
+    }
+
+    pub(super) fn start(&self) -> u64 {
         self.sealed.front().copied().unwrap_or(self.last.start)
     }
 
-    /// Returns the file to append to, which may be a new segment. After a failure, the next call starts from the disk.
-    fn take_writer(&mut self) -> io::Result<File> {
+    /// Returns the file to append to, which is a new segment if the last one has `segment_length`. After a failure, the
+    /// next call starts from the disk.
+    fn take_writer(&mut self, segment_length: u64) -> io::Result<File> {
         let (path, length) = (segment_path(&self.folder, self.last.start), self.last.end - self.last.start);
         // A file that was deleted or cut would still take writes.
         if fs::metadata(&path).map_err(required(&path))?.len() < length {
@@ -169,7 +182,7 @@ impl Log {
             Some(writer) => writer,
             None => self.recover(&path, length)?,
         };
-        if length < (self.length() / 16).clamp(SEGMENT_LENGTHS.start, SEGMENT_LENGTHS.end) {
+        if length < segment_length {
             return Ok(writer);
         }
         let path = segment_path(&self.folder, self.last.end);

@@ -12,6 +12,7 @@
 //!
 //! The price is that all keys are in memory, and that opening reads the whole log.
 
+mod compactor;
 mod disk;
 mod entry;
 mod folder;
@@ -24,12 +25,21 @@ use std::{
     fmt,
     path::Path,
     sync::{Arc, Mutex, MutexGuard},
+    time::Duration,
 };
 
 use actor_core::{BoxFuture, NodeId};
+use bytes::Bytes;
 
-use self::{folder::Folder, table::Table};
-use crate::{Change, Claim, Claimed, DuePage, EntityId, Epoch, Saved, StateStore, StoreError};
+use self::{
+    compactor::{Compactor, SEGMENT_PAUSE},
+    folder::Folder,
+    table::Table,
+};
+use crate::{
+    Change, Claim, Claimed, DuePage, Edit, EntityId, EntryPage, EntryStore, Epoch, KeyRange, Saved, StateStore,
+    StoreError, VacantPage, store::check_edits,
+};
 
 /// Keeps entities in a folder. Needs no server.
 ///
@@ -52,7 +62,8 @@ pub struct FileStore {
 }
 
 struct Files {
-    table: Mutex<Table>,
+    compactor: Compactor,
+    table: Arc<Mutex<Table>>,
     /// Keeps other processes out. Declared last, so that it is dropped last.
     _folder: Folder,
 }
@@ -67,7 +78,10 @@ impl FileStore {
     /// damaged store is left as it is.
     pub fn open(folder: impl AsRef<Path>) -> Result<Self, StoreError> {
         let path = folder.as_ref();
-        let files = Folder::lock(path).and_then(|folder| Ok(Files { table: folder.open()?.into(), _folder: folder }));
+        let files = Folder::lock(path).and_then(|folder| {
+            let table = Arc::new(Mutex::new(folder.open()?));
+            Ok(Files { compactor: Compactor::start(table.clone())?, table, _folder: folder })
+        });
         let files = files.map_err(|why| StoreError::new(format_args!("cannot open {}: {why}", path.display())))?;
         Ok(Self { files: Arc::new(files) })
     }
@@ -91,6 +105,35 @@ impl FileStore {
         .await
     }
 
+    /// Rewrites the store's files while changes go on, so that they keep nothing that was deleted or replaced before.
+    ///
+    /// Waits for backups that are running.
+    ///
+    /// # Errors
+    /// If the disk is full, or the store is damaged. Nothing is lost.
+    ///
+    /// # Cancel safety
+    /// A compaction that has begun runs to its end, and keeps the store open until then.
+    pub async fn compact(&self) -> Result<(), StoreError> {
+        self.run(|files| {
+            let end = files.lock()?.end();
+            while files.lock()?.clean_before(end).map_err(StoreError::new)? {
+                std::thread::sleep(SEGMENT_PAUSE);
+            }
+            Ok(())
+        })
+        .await
+    }
+
+    /// Sets how often the store [compacts](Self::compact) itself, if an entity or an entry was deleted since the last time.
+    ///
+    /// The default is an hour. The first time is at most a minute after [`open`](Self::open). Clones share the setting.
+    #[must_use]
+    pub fn compact_every(self, period: Duration) -> Self {
+        self.files.compactor.set_period(period);
+        self
+    }
+
     /// Runs `run` on a thread that may block.
     fn run<T: Send + 'static>(
         &self,
@@ -107,7 +150,7 @@ impl StateStore for FileStore {
     }
 
     fn save(&self, changes: Vec<Change>) -> BoxFuture<'_, Result<Vec<Saved>, StoreError>> {
-        self.run(move |files| files.lock()?.save(changes).map_err(StoreError::new))
+        self.save_with(changes.into_iter().map(|change| (change, Vec::new())).collect())
     }
 
     fn release(&self, held: Vec<(EntityId, Epoch)>) -> BoxFuture<'_, Result<(), StoreError>> {
@@ -129,15 +172,44 @@ impl StateStore for FileStore {
         self.run(move |files| Ok(files.lock()?.index().due_of_kind(&kind, now, after, limit)))
     }
 
+    fn keys(&self, range: KeyRange, limit: usize) -> BoxFuture<'_, Result<Vec<EntityId>, StoreError>> {
+        self.run(move |files| Ok(files.lock()?.index().keys(&range, limit)))
+    }
+
+    fn vacant(&self, kind: String, after: Option<String>) -> BoxFuture<'_, Result<VacantPage, StoreError>> {
+        self.run(move |files| Ok(files.lock()?.index().vacant(&KeyRange { kind, prefix: String::new(), after })))
+    }
+
+    fn entries(&self) -> Option<&dyn EntryStore> {
+        Some(self)
+    }
+
     fn is_shared(&self) -> bool {
         false
     }
 }
 
+impl EntryStore for FileStore {
+    fn save_with(&self, changes: Vec<(Change, Vec<Edit>)>) -> BoxFuture<'_, Result<Vec<Saved>, StoreError>> {
+        self.run(move |files| {
+            check_edits(&changes)?;
+            files.lock()?.save(changes).map_err(StoreError::new)
+        })
+    }
+
+    fn read(
+        &self,
+        id: EntityId,
+        epoch: Epoch,
+        after: Option<Bytes>,
+    ) -> BoxFuture<'_, Result<Option<EntryPage>, StoreError>> {
+        self.run(move |files| files.lock()?.read(&id, epoch, after.as_deref()).map_err(StoreError::new))
+    }
+}
+
 impl Files {
-    /// Fails after a panic, which may have left the index behind the log.
     fn lock(&self) -> Result<MutexGuard<'_, Table>, StoreError> {
-        self.table.lock().map_err(|_| StoreError::new("the store has panicked, and must be opened again"))
+        compactor::lock(&self.table).map_err(StoreError::new)
     }
 }
 

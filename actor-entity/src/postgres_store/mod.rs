@@ -2,36 +2,51 @@
 
 mod address;
 mod cancel;
+mod columns;
 mod connection;
 mod connector;
 mod dialer;
+mod edits;
 mod parameters;
 mod pool;
+mod schema;
+mod statements;
 
 use std::{collections::HashMap, fmt, sync::Arc};
 
-use actor_core::{BoxFuture, NodeId};
+use actor_core::{BoxFuture, NodeId, OneLine};
 use bytes::Bytes;
 use tokio::time::timeout;
 use tokio_postgres::{
     Row, Socket,
-    error::SqlState,
     tls::{MakeTlsConnect, TlsConnect},
-    types::{FromSql, Type},
+    types::Type,
 };
 
 use self::{
     address::Address,
-    connection::{Connection, Open, failed, open_with},
+    columns::{column, columns, damaged, epoch_of, id_of, may_exist, number_of, owner_of, record_of, time_of},
+    connection::{Open, open_with},
     dialer::Dialer,
+    edits::EditColumns,
     parameters::bad,
     pool::Pool,
+    schema::Schema,
+    statements::{
+        CLAIM, CLAIM_ABOVE_FLOOR, DUE, DUE_OF_KIND, HOLDERS, KEYS, READ, RELEASE, REMOVE, SAVE, SAVE_WITH, VACANT,
+    },
 };
-use crate::{Change, Claim, Claimed, DuePage, EntityId, Epoch, Record, Saved, StateStore, StoreError};
+use crate::{
+    Change, Claim, Claimed, DuePage, Edit, EntityId, EntryPage, EntryStore, Epoch, KeyRange, Saved, StateStore,
+    StoreError, VacantPage,
+    edit::{PAGE_COUNT_MAX, PAGE_LENGTH, successor},
+    store::{DELETED, VACANT_PAGE_MAX, check_edits},
+};
 
 /// Keeps entities in a PostgreSQL database, which all members of a cluster can share.
 ///
-/// The entities are in the table `distributed_actor_entities`, which is created if it does not exist. To keep those of
+/// The entities are in the table `distributed_actor_entities`, which is created if it does not exist. Two more
+/// tables and a trigger are optional: they hold entries, and let the store remove rows. To keep the entities of
 /// several clusters apart, give each a database, or a schema with the parameter `options=-csearch_path%3Dname`.
 ///
 /// A change is durable when the server has confirmed it. If the server is restarted, or a standby takes its place, the
@@ -47,78 +62,8 @@ use crate::{Change, Claim, Claimed, DuePage, EntityId, Epoch, Record, Saved, Sta
 #[derive(Clone)]
 pub struct PostgresStore {
     pool: Arc<Pool>,
+    schema: Schema,
 }
-
-/// Times are in milliseconds since 1970. A row without an owner can be claimed by any node. Rows are never deleted, so
-/// that epochs keep rising. Part of each page stays free: then a change writes no index.
-const TABLE: &str = "
-    CREATE TABLE IF NOT EXISTS distributed_actor_entities (
-        kind text NOT NULL,
-        key text NOT NULL,
-        epoch bigint NOT NULL,
-        owner bytea,
-        state bytea,
-        version bigint,
-        remind_at bigint,
-        PRIMARY KEY (kind, key)
-    ) WITH (fillfactor = 60);
-    CREATE INDEX IF NOT EXISTS distributed_actor_entities_due ON distributed_actor_entities (remind_at)
-        WHERE remind_at IS NOT NULL;
-    CREATE INDEX IF NOT EXISTS distributed_actor_entities_due_of_kind ON distributed_actor_entities (kind, remind_at, key)
-        WHERE remind_at IS NOT NULL;";
-
-/// A condition that is always met, and makes the statement's commit wait for the disk. A setting of the session would
-/// not do: behind a proxy, each statement may run in another one.
-macro_rules! durably {
-    () => {
-        "(SELECT CASE current_setting('synchronous_commit')
-            WHEN 'off' THEN set_config('synchronous_commit', 'on', true) ELSE 'on' END) = 'on'"
-    };
-}
-
-/// Inserts new rows. Takes over rows without an owner, and those whose epoch is the replaced one.
-const CLAIM: &str = concat!(
-    "
-    INSERT INTO distributed_actor_entities AS e (kind, key, epoch, owner)
-    SELECT kind, key, replaces + 1, $4 FROM unnest($1::text[], $2::text[], $3::bigint[]) AS c (kind, key, replaces)
-    WHERE ",
-    durably!(),
-    "
-    ON CONFLICT (kind, key) DO UPDATE SET epoch = e.epoch + 1, owner = excluded.owner
-    WHERE e.owner IS NULL OR e.epoch + 1 = excluded.epoch
-    RETURNING kind, key, epoch, state, version, remind_at"
-);
-
-const HOLDERS: &str = "
-    SELECT e.kind, e.key, e.epoch, e.owner FROM distributed_actor_entities e
-    JOIN unnest($1::text[], $2::text[]) AS c (kind, key) ON e.kind = c.kind AND e.key = c.key";
-
-const SAVE: &str = concat!(
-    "
-    UPDATE distributed_actor_entities e SET state = c.state, version = c.version, remind_at = c.remind_at
-    FROM unnest($1::text[], $2::text[], $3::bigint[], $4::bytea[], $5::bigint[], $6::bigint[])
-        WITH ORDINALITY AS c (kind, key, epoch, state, version, remind_at, number)
-    WHERE e.kind = c.kind AND e.key = c.key AND e.epoch = c.epoch AND ",
-    durably!(),
-    "
-    RETURNING c.number"
-);
-
-const RELEASE: &str = concat!(
-    "
-    UPDATE distributed_actor_entities e SET owner = NULL
-    FROM unnest($1::text[], $2::text[], $3::bigint[]) AS c (kind, key, epoch)
-    WHERE e.kind = c.kind AND e.key = c.key AND e.epoch = c.epoch AND ",
-    durably!()
-);
-
-const DUE: &str = "
-    SELECT kind, key FROM distributed_actor_entities WHERE remind_at <= $1 ORDER BY remind_at LIMIT $2";
-
-/// A table that lacks the index by kind is read through the index by time, for which the second condition is there.
-const DUE_OF_KIND: &str = "
-    SELECT kind, key, remind_at FROM distributed_actor_entities
-    WHERE kind = $1 AND remind_at BETWEEN $3 AND $2 AND (remind_at, key) > ($3, $4) ORDER BY remind_at, key LIMIT $5";
 
 impl PostgresStore {
     /// Connects to a database.
@@ -158,29 +103,27 @@ impl PostgresStore {
         let limit = address.connect_timeout;
         let dialer = Dialer::new(address, open);
         let first = dialer.connect().await?;
-        let Ok(created) = timeout(limit, create_table(&first)).await else {
+        let Ok(schema) = timeout(limit, Schema::prepare(&first)).await else {
             first.cancel().await;
             return Err(StoreError::new("the database has not answered; is `distributed_actor_entities` locked?"));
         };
-        created?;
-        Ok(Self { pool: Arc::new(Pool::new(dialer, first)) })
+        Ok(Self { schema: schema?, pool: Arc::new(Pool::new(dialer, first)) })
     }
-}
 
-/// Creates the table if there is none. `CREATE IF NOT EXISTS` alone needs a right that the table's users need not have.
-async fn create_table(connection: &Connection) -> Result<(), StoreError> {
-    const CHECK: &str =
-        "SELECT kind, key, epoch, owner, state, version, remind_at FROM distributed_actor_entities LIMIT 0";
-    let cannot = |what: &str, error| {
-        StoreError::new(format_args!("cannot {what} the table `distributed_actor_entities`: {}", failed(&error)))
-    };
-    match connection.ask(CHECK).await {
-        Err(error) if error.code() == Some(&SqlState::UNDEFINED_TABLE) => {}
-        checked => return checked.map(drop).map_err(|error| cannot("use", error)),
+    /// Runs [`RELEASE`] or [`REMOVE`].
+    async fn give_up(&self, statement: &str, mut held: Vec<(EntityId, Epoch)>) -> Result<Vec<Row>, StoreError> {
+        held.retain(|(id, _)| may_exist(id));
+        held.sort_unstable();
+        let (kinds, keys) = columns(held.iter().map(|(id, _)| id));
+        let epochs: Vec<_> = held.iter().map(|(_, epoch)| number_of(*epoch)).collect();
+        let values = [
+            (&kinds as _, Type::TEXT_ARRAY),
+            (&keys as _, Type::TEXT_ARRAY),
+            (&epochs as _, Type::INT8_ARRAY),
+            (&DELETED as _, Type::BYTEA),
+        ];
+        self.pool.query(statement, &values).await
     }
-    let Err(error) = connection.ask(TABLE).await else { return Ok(()) };
-    // Another node may have created it at the same time.
-    connection.ask(CHECK).await.map(drop).map_err(|_| cannot("create", error))
 }
 
 impl StateStore for PostgresStore {
@@ -196,15 +139,15 @@ impl StateStore for PostgresStore {
                 let replaces: Vec<_> = claims.iter().map(|claim| claim.replaces.map_or(0, number_of)).collect();
                 let (kinds, keys) = ((&kinds as _, Type::TEXT_ARRAY), (&keys as _, Type::TEXT_ARRAY));
                 let values = [kinds, keys, (&replaces as _, Type::INT8_ARRAY), (&owner as _, Type::BYTEA)];
-                let won = self.pool.query(CLAIM, &values).await?;
+                let statement = if self.schema.removes_rows { CLAIM_ABOVE_FLOOR } else { CLAIM };
+                let won = self.pool.query(statement, &values).await?;
                 let all_won = won.len() == claims.len();
                 let held = if all_won { Vec::new() } else { self.pool.query(HOLDERS, &values[..2]).await? };
                 for row in &won {
                     results.insert(id_of(row)?, Claimed::Won { epoch: epoch_of(row)?, record: record_of(row)? });
                 }
                 for row in &held {
-                    if let (id, Some(owner)) = (id_of(row)?, column::<Option<&[u8]>>(row, 3)?) {
-                        let owner = NodeId::from_bits(u128::from_be_bytes(owner.try_into().map_err(|_| damaged())?));
+                    if let (id, Some(owner)) = (id_of(row)?, owner_of(row)?) {
                         results.entry(id).or_insert(Claimed::Held { epoch: epoch_of(row)?, owner });
                     }
                 }
@@ -215,44 +158,24 @@ impl StateStore for PostgresStore {
     }
 
     fn save(&self, changes: Vec<Change>) -> BoxFuture<'_, Result<Vec<Saved>, StoreError>> {
-        Box::pin(async move {
-            let mut results = vec![Saved::Fenced; changes.len()];
-            let mut changes: Vec<_> =
-                changes.into_iter().enumerate().filter(|(_, change)| may_exist(&change.id)).collect();
-            changes.sort_unstable_by(|(_, left), (_, right)| left.id.cmp(&right.id));
-            let records = || changes.iter().map(|(_, change)| &change.record);
-            let (kinds, keys) = columns(changes.iter().map(|(_, change)| &change.id));
-            let epochs: Vec<_> = changes.iter().map(|(_, change)| number_of(change.epoch)).collect();
-            let states: Vec<_> = records().map(|record| &*record.bytes).collect();
-            let versions: Vec<_> = records().map(|record| i64::from(record.version)).collect();
-            let reminders: Vec<_> = records().map(|record| record.remind_at.map(time_of)).collect();
-            let values = [
-                (&kinds as _, Type::TEXT_ARRAY),
-                (&keys as _, Type::TEXT_ARRAY),
-                (&epochs as _, Type::INT8_ARRAY),
-                (&states as _, Type::BYTEA_ARRAY),
-                (&versions as _, Type::INT8_ARRAY),
-                (&reminders as _, Type::INT8_ARRAY),
-            ];
-            let written = self.pool.query(SAVE, &values).await?;
-            for row in &written {
-                let number = usize::try_from(column::<i64>(row, 0)?).map_err(|_| damaged())?;
-                let (position, _) = number.checked_sub(1).and_then(|number| changes.get(number)).ok_or_else(damaged)?;
-                results[*position] = Saved::Written;
-            }
-            Ok(results)
-        })
+        self.save_with(changes.into_iter().map(|change| (change, Vec::new())).collect())
     }
 
-    fn release(&self, mut held: Vec<(EntityId, Epoch)>) -> BoxFuture<'_, Result<(), StoreError>> {
+    fn release(&self, held: Vec<(EntityId, Epoch)>) -> BoxFuture<'_, Result<(), StoreError>> {
         Box::pin(async move {
-            held.retain(|(id, _)| may_exist(id));
-            held.sort_unstable();
-            let (kinds, keys) = columns(held.iter().map(|(id, _)| id));
-            let epochs: Vec<_> = held.iter().map(|(_, epoch)| number_of(*epoch)).collect();
-            let values =
-                [(&kinds as _, Type::TEXT_ARRAY), (&keys as _, Type::TEXT_ARRAY), (&epochs as _, Type::INT8_ARRAY)];
-            self.pool.query(RELEASE, &values).await.map(drop)
+            let mut vacant = Vec::new();
+            for row in &self.give_up(RELEASE, held).await? {
+                if self.schema.removes_rows && column(row, 3)? {
+                    vacant.push((id_of(row)?, epoch_of(row)?));
+                }
+            }
+            // The rows are released either way, and `vacant` finds those that stay.
+            if !vacant.is_empty()
+                && let Err(error) = self.give_up(REMOVE, vacant).await
+            {
+                tracing::debug!(error = %OneLine(error), "vacant rows could not be removed");
+            }
+            Ok(())
         })
     }
 
@@ -289,49 +212,133 @@ impl StateStore for PostgresStore {
             Ok(DuePage { ids: due.iter().map(id_of).collect::<Result<_, _>>()?, next })
         })
     }
+
+    fn keys(&self, range: KeyRange, limit: usize) -> BoxFuture<'_, Result<Vec<EntityId>, StoreError>> {
+        Box::pin(async move {
+            if !may_exist(&EntityId::new(&range.kind, &range.prefix)) {
+                return Ok(Vec::new());
+            }
+            // No key lies between a text and the same text with a zero byte.
+            let after = range.after.as_deref().and_then(|after| after.split('\0').next());
+            let (behind, limit) = (behind_prefix(&range.prefix), i64::try_from(limit).unwrap_or(i64::MAX));
+            let values = [
+                (&range.kind as _, Type::TEXT),
+                (&range.prefix as _, Type::TEXT),
+                (&after as _, Type::TEXT),
+                (&behind as _, Type::TEXT),
+                (&limit as _, Type::INT8),
+                (&DELETED as _, Type::BYTEA),
+            ];
+            self.pool.query(KEYS, &values).await?.iter().map(id_of).collect()
+        })
+    }
+
+    fn vacant(&self, kind: String, after: Option<String>) -> BoxFuture<'_, Result<VacantPage, StoreError>> {
+        Box::pin(async move {
+            let mut page = VacantPage::default();
+            if !self.schema.removes_rows {
+                return Ok(page);
+            }
+            let values = [
+                (&kind as _, Type::TEXT),
+                (&after as _, Type::TEXT),
+                (&(VACANT_PAGE_MAX as i64) as _, Type::INT8),
+                (&DELETED as _, Type::BYTEA),
+            ];
+            for row in &self.pool.query(VACANT, &values).await? {
+                if column(row, 4)? {
+                    page.rows.push((id_of(row)?, epoch_of(row)?, owner_of(row)?));
+                }
+                if column(row, 5)? {
+                    page.next = Some(column(row, 1)?);
+                }
+            }
+            Ok(page)
+        })
+    }
+
+    fn entries(&self) -> Option<&dyn EntryStore> {
+        self.schema.has_entries.then_some(self)
+    }
 }
 
-/// Returns `false` for an id that no row can have, and for which the server would refuse a whole statement.
-fn may_exist(id: &EntityId) -> bool {
-    !id.kind().contains('\0') && !id.key().contains('\0')
+impl EntryStore for PostgresStore {
+    fn save_with(&self, changes: Vec<(Change, Vec<Edit>)>) -> BoxFuture<'_, Result<Vec<Saved>, StoreError>> {
+        Box::pin(async move {
+            check_edits(&changes)?;
+            let mut results = vec![Saved::Fenced; changes.len()];
+            let mut changes: Vec<_> =
+                changes.into_iter().enumerate().filter(|(_, (change, _))| may_exist(&change.id)).collect();
+            changes.sort_unstable_by(|(_, (left, _)), (_, (right, _))| left.id.cmp(&right.id));
+            let records = || changes.iter().map(|(_, (change, _))| &change.record);
+            let (kinds, keys) = columns(changes.iter().map(|(_, (change, _))| &change.id));
+            let epochs: Vec<_> = changes.iter().map(|(_, (change, _))| number_of(change.epoch)).collect();
+            let states: Vec<_> = records().map(|record| &*record.bytes).collect();
+            let versions: Vec<_> = records().map(|record| i64::from(record.version)).collect();
+            let reminders: Vec<_> = records().map(|record| record.remind_at.map(time_of)).collect();
+            let mut edits = EditColumns::default();
+            changes.iter().zip(1..).for_each(|((_, (_, of_change)), number)| edits.add(number, of_change));
+            let (EditColumns { removed, put }, firsts) = (&edits, edits.removed.1.iter().map(|first| &**first));
+            let firsts: Vec<&[u8]> = firsts.collect();
+            let values = [
+                (&kinds as _, Type::TEXT_ARRAY),
+                (&keys as _, Type::TEXT_ARRAY),
+                (&epochs as _, Type::INT8_ARRAY),
+                (&states as _, Type::BYTEA_ARRAY),
+                (&versions as _, Type::INT8_ARRAY),
+                (&reminders as _, Type::INT8_ARRAY),
+                (&removed.0 as _, Type::INT8_ARRAY),
+                (&firsts as _, Type::BYTEA_ARRAY),
+                (&removed.2 as _, Type::BYTEA_ARRAY),
+                (&put.0 as _, Type::INT8_ARRAY),
+                (&put.1 as _, Type::BYTEA_ARRAY),
+                (&put.2 as _, Type::BYTEA_ARRAY),
+            ];
+            let (statement, values) = if edits.is_empty() { (SAVE, &values[..6]) } else { (SAVE_WITH, &values[..]) };
+            let written = self.pool.query(statement, values).await?;
+            for row in &written {
+                let number = usize::try_from(column::<i64>(row, 0)?).map_err(|_| damaged())?;
+                let (position, _) = number.checked_sub(1).and_then(|number| changes.get(number)).ok_or_else(damaged)?;
+                results[*position] = Saved::Written;
+            }
+            Ok(results)
+        })
+    }
+
+    fn read(
+        &self,
+        id: EntityId,
+        epoch: Epoch,
+        after: Option<Bytes>,
+    ) -> BoxFuture<'_, Result<Option<EntryPage>, StoreError>> {
+        Box::pin(async move {
+            let (kind, key, epoch) = (id.kind(), id.key(), number_of(epoch));
+            let first = after.map(|after| successor(&after)).unwrap_or_default();
+            let values = [
+                (&kind as _, Type::TEXT),
+                (&key as _, Type::TEXT),
+                (&epoch as _, Type::INT8),
+                (&first as _, Type::BYTEA),
+                (&(PAGE_COUNT_MAX as i64) as _, Type::INT8),
+                (&(PAGE_LENGTH as i64) as _, Type::INT8),
+            ];
+            let (rows, mut page) = (self.pool.query(READ, &values).await?, Vec::new());
+            for row in &rows {
+                if let Some(key) = column::<Option<Vec<u8>>>(row, 0)? {
+                    page.push((key.into(), column::<Vec<u8>>(row, 1)?.into()));
+                }
+            }
+            Ok((!rows.is_empty()).then_some(page))
+        })
+    }
 }
 
-/// Returns kinds and keys as columns of a batch.
-fn columns<'a>(ids: impl Iterator<Item = &'a EntityId>) -> (Vec<&'a str>, Vec<&'a str>) {
-    ids.map(|id| (id.kind(), id.key())).unzip()
-}
-
-/// Epochs count claims, so they stay far below the maximum.
-fn number_of(epoch: Epoch) -> i64 {
-    i64::try_from(epoch.get()).unwrap_or(i64::MAX)
-}
-
-fn time_of(milliseconds: u64) -> i64 {
-    i64::try_from(milliseconds).unwrap_or(i64::MAX)
-}
-
-fn id_of(row: &Row) -> Result<EntityId, StoreError> {
-    Ok(EntityId::new(column(row, 0)?, column(row, 1)?))
-}
-
-fn epoch_of(row: &Row) -> Result<Epoch, StoreError> {
-    let epoch = u64::try_from(column::<i64>(row, 2)?).ok().and_then(Epoch::new);
-    epoch.ok_or_else(damaged)
-}
-
-fn record_of(row: &Row) -> Result<Option<Record>, StoreError> {
-    let Some(bytes) = column::<Option<&[u8]>>(row, 3)? else { return Ok(None) };
-    let version = u32::try_from(column::<i64>(row, 4)?).map_err(|_| damaged())?;
-    let remind_at = column::<Option<i64>>(row, 5)?.map(i64::unsigned_abs);
-    Ok(Some(Record { bytes: Bytes::copy_from_slice(bytes), version, remind_at }))
-}
-
-fn column<'a, T: FromSql<'a>>(row: &'a Row, position: usize) -> Result<T, StoreError> {
-    row.try_get(position).map_err(|error| failed(&error))
-}
-
-fn damaged() -> StoreError {
-    StoreError::new("the table `distributed_actor_entities` has a row that cannot be read")
+/// Returns the first text behind all that begin with `prefix`, if there is one.
+fn behind_prefix(prefix: &str) -> Option<String> {
+    let mut text = prefix.trim_end_matches(char::MAX).to_owned();
+    let last = text.pop()?;
+    text.extend((last..=char::MAX).nth(1));
+    Some(text)
 }
 
 impl fmt::Debug for PostgresStore {

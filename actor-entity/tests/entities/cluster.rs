@@ -54,12 +54,9 @@ async fn member(network: &Network, store: &(impl StateStore + Clone)) -> Node {
 }
 
 async fn members<const N: usize>(network: &Network, store: &(impl StateStore + Clone)) -> [Node; N] {
-    let mut nodes = Vec::new();
-    for _ in 0..N {
-        nodes.push(member(network, store).await);
-    }
-    all_see(&nodes, N).await;
-    nodes.try_into().unwrap()
+    network
+        .cluster(|node| node.entities::<Counter>(Entities::new(store.clone()).store_timeout(Duration::from_secs(1))))
+        .await
 }
 
 fn counters(node: &Node, count: usize) -> Vec<ActorRef<Counter>> {

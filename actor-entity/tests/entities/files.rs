@@ -2,6 +2,7 @@
 
 mod backup;
 mod damage;
+mod entries;
 #[cfg(unix)]
 mod full_disk;
 mod migration;

@@ -4,6 +4,28 @@ mod memory {
     actor_testkit::store_contract!(distributed_actor::MemoryStore::new());
 }
 
+mod shaky {
+    actor_testkit::store_contract!(actor_testkit::ShakyStore::steady());
+}
+
+#[path = "removal.rs"]
+mod removal;
+
+#[tokio::test]
+async fn stores_of_the_crate_and_their_wrappers_list_and_remove_rows_and_have_entries() {
+    use distributed_actor::entities::{FileStore, MemoryStore, StateStore};
+    let folder = tempfile::tempdir().unwrap();
+    let stores: [Box<dyn StateStore>; 3] = [
+        Box::new(std::sync::Arc::new(MemoryStore::new())),
+        Box::new(actor_testkit::ShakyStore::steady()),
+        Box::new(FileStore::open(folder.path()).unwrap()),
+    ];
+    for store in stores {
+        removal::lists_and_removes_rows(&*store).await;
+        assert!(store.entries().is_some());
+    }
+}
+
 mod file {
     use distributed_actor::entities::{FileStore, StateStore};
 
@@ -34,13 +56,17 @@ mod file {
                 ) -> distributed_actor::BoxFuture<'a, Result<DuePage, distributed_actor::entities::StoreError>> {
                     self.store.due_of_kind(kind, now, after, limit)
                 }
+
+                fn entries(&self) -> Option<&dyn EntryStore> {
+                    self.store.entries()
+                }
             }
         };
     }
 
     use distributed_actor::{
         NodeId,
-        entities::{Change, Claim, Claimed, DuePage, EntityId, Epoch, Saved},
+        entities::{Change, Claim, Claimed, DuePage, EntityId, EntryStore, Epoch, KeyRange, Saved, VacantPage},
     };
 
     delegate! {
@@ -48,6 +74,8 @@ mod file {
         save(changes: Vec<Change>) -> Vec<Saved>;
         release(held: Vec<(EntityId, Epoch)>) -> ();
         due(now: u64, limit: usize) -> Vec<EntityId>;
+        keys(range: KeyRange, limit: usize) -> Vec<EntityId>;
+        vacant(kind: String, after: Option<String>) -> VacantPage;
     }
 
     actor_testkit::store_contract!(open());

@@ -4,6 +4,8 @@
 
 mod access;
 mod limits;
+#[path = "../entities/removal.rs"]
+mod removal;
 mod rows;
 mod servers;
 

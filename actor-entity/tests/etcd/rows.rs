@@ -41,3 +41,12 @@ async fn keys_and_values_have_the_documented_layout() {
     ];
     assert_eq!(servers.control("get --prefix layout/"), expected.join(&b'\n'));
 }
+
+#[tokio::test]
+#[ignore = "needs an etcd server: see .ci/servers"]
+async fn rows_are_listed_and_vacant_ones_leave_no_key() {
+    let servers = Servers::shared();
+    crate::removal::lists_and_removes_rows(&servers.store().await.prefix("removal/")).await;
+    let keys = servers.control("get --prefix removal/ --keys-only");
+    assert_eq!(keys.split(|byte| *byte == b'\n').filter(|key| !key.is_empty()).count(), 42);
+}

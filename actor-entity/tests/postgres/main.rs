@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
+mod additions;
 mod addresses;
 mod failover;
 mod health;
@@ -14,6 +15,8 @@ mod history;
 mod journal;
 mod pooling;
 mod processes;
+#[path = "../entities/removal.rs"]
+mod removal;
 mod server;
 mod table;
 

@@ -29,7 +29,7 @@ const PGBOUNCER: &str = r#"
 "#;
 
 /// Starts PgBouncer in transaction mode. Returns the address of a database behind it.
-async fn pgbouncer(server: &Server, database: &str) -> (String, ChildStdin) {
+pub(crate) async fn pgbouncer(server: &Server, database: &str) -> (String, ChildStdin) {
     let port = free_port();
     let (_, input) = run(PGBOUNCER, &[&server.folder, &server.port.to_string(), &port.to_string()]);
     let address = format!("postgres://postgres@127.0.0.1:{port}/{database}");

@@ -13,7 +13,7 @@ use crate::{
 };
 
 /// The table of the first release, with a row as it writes them.
-const FIRST_TABLE: &str = r"
+pub(crate) const FIRST_TABLE: &str = r"
     CREATE TABLE distributed_actor_entities (
         kind text NOT NULL, key text NOT NULL, epoch bigint NOT NULL, owner bytea, state bytea, version bigint,
         remind_at bigint, PRIMARY KEY (kind, key)

@@ -1,5 +1,7 @@
 //! Starts the nodes of a simulated network.
 
+use std::time::Duration;
+
 use actor_core::{ActorSystem, NodeId};
 use actor_transport::{Node, NodeBuilder};
 
@@ -17,6 +19,43 @@ impl Network {
         }
         #[allow(clippy::unreachable, reason = "N nodes were made")]
         nodes.try_into().unwrap_or_else(|_| unreachable!("{N} nodes were made"))
+    }
+
+    /// Starts a cluster of `N` nodes, each configured by `build`, and waits until all see each other as members.
+    ///
+    /// Needs the feature `cluster` of `distributed-actor`. Later nodes can join through any of their addresses.
+    ///
+    /// # Panics
+    /// Outside a tokio runtime, if a node cannot start, or if the nodes have not found each other within 30 s.
+    ///
+    /// # Examples
+    /// ```
+    /// # use actor_testkit::Network;
+    /// # use distributed_actor::{MemoryStore, distributed_actor};
+    /// # #[derive(Default, serde::Serialize, serde::Deserialize)]
+    /// # struct Account { cents: u64 }
+    /// # #[distributed_actor]
+    /// # impl Account { #[distributed] fn balance(&self) -> u64 { self.cents } }
+    /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+    /// # async fn main() {
+    /// let (network, store) = (Network::seeded(7), MemoryStore::new());
+    /// let [a, b, c] = network.cluster(|node| node.entities::<Account>(store.clone())).await;
+    /// # }
+    /// ```
+    #[allow(clippy::panic, reason = "a test that cannot set its nodes up has failed")]
+    pub async fn cluster<const N: usize>(&self, mut build: impl FnMut(NodeBuilder) -> NodeBuilder) -> [Node; N] {
+        let first = self.lock().named;
+        let contacts = (first..first + N).map(|number| format!("sim://node{number}"));
+        let mut nodes = Vec::with_capacity(N);
+        for _ in 0..N {
+            nodes.push(self.node_with(|node| build(node.join(contacts.clone().take(nodes.len().max(1))))).await);
+        }
+        for node in &nodes {
+            if let Err(error) = node.cluster().wait_until(|view| view.alive() >= N, Duration::from_secs(30)).await {
+                panic!("the cluster has not formed: {error}");
+            }
+        }
+        nodes.try_into().unwrap_or_else(|_| panic!("{N} nodes were made"))
     }
 
     /// Starts one more node. It and the existing nodes know each other.

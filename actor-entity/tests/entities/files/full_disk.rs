@@ -139,3 +139,21 @@ async fn a_migration_that_runs_out_of_room_or_is_killed_loses_nothing() {
         assert_whole(&path, &expected).await;
     }
 }
+
+#[tokio::test]
+async fn edits_and_compactions_without_room_lose_nothing() {
+    use super::entries::{edit, entries, put};
+    let Some(folder) = in_own_process("edits_and_compactions_without_room_lose_nothing") else { return };
+    let store = FileStore::open(&folder).unwrap();
+    let (epoch, _) = take(&store, "a").await.unwrap();
+    edit(&store, "a", epoch, vec![put("1", &state(1, 1000))]).await.unwrap();
+    leave_room(&folder, 500);
+    edit(&store, "a", epoch, vec![put("1", &state(2, 10)), put("2", &state(2, 1000))]).await.unwrap_err();
+    limit_files(Some(500));
+    assert!(store.compact().await.unwrap_err().to_string().contains("too large"));
+    limit_files(None);
+    assert_eq!(entries(&store, "a").await, [("1".into(), state(1, 1000).bytes)]);
+    store.compact().await.unwrap();
+    drop(store);
+    assert_eq!(entries(&FileStore::open(&folder).unwrap(), "a").await, [("1".into(), state(1, 1000).bytes)]);
+}

@@ -1,105 +1,10 @@
-//! A test suite that every store for entities must pass: see [`store_contract!`](crate::store_contract!).
-
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::panic,
-    missing_docs,
-    reason = "these are tests: they report by panicking, and are named as sentences"
-)]
+//! The cases for claims, changes and reminders.
 
 use std::sync::Arc;
 
-use actor_core::NodeId;
-use actor_entity::{Change, Claim, Claimed, EntityId, Epoch, Record, Saved, StateStore};
+use actor_entity::{Change, Claim, Claimed, EntityId, Saved, StateStore};
 
-/// Generates the tests of the contract for a [`StateStore`].
-///
-/// The argument is an expression that opens a store without entities, and is evaluated once for each test. It may use
-/// `.await`.
-///
-/// ```
-/// # mod tests {
-/// use actor_entity::MemoryStore;
-///
-/// actor_testkit::store_contract!(MemoryStore::new());
-/// # }
-/// ```
-///
-/// Tests of a store that needs a server can be ignored by default:
-/// `store_contract!(#[ignore = "needs a server"] MyStore::connect("..").await);`
-#[macro_export]
-macro_rules! store_contract {
-    (#[$ignore:meta] $open:expr) => {
-        $crate::store_contract! { @ $ignore; $open }
-    };
-    ($open:expr) => {
-        $crate::store_contract! { @ cfg(test); $open }
-    };
-    (@ $attribute:meta; $open:expr) => {
-        $crate::__store_tests! {
-            $attribute; $open;
-            a_new_entity_has_no_state_and_a_saved_one_has_its_latest
-            a_former_owner_can_neither_save_nor_release
-            an_entity_with_an_owner_is_taken_over_only_by_its_epoch
-            epochs_rise_even_after_a_release
-            each_row_of_a_batch_has_its_own_result
-            one_claimer_wins_each_epoch
-            reminders_are_found_in_the_order_of_their_time
-            pages_have_each_due_entity_of_a_kind_once
-            keys_may_be_any_text
-        }
-    };
-}
-
-/// Generates the tests for each case.
-#[doc(hidden)]
-#[macro_export]
-macro_rules! __store_tests {
-    ($attribute:meta; $open:expr; $($case:ident)*) => {
-        $(
-            #[test]
-            #[$attribute]
-            fn $case() {
-                $crate::stores::run(async { $crate::stores::$case(::std::sync::Arc::new($open)).await });
-            }
-        )*
-    };
-}
-
-/// Runs a case on several threads.
-#[doc(hidden)]
-pub fn run(case: impl Future<Output = ()>) {
-    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
-    runtime.block_on(case);
-}
-
-const A: NodeId = NodeId::from_bits(1);
-const B: NodeId = NodeId::from_bits(2);
-const C: NodeId = NodeId::from_bits(3);
-
-fn record(text: &str, remind_at: Option<u64>) -> Record {
-    Record { bytes: text.to_owned().into(), version: 7, remind_at }
-}
-
-async fn claim(store: &dyn StateStore, owner: NodeId, id: &EntityId, replaces: Option<Epoch>) -> Claimed {
-    store.claim(owner, vec![Claim { id: id.clone(), replaces }]).await.unwrap().remove(0)
-}
-
-async fn save(store: &dyn StateStore, id: &EntityId, epoch: Epoch, record: Record) -> Saved {
-    store.save(vec![Change { id: id.clone(), epoch, record }]).await.unwrap().remove(0)
-}
-
-async fn release(store: &dyn StateStore, id: &EntityId, epoch: Epoch) {
-    store.release(vec![(id.clone(), epoch)]).await.unwrap();
-}
-
-fn won(claimed: Claimed) -> (Epoch, Option<Record>) {
-    match claimed {
-        Claimed::Won { epoch, record } => (epoch, record),
-        Claimed::Held { .. } => panic!("the entity is held: {claimed:?}"),
-    }
-}
+use super::requests::{A, B, C, claim, record, release, save, won};
 
 #[doc(hidden)]
 pub async fn a_new_entity_has_no_state_and_a_saved_one_has_its_latest(store: Arc<dyn StateStore>) {

@@ -1,0 +1,70 @@
+//! Takes deleted data off the disk. Cleaning alone would leave it there for as long as little is written.
+
+use std::{
+    io,
+    sync::{
+        Arc, Mutex, MutexGuard,
+        mpsc::{self, Receiver, RecvTimeoutError, Sender},
+    },
+    thread::{self, JoinHandle},
+    time::Duration,
+};
+
+use super::table::Table;
+
+const PERIOD: Duration = Duration::from_secs(3600);
+/// The first look comes early, for programs that never run for a whole period.
+const FIRST_PAUSE: Duration = Duration::from_secs(60);
+/// The pause between two segments, in which changes get their turn.
+pub(super) const SEGMENT_PAUSE: Duration = Duration::from_millis(2);
+
+/// A thread that compacts the log regularly, if something was deleted. It ends when this is dropped.
+pub(super) struct Compactor {
+    /// Takes a new period, or `None` to end.
+    orders: Sender<Option<Duration>>,
+    thread: Option<JoinHandle<()>>,
+}
+
+impl Compactor {
+    pub(super) fn start(table: Arc<Mutex<Table>>) -> io::Result<Self> {
+        let (orders, received) = mpsc::channel();
+        let thread = thread::Builder::new().name("file-store".into()).spawn(move || run(&table, &received))?;
+        Ok(Self { orders, thread: Some(thread) })
+    }
+
+    pub(super) fn set_period(&self, period: Duration) {
+        let _ = self.orders.send(Some(period.max(SEGMENT_PAUSE)));
+    }
+}
+
+impl Drop for Compactor {
+    fn drop(&mut self) {
+        let _ = self.orders.send(None);
+        let _ = self.thread.take().map(JoinHandle::join);
+    }
+}
+
+fn run(table: &Mutex<Table>, orders: &Receiver<Option<Duration>>) {
+    // `until` is set during a compaction. Later deletions wait for the next one, so that each has an end.
+    let (mut period, mut pause, mut until) = (PERIOD, FIRST_PAUSE, None);
+    loop {
+        match orders.recv_timeout(pause) {
+            Ok(Some(new)) => (period, pause) = (new, pause.min(new)),
+            Ok(None) | Err(RecvTimeoutError::Disconnected) => return,
+            Err(RecvTimeoutError::Timeout) => {
+                let Ok(mut table) = lock(table) else { return };
+                let position = *until.get_or_insert(table.index().deleted_until());
+                let goes_on = table.clean_before(position).unwrap_or_else(|error| {
+                    tracing::error!(%error, "a `FileStore` cannot remove deleted data from the disk");
+                    false
+                });
+                (pause, until) = if goes_on { (SEGMENT_PAUSE, until) } else { (period, None) };
+            }
+        }
+    }
+}
+
+/// Fails after a panic, which may have left the index behind the log.
+pub(super) fn lock(table: &Mutex<Table>) -> io::Result<MutexGuard<'_, Table>> {
+    table.lock().map_err(|_| io::Error::other("the store has panicked, and must be opened again"))
+}

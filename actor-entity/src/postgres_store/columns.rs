@@ -1,0 +1,56 @@
+//! Converts between the store's types and columns.
+
+use actor_core::NodeId;
+use bytes::Bytes;
+use tokio_postgres::{Row, types::FromSql};
+
+use super::connection::failed;
+use crate::{EntityId, Epoch, Record, StoreError};
+
+/// Returns `false` for an id that no row can have, and for which the server would refuse a whole statement.
+pub(super) fn may_exist(id: &EntityId) -> bool {
+    !id.kind().contains('\0') && !id.key().contains('\0')
+}
+
+/// Returns kinds and keys as columns of a batch.
+pub(super) fn columns<'a>(ids: impl Iterator<Item = &'a EntityId>) -> (Vec<&'a str>, Vec<&'a str>) {
+    ids.map(|id| (id.kind(), id.key())).unzip()
+}
+
+/// Epochs count claims, so they stay far below the maximum.
+pub(super) fn number_of(epoch: Epoch) -> i64 {
+    i64::try_from(epoch.get()).unwrap_or(i64::MAX)
+}
+
+pub(super) fn time_of(milliseconds: u64) -> i64 {
+    i64::try_from(milliseconds).unwrap_or(i64::MAX)
+}
+
+pub(super) fn id_of(row: &Row) -> Result<EntityId, StoreError> {
+    Ok(EntityId::new(column(row, 0)?, column(row, 1)?))
+}
+
+pub(super) fn epoch_of(row: &Row) -> Result<Epoch, StoreError> {
+    let epoch = u64::try_from(column::<i64>(row, 2)?).ok().and_then(Epoch::new);
+    epoch.ok_or_else(damaged)
+}
+
+pub(super) fn owner_of(row: &Row) -> Result<Option<NodeId>, StoreError> {
+    let Some(owner) = column::<Option<&[u8]>>(row, 3)? else { return Ok(None) };
+    Ok(Some(NodeId::from_bits(u128::from_be_bytes(owner.try_into().map_err(|_| damaged())?))))
+}
+
+pub(super) fn record_of(row: &Row) -> Result<Option<Record>, StoreError> {
+    let Some(bytes) = column::<Option<&[u8]>>(row, 3)? else { return Ok(None) };
+    let version = u32::try_from(column::<i64>(row, 4)?).map_err(|_| damaged())?;
+    let remind_at = column::<Option<i64>>(row, 5)?.map(i64::unsigned_abs);
+    Ok(Some(Record { bytes: Bytes::copy_from_slice(bytes), version, remind_at }))
+}
+
+pub(super) fn column<'a, T: FromSql<'a>>(row: &'a Row, position: usize) -> Result<T, StoreError> {
+    row.try_get(position).map_err(|error| failed(&error))
+}
+
+pub(super) fn damaged() -> StoreError {
+    StoreError::new("the table `distributed_actor_entities` has a row that cannot be read")
+}
