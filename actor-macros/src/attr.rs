@@ -21,8 +21,9 @@ pub(crate) const ON_START: &str = "on_start";
 pub(crate) const ON_STOP: &str = "on_stop";
 pub(crate) const ON_TERMINATED: &str = "on_terminated";
 pub(crate) const ON_REMINDER: &str = "on_reminder";
+pub(crate) const ON_REPLY: &str = "on_reply";
 /// The attributes that the macro removes from methods.
-pub(crate) const OF_METHODS: [&str; 5] = [DISTRIBUTED, ON_START, ON_STOP, ON_TERMINATED, ON_REMINDER];
+pub(crate) const OF_METHODS: [&str; 6] = [DISTRIBUTED, ON_START, ON_STOP, ON_TERMINATED, ON_REMINDER, ON_REPLY];
 
 const CRATE: &str = "crate";
 const SYSTEM: &str = "system";

@@ -61,6 +61,11 @@ use proc_macro::TokenStream;
 /// can start the actor on any node. Impls with generic parameters cannot have constructors, because a constructor is
 /// found by its name.
 ///
+/// # Results of posts
+/// `#[on_reply]` marks a method of an entity whose last parameter takes the result of a posted call. For
+/// `fn charged(&mut self, cents: u64, result: Receipt)`, the macro generates `Self::reply_charged(cents)`, for
+/// `ctx.post(..).then(..)`. No caller can call such a method. Keep its name while posts to it may be open.
+///
 /// # Hooks
 /// The runtime calls methods under these attributes:
 ///

@@ -16,6 +16,8 @@ pub(crate) struct Actor {
     pub(crate) methods: Vec<Method>,
     /// The functions under `#[distributed(spawn)]`.
     pub(crate) constructors: Vec<Method>,
+    /// The methods under `#[on_reply]`. The last parameter of each is its `result`, and not among its `arguments`.
+    pub(crate) replies: Vec<Method>,
     /// At most one of each kind.
     pub(crate) hooks: Vec<Hook>,
     /// `true` for a trait. `ty` is then its trait object.

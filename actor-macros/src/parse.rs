@@ -2,8 +2,8 @@
 
 use proc_macro2::Span;
 use syn::{
-    Attribute, FnArg, Ident, ImplItem, ItemImpl, ItemTrait, Pat, ReceiverKind, ReturnType, Signature, TraitItem, Type,
-    Visibility, parse_quote, spanned::Spanned,
+    Attribute, FnArg, Ident, ImplItem, ImplItemFn, ItemImpl, ItemTrait, Pat, ReceiverKind, ReturnType, Signature,
+    TraitItem, Type, Visibility, parse_quote, spanned::Spanned,
 };
 
 use crate::{
@@ -21,8 +21,12 @@ pub(crate) fn actor(item: &mut ItemImpl, options: ActorOptions, errors: &mut Err
     }
     let before = errors.count();
     let (mut methods, mut constructors, mut hooks) = (Vec::new(), Vec::new(), Vec::<Hook>::new());
+    let mut replies = Vec::new();
     for item in &mut item.items {
         match item {
+            ImplItem::Fn(function) if function.attrs.iter().any(|attribute| attr::is(attribute, attr::ON_REPLY)) => {
+                replies.extend(reply(function, errors));
+            }
             ImplItem::Fn(function) => match hook::take(function, errors) {
                 Taken::Hook(hook) if hooks.iter().any(|known| known.when == hook.when) => {
                     let name = hook.when.attribute();
@@ -57,6 +61,7 @@ pub(crate) fn actor(item: &mut ItemImpl, options: ActorOptions, errors: &mut Err
         condition: attr::condition(&item.attrs),
         methods,
         constructors,
+        replies,
         hooks,
         is_protocol: false,
     })
@@ -96,6 +101,7 @@ pub(crate) fn protocol(item: &mut ItemTrait, options: ActorOptions, errors: &mut
         condition: attr::condition(&item.attrs),
         methods,
         constructors: Vec::new(),
+        replies: Vec::new(),
         hooks: Vec::new(),
         is_protocol: true,
     })
@@ -182,6 +188,41 @@ fn method(
         delegates: delegated.is_some(),
         attributes: attr::carried(attributes),
         condition: attr::condition(attributes),
+    })
+}
+
+/// Reads a method under `#[on_reply]`. Returns `None` if it is invalid.
+fn reply(function: &mut ImplItemFn, errors: &mut Errors) -> Option<Method> {
+    let (before, ImplItemFn { attrs, vis, sig, .. }) = (errors.count(), function);
+    for attribute in attr::take(attrs, attr::ON_REPLY) {
+        if !matches!(attribute.meta, syn::Meta::Path(_)) {
+            errors.at(attribute, "`#[on_reply]` takes no options");
+        }
+    }
+    for other in attr::OF_METHODS.into_iter().flat_map(|name| attr::take(attrs, name)) {
+        errors.at(other, "a method under `#[on_reply]` takes only the results of posts: write another method for this");
+    }
+    let contexts = attr::take_contexts(sig.inputs.iter_mut());
+    check::method(sig, &contexts, errors);
+    if let ReturnType::Type(_, ty) = &sig.output {
+        errors.at(ty, "a method under `#[on_reply]` returns nothing: remove the return type");
+    }
+    let mut arguments = arguments(sig, &contexts);
+    let Some(Argument::Value(result)) = arguments.pop() else {
+        errors.at(&sig.ident, "the last parameter of a method under `#[on_reply]` is the result of the post: add it");
+        return None;
+    };
+    (errors.count() == before).then(|| Method {
+        ident: sig.ident.clone(),
+        visibility: vis.clone(),
+        options: MethodOptions::default(),
+        asynchronous: sig.asyncness.map(|keyword| keyword.span),
+        receiver: sig.receiver().map_or(Receiver::None, receiver),
+        arguments,
+        result: Some(result.ty),
+        delegates: false,
+        attributes: attr::carried(attrs),
+        condition: attr::condition(attrs),
     })
 }
 

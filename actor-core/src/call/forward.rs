@@ -164,14 +164,20 @@ async fn run<A: ?Sized + Callable + 'static, M: Method<A>>(
     handler: HandlerOf<A>,
     call: IncomingCall,
 ) {
-    let IncomingCall { timeout, parent, trace, .. } = call;
+    let IncomingCall { timeout, parent, trace, repeat, .. } = call;
     // The call inherits the metadata, and belongs to the chain of calls that has led here.
     let mut surroundings = Surroundings::from(parent);
     let mut calling = Call::<M, A>::new(actor.target(), args).timeout(timeout);
     if let Some(trace) = trace {
         calling = calling.trace_parent(trace);
     }
-    let result = poll_fn(|cx| within(&mut surroundings, || Pin::new(&mut calling).poll(cx))).await;
+    let result = match repeat {
+        None => poll_fn(|cx| within(&mut surroundings, || Pin::new(&mut calling).poll(cx))).await,
+        Some(repeat) => {
+            let mut repeating = calling.repeated(*repeat);
+            poll_fn(|cx| within(&mut surroundings, || repeating.as_mut().poll(cx))).await
+        }
+    };
     drop(permit);
     match result {
         Ok(value) => M::Reply::answer(Ok(value), handler),

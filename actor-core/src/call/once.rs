@@ -9,6 +9,7 @@ use std::{
 
 use actor_wire::lock;
 use bytes::{Buf, Bytes};
+use serde::{Deserialize, Serialize};
 
 use super::reply_cell::ReplyReceiver;
 use crate::{ChainLink, DecodeContext, MethodTypes, Outcome, SystemError};
@@ -27,7 +28,37 @@ pub struct OnceId {
 /// The method in the last link of a chain that stands for an id.
 const MARK: &str = "exactly once";
 
+/// What a store returns for a key that another call has used.
+const REUSED: &[u8] = b"\xffreused!";
+const REUSED_IN_WORDS: &str = "its idempotency key was used before, with other arguments or for another method";
+
 impl OnceId {
+    /// Returns the id of a call with a key of its caller's choice. `fingerprint` stands for its method and arguments.
+    ///
+    /// Such an id reports all other numbers of its caller as over. So a node that knows nothing of keys also refuses a
+    /// key that is reused.
+    pub(crate) fn of_key(key: OnceKey, fingerprint: u64) -> Self {
+        Self { caller: key.0, number: fingerprint >> 1, oldest: u64::MAX }
+    }
+
+    /// Returns `true` if the call has a key of its caller's choice. `caller` then stands for the key.
+    #[must_use]
+    pub fn has_key(self) -> bool {
+        self.oldest == u64::MAX
+    }
+
+    /// Returns what [`Storage::result_of`](crate::Storage::result_of) returns for a key that another call has used.
+    #[must_use]
+    pub fn reused_key() -> Bytes {
+        Bytes::from_static(REUSED)
+    }
+
+    /// Returns `true` if a call has failed because another call has used its key.
+    #[must_use]
+    pub fn is_reused_key(error: &SystemError) -> bool {
+        matches!(error, SystemError::BadArguments { why, .. } if &**why == REUSED_IN_WORDS)
+    }
+
     /// Returns the id as a link at the end of a call's chain, for systems that send the chain.
     #[must_use]
     pub fn to_link(self) -> ChainLink {
@@ -40,6 +71,36 @@ impl OnceId {
         let (number, oldest) = link.actor.split_once(' ')?;
         Some(Self { caller: link.call, number: number.parse().ok()?, oldest: oldest.parse().ok()? })
     }
+}
+
+/// The hash of an idempotency key.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct OnceKey(pub(crate) u64);
+
+/// How a call that is passed on is recognized if it comes again. For gateways to other protocols.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Repeat {
+    /// By an idempotency key: see [`ExactlyOnce::key`](crate::ExactlyOnce::key).
+    Key(OnceKey),
+    /// By a number that its client has given it.
+    Id(OnceId),
+}
+
+/// A number that never repeats or falls for one entity: an epoch of its row, and a count within that epoch.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct PostNumber(pub u64, pub u64);
+
+/// What an entity needs to know of a post, to run it once and in order. For crates that keep actors in a store.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct PostMark {
+    /// Identifies the sender.
+    pub sender: u128,
+    /// The post's number at its sender.
+    pub number: PostNumber,
+    /// The post that has to run first, unless the sender knows that it has.
+    pub previous: Option<PostNumber>,
+    /// The receiver's count of confirmations, as the sender has saved it.
+    pub stamp: PostNumber,
 }
 
 /// Numbers the calls of one system that are to take effect once.
@@ -142,10 +203,15 @@ const FAILURE: &[u8; 8] = b"\xfffailure";
 /// The first byte of an encoded result: a value, or the method's own error.
 const VALUE: u8 = 0;
 const ERROR: u8 = 1;
+/// The first byte of the result of a post that has run without one. The reason follows.
+const LOST: u8 = 2;
 
 /// The reply to a call that is to take effect once. The encoded result can be stored before it is sent.
 pub struct OnceReply {
     id: OnceId,
+    /// Set for a post to an entity, whose `id` means nothing.
+    pub(crate) mark: Option<PostMark>,
+    wants_result: bool,
     state: Mutex<OnceState>,
 }
 
@@ -163,12 +229,47 @@ struct OnceState {
     deliver: Option<Deliver>,
 }
 
+impl OnceState {
+    fn new(deliver: Deliver) -> Mutex<Self> {
+        Mutex::new(Self { has_begun: false, is_held: false, result: None, types: None, deliver: Some(deliver) })
+    }
+}
+
 impl OnceReply {
     /// Creates the reply to the call with this id.
     pub fn new(id: OnceId, deliver: impl FnOnce(Result<Bytes, SystemError>) + Send + 'static) -> Arc<Self> {
-        let deliver: Option<Deliver> = Some(Box::new(deliver));
-        let state = OnceState { has_begun: false, is_held: false, result: None, types: None, deliver };
-        Arc::new(Self { id, state: Mutex::new(state) })
+        Arc::new(Self { id, mark: None, wants_result: true, state: OnceState::new(Box::new(deliver)) })
+    }
+
+    /// Creates the reply to a post. One to an entity has a `mark`.
+    pub fn of_post(
+        mark: Option<PostMark>,
+        wants_result: bool,
+        deliver: impl FnOnce(Result<Bytes, SystemError>) + Send + 'static,
+    ) -> Arc<Self> {
+        let id = OnceId { caller: 0, number: 0, oldest: 0 };
+        Arc::new(Self { id, mark, wants_result, state: OnceState::new(Box::new(deliver)) })
+    }
+
+    /// Returns `false` if an empty result may be recorded in place of the real one.
+    #[must_use]
+    pub fn wants_result(&self) -> bool {
+        self.wants_result
+    }
+
+    /// Returns the result as the sender of a post keeps it, and the types of its method.
+    pub(crate) fn to_posted(&self) -> Option<(Bytes, MethodTypes)> {
+        let lost = |error| [&[LOST], failure_in_words(&error).as_bytes()].concat().into();
+        let result = self.result().filter(|_| self.wants_result)?.unwrap_or_else(lost);
+        Some((result, self.lock().types?))
+    }
+
+    /// Splits the result of a post like [`split`](Self::split), or says why there is none.
+    pub(crate) fn split_posted(result: Bytes) -> Result<(bool, Bytes), String> {
+        match &result[..] {
+            [LOST, why @ ..] => Err(String::from_utf8_lossy(why).into()),
+            _ => Ok(Self::split(result)),
+        }
     }
 
     pub(crate) fn set_types(&self, types: MethodTypes) {
@@ -234,6 +335,9 @@ impl OnceReply {
             self.set_result(Ok(stored.split_off(structure.len())));
         } else if let Some(text) = stored.strip_prefix(FAILURE) {
             self.set_result(Err(SystemError::Opaque { text: String::from_utf8_lossy(text).into() }));
+        } else if stored == REUSED {
+            // The call that has used the key may not be saved yet.
+            self.set_result(Err(SystemError::BadArguments { method: method.into(), why: REUSED_IN_WORDS.into() }));
         } else if stored.is_empty() {
             let why = "the call is over, and its result is no longer stored";
             self.fail(SystemError::BadReply { method: method.into(), why: why.into() });

@@ -10,7 +10,7 @@ use std::{
 use actor_wire::{FOR_EVER, after, now};
 
 use super::reply_cell::ReplyReceiver;
-use crate::{CallScope, CancelToken, MethodTypes, OnceId, OnceReply, SystemError, TraceParent, later};
+use crate::{CallScope, CancelToken, MethodTypes, OnceId, OnceReply, Repeat, SystemError, TraceParent, later};
 
 /// The deadline, parent and trace of a call that begins.
 #[derive(Debug, Clone)]
@@ -96,6 +96,9 @@ pub struct IncomingCall {
     pub inline: bool,
     /// Set for a call that is to take effect once. The result handler then has to record the result here.
     pub once: Option<Arc<OnceReply>>,
+    /// Set to pass the call on to an entity like [`Call::exactly_once`](crate::Call::exactly_once). Only
+    /// [`AnyRef::call`](crate::AnyRef::call) reads it.
+    pub repeat: Option<Box<Repeat>>,
 }
 
 impl IncomingCall {
@@ -110,7 +113,7 @@ impl IncomingCall {
     #[inline]
     pub fn arrived(at: Instant, timeout: Duration) -> Self {
         let deadline = (timeout < FOR_EVER).then(|| later(at, timeout));
-        Self { timeout, deadline, parent: None, trace: None, inline: false, once: None }
+        Self { timeout, deadline, parent: None, trace: None, inline: false, once: None, repeat: None }
     }
 
     pub(crate) fn open(self) -> Opened {

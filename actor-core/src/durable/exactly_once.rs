@@ -14,11 +14,12 @@ use std::{
 use actor_wire::now;
 use bytes::Bytes;
 
+use super::arguments;
 use crate::{
     ActorSystem, Arguments, BoxFuture, Call, CallError, CallResult, Callable, Codec, CodecError, DecodeContext,
-    EncodeBuffer, EntityNames, FailureOf, InvocationDecoder, Local, Method, NameTable, Never, OnceId, OnceReply,
-    Outcome, Pauses, RemoteCall, Reply, RequirementOf, ResultHandler, Returned, SpawnSystem, SystemError,
-    SystemFailure, Target,
+    EncodeBuffer, EntityNames, FailureOf, InvocationDecoder, Local, Method, NameTable, Never, OnceId, OnceKey,
+    OnceReply, Outcome, Pauses, RemoteCall, Repeat, Reply, RequirementOf, ResultHandler, Returned, SpawnSystem,
+    SystemError, SystemFailure, Target,
     call::{
         enqueue::EnqueueMode,
         once::{self, OnceTicket},
@@ -36,7 +37,8 @@ use crate::{
 pub struct ExactlyOnce<'a, M: Method<A>, A: ?Sized + Callable> {
     /// `None` once the call has begun.
     call: Option<Call<'a, M, A>>,
-    begin: fn(Call<'a, M, A>) -> Repeating<'a, M, A>,
+    key: Option<OnceKey>,
+    begin: fn(Call<'a, M, A>, Option<Repeat>) -> Repeating<'a, M, A>,
     running: Option<Repeating<'a, M, A>>,
 }
 
@@ -63,7 +65,21 @@ impl<'a, M: Method<A>, A: ?Sized + Callable> Call<'a, M, A> {
     where
         A::System: SpawnSystem,
     {
-        ExactlyOnce { call: Some(self), begin: |call| Box::pin(repeat(call)), running: None }
+        ExactlyOnce {
+            call: Some(self),
+            key: None,
+            begin: |call, by| Box::pin(repeat(call, by, copied::<M, A>)),
+            running: None,
+        }
+    }
+
+    /// Repeats a call whose arguments were decoded, and so can be copied without a message.
+    pub(crate) fn repeated(self, by: Repeat) -> Repeating<'a, M, A> {
+        Box::pin(repeat(self, Some(by), |target, args| {
+            let context = DecodeContext::new(target.system().clone());
+            let copy = arguments::encode(args, false).and_then(|bytes| arguments::decode(bytes, None, &context));
+            copy.map_err(|error| unencodable(M::INFO.name(), &error).into())
+        }))
     }
 }
 
@@ -72,6 +88,37 @@ impl<M: Method<A>, A: ?Sized + Callable> ExactlyOnce<'_, M, A> {
     pub fn timeout(mut self, timeout: Duration) -> Self {
         self.call = self.call.map(|call| call.timeout(timeout));
         self
+    }
+
+    /// Identifies the call by an idempotency key, such as the id of a request, so that any caller can repeat it.
+    ///
+    /// All calls of one entity with this key have one effect and return the same result, through any node and across
+    /// crashes. An entity keeps its keys for 24 hours, but only the latest 1,000, with 256 KiB of results. A method with
+    /// `&self` changes nothing, so its key is not kept.
+    ///
+    /// The call fails with [`SystemError::BadArguments`] if the key is empty, if the actor is not an entity, or if the
+    /// key was used for another method or with other arguments. The order of a map does not count there, but that of a
+    /// set does: use a `BTreeSet`.
+    pub fn key(mut self, key: impl fmt::Display) -> Self {
+        self.key = Some(OnceKey::scoped("", &key.to_string()));
+        self
+    }
+}
+
+impl OnceKey {
+    /// Stands for an empty key.
+    const EMPTY: Self = Self(0);
+
+    /// Returns the hash of a key within a scope, such as a user. Keys of different scopes are different.
+    #[must_use]
+    pub fn scoped(scope: &str, key: &str) -> Self {
+        if key.is_empty() { Self::EMPTY } else { Self(arguments::hash_of(&[scope.as_bytes(), key.as_bytes()])) }
+    }
+
+    /// Returns the hash as a number.
+    #[must_use]
+    pub fn to_bits(self) -> u64 {
+        self.0
     }
 }
 
@@ -83,7 +130,7 @@ impl<M: Method<A>, A: ?Sized + Callable> Future for ExactlyOnce<'_, M, A> {
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut TaskContext<'_>) -> Poll<Self::Output> {
         if let Some(call) = self.call.take() {
-            self.running = Some((self.begin)(call));
+            self.running = Some((self.begin)(call, self.key.map(Repeat::Key)));
         }
         #[allow(clippy::panic, reason = "what every future does that is polled after its end")]
         let Some(running) = &mut self.running else { panic!("a call was polled after it had ended") };
@@ -101,23 +148,28 @@ impl<M: Method<A>, A: ?Sized + Callable> fmt::Debug for ExactlyOnce<'_, M, A> {
     }
 }
 
-async fn repeat<M: Method<A>, A: ?Sized + Callable>(call: Call<'_, M, A>) -> CallResult<M, A>
-where
-    A::System: SpawnSystem,
-{
+/// Copies arguments.
+type Copying<M, A> = fn(&Target<A>, &<M as Method<A>>::Args) -> Result<<M as Method<A>>::Args, FailureOf<A>>;
+
+async fn repeat<M: Method<A>, A: ?Sized + Callable>(
+    call: Call<'_, M, A>,
+    by: Option<Repeat>,
+    copy: Copying<M, A>,
+) -> CallResult<M, A> {
     let Call { target, args, options, .. } = call;
     let system = target.system();
     let failed = |error: SystemError| CallError::System(error.into());
     let Some(args) = args else { return Err(failed(SystemError::Cancelled)) };
     let opened = options.open(system).map_err(failed)?;
     let mut deadline = opened.deadline.unwrap_or_else(now);
-    let (pending, mut pauses) = (UnansweredCall::new(system, target.id()), Pauses::OF_CALLS);
+    let given = by.map(|by| given_id::<M, A>(by, target, &args)).transpose().map_err(failed)?;
+    let (pending, mut pauses) = (UnansweredCall::new(system, target.id(), given), Pauses::OF_CALLS);
     let (mut may_have_run, mut of_store) = (false, None);
     loop {
         let begun = now();
         let result = match target.as_local() {
             Some(local) => {
-                let copied = copied::<M, A>(target, &args).map_err(CallError::System)?;
+                let copied = copy(target, &args).map_err(CallError::System)?;
                 call_here::<M, A>(local, copied, pending.id(), opened.clone()).await
             }
             None => {
@@ -159,6 +211,31 @@ where
         }
         system.sleep_until(now() + pauses.take()).await;
     }
+}
+
+/// Returns the id of a call that its caller identifies itself.
+fn given_id<M: Method<A>, A: ?Sized + Callable>(
+    by: Repeat,
+    target: &Target<A>,
+    args: &M::Args,
+) -> Result<OnceId, SystemError> {
+    let refused = |why: &str| Err(SystemError::BadArguments { method: M::INFO.name().into(), why: why.into() });
+    match by {
+        _ if !target.system().stores_results(target.id()) => {
+            refused("it has an idempotency key, but only entities keep those")
+        }
+        Repeat::Id(id) if id.oldest > id.number => refused("its number is below that of its caller's oldest call"),
+        Repeat::Id(id) => Ok(id),
+        Repeat::Key(OnceKey::EMPTY) => refused("its idempotency key is empty"),
+        Repeat::Key(key) => match arguments::fingerprint(M::INFO, args) {
+            Ok(fingerprint) => Ok(OnceId::of_key(key, fingerprint)),
+            Err(error) => Err(unencodable(M::INFO.name(), &error)),
+        },
+    }
+}
+
+fn unencodable(method: &str, error: &CodecError) -> SystemError {
+    SystemError::Unencodable { method: method.into(), why: error.to_string().into() }
 }
 
 /// Copies the arguments with the system's codec, because they need not be `Clone`.
@@ -230,22 +307,23 @@ fn bad_reply(method: &str, error: &CodecError) -> SystemError {
 /// A call without a result, which is over when this is dropped.
 struct UnansweredCall<S: ActorSystem> {
     system: S,
-    /// `None` if the system does not number its calls. Then each call is the first of its own caller.
+    /// `None` if the call has an id of its own.
     ticket: Option<OnceTicket>,
-    caller: u64,
+    /// The id that the caller has given. If the system does not number its calls, each is the first of its own caller.
+    own: OnceId,
 }
 
 impl<S: ActorSystem> UnansweredCall<S> {
-    fn new(system: &S, target: &S::ActorId) -> Self {
+    fn new(system: &S, target: &S::ActorId, given: Option<OnceId>) -> Self {
         let caller = system.mint_call_id();
-        let ticket = system.once_numbers().map(|numbers| numbers.begin(target, caller));
-        Self { system: system.clone(), ticket, caller }
+        let ticket = system.once_numbers().filter(|_| given.is_none()).map(|numbers| numbers.begin(target, caller));
+        Self { system: system.clone(), ticket, own: given.unwrap_or(OnceId { caller, number: 1, oldest: 1 }) }
     }
 
     fn id(&self) -> OnceId {
         match self.system.once_numbers().zip(self.ticket) {
             Some((numbers, ticket)) => numbers.id(ticket),
-            None => OnceId { caller: self.caller, number: 1, oldest: 1 },
+            None => self.own,
         }
     }
 }

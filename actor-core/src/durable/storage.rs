@@ -12,9 +12,9 @@ use std::{
 use actor_wire::{lock, now};
 use bytes::Bytes;
 
-use super::pending_change::OpenChange;
+use super::{pending_change::OpenChange, post::Effects};
 use crate::{
-    BoxFuture, DistributedActor, Local, OnceId, Outcome, Presence, SystemError,
+    BoxFuture, DistributedActor, Local, OnceId, Outcome, PostMark, Presence, SystemError,
     call::{parts::Purpose, reply_cell::ReplyReceiver},
     system::Envelope,
 };
@@ -57,6 +57,22 @@ pub trait Storage<A: DistributedActor>: Send + Sync + 'static {
 
     /// Stores the result of a call together with the state that is saved next.
     fn keep_result(&self, call: OnceId, result: Bytes);
+
+    /// Returns the key of an entity. Methods of an actor with a key can have [effects](HeldReply::take_effects).
+    fn key(&self) -> Option<Arc<str>> {
+        None
+    }
+
+    /// Returns `true` if the loaded state is not in the store, nor on its way there.
+    fn is_new(&self) -> bool {
+        false
+    }
+
+    /// Returns `true` if a post may run now: it has not run before, and it is its turn.
+    fn admits(&self, post: &PostMark) -> bool {
+        let _ = post;
+        false
+    }
 }
 
 /// The reply of a method, kept back until the actor's state is saved. If it is dropped, the call fails.
@@ -67,6 +83,8 @@ pub struct HeldReply {
     presence: Arc<Presence>,
     pub(crate) change: OpenChange,
     pub(super) reports_change: bool,
+    pub(super) is_mutating: bool,
+    pub(super) effects: Option<Box<Effects>>,
     held_at: Instant,
 }
 
@@ -74,7 +92,15 @@ impl HeldReply {
     pub(crate) fn new(answer: Arc<dyn ReplyReceiver>, presence: &Arc<Presence>) -> Self {
         presence.reply_held();
         let (presence, change) = (presence.clone(), OpenChange::default());
-        Self { answer: Some(answer), presence, change, reports_change: false, held_at: now() }
+        Self {
+            answer: Some(answer),
+            presence,
+            change,
+            reports_change: false,
+            is_mutating: false,
+            effects: None,
+            held_at: now(),
+        }
     }
 
     /// Returns `true` if the method may change the state. Its caller then relies on the state being the stored one, even
@@ -82,6 +108,17 @@ impl HeldReply {
     #[must_use]
     pub fn reports_change(&self) -> bool {
         self.reports_change
+    }
+
+    /// Returns `true` for the reply of a method with `&mut self`, and `false` for hooks, timers and other work.
+    #[must_use]
+    pub fn is_mutating(&self) -> bool {
+        self.is_mutating
+    }
+
+    /// Takes what the method has done beside changing its state.
+    pub fn take_effects(&mut self) -> Option<Box<Effects>> {
+        self.effects.take()
     }
 
     /// Sends the reply, after the store has confirmed that this system owns the state.

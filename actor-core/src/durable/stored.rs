@@ -16,7 +16,9 @@ use actor_wire::now;
 
 use super::moved::pass_on;
 use super::{
+    effects::EntityPart,
     pending_change::OpenChange,
+    post::{Signature, StoredValues},
     storage::{HeldReply, Phase, Storage, Stored},
 };
 use crate::{
@@ -63,10 +65,18 @@ impl<A: DistributedActor> Local<A> {
         if is_vacant || !cell.is_busy() {
             return;
         }
+        let _ = self.loaded().await;
+    }
+
+    /// Waits until the calls that wait for a stored actor now have run, and loads its state if necessary.
+    ///
+    /// # Errors
+    /// If the state cannot be loaded.
+    pub async fn loaded(&self) -> Result<(), SystemError> {
         let reached = Arc::new(ReplyCell::<(), Never, SystemError>::new());
         let reply_to = reached.clone();
         self.0.notify(Job::run(move |_, _| reply_to.fill(Ok(())), reached.clone()).meant_as(Purpose::Mark));
-        let _ = poll_fn(|cx| reached.poll(cx.waker())).await;
+        poll_fn(|cx| reached.poll(cx.waker())).await.map_err(SystemError::from)
     }
 }
 
@@ -85,8 +95,8 @@ impl<A: DistributedActor> Owner for Stored<A> {
 
 impl<A: DistributedActor> StateOwner<A> for Stored<A> {
     fn guards(&self, method: &MethodInfo) -> bool {
-        // A method with the actor's context can set reminders, which have to be saved.
-        method.is_exclusive() || (A::HAS_ON_REMINDER && method.uses_context())
+        // A method with the actor's context can set reminders and post calls, which have to be saved.
+        method.is_exclusive() || method.uses_context()
     }
 
     /// The state may be read if it is not stale, and all changes to it are saved. No method can change it while it is
@@ -263,6 +273,13 @@ impl<A: DistributedActor> Saving<A> {
         if self.purpose != Purpose::Timer {
             stored.presence.note_call();
         }
+        if let Some(mark) = self.once.as_ref().and_then(|once| once.mark.as_ref()) {
+            if stored.storage.admits(mark) {
+                return self.job.take();
+            }
+            self.answer.fail(SystemError::Cancelled);
+            return None;
+        }
         if let Some(once) = &self.once
             && let Some(result) = stored.storage.result_of(once.id())
         {
@@ -276,24 +293,36 @@ impl<A: DistributedActor> Saving<A> {
     }
 
     /// Called when a method, or other work on the state, has returned.
-    fn save(&self, method: Option<&'static MethodInfo>, actor: &A, mut change: OpenChange) {
+    fn save(&self, method: Option<&'static MethodInfo>, actor: &A, context: &Context<A>, mut change: OpenChange) {
         let Self { answer, once, cell, purpose, .. } = self;
         let Some(stored) = Stored::of(cell) else { return answer.release() };
-        let may_have_changed =
-            stored.has_set_reminders.swap(false, Ordering::Relaxed) || method.is_none_or(MethodInfo::is_exclusive);
+        let mut effects = EntityPart::of(context).and_then(EntityPart::take_effects);
+        if let Some((once, method)) = once.as_ref().zip(method)
+            && let Some(mark) = once.mark
+        {
+            let result = once.to_posted().map(|(bytes, types)| {
+                let signature = Signature::of(method, types, &DecodeContext::new(cell.system.clone()));
+                StoredValues { signature, bytes }
+            });
+            effects.get_or_insert_default().arrived = Some((mark, result));
+        }
+        let may_have_changed = stored.has_set_reminders.swap(false, Ordering::Relaxed)
+            || effects.is_some()
+            || method.is_none_or(MethodInfo::is_exclusive);
         // If the actor has to stop, an earlier change may have been lost while the method has read it.
         if !may_have_changed && stored.presence.is_saved() && !cell.mailbox.is_stopping() {
             change.decide(true);
             return answer.release();
         }
         if may_have_changed
-            && let Some(once) = once
+            && let Some(once) = once.as_ref().filter(|once| once.mark.is_none())
             && let Some(result) = once.to_stored(&DecodeContext::new(cell.system.clone()))
         {
             stored.storage.keep_result(once.id(), result);
         }
         let mut reply = HeldReply::new(answer.clone(), &stored.presence);
         (reply.change, reply.reports_change) = (change, may_have_changed && *purpose != Purpose::Timer);
+        (reply.is_mutating, reply.effects) = (method.is_some_and(MethodInfo::is_exclusive), effects);
         stored.storage.save(may_have_changed.then_some(actor), reply);
     }
 }
@@ -303,7 +332,7 @@ impl<A: DistributedActor> Work<A> for Saving<A> {
         if let Some(mut job) = self.take() {
             let mut change = OpenChange::default();
             change.during(|| job.work.run(actor, context));
-            self.save(job.method, actor, change);
+            self.save(job.method, actor, context, change);
         }
     }
 
@@ -318,7 +347,7 @@ impl<A: DistributedActor> Work<A> for Saving<A> {
                 let mut method = job.work.begin(&mut *actor, context);
                 poll_fn(|cx| change.during(|| method.as_mut().poll(cx))).await;
             }
-            saving.save(job.method, actor, change);
+            saving.save(job.method, actor, context, change);
         })
     }
 }

@@ -137,6 +137,24 @@ impl<A: ?Sized + Callable> Context<A> {
         &self.system
     }
 
+    /// Returns the value of type `T` that was passed to `NodeBuilder::provide`, such as a pool or settings.
+    ///
+    /// # Panics
+    /// If there is none: see [`try_get`](Self::try_get).
+    #[track_caller]
+    pub fn get<T: Send + Sync + 'static>(&self) -> &T {
+        #[allow(clippy::panic, reason = "a mistake in the program, which every call of the method shows")]
+        let Some(value) = self.try_get() else {
+            panic!("no `{}` was provided: pass one to `NodeBuilder::provide` on each node", std::any::type_name::<T>())
+        };
+        value
+    }
+
+    /// Returns the value of type `T` that was passed to `NodeBuilder::provide`, or `None` if there is none.
+    pub fn try_get<T: Send + Sync + 'static>(&self) -> Option<&T> {
+        self.system.settings().provided()
+    }
+
     /// Returns the deadline of the running call. Calls made by the method inherit it.
     ///
     #[doc = include_str!("../examples/deadline.md")]
@@ -254,6 +272,7 @@ impl<S: ActorSystem> Default for SharedContext<S> {
             exit: Mutex::default(),
             wants_restart: Mutex::default(),
             tokens: Mutex::new(Some(Vec::new())),
+            entity: OnceLock::new(),
         }
     }
 }

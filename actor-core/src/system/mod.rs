@@ -322,6 +322,12 @@ pub trait DistributedActor: Callable<Context = Context<Self>> + Sized + 'static 
     #[doc(hidden)]
     const HAS_CONDITIONS: bool = MethodKinds::of(Self::METHODS).has_conditions;
 
+    /// Returns an entry for each method under `#[on_reply]`.
+    #[doc(hidden)]
+    fn __replies() -> &'static [&'static (dyn Any + Send + Sync)] {
+        &[]
+    }
+
     /// Runs the method under `#[on_start]`.
     #[doc(hidden)]
     fn __on_start<'a>(
@@ -448,6 +454,8 @@ pub(crate) struct SharedContext<S: ActorSystem> {
     /// Tokens of monitors and timers, which end with the actor.
     /// `None` once the state has ended.
     pub(crate) tokens: Mutex<Option<Vec<CancelToken>>>,
+    /// What only the contexts of entities have.
+    pub(crate) entity: OnceLock<Box<dyn Any + Send + Sync>>,
 }
 
 /// The actor that a proxy calls: its id, its system and, if it lives in this process, its local handle.

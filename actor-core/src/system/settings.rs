@@ -1,6 +1,6 @@
 //! The settings of the local runtime.
 
-use std::{sync::Arc, time::Duration};
+use std::{any::Any, fmt, sync::Arc, time::Duration};
 
 use crate::{
     TracePropagator,
@@ -46,6 +46,7 @@ pub struct Settings {
     pub(crate) propagator: Option<Propagator>,
     /// Set if all actors of the system run on one runtime: see [`on_one_runtime`](Self::on_one_runtime).
     pub(crate) pool: Option<Arc<Pool>>,
+    provided: Vec<Provided>,
 }
 
 impl Settings {
@@ -72,6 +73,7 @@ impl Settings {
             activity_length_max: 32,
             propagator: None,
             pool: None,
+            provided: Vec::new(),
         }
     }
 
@@ -80,6 +82,19 @@ impl Settings {
     pub fn propagate_traces(mut self, propagator: impl TracePropagator) -> Self {
         self.propagator = Some(Propagator::new(propagator));
         self
+    }
+
+    /// Offers a value to all actors, which get it with [`Context::get`](crate::Context::get). It replaces an earlier one
+    /// of the same type.
+    #[must_use]
+    pub fn provide<T: Send + Sync + 'static>(mut self, value: T) -> Self {
+        self.provided.retain(|Provided(earlier)| !earlier.is::<T>());
+        self.provided.push(Provided(Arc::new(value)));
+        self
+    }
+
+    pub(crate) fn provided<T: 'static>(&self) -> Option<&T> {
+        self.provided.iter().find_map(|Provided(value)| value.downcast_ref())
     }
 
     /// Returns the propagator, if a subscriber may want the spans of calls.
@@ -101,5 +116,23 @@ impl Settings {
 impl Default for Settings {
     fn default() -> Self {
         Self::new()
+    }
+}
+
+/// A value for all actors. It equals only its clones.
+#[derive(Clone)]
+struct Provided(Arc<dyn Any + Send + Sync>);
+
+impl PartialEq for Provided {
+    fn eq(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.0, &other.0)
+    }
+}
+
+impl Eq for Provided {}
+
+impl fmt::Debug for Provided {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Provided")
     }
 }

@@ -7,7 +7,7 @@ use syn::WherePredicate;
 use super::{
     assertions,
     common::{Common, allow},
-    constructor, generic, message, method, proxy, table,
+    constructor, generic, message, method, on_reply, proxy, table,
 };
 use crate::{model::Actor, tokens};
 
@@ -23,6 +23,7 @@ pub(crate) fn expand(actor: &Actor) -> (Option<WherePredicate>, TokenStream) {
     let table = table::expand(&common);
     let messages = message::expand(&common);
     let constructors = actor.constructors.iter().map(|each| constructor::expand(&common, each));
+    let replies = actor.replies.iter().map(|each| on_reply::expand(&common, each));
     let (one_impl, state) = (one_impl(&common), assertions::state(&common));
     let code = quote! {
         #one_impl
@@ -43,6 +44,7 @@ pub(crate) fn expand(actor: &Actor) -> (Option<WherePredicate>, TokenStream) {
             #messages
             #table
             #(#constructors)*
+            #(#replies)*
         };
     };
     (common.bound(&quote!(Self)), code)

@@ -21,7 +21,7 @@ pub(crate) fn codec_trait(common: &Common<'_>) -> TokenStream {
     let Some(codec) = &common.codec else { return TokenStream::new() };
     let whole = common.actor.condition.as_ref();
     let (mut bounds, mut parts) = (Vec::new(), Vec::new());
-    for method in &common.actor.methods {
+    for method in common.actor.methods.iter().chain(&common.actor.replies) {
         match &method.condition {
             None => add(&mut bounds, of_method(common, method)),
             Some(condition) => {

@@ -10,6 +10,7 @@ mod implementation;
 mod info;
 mod message;
 mod method;
+mod on_reply;
 mod protocol;
 mod proxy;
 mod reply;

@@ -5,7 +5,7 @@ use quote::{quote, quote_spanned};
 
 use super::{
     common::{Common, Names},
-    hooks,
+    hooks, on_reply,
 };
 use crate::tokens;
 
@@ -18,12 +18,14 @@ pub(crate) fn expand(common: &Common<'_>) -> TokenStream {
     let entries = entries(common);
     let (names, list) = (names_are_new(common), list(common));
     let (hooks, marks, about) = (hooks::items(common), hooks::marks(common), about(common));
+    let replies = on_reply::table(common);
     quote! {
         #[automatically_derived]
         impl #declared #support::DistributedActor for #ty #bounds {
             const METHODS: &'static [#support::Entry<Self>] = &[#entries];
             #about
             #hooks
+            #replies
         }
         #[automatically_derived]
         impl #marked #support::Mark<#support::OwnImpl> for #ty #own_bounds {}

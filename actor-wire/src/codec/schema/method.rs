@@ -213,6 +213,14 @@ impl MethodSchema {
     /// If this program cannot read the caller's arguments, or the caller cannot read the results.
     pub fn accept_with(&self, caller: &Self, reads_names: bool) -> Result<Vec<Option<Arc<Schema>>>, Mismatch> {
         caller.results(self, reads_names).map_err(Mismatch::in_result)?;
+        self.accept_arguments(caller)
+    }
+
+    /// Like [`accept`](Self::accept), for a caller that does not read the results by its own version of the method.
+    ///
+    /// # Errors
+    /// If this program cannot read the caller's arguments.
+    pub fn accept_arguments(&self, caller: &Self) -> Result<Vec<Option<Arc<Schema>>>, Mismatch> {
         let parameters = self.parameters.iter().enumerate();
         parameters.map(|(index, (name, ours))| self.parameter(index, name, ours, caller)).collect()
     }

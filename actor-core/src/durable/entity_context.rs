@@ -1,0 +1,295 @@
+//! What the context of an entity offers: its key, other entities and services, posts, and an end.
+
+use std::{
+    any::{TypeId, type_name},
+    fmt,
+    marker::PhantomData,
+    sync::{Arc, Weak},
+    time::Duration,
+};
+
+use bytes::Bytes;
+
+use super::{
+    arguments,
+    effects::EntityPart,
+    post::{Effects, Post, PostAddress, Signature, StoredValues},
+    replies::OnReply,
+    storage::{Storage, Stored},
+};
+use crate::{
+    ActorRef, ActorSystem, Arguments, Call, CallScope, Callable, ChainLink, Context, DeclaredOf, DecodeContext,
+    DistributedActor, EntityNames, IdOf, Method, MethodInfo, MethodTypes, Peer, Presence, ReminderTime, SystemError,
+    Target, WeakLocal,
+    cell::actor_cell::ActorCell,
+    system::{LocalActor, RemoteTarget, TargetPlace, method::types_of},
+};
+
+/// An actor system that has entities.
+#[diagnostic::on_unimplemented(message = "`{Self}` has no entities", note = "`Node` needs the feature `entities`")]
+pub trait EntitySystem: ActorSystem {
+    /// Returns a reference to the entity with this key.
+    fn entity_ref<A: DistributedActor<System = Self>>(&self, key: &str) -> ActorRef<A>;
+
+    /// Returns a reference to the actor that is registered here under this name, or else one whose calls fail.
+    fn service_ref<A: Callable<System = Self> + ?Sized + 'static>(&self, name: &str) -> ActorRef<A>;
+
+    /// Returns the address of an entity that a reference exists to, and `None` for other actors.
+    fn address_of(&self, id: &Self::ActorId) -> Option<PostAddress>;
+
+    /// Returns the bytes of recorded arguments.
+    ///
+    /// # Errors
+    /// If they could not be encoded, or contain what does not outlive the process.
+    fn stored_arguments(&self, arguments: Self::Encoder) -> Result<Bytes, Box<str>>;
+}
+
+/// The method of the link in a chain of calls that stands for a post.
+const POSTED: &str = "posted call";
+
+impl<A: DistributedActor> Context<A> {
+    /// Returns the key of this entity.
+    ///
+    /// # Panics
+    /// If the actor is not an entity.
+    pub fn key(&self) -> &str {
+        &self.entity_part("key").key
+    }
+
+    /// Returns `true` if this entity has no saved state: no method has changed it yet, or since it was deleted.
+    ///
+    /// # Panics
+    /// If the actor is not an entity.
+    pub fn is_new(&self) -> bool {
+        let in_test = self.entity_part("is_new").is_new;
+        in_test.or_else(|| self.storage().map(|storage| storage.is_new())).unwrap_or(false)
+    }
+
+    /// Returns a reference to the entity of type `B` with this key. Sends no message and never fails.
+    pub fn entity<B: DistributedActor<System = A::System>>(&self, key: impl AsRef<str>) -> ActorRef<B>
+    where
+        A::System: EntitySystem,
+    {
+        self.system.entity_ref(key.as_ref())
+    }
+
+    /// Returns a reference to the actor that this node has registered under `name`.
+    ///
+    /// A [post](Self::post) to it is saved with the name, and goes to the actor of the node that runs the sender then.
+    /// So register it on each host. Until that is done, posts wait and calls fail.
+    pub fn service<P: Callable<System = A::System> + ?Sized + 'static>(&self, name: &str) -> ActorRef<P>
+    where
+        A::System: EntitySystem,
+    {
+        let actor = self.system.service_ref::<P>(name);
+        let home = actor.target().as_local().map(|local| (local.clone(), Arc::new(Presence::new(true))));
+        let (id, system) = (actor.id().clone(), self.system.clone());
+        let service = Service { address: PostAddress::service(name), _hold: system.hold(&id) };
+        let target = RemoteTarget { id, system, hold: Some(Arc::new(service)), home };
+        ActorRef::from_target(Target(TargetPlace::Remote(Arc::new(target))))
+    }
+
+    /// Saves a call with the change of the running method, and sends it when that change is durable.
+    ///
+    /// An entity runs the call once, whatever crashes, and runs the posts of one sender in order. A
+    /// [service](Self::service) runs it at least once: see [`post_id`](Self::post_id). A post that fails is sent again,
+    /// with pauses of up to a minute, and holds up the later ones to the same receiver. The call's timeout, metadata and
+    /// trace are not saved.
+    ///
+    /// The method fails and changes nothing if the receiver is neither an entity nor a service, if an argument contains
+    /// a stream or a reference to an ordinary actor, or if the entity would have more than 1,000 open posts or 1 MiB of
+    /// their arguments. `#[on_stop]` cannot post, because nothing is saved after it.
+    ///
+    /// # Panics
+    /// If this actor is not an entity.
+    pub fn post<M, B>(&self, call: Call<'_, M, B>) -> Posting<'_, A, DeclaredOf<M, B>>
+    where
+        A::System: EntitySystem,
+        B: Callable<System = A::System> + ?Sized,
+        M: Method<B>,
+    {
+        let part = self.entity_part("post");
+        let post = post_of(&call);
+        let position = part.with_effects(|effects| {
+            let post = post.map_err(|error| effects.error.get_or_insert(error)).ok()?;
+            effects.posts.push(post);
+            Some(effects.posts.len() - 1)
+        });
+        Posting { context: self, position, result: PhantomData }
+    }
+
+    /// Returns the id of the [post](Self::post) that has called the running method, and `None` for other calls.
+    ///
+    /// The id is the same in each attempt, and no other post has it. Pass it to other systems as an idempotency key.
+    pub fn post_id(&self) -> Option<String> {
+        self.scope.as_ref()?.parent().filter(|parent| parent.method() == POSTED).map(CallScope::actor)
+    }
+
+    /// Deletes this entity when the running method has returned: its state, its reminders and its stored results.
+    ///
+    /// Its open posts still arrive, except those to itself, and their results are dropped. The next call finds a new
+    /// entity.
+    ///
+    /// # Panics
+    /// If the actor is not an entity.
+    pub fn delete(&self) {
+        self.entity_part("delete").with_effects(|effects| effects.deletes = true);
+    }
+
+    /// [Deletes](Self::delete) this entity after this time, unless this is called again before.
+    ///
+    /// It takes the place of the time that is set for the entity's type.
+    ///
+    /// # Panics
+    /// If the actor is not an entity.
+    pub fn expire_after(&self, time: Duration) {
+        self.entity_part("expire_after").with_effects(|effects| effects.expires_at = Some(time.on_calendar()));
+    }
+
+    /// Creates the context of an entity that does not run, for unit tests.
+    #[doc(hidden)]
+    pub fn detached(system: A::System, id: IdOf<A>, key: &str, is_new: bool) -> Self {
+        let context = Self::of_entity(system, id, WeakLocal(Weak::<ActorCell<A>>::new() as Weak<dyn LocalActor<A>>));
+        EntityPart::add_to(&context, key.into(), Some(is_new));
+        context
+    }
+
+    /// Reads or changes what the running method has done beside changing its state.
+    #[doc(hidden)]
+    pub fn with_effects<R>(&self, run: impl FnOnce(&mut Effects) -> R) -> R {
+        self.entity_part("with_effects").with_effects(run)
+    }
+
+    fn entity_part(&self, method: &str) -> &EntityPart {
+        if EntityPart::of(self).is_none()
+            && let Some(key) = self.storage().and_then(|storage| storage.key())
+        {
+            EntityPart::add_to(self, key, None);
+        }
+        #[allow(clippy::panic, reason = "a mistake in the program, which every call of the method shows")]
+        let Some(part) = EntityPart::of(self) else {
+            panic!("`ctx.{method}` is for entities, and this `{}` is an ordinary actor", type_name::<A>())
+        };
+        part
+    }
+
+    fn storage(&self) -> Option<Arc<dyn Storage<A>>> {
+        Some(Stored::of(&*self.me.upgrade()?.cell()?)?.storage.clone())
+    }
+}
+
+impl CallScope {
+    /// Creates the scope for a call that is an attempt of the post with this id. For actor systems.
+    #[must_use]
+    pub fn of_post(id: String, call: u64, peer: Option<Peer>) -> Option<Self> {
+        Self::from_links(vec![ChainLink { call, actor: id, method: POSTED.into() }], peer)
+    }
+}
+
+/// What a reference to a service keeps.
+struct Service {
+    address: PostAddress,
+    _hold: Option<crate::Hold>,
+}
+
+/// A call that was just [posted](Context::post). `R` is the type that its method returns.
+pub struct Posting<'a, A: DistributedActor, R> {
+    context: &'a Context<A>,
+    /// `None` if the call was refused.
+    position: Option<usize>,
+    result: PhantomData<fn() -> R>,
+}
+
+impl<A: DistributedActor, R> Posting<'_, A, R>
+where
+    A::System: EntitySystem,
+{
+    /// Passes the result to a method of this entity, once.
+    ///
+    /// For `#[on_reply] fn charged(&mut self, cents: u64, result: R)`, write `.then(Self::reply_charged(cents))`.
+    pub fn then(self, reply: OnReply<A, R>) -> Self {
+        let OnReply { method, types, record, .. } = reply;
+        match stored(&self.context.system, method, types, &*record) {
+            Ok(reply) => self.change(|post| post.reply = Some(reply)),
+            Err(error) => {
+                self.context.with_effects(|effects| effects.error = effects.error.take().or(Some(error)));
+                self
+            }
+        }
+    }
+
+    /// Sends the call later: after a `Duration`, or at a `SystemTime`. It holds up no other post meanwhile.
+    pub fn after(self, time: impl ReminderTime) -> Self {
+        let at = time.on_calendar();
+        self.change(|post| post.at = Some(at))
+    }
+
+    fn change(self, change: impl FnOnce(&mut Post)) -> Self {
+        self.context.with_effects(|effects| self.position.and_then(|at| effects.posts.get_mut(at)).map(change));
+        self
+    }
+}
+
+impl<A: DistributedActor, R> fmt::Debug for Posting<'_, A, R> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Posting")
+    }
+}
+
+impl Post {
+    /// Returns the arguments as a tuple, or `None` if they have another type. For unit tests.
+    #[doc(hidden)]
+    pub fn arguments<S: ActorSystem, Args: Arguments<S::Requirement>>(&self, system: &S) -> Option<Args> {
+        let decode = || arguments::decode(self.call.bytes.clone(), None, &DecodeContext::new(system.clone())).ok();
+        (self.arguments_type == TypeId::of::<Args>()).then(decode)?
+    }
+
+    /// Returns `true` if this posts the same method with equal arguments to the same receiver. For unit tests.
+    #[doc(hidden)]
+    pub fn is<M: Method<B>, B: Callable<System: EntitySystem> + ?Sized>(&self, call: &Call<'_, M, B>) -> bool {
+        let print = |args: &M::Args| arguments::fingerprint(M::INFO, args).ok();
+        let own = self.arguments::<B::System, M::Args>(call.target.system()).as_ref().and_then(print);
+        address_of(call.target).as_ref() == Some(&self.to)
+            && self.call.signature.hash == M::INFO.hash()
+            && own.is_some_and(|own| call.args.as_ref().and_then(print) == Some(own))
+    }
+}
+
+fn post_of<M: Method<B>, B: Callable<System: EntitySystem> + ?Sized>(
+    call: &Call<'_, M, B>,
+) -> Result<Post, SystemError> {
+    let why =
+        "only entities and what `ctx.service(name)` returns can receive a post: other actors end with their process";
+    let to = address_of(call.target).ok_or_else(|| unencodable(M::INFO, why.into()))?;
+    let args = call.args.as_ref().ok_or_else(|| unencodable(M::INFO, "the call has begun already".into()))?;
+    let call = stored(call.target.system(), M::INFO, types_of::<B, M>(), &|encoder| args.record(encoder))?;
+    Ok(Post { to, call, reply: None, at: None, arguments_type: TypeId::of::<M::Args>() })
+}
+
+fn address_of<B: Callable<System: EntitySystem> + ?Sized>(target: &Target<B>) -> Option<PostAddress> {
+    let TargetPlace::Remote(remote) = &target.0 else { return None };
+    match remote.hold.as_ref().and_then(|hold| hold.downcast_ref::<Service>()) {
+        Some(service) => Some(service.address.clone()),
+        None => remote.system.address_of(&remote.id),
+    }
+}
+
+fn stored<S: EntitySystem>(
+    system: &S,
+    method: &'static MethodInfo,
+    types: MethodTypes,
+    record: &dyn Fn(&mut S::Encoder) -> Result<(), S::Error>,
+) -> Result<StoredValues, SystemError> {
+    let mut encoder = system.make_invocation_encoder();
+    let (recorded, names) = EntityNames::collect(|| record(&mut encoder));
+    let bytes = recorded.map_err(|error| error.to_string().into()).and_then(|()| system.stored_arguments(encoder));
+    let mut bytes = bytes.map_err(|why| unencodable(method, why))?;
+    if let Some(table) = names.to_table() {
+        bytes = [&bytes[..], table.bytes()].concat().into();
+    }
+    Ok(StoredValues { signature: Signature::of(method, types, &DecodeContext::new(system.clone())), bytes })
+}
+
+fn unencodable(method: &MethodInfo, why: Box<str>) -> SystemError {
+    SystemError::Unencodable { method: method.name().into(), why }
+}

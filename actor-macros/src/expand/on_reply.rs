@@ -1,0 +1,91 @@
+//! Expands a method under `#[on_reply]`: its marker, the code that runs it, and the function that names it in a post.
+
+use proc_macro2::TokenStream;
+use quote::{ToTokens, quote};
+
+use super::{
+    assertions,
+    common::{Common, Names},
+    info, method, reply,
+};
+use crate::{
+    model::{Argument, Method},
+    tokens,
+};
+
+pub(crate) fn expand(common: &Common<'_>, method: &Method) -> TokenStream {
+    let Common { support, ty, bounded, .. } = common;
+    let Method { visibility, attributes, condition, .. } = method;
+    let Names { marker, info: info_name, is_result, .. } = Names::of(method);
+    let (declared, _, bounds) = bounded.split_for_impl();
+    let (info, checks) = (info::expand(common, &quote!(0), method), assertions::expand(common, method));
+    let names: Vec<_> = method.parameters().map(|parameter| &parameter.name).collect();
+    let types: Vec<_> = method.parameters().map(|parameter| common.spelled_out(&parameter.ty)).collect();
+    let (reply, result, body) = (reply::reply(common, method), reply::declared(common, method), body(common, method));
+    let function = tokens::ident(&format!("reply_{}", method.name()), method.ident.span());
+    quote! {
+        #[doc(hidden)]
+        #condition
+        #visibility enum #marker {}
+
+        #info
+        #checks
+
+        #[automatically_derived]
+        #condition
+        impl #declared #support::ReplyMethod<#ty> for #marker #bounds {
+            type Args = #support::Checked<(#(#types,)*), { #is_result }>;
+            type Reply = #reply;
+            const INFO: &'static #support::MethodInfo = &#info_name;
+
+            fn invoke<'__call>(
+                __actor: &'__call mut #ty,
+                __context: &'__call #support::Context<#ty>,
+                __arguments: Self::Args,
+                __result: #result,
+            ) -> #support::BoxFuture<'__call, ()> {
+                #body
+            }
+        }
+
+        #condition
+        impl #declared #ty #bounds {
+            #(#attributes)*
+            #visibility fn #function(#(#names: #types),*) -> #support::OnReply<#ty, #result> {
+                #support::OnReply::of::<#marker>((#(#names,)*))
+            }
+        }
+    }
+}
+
+/// Generates the item of the `DistributedActor` impl that lists these methods.
+pub(crate) fn table(common: &Common<'_>) -> TokenStream {
+    let Common { support, actor, .. } = common;
+    if actor.replies.is_empty() {
+        return TokenStream::new();
+    }
+    let entries = actor.replies.iter().map(|method| {
+        let (condition, Names { marker, .. }) = (&method.condition, Names::of(method));
+        quote!(#condition &const { #support::ReplyEntry::<Self>::of::<#marker>() })
+    });
+    quote! {
+        fn __replies() -> &'static [#support::AnyReplyEntry] {
+            const { &[#(#entries),*] }
+        }
+    }
+}
+
+fn body(common: &Common<'_>, method: &Method) -> TokenStream {
+    let (ty, ident) = (&common.ty, &method.ident);
+    let names: Vec<_> = (0..method.parameters().count()).map(method::argument).collect();
+    let mut values = names.iter();
+    let arguments = method.arguments.iter().map(|argument| match argument {
+        Argument::Context(context) => common.context_argument(context),
+        Argument::Value(_) => values.next().to_token_stream(),
+    });
+    let wait = method.asynchronous.map(|_| quote!(.await));
+    quote! {
+        let (#(#names,)*) = __arguments;
+        ::std::boxed::Box::pin(async move { <#ty>::#ident(__actor #(, #arguments)*, __result) #wait })
+    }
+}
