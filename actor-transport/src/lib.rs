@@ -5,12 +5,13 @@
 //! at [`Transport`].
 
 mod builder;
-mod clock;
+
 mod extensions;
 pub mod health;
 mod limits;
-mod lock;
+
 mod message_buffer;
+#[cfg_attr(not(feature = "entities"), allow(dead_code, reason = "entities alone use some of what it offers"))]
 mod node;
 pub mod protocol;
 pub mod snapshot;

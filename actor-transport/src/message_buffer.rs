@@ -10,9 +10,8 @@ use std::{
     time::{Duration, Instant},
 };
 
+use actor_wire::lock;
 use bytes::Bytes;
-
-use crate::lock::lock;
 
 /// Most bytes that are kept while no message uses them.
 const SPARE_MAX: usize = 16 * 1024 * 1024;

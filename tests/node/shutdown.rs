@@ -57,7 +57,7 @@ async fn a_shutdown_lets_accepted_calls_finish_and_refuses_new_ones() {
         assert_eq!(running.await.unwrap().unwrap(), 1);
         assert_eq!(queued.await.unwrap().unwrap(), 2);
         shutdown.await.unwrap();
-        until(|| Arc::strong_count(&life) == 1).await;
+        until(|| Arc::strong_count(&life) == 1 && sessions(&client) == 0).await;
         assert_eq!(sessions(&client), 0);
         match system(remote.seen().await) {
             error @ SystemError::Connect { .. } => assert_eq!(error.outcome(), Outcome::NotExecuted),

@@ -1,5 +1,7 @@
 //! The builder for nodes.
 
+#[cfg(feature = "entities")]
+pub(crate) mod entities;
 pub(crate) mod env;
 pub(crate) mod start;
 
@@ -11,7 +13,7 @@ use actor_core::{DeadLetter, MethodInfo, NodeId, Settings, SystemError, TracePro
 use crate::extensions::entities::types::EntityTypes;
 use crate::{
     Address, IntoAddress, Limits, Transport,
-    extensions::cluster::{Contained, Discovery, Membership, join::Joining},
+    extensions::cluster::{Discovery, Membership, discovery::Contained, join::Joining},
     node::{
         Node, OnDeadLetter,
         calls::error_policy::ErrorPolicy,

@@ -1,45 +1,27 @@
 //! Starts a node.
 
-use std::{
-    mem,
-    ops::RangeInclusive,
-    sync::{
-        Arc, Mutex, OnceLock,
-        atomic::{AtomicU8, AtomicU64},
-    },
-};
+use std::{mem, ops::RangeInclusive, sync::Arc};
 
-use actor_core::{BoxFuture, NodeId, OnceNumbers, Statistics, SystemError};
-use tokio::{
-    runtime::{Handle, RuntimeFlavor},
-    sync::Notify,
-};
+use actor_core::{BoxFuture, NodeId, SystemError};
 
 use super::NodeBuilder;
-#[cfg(feature = "entities")]
-use crate::extensions::entities::table::Entities;
 use crate::{
     Address,
-    clock::now,
     extensions::{
-        cluster::{Board, Labels, MembershipQueue, join::Joined},
+        cluster::{join::Joined, state::ClusterState},
         foreign::table::ForeignActors,
+        inspect::snapshot::Inspection,
         relay::tunnels::Tunnels,
-        spawn::places::SpawnedActors,
+        spawn::construct::Spawning,
     },
     node::{
-        Inner, Node, NodeStage,
-        actors::{kept::RetainedActors, lent::LentActors, table::Actors},
-        alarms::Alarms,
-        connect::{
-            accept,
-            announced::Advertised,
-            identity::mint_id,
-            peers::{KnownAddresses, Peers},
-            transports::Transports,
-        },
-        link::memory::Memory,
+        Inner, Node,
+        actors::SharedActors,
+        connect::{accept, announced::Advertised, connector::Connector, identity::mint_id, transports::Transports},
+        extension::Extensions,
+        inner::NodeParts,
         own_runtime::OwnRuntime,
+        runtimes::Runtimes,
     },
     protocol::CLUSTER_NAME_LENGTH_MAX,
     transport::TransportError,
@@ -68,7 +50,7 @@ impl NodeBuilder {
         self.starting().await
     }
 
-    /// Boxed for the reason given at [`Inner::serve`].
+    /// Boxed for the reason given at [`Runtimes::serve`].
     fn starting(mut self) -> BoxFuture<'static, Result<Node, SystemError>> {
         let sources = mem::take(&mut self.sources);
         Box::pin(async move { self.begin().await.map_err(|error| with_source(error, &sources)) })
@@ -122,10 +104,7 @@ impl NodeBuilder {
         crate::node::watchdog::watch(&inner);
         #[cfg(feature = "entities")]
         entity_types.start(&inner)?;
-        inner.start_log(joined.is_some());
-        if let Some(joined) = joined {
-            joined.start(&inner);
-        }
+        inner.extensions.iter().for_each(|extension| extension.started(&inner));
         for listener in listeners {
             accept::listen(&inner, listener);
         }
@@ -145,9 +124,20 @@ impl NodeBuilder {
         own_runtime: Option<OwnRuntime>,
         joined: Option<&Joined>,
     ) -> Arc<Inner> {
-        let runtime = Handle::current();
-        let io = own_runtime.as_ref().map_or(&runtime, OwnRuntime::handle).clone();
-        let has_workers = io.runtime_flavor() == RuntimeFlavor::MultiThread && io.metrics().num_workers() > 1;
+        // Their hooks are called in this order.
+        let extensions = Extensions::new(vec![
+            Arc::new(SharedActors),
+            Arc::new(ClusterState::new(id, self.name.clone(), addresses.clone(), joined)),
+            #[cfg(feature = "entities")]
+            Arc::new(crate::extensions::entities::table::Entities::default()),
+            Arc::new(ForeignActors::default()),
+            Arc::new(Spawning::default()),
+            Arc::new(Tunnels::default()),
+            Arc::new(Inspection::new()),
+        ]);
+        let mut connector = Connector::new(id, transports);
+        (connector.trusted_proxies, connector.on_refused) = (self.trusted_proxies, self.on_refused);
+        (connector.shared_secret, connector.cluster_name) = (self.shared_secret, self.cluster_name);
         let mut settings = self.settings.on_one_runtime();
         settings.call_timeout = self.limits.call_deadline;
         settings.call_timeout_max = self.limits.call_deadline_max;
@@ -156,57 +146,9 @@ impl NodeBuilder {
         settings.links_max = self.limits.links_per_actor_max;
         settings.hook_time_max = self.limits.hook_time_max;
         settings.send_panic_text = self.send_panic_text;
-        let labels = joined.map_or_else(Labels::new, |joined| joined.labels.clone());
-        Arc::new(Inner {
-            nowhere: nowhere(id),
-            board: Board::new(id, self.name.clone(), addresses.clone(), labels),
-            contacts: joined.map_or_else(Vec::new, |joined| joined.contacts.clone()),
-            discoveries: joined.map_or_else(Vec::new, |joined| joined.discoveries.clone()),
-            membership_queue: MembershipQueue::default(),
-            io,
-            own_runtime,
-            inbound: Memory::new(self.limits.inbound_bytes_per_node_max),
-            outbound: Memory::new(self.limits.outbound_bytes_per_node_max),
-            // Call numbers have 64 bits and count up from a start that comes from the node's random id.
-            once_numbers: OnceNumbers::default(),
-            next_call: AtomicU64::new((id.to_bits() as u64) | 1),
-            id,
-            name: self.name,
-            addresses,
-            limits: self.limits,
-            trusted_proxies: self.trusted_proxies,
-            settings,
-            errors: self.errors,
-            transports,
-            runtime,
-            has_workers,
-            stalls: Arc::default(),
-            actors: Actors::new(),
-            retained: RetainedActors::new(),
-            foreign: ForeignActors::new(),
-            spawned: SpawnedActors::new(),
-            lent: LentActors::new(),
-            held: Arc::default(),
-            tunnels: Tunnels::new(),
-            constructors: OnceLock::new(),
-            #[cfg(feature = "entities")]
-            entities: Entities::new(),
-            peers: Peers::new(),
-            known_at: KnownAddresses::default(),
-            tasks: Mutex::default(),
-            state: AtomicU8::new(NodeStage::Running as u8),
-            closed: Notify::new(),
-            statistics: Statistics::default(),
-            alarms: Alarms::default(),
-            waiting: Mutex::default(),
-            dead_letters: AtomicU64::new(0),
-            on_dead_letter: self.on_dead_letter,
-            on_refused: self.on_refused,
-            authorize: self.authorize,
-            shared_secret: self.shared_secret,
-            cluster_name: self.cluster_name,
-            begun: now(),
-        })
+        let Self { name, limits, errors, authorize, on_dead_letter, .. } = self;
+        let parts = NodeParts { id, name, addresses, limits, settings, errors, authorize, on_dead_letter };
+        Inner::new(parts, Runtimes::new(own_runtime), connector, extensions)
     }
 }
 
@@ -218,10 +160,4 @@ fn with_source(mut error: SystemError, sources: &[(Address, String)]) -> SystemE
         *why = format!("{why} (the address is from {variable})").into();
     }
     error
-}
-
-fn nowhere(id: NodeId) -> Address {
-    let text = format!("none://{id}");
-    #[allow(clippy::expect_used, reason = "the text is an address whatever the id")]
-    text.parse().expect("scheme, separator and rest are there")
 }

@@ -3,14 +3,14 @@
 use std::{
     fmt,
     sync::{Arc, OnceLock},
+    time::Duration,
 };
 
 use actor_core::{
-    ActorId, ActorRef, AnyLocal, Callable, DistributedActor, NodeId, SpawnOptions, SystemError, spawn, spawn_with,
-    try_spawn_with,
+    ActorId, ActorRef, Callable, DistributedActor, NodeId, SpawnOptions, SystemError, spawn, spawn_with, try_spawn_with,
 };
 
-use super::{Guard, Inner, Link, Node, NodeStage, connect::peers::PeerInfo};
+use super::{Guard, Inner, Link, Node, NodeStage, actors::lookup, connect::peers::PeerInfo};
 use crate::{Address, IntoAddress};
 
 impl Drop for Guard {
@@ -59,7 +59,7 @@ impl Node {
     /// Without a listener, this is an address with the scheme `none`, to which no node can connect.
     #[must_use]
     pub fn address(&self) -> &Address {
-        self.addresses().first().unwrap_or(&self.inner.nowhere)
+        self.addresses().first().unwrap_or(&self.inner.connector.nowhere)
     }
 
     /// Returns the addresses that the node announces: those of its listeners, or those that it
@@ -116,14 +116,14 @@ impl Node {
     ///
     #[cfg_attr(not(doctest), doc = include_str!("../examples/retain.md"))]
     pub fn retain<A: Callable<System = Self> + ?Sized>(&self, actor: &ActorRef<A>) -> Result<(), SystemError> {
-        self.inner.retain(actor.id())
+        self.inner.retain(actor.id(), None).map(drop)
     }
 
     /// Undoes [`retain`](Self::retain).
     ///
     /// Also stops keeping an actor alive that another node has spawned here.
     pub fn release<A: Callable<System = Self> + ?Sized>(&self, actor: &ActorRef<A>) {
-        self.inner.release(actor.id().instance());
+        self.inner.kept.release(actor.id().instance());
     }
 
     /// Registers a local actor under a name, so that other nodes can look it up.
@@ -140,12 +140,12 @@ impl Node {
         name: impl Into<String>,
         actor: &ActorRef<A>,
     ) -> Result<(), SystemError> {
-        self.inner.register(name.into(), actor.id())
+        self.inner.register(&name.into(), actor.id())
     }
 
     /// Removes a name. Returns `false` if no actor was registered under it.
     pub fn unregister(&self, name: &str) -> bool {
-        self.inner.retained.unregister(name)
+        self.inner.kept.unregister(name)
     }
 
     /// Looks up the actor that is registered under `name` on the node at `address`.
@@ -168,7 +168,7 @@ impl Node {
         name: &str,
     ) -> Result<ActorRef<A>, SystemError> {
         // Keeps the actor alive until there is a reference to it.
-        let found = self.inner.lookup(&address.into_address()?, name, A::CALLED).await;
+        let found = lookup::lookup(&self.inner, &address.into_address()?, name, A::CALLED).await;
         // The other node knows the actor, and not the type by which this one calls it.
         let (id, _held) = found.map_err(|error| match error {
             SystemError::WrongType { actor, .. } => {
@@ -271,41 +271,11 @@ impl Node {
     pub async fn shutdown(&self) {
         self.inner.shutdown().await;
     }
-}
 
-/// These methods are not generic, so that they are compiled once and not in every program.
-impl Inner {
-    fn retain(&self, id: &ActorId) -> Result<(), SystemError> {
-        self.retained.retain(id.instance(), self.own(id)?);
-        self.unless_ended(id)
-    }
-
-    fn release(&self, instance: u64) {
-        self.retained.release(instance);
-        self.spawned.forget(instance);
-    }
-
-    fn register(&self, name: String, id: &ActorId) -> Result<(), SystemError> {
-        self.retained.register(name, *id, self.own(id)?)?;
-        self.unless_ended(id)
-    }
-
-    fn own(&self, id: &ActorId) -> Result<AnyLocal<Node>, SystemError> {
-        if id.node() != self.id {
-            let why = format!("it lives on node {}", id.node());
-            return Err(SystemError::WrongNode { actor: id.to_string().into(), why: why.into() });
-        }
-        self.local(id)
-    }
-
-    /// Returns an error if the actor has ended. If it ended while its entry was being added, its cleanup came too early
-    /// to remove the entry, so this method does.
-    fn unless_ended(&self, id: &ActorId) -> Result<(), SystemError> {
-        let ended = self.local(id).map(drop);
-        if ended.is_err() {
-            self.retained.forget(id.instance());
-        }
-        ended
+    /// Returns the output of `work` if it ends within this time. Needs no runtime on the caller's thread.
+    #[doc(hidden)]
+    pub async fn within<T>(&self, time: Duration, work: impl Future<Output = T>) -> Option<T> {
+        self.inner.runtimes.within(time, work).await
     }
 }
 

@@ -4,32 +4,75 @@ use std::{
     any::TypeId,
     future::poll_fn,
     pin::pin,
-    sync::{Arc, atomic::Ordering},
+    sync::{
+        Arc,
+        atomic::{AtomicU8, AtomicU64, Ordering},
+    },
     task::Poll,
 };
 
 use actor_core::{
-    ActorId, AnyLocal, BoxFuture, DeadLetter, DecodeContext, DecodeLimits, NodeId, OneLine, SystemError, WeakAnyLocal,
-    catch_panic,
+    ActorId, AnyLocal, DeadLetter, DecodeContext, DecodeLimits, NodeId, OnceNumbers, Permit, Settings, Statistics,
+    SystemError, catch_panic,
 };
-use tokio::{runtime::EnterGuard, task::JoinHandle};
+use tokio::sync::Notify;
 
 use super::{
-    Inner, Node, NodeStage,
-    calls::passing::is_noting,
-    connect::refused::{RefusedConnection, RefusedReason},
+    Inner, Node, NodeStage, OnDeadLetter,
+    actors::{kept::KeptActors, lent::LentActors, table::Actors},
+    calls::{error_policy::ErrorPolicy, passing::is_noting},
+    connect::{connector::Connector, identity::Authorize, peers::Peers},
+    extension::Extensions,
+    link::memory::Memory,
+    runtimes::{Runtimes, before},
 };
 use crate::{
-    Address,
-    extensions::spawn::constructors::Constructors,
-    protocol::{HelloConfig, Secret, feature},
-    transport::{Connection, TransportError},
+    Address, Limits,
+    protocol::{HelloConfig, feature},
 };
 
+/// What the builder decides about a node.
+pub(crate) struct NodeParts {
+    pub(crate) id: NodeId,
+    pub(crate) name: String,
+    pub(crate) addresses: Vec<Address>,
+    pub(crate) limits: Limits,
+    pub(crate) settings: Settings,
+    pub(crate) errors: ErrorPolicy,
+    pub(crate) authorize: Option<Authorize>,
+    pub(crate) on_dead_letter: Option<OnDeadLetter>,
+}
+
 impl Inner {
-    /// Returns the constructors that other nodes may call.
-    pub(crate) fn constructors(&self) -> &Constructors<Node> {
-        self.constructors.get_or_init(Constructors::of_this_binary)
+    pub(crate) fn new(parts: NodeParts, runtimes: Runtimes, connector: Connector, extensions: Extensions) -> Arc<Self> {
+        let NodeParts { id, name, addresses, limits, settings, errors, authorize, on_dead_letter } = parts;
+        Arc::new(Self {
+            inbound: Memory::new(limits.inbound_bytes_per_node_max),
+            outbound: Memory::new(limits.outbound_bytes_per_node_max),
+            id,
+            name,
+            addresses,
+            limits,
+            settings,
+            errors,
+            authorize,
+            runtimes,
+            connector,
+            peers: Peers::new(),
+            actors: Actors::new(),
+            kept: KeptActors::new(),
+            lent: LentActors::new(),
+            held: Arc::default(),
+            state: AtomicU8::new(NodeStage::Running as u8),
+            closed: Notify::new(),
+            // Call numbers have 64 bits and count up from a start that comes from the node's random id.
+            next_call: AtomicU64::new((id.to_bits() as u64) | 1),
+            once_numbers: OnceNumbers::default(),
+            statistics: Statistics::default(),
+            dead_letters: AtomicU64::new(0),
+            on_dead_letter,
+            extensions,
+        })
     }
 
     pub(crate) fn mint_call(&self) -> u64 {
@@ -48,17 +91,6 @@ impl Inner {
         }
     }
 
-    /// Enters the user's runtime, if the node has its own. While the guard is held, tasks that user code spawns on the
-    /// node's threads run on the user's runtime.
-    pub(crate) fn enter_users_runtime(&self) -> Option<EnterGuard<'_>> {
-        self.own_runtime.as_ref().map(|_| self.runtime.enter())
-    }
-
-    /// Adds an actor of this node that has just started.
-    pub(crate) fn add_actor(&self, id: &ActorId, actor: WeakAnyLocal<Node>, type_name: &'static str) {
-        self.actors.insert_new(id.instance(), actor, type_name);
-    }
-
     /// Returns the local actor with this id.
     pub(crate) fn local(&self, id: &ActorId) -> Result<AnyLocal<Node>, SystemError> {
         let actor = if id.node() == self.id { self.actors.get(id.instance()) } else { None };
@@ -73,8 +105,8 @@ impl Inner {
         protocol: TypeId,
         type_name: &str,
     ) -> Result<Option<AnyLocal<Node>>, SystemError> {
-        if let Some(foreign) = self.foreign.get(id) {
-            return foreign.check_type(protocol, type_name).map(|()| None);
+        if let Some(route) = self.extensions.route(id) {
+            return route.resolve(id, protocol, type_name);
         }
         if id.node() == self.id {
             return self.local(id).map(Some);
@@ -99,41 +131,11 @@ impl Inner {
         let mut hello = HelloConfig::new(self.id, self.limits.clone());
         hello.name.clone_from(&self.name);
         hello.addresses = self.addresses.iter().map(Address::to_string).collect();
-        hello.cluster.clone_from(&self.cluster_name);
+        hello.cluster.clone_from(&self.connector.cluster_name);
         hello.features = feature::ALL;
         hello.expected = expected;
         hello.sessions = sessions;
         hello
-    }
-
-    /// Returns the node's shared secret for one connection.
-    ///
-    /// # Errors
-    /// Fails if the operating system has no random bits.
-    pub(crate) fn secret(&self, connection: &dyn Connection) -> Result<Option<Secret>, TransportError> {
-        #[cfg(feature = "proofs")]
-        if let Some(key) = self.shared_secret {
-            let mut nonce = [0; 32];
-            getrandom::fill(&mut nonce).map_err(|error| TransportError::Other(format!("no random bits: {error}")))?;
-            return Ok(Some(Secret::new(key, nonce, connection.channel_binding())));
-        }
-        #[cfg(not(feature = "proofs"))]
-        let _ = (connection, self.shared_secret);
-        Ok(None)
-    }
-
-    /// Reports an incoming connection that was refused.
-    pub(crate) fn refused(&self, remote: &str, reason: RefusedReason) {
-        let (from, why) = (OneLine(remote), OneLine(&reason));
-        match reason.is_about_identity().then(|| self.alarms.connection_lines.admit(reason.to_string())).flatten() {
-            Some(line) => {
-                tracing::warn!(remote = %from, reason = %why, skipped = line.skipped, "a connection was refused")
-            }
-            None => tracing::debug!(remote = %from, reason = %why, "a connection was refused"),
-        }
-        if let Some(hook) = self.on_refused.as_ref().filter(|_| !reason.is_usual()) {
-            let _ = catch_panic(|| hook(&RefusedConnection::new(remote.to_owned(), reason)));
-        }
     }
 
     /// Removes the text of a panic from an error, unless this node may send such texts.
@@ -159,32 +161,12 @@ impl Inner {
         self.dead_letters.load(Ordering::Relaxed)
     }
 
-    /// Runs a task that serves connections or the membership.
-    ///
-    /// The future is boxed, like all futures that can be and are not generic. Otherwise every program that awaits them
-    /// would compile them again, along with a copy of the runtime's code for each.
-    pub(crate) fn serve(&self, task: BoxFuture<'static, ()>) -> JoinHandle<()> {
-        self.io.spawn(task)
-    }
-
-    /// Runs a task on the runtime of the actors.
-    pub(crate) fn run(&self, task: BoxFuture<'static, ()>) -> JoinHandle<()> {
-        self.runtime.spawn(task)
-    }
-
     /// Runs a future. Returns `None` if the node is closed first.
     pub(crate) async fn unless_closed<T>(&self, run: impl Future<Output = T>) -> Option<T> {
-        let (mut run, mut closed) = (pin!(run), pin!(self.closed.notified()));
-        poll_fn(|cx| {
-            if self.stage() == NodeStage::Closed {
-                return Poll::Ready(None);
-            }
-            if let Poll::Ready(result) = run.as_mut().poll(cx) {
-                return Poll::Ready(Some(result));
-            }
-            closed.as_mut().poll(cx).map(|()| None)
-        })
-        .await
+        let (closed, mut run) = (pin!(self.closed.notified()), pin!(run));
+        let is_closed = || self.stage() == NodeStage::Closed;
+        before(closed, poll_fn(|cx| if is_closed() { Poll::Ready(None) } else { run.as_mut().poll(cx).map(Some) }))
+            .await?
     }
 
     /// Runs a task that ends with the node.
@@ -194,8 +176,39 @@ impl Inner {
     ) {
         let task = run(self.clone());
         let inner = self.clone();
-        self.run(Box::pin(async move {
+        self.runtimes.run(Box::pin(async move {
             inner.unless_closed(task).await;
         }));
+    }
+
+    /// Keeps an actor of this node alive, together with `permit`. Returns `false` if the node has ended.
+    pub(crate) fn retain(&self, id: &ActorId, permit: Option<Permit>) -> Result<bool, SystemError> {
+        let is_kept = self.kept.retain(id.instance(), &self.own(id)?, permit);
+        self.unless_ended(id).map(|()| is_kept)
+    }
+
+    pub(crate) fn register(&self, name: &str, id: &ActorId) -> Result<(), SystemError> {
+        self.kept.register(name, *id, &self.own(id)?)?;
+        self.unless_ended(id)
+    }
+
+    fn own(&self, id: &ActorId) -> Result<AnyLocal<Node>, SystemError> {
+        if id.node() != self.id {
+            let why = format!("it lives on node {}", id.node());
+            return Err(SystemError::WrongNode { actor: id.to_string().into(), why: why.into() });
+        }
+        self.local(id)
+    }
+
+    /// Returns an error if the actor has ended. If it ended while its entry was being added, its cleanup came too early
+    /// to remove the entry, so this method does.
+    fn unless_ended(&self, id: &ActorId) -> Result<(), SystemError> {
+        self.local(id).map(drop).inspect_err(|_| self.kept.forget(id.instance()))
+    }
+
+    /// Returns the error for a reference that is not of its actor's type.
+    pub(crate) fn wrong_type(&self, id: &ActorId, expected: &str) -> SystemError {
+        let actor = self.extensions.route(id).and_then(|route| route.name(id)).unwrap_or_else(|| id.to_string());
+        SystemError::WrongType { actor: actor.into(), expected: expected.into() }
     }
 }

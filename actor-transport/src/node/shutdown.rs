@@ -8,21 +8,18 @@ use std::{
 };
 
 use actor_core::{AnyLocal, BoxFuture, later};
+use actor_wire::now;
 use tokio::runtime::Handle;
 
-use super::{Inner, Link, NodeStage, calls::reply::NodeReply, watchdog};
-use crate::{
-    clock::now,
-    lock::lock,
-    protocol::{Goodbye, Session},
-};
+use super::{Inner, Link, NodeStage, calls::reply::NodeReply, extension::ShutdownStep, watchdog};
+use crate::protocol::{Goodbye, Session};
 
 /// Pause between checks whether the last accepted call has ended. This is the most by which a shutdown is late.
 const DRAIN_POLL: Duration = Duration::from_millis(5);
 /// Pause between checks whether a connection has a moment without calls, in which the node can say goodbye.
 const GOODBYE_POLL: Duration = Duration::from_millis(1);
-/// Time for entities to run their waiting calls and be saved, if slow calls have used up the drain time. Entities that
-/// take longer are saved while the other actors stop.
+/// Time for extensions to save their state, if slow calls have used up the drain time. What takes longer is saved while
+/// the other actors stop.
 const SAVE_TIME_MIN: Duration = Duration::from_secs(1);
 /// Time to send the goodbyes. Then the connections are cut.
 const GOODBYE_TIME: Duration = Duration::from_millis(100);
@@ -39,7 +36,7 @@ impl Inner {
         });
         let time =
             self.limits.drain_time_max.saturating_add(self.limits.hook_time_max).saturating_add(SAVE_TIME_MIN * 3);
-        if self.on_runtime(time, stages).await.is_err() {
+        if self.runtimes.on_runtime(time, stages).await.is_err() {
             self.close();
         }
     }
@@ -55,24 +52,18 @@ impl Inner {
         if self.stage() == NodeStage::Closed {
             return;
         }
-        // Leave before anything stops, so that no other member starts something new with this node.
-        self.leave_cluster().await;
-        self.stop_listening();
+        // Before anything stops, so that no other node starts something new with this one.
+        self.take_step(ShutdownStep::Leave).await;
+        self.connector.stop_listening();
         let deadline = later(now(), self.limits.drain_time_max);
-        #[cfg(feature = "entities")]
-        let _ = tokio::time::timeout_at(deadline.into(), self.await_last_messages()).await;
+        let _ = tokio::time::timeout_at(deadline.into(), self.take_step(ShutdownStep::Drain)).await;
         self.drain(deadline).await;
-        #[cfg(feature = "entities")]
-        let is_saved = {
-            let end = deadline.max(later(now(), SAVE_TIME_MIN));
-            let is_saved = tokio::time::timeout_at(end.into(), self.save_entities()).await.is_ok();
-            self.drain(deadline).await;
-            is_saved
-        };
+        let end = deadline.max(later(now(), SAVE_TIME_MIN));
+        let is_saved = tokio::time::timeout_at(end.into(), self.take_step(ShutdownStep::Save)).await.is_ok();
+        self.drain(deadline).await;
         let mut ends = self.stop_in_order();
-        #[cfg(feature = "entities")]
         if !is_saved {
-            ends.extend(self.entities.stop_all());
+            ends.extend(self.extensions.iter().filter_map(|extension| extension.shut_down(self, ShutdownStep::Stop)));
         }
         self.cancel_overdue_calls();
         // The margin lets a hook that uses all of its time end by its own limit.
@@ -91,7 +82,7 @@ impl Inner {
             }
         })
         .await;
-        self.close_links(&links, &Goodbye::ShuttingDown);
+        links.iter().for_each(|link| link.say_goodbye(Goodbye::ShuttingDown));
         let _ = tokio::time::timeout(GOODBYE_TIME, async {
             for link in &links {
                 link.gone().await;
@@ -103,15 +94,18 @@ impl Inner {
         }
     }
 
+    async fn take_step(self: &Arc<Self>, step: ShutdownStep) {
+        let work: Vec<_> = self.extensions.iter().filter_map(|extension| extension.shut_down(self, step)).collect();
+        for work in work {
+            work.await;
+        }
+    }
+
     /// Returns `true` for a request of a peer that is served although the node is shutting down.
     #[cold]
-    #[cfg_attr(not(feature = "entities"), allow(unused_variables, reason = "only entities need this"))]
     pub(crate) fn serves_while_leaving(&self, instance: u64, request: &NodeReply, body: &[u8]) -> bool {
-        #[cfg(feature = "entities")]
-        if self.concerns_moving_entity(instance, request, body) {
-            return true;
-        }
-        false
+        self.stage() == NodeStage::Draining
+            && self.extensions.iter().any(|extension| extension.serves_while_leaving(self, instance, request, body))
     }
 
     /// Waits until the calls of peers that were accepted have ended.
@@ -141,7 +135,7 @@ impl Inner {
     fn cancel_overdue_calls(&self) {
         for link in self.peers.links() {
             for (call, instance) in link.with(Session::running_calls) {
-                // The calls that wait for an entity follow it to its next node.
+                // The calls that wait for a stored actor follow it to its next node.
                 let actor = self.actors.get(instance).filter(|actor| !actor.is_stored());
                 if actor.is_some_and(|actor| actor.has_on_stop() || actor.is_supervised()) {
                     link.cancel(call);
@@ -153,9 +147,8 @@ impl Inner {
     /// Closes the node at once.
     pub(crate) fn close(self: &Arc<Self>) {
         if self.stage() != NodeStage::Closed {
-            self.stop_listening();
-            let links = self.stop_all();
-            self.close_links(&links, &Goodbye::Done);
+            self.connector.stop_listening();
+            self.stop_all().iter().for_each(|link| link.say_goodbye(Goodbye::Done));
         }
     }
 
@@ -164,12 +157,8 @@ impl Inner {
         self.state.store(NodeStage::Closed as u8, Ordering::Release);
         self.closed.notify_waiters();
         watchdog::forget(self);
-        self.membership_queue.close();
-        self.board.close();
-        self.retained.close();
-        self.spawned.close();
-        #[cfg(feature = "entities")]
-        self.entities.close();
+        self.extensions.iter().for_each(|extension| extension.closed());
+        self.kept.close();
         self.lent.close();
         for actor in self.actors.all() {
             actor.stop_now();
@@ -178,18 +167,5 @@ impl Inner {
         // Relayed links go first, because they need the others.
         links.sort_by_key(|link| !link.is_relayed());
         links
-    }
-
-    fn close_links(&self, links: &[Arc<Link>], goodbye: &Goodbye) {
-        for link in links {
-            link.say_goodbye(goodbye.clone());
-        }
-        self.tunnels.close();
-    }
-
-    fn stop_listening(&self) {
-        for task in lock(&self.tasks).drain(..) {
-            task.abort();
-        }
     }
 }

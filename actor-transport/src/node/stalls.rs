@@ -12,7 +12,7 @@ use std::{
     time::Instant,
 };
 
-use crate::lock::lock;
+use actor_wire::lock;
 
 #[derive(Default)]
 pub(crate) struct Stalls {

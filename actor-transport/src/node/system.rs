@@ -2,28 +2,27 @@
 
 use std::{
     any::{TypeId, type_name},
-    sync::Arc,
     time::Instant,
 };
 
 use actor_core::{
-    ActorId, ActorSystem, BoxFuture, CallError, Callable, DeadLetter, DistributedActor, Hold, LinkSignal, Local,
-    MethodInfo, OnceNumbers, Postcard, RemoteCall, Reply, Settings, Statistics, SystemError, Terminated, WeakLocal,
+    ActorId, ActorSystem, BoxFuture, CallError, Callable, Codec, DeadLetter, DistributedActor, Hold, LinkSignal, Local,
+    MethodInfo, OnceNumbers, Postcard, RemoteCall, Reply, ResultHandler, Settings, Statistics, SystemError, Terminated,
+    WeakLocal,
 };
 
 use super::{
     Node,
+    actors::signals::{LINK, STOP},
     calls::{
         arguments::{NodeDecoder, NodeEncoder},
-        dynamic::NodeHandler,
-        operation::Operation,
+        encoded_reply::EncodedReply,
         passing::{is_noting, note},
-        send::{Calling, PendingCast, encode_chain, key_of, name_method, outgoing},
+        reply::NodeReply,
+        send::Calling,
     },
+    link::takeover,
 };
-use crate::clock::now;
-#[cfg(feature = "entities")]
-use crate::extensions::entities::table::table_name;
 
 impl ActorSystem for Node {
     type ActorId = ActorId;
@@ -38,38 +37,29 @@ impl ActorSystem for Node {
     }
 
     fn actor_ready<A: DistributedActor<System = Self>>(&self, id: &ActorId, actor: WeakLocal<A>) {
-        // Entities are found by their keys.
-        if !id.is_entity()
+        // An actor with any other id is found by its route.
+        if id.node() == self.inner.id
             && let Some(actor) = actor.erase()
         {
-            self.inner.add_actor(id, actor, type_name::<A>());
+            self.inner.actors.insert_new(id.instance(), actor, type_name::<A>());
         }
     }
 
     fn resign_id(&self, id: &ActorId) {
-        if id.is_entity() {
-            #[cfg(feature = "entities")]
-            if let Some(number) = self.inner.entities.resign(id) {
-                self.inner.actors.remove(number);
-            }
-            return;
+        if id.node() == self.inner.id {
+            self.inner.actors.remove(id.instance());
+            self.inner.kept.forget(id.instance());
+        } else if let Some(route) = self.inner.extensions.route(id) {
+            route.resign(&self.inner, id);
         }
-        self.inner.actors.remove(id.instance());
-        self.inner.retained.forget(id.instance());
-        self.inner.spawned.forget(id.instance());
     }
 
     fn resolve<A: Callable<System = Self> + ?Sized + 'static>(
         &self,
         id: &ActorId,
     ) -> Result<Option<Local<A>>, SystemError> {
-        #[cfg(feature = "entities")]
-        if id.is_entity() {
-            return self.inner.entities.resolve(id);
-        }
         let Some(local) = self.inner.resolve(id, TypeId::of::<A>(), type_name::<A>())? else { return Ok(None) };
-        let wrong = || SystemError::WrongType { actor: id.to_string().into(), expected: type_name::<A>().into() };
-        local.downcast().ok_or_else(wrong).map(Some)
+        local.downcast().ok_or_else(|| self.inner.wrong_type(id, type_name::<A>())).map(Some)
     }
 
     #[inline]
@@ -87,44 +77,19 @@ impl ActorSystem for Node {
         Calling::<R>::new(self, *target, method, invocation, call)
     }
 
-    async fn remote_call_void(
+    fn remote_call_void(
         &self,
         target: &ActorId,
         method: &'static MethodInfo,
-        mut invocation: NodeEncoder,
+        invocation: NodeEncoder,
         call: RemoteCall,
-    ) -> Result<(), SystemError> {
-        #[cfg(feature = "entities")]
-        if target.is_entity() {
-            self.inner.statistics.flow(method, None);
-            return self.cast_to_entity(*target, method, invocation, call).await;
-        }
-        if target.node() == self.inner.id
-            && let Some(foreign) = self.inner.foreign.get(target)
-        {
-            self.inner.statistics.flow(method, None);
-            foreign.send(&self.inner, method, invocation, call);
-            return Ok(());
-        }
-        self.inner.statistics.flow(method, Some(target.node()));
-        let link = self.link_to(target, method, &mut invocation)?;
-        let chain = encode_chain(&call);
-        let key = key_of(method, call.types.map(|types| (types, &*link)));
-        let outgoing = outgoing(target.instance(), key, &call, &chain);
-        let key = link
-            .with(|session| {
-                link.admit(invocation.body.len())?;
-                session.cast(now(), &outgoing, invocation.body)
-            })
-            .map_err(|error| name_method(error, method))?;
-        // Otherwise the release of the last reference could overtake a cast that waits for its actor.
-        let _held = key.is_waiting().then(|| self.inner.held.get(target));
-        PendingCast::new(&link, key).await
+    ) -> impl Future<Output = Result<(), SystemError>> + Send {
+        self.send_cast(target, method, invocation, call)
     }
 
     fn remote_stop(&self, target: &ActorId) {
         if target.node() != self.inner.id {
-            self.inner.tell_node(target.node(), Operation::Stop, &target.instance());
+            let _ = self.inner.link_by_id(target.node()).map(|link| STOP.tell(&link, &target.instance()));
         } else if let Ok(actor) = self.inner.local(target) {
             actor.stop();
         }
@@ -132,12 +97,13 @@ impl ActorSystem for Node {
 
     fn remote_terminated(&self, target: &ActorId) -> BoxFuture<'static, Terminated> {
         let (node, target) = (self.clone(), *target);
-        Box::pin(async move { node.inner.watch(target).await })
+        Box::pin(async move { crate::node::actors::watch::watch(&node.inner, target).await })
     }
 
     fn remote_link(&self, target: &ActorId, from: &ActorId, signal: LinkSignal) {
         if target.node() != self.inner.id {
-            self.inner.tell_node(target.node(), Operation::Link, &(target.instance(), *from, signal));
+            let _ =
+                self.inner.link_by_id(target.node()).map(|link| LINK.tell(&link, &(target.instance(), *from, signal)));
         } else if let Ok(actor) = self.inner.local(target) {
             actor.link_signal(*from, signal);
         }
@@ -149,12 +115,12 @@ impl ActorSystem for Node {
     }
 
     fn execute(&self, task: BoxFuture<'static, ()>) -> Result<(), BoxFuture<'static, ()>> {
-        self.inner.run(task);
+        self.inner.runtimes.run(task);
         Ok(())
     }
 
     fn sleep_until(&self, deadline: Instant) -> BoxFuture<'static, ()> {
-        self.inner.sleep_until(deadline)
+        self.inner.runtimes.sleep_until(deadline)
     }
 
     fn mint_call_id(&self) -> u64 {
@@ -166,7 +132,7 @@ impl ActorSystem for Node {
     }
 
     fn stores_results(&self, id: &ActorId) -> bool {
-        id.is_entity()
+        self.inner.extensions.route(id).is_some_and(|route| route.stores_results())
     }
 
     fn dead_letter(&self, letter: DeadLetter) {
@@ -184,9 +150,8 @@ impl ActorSystem for Node {
     }
 
     fn reference_encoded(&self, id: &ActorId) {
-        #[cfg(feature = "entities")]
-        if id.is_entity() {
-            actor_core::EntityNames::note(id.node(), || self.inner.entities.id_of(id.node()).map(|id| table_name(&id)));
+        if let Some(route) = self.inner.extensions.route(id) {
+            route.reference_encoded(id);
         }
         if is_noting() {
             note(self.inner.passed(id));
@@ -194,14 +159,73 @@ impl ActorSystem for Node {
     }
 
     fn hold(&self, id: &ActorId) -> Option<Hold> {
-        #[cfg(feature = "entities")]
-        if id.is_entity() {
-            return Some(self.hold_entity(id)?);
+        match self.inner.extensions.route(id) {
+            Some(route) => route.hold(&self.inner, id),
+            None => Some(self.inner.hold(id)?),
         }
-        let held = self.inner.hold(id);
-        match self.inner.foreign.get(id) {
-            Some(foreign) => Some(Arc::new((held, foreign))),
-            None => Some(held?),
+    }
+}
+
+/// Receives the result of a call: from a peer, or through a gateway.
+pub enum NodeHandler {
+    /// Sends the result to a peer.
+    Peer(NodeReply),
+    /// Keeps the result encoded.
+    Encoded(EncodedReply),
+}
+
+impl From<NodeReply> for NodeHandler {
+    fn from(reply: NodeReply) -> Self {
+        Self::Peer(reply)
+    }
+}
+
+impl ResultHandler for NodeHandler {
+    type Requirement = Postcard;
+
+    #[inline]
+    fn on_begin() {
+        takeover::allow();
+    }
+
+    #[inline]
+    fn on_return<T: 'static>(self, value: &T)
+    where
+        Postcard: Codec<T>,
+    {
+        match self {
+            Self::Peer(reply) => reply.on_return(value),
+            Self::Encoded(reply) => reply.on_return(value),
+        }
+    }
+
+    fn on_throw<E: 'static>(self, error: &E)
+    where
+        Postcard: Codec<E>,
+    {
+        match self {
+            Self::Peer(reply) => reply.on_throw(error),
+            Self::Encoded(reply) => reply.on_throw(error),
+        }
+    }
+
+    fn on_failure(self, error: SystemError) {
+        match self {
+            Self::Peer(reply) => reply.on_failure(error),
+            Self::Encoded(reply) => reply.on_failure(error),
+        }
+    }
+
+    fn is_one_way(&self) -> bool {
+        match self {
+            Self::Peer(reply) => reply.is_one_way(),
+            Self::Encoded(reply) => reply.message_to.is_some(),
+        }
+    }
+
+    fn on_forwarded(self) {
+        if let Self::Peer(reply) = self {
+            reply.on_forwarded();
         }
     }
 }

@@ -10,13 +10,13 @@ use std::{
 };
 
 use actor_core::{catch_panic, run_ready_actors, wake_yielded_on};
+use actor_wire::{lock, now};
 use tokio::runtime::Handle;
 
 use super::{
     Inner, Node,
     link::{reader, takeover, writer},
 };
-use crate::{clock::now, lock::lock};
 
 /// Pause between two looks while a thread of a runtime is busy, and while all of them sleep.
 const BUSY_PAUSE: Duration = Duration::from_millis(25);
@@ -55,7 +55,7 @@ struct Look {
 
 /// Watches a node until it is closed or dropped.
 pub(crate) fn watch(inner: &Arc<Inner>) {
-    let handles = [&inner.io].into_iter().chain(inner.own_runtime.as_ref().map(|_| &inner.runtime));
+    let handles = [&inner.runtimes.io].into_iter().chain(inner.runtimes.own.as_ref().map(|_| &inner.runtimes.actors));
     let runtimes = handles.map(WatchedRuntime::new).collect();
     let mut watchdog = lock(&WATCHDOG);
     watchdog.nodes.push(WatchedNode { inner: Arc::downgrade(inner), runtimes });
@@ -118,9 +118,9 @@ fn run() {
 fn stand_in(inner: &Arc<Inner>, runtime: &Handle, has_spare: bool) {
     // For its clock, which may be virtual.
     let _runtime = runtime.enter();
-    let links = if runtime.id() == inner.io.id() { inner.peers.links() } else { Vec::new() };
+    let links = if runtime.id() == inner.runtimes.io.id() { inner.peers.links() } else { Vec::new() };
     if let Some(passed) = now().checked_sub(DEADLINE_MARGIN) {
-        inner.stalls.expire(passed);
+        inner.runtimes.stalls.expire(passed);
         for link in links.iter().filter(|link| link.next_timeout().is_some_and(|timeout| timeout <= passed)) {
             link.with(|session| session.end_overdue_calls(passed));
         }
@@ -129,7 +129,7 @@ fn stand_in(inner: &Arc<Inner>, runtime: &Handle, has_spare: bool) {
         // The worker that wakes up for this task looks after the sockets and timers afterwards.
         runtime.spawn(async {});
         wake_yielded_on(runtime);
-        if runtime.id() == inner.runtime.id() {
+        if runtime.id() == inner.runtimes.actors.id() {
             run_ready_actors(&Node::without_guard(inner.clone()));
         }
         links.iter().for_each(writer::remind);

@@ -178,6 +178,12 @@ impl CloseReason {
             reason => Goodbye::Protocol(reason.to_string().into()),
         }
     }
+
+    /// Returns `true` if the peer has said that it ends, so that it will not come back.
+    #[must_use]
+    pub fn has_peer_ended(&self) -> bool {
+        matches!(self, Self::PeerGoodbye(Goodbye::Done | Goodbye::ShuttingDown))
+    }
 }
 
 fn milliseconds(time: Duration) -> u64 {

@@ -126,6 +126,16 @@ impl Address {
     pub fn as_str(&self) -> &str {
         &self.text
     }
+
+    /// Returns the address for all nodes that can be reached through another node.
+    pub(crate) fn of_relay(relay: actor_core::NodeId) -> Option<Self> {
+        format!("relay://{relay}").parse().ok()
+    }
+
+    /// Returns the node through which this address leads, if it names one.
+    pub(crate) fn through(&self) -> Option<actor_core::NodeId> {
+        if self.scheme() == "relay" { self.rest().parse().ok() } else { None }
+    }
 }
 
 impl fmt::Display for Address {

@@ -51,9 +51,18 @@ fn operations<'a>(text: &'a str, before: &str) -> BTreeSet<&'a str> {
     text.split(&start).skip(1).filter_map(name).collect()
 }
 
+/// Returns the text of all files in a folder, and in the folders below it.
+fn sources(path: &std::path::Path) -> String {
+    match std::fs::read_dir(path) {
+        Ok(entries) => entries.map(|entry| sources(&entry.unwrap().path())).collect(),
+        Err(_) => std::fs::read_to_string(path).unwrap(),
+    }
+}
+
 #[test]
 fn the_documentation_lists_every_operation_that_needs_permission() {
-    let mut in_code = operations(include_str!("../../../actor-transport/src/node/calls/operation.rs"), "info(\"");
+    let code = sources(&std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("actor-transport/src"));
+    let mut in_code = operations(&code, "Permission::new(\"");
     let security = include_str!("../../../SECURITY.md");
     for free in ["holds", "release"] {
         assert!(in_code.remove(free) && security.contains(&format!("`{free}`")), "{free}");

@@ -3,12 +3,12 @@
 use std::{collections::HashMap, sync::Mutex, time::Duration};
 
 use actor_core::SystemError;
+use actor_wire::lock;
 
 use super::view::ClusterView;
 use crate::{
     Address,
     health::{Problem, ProblemKind},
-    lock::lock,
 };
 
 /// How long a node may take to join, or its contacts to start, before that is reported.

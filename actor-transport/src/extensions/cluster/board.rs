@@ -6,6 +6,7 @@ use std::{
 };
 
 use actor_core::{NodeId, SystemError};
+use actor_wire::{lock, now};
 use tokio::sync::watch;
 
 use super::{
@@ -14,7 +15,7 @@ use super::{
     missing::Missing,
     view::ClusterView,
 };
-use crate::{Address, clock::now, lock::lock};
+use crate::Address;
 
 /// Maximum number of departed members that a view keeps.
 const DEPARTED_MAX: usize = 256;
@@ -59,7 +60,7 @@ impl Board {
     }
 
     /// Returns the cluster that the node has left, as it was then.
-    #[cfg(feature = "entities")]
+    #[cfg_attr(not(feature = "entities"), allow(dead_code, reason = "entities alone need it"))]
     pub(crate) fn left_view(&self) -> Option<&ClusterView> {
         self.left.get()
     }

@@ -4,8 +4,12 @@ use std::{any::Any, fmt, sync::Arc, time::Duration};
 
 use actor_core::SystemError;
 
-use super::{event::ClusterEvents, view::ClusterView};
-use crate::node::{Inner, Node};
+use super::{
+    event::ClusterEvents,
+    state::{ClusterState, board},
+    view::ClusterView,
+};
+use crate::node::{Inner, Node, extension::Extension};
 
 /// The cluster that a node belongs to, returned by [`Node::cluster`](crate::Node::cluster).
 ///
@@ -30,7 +34,7 @@ impl Cluster {
     /// Returns the members as this node sees them now.
     #[must_use]
     pub fn view(&self) -> ClusterView {
-        self.inner.board.view()
+        board(&self.inner).view()
     }
 
     /// Returns a stream of changes. It starts with a snapshot of all members, and ends when the node leaves the cluster
@@ -39,7 +43,7 @@ impl Cluster {
     #[cfg_attr(not(doctest), doc = include_str!("../../examples/events.md"))]
     #[must_use]
     pub fn events(&self) -> ClusterEvents {
-        ClusterEvents::new(self.inner.board.views())
+        ClusterEvents::new(board(&self.inner).views())
     }
 
     /// Waits until the members meet `condition`, and returns that view.
@@ -57,8 +61,8 @@ impl Cluster {
         mut condition: impl FnMut(&ClusterView) -> bool,
         time: Duration,
     ) -> Result<ClusterView, WaitError> {
-        let mut views = self.inner.board.views();
-        let met = self.inner.within(time, async {
+        let mut views = board(&self.inner).views();
+        let met = self.inner.runtimes.within(time, async {
             loop {
                 // Cloned, so that a slow condition does not block the sender.
                 let view = views.borrow_and_update().clone();
@@ -72,7 +76,7 @@ impl Cluster {
         let has_ended = matches!(met, Some(None));
         met.flatten().ok_or_else(|| {
             let view = self.view();
-            let contact_failure = self.inner.board.contact_failure().filter(|_| view.others().next().is_none());
+            let contact_failure = board(&self.inner).contact_failure().filter(|_| view.others().next().is_none());
             WaitError { view, time, has_ended, contact_failure }
         })
     }
@@ -81,7 +85,7 @@ impl Cluster {
     /// their own membership.
     #[must_use]
     pub fn lent<T: Any + Send + Sync>(&self) -> Option<Arc<T>> {
-        self.inner.board.lent.get()?.clone().downcast().ok()
+        board(&self.inner).lent.get()?.clone().downcast().ok()
     }
 
     /// Leaves the cluster permanently. The node keeps running on its own.
@@ -94,7 +98,7 @@ impl Cluster {
     /// If the future is dropped half-way, the other members are still notified. The view and the events of this node,
     /// however, change only when `leave` is called again or the node shuts down.
     pub async fn leave(&self) {
-        self.inner.leave_cluster().await;
+        ClusterState::of(&self.inner).leave(&self.inner).await;
     }
 }
 

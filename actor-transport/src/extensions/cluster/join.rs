@@ -1,20 +1,38 @@
 //! Joins and leaves a cluster.
 
-use std::{sync::Arc, time::Duration};
+use std::sync::{Arc, Mutex};
 
-use actor_core::{NodeId, SystemError};
+use actor_core::{BoxFuture, NodeId, SystemError};
+use actor_wire::{lock, now};
+use bytes::Bytes;
 
-use super::{DefaultMembership, Discovery, Host, Labels, Membership};
+use super::{
+    DefaultMembership, Discovery, Host, Labels, Membership,
+    board::Board,
+    member::Member,
+    member_log::start_log,
+    news::MembershipQueue,
+    state::{ClusterState, RunMembership},
+};
 use crate::{
     Address,
-    node::{Inner, NodeStage, connect::transports::Transports, own_runtime::OwnRuntime},
-    protocol::Goodbye,
+    health::{Problem, ProblemKind},
+    node::{
+        Inner, Link,
+        calls::operation::Permission,
+        connect::transports::Transports,
+        extension::{Extension, ShutdownStep},
+        own_runtime::OwnRuntime,
+    },
+    protocol::CloseReason,
+    snapshot::{DeadMember, Diagnosis, SnapshotRequest},
 };
 
 /// Maximum length of all labels of a node together, in bytes. Labels are part of messages that must be short.
 const LABEL_BYTES_MAX: usize = 1024;
-/// Maximum time to leave the cluster.
-const LEAVE_TIME_MAX: Duration = Duration::from_secs(1);
+
+/// Lets a peer take part in the cluster.
+static GOSSIP: Permission = Permission::new("distributed_actor::Node::gossip");
 
 /// The cluster settings of a builder.
 #[derive(Default)]
@@ -90,9 +108,9 @@ impl Joined {
         if self.shares_threads { None } else { OwnRuntime::start() }
     }
 
-    pub(crate) fn start(self, inner: &Arc<Inner>) {
-        inner.membership_queue.open();
-        inner.serve(self.membership.run(Host::new(inner.clone())));
+    fn run(&self) -> RunMembership {
+        let membership = self.membership.clone();
+        Box::new(move |inner| membership.run(Host::new(inner)))
     }
 }
 
@@ -104,26 +122,80 @@ fn refuse_unspecified(address: &Address, why: &str) -> Result<(), SystemError> {
     Ok(())
 }
 
-impl Inner {
-    pub(crate) async fn leave_cluster(&self) {
-        if self.stage() == NodeStage::Closed {
-            return;
+impl ClusterState {
+    pub(crate) fn new(id: NodeId, name: String, addresses: Vec<Address>, joined: Option<&Joined>) -> Self {
+        let (labels, contacts, discoveries) = joined
+            .map(|joined| (joined.labels.clone(), joined.contacts.clone(), joined.discoveries.clone()))
+            .unwrap_or_default();
+        let board = Board::new(id, name, addresses, labels);
+        Self {
+            board,
+            queue: MembershipQueue::default(),
+            contacts,
+            discoveries,
+            begun: now(),
+            membership: Mutex::new(joined.map(|joined| joined.run())),
         }
-        self.within(LEAVE_TIME_MAX, self.membership_queue.leave()).await;
-        self.membership_queue.left();
-        self.board.leave();
+    }
+}
+
+impl Extension for ClusterState {
+    fn started(&self, inner: &Arc<Inner>) {
+        let membership = lock(&self.membership).take();
+        start_log(inner, membership.is_some());
+        if let Some(run) = membership {
+            self.queue.open();
+            inner.runtimes.serve(run(inner.clone()));
+        }
     }
 
-    pub(crate) fn actor_count(&self) -> usize {
-        self.actors.len()
+    fn service_names(&self) -> Vec<String> {
+        self.discoveries.iter().filter_map(|discovery| discovery.service_name()).map(Into::into).collect()
     }
 
-    /// Closes the connection to a node that the cluster has declared dead.
-    pub(crate) fn disconnect_dead(&self, node: NodeId) {
-        if let Some(link) = self.peers.attached(node) {
-            self.peers.lost(&link);
-            link.say_goodbye(Goodbye::DeclaredDead);
+    fn peer_connected(&self, link: &Link) {
+        self.queue.connection(link.peer(), None);
+    }
+
+    fn peer_lost(&self, link: &Link, _: &CloseReason) {
+        self.queue.connection(link.peer(), link.failure());
+    }
+
+    fn system_message(&self, link: &Link, payload: &Bytes) {
+        // A peer that may not take part in the cluster is not notified.
+        if GOSSIP.check(link).is_ok() {
+            self.queue.message(link.peer(), payload.clone(), &link.inner.limits);
         }
+    }
+
+    fn problems(&self, inner: &Inner, problems: &mut Vec<Problem>) {
+        problems.extend(self.join_findings(inner).into_iter().map(|(problem, _)| problem));
+        for member in self.board.view().others().filter(|member| !member.is_alive()) {
+            let message = format!("member {} is {}", member.title(), member.state());
+            problems.push(Problem::new(ProblemKind::MemberUnreachable, false, message));
+        }
+        for member in self.board.dead() {
+            problems.push(Problem::new(ProblemKind::MemberDead, false, format!("member {} is dead", member.title())));
+        }
+    }
+
+    fn diagnose(&self, _: &Inner, _: &SnapshotRequest, diagnosis: &mut Diagnosis) {
+        let describe = |member: &Member| DeadMember {
+            node: member.id().to_string(),
+            name: member.name().into(),
+            addresses: member.addresses().iter().map(ToString::to_string).collect(),
+        };
+        diagnosis.dead = self.board.dead().iter().map(describe).collect();
+    }
+
+    fn shut_down(&self, inner: &Arc<Inner>, step: ShutdownStep) -> Option<BoxFuture<'static, ()>> {
+        let inner = matches!(step, ShutdownStep::Leave).then(|| inner.clone())?;
+        Some(Box::pin(async move { Self::of(&inner).leave(&inner).await }))
+    }
+
+    fn closed(&self) {
+        self.queue.close();
+        self.board.close();
     }
 }
 

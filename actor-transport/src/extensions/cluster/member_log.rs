@@ -7,13 +7,16 @@ use std::{
 };
 
 use actor_core::{LogLimit, NodeId, OneLine};
+use actor_wire::now;
 use tokio::time::timeout;
 
-use super::{ClusterEvent, ClusterEvents, Member, MemberState};
+use super::{
+    ClusterEvent, ClusterEvents, Member, MemberState,
+    state::{ClusterState, board},
+};
 use crate::{
-    clock::now,
     health::ProblemKind,
-    node::{Inner, NodeStage},
+    node::{Inner, NodeStage, extension::Extension},
 };
 
 const TARGET: &str = "distributed_actor::members";
@@ -24,15 +27,13 @@ const LATE_NEWS_TIME: Duration = Duration::from_millis(500);
 /// How long a member has to be unreachable for a warning. One that has died is declared dead before.
 const UNREACHABLE_TIME: Duration = Duration::from_secs(10);
 
-impl Inner {
-    /// Logs that the node has started. Called before its membership starts, so that no member is missed.
-    pub(crate) fn start_log(self: &Arc<Self>, is_member: bool) {
-        let cluster = self.cluster_name.as_ref().map(|name| tracing::field::display(OneLine(name)));
-        tracing::info!(target: TARGET, cluster, "node {} has started", self.board.own().title());
-        if is_member {
-            let events = ClusterEvents::new(self.board.views());
-            self.clone().run_until_closed(|inner| MemberLog::new(inner).run(events));
-        }
+/// Logs that the node has started. Called before its membership starts, so that no member is missed.
+pub(crate) fn start_log(inner: &Arc<Inner>, is_member: bool) {
+    let cluster = inner.connector.cluster_name.as_ref().map(|name| tracing::field::display(OneLine(name)));
+    tracing::info!(target: TARGET, cluster, "node {} has started", board(inner).own().title());
+    if is_member {
+        let events = ClusterEvents::new(board(inner).views());
+        inner.clone().run_until_closed(|inner| MemberLog::new(inner).run(events));
     }
 }
 
@@ -87,7 +88,7 @@ impl MemberLog {
     }
 
     fn log_what_is_due(&mut self) {
-        let (now, view) = (now(), self.inner.board.view());
+        let (now, view) = (now(), board(&self.inner).view());
         let due: Vec<_> = self.doubtful.iter().filter(|(_, (_, at))| *at <= now).map(|(id, _)| *id).collect();
         for id in due {
             if let Some((member, _)) = self.doubtful.remove(&id) {
@@ -95,16 +96,18 @@ impl MemberLog {
                 self.log(view.departure_of(id).filter(|_| is_gone).unwrap_or(&member));
             }
         }
-        for (problem, _) in self.inner.join_findings().into_iter().filter(|(_, is_due)| *is_due) {
+        for (problem, _) in
+            ClusterState::of(&self.inner).join_findings(&self.inner).into_iter().filter(|(_, is_due)| *is_due)
+        {
             let subject = (problem.kind == ProblemKind::Refused).then_some(&problem.message);
             if self.join_lines.admit(subject).is_some() {
-                tracing::warn!(node = %self.inner.board.own().short_name(), ready = !problem.blocks_readiness, "{problem}");
+                tracing::warn!(node = %board(&self.inner).own().short_name(), ready = !problem.blocks_readiness, "{problem}");
             }
         }
     }
 
     fn log(&self, member: &Member) {
-        let (node, members) = (self.inner.board.own().short_name(), self.inner.board.view().members().len());
+        let (node, members) = (board(&self.inner).own().short_name(), board(&self.inner).view().members().len());
         let title = member.title();
         match member.state() {
             MemberState::Alive => tracing::info!(target: TARGET, %node, members, "member {title} has joined"),

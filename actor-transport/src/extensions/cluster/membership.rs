@@ -5,8 +5,17 @@ use std::{any::Any, fmt, sync::Arc};
 use actor_core::{BoxFuture, NodeId, SystemError};
 use bytes::Bytes;
 
-use super::{News, discovery::Discovery, member::Member};
-use crate::{Address, Limits, node::Inner};
+use super::{
+    News,
+    discovery::Discovery,
+    member::Member,
+    state::{ClusterState, board},
+};
+use crate::{
+    Address, Limits,
+    node::{Inner, extension::Extension},
+    protocol::Goodbye,
+};
 
 /// Finds out which nodes belong to a cluster, and reports them to its node.
 ///
@@ -49,19 +58,19 @@ impl Host {
     /// Returns this node as a member.
     #[must_use]
     pub fn own(&self) -> &Member {
-        self.inner.board.own()
+        board(&self.inner).own()
     }
 
     /// Returns the addresses that the user has given for joining the cluster.
     #[must_use]
     pub fn contacts(&self) -> &[Address] {
-        &self.inner.contacts
+        &ClusterState::of(&self.inner).contacts
     }
 
     /// Returns the discoveries that find more addresses for joining the cluster.
     #[must_use]
     pub fn discoveries(&self) -> &[Arc<dyn Discovery>] {
-        &self.inner.discoveries
+        &ClusterState::of(&self.inner).discoveries
     }
 
     /// Returns the node's limits.
@@ -103,7 +112,7 @@ impl Host {
     pub async fn connect(&self, address: &Address) -> Result<NodeId, SystemError> {
         let linked = self.inner.link_at(address).await;
         let connected = linked.and_then(|link| link.failure().map_or(Ok(link.peer()), Err));
-        self.inner.board.attempts.connected(address, connected.clone().map(drop));
+        board(&self.inner).attempts.connected(address, connected.clone().map(drop));
         connected
     }
 
@@ -114,9 +123,9 @@ impl Host {
     /// See [`Discovery::addresses`].
     pub async fn discover(&self, discovery: &Arc<dyn Discovery>) -> Result<Vec<Address>, SystemError> {
         let position = self.discoveries().iter().position(|known| Arc::ptr_eq(known, discovery)).unwrap_or(usize::MAX);
-        self.inner.board.attempts.discovers(position);
+        board(&self.inner).attempts.discovers(position);
         let found = discovery.addresses().await;
-        self.inner.board.attempts.discovered(position, &found);
+        board(&self.inner).attempts.discovered(position, &found);
         found
     }
 
@@ -128,7 +137,10 @@ impl Host {
 
     /// Ends the connection to a dead node, so that calls to it fail at once.
     pub fn disconnect(&self, node: NodeId) {
-        self.inner.disconnect_dead(node);
+        if let Some(link) = self.inner.peers.attached(node) {
+            self.inner.peers.lost(&link);
+            link.say_goodbye(Goodbye::DeclaredDead);
+        }
     }
 
     /// Waits for the next news. Returns `None` when the node has ended.
@@ -136,35 +148,35 @@ impl Host {
     /// # Cancel safety
     /// No news is lost if the future is dropped.
     pub async fn next(&self) -> Option<News> {
-        self.inner.membership_queue.next().await
+        ClusterState::of(&self.inner).queue.next().await
     }
 
     /// Posts the current members and the recently departed ones, the latest at the end. The node itself is added.
     pub fn post(&self, members: Vec<Member>, departed: Vec<Member>) {
-        self.inner.board.post(members, departed);
+        board(&self.inner).post(members, departed);
     }
 
     /// Offers a value to users, in addition to the view, through [`Cluster::lent`](super::Cluster::lent). Only the
     /// first call has an effect.
     pub fn lend(&self, thing: Arc<dyn Any + Send + Sync>) {
-        let _ = self.inner.board.lent.set(thing);
+        let _ = board(&self.inner).lent.set(thing);
     }
 
     /// Returns the load of the node: the number of its actors, plus the number of calls from other nodes that wait or
     /// run there.
     #[must_use]
     pub fn load(&self) -> u64 {
-        (self.inner.actor_count() + self.inner.peers.calls_in()) as u64
+        (self.inner.actors.len() + self.inner.peers.calls_in()) as u64
     }
 
     /// Reports that the other members have been notified of this node's departure.
     pub fn left(&self) {
-        self.inner.membership_queue.left();
+        ClusterState::of(&self.inner).queue.left();
     }
 
     /// Runs a task in the background, where user code cannot block it.
     pub fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
-        self.inner.serve(Box::pin(task));
+        self.inner.runtimes.serve(Box::pin(task));
     }
 }
 

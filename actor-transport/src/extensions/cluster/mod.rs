@@ -14,17 +14,10 @@ pub(crate) mod membership;
 pub(crate) mod missing;
 pub(crate) mod news;
 pub(crate) mod placement;
+pub(crate) mod state;
 pub(crate) mod view;
 pub(crate) mod watched;
 
-#[cfg(feature = "entities")]
-pub(crate) use self::member::short_id;
-pub(crate) use self::{
-    attempts::{Finding, Joiner},
-    board::Board,
-    discovery::Contained,
-    news::MembershipQueue,
-};
 pub use self::{
     discovery::Discovery,
     event::{ClusterEvent, ClusterEvents},

@@ -6,10 +6,11 @@ use std::{
 };
 
 use actor_core::{NodeId, SystemError};
+use actor_wire::lock;
 use bytes::Bytes;
 use tokio::sync::Notify;
 
-use crate::{Limits, lock::lock};
+use crate::Limits;
 
 /// News for a membership.
 #[derive(Debug)]

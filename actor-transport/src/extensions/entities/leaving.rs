@@ -3,18 +3,15 @@
 use std::time::Duration;
 
 use actor_core::{Postcard, ResultHandler};
+use actor_wire::now;
 use tokio::time::{sleep, sleep_until};
 
-use super::{line::PLACE_TIME_MAX, names::is_name};
-use crate::{
-    clock::now,
-    node::{
-        Inner, NodeStage,
-        calls::{
-            operation::{NODE_INSTANCE, Operation},
-            reply::NodeReply,
-        },
-    },
+use super::{line::PLACE_TIME_MAX, names::is_name, table::Entities};
+use crate::node::{
+    Inner,
+    actors::lookup::LOOK_UP,
+    calls::{operation::NODE_INSTANCE, reply::NodeReply},
+    extension::Extension,
 };
 
 /// How long a message may be in the network.
@@ -22,33 +19,28 @@ const TRAVEL_TIME_MAX: Duration = Duration::from_millis(250);
 /// How long the node waits for its own messages, if their entities are not found.
 const SEARCH_TIME_MAX: Duration = Duration::from_secs(2);
 
-impl Inner {
-    /// Returns `true` for a request that the node still serves while it shuts down: a look-up of an entity, which waits
-    /// until the entity is saved, or a one-way message to one, which its sender cannot repeat.
-    pub(crate) fn concerns_moving_entity(&self, instance: u64, request: &NodeReply, body: &[u8]) -> bool {
-        if self.stage() != NodeStage::Draining {
-            return false;
-        }
-        if instance == NODE_INSTANCE {
-            let name = Postcard::take_own::<String>(body);
-            return *request.method().name == *Operation::LookUp.name() && name.is_ok_and(|(name, _)| is_name(&name));
-        }
-        request.is_one_way() && self.actors.get(instance).is_some_and(|actor| actor.is_stored())
+/// Returns `true` for a request that the node still serves while it shuts down: a look-up of an entity, which waits
+/// until the entity is saved, or a one-way message to one, which its sender cannot repeat.
+pub(crate) fn concerns_moving_entity(inner: &Inner, instance: u64, request: &NodeReply, body: &[u8]) -> bool {
+    if instance == NODE_INSTANCE {
+        let name = Postcard::take_own::<String>(body);
+        return *request.method().name == *LOOK_UP.name() && name.is_ok_and(|(name, _)| is_name(&name));
     }
+    request.is_one_way() && inner.actors.get(instance).is_some_and(|actor| actor.is_stored())
+}
 
-    /// Waits until no peer sends messages to this node's entities any more.
-    pub(crate) async fn await_last_messages(&self) {
-        if let Some(found_at) = self.entities.moves.found_at() {
-            sleep_until((found_at + PLACE_TIME_MAX + TRAVEL_TIME_MAX).into()).await;
-        }
+/// Waits until no peer sends messages to this node's entities any more.
+pub(crate) async fn await_last_messages(inner: &Inner) {
+    if let Some(found_at) = Entities::of(inner).moves.found_at() {
+        sleep_until((found_at + PLACE_TIME_MAX + TRAVEL_TIME_MAX).into()).await;
     }
+}
 
-    /// Saves the entities of this node, and sends its messages to those of others.
-    pub(crate) async fn save_entities(&self) {
-        self.entities.save_all().await;
-        let end = now() + SEARCH_TIME_MAX;
-        while self.entities.moves.has_waiting_messages() && now() < end {
-            sleep(Duration::from_millis(5)).await;
-        }
+/// Saves the entities of this node, and sends its messages to those of others.
+pub(crate) async fn save_entities(inner: &Inner) {
+    Entities::of(inner).save_all().await;
+    let end = now() + SEARCH_TIME_MAX;
+    while Entities::of(inner).moves.has_waiting_messages() && now() < end {
+        sleep(Duration::from_millis(5)).await;
     }
 }

@@ -7,9 +7,10 @@ use std::{
 };
 
 use actor_core::{ActorId, NodeId, SystemError};
+use actor_wire::{lock, now};
 use tokio::sync::Notify;
 
-use crate::{clock::now, extensions::cluster::ClusterView, lock::lock, node::actors::held::HeldActor};
+use crate::{extensions::cluster::ClusterView, node::actors::held::HeldActor};
 
 /// For how long after a look-up one-way messages are sent to the place that it has found.
 ///

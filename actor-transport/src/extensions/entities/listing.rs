@@ -2,42 +2,41 @@
 
 use actor_entity::{EntityId, EntityReport};
 
+use super::{placement::owner_of, table::Entities};
 use crate::{
-    node::Inner,
+    node::{Inner, extension::Extension},
     snapshot::{EntitySnapshot, Histogram, StoreSnapshot},
 };
 
-impl Inner {
-    pub(crate) fn stores(&self) -> Vec<StoreSnapshot> {
-        let mut stores = Vec::new();
-        for hosted in &*self.entities.hosts() {
-            let report = hosted.host.store_report();
-            stores.push(StoreSnapshot {
-                entity_type: hosted.host.kind().into(),
-                works: report.outage.is_none(),
-                latency: Histogram::of(&report.latencies, report.seconds),
-                errors: report.errors,
-                last_error: report.last_error.or(report.outage).map(|error| error.to_string()).unwrap_or_default(),
-            });
-        }
-        stores
+pub(crate) fn stores(inner: &Inner) -> Vec<StoreSnapshot> {
+    let mut stores = Vec::new();
+    for hosted in &*Entities::of(inner).hosts() {
+        let report = hosted.host.store_report();
+        stores.push(StoreSnapshot {
+            entity_type: hosted.host.kind().into(),
+            works: report.outage.is_none(),
+            latency: Histogram::of(&report.latencies, report.seconds),
+            errors: report.errors,
+            last_error: report.last_error.or(report.outage).map(|error| error.to_string()).unwrap_or_default(),
+        });
     }
+    stores
+}
 
-    /// Returns the loaded entities whose keys contain a text, and those with this key that would run here.
-    pub(crate) fn find_entities(&self, text: &str, limit: usize) -> Vec<EntitySnapshot> {
-        let mut found = Vec::new();
-        for hosted in self.entities.hosts().iter().filter(|_| limit > 0) {
-            let (id, loaded) = (EntityId::new(hosted.host.kind(), text), hosted.host.search(text, limit));
-            let is_loaded = loaded.first().is_some_and(|entity| entity.id == id);
-            if !is_loaded && !text.is_empty() && self.owner_of(&id).is_none_or(|owner| owner == self.id) {
-                found.push(EntitySnapshot { entity_type: id.kind().into(), key: text.into(), ..Default::default() });
-            }
-            found.extend(loaded.into_iter().map(describe));
+/// Returns the loaded entities whose keys contain a text, and those with this key that would run here.
+pub(crate) fn find_entities(inner: &Inner, text: &str, limit: usize) -> Vec<EntitySnapshot> {
+    let mut found = Vec::new();
+    for hosted in Entities::of(inner).hosts().iter().filter(|_| limit > 0) {
+        let (id, loaded) = (EntityId::new(hosted.host.kind(), text), hosted.host.search(text, limit));
+        let is_loaded = loaded.first().is_some_and(|entity| entity.id == id);
+        if !is_loaded && !text.is_empty() && owner_of(inner, &id).is_none_or(|owner| owner == inner.id) {
+            found.push(EntitySnapshot { entity_type: id.kind().into(), key: text.into(), ..Default::default() });
         }
-        found.sort_by_key(|entity| entity.key != text);
-        found.truncate(limit);
-        found
+        found.extend(loaded.into_iter().map(describe));
     }
+    found.sort_by_key(|entity| entity.key != text);
+    found.truncate(limit);
+    found
 }
 
 fn describe(entity: EntityReport) -> EntitySnapshot {

@@ -3,9 +3,11 @@
 pub(crate) mod leaving;
 pub(crate) mod line;
 pub(crate) mod listing;
+pub(crate) mod lookup;
 pub(crate) mod moves;
 pub(crate) mod names;
 pub(crate) mod naming;
+pub(crate) mod owners;
 pub(crate) mod placement;
 pub(crate) mod reminders;
 pub(crate) mod route;
@@ -15,135 +17,36 @@ pub(crate) mod table;
 pub(crate) mod troubles;
 pub(crate) mod types;
 
-use std::{any::TypeId, sync::Arc, time::Duration};
+use std::{any::TypeId, sync::Arc};
 
-use actor_core::{ActorId, ActorRef, AnyLocal, DistributedActor, NodeId, SystemError};
-use actor_entity::{Entities as EntityOptions, EntityId, Host, kind_of};
-use serde::{Serialize, de::DeserializeOwned};
+use actor_core::{ActorId, ActorRef, AnyLocal, BoxFuture, DistributedActor, EncodeBuffer, Hold, NodeId, SystemError};
+use actor_entity::{EntityId, kind_of};
 
 use self::{
-    names::{POOLED, PRIVATE, entity_named, label, not_hosted, read_store_news},
-    placement::Owners,
-    search::ASK_THERE,
-    table::Route,
-    types::EntityType,
+    leaving::{await_last_messages, concerns_moving_entity, save_entities},
+    listing::{find_entities, stores},
+    lookup::{hear_of_entity, look_up_entity},
+    names::is_name,
+    naming::name_entities,
+    reminders::{REMIND, remind},
+    route::{call_entity, cast_to_entity},
+    table::{Entities, table_name},
+    troubles::store_problems,
 };
 use crate::{
-    builder::NodeBuilder,
-    node::{Inner, Link, Node, NodeStage, calls::reply::NodeReply},
+    health::Problem,
+    node::{
+        Inner, Link, Node,
+        calls::{
+            operation::{Handler, Responder},
+            passing::Passed,
+            reply::NodeReply,
+            send::{RoutedCall, RoutedReply},
+        },
+        extension::{Extension, Route, ShutdownStep},
+    },
+    snapshot::{Diagnosis, NodeSnapshot, SnapshotRequest},
 };
-
-/// How long a look-up waits for an entity to leave. Then it fails with `ShuttingDown`, and the peer asks again.
-const LET_GO_WAIT_MAX: Duration = Duration::from_secs(1);
-
-impl NodeBuilder {
-    /// Hosts entities of type `A`, whose state is kept in a store.
-    ///
-    /// An entity is an actor that is addressed by its key: see [`Node::entity`]. Call this once for each type.
-    ///
-    /// The type's state is created with `Default` and stored with serde. A method with `&mut self` replies when its
-    /// change is durable. A method with `&self` writes nothing.
-    ///
-    /// In a cluster, the members that host the type share its entities. They must open the same store.
-    ///
-    /// Pass a store, or [`Entities`](EntityOptions) to set more than that. Needs the feature `entities`.
-    ///
-    #[cfg_attr(not(doctest), doc = include_str!("../../examples/entity.md"))]
-    #[must_use]
-    pub fn entities<A>(mut self, store: impl Into<EntityOptions<A>>) -> Self
-    where
-        A: DistributedActor<System = Node> + Default + Serialize + DeserializeOwned,
-    {
-        let former_kind = self.entity_types.former_kind::<A>();
-        let options = store.into().with_former_kind(former_kind);
-        // Only members that share the store share the entities.
-        let is_shared = options.is_shared();
-        let store = if is_shared { POOLED } else { PRIVATE };
-        if let Some(kind) = former_kind {
-            self = self.label(label(kind), store);
-        }
-        self.entity_types.0.push(EntityType {
-            former_kind,
-            ty: TypeId::of::<A>(),
-            is_reentrant: A::METHODS.iter().any(|entry| entry.interleaves()),
-            is_shared,
-            host: Box::new(move |inner| {
-                let node = Node::without_guard(inner.clone());
-                Host::<A>::new(&node, inner.id, options, Arc::new(Owners(inner.clone())))
-            }),
-        });
-        self.label(label(kind_of::<A>()), store)
-    }
-}
-
-impl Link {
-    /// Learns the name of an entity that the peer has sent a reference to. Returns `false` if this is not an entity.
-    pub(crate) fn hear_of_entity(&self, node: NodeId, addresses: &[String]) -> bool {
-        let Some(id) = addresses.first().and_then(|address| entity_named(address)) else { return false };
-        // A peer cannot give an entity the id of another one.
-        if id.actor_id().node() == node {
-            let route = self.inner.entities.route(id);
-            route.heard_from(self.peer());
-            self.introduced.add(route);
-        }
-        true
-    }
-
-    /// Answers a peer that looks for an entity.
-    pub(crate) fn look_up_entity(self: &Arc<Self>, name: &str, reply: NodeReply) {
-        if let Some((kind, has_store)) = read_store_news(name) {
-            return reply.answer_with(self.inner.hear_of_store(self.peer(), kind, has_store));
-        }
-        let Some(id) = entity_named(name) else {
-            return reply.fail(SystemError::UnknownName { name: name.into() });
-        };
-        let (link, id) = (self.clone(), self.inner.with_current_kind(id));
-        self.inner.run(Box::pin(async move {
-            let found = link.inner.find_entity(&id).await;
-            reply.answer_with(found.and_then(|(found, _entity)| {
-                let passed = vec![link.inner.passed(&found)];
-                link.lend(passed).map_err(|what| SystemError::Overloaded { what })?;
-                Ok(found)
-            }));
-        }));
-    }
-}
-
-impl Inner {
-    /// Returns the id under which peers call an entity, and its handle, which keeps it alive until the peer does.
-    /// Returns the node to ask instead if the entity does not run here. If it has to move, it is saved first, and the messages
-    /// that have followed it arrive first.
-    async fn find_entity(self: &Arc<Self>, id: &EntityId) -> Result<(ActorId, Option<AnyLocal<Node>>), SystemError> {
-        let host = self.entities.host(id.kind());
-        match (self.owner_of(id).unwrap_or(self.id), host) {
-            (owner, Some(host)) if owner == self.id => {
-                let entity = host.entity(id.key()).filter(|_| self.stage() == NodeStage::Running);
-                let entity = entity.ok_or(SystemError::ShuttingDown)?;
-                self.entities.moves.note_found();
-                Ok((self.number(id, &entity), Some(entity)))
-            }
-            // The only host may be starting again, so the caller goes on looking.
-            (owner, None) if owner == self.id => Err(not_hosted(id)),
-            (owner, host) => {
-                if let Some(host) = host {
-                    let left = async {
-                        host.let_go(id.key()).await;
-                        // The entity's new node may be waiting for this answer before it gives its own.
-                        let _ = tokio::time::timeout(LET_GO_WAIT_MAX / 2, self.deliver_messages(id)).await;
-                    };
-                    tokio::time::timeout(LET_GO_WAIT_MAX, left).await.map_err(|_| SystemError::ShuttingDown)?;
-                }
-                Ok((ActorId::new(owner, ASK_THERE), None))
-            }
-        }
-    }
-
-    fn number(&self, id: &EntityId, entity: &AnyLocal<Node>) -> ActorId {
-        let number = self.entities.number(id, || self.actors.mint());
-        self.actors.insert(number, entity.downgrade());
-        ActorId::new(self.id, number)
-    }
-}
 
 impl Node {
     /// Returns a reference to the entity of type `A` with this key. Sends no message and never fails.
@@ -151,13 +54,13 @@ impl Node {
     /// The entity need not have been created: it begins with the type's `Default`. The first call loads its state, on
     /// the node that runs it. The reference stays valid forever, on every node.
     ///
-    /// The node need not [host](NodeBuilder::entities) the type. If it belongs to no cluster, it must be connected to a
+    /// The node need not [host](crate::NodeBuilder::entities) the type. If it belongs to no cluster, it must be connected to a
     /// node that does. Needs the feature `entities`.
     ///
     #[cfg_attr(not(doctest), doc = include_str!("../../examples/entity.md"))]
     #[must_use]
     pub fn entity<A: DistributedActor<System = Self>>(&self, key: impl AsRef<str>) -> ActorRef<A> {
-        let (key, hosts) = (key.as_ref(), self.inner.entities.hosts());
+        let (key, hosts) = (key.as_ref(), Entities::of(&self.inner).hosts());
         let hosted = hosts.iter().find(|hosted| hosted.ty == TypeId::of::<A>());
         let local = hosted.and_then(|hosted| hosted.host.entity(key)?.downcast());
         match local {
@@ -165,14 +68,115 @@ impl Node {
             None => {
                 let id = EntityId::new(kind_of::<A>(), key);
                 // The reference keeps it.
-                let route = self.inner.entities.route(id);
+                let route = Entities::of(&self.inner).route(id);
                 ActorRef::remote(self, route.id.actor_id())
             }
         }
     }
+}
 
-    /// Returns what a reference to an entity keeps.
-    pub(crate) fn hold_entity(&self, id: &ActorId) -> Option<Arc<Route>> {
-        self.inner.entities.known(id).ok()
+impl Extension for Entities {
+    fn operations(&self) -> Vec<Handler> {
+        vec![REMIND.handler(remind)]
+    }
+
+    fn into_route(self: Arc<Self>) -> Option<Arc<dyn Route>> {
+        Some(self)
+    }
+
+    fn takes_introduction(&self, link: &Link, id: NodeId, addresses: &[String]) -> bool {
+        hear_of_entity(link, id, addresses)
+    }
+
+    fn look_up(&self, link: &Arc<Link>, name: &str, reply: Responder<ActorId>) -> Option<Responder<ActorId>> {
+        if !is_name(name) {
+            return Some(reply);
+        }
+        look_up_entity(link, name, reply);
+        None
+    }
+
+    fn send_references(
+        &self,
+        link: &Link,
+        references: &mut Vec<Passed>,
+        body: &mut EncodeBuffer,
+    ) -> Result<(), Box<str>> {
+        name_entities(link, references, body)
+    }
+
+    fn problems(&self, inner: &Inner, problems: &mut Vec<Problem>) {
+        problems.extend(store_problems(inner));
+    }
+
+    fn describe(&self, snapshot: &mut NodeSnapshot) {
+        snapshot.entities = self.loaded();
+    }
+
+    fn diagnose(&self, inner: &Inner, request: &SnapshotRequest, diagnosis: &mut Diagnosis) {
+        diagnosis.stores = stores(inner);
+        diagnosis.entities = find_entities(inner, &request.search, request.listed_max());
+    }
+
+    fn serves_while_leaving(&self, inner: &Inner, instance: u64, request: &NodeReply, body: &[u8]) -> bool {
+        concerns_moving_entity(inner, instance, request, body)
+    }
+
+    fn shut_down(&self, inner: &Arc<Inner>, step: ShutdownStep) -> Option<BoxFuture<'static, ()>> {
+        let inner = inner.clone();
+        Some(Box::pin(async move {
+            match step {
+                ShutdownStep::Leave => {}
+                ShutdownStep::Drain => await_last_messages(&inner).await,
+                ShutdownStep::Save => save_entities(&inner).await,
+                ShutdownStep::Stop => Self::of(&inner).stop_all().await,
+            }
+        }))
+    }
+
+    fn closed(&self) {
+        self.close();
+    }
+}
+
+impl Route for Entities {
+    fn claims(&self, id: &ActorId) -> bool {
+        id.is_entity()
+    }
+
+    /// Returns the local handle of an entity, if this node hosts its type.
+    fn resolve(&self, id: &ActorId, _: TypeId, _: &str) -> Result<Option<AnyLocal<Node>>, SystemError> {
+        let entity = self.id_of(id.node()).ok_or(SystemError::UnknownNode { node: id.node() })?;
+        Ok(self.host(entity.kind()).and_then(|host| host.entity(entity.key())))
+    }
+
+    fn keep(&self, id: &ActorId) -> Option<Hold> {
+        Some(self.known(id).ok()?)
+    }
+
+    fn call(&self, inner: &Arc<Inner>, call: RoutedCall) -> BoxFuture<'static, Result<RoutedReply, SystemError>> {
+        Box::pin(call_entity(inner.clone(), call))
+    }
+
+    fn cast(&self, inner: &Arc<Inner>, call: RoutedCall) -> BoxFuture<'static, Result<(), SystemError>> {
+        Box::pin(cast_to_entity(inner.clone(), call))
+    }
+
+    fn name(&self, id: &ActorId) -> Option<String> {
+        self.id_of(id.node()).map(|entity| entity.to_string())
+    }
+
+    fn reference_encoded(&self, id: &ActorId) {
+        actor_core::EntityNames::note(id.node(), || self.id_of(id.node()).map(|id| table_name(&id)));
+    }
+
+    fn resign(&self, inner: &Inner, id: &ActorId) {
+        if let Some(number) = self.forget_number(id) {
+            inner.actors.remove(number);
+        }
+    }
+
+    fn stores_results(&self) -> bool {
+        true
     }
 }

@@ -10,8 +10,7 @@ use std::{
 };
 
 use actor_core::NodeId;
-
-use crate::{clock::now, lock::lock};
+use actor_wire::{lock, now};
 
 type HostOfKind = (NodeId, Box<str>);
 

@@ -4,7 +4,10 @@ use std::collections::BTreeMap;
 
 use actor_core::{EncodeBuffer, EntityNames};
 
-use super::{names::look_up_name, table::table_name};
+use super::{
+    names::look_up_name,
+    table::{Introduced, Whereabouts, table_name},
+};
 use crate::{
     node::{Link, actors::lent::KeepAlive, calls::passing::Passed},
     protocol::{ADDRESS_LENGTH_MAX, feature::ENTITY_NAMES},
@@ -13,40 +16,49 @@ use crate::{
 /// A peer with the default limits closes the connection after so many introductions in a second.
 const INTRODUCTIONS_MAX: usize = 10_000;
 
-impl Link {
-    /// Appends the names to the message. A peer that may not expect them there is sent introductions instead.
-    ///
-    /// # Errors
-    /// If the peer takes only introductions, and there are too many.
-    pub(crate) fn name_entities(&self, references: &[Passed], body: &mut EncodeBuffer) -> Result<(), Box<str>> {
-        let named = references.iter().filter_map(|passed| match passed {
-            Passed::Actor { id, keep: Some(KeepAlive::Entity(route)) } => Some((id.node(), &route.id)),
-            _ => None,
-        });
-        let entities: BTreeMap<_, _> = named.collect();
-        if entities.is_empty() {
-            return Ok(());
+/// Appends the names to the message. A peer that may not expect them there is sent introductions instead.
+///
+/// # Errors
+/// If the peer takes only introductions, and there are too many.
+pub(crate) fn name_entities(
+    link: &Link,
+    references: &mut Vec<Passed>,
+    body: &mut EncodeBuffer,
+) -> Result<(), Box<str>> {
+    // Entities are named, and never lent.
+    let named = references.extract_if(.., |passed| matches!(passed, Passed::Actor { id, .. } if id.is_entity()));
+    let known = named.filter_map(|passed| match passed {
+        Passed::Actor { id, keep: Some(KeepAlive::Routed(kept)) } => {
+            Some((id.node(), kept.downcast::<Whereabouts>().ok()?.id.clone()))
         }
-        let appends = match self.session.peek(|session| session.features()) {
-            Some(features) => features & ENTITY_NAMES != 0,
-            // An older peer then refuses the message, instead of getting references that do not work.
-            None => {
-                entities.values().any(|id| look_up_name(id).len() > ADDRESS_LENGTH_MAX)
-                    || !self.introduced.has_early_room(entities.len())
-            }
-        };
-        if appends {
-            let mut names = EntityNames::default();
-            entities.iter().for_each(|(node, id)| names.insert(*node, &table_name(id)));
-            names.to_table().inspect(|table| body.put_slice(table.bytes()));
-        } else if entities.len() > INTRODUCTIONS_MAX {
-            let peer = self.peer();
-            return Err(format!("node {peer} is of an older release, and takes at most {INTRODUCTIONS_MAX} references to entities at once").into());
-        } else {
-            for (node, id) in entities {
-                self.with(|session| session.introduce(node, &[look_up_name(id)]));
-            }
-        }
-        Ok(())
+        _ => None,
+    });
+    let entities: BTreeMap<_, _> = known.collect();
+    if entities.is_empty() {
+        return Ok(());
     }
+    let appends = match link.features() {
+        Some(features) => features & ENTITY_NAMES != 0,
+        // An older peer then refuses the message, instead of getting references that do not work.
+        None => {
+            entities.values().any(|id| look_up_name(id).len() > ADDRESS_LENGTH_MAX)
+                || !link.state::<Introduced>().has_early_room(entities.len())
+        }
+    };
+    if appends {
+        let mut names = EntityNames::default();
+        entities.iter().for_each(|(node, id)| names.insert(*node, &table_name(id)));
+        names.to_table().inspect(|table| body.put_slice(table.bytes()));
+    } else if entities.len() > INTRODUCTIONS_MAX {
+        let peer = link.peer();
+        return Err(format!(
+            "node {peer} is of an older release, and takes at most {INTRODUCTIONS_MAX} references to entities at once"
+        )
+        .into());
+    } else {
+        for (node, id) in entities {
+            link.with(|session| session.introduce(node, &[look_up_name(&id)]));
+        }
+    }
+    Ok(())
 }

@@ -5,14 +5,24 @@
 
 use std::{sync::Arc, time::Duration};
 
-use actor_core::{BoxFuture, NodeId, Pauses, RemoteCall, SystemError};
-use actor_entity::{EntityId, Placement};
+use actor_core::{NodeId, Pauses, SystemError};
+use actor_entity::EntityId;
+use actor_wire::now;
 
-use super::names::{PRIVATE, can_stand_in, label, look_up_name, refused};
+use super::{
+    names::{PRIVATE, can_stand_in, label, look_up_name, refused},
+    table::Entities,
+};
 use crate::{
-    clock::now,
-    extensions::cluster::{ClusterView, Member},
-    node::{Inner, calls::operation::Operation},
+    extensions::cluster::{
+        ClusterView, Member,
+        state::{ClusterState, board},
+    },
+    node::{
+        Inner,
+        actors::lookup::{LOOK_UP, Sought},
+        extension::Extension,
+    },
 };
 
 /// How long a former owner may take to answer, before it is asked again.
@@ -71,104 +81,58 @@ fn mixed(number: u64) -> u64 {
     mixed ^ (mixed >> 31)
 }
 
-/// The placement of a node's entities.
-pub(crate) struct Owners(pub(crate) Arc<Inner>);
-
-impl Placement for Owners {
-    fn is_here(&self, id: &EntityId) -> bool {
-        self.0.owner_of(id).is_none_or(|owner| owner == self.0.id)
+/// Returns the member that runs an entity, or that stands in for it. Returns `None` if no member hosts its type.
+pub(crate) fn owner_of(inner: &Inner, id: &EntityId) -> Option<NodeId> {
+    let current = board(inner).view();
+    // A node that has left does not take entities from its former cluster, as long as it reaches that.
+    let left = board(inner).left_view();
+    let counts = |member: &&Member| left.is_none() || inner.peers.attached(member.id()).is_some();
+    let members = || left.unwrap_or(&current).members().iter().filter(counts);
+    let Some(first) = owner_among(members(), id) else { return left.and_then(|_| owner(&current, id)) };
+    let lacks_store = |node| Entities::of(inner).moves.lacks_store(node, id.kind());
+    if !lacks_store(first) {
+        return Some(first);
     }
-
-    fn is_settled(&self, id: &EntityId) -> bool {
-        let entities = &self.0.entities;
-        !entities.moves.has_searches() || entities.existing(id).is_none_or(|route| !route.line.lock().has_task)
-    }
-
-    fn has_stand_ins(&self, kind: &str) -> bool {
-        !self.0.stand_ins(kind).is_empty()
-    }
-
-    fn set_has_store(&self, kind: &str, has_store: bool) {
-        self.0.set_has_store(kind, has_store);
-    }
-
-    fn was_taken(&self, id: &EntityId, owner: NodeId) {
-        self.0.was_taken(id, owner);
-    }
-
-    fn refusal(&self, id: &EntityId) -> Option<String> {
-        conflict(&self.0.board.view(), id.kind())
-    }
-
-    fn lets_go(&self, id: &EntityId, owner: NodeId) -> BoxFuture<'static, bool> {
-        let (inner, id) = (self.0.clone(), id.clone());
-        Box::pin(async move { inner.lets_go(&id, owner).await })
-    }
-
-    fn reads_reminders(&self, kind: &str) -> bool {
-        self.0.reads_reminders(kind)
-    }
-
-    fn pass_reminders(&self, kind: &str, ids: &[EntityId]) -> Vec<BoxFuture<'static, ()>> {
-        self.0.pass_reminders(kind, ids)
-    }
+    let stand_ins = members().filter(|member| can_stand_in(member, id.kind()) && !lacks_store(member.id()));
+    owner_among(stand_ins, id).or(Some(first))
 }
 
-impl Inner {
-    /// Returns the member that runs an entity, or that stands in for it. Returns `None` if no member hosts its type.
-    pub(crate) fn owner_of(&self, id: &EntityId) -> Option<NodeId> {
-        let current = self.board.view();
-        // A node that has left does not take entities from its former cluster, as long as it reaches that.
-        let left = self.board.left_view();
-        let counts = |member: &&Member| left.is_none() || self.peers.attached(member.id()).is_some();
-        let members = || left.unwrap_or(&current).members().iter().filter(counts);
-        let Some(first) = owner_among(members(), id) else { return left.and_then(|_| owner(&current, id)) };
-        let lacks_store = |node| self.entities.moves.lacks_store(node, id.kind());
-        if !lacks_store(first) {
-            return Some(first);
-        }
-        let stand_ins = members().filter(|member| can_stand_in(member, id.kind()) && !lacks_store(member.id()));
-        owner_among(stand_ins, id).or(Some(first))
-    }
+/// Lets this node's references call an entity directly, if it runs here. Returns `true` if it does.
+pub(crate) fn arrive(inner: &Inner, id: &EntityId) -> bool {
+    Entities::of(inner).host(id.kind()).is_some_and(|host| host.arrive(id.key()))
+}
 
-    /// Lets this node's references call an entity directly, if it runs here. Returns `true` if it does.
-    pub(crate) fn arrive(&self, id: &EntityId) -> bool {
-        self.entities.host(id.kind()).is_some_and(|host| host.arrive(id.key()))
+/// Asks the owner of an entity to save it and to let it go. Returns `false` if the owner does not agree yet.
+pub(crate) async fn lets_go(inner: &Arc<Inner>, id: &EntityId, owner: NodeId) -> bool {
+    if owner == inner.id {
+        return true;
     }
-
-    /// Asks the owner of an entity to save it and to let it go. Returns `false` if the owner does not agree yet.
-    async fn lets_go(self: &Arc<Self>, id: &EntityId, owner: NodeId) -> bool {
-        if owner == self.id {
-            return true;
-        }
-        let mut views = self.board.views();
-        let has_joined = |view: &ClusterView| view.others().next().is_some() || !view.departed().is_empty();
-        if !self.contacts.is_empty() || !self.discoveries.is_empty() {
-            // The owner may be a member that this node has not heard of yet.
-            let joined = async { views.wait_for(has_joined).await.is_ok() };
-            let _ = tokio::time::timeout(JOIN_TIME_MAX, joined).await;
-        }
-        if self.board.view().get(owner).is_none() && self.peers.attached(owner).is_none() {
-            return true;
-        }
-        let (patience_ends, mut pauses) = (now() + FINISH_TIME_MAX, PAUSES);
-        // An owner without its store cannot save anything.
-        while now() < patience_ends && !self.entities.moves.lacks_store(owner, id.kind()) {
-            if self.owner_of(id).is_some_and(|next| next != self.id) {
-                return false;
-            }
-            let Ok(link) = self.link_by_id(owner) else { break };
-            let call = RemoteCall::new(ANSWER_TIME_MAX);
-            match link.ask_within::<_, actor_core::ActorId>(Operation::LookUp, &look_up_name(id), &call).await {
-                Ok(found) => return found.node() != owner,
-                // It finishes its methods. If it is silent instead, its connection ends within seconds.
-                Err(SystemError::ShuttingDown | SystemError::Deadline { .. }) if link.is_attached() => {}
-                Err(_) => break,
-            }
-            tokio::time::sleep(pauses.take()).await;
-        }
-        true
+    let mut views = board(inner).views();
+    let has_joined = |view: &ClusterView| view.others().next().is_some() || !view.departed().is_empty();
+    if ClusterState::of(inner).has_contacts() {
+        // The owner may be a member that this node has not heard of yet.
+        let joined = async { views.wait_for(has_joined).await.is_ok() };
+        let _ = tokio::time::timeout(JOIN_TIME_MAX, joined).await;
     }
+    if board(inner).view().get(owner).is_none() && inner.peers.attached(owner).is_none() {
+        return true;
+    }
+    let (patience_ends, mut pauses) = (now() + FINISH_TIME_MAX, PAUSES);
+    // An owner without its store cannot save anything.
+    while now() < patience_ends && !Entities::of(inner).moves.lacks_store(owner, id.kind()) {
+        if owner_of(inner, id).is_some_and(|next| next != inner.id) {
+            return false;
+        }
+        let Ok(link) = inner.link_by_id(owner) else { break };
+        match LOOK_UP.ask_within(&link, &Sought(look_up_name(id), None), ANSWER_TIME_MAX).await {
+            Ok(found) => return found.node() != owner,
+            // It finishes its methods. If it is silent instead, its connection ends within seconds.
+            Err(SystemError::ShuttingDown | SystemError::Deadline { .. }) if link.is_attached() => {}
+            Err(_) => break,
+        }
+        tokio::time::sleep(pauses.take()).await;
+    }
+    true
 }
 
 /// How long a node looks for other members that host the same type, if its store belongs to it alone.
@@ -176,20 +140,20 @@ const SEARCH_TIME_MAX: Duration = Duration::from_secs(1);
 
 /// Checks that no other member hosts a type whose store belongs to this node alone.
 pub(crate) async fn check_stores(inner: &Arc<Inner>) -> Result<(), SystemError> {
-    let hosts = inner.entities.hosts();
+    let hosts = Entities::of(inner).hosts();
     let private = hosts.iter().filter(|hosted| !hosted.is_shared).map(|hosted| hosted.host.kind());
     let kinds: Vec<_> = private.collect();
-    if kinds.is_empty() || (inner.contacts.is_empty() && inner.discoveries.is_empty()) {
+    if kinds.is_empty() || !ClusterState::of(inner).has_contacts() {
         return Ok(());
     }
-    let is_alone = || inner.board.view().others().next().is_none() && inner.board.contact_failure().is_none();
+    let is_alone = || board(inner).view().others().next().is_none() && board(inner).contact_failure().is_none();
     let found = async {
         while is_alone() {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
     };
     let _ = tokio::time::timeout(SEARCH_TIME_MAX, found).await;
-    let view = inner.board.view();
+    let view = board(inner).view();
     match kinds.iter().find_map(|kind| Some((kind, conflict(&view, kind)?))) {
         Some((kind, why)) => Err(refused(kind, &why)),
         None => Ok(()),

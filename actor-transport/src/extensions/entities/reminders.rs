@@ -2,14 +2,16 @@
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use actor_core::{BoxFuture, NodeId, Postcard, RemoteCall, SystemError};
+use actor_core::{BoxFuture, NodeId, SystemError};
 use actor_entity::EntityId;
 
-use super::names::label;
+use super::{names::label, placement::owner_of, table::Entities};
 use crate::{
+    extensions::cluster::state::{ClusterState, board},
     node::{
         Inner, Link,
-        calls::{operation::Operation, reply::NodeReply},
+        calls::operation::{Needs, Operation, Permission, Responder},
+        extension::Extension,
     },
     protocol::feature::REMINDERS,
 };
@@ -19,72 +21,66 @@ const ANSWER_TIME_MAX: Duration = Duration::from_secs(2);
 /// Maximum number of keys in one message.
 const KEYS_MAX: usize = 1024;
 
-impl Inner {
-    /// Returns the member that reads the reminders of a kind.
-    fn reminder_reader(&self, kind: &str) -> Option<NodeId> {
-        self.owner_of(&EntityId::new(kind, ""))
-    }
+/// Calls the reminders of entities that are due. The arguments are their kind and their keys.
+pub(crate) static REMIND: Operation<(String, Vec<String>), ()> =
+    Operation::new(Permission::new("distributed_actor::Node::remind"), Needs::Own);
 
-    /// Returns `true` if this node reads the reminders of a kind for all members.
-    pub(crate) fn reads_reminders(&self, kind: &str) -> bool {
-        let view = self.board.view();
-        let is_joining = view.others().next().is_none() && !(self.contacts.is_empty() && self.discoveries.is_empty());
-        !is_joining && self.reminder_reader(kind).is_none_or(|reader| reader == self.id)
-    }
-
-    /// Returns a request for each other member that hosts the kind, with those of `ids` that it runs.
-    pub(crate) fn pass_reminders(self: &Arc<Self>, kind: &str, ids: &[EntityId]) -> Vec<BoxFuture<'static, ()>> {
-        let (view, label) = (self.board.view(), label(kind));
-        let hosts = view.others().filter(|member| member.labels().contains_key(&label));
-        let mut keys: BTreeMap<_, _> = hosts.map(|member| (member.id(), Vec::new())).collect();
-        if keys.is_empty() {
-            return Vec::new();
-        }
-        for id in ids {
-            if let Some(keys) = self.owner_of(id).and_then(|owner| keys.get_mut(&owner)) {
-                keys.push(id.key().to_owned());
-            }
-        }
-        let requests = keys.into_iter().filter_map(|(member, keys)| {
-            let (link, due) = (self.link_by_id(member).ok()?, (kind.to_owned(), keys));
-            // A member that gets nothing reads the store itself.
-            link.session.peek(|session| session.features()).filter(|features| features & REMINDERS != 0)?;
-            Some(Box::pin(async move {
-                let _ = link.ask_within::<_, ()>(Operation::Remind, &due, &RemoteCall::new(ANSWER_TIME_MAX)).await;
-            }) as BoxFuture<'static, ()>)
-        });
-        requests.collect()
-    }
+/// Returns the member that reads the reminders of a kind.
+fn reminder_reader(inner: &Inner, kind: &str) -> Option<NodeId> {
+    owner_of(inner, &EntityId::new(kind, ""))
 }
 
-impl Link {
-    /// Calls the reminders of the entities that a member has found to be due.
-    pub(crate) fn remind(&self, body: &[u8], reply: NodeReply) {
-        match self.begin_reminders(body) {
-            Ok(called) => drop(self.inner.run(Box::pin(async move {
-                called.await;
-                reply.encoded(&());
-            }))),
-            Err(error) => reply.fail(error),
+/// Returns `true` if this node reads the reminders of a kind for all members.
+pub(crate) fn reads_reminders(inner: &Inner, kind: &str) -> bool {
+    let view = board(inner).view();
+    let is_joining = view.others().next().is_none() && ClusterState::of(inner).has_contacts();
+    !is_joining && reminder_reader(inner, kind).is_none_or(|reader| reader == inner.id)
+}
+
+/// Returns a request for each other member that hosts the kind, with those of `ids` that it runs.
+pub(crate) fn pass_reminders(inner: &Arc<Inner>, kind: &str, ids: &[EntityId]) -> Vec<BoxFuture<'static, ()>> {
+    let (view, label) = (board(inner).view(), label(kind));
+    let hosts = view.others().filter(|member| member.labels().contains_key(&label));
+    let mut keys: BTreeMap<_, _> = hosts.map(|member| (member.id(), Vec::new())).collect();
+    if keys.is_empty() {
+        return Vec::new();
+    }
+    for id in ids {
+        if let Some(keys) = owner_of(inner, id).and_then(|owner| keys.get_mut(&owner)) {
+            keys.push(id.key().to_owned());
         }
     }
+    let requests = keys.into_iter().filter_map(|(member, keys)| {
+        let (link, due) = (inner.link_by_id(member).ok()?, (kind.to_owned(), keys));
+        // A member that gets nothing reads the store itself.
+        link.features().filter(|features| features & REMINDERS != 0)?;
+        Some(Box::pin(async move {
+            let _ = REMIND.ask_within(&link, &due, ANSWER_TIME_MAX).await;
+        }) as BoxFuture<'static, ()>)
+    });
+    requests.collect()
+}
 
-    fn begin_reminders(&self, body: &[u8]) -> Result<BoxFuture<'static, ()>, SystemError> {
-        self.may_ask(Operation::Remind)?;
-        let bad = |why: &dyn std::fmt::Display| Operation::Remind.bad_arguments(why);
-        let (kind, keys): (String, Vec<String>) = Postcard::read_own(body).map_err(|error| bad(&error))?;
-        if keys.len() > KEYS_MAX {
-            return Err(bad(&format_args!("more than {KEYS_MAX} keys")));
+/// Calls the reminders of the entities that a member has found to be due.
+pub(crate) fn remind(link: &Arc<Link>, (kind, keys): (String, Vec<String>), reply: Responder<()>) {
+    if keys.len() > KEYS_MAX {
+        return reply.send(Err(REMIND.bad_arguments(&format_args!("more than {KEYS_MAX} keys"))));
+    }
+    let kind = &*kind;
+    let view = board(&link.inner).view();
+    let is_host = view.get(link.peer()).is_some_and(|member| member.labels().contains_key(&label(kind)));
+    // If several members take the reader's place at once, one of them must go on.
+    let reads_for_all = link.peer() > link.inner.id || reminder_reader(&link.inner, kind) == Some(link.peer());
+    let ids = keys.iter().map(|key| EntityId::new(kind, key));
+    match Entities::of(&link.inner).host(kind).filter(|_| is_host) {
+        Some(host) => {
+            let called = host.call_reminders(ids.collect(), reads_for_all);
+            reply.later(async move {
+                called.await;
+                Ok(())
+            });
         }
-        let kind = &*kind;
-        let view = self.inner.board.view();
-        let is_host = view.get(self.peer()).is_some_and(|member| member.labels().contains_key(&label(kind)));
-        // If several members take the reader's place at once, one of them must go on.
-        let reads_for_all = self.peer() > self.inner.id || self.inner.reminder_reader(kind) == Some(self.peer());
-        let ids = keys.iter().map(|key| EntityId::new(kind, key));
-        match self.inner.entities.host(kind).filter(|_| is_host) {
-            Some(host) => Ok(host.call_reminders(ids.collect(), reads_for_all)),
-            None => Err(SystemError::Unauthorized { why: "only members that host a type share its reminders".into() }),
-        }
+        None => reply
+            .send(Err(SystemError::Unauthorized { why: "only members that host a type share its reminders".into() })),
     }
 }

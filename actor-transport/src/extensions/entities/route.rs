@@ -1,37 +1,41 @@
 //! Calls entities that run on other nodes.
 
 use std::{
-    future::poll_fn,
-    pin::Pin,
     sync::{Arc, Mutex, atomic::Ordering},
     task::{Context, Poll, Waker},
 };
 
-use actor_core::{
-    ActorId, ActorSystem, BoxFuture, CallError, IncomingCall, MethodInfo, NodeId, Outcome, Postcard, RemoteCall, Reply,
-    SystemError,
-};
+use actor_core::{ActorId, BoxFuture, IncomingCall, NodeId, Outcome, RemoteCall, SystemError};
 use actor_entity::EntityId;
+use actor_wire::{lock, now};
 use bytes::Bytes;
 use tokio::sync::oneshot;
 
 use super::{
     line::{Destination, LineState, Waiting},
-    names::{look_up_name, moving},
-    search::Search,
-    table::Route,
+    names::moving,
+    placement::{arrive, owner_of},
+    search::{Search, ask_behind},
+    table::{Entities, Whereabouts},
 };
 use crate::{
-    clock::now,
-    lock::lock,
+    extensions::cluster::state::board,
     node::{
         Inner, Node,
         actors::lent::KeepAlive,
-        calls::{arguments::NodeEncoder, encoded::Encoded, passing::Passed},
+        calls::{
+            arguments::NodeEncoder,
+            dynamic::send_here,
+            encoded::Encoded,
+            passing::Passed,
+            send::{RoutedCall, RoutedReply},
+        },
+        extension::Extension,
+        runtimes::before,
     },
 };
 
-impl Route {
+impl Whereabouts {
     /// Records that a node has sent a reference to the entity.
     pub(crate) fn heard_from(&self, peer: NodeId) {
         *lock(&self.via) = Some(peer);
@@ -39,26 +43,26 @@ impl Route {
 }
 
 /// A call or a message to an entity.
-struct EntityRequest<T, E> {
+struct EntityRequest {
     inner: Arc<Inner>,
-    route: Arc<Route>,
+    route: Arc<Whereabouts>,
     is_one_way: bool,
     bytes: u64,
-    send: Box<SendTo<T, E>>,
+    send: Box<dyn Fn(Destination) -> Sending + Send + Sync>,
 }
 
-/// Returns a future that sends a request when it is first polled.
-type SendTo<T, E> = dyn Fn(Destination) -> BoxFuture<'static, Result<T, E>> + Send + Sync;
+/// Sends a request when it is first polled. Only a call has an answer.
+type Sending = BoxFuture<'static, Result<Option<RoutedReply>, SystemError>>;
 
 /// A request that was sent.
-struct SentRequest<T, E> {
+struct SentRequest {
     to: Destination,
-    result: BoxFuture<'static, Result<T, E>>,
+    result: Sending,
     in_flight: InFlight,
 }
 
 /// Counts a request that may still be refused.
-struct InFlight(Arc<Route>);
+struct InFlight(Arc<Whereabouts>);
 
 impl Drop for InFlight {
     fn drop(&mut self) {
@@ -66,16 +70,16 @@ impl Drop for InFlight {
     }
 }
 
-impl<T: Send + 'static, E: From<SystemError> + Send + 'static> EntityRequest<T, E> {
+impl EntityRequest {
     /// Sends the request after the earlier ones. Repeats that until the call's deadline, as long as the entity is not
     /// found there and nothing was executed.
-    async fn reach(self, call: &RemoteCall, system_error: fn(&E) -> Option<&SystemError>) -> Result<T, E> {
+    async fn reach(self, call: &RemoteCall) -> Result<Option<RoutedReply>, SystemError> {
         let (request, mut number, mut refused) = (Arc::new(self), None, None);
         loop {
             let SentRequest { to, result, in_flight } = request.send_in_turn(&mut number, refused.take(), call).await?;
             let result = result.await;
             let mut line = request.route.line.lock();
-            let moved = result.as_ref().err().and_then(system_error).filter(|error| error.may_have_moved());
+            let moved = result.as_ref().err().filter(|error| error.may_have_moved());
             let (Some(error), Destination::Actor(actor)) = (moved, to) else {
                 line.misses = 0;
                 drop(line);
@@ -98,7 +102,7 @@ impl<T: Send + 'static, E: From<SystemError> + Send + 'static> EntityRequest<T, 
         number: &mut Option<u64>,
         refused: Option<InFlight>,
         call: &RemoteCall,
-    ) -> Result<SentRequest<T, E>, SystemError> {
+    ) -> Result<SentRequest, SystemError> {
         let turn = {
             let mut line = self.route.line.lock();
             let number = *number.get_or_insert_with(|| line.next_number());
@@ -125,12 +129,12 @@ impl<T: Send + 'static, E: From<SystemError> + Send + 'static> EntityRequest<T, 
         if line.has_waiting() || line.is_sending {
             return None;
         }
-        let owner = || self.inner.owner_of(&self.route.id);
+        let owner = || owner_of(&self.inner, &self.route.id);
         let Some(place) = &mut line.place else {
             let is_here = line.unconfirmed.is_none() && line.in_flight == 0 && owner() == Some(self.inner.id);
             return is_here.then_some(Destination::Here);
         };
-        let view = self.inner.board.view();
+        let view = board(&self.inner).view();
         if view != place.view {
             if owner() != place.owner {
                 return None;
@@ -141,7 +145,7 @@ impl<T: Send + 'static, E: From<SystemError> + Send + 'static> EntityRequest<T, 
         (is_in_order && (!self.is_one_way || place.is_recent())).then_some(Destination::Actor(place.actor))
     }
 
-    fn line_up(self: &Arc<Self>, line: &mut LineState, number: u64) -> Result<LinedUp<'_, T, E>, SystemError> {
+    fn line_up(self: &Arc<Self>, line: &mut LineState, number: u64) -> Result<LinedUp<'_>, SystemError> {
         let ((count, bytes), limits) = (line.waiting(), &self.inner.limits);
         if count > 0 && (count >= limits.calls_waiting_max || bytes + self.bytes > limits.calls_waiting_bytes_max) {
             let what = format!("too many calls wait until {} is found", self.route.id).into();
@@ -151,11 +155,11 @@ impl<T: Send + 'static, E: From<SystemError> + Send + 'static> EntityRequest<T, 
         let ((sender, sent), request) = (oneshot::channel(), self.clone());
         let send = Box::new(move |to: Result<_, _>| drop(sender.send(to.map(|to| request.send(to)))));
         line.push(number, Waiting { bytes: self.bytes, send });
-        self.inner.entities.moves.waiting_messages.fetch_add(self.is_one_way.into(), Ordering::AcqRel);
+        Entities::of(&self.inner).moves.waiting_messages.fetch_add(self.is_one_way.into(), Ordering::AcqRel);
         Ok(LinedUp { request: self, number, sent })
     }
 
-    fn send(&self, to: Destination) -> SentRequest<T, E> {
+    fn send(&self, to: Destination) -> SentRequest {
         let mut result = (self.send)(to);
         if let Poll::Ready(ready) = result.as_mut().poll(&mut Context::from_waker(Waker::noop())) {
             result = Box::pin(std::future::ready(ready));
@@ -174,26 +178,21 @@ impl<T: Send + 'static, E: From<SystemError> + Send + 'static> EntityRequest<T, 
 }
 
 /// A request in the line. If this is dropped, it is not sent.
-struct LinedUp<'a, T, E> {
-    request: &'a EntityRequest<T, E>,
+struct LinedUp<'a> {
+    request: &'a EntityRequest,
     number: u64,
-    sent: oneshot::Receiver<Result<SentRequest<T, E>, SystemError>>,
+    sent: oneshot::Receiver<Result<SentRequest, SystemError>>,
 }
 
-impl<T, E> LinedUp<'_, T, E> {
-    async fn wait(mut self, call: &RemoteCall) -> Result<SentRequest<T, E>, SystemError> {
+impl LinedUp<'_> {
+    async fn wait(mut self, call: &RemoteCall) -> Result<SentRequest, SystemError> {
         let EntityRequest { inner, route, .. } = self.request;
         let has_deadline = call.timeout < RemoteCall::UNLIMITED;
         let limit = if has_deadline { call.timeout } else { inner.settings.call_timeout };
         loop {
             // A message without a deadline must not wait forever for an entity that is nowhere.
             let end = if has_deadline { call.deadline } else { actor_core::later(now(), limit) };
-            let mut expiry = Node::without_guard(inner.clone()).sleep_until(end);
-            let sent = poll_fn(|cx| match Pin::new(&mut self.sent).poll(cx) {
-                Poll::Ready(sent) => Poll::Ready(Some(sent)),
-                Poll::Pending => expiry.as_mut().poll(cx).map(|()| None),
-            });
-            if let Some(sent) = sent.await {
+            if let Some(sent) = before(inner.runtimes.sleep_until(end), &mut self.sent).await {
                 return sent.unwrap_or(Err(SystemError::ShuttingDown));
             }
             let (withdrawn, error) = {
@@ -214,19 +213,12 @@ impl<T, E> LinedUp<'_, T, E> {
     }
 }
 
-impl<T, E> Drop for LinedUp<'_, T, E> {
+impl Drop for LinedUp<'_> {
     fn drop(&mut self) {
         let EntityRequest { inner, route, is_one_way, .. } = self.request;
         // Dropped without the lock.
         let _withdrawn = route.line.lock().remove(self.number);
-        inner.entities.moves.waiting_messages.fetch_sub((*is_one_way).into(), Ordering::AcqRel);
-    }
-}
-
-fn system_error<E>(error: &CallError<E>) -> Option<&SystemError> {
-    match error {
-        CallError::System(error) => Some(error),
-        CallError::Actor(_) => None,
+        Entities::of(inner).moves.waiting_messages.fetch_sub((*is_one_way).into(), Ordering::AcqRel);
     }
 }
 
@@ -236,11 +228,12 @@ struct Recorded {
     actors: Vec<(ActorId, Option<KeepAlive<Node>>)>,
     /// The streams among the arguments. `None` once they were sent: then the invocation cannot be repeated.
     streams: Mutex<Option<Vec<Passed>>>,
+    is_json: bool,
     failed: Option<Box<str>>,
 }
 
 impl Recorded {
-    fn new(NodeEncoder { body, references, failed }: NodeEncoder) -> Self {
+    fn new(NodeEncoder { body, references, is_json, failed }: NodeEncoder) -> Self {
         let (mut actors, mut streams) = (Vec::new(), Vec::new());
         for passed in references {
             match passed {
@@ -248,14 +241,14 @@ impl Recorded {
                 stream => streams.push(stream),
             }
         }
-        Self { body: body.into_bytes(), actors, streams: Mutex::new(Some(streams)), failed }
+        Self { body: body.into_bytes(), actors, streams: Mutex::new(Some(streams)), is_json, failed }
     }
 
     fn copy(&self) -> NodeEncoder {
-        let mut copy = NodeEncoder::default();
+        let mut copy = NodeEncoder { is_json: self.is_json, failed: self.failed.clone(), ..NodeEncoder::default() };
         copy.body.put_bytes(self.body.clone());
         copy.references = self.actors.iter().map(|(id, keep)| Passed::Actor { id: *id, keep: keep.clone() }).collect();
-        copy.failed.clone_from(&self.failed);
+
         let mut streams = lock(&self.streams);
         match streams.take() {
             Some(sent) if sent.is_empty() => *streams = Some(sent),
@@ -266,106 +259,85 @@ impl Recorded {
     }
 }
 
-impl Node {
-    /// Calls an entity.
-    pub(crate) fn call_entity<'a, R: Reply<Postcard>>(
-        &'a self,
-        entity: ActorId,
-        method: &'static MethodInfo,
-        invocation: NodeEncoder,
-        call: RemoteCall,
-    ) -> BoxFuture<'a, Result<R::Value, CallError<R::Error>>> {
-        let recorded = Recorded::new(invocation);
-        Box::pin(async move {
-            let (inner, route) = (self.inner.clone(), self.inner.entities.known(&entity)?);
-            let (node, id, sent_call) = (Self::without_guard(inner.clone()), route.id.clone(), call.clone());
-            let bytes = recorded.body.len() as u64;
-            let send = move |to| -> BoxFuture<'static, _> {
-                let Destination::Actor(actor) = to else {
-                    // The call goes on as a local one.
-                    node.inner.arrive(&id);
-                    return Box::pin(std::future::ready(Err(moving(&id).into())));
-                };
-                let (node, invocation, call) = (node.clone(), recorded.copy(), sent_call.clone());
-                Box::pin(async move { node.remote_call::<R>(&actor, method, invocation, call).await })
-            };
-            EntityRequest { inner, route, is_one_way: false, bytes, send: Box::new(send) }
-                .reach(&call, system_error)
-                .await
-        })
-    }
-
-    /// Sends a one-way message to an entity.
-    pub(crate) fn cast_to_entity<'a>(
-        &'a self,
-        entity: ActorId,
-        method: &'static MethodInfo,
-        invocation: NodeEncoder,
-        call: RemoteCall,
-    ) -> BoxFuture<'a, Result<(), SystemError>> {
-        let recorded = Recorded::new(invocation);
-        Box::pin(async move {
-            let (inner, route) = (self.inner.clone(), self.inner.entities.known(&entity)?);
-            let (node, id, sent_call) = (Self::without_guard(inner.clone()), route.id.clone(), call.clone());
-            let bytes = recorded.body.len() as u64;
-            let send = move |to| -> BoxFuture<'static, _> {
-                let (node, invocation, call) = (node.clone(), recorded.copy(), sent_call.clone());
-                match to {
-                    Destination::Actor(actor) => {
-                        Box::pin(async move { node.remote_call_void(&actor, method, invocation, call).await })
-                    }
-                    Destination::Here => {
-                        Box::pin(std::future::ready(node.inner.cast_here(&id, method, invocation, call)))
-                    }
-                }
-            };
-            let request = EntityRequest { inner, route, is_one_way: true, bytes, send: Box::new(send) };
-            request.reach(&call, |error| Some(error)).await
-        })
-    }
+/// Calls an entity, wherever it runs.
+pub(crate) async fn call_entity(inner: Arc<Inner>, call: RoutedCall) -> Result<RoutedReply, SystemError> {
+    let answer = send_to_entity(inner, call, false, |node, id, to, mut call| match to {
+        Destination::Actor(actor) => {
+            call.target = actor;
+            Box::pin(async move { node.call_encoded(call).await.map(Some) })
+        }
+        Destination::Here => {
+            // The call goes on as a local one.
+            arrive(&node.inner, id);
+            Box::pin(std::future::ready(Err(moving(id))))
+        }
+    });
+    answer.await?.ok_or(SystemError::Cancelled)
 }
 
-impl Inner {
-    /// Delivers a one-way message to an entity that has moved to this node.
-    fn cast_here(
-        self: &Arc<Self>,
-        id: &EntityId,
-        method: &'static MethodInfo,
-        NodeEncoder { body, references, failed }: NodeEncoder,
-        call: RemoteCall,
-    ) -> Result<(), SystemError> {
-        if let Some(why) = failed {
-            return Err(SystemError::Unencodable { method: method.name().into(), why });
-        }
-        let entity = self.entities.host(id.kind()).and_then(|host| host.entity(id.key()));
-        let entity = entity.ok_or(SystemError::ShuttingDown)?;
-        let mut incoming = IncomingCall::new(call.timeout);
-        incoming.deadline = incoming.deadline.map(|_| call.deadline);
-        (incoming.parent, incoming.trace) = (call.parent, call.trace);
-        self.send_here((id.actor_id(), &entity), method, Encoded::departing(body, references), incoming);
-        Ok(())
-    }
+/// Sends a one-way message to an entity.
+pub(crate) async fn cast_to_entity(inner: Arc<Inner>, call: RoutedCall) -> Result<(), SystemError> {
+    let sent =
+        send_to_entity(inner, call, true, |node, id, to, call| match to {
+            Destination::Actor(actor) => Box::pin(async move {
+                node.send_cast(&actor, call.method, call.arguments, call.options).await.map(|()| None)
+            }),
+            Destination::Here => Box::pin(std::future::ready(cast_here(&node.inner, id, call).map(|()| None))),
+        });
+    sent.await.map(drop)
+}
 
-    /// Waits until the messages that this node has sent to an entity so far are in its mailbox.
-    pub(crate) async fn deliver_messages(self: &Arc<Self>, id: &EntityId) {
-        let Some(route) = self.entities.existing(id).filter(|route| route.line.lock().has_task) else { return };
-        let (inner, name) = (self.clone(), look_up_name(id));
-        let call = RemoteCall::new(self.settings.call_timeout);
-        let asked = call.clone();
-        // A look-up follows the messages on their connection.
-        let send = move |to| -> BoxFuture<'static, Result<(), SystemError>> {
-            let (inner, name, call) = (inner.clone(), name.clone(), asked.clone());
-            Box::pin(async move {
-                let Destination::Actor(actor) = to else { return Ok(()) };
-                let found = inner.link_by_id(actor.node())?.look_up_behind(actor.instance(), &name, &call).await?;
-                if found == actor {
-                    // The node keeps the actor for this reference, until it is dropped.
-                    drop(inner.hold_from(actor.node(), &found));
-                }
-                Ok(())
-            })
-        };
-        let request = EntityRequest { inner: self.clone(), route, is_one_way: false, bytes: 0, send: Box::new(send) };
-        let _ = request.reach(&call, |_| None).await;
-    }
+/// Has `send` send a copy of the call each time that the entity is found.
+async fn send_to_entity(
+    inner: Arc<Inner>,
+    RoutedCall { target, method, arguments, options }: RoutedCall,
+    is_one_way: bool,
+    send: fn(Node, &EntityId, Destination, RoutedCall) -> Sending,
+) -> Result<Option<RoutedReply>, SystemError> {
+    let (route, recorded) = (Entities::of(&inner).known(&target)?, Recorded::new(arguments));
+    let (node, id, sent) = (Node::without_guard(inner.clone()), route.id.clone(), options.clone());
+    let bytes = recorded.body.len() as u64;
+    let copy = move || RoutedCall { target, method, arguments: recorded.copy(), options: sent.clone() };
+    let send = Box::new(move |to| send(node.clone(), &id, to, copy()));
+    EntityRequest { inner, route, is_one_way, bytes, send }.reach(&options).await
+}
+
+/// Delivers a one-way message to an entity that has moved to this node.
+fn cast_here(inner: &Arc<Inner>, id: &EntityId, call: RoutedCall) -> Result<(), SystemError> {
+    let RoutedCall { method, arguments, options, .. } = call;
+    arguments.check(method.name())?;
+    let entity = Entities::of(inner).host(id.kind()).and_then(|host| host.entity(id.key()));
+    let entity = entity.ok_or(SystemError::ShuttingDown)?;
+    let mut incoming = IncomingCall::new(options.timeout);
+    incoming.deadline = incoming.deadline.map(|_| options.deadline);
+    (incoming.parent, incoming.trace) = (options.parent, options.trace);
+    send_here(
+        inner,
+        (id.actor_id(), &entity),
+        method,
+        Encoded::departing(arguments.body, arguments.references),
+        incoming,
+    );
+    Ok(())
+}
+
+/// Waits until the messages that this node has sent to an entity so far are in its mailbox.
+pub(crate) async fn deliver_messages(inner: &Arc<Inner>, id: &EntityId) {
+    let Some(route) = Entities::of(inner).existing(id).filter(|route| route.line.lock().has_task) else { return };
+    let (node, id, call) = (inner.clone(), id.clone(), RemoteCall::new(inner.settings.call_timeout));
+    let asked = call.clone();
+    // A look-up follows the messages on their connection.
+    let send = Box::new(move |to| -> Sending {
+        let (inner, id, call) = (node.clone(), id.clone(), asked.clone());
+        Box::pin(async move {
+            if let Destination::Actor(actor) = to
+                && ask_behind(&inner, actor, &id, &call).await == Ok(actor)
+            {
+                // The node keeps the actor for this reference, until it is dropped.
+                drop(inner.hold_from(actor.node(), &actor));
+            }
+            Ok(None)
+        })
+    });
+    let _ = EntityRequest { inner: inner.clone(), route, is_one_way: false, bytes: 0, send }.reach(&call).await;
 }

@@ -8,17 +8,24 @@ use std::{
 };
 
 use actor_core::{ActorId, NodeId, Pauses, RemoteCall, SystemError};
+use actor_entity::EntityId;
+use actor_wire::{lock, now};
 use tokio::time::{sleep, timeout};
 
 use super::{
     line::{Destination, PLACE_TIME_MAX, Place},
     names::{look_up_name, moving, not_hosted},
-    table::Route,
+    placement::{arrive, owner_of},
+    table::{Entities, Whereabouts},
 };
 use crate::{
-    clock::now,
-    lock::lock,
-    node::{Inner, calls::operation::NODE_INSTANCE},
+    extensions::cluster::state::board,
+    node::{
+        Inner,
+        actors::lookup::{LOOK_UP, Sought},
+        calls::operation::NODE_INSTANCE,
+        extension::Extension,
+    },
 };
 
 /// The instance number in the answer of a node that does not run the entity, but knows the node that does.
@@ -34,14 +41,14 @@ const REFUSAL_TIME_MAX: Duration = Duration::from_millis(100);
 /// The task of a route. If it is dropped before its end, the waiting requests fail.
 pub(crate) struct Search {
     inner: Arc<Inner>,
-    route: Arc<Route>,
+    route: Arc<Whereabouts>,
     is_over: bool,
 }
 
 impl Search {
     /// Starts the task. The caller has set `has_task`.
-    pub(crate) fn start(inner: &Arc<Inner>, route: &Arc<Route>) {
-        inner.entities.moves.searches.fetch_add(1, Ordering::AcqRel);
+    pub(crate) fn start(inner: &Arc<Inner>, route: &Arc<Whereabouts>) {
+        Entities::of(inner).moves.searches.fetch_add(1, Ordering::AcqRel);
         let search = Self { inner: inner.clone(), route: route.clone(), is_over: false };
         inner.clone().run_until_closed(|_| search.run());
     }
@@ -67,7 +74,7 @@ impl Search {
             }
         }
         // The references of a host do not keep the route. Its next calls need not look again.
-        if !self.inner.arrive(&self.route.id) && self.inner.entities.host(self.route.id.kind()).is_some() {
+        if !arrive(&self.inner, &self.route.id) && Entities::of(&self.inner).host(self.route.id.kind()).is_some() {
             sleep(PLACE_TIME_MAX).await;
         }
     }
@@ -93,15 +100,15 @@ impl Search {
     /// Returns where the entity runs. Returns `None` if its former node has to be asked again, or nothing waits for it.
     async fn locate(&self) -> Result<Option<Destination>, SystemError> {
         let Self { inner, route, .. } = self;
-        let (view, owner) = (inner.board.view(), inner.owner_of(&route.id));
+        let (view, owner) = (board(inner).view(), owner_of(inner, &route.id));
         let unconfirmed = route.line.lock().unconfirmed.take();
         let former = unconfirmed.filter(|node| inner.peers.attached(*node).is_some());
         let mut node = former.map_or_else(|| self.first_to_ask(owner), Ok)?;
         for hop in 0..HOPS_MAX {
             if node == inner.id {
-                match inner.owner_of(&route.id) {
+                match owner_of(inner, &route.id) {
                     Some(owner) if owner != inner.id => node = owner,
-                    _ if inner.entities.host(route.id.kind()).is_none() => return Err(not_hosted(&route.id)),
+                    _ if Entities::of(inner).host(route.id.kind()).is_none() => return Err(not_hosted(&route.id)),
                     _ => {
                         route.line.lock().place = None;
                         return Ok(Some(Destination::Here));
@@ -144,7 +151,7 @@ impl Search {
             line.guesses = line.guesses.wrapping_add(1);
             peers.get(line.guesses.wrapping_sub(1).checked_rem(peers.len())?).map(|peer| peer.id)
         };
-        let host = || inner.entities.host(route.id.kind()).map(|_| inner.id);
+        let host = || Entities::of(inner).host(route.id.kind()).map(|_| inner.id);
         let known = owner.or_else(host).or_else(last).or_else(|| *lock(&route.via));
         known.or_else(any_peer).ok_or_else(|| not_hosted(&route.id))
     }
@@ -153,7 +160,7 @@ impl Search {
         let call = RemoteCall::new(ANSWER_TIME * (1 + self.route.line.lock().misses.min(15)));
         let messaged = self.route.line.lock().messaged.filter(|actor| actor.node() == node);
         let behind = messaged.map_or(NODE_INSTANCE, |actor| actor.instance());
-        self.inner.link_by_id(node)?.look_up_behind(behind, &look_up_name(&self.route.id), &call).await
+        ask_behind(&self.inner, ActorId::new(node, behind), &self.route.id, &call).await
     }
 
     /// Gives requests that are in flight to the former node time to line up again, ahead of later ones.
@@ -215,9 +222,21 @@ impl Search {
 
 impl Drop for Search {
     fn drop(&mut self) {
-        self.inner.entities.moves.searches.fetch_sub(1, Ordering::AcqRel);
+        Entities::of(&self.inner).moves.searches.fetch_sub(1, Ordering::AcqRel);
         if !self.is_over {
             self.fail_waiting(&SystemError::ShuttingDown, true);
         }
     }
+}
+
+/// Asks the node of an actor for an entity, once the earlier calls and casts to that actor have been sent.
+pub(crate) async fn ask_behind(
+    inner: &Arc<Inner>,
+    actor: ActorId,
+    id: &EntityId,
+    call: &RemoteCall,
+) -> Result<ActorId, SystemError> {
+    LOOK_UP
+        .ask_behind(&inner.link_by_id(actor.node())?, Some(actor.instance()), &Sought(look_up_name(id), None), call)
+        .await
 }

@@ -2,68 +2,68 @@
 
 use std::{
     any::TypeId,
-    collections::{HashMap, VecDeque},
+    collections::{BTreeMap, HashMap, VecDeque},
+    future::poll_fn,
     sync::{Arc, Mutex, Weak, atomic::AtomicUsize},
+    task::Poll,
+    time::Instant,
 };
 
-use actor_core::{ActorId, ActorSystem, Callable, Local, NameTable, NodeId, SystemError};
+use actor_core::{ActorId, LogLimit, NameTable, NodeId, SystemError};
 use actor_entity::{AnyHost, EntityId};
+use actor_wire::lock;
 
 use super::{line::Line, moves::Moves};
-use crate::{lock::lock, snapshot::EntityTypeSnapshot};
+use crate::{node::Node, snapshot::EntityTypeSnapshot};
 
-pub(crate) struct Entities<S: ActorSystem> {
-    hosts: Mutex<Arc<[HostedType<S>]>>,
-    routes: Arc<Routes>,
+/// The entities extension.
+#[derive(Default)]
+pub(crate) struct Entities {
+    hosts: Mutex<Arc<[HostedType]>>,
+    routes: Arc<KnownEntities>,
     /// The numbers under which other nodes call the entities of this one.
     numbers: Mutex<HashMap<ActorId, u64>>,
     pub(crate) moves: Moves,
+    /// By kind, the latest node outside the cluster that has taken an entity from this one, and when.
+    pub(crate) strangers: Mutex<BTreeMap<String, (NodeId, Instant)>>,
+    pub(crate) stranger_lines: LogLimit,
 }
 
 /// A type of entities that the node hosts.
-pub(crate) struct HostedType<S: ActorSystem> {
+pub(crate) struct HostedType {
     pub(crate) ty: TypeId,
     /// `false` if the store belongs to this node alone.
     pub(crate) is_shared: bool,
     /// The kind by which nodes of version 0.1.0 ask for it, if that is another one.
     pub(crate) former_kind: Option<&'static str>,
-    pub(crate) host: Arc<dyn AnyHost<S>>,
+    pub(crate) host: Arc<dyn AnyHost<Node>>,
 }
 
-impl<S: ActorSystem> Entities<S> {
-    pub(crate) fn new() -> Self {
-        Self {
-            hosts: Mutex::new(Arc::new([])),
-            routes: Arc::default(),
-            numbers: Mutex::default(),
-            moves: Moves::default(),
-        }
-    }
-
-    pub(crate) fn host_types(&self, hosts: Vec<HostedType<S>>) {
+impl Entities {
+    pub(crate) fn host_types(&self, hosts: Vec<HostedType>) {
         *lock(&self.hosts) = hosts.into();
     }
 
-    pub(crate) fn hosts(&self) -> Arc<[HostedType<S>]> {
+    pub(crate) fn hosts(&self) -> Arc<[HostedType]> {
         lock(&self.hosts).clone()
     }
 
-    pub(crate) fn host(&self, kind: &str) -> Option<Arc<dyn AnyHost<S>>> {
+    pub(crate) fn host(&self, kind: &str) -> Option<Arc<dyn AnyHost<Node>>> {
         self.hosts().iter().find(|hosted| hosted.host.kind() == kind).map(|hosted| hosted.host.clone())
     }
 
     /// Returns what is known of an entity that may run elsewhere.
-    pub(crate) fn route(&self, id: EntityId) -> Arc<Route> {
+    pub(crate) fn route(&self, id: EntityId) -> Arc<Whereabouts> {
         self.routes.get_or_add(id)
     }
 
     /// Returns the route to an entity, if one is in use.
-    pub(crate) fn existing(&self, id: &EntityId) -> Option<Arc<Route>> {
+    pub(crate) fn existing(&self, id: &EntityId) -> Option<Arc<Whereabouts>> {
         self.routes.get(id.actor_id().node())
     }
 
     /// Returns what is known of the entity with this id.
-    pub(crate) fn known(&self, id: &ActorId) -> Result<Arc<Route>, SystemError> {
+    pub(crate) fn known(&self, id: &ActorId) -> Result<Arc<Whereabouts>, SystemError> {
         let node = id.node();
         let known = self.routes.get(node).or_else(|| Some(self.route(self.id_of(node)?)));
         known.ok_or(SystemError::UnknownNode { node })
@@ -75,31 +75,19 @@ impl<S: ActorSystem> Entities<S> {
         hosted.or_else(|| self.routes.get(node).map(|route| route.id.clone())).or_else(|| in_name_table(node))
     }
 
-    /// Returns the local handle of an entity, if this node hosts its type.
-    pub(crate) fn resolve<A: Callable<System = S> + ?Sized + 'static>(
-        &self,
-        id: &ActorId,
-    ) -> Result<Option<Local<A>>, SystemError> {
-        let entity = self.id_of(id.node()).ok_or(SystemError::UnknownNode { node: id.node() })?;
-        let Some(local) = self.host(entity.kind()).and_then(|host| host.entity(entity.key())) else { return Ok(None) };
-        let wrong =
-            || SystemError::WrongType { actor: entity.to_string().into(), expected: std::any::type_name::<A>().into() };
-        local.downcast().ok_or_else(wrong).map(Some)
-    }
-
     /// Returns the number under which other nodes call an entity. `mint` makes a new one.
     pub(crate) fn number(&self, id: &EntityId, mint: impl FnOnce() -> u64) -> u64 {
         *lock(&self.numbers).entry(id.actor_id()).or_insert_with(mint)
     }
 
     /// Forgets and returns the number of an entity that has no references left.
-    pub(crate) fn resign(&self, id: &ActorId) -> Option<u64> {
+    pub(crate) fn forget_number(&self, id: &ActorId) -> Option<u64> {
         lock(&self.numbers).remove(id)
     }
 
     /// Returns the types that the node hosts, and how many entities of each are loaded.
     pub(crate) fn loaded(&self) -> Vec<EntityTypeSnapshot> {
-        let describe = |HostedType { host, .. }: &HostedType<S>| EntityTypeSnapshot {
+        let describe = |HostedType { host, .. }: &HostedType| EntityTypeSnapshot {
             name: host.kind().to_owned(),
             loaded: host.loaded() as u64,
         };
@@ -113,11 +101,15 @@ impl<S: ActorSystem> Entities<S> {
         }
     }
 
-    /// Returns the work of saving and unloading the entities of each type, without running their waiting calls.
-    pub(crate) fn stop_all(&self) -> Vec<actor_core::BoxFuture<'static, ()>> {
+    /// Saves and unloads the entities of all types side by side, without running their waiting calls.
+    pub(crate) async fn stop_all(&self) {
         let hosts = self.hosts();
-        let hosts = hosts.iter().map(|hosted| hosted.host.clone());
-        hosts.map(|host| Box::pin(async move { host.stop_all().await }) as _).collect()
+        let mut left: Vec<_> = hosts.iter().map(|hosted| Box::pin(hosted.host.stop_all())).collect();
+        poll_fn(|cx| {
+            left.retain_mut(|stopping| stopping.as_mut().poll(cx).is_pending());
+            if left.is_empty() { Poll::Ready(()) } else { Poll::Pending }
+        })
+        .await;
     }
 
     /// Ends all entities at once.
@@ -145,36 +137,36 @@ fn in_name_table(node: NodeId) -> Option<EntityId> {
 
 /// Entities that run elsewhere, by the first part of their ids.
 #[derive(Default)]
-struct Routes(Mutex<HashMap<NodeId, Weak<Route>>>);
+struct KnownEntities(Mutex<HashMap<NodeId, Weak<Whereabouts>>>);
 
 /// Knows where an entity runs. Kept by the references to the entity.
-pub(crate) struct Route {
+pub(crate) struct Whereabouts {
     pub(crate) id: EntityId,
-    table: Arc<Routes>,
+    table: Arc<KnownEntities>,
     pub(crate) line: Line,
     /// The node that has sent a reference to the entity.
     pub(crate) via: Mutex<Option<NodeId>>,
 }
 
-impl Routes {
-    fn get(&self, node: NodeId) -> Option<Arc<Route>> {
+impl KnownEntities {
+    fn get(&self, node: NodeId) -> Option<Arc<Whereabouts>> {
         lock(&self.0).get(&node).and_then(Weak::upgrade)
     }
 
-    fn get_or_add(self: &Arc<Self>, id: EntityId) -> Arc<Route> {
+    fn get_or_add(self: &Arc<Self>, id: EntityId) -> Arc<Whereabouts> {
         let (node, table) = (id.actor_id().node(), self.clone());
         // Under one lock: a second route would replace the first one, and take the name with it when it is dropped.
         let mut routes = lock(&self.0);
         if let Some(route) = routes.get(&node).and_then(Weak::upgrade) {
             return route;
         }
-        let route = Arc::new(Route { id, table, line: Line::default(), via: Mutex::new(None) });
+        let route = Arc::new(Whereabouts { id, table, line: Line::default(), via: Mutex::new(None) });
         routes.insert(node, Arc::downgrade(&route));
         route
     }
 }
 
-impl Drop for Route {
+impl Drop for Whereabouts {
     fn drop(&mut self) {
         let (node, mut routes) = (self.id.actor_id().node(), lock(&self.table.0));
         // There may be a new one.
@@ -187,7 +179,7 @@ impl Drop for Route {
 /// The entities that a peer has introduced most recently. Keeps them known until their references have been read.
 #[derive(Default)]
 pub(crate) struct Introduced {
-    routes: Mutex<VecDeque<Arc<Route>>>,
+    routes: Mutex<VecDeque<Arc<Whereabouts>>>,
     /// How many entities this node had for the peer before there was a connection.
     early: AtomicUsize,
 }
@@ -201,7 +193,7 @@ impl Introduced {
         self.early.fetch_add(count, std::sync::atomic::Ordering::Relaxed).saturating_add(count) <= INTRODUCED_MAX
     }
 
-    pub(crate) fn add(&self, route: Arc<Route>) {
+    pub(crate) fn add(&self, route: Arc<Whereabouts>) {
         let mut introduced = lock(&self.routes);
         let oldest = if introduced.len() >= INTRODUCED_MAX { introduced.pop_front() } else { None };
         introduced.push_back(route);

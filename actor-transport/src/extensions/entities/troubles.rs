@@ -4,13 +4,13 @@ use std::{sync::Arc, time::Duration};
 
 use actor_core::{NodeId, OneLine};
 use actor_entity::EntityId;
+use actor_wire::{lock, now};
 
+use super::table::Entities;
 use crate::{
-    clock::now,
-    extensions::cluster::short_id,
+    extensions::cluster::{member::short_id, state::board},
     health::{Problem, ProblemKind},
-    lock::lock,
-    node::{Inner, NodeStage},
+    node::{Inner, NodeStage, extension::Extension},
 };
 
 /// A member that has just joined may take an entity before this node hears of it.
@@ -18,52 +18,50 @@ const NEWS_TIME: Duration = Duration::from_secs(1);
 /// How long another cluster is reported after it last took an entity.
 const STRANGER_TIME: Duration = Duration::from_secs(600);
 
-impl Inner {
-    pub(crate) fn store_problems(&self) -> Vec<Problem> {
-        let mut problems = Vec::new();
-        for hosted in &*self.entities.hosts() {
-            let (kind, report) = (hosted.host.kind(), hosted.host.store_report());
-            if let Some(error) = report.outage {
-                let message = format!("the store of {kind} does not work: {error}");
-                problems.push(Problem::new(ProblemKind::StoreDown, true, message));
-            }
-            for (id, why) in report.unreadable {
-                problems.push(Problem::new(ProblemKind::UnreadableState, false, format!("entity {id}: {why}")));
-            }
+pub(crate) fn store_problems(inner: &Inner) -> Vec<Problem> {
+    let mut problems = Vec::new();
+    for hosted in &*Entities::of(inner).hosts() {
+        let (kind, report) = (hosted.host.kind(), hosted.host.store_report());
+        if let Some(error) = report.outage {
+            let message = format!("the store of {kind} does not work: {error}");
+            problems.push(Problem::new(ProblemKind::StoreDown, true, message));
         }
-        for (kind, (owner, at)) in &*lock(&self.alarms.strangers) {
-            if now().saturating_duration_since(*at) < STRANGER_TIME && self.is_stranger(*owner) {
-                problems.push(shared_store(kind, *owner));
-            }
+        for (id, why) in report.unreadable {
+            problems.push(Problem::new(ProblemKind::UnreadableState, false, format!("entity {id}: {why}")));
         }
-        problems
     }
+    for (kind, (owner, at)) in &*lock(&Entities::of(inner).strangers) {
+        if now().saturating_duration_since(*at) < STRANGER_TIME && is_stranger(inner, *owner) {
+            problems.push(shared_store(kind, *owner));
+        }
+    }
+    problems
+}
 
-    /// Reports a node that has taken a loaded entity, if it is not of this cluster.
-    ///
-    /// An unknown owner of an entity that this node is about to load proves nothing: it may have crashed long ago.
-    pub(crate) fn was_taken(self: &Arc<Self>, id: &EntityId, owner: NodeId) {
-        if !self.is_stranger(owner) {
+/// Reports a node that has taken a loaded entity, if it is not of this cluster.
+///
+/// An unknown owner of an entity that this node is about to load proves nothing: it may have crashed long ago.
+pub(crate) fn was_taken(inner: &Arc<Inner>, id: &EntityId, owner: NodeId) {
+    if !is_stranger(inner, owner) {
+        return;
+    }
+    let id = id.clone();
+    inner.clone().run_until_closed(|inner| async move {
+        tokio::time::sleep(NEWS_TIME).await;
+        if inner.stage() != NodeStage::Running || !is_stranger(&inner, owner) {
             return;
         }
-        let id = id.clone();
-        self.clone().run_until_closed(|inner| async move {
-            tokio::time::sleep(NEWS_TIME).await;
-            if inner.stage() != NodeStage::Running || !inner.is_stranger(owner) {
-                return;
-            }
-            lock(&inner.alarms.strangers).insert(id.kind().into(), (owner, now()));
-            if let Some(line) = inner.alarms.stranger_lines.admit(id.kind()) {
-                tracing::warn!(key = %OneLine(id.key()), skipped = line.skipped, "{}", shared_store(id.kind(), owner));
-            }
-        });
-    }
+        lock(&Entities::of(&inner).strangers).insert(id.kind().into(), (owner, now()));
+        if let Some(line) = Entities::of(&inner).stranger_lines.admit(id.kind()) {
+            tracing::warn!(key = %OneLine(id.key()), skipped = line.skipped, "{}", shared_store(id.kind(), owner));
+        }
+    });
+}
 
-    fn is_stranger(&self, node: NodeId) -> bool {
-        let view = self.board.view();
-        // A node that has left does not know who has joined since.
-        !view.has_left() && view.get(node).is_none() && view.departure_of(node).is_none()
-    }
+fn is_stranger(inner: &Inner, node: NodeId) -> bool {
+    let view = board(inner).view();
+    // A node that has left does not know who has joined since.
+    !view.has_left() && view.get(node).is_none() && view.departure_of(node).is_none()
 }
 
 fn shared_store(kind: &str, owner: NodeId) -> Problem {

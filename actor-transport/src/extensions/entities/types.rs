@@ -5,10 +5,13 @@ use std::{any::TypeId, sync::Arc};
 use actor_core::{DistributedActor, SystemError};
 use actor_entity::{AnyHost, EntityId, former_kind_of};
 
-use super::{names::refused, table::HostedType};
+use super::{
+    names::refused,
+    table::{Entities, HostedType},
+};
 use crate::{
-    extensions::cluster::Member,
-    node::{Inner, Node},
+    extensions::cluster::{Member, state::board},
+    node::{Inner, Node, extension::Extension},
 };
 
 /// The types of entities that a builder has collected.
@@ -37,7 +40,7 @@ impl EntityTypes {
     /// # Errors
     /// If two types have the same name, or a type cannot be an entity.
     pub(crate) fn start(self, inner: &Arc<Inner>) -> Result<(), SystemError> {
-        let mut hosts = Vec::<HostedType<Node>>::new();
+        let mut hosts = Vec::<HostedType>::new();
         for EntityType { ty, former_kind, is_reentrant, is_shared, host } in self.0 {
             let host = host(inner);
             let kind = host.kind();
@@ -57,34 +60,32 @@ impl EntityTypes {
             hosts.push(HostedType { ty, is_shared, former_kind, host });
         }
         if !hosts.is_empty() {
-            inner.entities.host_types(hosts);
+            Entities::of(inner).host_types(hosts);
             inner.clone().run_until_closed(follow_members);
         }
         Ok(())
     }
 }
 
-impl Inner {
-    /// Returns the id of an entity that a node of version 0.1.0 may have named by its former kind.
-    pub(crate) fn with_current_kind(&self, id: EntityId) -> EntityId {
-        let hosts = self.entities.hosts();
-        match hosts.iter().find(|hosted| hosted.former_kind == Some(id.kind())) {
-            Some(hosted) => EntityId::new(hosted.host.kind(), id.key()),
-            None => id,
-        }
+/// Returns the id of an entity that a node of version 0.1.0 may have named by its former kind.
+pub(crate) fn with_current_kind(inner: &Inner, id: EntityId) -> EntityId {
+    let hosts = Entities::of(inner).hosts();
+    match hosts.iter().find(|hosted| hosted.former_kind == Some(id.kind())) {
+        Some(hosted) => EntityId::new(hosted.host.kind(), id.key()),
+        None => id,
     }
 }
 
 /// Moves entities whenever the members have changed.
 async fn follow_members(inner: Arc<Inner>) {
-    let mut views = inner.board.views();
+    let mut views = board(&inner).views();
     let mut lost = Vec::new();
     while views.changed().await.is_ok() {
         views.mark_unchanged();
-        let view = inner.board.view();
+        let view = board(&inner).view();
         let is_division_over = lost.iter().any(|id| view.get(*id).is_some());
         lost = view.departed().iter().map(Member::id).collect();
-        for hosted in &*inner.entities.hosts() {
+        for hosted in &*Entities::of(&inner).hosts() {
             hosted.host.rebalance();
             if is_division_over {
                 hosted.host.check_owned();

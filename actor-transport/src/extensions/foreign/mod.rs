@@ -5,23 +5,23 @@ pub(crate) mod table;
 use std::{any::TypeId, future::poll_fn, sync::Arc};
 
 use actor_core::{
-    ActorId, ActorRef, ActorSystem, AnyRef, CallError, CallSide, CodecError, DeadLetter, DecodeContext, ErrorType,
-    MethodInfo, MethodList, Outcome, Postcard, RemoteCall, Reply, SystemError,
+    ActorId, ActorRef, AnyLocal, AnyRef, BoxFuture, CallError, CallSide, CancelToken, DeadLetter, ErrorType, Hold,
+    MethodList, Outcome, SystemError,
 };
-use bytes::Bytes;
+use actor_wire::now;
 
-use self::table::{Foreign, ForeignActor, ForeignCall};
+use self::table::{Foreign, ForeignActor, ForeignActors, ForeignCall};
 use crate::{
-    clock::now,
     node::{
         Inner, Node,
         calls::{
-            arguments::NodeEncoder,
             encoded::Encoded,
-            passing::{Passed, noting},
-            send::decode,
+            send::{RoutedCall, RoutedReply},
         },
+        extension::{BeginService, Extension, Route, Service},
+        runtimes::before,
     },
+    protocol::RemoteMethod,
 };
 
 impl Node {
@@ -30,102 +30,105 @@ impl Node {
     /// Calls through the reference are passed to `service`, from other nodes, too. The service is dropped with the last
     /// reference.
     pub fn foreign<A: MethodList<System = Self> + ?Sized>(&self, service: Arc<dyn Foreign>) -> ActorRef<A> {
-        let id = ActorId::new(self.inner.id, self.inner.actors.mint());
         let any = |node: &Self, id| AnyRef::new(ActorRef::<A>::remote(node, id));
-        let _actor = self.inner.foreign.add(id, service, TypeId::of::<A>(), any);
+        let actor = ForeignActors::of(&self.inner).add(&self.inner, service, TypeId::of::<A>(), any);
         // The reference holds the actor from now on.
-        ActorRef::remote(self, id)
-    }
-
-    /// Calls an actor that has an id of this node, but is not one of its local actors.
-    pub(crate) async fn call_foreign<R: Reply<Postcard>>(
-        &self,
-        target: ActorId,
-        method: &'static MethodInfo,
-        mut invocation: NodeEncoder,
-        call: RemoteCall,
-    ) -> Result<R::Value, CallError<R::Error>> {
-        let Some(foreign) = self.inner.foreign.get(&target) else {
-            return Err(CallError::System(
-                self.link_to(&target, method, &mut invocation)
-                    .err()
-                    .unwrap_or_else(|| SystemError::UnknownActor { actor: target.to_string().into() }),
-            ));
-        };
-        let bad = |why| CallError::System(SystemError::BadReply { method: method.name().into(), why });
-        let begun = now();
-        let result = foreign.run(&self.inner, method, invocation, call).await;
-        let elapsed = now().saturating_duration_since(begun);
-        self.inner.statistics.count_and_time(method, CallSide::Caller, elapsed);
-        let result = match result {
-            Ok(value) => self.inner.decode_here(value, R::decode_value).map_err(bad),
-            Err(CallError::Actor(error)) => {
-                Err(self.inner.decode_here(error, R::decode_error).map_or_else(bad, CallError::Actor))
-            }
-            Err(CallError::System(error)) => Err(CallError::System(error)),
-        };
-        result.inspect_err(|error| {
-            self.inner.statistics.failed_after(method, CallSide::Caller, ErrorType::of_call(error), elapsed)
-        })
+        ActorRef::remote(self, actor.id)
     }
 }
 
-impl ForeignActor<Node> {
-    /// Sends a one-way message. If it fails, it is a dead letter.
-    pub(crate) fn send(
-        self: Arc<Self>,
-        inner: &Arc<Inner>,
-        method: &'static MethodInfo,
-        invocation: NodeEncoder,
-        call: RemoteCall,
-    ) {
-        let node = inner.clone();
-        inner.run(Box::pin(async move {
-            if let Err(CallError::System(error)) = self.run(&node, method, invocation, call).await {
-                node.dead_letter(&DeadLetter::new(self.id.to_string(), method.name(), error));
-            }
-        }));
+impl Extension for ForeignActors {
+    fn into_route(self: Arc<Self>) -> Option<Arc<dyn Route>> {
+        Some(self)
     }
 
-    async fn run(
+    fn service(
         &self,
         inner: &Arc<Inner>,
-        method: &'static MethodInfo,
-        invocation: NodeEncoder,
-        call: RemoteCall,
-    ) -> Result<Encoded, CallError<Encoded>> {
-        if let Some(why) = invocation.failed {
-            return Err(CallError::System(SystemError::Unencodable { method: method.name().into(), why }));
-        }
-        let arguments = Encoded::departing(invocation.body, invocation.references);
-        let passed = call.deadline_passed(Outcome::Unknown);
-        let mut expired = Node::without_guard(inner.clone()).sleep_until(call.deadline);
-        let mut running = self.service.call(ForeignCall { method, arguments, options: call });
-        poll_fn(|cx| {
-            // The caller may run outside of the node's runtime.
-            let _runtime = inner.runtime.enter();
-            match running.as_mut().poll(cx) {
-                std::task::Poll::Pending => expired.as_mut().poll(cx).map(|()| Err(CallError::System(passed.clone()))),
-                ready => ready,
-            }
-        })
-        .await
+        instance: u64,
+        method: &RemoteMethod,
+    ) -> Option<Result<Service, SystemError>> {
+        let actor = self.get(&ActorId::new(inner.id, instance))?.any();
+        let Some((info, types)) = actor.methods().into_iter().find(|(info, _)| info.hash() == method.hash) else {
+            return Some(Err(SystemError::UnknownMethod { method: method.name.clone() }));
+        };
+        let begin: BeginService = Box::new(move |link, mut decoder, written, mut reply, incoming| {
+            reply.found(info);
+            decoder.set_written(written);
+            let (running, token) = (actor.call(info, decoder, reply.into(), incoming), CancelToken::new());
+            let cancel = token.clone();
+            link.inner.runtimes.run(Box::pin(async move { cancel.unless_cancelled(running).await }));
+            Some(token)
+        });
+        Some(Ok(Service { info, types, begin }))
     }
 }
 
-/// Decodes a value of a reply.
-type Read<T> = fn(&mut Bytes, &DecodeContext) -> Result<T, CodecError>;
+impl Route for ForeignActors {
+    fn claims(&self, id: &ActorId) -> bool {
+        self.get(id).is_some()
+    }
 
-impl Inner {
-    /// Decodes a result that was encoded on this node, and begins to read its stream.
-    fn decode_here<T>(self: &Arc<Self>, result: Encoded, read: Read<T>) -> Result<T, Box<str>> {
-        let (context, mut streams) = (self.decode_context(), result.streams.into_iter().map(Some).collect::<Vec<_>>());
-        let (decoded, passed) = noting(|| decode(result.body, |body| read(body, &context)));
-        for passed in passed {
-            if let Passed::Arriving(stream) = passed {
-                stream.read_here(&mut streams, &context);
-            }
-        }
-        decoded
+    fn resolve(&self, id: &ActorId, protocol: TypeId, type_name: &str) -> Result<Option<AnyLocal<Node>>, SystemError> {
+        self.find(id)?.check_type(protocol, type_name).map(|()| None)
+    }
+
+    fn keep(&self, id: &ActorId) -> Option<Hold> {
+        Some(self.get(id)?)
+    }
+
+    fn hold(&self, inner: &Arc<Inner>, id: &ActorId) -> Option<Hold> {
+        Some(Arc::new((inner.hold(id), self.get(id))))
+    }
+
+    fn call(&self, _: &Arc<Inner>, call: RoutedCall) -> BoxFuture<'static, Result<RoutedReply, SystemError>> {
+        let (actor, method) = (self.find(&call.target), call.method);
+        Box::pin(async move {
+            let (actor, begun) = (actor?, now());
+            let result = run(&actor, call).await;
+            let (statistics, elapsed) = (&actor.inner.statistics, now().saturating_duration_since(begun));
+            statistics.count_and_time(method, CallSide::Caller, elapsed);
+            let result = result.inspect_err(|error| {
+                statistics.failed_after(method, CallSide::Caller, ErrorType::of(error), elapsed)
+            })?;
+            Ok(RoutedReply::OfThisNode { result, elapsed })
+        })
+    }
+
+    /// A message that fails is a dead letter.
+    fn cast(&self, inner: &Arc<Inner>, call: RoutedCall) -> BoxFuture<'static, Result<(), SystemError>> {
+        let sent = self.find(&call.target).map(|actor| {
+            inner.runtimes.run(Box::pin(async move {
+                let method = call.method;
+                if let Err(error) = run(&actor, call).await {
+                    actor.inner.dead_letter(&DeadLetter::new(actor.id.to_string(), method.name(), error));
+                }
+            }));
+        });
+        Box::pin(std::future::ready(sent))
+    }
+
+    /// Nothing tells when such a service ends, and the next call may find it again.
+    fn never_ends(&self) -> bool {
+        true
+    }
+}
+
+/// Runs a call until its deadline. Returns the service's value or its own error.
+async fn run(actor: &ForeignActor, call: RoutedCall) -> Result<Result<Encoded, Encoded>, SystemError> {
+    let (RoutedCall { method, arguments, options, .. }, runtimes) = (call, &actor.inner.runtimes);
+    arguments.check(method.name())?;
+    let arguments = Encoded::departing(arguments.body, arguments.references);
+    let (passed, expired) = (options.deadline_passed(Outcome::Unknown), runtimes.sleep_until(options.deadline));
+    let mut running = actor.service.call(ForeignCall { method, arguments, options });
+    let running = poll_fn(|cx| {
+        // The caller may run outside of the node's runtime.
+        let _runtime = runtimes.actors.enter();
+        running.as_mut().poll(cx)
+    });
+    match before(expired, running).await.ok_or(passed)? {
+        Ok(value) => Ok(Ok(value)),
+        Err(CallError::Actor(error)) => Ok(Err(error)),
+        Err(CallError::System(error)) => Err(error),
     }
 }

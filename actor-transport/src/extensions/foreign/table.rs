@@ -9,9 +9,10 @@ use std::{
     },
 };
 
-use actor_core::{ActorId, ActorSystem, AnyRef, BoxFuture, CallError, MethodInfo, RemoteCall, SystemError};
+use actor_core::{ActorId, AnyRef, BoxFuture, CallError, MethodInfo, RemoteCall, SystemError};
+use actor_wire::lock;
 
-use crate::{lock::lock, node::calls::encoded::Encoded};
+use crate::node::{Inner, Node, calls::encoded::Encoded, extension::Extension};
 
 /// A service that speaks another protocol, and is called like an actor: see [`Node::foreign`](crate::Node::foreign).
 pub trait Foreign: Send + Sync + 'static {
@@ -32,40 +33,38 @@ pub struct ForeignCall {
 }
 
 /// The foreign actors to which there are references.
-pub(crate) struct ForeignActors<S: ActorSystem> {
-    actors: Mutex<HashMap<u64, Weak<ForeignActor<S>>>>,
+#[derive(Default)]
+pub(crate) struct ForeignActors {
+    actors: Mutex<HashMap<u64, Weak<ForeignActor>>>,
     /// The length of `actors`. Most nodes have none, and need not take the lock.
     count: AtomicUsize,
 }
 
 /// A foreign actor. The last reference to it drops it.
-pub(crate) struct ForeignActor<S: ActorSystem> {
+pub(crate) struct ForeignActor {
     pub(crate) id: ActorId,
-    table: Arc<ForeignActors<S>>,
+    pub(super) inner: Arc<Inner>,
     pub(crate) service: Arc<dyn Foreign>,
     protocol: TypeId,
-    any: fn(&S, ActorId) -> AnyRef<S>,
+    any: fn(&Node, ActorId) -> AnyRef<Node>,
 }
 
-impl<S: ActorSystem> ForeignActors<S> {
-    pub(crate) fn new() -> Arc<Self> {
-        Arc::new(Self { actors: Mutex::default(), count: AtomicUsize::new(0) })
-    }
-
+impl ForeignActors {
     /// Adds a service. `any` makes a reference to it without its type.
     pub(crate) fn add(
-        self: &Arc<Self>,
-        id: ActorId,
+        &self,
+        inner: &Arc<Inner>,
         service: Arc<dyn Foreign>,
         protocol: TypeId,
-        any: fn(&S, ActorId) -> AnyRef<S>,
-    ) -> Arc<ForeignActor<S>> {
-        let actor = Arc::new(ForeignActor { id, table: self.clone(), service, protocol, any });
+        any: fn(&Node, ActorId) -> AnyRef<Node>,
+    ) -> Arc<ForeignActor> {
+        let id = ActorId::new(inner.id, inner.actors.mint());
+        let actor = Arc::new(ForeignActor { id, inner: inner.clone(), service, protocol, any });
         self.change(|actors| actors.insert(id.instance(), Arc::downgrade(&actor)));
         actor
     }
 
-    pub(crate) fn get(&self, id: &ActorId) -> Option<Arc<ForeignActor<S>>> {
+    pub(crate) fn get(&self, id: &ActorId) -> Option<Arc<ForeignActor>> {
         if self.count.load(Ordering::Acquire) == 0 {
             return None;
         }
@@ -73,7 +72,11 @@ impl<S: ActorSystem> ForeignActors<S> {
         actor.filter(|actor| actor.id == *id)
     }
 
-    fn change<R>(&self, change: impl FnOnce(&mut HashMap<u64, Weak<ForeignActor<S>>>) -> R) -> R {
+    pub(super) fn find(&self, id: &ActorId) -> Result<Arc<ForeignActor>, SystemError> {
+        self.get(id).ok_or_else(|| SystemError::UnknownActor { actor: id.to_string().into() })
+    }
+
+    fn change<R>(&self, change: impl FnOnce(&mut HashMap<u64, Weak<ForeignActor>>) -> R) -> R {
         let mut actors = lock(&self.actors);
         let result = change(&mut actors);
         self.count.store(actors.len(), Ordering::Release);
@@ -81,7 +84,7 @@ impl<S: ActorSystem> ForeignActors<S> {
     }
 }
 
-impl<S: ActorSystem> ForeignActor<S> {
+impl ForeignActor {
     /// Returns an error if references to the actor are of another type than `protocol`.
     pub(crate) fn check_type(&self, protocol: TypeId, type_name: &str) -> Result<(), SystemError> {
         if self.protocol == protocol {
@@ -91,13 +94,13 @@ impl<S: ActorSystem> ForeignActor<S> {
     }
 
     /// Returns a reference for calls from other nodes.
-    pub(crate) fn any(&self, system: &S) -> AnyRef<S> {
-        (self.any)(system, self.id)
+    pub(crate) fn any(&self) -> AnyRef<Node> {
+        (self.any)(&Node::without_guard(self.inner.clone()), self.id)
     }
 }
 
-impl<S: ActorSystem> Drop for ForeignActor<S> {
+impl Drop for ForeignActor {
     fn drop(&mut self) {
-        self.table.change(|actors| actors.remove(&self.id.instance()));
+        ForeignActors::of(&self.inner).change(|actors| actors.remove(&self.id.instance()));
     }
 }

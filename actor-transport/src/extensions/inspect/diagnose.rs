@@ -4,16 +4,25 @@ use std::time::Duration;
 
 use actor_core::{NodeId, SystemError};
 
+use super::{
+    health::problems,
+    snapshot::{SNAPSHOT, measure_round_trips},
+};
 use crate::{
-    clock::now,
-    extensions::cluster::Member,
-    node::{Inner, Node, calls::operation::Operation},
-    snapshot::{DeadMember, Diagnosis, SnapshotRequest},
+    node::{
+        Inner, Node,
+        calls::operation::{Needs, Operation, Permission},
+    },
+    snapshot::{Diagnosis, SnapshotRequest},
 };
 
 /// How often a diagnosis looks for the first round trips of connections, and the pause before each look.
 const ROUND_TRIP_LOOKS: usize = 40;
 const ROUND_TRIP_PAUSE: Duration = Duration::from_millis(5);
+
+/// A hook that keeps peers from snapshots also keeps them from diagnoses.
+pub(super) static DIAGNOSE: Operation<SnapshotRequest, Diagnosis> =
+    Operation::new(Permission::new("distributed_actor::Node::diagnose"), Needs::Other(&SNAPSHOT.permission));
 
 impl Node {
     /// Returns the problems, stores, entities and errors of another node, or of this one.
@@ -25,52 +34,33 @@ impl Node {
     /// As [`snapshot_of`](Self::snapshot_of), whose permission it needs. A node of version 0.1.0 refuses the request.
     pub async fn diagnose(&self, node: NodeId, request: &SnapshotRequest) -> Result<Diagnosis, SystemError> {
         if node == self.inner.id {
-            return Ok(self.inner.diagnose(request).await);
+            return Ok(diagnose(&self.inner, request).await);
         }
-        self.inner.link_by_id(node)?.ask(Operation::Diagnose, request).await
+        DIAGNOSE.ask(&self.inner.link_by_id(node)?, request).await
     }
 }
 
-impl Inner {
-    pub(crate) async fn diagnose(&self, request: &SnapshotRequest) -> Diagnosis {
-        if request.record {
-            self.measure_round_trips();
-            self.first_round_trips().await;
-        }
-        let describe = |member: &Member| DeadMember {
-            node: member.id().to_string(),
-            name: member.name().into(),
-            addresses: member.addresses().iter().map(ToString::to_string).collect(),
-        };
-        #[cfg(feature = "entities")]
-        let (stores, entities) = (self.stores(), self.find_entities(&request.search, request.listed_max()));
-        #[cfg(not(feature = "entities"))]
-        let (stores, entities) = Default::default();
-        Diagnosis {
-            problems: self.health(),
-            dead: self.board.dead().iter().map(describe).collect(),
-            stores,
-            entities,
-            durations: self.statistics.durations().into_iter().map(Into::into).collect(),
-        }
+pub(crate) async fn diagnose(inner: &Inner, request: &SnapshotRequest) -> Diagnosis {
+    if request.record {
+        measure_round_trips(inner);
+        first_round_trips(inner).await;
     }
+    let mut diagnosis = Diagnosis {
+        problems: problems(inner),
+        durations: inner.statistics.durations().into_iter().map(Into::into).collect(),
+        ..Diagnosis::default()
+    };
+    inner.extensions.iter().for_each(|extension| extension.diagnose(inner, request, &mut diagnosis));
+    diagnosis
+}
 
-    /// Pings all peers. Busy connections are not pinged otherwise.
-    pub(crate) fn measure_round_trips(&self) {
-        for link in self.peers.links() {
-            link.with(|session| session.measure_round_trip(now()));
+async fn first_round_trips(inner: &Inner) {
+    let mut links = inner.peers.links();
+    for _ in 0..ROUND_TRIP_LOOKS {
+        links.retain(|link| link.is_attached() && link.session.peek(|session| session.stats().round_trip.is_none()));
+        if links.is_empty() {
+            return;
         }
-    }
-
-    async fn first_round_trips(&self) {
-        let mut links = self.peers.links();
-        for _ in 0..ROUND_TRIP_LOOKS {
-            links
-                .retain(|link| link.is_attached() && link.session.peek(|session| session.stats().round_trip.is_none()));
-            if links.is_empty() {
-                return;
-            }
-            self.within(ROUND_TRIP_PAUSE, std::future::pending::<()>()).await;
-        }
+        inner.runtimes.within(ROUND_TRIP_PAUSE, std::future::pending::<()>()).await;
     }
 }

@@ -1,8 +1,6 @@
 //! Collects the problems of a node.
 
 use crate::{
-    clock::now,
-    extensions::cluster::{Finding, Joiner},
     health::{Problem, ProblemKind},
     node::{Inner, Node, NodeStage},
 };
@@ -22,7 +20,7 @@ impl Node {
     /// ```
     #[must_use]
     pub fn health(&self) -> Vec<Problem> {
-        self.inner.health()
+        problems(&self.inner)
     }
 
     /// Returns `true` if the node should receive requests.
@@ -47,37 +45,12 @@ impl Node {
     }
 }
 
-impl Inner {
-    pub(crate) fn health(&self) -> Vec<Problem> {
-        if self.stage() != NodeStage::Running {
-            return vec![Problem::new(ProblemKind::ShuttingDown, true, ProblemKind::ShuttingDown.summary())];
-        }
-        let mut problems: Vec<_> = self.join_findings().into_iter().map(|(problem, _)| problem).collect();
-        #[cfg(feature = "entities")]
-        problems.extend(self.store_problems());
-        for member in self.board.view().others().filter(|member| !member.is_alive()) {
-            let message = format!("member {} is {}", member.title(), member.state());
-            problems.push(Problem::new(ProblemKind::MemberUnreachable, false, message));
-        }
-        for member in self.board.dead() {
-            problems.push(Problem::new(ProblemKind::MemberDead, false, format!("member {} is dead", member.title())));
-        }
-        problems.sort_by_key(|problem| (!problem.blocks_readiness, problem.kind));
-        problems
+pub(super) fn problems(inner: &Inner) -> Vec<Problem> {
+    if inner.stage() != NodeStage::Running {
+        return vec![Problem::new(ProblemKind::ShuttingDown, true, ProblemKind::ShuttingDown.summary())];
     }
-
-    /// Returns what keeps the node from its cluster.
-    pub(crate) fn join_findings(&self) -> Vec<Finding> {
-        let view = self.board.view();
-        if view.has_left() {
-            return Vec::new();
-        }
-        self.board.attempts.findings(&Joiner {
-            contacts: &self.contacts,
-            has_discoveries: !self.discoveries.is_empty(),
-            is_own: &|address| self.is_at(address),
-            view: &view,
-            age: now().saturating_duration_since(self.begun),
-        })
-    }
+    let mut problems = Vec::new();
+    inner.extensions.iter().for_each(|extension| extension.problems(inner, &mut problems));
+    problems.sort_by_key(|problem| (!problem.blocks_readiness, problem.kind));
+    problems
 }

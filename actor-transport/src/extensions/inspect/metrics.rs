@@ -7,6 +7,9 @@ use metrics::{
     Histogram, Label, Unit, counter, describe_counter, describe_gauge, describe_histogram, gauge, histogram,
 };
 
+use super::{health::problems, snapshot::running_by_type};
+#[cfg(feature = "entities")]
+use crate::{extensions::entities::table::Entities, node::extension::Extension};
 use crate::{
     health::ProblemKind,
     node::{Inner, Node},
@@ -66,7 +69,7 @@ async fn publish(inner: Arc<Inner>, period: Duration) {
             record(&histogram!(name, labels), &totals.latencies, before);
         }
         #[cfg(feature = "entities")]
-        for hosted in &*inner.entities.hosts() {
+        for hosted in &*Entities::of(&inner).hosts() {
             let (name, report) = ("actor.store.request.duration", hosted.host.store_report());
             let labels = vec![Label::new("entity.type", hosted.host.kind().to_owned())];
             gauge!("actor.entities.loaded", labels.clone()).set(hosted.host.loaded() as f64);
@@ -74,13 +77,13 @@ async fn publish(inner: Arc<Inner>, period: Duration) {
             let before = published.entry((name, hosted.host.kind().to_owned(), None)).or_default();
             record(&histogram!(name, labels), &report.latencies, before);
         }
-        let problems = inner.health();
+        let problems = problems(&inner);
         for kind in ProblemKind::ALL {
             let count = problems.iter().filter(|problem| problem.kind == *kind).count();
             gauge!("actor.node.problems", "kind" => kind.name()).set(count as f64);
         }
         gauge!("actor.node.ready").set(u8::from(!problems.iter().any(|problem| problem.blocks_readiness)));
-        for (actor_type, running) in inner.running_by_type().await {
+        for (actor_type, running) in running_by_type(&inner).await {
             gauge!("actor.running", "actor.type" => actor_type).set(running as f64);
         }
         counter!("actor.dead_letters").absolute(inner.dead_letter_count());

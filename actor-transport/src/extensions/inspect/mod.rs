@@ -5,3 +5,26 @@ pub(crate) mod health;
 #[cfg(feature = "metrics")]
 pub(crate) mod metrics;
 pub(crate) mod snapshot;
+
+use self::{
+    diagnose::DIAGNOSE,
+    snapshot::{INSPECT, Inspection, SNAPSHOT, details, snapshot_in_steps},
+};
+use crate::node::{calls::operation::Handler, extension::Extension};
+
+impl Extension for Inspection {
+    fn operations(&self) -> Vec<Handler> {
+        vec![
+            INSPECT.handler(|link, actor, reply| reply.send(details(&link.inner, &actor))),
+            // These two may take milliseconds.
+            SNAPSHOT.handler(|link, request, reply| {
+                let inner = link.inner.clone();
+                reply.later(async move { Ok(snapshot_in_steps(&inner, &request).await) });
+            }),
+            DIAGNOSE.handler(|link, request, reply| {
+                let inner = link.inner.clone();
+                reply.later(async move { Ok(diagnose::diagnose(&inner, &request).await) });
+            }),
+        ]
+    }
+}

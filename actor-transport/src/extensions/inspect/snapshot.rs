@@ -2,17 +2,20 @@
 
 use std::{
     collections::{BTreeMap, HashMap},
-    sync::Arc,
+    sync::{Arc, Mutex},
     time::{Duration, Instant, SystemTime, UNIX_EPOCH},
 };
 
 use actor_core::{ActorId, ActorState, AnyLocal, NodeId, SystemError, WeakAnyLocal};
+use actor_wire::{lock, now};
 use tokio::task::yield_now;
 
 use crate::{
-    clock::now,
-    lock::lock,
-    node::{Inner, Link, Node, calls::operation::Operation},
+    node::{
+        Inner, Link, Node,
+        calls::operation::{Needs, Operation, Permission},
+        extension::Extension,
+    },
     snapshot::{
         ActorDetails, ActorSummary, ConnectionSnapshot, ExitRecord, FailureRecord, Flow, NodeSnapshot, RunningMethod,
         SnapshotRequest, TypeSnapshot, WaitingCall,
@@ -23,6 +26,25 @@ use crate::{
 const WAITING_MAX: usize = 100;
 /// How long a method may run, or a call may wait, before its actor is listed as stuck.
 const STUCK_TIME: Duration = Duration::from_secs(1);
+
+pub(super) static SNAPSHOT: Operation<SnapshotRequest, NodeSnapshot> =
+    Operation::new(Permission::new("distributed_actor::Node::snapshot"), Needs::Own);
+pub(super) static INSPECT: Operation<ActorId, ActorDetails> =
+    Operation::new(Permission::new("distributed_actor::Node::inspect"), Needs::Own);
+
+/// What a node remembers from one snapshot to the next.
+pub(crate) struct Inspection {
+    /// When the node was started.
+    begun: Instant,
+    /// Actors whose oldest waiting call was the same at the last snapshots, and since when.
+    waiting: Mutex<HashMap<u64, (u64, Instant)>>,
+}
+
+impl Inspection {
+    pub(crate) fn new() -> Self {
+        Self { begun: now(), waiting: Mutex::default() }
+    }
+}
 
 impl Node {
     /// Returns the state of this node: its actors, connections, methods, supervisors, and latest failures.
@@ -36,7 +58,7 @@ impl Node {
     #[cfg_attr(not(doctest), doc = include_str!("../../examples/snapshot.md"))]
     #[must_use]
     pub fn snapshot(&self, request: &SnapshotRequest) -> NodeSnapshot {
-        self.inner.snapshot(request)
+        snapshot(&self.inner, request)
     }
 
     /// Returns the state of another node, or of this one.
@@ -47,10 +69,9 @@ impl Node {
     /// - [`SystemError::UnknownNode`] and [`SystemError::Connect`] if the node cannot be reached.
     pub async fn snapshot_of(&self, node: NodeId, request: &SnapshotRequest) -> Result<NodeSnapshot, SystemError> {
         if node == self.inner.id {
-            return Ok(self.inner.snapshot_in_steps(request).await);
+            return Ok(snapshot_in_steps(&self.inner, request).await);
         }
-        let link = self.inner.link_by_id(node)?;
-        link.ask(Operation::Snapshot, request).await
+        SNAPSHOT.ask(&self.inner.link_by_id(node)?, request).await
     }
 
     /// Returns everything that is known about one actor, on this node or another one.
@@ -60,187 +81,190 @@ impl Node {
     /// The `authorize` hook of the other node is called with the method `distributed_actor::Node::inspect`.
     pub async fn inspect(&self, actor: &ActorId) -> Result<ActorDetails, SystemError> {
         if actor.node() == self.inner.id {
-            return self.inner.details(actor);
+            return details(&self.inner, actor);
         }
-        let link = self.inner.link_by_id(actor.node())?;
-        link.ask(Operation::Inspect, actor).await
+        INSPECT.ask(&self.inner.link_by_id(actor.node())?, actor).await
     }
 }
 
-impl Inner {
-    fn snapshot(&self, request: &SnapshotRequest) -> NodeSnapshot {
-        let (clock, names) = self.watched(request);
-        let mut found = Found::new(self, request, &names, &clock);
-        self.actors.steps().for_each(|actors| found.look_at(&actors));
-        self.describe(found)
-    }
+fn snapshot(inner: &Inner, request: &SnapshotRequest) -> NodeSnapshot {
+    let (clock, names) = watched(inner, request);
+    let mut found = Found::new(inner, request, &names, &clock);
+    inner.actors.steps().for_each(|actors| found.look_at(&actors));
+    describe(inner, found)
+}
 
-    /// Takes a snapshot, and lets other tasks run meanwhile.
-    pub(crate) async fn snapshot_in_steps(&self, request: &SnapshotRequest) -> NodeSnapshot {
-        let (clock, names) = self.watched(request);
-        let mut found = Found::new(self, request, &names, &clock);
-        for actors in self.actors.steps() {
-            found.look_at(&actors);
-            yield_now().await;
+/// Takes a snapshot, and lets other tasks run meanwhile.
+pub(crate) async fn snapshot_in_steps(inner: &Inner, request: &SnapshotRequest) -> NodeSnapshot {
+    let (clock, names) = watched(inner, request);
+    let mut found = Found::new(inner, request, &names, &clock);
+    for actors in inner.actors.steps() {
+        found.look_at(&actors);
+        yield_now().await;
+    }
+    describe(inner, found)
+}
+
+/// Notes that a tool is watching, if it is. Returns what a snapshot begins with.
+fn watched(inner: &Inner, request: &SnapshotRequest) -> (Clock, Names) {
+    if request.record {
+        inner.statistics.watch();
+        measure_round_trips(inner);
+    }
+    (Clock::new(), inner.kept.names())
+}
+
+fn describe(inner: &Inner, mut found: Found<'_>) -> NodeSnapshot {
+    found.add_latest();
+    let Found { running, listed, stuck, count, waiting, clock, .. } = found;
+    *lock(&Inspection::of(inner).waiting) = waiting;
+    let connections = connections(inner);
+    let mut snapshot = NodeSnapshot {
+        node: inner.id.to_string(),
+        name: inner.name.clone(),
+        addresses: inner.addresses.iter().map(ToString::to_string).collect(),
+        cluster: inner.connector.cluster_name.clone().unwrap_or_default(),
+        taken_at: clock.unix,
+        uptime_seconds: clock.now.saturating_duration_since(Inspection::of(inner).begun).as_secs_f64(),
+        actors: count,
+        dead_letters: inner.dead_letter_count(),
+        late_replies: inner.statistics.late_replies(),
+        streams: connections.iter().map(|connection| connection.streams).sum(),
+        connections,
+        types: types(inner, &running),
+        methods: inner.statistics.methods().into_iter().map(Into::into).collect(),
+        listed,
+        stuck,
+        supervisors: inner.statistics.supervisors().describe().into_iter().map(Into::into).collect(),
+        exits: exits(inner, clock),
+        failures: failures(inner, clock, |_| true),
+        flows: flows(inner),
+        entities: Vec::new(),
+    };
+    inner.extensions.iter().for_each(|extension| extension.describe(&mut snapshot));
+    snapshot
+}
+
+pub(crate) fn details(inner: &Inner, id: &ActorId) -> Result<ActorDetails, SystemError> {
+    let actor = inner.local(id)?;
+    let (clock, names) = (Clock::new(), inner.kept.names());
+    let state = actor.look(WAITING_MAX);
+    let text = id.to_string();
+    Ok(ActorDetails {
+        summary: summary(*id, &actor, &state, &names, &clock),
+        callers: state.running.iter().flat_map(|call| call.callers.clone()).collect(),
+        mailbox_length_max: state.mailbox_length_max.into(),
+        waiting: state
+            .waiting
+            .into_iter()
+            .map(|job| WaitingCall { method: job.method.into(), callers: job.callers })
+            .collect(),
+        links: state.links.iter().map(ToString::to_string).collect(),
+        failures: failures(inner, &clock, |actor| actor == text),
+    })
+}
+
+/// Returns how many actors of each type run.
+#[cfg(feature = "metrics")]
+pub(crate) async fn running_by_type(inner: &Inner) -> BTreeMap<&'static str, u64> {
+    // Types without actors stay in the list, so that tools see them fall to zero.
+    let mut running: BTreeMap<_, _> = inner.actors.started().into_keys().map(|name| (name, 0)).collect();
+    for actors in inner.actors.steps() {
+        for actor in actors.iter().filter_map(|(_, actor)| actor.upgrade()) {
+            *running.entry(actor.type_name()).or_default() += 1;
         }
-        self.describe(found)
+        yield_now().await;
     }
+    running
+}
 
-    /// Notes that a tool is watching, if it is. Returns what a snapshot begins with.
-    fn watched(&self, request: &SnapshotRequest) -> (Clock, Names) {
-        if request.record {
-            self.statistics.watch();
-            self.measure_round_trips();
-        }
-        (Clock::new(), self.retained.names())
-    }
+/// Describes all types of actors that run or have run. `running` is the number of actors that run now.
+fn types(inner: &Inner, running: &BTreeMap<&'static str, u64>) -> Vec<TypeSnapshot> {
+    let failed = inner.statistics.failed_actors();
+    let describe = |(name, started): (&'static str, u64)| TypeSnapshot {
+        name: name.into(),
+        running: running.get(name).copied().unwrap_or(0),
+        started,
+        failed: failed.get(name).copied().unwrap_or(0),
+    };
+    inner.actors.started().into_iter().map(describe).collect()
+}
 
-    fn describe(&self, mut found: Found<'_>) -> NodeSnapshot {
-        found.add_latest();
-        let Found { running, listed, stuck, count, waiting, clock, .. } = found;
-        *lock(&self.waiting) = waiting;
-        let connections = self.connections();
-        NodeSnapshot {
-            node: self.id.to_string(),
-            name: self.name.clone(),
-            addresses: self.addresses.iter().map(ToString::to_string).collect(),
-            cluster: self.cluster_name.clone().unwrap_or_default(),
-            taken_at: clock.unix,
-            uptime_seconds: clock.now.saturating_duration_since(self.begun).as_secs_f64(),
-            actors: count,
-            dead_letters: self.dead_letter_count(),
-            late_replies: self.statistics.late_replies(),
-            streams: connections.iter().map(|connection| connection.streams).sum(),
-            connections,
-            types: self.types(&running),
-            methods: self.statistics.methods().into_iter().map(Into::into).collect(),
-            listed,
-            stuck,
-            supervisors: self.statistics.supervisors().describe().into_iter().map(Into::into).collect(),
-            exits: self.exits(clock),
-            failures: self.failures(clock, |_| true),
-            flows: self.flows(),
-            #[cfg(feature = "entities")]
-            entities: self.entities.loaded(),
-            #[cfg(not(feature = "entities"))]
-            entities: Vec::new(),
-        }
-    }
+fn exits(inner: &Inner, clock: &Clock) -> Vec<ExitRecord> {
+    let mut exits = Vec::new();
+    inner.statistics.exits(|exit| {
+        exits.push(ExitRecord {
+            at: clock.unix_at(exit.at),
+            actor: exit.actor.to_string(),
+            actor_type: exit.actor_type.into(),
+            reason: exit.reason.to_string(),
+            failed: !exit.reason.is_normal(),
+        });
+    });
+    exits
+}
 
-    pub(crate) fn details(&self, id: &ActorId) -> Result<ActorDetails, SystemError> {
-        let actor = self.local(id)?;
-        let (clock, names) = (Clock::new(), self.retained.names());
-        let state = actor.look(WAITING_MAX);
-        let text = id.to_string();
-        Ok(ActorDetails {
-            summary: summary(*id, &actor, &state, &names, &clock),
-            callers: state.running.iter().flat_map(|call| call.callers.clone()).collect(),
-            mailbox_length_max: state.mailbox_length_max.into(),
-            waiting: state
-                .waiting
-                .into_iter()
-                .map(|job| WaitingCall { method: job.method.into(), callers: job.callers })
-                .collect(),
-            links: state.links.iter().map(ToString::to_string).collect(),
-            failures: self.failures(&clock, |actor| actor == text),
-        })
-    }
-
-    /// Returns how many actors of each type run.
-    #[cfg(feature = "metrics")]
-    pub(crate) async fn running_by_type(&self) -> BTreeMap<&'static str, u64> {
-        // Types without actors stay in the list, so that tools see them fall to zero.
-        let mut running: BTreeMap<_, _> = self.actors.started().into_keys().map(|name| (name, 0)).collect();
-        for actors in self.actors.steps() {
-            for actor in actors.iter().filter_map(|(_, actor)| actor.upgrade()) {
-                *running.entry(actor.type_name()).or_default() += 1;
-            }
-            yield_now().await;
-        }
-        running
-    }
-
-    /// Describes all types of actors that run or have run. `running` is the number of actors that run now.
-    fn types(&self, running: &BTreeMap<&'static str, u64>) -> Vec<TypeSnapshot> {
-        let failed = self.statistics.failed_actors();
-        let describe = |(name, started): (&'static str, u64)| TypeSnapshot {
-            name: name.into(),
-            running: running.get(name).copied().unwrap_or(0),
-            started,
-            failed: failed.get(name).copied().unwrap_or(0),
-        };
-        self.actors.started().into_iter().map(describe).collect()
-    }
-
-    fn exits(&self, clock: &Clock) -> Vec<ExitRecord> {
-        let mut exits = Vec::new();
-        self.statistics.exits(|exit| {
-            exits.push(ExitRecord {
-                at: clock.unix_at(exit.at),
-                actor: exit.actor.to_string(),
-                actor_type: exit.actor_type.into(),
-                reason: exit.reason.to_string(),
-                failed: !exit.reason.is_normal(),
+fn failures(inner: &Inner, clock: &Clock, is_wanted: impl Fn(&str) -> bool) -> Vec<FailureRecord> {
+    let mut failures = Vec::new();
+    inner.statistics.failures(|failure| {
+        let actor = failure.actor.to_string();
+        if is_wanted(&actor) {
+            let (method, error) = (failure.method.clone(), failure.error.clone());
+            failures.push(FailureRecord {
+                at: clock.unix_at(failure.at),
+                actor,
+                method,
+                error,
+                one_way: failure.one_way,
             });
-        });
-        exits
-    }
-
-    fn failures(&self, clock: &Clock, is_wanted: impl Fn(&str) -> bool) -> Vec<FailureRecord> {
-        let mut failures = Vec::new();
-        self.statistics.failures(|failure| {
-            let actor = failure.actor.to_string();
-            if is_wanted(&actor) {
-                let (method, error) = (failure.method.clone(), failure.error.clone());
-                failures.push(FailureRecord {
-                    at: clock.unix_at(failure.at),
-                    actor,
-                    method,
-                    error,
-                    one_way: failure.one_way,
-                });
-            }
-        });
-        failures
-    }
-
-    /// Adds up the calls between methods to calls between types.
-    fn flows(&self) -> Vec<Flow> {
-        let mut flows = BTreeMap::<_, u64>::new();
-        for flow in self.statistics.flows() {
-            let from = flow.from.rsplit_once("::").map_or("", |(actor, _)| actor).to_owned();
-            let to = flow.to.name().rsplit_once("::").map_or("", |(actor, _)| actor);
-            *flows.entry((from, to, flow.node.unwrap_or(self.id))).or_default() += flow.calls;
         }
-        let describe = |((from, to, node), calls): (_, u64)| Flow {
-            from,
-            to: String::from(to),
-            node: NodeId::to_string(&node),
-            calls,
-        };
-        flows.into_iter().map(describe).collect()
-    }
+    });
+    failures
+}
 
-    fn connections(&self) -> Vec<ConnectionSnapshot> {
-        let describe = |link: Arc<Link>| {
-            let stats = link.session.peek(|session| session.stats());
-            ConnectionSnapshot {
-                peer: link.peer().to_string(),
-                name: link.identity.get().map(|peer| peer.claimed_name().to_owned()).unwrap_or_default(),
-                address: self.peers.addresses(link.peer()).first().map(ToString::to_string).unwrap_or_default(),
-                connected: link.is_attached(),
-                age_seconds: link.age().as_secs_f64(),
-                calls_out: stats.calls_out as u64,
-                calls_in: stats.calls_in as u64,
-                waiting: stats.waiting as u64,
-                waiting_bytes: stats.waiting_bytes + stats.answers_bytes + stats.output_bytes as u64,
-                streams: stats.streams as u64,
-                bytes_out: stats.bytes_out,
-                bytes_in: stats.bytes_in,
-                round_trip_seconds: stats.round_trip.map(|time| time.as_secs_f64()),
-            }
-        };
-        self.peers.links().into_iter().map(describe).collect()
+/// Adds up the calls between methods to calls between types.
+fn flows(inner: &Inner) -> Vec<Flow> {
+    let mut flows = BTreeMap::<_, u64>::new();
+    for flow in inner.statistics.flows() {
+        let from = flow.from.rsplit_once("::").map_or("", |(actor, _)| actor).to_owned();
+        let to = flow.to.name().rsplit_once("::").map_or("", |(actor, _)| actor);
+        *flows.entry((from, to, flow.node.unwrap_or(inner.id))).or_default() += flow.calls;
+    }
+    let describe = |((from, to, node), calls): (_, u64)| Flow {
+        from,
+        to: String::from(to),
+        node: NodeId::to_string(&node),
+        calls,
+    };
+    flows.into_iter().map(describe).collect()
+}
+
+fn connections(inner: &Inner) -> Vec<ConnectionSnapshot> {
+    let describe = |link: Arc<Link>| {
+        let stats = link.session.peek(|session| session.stats());
+        ConnectionSnapshot {
+            peer: link.peer().to_string(),
+            name: link.identity.get().map(|peer| peer.claimed_name().to_owned()).unwrap_or_default(),
+            address: inner.peers.addresses(link.peer()).first().map(ToString::to_string).unwrap_or_default(),
+            connected: link.is_attached(),
+            age_seconds: link.age().as_secs_f64(),
+            calls_out: stats.calls_out as u64,
+            calls_in: stats.calls_in as u64,
+            waiting: stats.waiting as u64,
+            waiting_bytes: stats.waiting_bytes + stats.answers_bytes + stats.output_bytes as u64,
+            streams: stats.streams as u64,
+            bytes_out: stats.bytes_out,
+            bytes_in: stats.bytes_in,
+            round_trip_seconds: stats.round_trip.map(|time| time.as_secs_f64()),
+        }
+    };
+    inner.peers.links().into_iter().map(describe).collect()
+}
+
+/// Pings all peers. Busy connections are not pinged otherwise.
+pub(crate) fn measure_round_trips(inner: &Inner) {
+    for link in inner.peers.links() {
+        link.with(|session| session.measure_round_trip(now()));
     }
 }
 
@@ -276,7 +300,7 @@ impl<'a> Found<'a> {
             listed: Vec::new(),
             stuck: Vec::new(),
             count: 0,
-            waited: std::mem::take(&mut *lock(&inner.waiting)),
+            waited: std::mem::take(&mut *lock(&Inspection::of(inner).waiting)),
             waiting: HashMap::new(),
         }
     }

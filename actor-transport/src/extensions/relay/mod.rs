@@ -1,5 +1,44 @@
 //! Connects nodes that cannot dial each other.
 
 pub(crate) mod forward;
+pub(crate) mod packet;
 pub(crate) mod tunnel;
 pub(crate) mod tunnels;
+
+use std::sync::Arc;
+
+use actor_core::NodeId;
+
+use self::{packet::RELAY, tunnels::Tunnels};
+use crate::{
+    Address,
+    node::{
+        Inner, Link,
+        calls::operation::Handler,
+        extension::{Dialing, Extension},
+    },
+    protocol::CloseReason,
+};
+
+impl Extension for Tunnels {
+    fn operations(&self) -> Vec<Handler> {
+        vec![RELAY.handler(forward::relay)]
+    }
+
+    fn dial(&self, inner: &Arc<Inner>, address: &Address, node: NodeId) -> Option<Dialing> {
+        let (inner, relay) = (inner.clone(), address.through()?);
+        Some(Box::pin(async move { Ok(Box::new(forward::connect(&inner, relay, node).await?) as _) }))
+    }
+
+    /// If none of the addresses can be dialed, adds the peer itself as a relay.
+    fn complete_addresses(&self, link: &Link, addresses: &mut Vec<Address>) {
+        addresses.retain(|address| address.through() != Some(link.inner.id));
+        if addresses.iter().all(|address| address.through().is_some()) && !link.is_relayed() {
+            addresses.extend(Address::of_relay(link.peer()));
+        }
+    }
+
+    fn peer_lost(&self, link: &Link, why: &CloseReason) {
+        self.lost(link.peer(), &why.to_string());
+    }
+}

@@ -6,30 +6,22 @@ use std::{
     task::{Context, Poll, ready},
 };
 
-use actor_core::{NodeId, ResultHandler, SystemError};
+use actor_core::{NodeId, SystemError};
 use bytes::{Bytes, BytesMut};
-use serde::{Deserialize, Serialize};
 use tokio::sync::mpsc;
 
-use super::tunnels::{IncomingPacket, TunnelEnd, TunnelNumber};
+use super::{
+    packet::{Hops, Packet, TunnelNumber, send_packet},
+    tunnels::{IncomingPacket, TunnelEnd, Tunnels},
+};
 use crate::{
     Proof,
-    node::{Link, Node},
+    node::{Link, extension::Extension},
     transport::{Connection, Receiver, Sender, TransportError},
 };
 
 /// Maximum length of a packet, in bytes.
 const PACKET_LENGTH: usize = 32 * 1024;
-
-/// The header before the bytes of a packet.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) enum Packet {
-    /// Looks for a route to a node. `route` contains the nodes so far, beginning with the one that asks. The answer is
-    /// the complete route.
-    Open { to: NodeId, route: Vec<NodeId>, tunnel: u64 },
-    /// Bytes for the other end of a tunnel. An empty packet means the end of the stream.
-    Data { route: Vec<NodeId>, tunnel: TunnelNumber },
-}
 
 /// This node's end of a tunnel.
 pub(crate) struct Tunnel {
@@ -40,7 +32,7 @@ pub(crate) struct Tunnel {
 struct TunnelReceiver {
     link: Arc<Link>,
     end: Arc<TunnelEnd>,
-    incoming: mpsc::Receiver<IncomingPacket<Node>>,
+    incoming: mpsc::Receiver<IncomingPacket>,
 }
 
 struct TunnelSender {
@@ -59,7 +51,7 @@ impl Tunnel {
     pub(crate) fn new(link: Arc<Link>, route: Vec<NodeId>, number: TunnelNumber) -> Result<Self, SystemError> {
         let to = route.last().copied().unwrap_or(link.inner.id);
         let end = Arc::new(TunnelEnd::new(to, link.peer(), number));
-        let incoming = link.inner.tunnels.open(&end, link.inner.limits.connections_per_listener_max)?;
+        let incoming = Tunnels::of(&link.inner).open(&end, link.inner.limits.connections_per_listener_max)?;
         let receiver = TunnelReceiver { link: link.clone(), end: end.clone(), incoming };
         Ok(Self { receiver, sender: TunnelSender { link, route, end } })
     }
@@ -90,7 +82,7 @@ impl Receiver for TunnelReceiver {
         match ready!(self.incoming.poll_recv(cx)) {
             Some((bytes, reply)) => {
                 into.extend_from_slice(&bytes);
-                reply.on_return(&());
+                reply.send(Ok(Hops(None)));
                 Poll::Ready(Ok(bytes.len()))
             }
             None => Poll::Ready(self.end.failure().map_or(Ok(0), |why| Err(TransportError::Other(why.clone())))),
@@ -100,7 +92,7 @@ impl Receiver for TunnelReceiver {
 
 impl Drop for TunnelReceiver {
     fn drop(&mut self) {
-        self.link.inner.tunnels.remove(&self.end);
+        Tunnels::of(&self.link.inner).remove(&self.end);
     }
 }
 
@@ -109,12 +101,13 @@ impl TunnelSender {
         self.end.sent();
         let packet = Packet::Data { route: self.route.clone(), tunnel: self.end.number };
         let (inner, end) = (self.link.inner.clone(), self.end.clone());
-        self.link.inner.send_in_order::<()>(self.link.clone(), packet, bytes, move |answer| {
-            if let Err(error) = answer {
-                inner.tunnels.fail(&end, format!("node {}, which relays to it, says: {error}", end.relay));
+        let answer = send_packet(&self.link, packet, bytes);
+        self.link.inner.runtimes.serve(Box::pin(async move {
+            if let Err(error) = answer.await {
+                Tunnels::of(&inner).fail(&end, format!("node {}, which relays to it, says: {error}", end.relay));
             }
             end.answered();
-        });
+        }));
     }
 }
 

@@ -9,42 +9,36 @@ use std::{
     task::{Context, Waker},
 };
 
-use actor_core::{ActorSystem, NodeId, SystemError};
+use actor_core::{NodeId, SystemError};
+use actor_wire::lock;
 use bytes::Bytes;
-use serde::{Deserialize, Serialize};
 use tokio::sync::mpsc;
 
-use crate::lock::lock;
+use super::packet::{Hops, TunnelNumber};
+use crate::node::calls::operation::Responder;
 
 /// Maximum number of packets from one end that the other end has not taken yet.
 const PACKETS_MAX: usize = 8;
 
-/// Identifies a tunnel between two nodes.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(crate) struct TunnelNumber {
-    /// `true` on the side that has opened the tunnel. Both nodes may have opened one with the same number.
-    pub(crate) is_openers: bool,
-    pub(crate) number: u64,
-}
-
 /// The tunnels that end at this node, by the node at the other end.
-pub(crate) struct Tunnels<S: ActorSystem>(Mutex<HashMap<(NodeId, TunnelNumber), TunnelEntry<S>>>);
+#[derive(Default)]
+pub(crate) struct Tunnels(Mutex<HashMap<(NodeId, TunnelNumber), TunnelEntry>>);
 
-struct TunnelEntry<S: ActorSystem> {
+struct TunnelEntry {
     end: Arc<TunnelEnd>,
-    incoming: mpsc::Sender<IncomingPacket<S>>,
+    incoming: mpsc::Sender<IncomingPacket>,
 }
 
 /// Bytes from the other end, and the handler that answers them once they are read.
-pub(crate) type IncomingPacket<S> = (Bytes, <S as ActorSystem>::ResultHandler);
+pub(super) type IncomingPacket = (Bytes, Responder<Hops>);
 
 /// This node's end of a tunnel.
-pub(crate) struct TunnelEnd {
+pub(super) struct TunnelEnd {
     /// The node at the other end.
-    pub(crate) to: NodeId,
+    pub(super) to: NodeId,
     /// The first node on the way there.
-    pub(crate) relay: NodeId,
-    pub(crate) number: TunnelNumber,
+    pub(super) relay: NodeId,
+    pub(super) number: TunnelNumber,
     /// Number of packets that were not answered yet.
     in_flight: AtomicUsize,
     /// Wakes the sender when a packet is answered.
@@ -52,20 +46,16 @@ pub(crate) struct TunnelEnd {
     failed: OnceLock<String>,
 }
 
-impl<S: ActorSystem> Tunnels<S> {
-    pub(crate) fn new() -> Self {
-        Self(Mutex::default())
-    }
-
+impl Tunnels {
     /// Adds this node's end of a tunnel. Returns what receives its packets.
     ///
     /// # Errors
     /// [`SystemError::Overloaded`] if there are `limit` tunnels already.
-    pub(crate) fn open(
+    pub(super) fn open(
         &self,
         end: &Arc<TunnelEnd>,
         limit: usize,
-    ) -> Result<mpsc::Receiver<IncomingPacket<S>>, SystemError> {
+    ) -> Result<mpsc::Receiver<IncomingPacket>, SystemError> {
         let mut tunnels = lock(&self.0);
         if tunnels.len() >= limit {
             return Err(SystemError::Overloaded { what: format!("{limit} connections through other nodes").into() });
@@ -76,7 +66,7 @@ impl<S: ActorSystem> Tunnels<S> {
     }
 
     /// Delivers bytes that have arrived over a route.
-    pub(crate) fn receive(&self, route: &[NodeId], number: TunnelNumber, bytes: Bytes, reply: S::ResultHandler) {
+    pub(super) fn receive(&self, route: &[NodeId], number: TunnelNumber, bytes: Bytes, reply: Responder<Hops>) {
         // If the other end has opened the tunnel, this one has not, and vice versa.
         let number = TunnelNumber { is_openers: !number.is_openers, ..number };
         let from = route.first().copied();
@@ -88,46 +78,40 @@ impl<S: ActorSystem> Tunnels<S> {
     }
 
     /// Fails the tunnels through a peer to which the connection was lost.
-    pub(crate) fn lost(&self, peer: NodeId, why: &str) {
-        let of_peer = |tunnel: &&TunnelEntry<S>| tunnel.end.relay == peer;
+    pub(super) fn lost(&self, peer: NodeId, why: &str) {
+        let of_peer = |tunnel: &&TunnelEntry| tunnel.end.relay == peer;
         let lost: Vec<_> = lock(&self.0).values().filter(of_peer).map(|tunnel| tunnel.end.clone()).collect();
         for end in lost {
             self.fail(&end, format!("lost node {peer}, which relays to it: {why}"));
         }
     }
 
-    pub(crate) fn fail(&self, end: &TunnelEnd, why: String) {
+    pub(super) fn fail(&self, end: &TunnelEnd, why: String) {
         let _ = end.failed.set(why);
         self.remove(end);
         end.wake_sender();
     }
 
     /// Removes a tunnel. This also ends the receiver's stream, because nothing more can arrive.
-    pub(crate) fn remove(&self, end: &TunnelEnd) {
+    pub(super) fn remove(&self, end: &TunnelEnd) {
         let removed = lock(&self.0).remove(&(end.to, end.number));
         drop(removed);
-    }
-
-    /// Closes all tunnels, because the node ends.
-    pub(crate) fn close(&self) {
-        let ended = std::mem::take(&mut *lock(&self.0));
-        drop(ended);
     }
 }
 
 impl TunnelEnd {
-    pub(crate) fn new(to: NodeId, relay: NodeId, number: TunnelNumber) -> Self {
+    pub(super) fn new(to: NodeId, relay: NodeId, number: TunnelNumber) -> Self {
         let (in_flight, sender, failed) = (AtomicUsize::new(0), Mutex::default(), OnceLock::new());
         Self { to, relay, number, in_flight, sender, failed }
     }
 
     /// Returns why the tunnel has failed, if it has.
-    pub(crate) fn failure(&self) -> Option<&String> {
+    pub(super) fn failure(&self) -> Option<&String> {
         self.failed.get()
     }
 
     /// Returns `true` if another packet may be sent. Otherwise, the sender is woken when one is answered.
-    pub(crate) fn has_room(&self, cx: &mut Context<'_>) -> bool {
+    pub(super) fn has_room(&self, cx: &mut Context<'_>) -> bool {
         let has_room = || self.in_flight.load(Ordering::Acquire) < PACKETS_MAX;
         if has_room() {
             return true;
@@ -138,12 +122,12 @@ impl TunnelEnd {
     }
 
     /// Counts a packet that is being sent.
-    pub(crate) fn sent(&self) {
+    pub(super) fn sent(&self) {
         self.in_flight.fetch_add(1, Ordering::AcqRel);
     }
 
     /// Records that a packet was answered.
-    pub(crate) fn answered(&self) {
+    pub(super) fn answered(&self) {
         self.in_flight.fetch_sub(1, Ordering::AcqRel);
         self.wake_sender();
     }

@@ -1,19 +1,28 @@
 //! Spawns actors on behalf of other nodes.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, OnceLock};
 
-use actor_core::{
-    ActorId, AnyLocal, CancelToken, IncomingCall, InvocationDecoder, MethodInfo, NodeId, Orphan, SystemError,
-};
+use actor_core::{ActorId, AnyLocal, CancelToken, IncomingCall, InvocationDecoder, NodeId, Orphan, SystemError};
+use actor_wire::lock;
 use serde::{Deserialize, Serialize};
 
-use super::constructors::Constructor;
+use super::{
+    constructors::{Constructor, Constructors},
+    places::Places,
+};
 use crate::{
     node::{
         Inner, Link, Node,
-        calls::{arguments::NodeDecoder, encoded::WrittenArguments, operation::Operation, reply::NodeReply},
+        calls::{
+            arguments::NodeDecoder,
+            encoded::WrittenArguments,
+            operation::{NODE_INSTANCE, Permission},
+            reply::NodeReply,
+        },
+        extension::{Extension, Service},
+        link::takeover,
     },
-    protocol::RemoteMethod,
+    protocol::{CloseReason, RemoteMethod},
 };
 
 /// Maximum length of a name under which another node registers an actor here, in bytes.
@@ -26,17 +35,52 @@ pub(crate) struct Wanted {
     pub(crate) owner: Option<Orphan>,
 }
 
+/// Lets a peer name an actor that it starts here.
+static REGISTER: Permission = Permission::new("distributed_actor::Node::register");
+
+/// The constructors that peers may call, and the actors that they have spawned.
+#[derive(Default)]
+pub(crate) struct Spawning {
+    constructors: OnceLock<Constructors>,
+    places: Mutex<Places>,
+}
+
+impl Extension for Spawning {
+    fn service(
+        &self,
+        inner: &Arc<Inner>,
+        instance: u64,
+        method: &RemoteMethod,
+    ) -> Option<Result<Service, SystemError>> {
+        let constructors =
+            (instance == NODE_INSTANCE).then(|| self.constructors.get_or_init(Constructors::of_this_binary))?;
+        Some(constructors.find(inner.id, method).map(|constructor| Service {
+            info: constructor.entry.info(),
+            types: constructor.entry.types(),
+            begin: Box::new(move |link, decoder, written, reply, call| {
+                construct(link, &constructor, written, decoder, reply, call)
+            }),
+        }))
+    }
+
+    fn peer_lost(&self, link: &Link, why: &CloseReason) {
+        let orphans = lock(&self.places).orphans(link.peer(), why.has_peer_ended());
+        orphans.into_iter().filter_map(|instance| link.inner.actors.get(instance)).for_each(|actor| actor.stop());
+    }
+}
+
 /// Spawns an actor on behalf of the peer. Returns the token that cancels the constructor, unless it has ended.
-pub(crate) fn construct(
-    inner: &Arc<Inner>,
+fn construct(
     link: &Arc<Link>,
-    Constructor { entry, pace }: &Constructor<Node>,
+    Constructor { entry, pace }: &Constructor,
     written: Option<WrittenArguments>,
     mut decoder: NodeDecoder,
     reply: NodeReply,
     call: IncomingCall,
 ) -> Option<CancelToken> {
-    let admission = match prepare(inner, link, entry.info(), &mut decoder, reply.method()) {
+    // No later request has to wait for a constructor.
+    takeover::allow();
+    let admission = match prepare(link, &mut decoder, reply.method()) {
         Ok(admission) => admission,
         Err(error) => {
             reply.fail(error);
@@ -44,30 +88,23 @@ pub(crate) fn construct(
         }
     };
     decoder.set_written(written);
-    let system = Node::without_guard(inner.clone());
+    let system = Node::without_guard(link.inner.clone());
     let link_of_caller = link.clone();
     let keep = move |actor, id: &_| admission.keep(&link_of_caller, actor, id);
     entry.execute(&system, decoder, reply.into(), call, pace, keep)
 }
 
-fn prepare(
-    inner: &Arc<Inner>,
-    link: &Link,
-    constructor: &'static MethodInfo,
-    decoder: &mut NodeDecoder,
-    method: &RemoteMethod,
-) -> Result<Admission, SystemError> {
-    link.may_call(constructor)?;
+fn prepare(link: &Link, decoder: &mut NodeDecoder, method: &RemoteMethod) -> Result<Admission, SystemError> {
     let bad = |why: String| SystemError::BadArguments { method: method.name.clone(), why: why.into() };
     let Wanted { name, owner } = decoder.next_argument().map_err(|error| bad(error.to_string()))?;
     if name.as_ref().is_some_and(|name| name.len() > NAME_LENGTH_MAX) {
         return Err(bad(format!("the name has more than {NAME_LENGTH_MAX} bytes")));
     }
     if name.is_some() {
-        link.may_ask(Operation::Register)?;
+        REGISTER.check(link)?;
     }
-    let permit = SpawnPermit::new(inner, link)?;
-    let name = name.map(|name| Reserved::new(inner, name)).transpose()?;
+    let permit = SpawnPermit::new(link)?;
+    let name = name.map(|name| Reserved::new(&link.inner, name)).transpose()?;
     Ok(Admission { permit, name, owner })
 }
 
@@ -80,30 +117,33 @@ struct Admission {
 
 impl Admission {
     /// Keeps the actor alive.
-    fn keep(self, link: &Link, actor: AnyLocal<Node>, id: &ActorId) -> Result<(), SystemError> {
-        let inner = link.inner.clone();
+    fn keep(mut self, link: &Link, actor: AnyLocal<Node>, id: &ActorId) -> Result<(), SystemError> {
+        let inner = &link.inner;
         if let Some(name) = self.name {
-            name.register(id, actor.clone())?;
+            name.register(id, &actor)?;
         }
-        if !self.permit.keep(id, actor, self.owner) {
+        lock(&Spawning::of(inner).places).occupy(link.peer(), id.instance(), self.owner);
+        self.permit.instance = Some(id.instance());
+        if inner.retain(id, Some(Box::new(self.permit))) != Ok(true) {
+            inner.kept.forget(id.instance());
             return Err(SystemError::ShuttingDown);
         }
         // Without the link, the peer would never learn of the actor. If the link closes after this check, its cleanup
         // finds the actor.
         if link.is_closed() {
-            inner.retained.forget(id.instance());
-            inner.spawned.forget(id.instance());
+            inner.kept.forget(id.instance());
             return Err(SystemError::Cancelled);
         }
         Ok(())
     }
 }
 
-/// A place for an actor that a peer spawns. If no actor has taken it when this is dropped, it is free again.
+/// A place for an actor that a peer spawns. It is free again when this is dropped.
 struct SpawnPermit {
     inner: Arc<Inner>,
     peer: NodeId,
-    is_taken: bool,
+    /// The actor, once it runs.
+    instance: Option<u64>,
 }
 
 impl SpawnPermit {
@@ -111,35 +151,24 @@ impl SpawnPermit {
     ///
     /// # Errors
     /// [`SystemError::Overloaded`] if all places are taken by actors of nodes that are connected.
-    fn new(inner: &Arc<Inner>, link: &Link) -> Result<Self, SystemError> {
+    fn new(link: &Link) -> Result<Self, SystemError> {
+        let inner = &link.inner;
         let Some(account) = link.identity.get().map(|peer| peer.account().clone()) else {
             return Err(SystemError::Cancelled);
         };
         let is_connected = |node| inner.peers.attached(node).is_some();
-        if let Some(evicted) = inner.spawned.admit(link.peer(), account, &inner.limits, &is_connected)? {
+        let evicted = lock(&Spawning::of(inner).places).admit(link.peer(), account, &inner.limits, &is_connected)?;
+        if let Some(evicted) = evicted.and_then(|instance| inner.actors.get(instance)) {
             // Stopped at once, because actors that take long to stop would pile up.
             evicted.stop_now();
         }
-        Ok(Self { inner: inner.clone(), peer: link.peer(), is_taken: false })
-    }
-
-    /// Keeps the actor alive. Returns `false` if the actor or the node has already ended.
-    fn keep(mut self, id: &ActorId, actor: AnyLocal<Node>, orphan: Option<Orphan>) -> bool {
-        self.is_taken = self.inner.spawned.keep(self.peer, id.instance(), actor, orphan);
-        // If the actor ended while it was being added, its cleanup came too early to remove the entry.
-        if self.is_taken && self.inner.local(id).is_err() {
-            self.inner.spawned.forget(id.instance());
-            return false;
-        }
-        self.is_taken
+        Ok(Self { inner: inner.clone(), peer: link.peer(), instance: None })
     }
 }
 
 impl Drop for SpawnPermit {
     fn drop(&mut self) {
-        if !self.is_taken {
-            self.inner.spawned.leave(self.peer);
-        }
+        lock(&Spawning::of(&self.inner).places).leave(self.peer, self.instance);
     }
 }
 
@@ -152,17 +181,17 @@ pub(crate) struct Reserved {
 
 impl Reserved {
     pub(crate) fn new(inner: &Arc<Inner>, name: String) -> Result<Self, SystemError> {
-        inner.retained.reserve(&name)?;
+        inner.kept.reserve(&name)?;
         Ok(Self { inner: inner.clone(), name })
     }
 
-    pub(crate) fn register(self, id: &ActorId, actor: AnyLocal<Node>) -> Result<(), SystemError> {
-        self.inner.retained.redeem(&self.name, *id, actor)
+    pub(crate) fn register(self, id: &ActorId, actor: &AnyLocal<Node>) -> Result<(), SystemError> {
+        self.inner.kept.redeem(&self.name, *id, actor)
     }
 }
 
 impl Drop for Reserved {
     fn drop(&mut self) {
-        self.inner.retained.unreserve(&self.name);
+        self.inner.kept.unreserve(&self.name);
     }
 }

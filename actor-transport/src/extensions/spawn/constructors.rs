@@ -1,31 +1,31 @@
 //! The constructors that other nodes may call.
 
-use std::collections::HashMap;
+use std::{collections::HashMap, sync::Arc};
 
-use actor_core::{ActorSystem, ConstructorEntry, NodeId, Pace, SystemError};
+use actor_core::{ConstructorEntry, NodeId, Pace, SystemError};
 
-use crate::protocol::RemoteMethod;
+use crate::{node::Node, protocol::RemoteMethod};
 
 /// The constructors of this program, by the hashes of their names.
-pub(crate) struct Constructors<S: ActorSystem>(HashMap<u64, Vec<Constructor<S>>>);
+pub(crate) struct Constructors(HashMap<u64, Vec<Arc<Constructor>>>);
 
 /// A constructor, and how fast it has been on this node.
-pub(crate) struct Constructor<S: ActorSystem> {
-    pub(crate) entry: &'static ConstructorEntry<S>,
+pub(crate) struct Constructor {
+    pub(crate) entry: &'static ConstructorEntry<Node>,
     pub(crate) pace: Pace,
 }
 
-impl<S: ActorSystem> Constructors<S> {
+impl Constructors {
     pub(crate) fn of_this_binary() -> Self {
         let mut by_hash = HashMap::<_, Vec<_>>::new();
-        for entry in ConstructorEntry::<S>::all() {
-            by_hash.entry(entry.info().hash()).or_default().push(Constructor { entry, pace: Pace::new() });
+        for entry in ConstructorEntry::<Node>::all() {
+            by_hash.entry(entry.info().hash()).or_default().push(Arc::new(Constructor { entry, pace: Pace::new() }));
         }
         Self(by_hash)
     }
 
     /// Finds the constructor that a peer names. `node` is this node's id, for the error.
-    pub(crate) fn find(&self, node: NodeId, wanted: &RemoteMethod) -> Result<&Constructor<S>, SystemError> {
+    pub(crate) fn find(&self, node: NodeId, wanted: &RemoteMethod) -> Result<Arc<Constructor>, SystemError> {
         let unknown = |why: &str| SystemError::UnknownConstructor {
             constructor: wanted.name.clone(),
             node,
@@ -37,7 +37,7 @@ impl<S: ActorSystem> Constructors<S> {
         if named.next().is_some() {
             return Err(unknown("two of that name; `#[distributed(spawn, name = \"..\")]` tells them apart"));
         }
-        Ok(constructor)
+        Ok(constructor.clone())
     }
 }
 

@@ -109,10 +109,10 @@ impl Node {
         let name = name.transpose().map_err(CallError::System)?;
         let NodeEncoder { body, .. } = recorded(spawn, NodeEncoder::default()).map_err(CallError::System)?;
         let decoder = NodeDecoder::new(body.into_bytes(), self.inner.decode_context());
-        let actor = self.inner.with_runtime(spawn.start_here(self, decoder, call)).await?;
+        let actor = self.inner.runtimes.with_runtime(spawn.start_here(self, decoder, call)).await?;
         let local = self.inner.local(actor.id()).map_err(CallError::System)?;
         if let Some(name) = name {
-            name.register(actor.id(), local).map_err(CallError::System)?;
+            name.register(actor.id(), &local).map_err(CallError::System)?;
         }
         self.retain(&actor).map_err(CallError::System)?;
         unless_closed()?;
@@ -137,7 +137,7 @@ impl Node {
         let key = key_of(constructor, call.types.map(|types| (types, &*link)));
         let outgoing = outgoing(NODE_INSTANCE, key, &call, &chain);
         let bad = |why| CallError::System(SystemError::BadReply { method: constructor.name().into(), why });
-        let reply = match begin(link.clone(), &outgoing, body) {
+        let reply = match begin(link.clone(), None, &outgoing, body) {
             Ok(reply) => Starting { inner: self.inner.clone(), reply: Some(reply) }.await,
             Err(error) => Err(error),
         };
@@ -174,10 +174,8 @@ impl SpawnSystem for Node {
     }
 
     fn reread(&self, invocation: NodeEncoder) -> Result<NodeDecoder, SystemError> {
-        match invocation.failed {
-            Some(why) => Err(SystemError::Unencodable { method: "a constructor".into(), why }),
-            None => Ok(NodeDecoder::new(invocation.body.into_bytes(), self.inner.decode_context())),
-        }
+        invocation.check("a constructor")?;
+        Ok(NodeDecoder::new(invocation.body.into_bytes(), self.inner.decode_context()))
     }
 
     async fn spawn_on<A: DistributedActor<System = Self>, E: Send + 'static>(
@@ -195,10 +193,7 @@ fn recorded<A: DistributedActor<System = Node>, E: Send + 'static>(
     mut encoder: NodeEncoder,
 ) -> Result<NodeEncoder, SystemError> {
     spawn.record(&mut encoder)?;
-    match &encoder.failed {
-        Some(why) => Err(SystemError::Unencodable { method: spawn.constructor().name().into(), why: why.clone() }),
-        None => Ok(encoder),
-    }
+    encoder.check(spawn.constructor().name()).map(|()| encoder)
 }
 
 /// Waits for the id of an actor that is started on another node. If it is dropped early, the actor is stopped.
@@ -225,7 +220,7 @@ impl Drop for Starting {
     fn drop(&mut self) {
         let Some(mut reply) = self.reply.take() else { return };
         let node = Node::without_guard(self.inner.clone());
-        self.inner.run(Box::pin(async move {
+        self.inner.runtimes.run(Box::pin(async move {
             if let Ok(ReplyBody::Value(body)) = poll_fn(|cx| reply.poll(cx)).await
                 && let Ok(id) = Postcard::read_own::<ActorId>(&body)
             {

@@ -10,9 +10,8 @@ use std::{
 };
 
 use actor_core::{ActorId, NodeId};
+use actor_wire::lock;
 use tokio::sync::Notify;
-
-use crate::lock::lock;
 
 /// Actors, each with a number of references.
 pub(crate) type ReferenceCounts = Vec<(ActorId, u64)>;

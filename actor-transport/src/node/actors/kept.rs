@@ -1,4 +1,4 @@
-//! The actors that a node itself keeps alive, because they are registered under a name or retained.
+//! The actors that a node itself keeps alive, each with the reasons for it.
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -8,136 +8,123 @@ use std::{
     },
 };
 
-use actor_core::{ActorId, ActorSystem, AnyLocal, SystemError};
+use actor_core::{ActorId, ActorSystem, AnyLocal, Permit, SystemError};
+use actor_wire::lock;
 
-use crate::lock::lock;
-
-pub(crate) struct RetainedActors<S: ActorSystem> {
-    table: Mutex<RetainedTable<S>>,
-    /// Number of entries in both maps. Most actors are in neither, and need not take the lock when they end.
+pub(crate) struct KeptActors<S: ActorSystem> {
+    table: Mutex<KeptTable<S>>,
+    /// Number of kept actors. Most nodes keep few, and an actor that ends takes no lock if there are none.
     count: AtomicUsize,
 }
 
-struct RetainedTable<S: ActorSystem> {
+struct KeptTable<S: ActorSystem> {
+    actors: BTreeMap<u64, Kept<S>>,
     /// `None` for a name that is reserved for an actor that is being spawned.
-    names: BTreeMap<String, Option<(ActorId, AnyLocal<S>)>>,
-    retained: BTreeMap<u64, AnyLocal<S>>,
+    names: BTreeMap<String, Option<ActorId>>,
     closed: bool,
 }
 
-impl<S: ActorSystem> RetainedActors<S> {
+/// An actor, and why it is kept. Dropped without the lock, because this may be the actor's last reference.
+struct Kept<S: ActorSystem> {
+    actor: AnyLocal<S>,
+    /// The names under which it is registered.
+    names: Vec<String>,
+    is_retained: bool,
+    /// Counts a retained actor towards a limit.
+    permit: Option<Permit>,
+}
+
+impl<S: ActorSystem> KeptActors<S> {
     pub(crate) fn new() -> Self {
-        let table = RetainedTable { names: BTreeMap::new(), retained: BTreeMap::new(), closed: false };
+        let table = KeptTable { actors: BTreeMap::new(), names: BTreeMap::new(), closed: false };
         Self { table: Mutex::new(table), count: AtomicUsize::new(0) }
     }
 
-    pub(crate) fn retain(&self, instance: u64, actor: AnyLocal<S>) {
+    /// Keeps an actor, and its permit, until it is released. Returns `false` if the node has ended.
+    pub(crate) fn retain(&self, instance: u64, actor: &AnyLocal<S>, mut permit: Option<Permit>) -> bool {
         self.change(|table| {
             if !table.closed {
-                table.retained.insert(instance, actor);
+                let kept = table.entry(instance, actor);
+                kept.is_retained = true;
+                kept.permit = kept.permit.take().or_else(|| permit.take());
             }
-        });
+            !table.closed
+        })
     }
 
     pub(crate) fn release(&self, instance: u64) {
-        // Dropped without the lock, because this may be the actor's last reference.
-        drop(self.change(|table| table.retained.remove(&instance)));
+        drop(self.change(|table| {
+            let kept = table.actors.get_mut(&instance)?;
+            kept.is_retained = false;
+            Some((kept.permit.take(), table.remove_without_reason(instance)))
+        }));
     }
 
-    pub(crate) fn register(&self, name: String, id: ActorId, actor: AnyLocal<S>) -> Result<(), SystemError> {
+    pub(crate) fn register(&self, name: &str, id: ActorId, actor: &AnyLocal<S>) -> Result<(), SystemError> {
         self.change(|table| {
-            if table.closed {
-                return Err(SystemError::ShuttingDown);
+            if table.names.get(name) != Some(&Some(id)) {
+                table.reserve(name)?;
+                table.name(name, id, actor);
             }
-            match table.names.get(&name) {
-                Some(Some((other, _))) if *other == id => Ok(()),
-                Some(_) => Err(SystemError::NameTaken { name: name.into() }),
-                None => {
-                    table.names.insert(name, Some((id, actor)));
-                    Ok(())
-                }
-            }
+            Ok(())
         })
     }
 
     /// Reserves a name for an actor that is being spawned.
     pub(crate) fn reserve(&self, name: &str) -> Result<(), SystemError> {
-        self.change(|table| {
-            if table.closed {
-                return Err(SystemError::ShuttingDown);
-            }
-            if table.names.contains_key(name) {
-                return Err(SystemError::NameTaken { name: name.into() });
-            }
-            table.names.insert(name.into(), None);
-            Ok(())
-        })
+        lock(&self.table).reserve(name)
     }
 
-    /// Registers the actor for which a name was reserved.
-    pub(crate) fn redeem(&self, name: &str, id: ActorId, actor: AnyLocal<S>) -> Result<(), SystemError> {
-        self.change(|table| match table.names.get_mut(name) {
-            Some(reserved @ None) => {
-                *reserved = Some((id, actor));
-                Ok(())
-            }
-            // The node was closed in the meantime.
-            _ => Err(SystemError::ShuttingDown),
-        })
+    /// Registers the actor for which a name was reserved. Fails if the node was closed in the meantime.
+    pub(crate) fn redeem(&self, name: &str, id: ActorId, actor: &AnyLocal<S>) -> Result<(), SystemError> {
+        let redeemed = self.change(|table| (table.names.get(name) == Some(&None)).then(|| table.name(name, id, actor)));
+        redeemed.ok_or(SystemError::ShuttingDown)
     }
 
     /// Frees a reserved name, unless an actor was registered under it.
     pub(crate) fn unreserve(&self, name: &str) {
-        self.change(|table| {
-            if let Some(None) = table.names.get(name) {
-                table.names.remove(name);
-            }
-        });
+        let mut table = lock(&self.table);
+        if table.names.get(name) == Some(&None) {
+            table.names.remove(name);
+        }
     }
 
+    /// Removes a name. One that is reserved for an actor that is being spawned stays.
     pub(crate) fn unregister(&self, name: &str) -> bool {
-        // A name that is reserved for an actor that is being spawned stays.
-        let remove = |table: &mut RetainedTable<S>| {
-            if table.names.get(name)?.is_some() { table.names.remove(name)? } else { None }
-        };
-        self.change(remove).is_some()
-    }
-
-    pub(crate) fn named(&self, name: &str) -> Option<ActorId> {
-        lock(&self.table).names.get(name)?.as_ref().map(|(id, _)| *id)
+        let removed = self.change(|table| {
+            let instance = (*table.names.get(name)?)?.instance();
+            table.names.remove(name);
+            table.actors.get_mut(&instance)?.names.retain(|known| known != name);
+            Some(table.remove_without_reason(instance))
+        });
+        removed.is_some()
     }
 
     /// Returns the names of all registered actors, by instance number.
     pub(crate) fn names(&self) -> HashMap<u64, Vec<String>> {
-        let mut names = HashMap::<_, Vec<_>>::new();
-        for (name, named) in &lock(&self.table).names {
-            if let Some((id, _)) = named {
-                names.entry(id.instance()).or_default().push(name.clone());
-            }
-        }
-        names
+        let table = lock(&self.table);
+        let named = table.actors.iter().filter(|(_, kept)| !kept.names.is_empty());
+        named.map(|(instance, kept)| (*instance, kept.names.clone())).collect()
     }
 
     /// Returns the actor with this name.
     pub(crate) fn actor(&self, name: &str) -> Option<(ActorId, AnyLocal<S>)> {
-        lock(&self.table).names.get(name)?.clone()
+        let table = lock(&self.table);
+        let id = (*table.names.get(name)?)?;
+        Some((id, table.actors.get(&id.instance())?.actor.clone()))
     }
 
-    /// Removes all entries of an actor that has ended.
+    /// Removes an actor that has ended, and its names.
     pub(crate) fn forget(&self, instance: u64) {
         if self.count.load(Ordering::Acquire) == 0 {
             return;
         }
         drop(self.change(|table| {
-            let mut gone: Vec<_> = table.retained.remove(&instance).into_iter().collect();
-            table.names.retain(|_, named| match named {
-                Some((id, _)) if id.instance() == instance => {
-                    gone.extend(named.take().map(|(_, actor)| actor));
-                    false
-                }
-                _ => true,
-            });
-            gone
+            let kept = table.actors.remove(&instance)?;
+            for name in &kept.names {
+                table.names.remove(name);
+            }
+            Some(kept)
         }));
     }
 
@@ -145,14 +132,44 @@ impl<S: ActorSystem> RetainedActors<S> {
     pub(crate) fn close(&self) {
         drop(self.change(|table| {
             table.closed = true;
-            (std::mem::take(&mut table.names), std::mem::take(&mut table.retained))
+            table.names.clear();
+            std::mem::take(&mut table.actors)
         }));
     }
 
-    fn change<R>(&self, change: impl FnOnce(&mut RetainedTable<S>) -> R) -> R {
+    fn change<R>(&self, change: impl FnOnce(&mut KeptTable<S>) -> R) -> R {
         let mut table = lock(&self.table);
         let result = change(&mut table);
-        self.count.store(table.names.len() + table.retained.len(), Ordering::Release);
+        self.count.store(table.actors.len(), Ordering::Release);
         result
+    }
+}
+
+impl<S: ActorSystem> KeptTable<S> {
+    fn entry(&mut self, instance: u64, actor: &AnyLocal<S>) -> &mut Kept<S> {
+        let new = || Kept { actor: actor.clone(), names: Vec::new(), is_retained: false, permit: None };
+        self.actors.entry(instance).or_insert_with(new)
+    }
+
+    fn reserve(&mut self, name: &str) -> Result<(), SystemError> {
+        if self.closed {
+            return Err(SystemError::ShuttingDown);
+        }
+        if self.names.contains_key(name) {
+            return Err(SystemError::NameTaken { name: name.into() });
+        }
+        self.names.insert(name.into(), None);
+        Ok(())
+    }
+
+    fn name(&mut self, name: &str, id: ActorId, actor: &AnyLocal<S>) {
+        self.names.insert(name.into(), Some(id));
+        let names = &mut self.entry(id.instance(), actor).names;
+        names.insert(names.partition_point(|known| **known < *name), name.into());
+    }
+
+    fn remove_without_reason(&mut self, instance: u64) -> Option<Kept<S>> {
+        self.actors.get(&instance).filter(|kept| !kept.is_retained && kept.names.is_empty())?;
+        self.actors.remove(&instance)
     }
 }

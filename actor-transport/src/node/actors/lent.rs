@@ -7,11 +7,12 @@ use std::{
     time::{Duration, Instant},
 };
 
-use actor_core::{ActorId, ActorSystem, AnyLocal, NodeId, later};
+use actor_core::{ActorId, ActorSystem, AnyLocal, Hold, NodeId, later};
+use actor_wire::{lock, now};
 use tokio::sync::Notify;
 
 use super::held::{HeldActor, ReferenceCounts};
-use crate::{Limits, clock::now, extensions::foreign::table::ForeignActor, lock::lock};
+use crate::Limits;
 
 /// After this time, a peer is asked whether it still has a reference. It may have discarded the message, for example
 /// with a cancelled call.
@@ -48,13 +49,10 @@ struct Loan<S: ActorSystem> {
 pub(crate) enum KeepAlive<S: ActorSystem> {
     /// An actor of this process.
     Local(#[allow(dead_code, reason = "it is there to be dropped")] AnyLocal<S>),
-    /// A service that speaks another protocol.
-    Foreign(#[allow(dead_code, reason = "it is there to be dropped")] Arc<ForeignActor<S>>),
+    /// What a route keeps for one of its ids.
+    Routed(Hold),
     /// An actor of another node, which keeps it alive for this one.
     Held(Arc<HeldActor>),
-    /// The name of an entity, until it is sent. It is never lent.
-    #[cfg(feature = "entities")]
-    Entity(Arc<crate::extensions::entities::table::Route>),
 }
 
 impl<S: ActorSystem> LentActors<S> {

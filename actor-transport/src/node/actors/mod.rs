@@ -3,7 +3,30 @@
 pub(crate) mod held;
 pub(crate) mod kept;
 pub(crate) mod lent;
+pub(crate) mod lookup;
 pub(crate) mod references;
+pub(crate) mod signals;
 pub(crate) mod table;
 pub(crate) mod watch;
 pub(crate) mod watches;
+
+use self::{
+    lookup::LOOK_UP,
+    signals::{LINK, STOP},
+};
+use super::{Link, calls::operation::Handler, extension::Extension};
+use crate::protocol::CloseReason;
+
+/// What peers can do with the actors of any node, besides calling them.
+pub(crate) struct SharedActors;
+
+impl Extension for SharedActors {
+    fn operations(&self) -> Vec<Handler> {
+        let own = [LOOK_UP.handler(lookup::serve), STOP.handler(signals::stop), LINK.handler(signals::link_signal)];
+        own.into_iter().chain(references::operations()).collect()
+    }
+
+    fn peer_lost(&self, link: &Link, why: &CloseReason) {
+        link.inner.references_lost(link.peer(), link.identity.get().is_some(), why.has_peer_ended());
+    }
+}

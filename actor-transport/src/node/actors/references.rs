@@ -1,7 +1,7 @@
 //! Keeps actors alive as long as other nodes have references to them.
 //!
-//! Both nodes count every reference that one of them sends. `state/lent.rs` has the actors that this node keeps alive
-//! for others, and `state/held.rs` those that others keep alive for this one.
+//! Both nodes count every reference that one of them sends. `lent.rs` has the actors that this node keeps alive
+//! for others, and `held.rs` those that others keep alive for this one.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -9,25 +9,23 @@ use std::{
     time::Duration,
 };
 
-use actor_core::{ActorId, EncodeBuffer, NameTable, NodeId, Postcard, SystemError};
+use actor_core::{ActorId, EncodeBuffer, NameTable, NodeId, SystemError};
+use actor_wire::now;
 use bytes::Bytes;
-use serde::de::DeserializeOwned;
 
 use super::{
-    held::HeldActor,
+    held::{HeldActor, ReferenceCounts},
     lent::{CHECK_PAUSE, KeepAlive},
 };
 use crate::{
     Address,
-    clock::now,
     node::{
         Inner, Link, NodeStage,
         calls::{
-            operation::Operation,
+            operation::{Handler, Needs, Operation, Payload, Permission},
             passing::{Passed, is_noting, note, noting},
         },
-        connect::peers::relay_in,
-        streams::remote::is_list,
+        streams::remote::{claim_stream, is_list, send_streams},
     },
 };
 
@@ -43,18 +41,25 @@ const GOODBYE_PAUSE: Duration = Duration::from_secs(1);
 /// References that are dropped within this time are reported together.
 const RELEASE_PAUSE: Duration = Duration::from_millis(10);
 
+/// Keeps actors alive that another node has kept alive for the peer.
+static HOLD: Operation<Vec<ActorId>, ()> = Operation::new(Permission::new("distributed_actor::Node::hold"), Needs::Own);
+
+// These two need no permission, because they concern references that this node has sent or received already.
+
+/// Reports which of the actors that the peer keeps alive for this node are still referenced.
+static HOLDS: Operation<Vec<ActorId>, Vec<bool>> =
+    Operation::new(Permission::new("distributed_actor::Node::holds"), Needs::Nothing);
+/// Records that the peer has dropped references.
+static RELEASE: Operation<ReferenceCounts, ()> =
+    Operation::new(Permission::new("distributed_actor::Node::release"), Needs::Nothing);
+
 impl Inner {
     /// Describes a reference that is being encoded.
     pub(crate) fn passed(&self, id: &ActorId) -> Passed {
-        #[cfg(feature = "entities")]
-        if id.is_entity() {
-            return Passed::Actor { id: *id, keep: self.entities.known(id).ok().map(KeepAlive::Entity) };
-        }
-        let keep = if id.node() == self.id {
-            let local = self.actors.get(id.instance()).map(KeepAlive::Local);
-            local.or_else(|| self.foreign.get(id).map(KeepAlive::Foreign))
-        } else {
-            self.held.get(id).map(KeepAlive::Held)
+        let keep = match self.extensions.route(id) {
+            Some(route) => route.keep(id).map(KeepAlive::Routed),
+            None if id.node() == self.id => self.actors.get(id.instance()).map(KeepAlive::Local),
+            None => self.held.get(id).map(KeepAlive::Held),
         };
         Passed::Actor { id: *id, keep }
     }
@@ -154,7 +159,7 @@ impl Inner {
                 let Some(link) = inner.peers.attached(node) else { return };
                 for batch in held.chunks(BATCH_MAX) {
                     let ids: Vec<_> = batch.iter().map(|held| held.id()).collect();
-                    if link.ask::<_, ()>(Operation::Hold, &ids).await.is_ok() {
+                    if HOLD.ask(&link, &ids).await.is_ok() {
                         batch.iter().for_each(|held| held.arrived_from(node));
                     }
                 }
@@ -189,7 +194,7 @@ impl Inner {
 impl Link {
     /// Prepares the peer for references in a message that is about to be sent: tells it the addresses of the actors'
     /// nodes, and keeps the actors alive for it. Also begins to send the message's streams, and adds their numbers and
-    /// the names of its entities to `body`.
+    /// what extensions append to `body`.
     ///
     /// # Errors
     /// Fails if the peer, or all peers together, would have references to more actors than allowed, or if too many
@@ -201,24 +206,31 @@ impl Link {
 
     fn pass_some(&self, mut references: Vec<Passed>, body: &mut EncodeBuffer) -> Result<(), Box<str>> {
         let streams = references.extract_if(.., |passed| !matches!(passed, Passed::Actor { .. })).collect();
-        self.send_streams(streams, body)?;
-        #[cfg(feature = "entities")]
-        self.name_entities(&references, body)?;
+        send_streams(self, streams, body)?;
+        for extension in self.inner.extensions.iter() {
+            extension.send_references(self, &mut references, body)?;
+        }
         self.lend(references)
     }
 
+    /// Keeps actors of this node alive for the peer, which is sent their plain ids.
+    pub(crate) fn lend_own<'a>(&self, ids: impl IntoIterator<Item = &'a ActorId>) -> Result<(), SystemError> {
+        let own = ids.into_iter().filter(|id| id.node() == self.inner.id);
+        self.lend(own.map(|id| self.inner.passed(id)).collect()).map_err(|what| SystemError::Overloaded { what })
+    }
+
     /// Keeps the actors of these references alive for the peer.
-    pub(crate) fn lend(&self, references: Vec<Passed>) -> Result<(), Box<str>> {
+    fn lend(&self, references: Vec<Passed>) -> Result<(), Box<str>> {
         if references.is_empty() {
             return Ok(());
         }
         let ids = || {
             references.iter().filter_map(|passed| if let Passed::Actor { id, .. } = passed { Some(id) } else { None })
         };
-        let nodes: BTreeSet<_> = ids().filter(|id| !id.is_entity()).map(|id| id.node()).collect();
+        let nodes: BTreeSet<_> = ids().map(|id| id.node()).collect();
         self.introduce(nodes);
         let kept = references.into_iter().filter_map(|passed| match passed {
-            Passed::Actor { id, keep } if !id.is_entity() => Some((id, keep?)),
+            Passed::Actor { id, keep } => Some((id, keep?)),
             _ => None,
         });
         self.inner.lent.lend(&self.inner.limits, self.peer, kept)?;
@@ -236,7 +248,7 @@ impl Link {
         };
         for node in nodes {
             let addresses = self.inner.peers.addresses(node);
-            for relay in addresses.iter().filter_map(relay_in) {
+            for relay in addresses.iter().filter_map(Address::through) {
                 introduce(relay, &self.inner.peers.addresses(relay));
             }
             introduce(node, &addresses);
@@ -259,32 +271,10 @@ impl Link {
         for passed in references {
             match passed {
                 Passed::Actor { keep: Some(KeepAlive::Held(held)), .. } => held.arrived_from(self.peer()),
-                Passed::Arriving(stream) => self.claim_stream(&stream, body),
+                Passed::Arriving(stream) => claim_stream(self, &stream, body),
                 Passed::Actor { .. } | Passed::Departing(_) => {}
             }
         }
-    }
-
-    // The peer's messages about references. Only `hold` needs permission: the others concern references that this node
-    // has sent or received already.
-
-    pub(crate) fn release(&self, body: &[u8]) -> Result<(), SystemError> {
-        let released = read(Operation::Release, body)?;
-        self.inner.lent.release(self.peer(), released);
-        Ok(())
-    }
-
-    pub(crate) fn holds(&self, body: &[u8]) -> Result<Vec<bool>, SystemError> {
-        let actors: Vec<ActorId> = read(Operation::Holds, body)?;
-        let holds = |id| self.inner.held.get(id).is_some_and(|held| held.is_from(self.peer()));
-        Ok(actors.iter().map(holds).collect())
-    }
-
-    pub(crate) fn hold(&self, body: &[u8]) -> Result<(), SystemError> {
-        self.may_ask(Operation::Hold)?;
-        let actors: Vec<ActorId> = read(Operation::Hold, body)?;
-        let own = actors.iter().filter(|id| id.node() == self.inner.id);
-        self.lend(own.map(|id| self.inner.passed(id)).collect()).map_err(|what| SystemError::Overloaded { what })
     }
 }
 
@@ -300,12 +290,28 @@ fn without_names(rest: &mut Bytes, names: &NameTable) -> usize {
     length
 }
 
-fn read<T: DeserializeOwned>(operation: Operation, body: &[u8]) -> Result<Vec<T>, SystemError> {
-    let values: Vec<T> = Postcard::read_own(body).map_err(|error| operation.bad_arguments(&error))?;
-    if values.len() > BATCH_MAX {
+/// Returns the handlers for a peer's messages about references.
+pub(super) fn operations() -> [Handler; 3] {
+    [
+        HOLD.handler(|link, actors, reply| reply.send(batch(&HOLD, actors).and_then(|actors| link.lend_own(&actors)))),
+        HOLDS.handler(|link, actors, reply| {
+            let holds = |id| link.inner.held.get(&id).is_some_and(|held| held.is_from(link.peer()));
+            reply.send(batch(&HOLDS, actors).map(|actors| actors.into_iter().map(holds).collect()));
+        }),
+        RELEASE.handler(|link, released, reply| {
+            reply.send(batch(&RELEASE, released).map(|released| link.inner.lent.release(link.peer(), released)));
+        }),
+    ]
+}
+
+fn batch<T, R: Payload>(operation: &Operation<Vec<T>, R>, actors: Vec<T>) -> Result<Vec<T>, SystemError>
+where
+    Vec<T>: Payload,
+{
+    if actors.len() > BATCH_MAX {
         return Err(operation.bad_arguments(&format_args!("more than {BATCH_MAX} actors")));
     }
-    Ok(values)
+    Ok(actors)
 }
 
 /// Regularly asks peers whether they still have the references that were sent to them.
@@ -320,7 +326,7 @@ async fn check(inner: Arc<Inner>) {
             let Some(link) = inner.peers.attached(peer) else { continue };
             for asked in loans.chunks(BATCH_MAX) {
                 let ids: Vec<_> = asked.iter().map(|(id, _)| *id).collect();
-                match link.ask::<_, Vec<bool>>(Operation::Holds, &ids).await {
+                match HOLDS.ask(&link, &ids).await {
                     Ok(holds) => inner.lent.checked(peer, asked, &holds),
                     // The peer is asked again next time.
                     Err(_) => break,
@@ -339,7 +345,7 @@ async fn release(inner: Arc<Inner>) {
             // A peer that is not connected asks about its references when it is back.
             let Some(link) = inner.peers.attached(peer) else { continue };
             for batch in released.chunks(BATCH_MAX) {
-                link.tell(Operation::Release, &batch.to_vec());
+                RELEASE.tell(&link, &batch.to_vec());
             }
         }
     }

@@ -12,9 +12,8 @@ use std::{
 };
 
 use actor_core::{ActorSystem, AnyLocal, WeakAnyLocal};
+use actor_wire::lock;
 use tokio::sync::Notify;
-
-use crate::lock::lock;
 
 /// Number of parts of the table. Each has its own lock, which is enough for threads that spawn and look up at the same
 /// time.
@@ -83,7 +82,7 @@ impl<S: ActorSystem> Actors<S> {
     }
 
     /// Adds an actor under one more number.
-    #[cfg(feature = "entities")]
+
     pub(crate) fn insert(&self, instance: u64, actor: WeakAnyLocal<S>) {
         self.part(instance).actors.insert(instance, actor);
     }

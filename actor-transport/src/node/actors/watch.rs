@@ -11,8 +11,11 @@ use tokio::sync::oneshot;
 
 use crate::node::{
     Inner, Link, Node,
-    calls::operation::{NODE_INSTANCE, Operation},
+    calls::operation::{NODE_INSTANCE, Permission},
 };
+
+/// Lets a peer wait for the end of an actor.
+pub(crate) static WATCH: Permission = Permission::new("distributed_actor::Node::watch").public();
 
 impl Node {
     /// Waits until the connection to a node is lost, and returns the reason.
@@ -48,53 +51,50 @@ impl Node {
     }
 }
 
-impl Inner {
-    /// Waits for the end of an actor, wherever it runs.
-    pub(crate) async fn watch(self: &Arc<Self>, target: ActorId) -> Terminated {
-        /// Waits for the end of an actor. If dropped early, tells the peer that the watch is over, unless others still
-        /// wait.
-        struct Watch<'a> {
-            link: &'a Link,
-            instance: u64,
-            ended: Option<oneshot::Receiver<Terminated>>,
+/// Waits for the end of an actor, wherever it runs.
+pub(crate) async fn watch(inner: &Arc<Inner>, target: ActorId) -> Terminated {
+    /// Waits for the end of an actor. If dropped early, tells the peer that the watch is over, unless others still
+    /// wait.
+    struct Watch<'a> {
+        link: &'a Link,
+        instance: u64,
+        ended: Option<oneshot::Receiver<Terminated>>,
+    }
+    impl Drop for Watch<'_> {
+        fn drop(&mut self) {
+            drop(self.ended.take());
+            let Self { link, instance, .. } = *self;
+            link.watches.remove_closed(instance, || link.with(|session| session.unwatch(instance)));
         }
-        impl Drop for Watch<'_> {
-            fn drop(&mut self) {
-                drop(self.ended.take());
-                let Self { link, instance, .. } = *self;
-                link.watches.remove_closed(instance, || link.with(|session| session.unwatch(instance)));
-            }
-        }
+    }
 
-        if self.foreign.get(&target).is_some() {
-            // Nothing tells when such a service ends, and the next call may find it again.
-            self.unless_closed(pending::<()>()).await;
-            return Terminated::Stopped;
-        }
-        if target.node() == self.id {
-            return match self.local(&target) {
-                Ok(actor) => {
-                    let ended = actor.terminated();
-                    drop(actor);
-                    ended.await
-                }
-                Err(_) => Terminated::NoSuchActor,
-            };
-        }
-        let link = match self.link_by_id(target.node()) {
-            Ok(link) => link,
-            Err(error) => return not_reached(target.node(), &error),
+    if inner.extensions.route(&target).is_some_and(|route| route.never_ends()) {
+        inner.unless_closed(pending::<()>()).await;
+        return Terminated::Stopped;
+    }
+    if target.node() == inner.id {
+        return match inner.local(&target) {
+            Ok(actor) => {
+                let ended = actor.terminated();
+                drop(actor);
+                ended.await
+            }
+            Err(_) => Terminated::NoSuchActor,
         };
-        let instance = target.instance();
-        let ended = match link.watches.add(instance, || link.with(|session| session.watch(instance))) {
-            Ok(ended) => ended,
-            Err(error) => return not_reached(target.node(), &error),
-        };
-        let mut watch = Watch { link: &link, instance, ended: Some(ended) };
-        match watch.ended.as_mut() {
-            Some(ended) => ended.await.unwrap_or_else(|_| not_reached(target.node(), &SystemError::ShuttingDown)),
-            None => Terminated::NoSuchActor,
-        }
+    }
+    let link = match inner.link_by_id(target.node()) {
+        Ok(link) => link,
+        Err(error) => return not_reached(target.node(), &error),
+    };
+    let instance = target.instance();
+    let ended = match link.watches.add(instance, || link.with(|session| session.watch(instance))) {
+        Ok(ended) => ended,
+        Err(error) => return not_reached(target.node(), &error),
+    };
+    let mut watch = Watch { link: &link, instance, ended: Some(ended) };
+    match watch.ended.as_mut() {
+        Some(ended) => ended.await.unwrap_or_else(|_| not_reached(target.node(), &SystemError::ShuttingDown)),
+        None => Terminated::NoSuchActor,
     }
 }
 
@@ -102,30 +102,28 @@ fn not_reached(node: NodeId, error: &SystemError) -> Terminated {
     Terminated::NodeLost(NetworkError::new(node, error.to_string()))
 }
 
-impl Link {
-    /// Begins to watch an actor of this node for the peer.
-    pub(crate) fn serve_watch(self: &Arc<Self>, instance: u64) {
-        // A peer that may not watch does not learn whether the actor exists.
-        let actor = self.inner.actors.open_to_peers(instance).filter(|_| self.may_ask(Operation::Watch).is_ok());
-        let how = match actor.map(|actor| Box::pin(actor.terminated())) {
-            Some(end) => self.watches.serve(instance, end, &self.end_waker(instance)),
-            None => Some(Terminated::NoSuchActor),
-        };
-        if let Some(how) = how {
-            self.with(|session| session.terminated(instance, how));
-        }
+/// Begins to watch an actor of this node for the peer.
+pub(crate) fn serve_watch(link: &Arc<Link>, instance: u64) {
+    // A peer that may not watch does not learn whether the actor exists.
+    let actor = link.inner.actors.open_to_peers(instance).filter(|_| WATCH.check(link).is_ok());
+    let how = match actor.map(|actor| Box::pin(actor.terminated())) {
+        Some(end) => link.watches.serve(instance, end, &end_waker(link, instance)),
+        None => Some(Terminated::NoSuchActor),
+    };
+    if let Some(how) = how {
+        link.with(|session| session.terminated(instance, how));
     }
+}
 
-    /// Tells the peer which of the actors that it watches have ended.
-    pub(crate) fn tell_ends(self: &Arc<Self>) {
-        for (instance, how) in self.watches.take_ended(|instance| self.end_waker(instance)) {
-            self.with(|session| session.terminated(instance, how));
-        }
+/// Tells the peer which of the actors that it watches have ended.
+pub(crate) fn tell_ends(link: &Arc<Link>) {
+    for (instance, how) in link.watches.take_ended(|instance| end_waker(link, instance)) {
+        link.with(|session| session.terminated(instance, how));
     }
+}
 
-    fn end_waker(self: &Arc<Self>, instance: u64) -> Waker {
-        Arc::new(EndWaker { link: Arc::downgrade(self), instance }).into()
-    }
+fn end_waker(link: &Arc<Link>, instance: u64) -> Waker {
+    Arc::new(EndWaker { link: Arc::downgrade(link), instance }).into()
 }
 
 /// Wakes the writer of a link when an actor ends that the peer watches.

@@ -7,9 +7,8 @@ use std::{
 };
 
 use actor_core::{BoxFuture, Terminated};
+use actor_wire::lock;
 use tokio::sync::oneshot;
-
-use crate::lock::lock;
 
 #[derive(Default)]
 pub(crate) struct Watches {

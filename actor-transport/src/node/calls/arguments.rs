@@ -20,8 +20,21 @@ pub struct NodeEncoder {
     pub(crate) body: EncodeBuffer,
     /// The references among the arguments.
     pub(crate) references: Vec<Passed>,
+    /// `true` if the arguments are the pieces of JSON, and the result has to be, too.
+    pub(crate) is_json: bool,
     /// Why an argument could not be encoded. The node adds the method's name, which is not known here.
     pub(crate) failed: Option<Box<str>>,
+}
+
+impl NodeEncoder {
+    /// Checks that all arguments of this method could be encoded.
+    #[inline]
+    pub(crate) fn check(&self, method: &str) -> Result<(), SystemError> {
+        match &self.failed {
+            Some(why) => Err(SystemError::Unencodable { method: method.into(), why: why.clone() }),
+            None => Ok(()),
+        }
+    }
 }
 
 impl InvocationEncoder for NodeEncoder {
@@ -142,16 +155,7 @@ impl InvocationDecoder for NodeDecoder {
         match &mut self.source {
             ArgumentSource::Here(here) => {
                 let (context, streams) = &mut **here;
-                if streams.is_empty() {
-                    return decode(&mut self.body, context);
-                }
-                let (decoded, passed) = noting(|| decode(&mut self.body, context));
-                for passed in passed {
-                    if let Passed::Arriving(stream) = passed {
-                        stream.read_here(streams, context);
-                    }
-                }
-                decoded
+                decode_here(streams, context, || decode(&mut self.body, context))
             }
             ArgumentSource::Peer(link) => link.decode(&mut self.body, |body| decode(body, &link.context_of_arguments)),
         }
@@ -209,4 +213,22 @@ impl Drop for ArgumentMemory {
     fn drop(&mut self) {
         self.share.give_back(self.bytes);
     }
+}
+
+/// Decodes a value that was encoded on this node, and begins to read those of `streams` that it refers to.
+pub(crate) fn decode_here<T>(
+    streams: &mut [Option<EncodedItems>],
+    context: &DecodeContext,
+    decode: impl FnOnce() -> T,
+) -> T {
+    if streams.is_empty() {
+        return decode();
+    }
+    let (decoded, passed) = noting(decode);
+    for passed in passed {
+        if let Passed::Arriving(stream) = passed {
+            stream.read_here(streams, context);
+        }
+    }
+    decoded
 }

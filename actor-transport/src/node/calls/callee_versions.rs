@@ -9,8 +9,7 @@ use std::{
 };
 
 use actor_core::Results;
-
-use crate::lock::lock;
+use actor_wire::lock;
 
 /// What a caller knows of its callee's versions.
 #[derive(Default)]

@@ -1,10 +1,10 @@
 //! Sends and serves calls and operations.
 
 pub(crate) mod arguments;
-pub(crate) mod ask;
 pub(crate) mod callee_versions;
 pub(crate) mod dynamic;
 pub(crate) mod encoded;
+pub(crate) mod encoded_reply;
 pub(crate) mod error_policy;
 pub(crate) mod operation;
 pub(crate) mod passing;

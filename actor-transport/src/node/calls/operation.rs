@@ -1,270 +1,237 @@
-//! The operations of a node itself. The `authorize` hook sees them as methods.
+//! Requests to a node itself (`docs/protocol.md`, section 5). The `authorize` hook sees them as methods.
 
-use std::{fmt, sync::Arc};
+use std::{
+    fmt,
+    marker::PhantomData,
+    pin::Pin,
+    sync::Arc,
+    task::{Context, Poll, ready},
+    time::Duration,
+};
 
-use actor_core::{__macro::MethodParts, ActorId, LinkSignal, MethodInfo, Postcard, SystemError};
+use actor_core::{__macro::MethodParts, CodecError, EncodeBuffer, MethodInfo, Postcard, RemoteCall, SystemError};
 use bytes::Bytes;
+use serde::{Serialize, de::DeserializeOwned};
 
-use super::reply::NodeReply;
-use crate::{node::Link, snapshot::SnapshotRequest};
-
-/// Maximum length of a message between linked actors, in bytes.
-const LINK_LENGTH_MAX: usize = 8192;
+use super::{
+    reply::NodeReply,
+    send::{PendingCast, PendingReply, begin, begin_cast, key_of, outgoing},
+};
+use crate::{node::Link, protocol::ReplyBody};
 
 /// The instance number of the node itself.
 pub(crate) const NODE_INSTANCE: u64 = 0;
 
-/// By how many of its methods an actor is recognized that is looked up.
-pub(crate) const LOOK_UP_METHODS_MAX: usize = 64;
-
-/// An operation of the node itself (`docs/protocol.md`, section 5).
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Operation {
-    /// Looks up an actor by name.
-    LookUp,
-    /// Stops an actor.
-    Stop,
-    /// Links an actor of the peer to one of this node.
-    Link,
-    /// Keeps actors alive that another node has kept alive for the peer.
-    Hold,
-    /// Reports which of the actors that the peer keeps alive for this node are still referenced.
-    Holds,
-    /// Records that the peer has dropped references.
-    Release,
-    /// Relays bytes to another node.
-    Relay,
-    /// Reports the state of the node.
-    Snapshot,
-    /// Reports what is known about an actor.
-    Inspect,
-    /// Reports the problems, stores and entities of the node. It needs the permission for `Snapshot`.
-    Diagnose,
-    /// Waits for the end of an actor.
-    Watch,
-    /// Registers an actor that the peer starts here under a name.
-    Register,
-    /// Takes part in the cluster.
-    Gossip,
-    /// Calls the reminders of entities that are due.
-    #[cfg(feature = "entities")]
-    Remind,
+/// Something that the `authorize` hook allows or refuses.
+pub(crate) struct Permission {
+    info: MethodInfo,
+    /// `true` if a node without a hook also grants it to peers that have no certificate.
+    is_public: bool,
 }
 
-static LOOK_UP: MethodInfo = info("distributed_actor::Node::lookup", "lookup");
-static STOP: MethodInfo = info("distributed_actor::Node::stop", "stop");
-static LINK: MethodInfo = info("distributed_actor::Node::link", "link");
-static HOLD: MethodInfo = info("distributed_actor::Node::hold", "hold");
-static HOLDS: MethodInfo = info("distributed_actor::Node::holds", "holds");
-static RELEASE: MethodInfo = info("distributed_actor::Node::release", "release");
-static RELAY: MethodInfo = info("distributed_actor::Node::relay", "relay");
-static SNAPSHOT: MethodInfo = info("distributed_actor::Node::snapshot", "snapshot");
-static INSPECT: MethodInfo = info("distributed_actor::Node::inspect", "inspect");
-static DIAGNOSE: MethodInfo = info("distributed_actor::Node::diagnose", "diagnose");
-static WATCH: MethodInfo = info("distributed_actor::Node::watch", "watch");
-static REGISTER: MethodInfo = info("distributed_actor::Node::register", "register");
-static GOSSIP: MethodInfo = info("distributed_actor::Node::gossip", "gossip");
-#[cfg(feature = "entities")]
-static REMIND: MethodInfo = info("distributed_actor::Node::remind", "remind");
-
-impl Operation {
-    /// Returns the operation that a peer calls by this name. The others are frames, or part of a constructor's call.
-    pub(crate) fn called(name: &str) -> Option<Self> {
-        let called = [
-            Self::LookUp,
-            Self::Stop,
-            Self::Link,
-            Self::Hold,
-            Self::Holds,
-            Self::Release,
-            Self::Relay,
-            Self::Snapshot,
-            Self::Inspect,
-            Self::Diagnose,
-            #[cfg(feature = "entities")]
-            Self::Remind,
-        ];
-        called.into_iter().find(|operation| operation.name() == name)
+impl Permission {
+    /// Creates a permission with a name such as `distributed_actor::Node::stop`.
+    pub(crate) const fn new(name: &'static str) -> Self {
+        let info = MethodInfo::new(MethodParts {
+            name,
+            module: "distributed_actor",
+            actor: "Node",
+            method: name.split_at(concat!("distributed_actor", "::Node::").len()).1,
+            parameters: &[],
+            result: "()",
+            error: None,
+            docs: "",
+            signature: "",
+            is_async: false,
+            uses_context: false,
+            completes: false,
+            is_urgent: false,
+            constructs: false,
+            is_exclusive: false,
+            of_protocol: false,
+            position: 0,
+        });
+        Self { info, is_public: false }
     }
 
-    pub(crate) fn name(self) -> &'static str {
-        self.info().name()
+    pub(crate) const fn public(self) -> Self {
+        Self { is_public: true, ..self }
     }
 
-    pub(crate) fn bad_arguments(self, why: &dyn fmt::Display) -> SystemError {
+    /// Checks that the peer has this permission.
+    ///
+    /// # Errors
+    /// [`SystemError::Unauthorized`] if it has not, or if the hook panicked.
+    pub(crate) fn check(&self, link: &Link) -> Result<(), SystemError> {
+        link.authorize(&self.info, self.is_public)
+    }
+}
+
+/// The permission that the node checks before it reads the arguments of an operation.
+pub(crate) enum Needs {
+    /// The permission with the operation's name.
+    Own,
+    Other(&'static Permission),
+    /// None. The handler checks what it needs.
+    Nothing,
+}
+
+/// A request to a node, with arguments of type `A` and a result of type `R`. Each one is a static.
+pub(crate) struct Operation<A, R> {
+    pub(crate) permission: Permission,
+    needs: Needs,
+    /// Maximum length of the arguments, in bytes.
+    length_max: usize,
+    types: PhantomData<fn(A) -> R>,
+}
+
+impl<A: Payload, R: Payload> Operation<A, R> {
+    /// Creates an operation with the name of this permission.
+    pub(crate) const fn new(permission: Permission, needs: Needs) -> Self {
+        Self { permission, needs, length_max: usize::MAX, types: PhantomData }
+    }
+
+    pub(crate) const fn with_length_max(self, length_max: usize) -> Self {
+        Self { length_max, ..self }
+    }
+
+    pub(crate) fn name(&self) -> &'static str {
+        self.permission.info.name()
+    }
+
+    pub(crate) fn bad_arguments(&self, why: &dyn fmt::Display) -> SystemError {
         SystemError::BadArguments { method: self.name().into(), why: why.to_string().into() }
     }
 
-    pub(crate) fn info(self) -> &'static MethodInfo {
-        match self {
-            Self::LookUp => &LOOK_UP,
-            Self::Stop => &STOP,
-            Self::Link => &LINK,
-            Self::Hold => &HOLD,
-            Self::Holds => &HOLDS,
-            Self::Release => &RELEASE,
-            Self::Relay => &RELAY,
-            Self::Snapshot => &SNAPSHOT,
-            Self::Inspect => &INSPECT,
-            Self::Diagnose => &DIAGNOSE,
-            Self::Watch => &WATCH,
-            Self::Register => &REGISTER,
-            Self::Gossip => &GOSSIP,
-            #[cfg(feature = "entities")]
-            Self::Remind => &REMIND,
-        }
-    }
-}
-
-const fn info(name: &'static str, method: &'static str) -> MethodInfo {
-    MethodInfo::new(MethodParts {
-        name,
-        module: "distributed_actor",
-        actor: "Node",
-        method,
-        parameters: &[],
-        result: "()",
-        error: None,
-        docs: "",
-        signature: "",
-        is_async: false,
-        uses_context: false,
-        completes: false,
-        is_urgent: false,
-        constructs: false,
-        is_exclusive: false,
-        of_protocol: false,
-        position: 0,
-    })
-}
-
-impl Link {
-    /// Runs an operation of the node itself for the peer.
-    pub(crate) fn operate(self: &Arc<Self>, operation: Operation, body: &Bytes, reply: NodeReply) {
-        match operation {
-            Operation::LookUp => self.look_up(body, reply),
-            Operation::Stop => self.stop(body, reply),
-            Operation::Link => self.link_signal(body, reply),
-            Operation::Hold => reply.answer_with(self.hold(body)),
-            Operation::Holds => reply.answer_with(self.holds(body)),
-            Operation::Relay => self.relay(body, reply),
-            Operation::Release => reply.answer_with(self.release(body)),
-            Operation::Snapshot | Operation::Inspect | Operation::Diagnose => self.look_inside(operation, body, reply),
-            #[cfg(feature = "entities")]
-            Operation::Remind => self.remind(body, reply),
-            // These are frames of their own, or part of a constructor's call.
-            Operation::Watch | Operation::Gossip | Operation::Register => {
-                reply.fail(SystemError::UnknownMethod { method: operation.name().into() });
-            }
-        }
+    /// Asks a peer, and waits for the answer as long as for a call.
+    pub(crate) fn ask(&'static self, link: &Arc<Link>, arguments: &A) -> Asking<R> {
+        self.ask_within(link, arguments, link.inner.settings.call_timeout)
     }
 
-    fn look_up(self: &Arc<Self>, body: &[u8], reply: NodeReply) {
-        if let Err(error) = self.may_ask(Operation::LookUp) {
-            return reply.fail(error);
-        }
-        let parsed = Postcard::take_own::<String>(body).and_then(|(name, rest)| {
-            let methods: Vec<u64> = if rest.is_empty() { Vec::new() } else { Postcard::read_own(rest)? };
-            Ok((name, methods))
-        });
-        match parsed {
-            #[cfg(feature = "entities")]
-            Ok((name, _)) if crate::extensions::entities::names::is_name(&name) => self.look_up_entity(&name, reply),
-            Ok((name, methods)) => match self.inner.retained.named(&name) {
-                Some(id) if !self.has_any(&id, &methods) => {
-                    let (actor, expected) = (id.to_string().into(), "type that was looked up".into());
-                    reply.fail(SystemError::WrongType { actor, expected });
-                }
-                // The peer holds a reference from now on.
-                Some(id) => match self.lend(vec![self.inner.passed(&id)]) {
-                    Ok(()) => reply.encoded(&id),
-                    Err(what) => reply.fail(SystemError::Overloaded { what }),
-                },
-                None => reply.fail(SystemError::UnknownName { name: name.into() }),
-            },
-            Err(error) => reply.fail(Operation::LookUp.bad_arguments(&error)),
-        }
+    pub(crate) fn ask_within(&'static self, link: &Arc<Link>, arguments: &A, timeout: Duration) -> Asking<R> {
+        self.ask_behind(link, None, arguments, &RemoteCall::new(timeout))
     }
 
-    /// Returns `true` if the actor has one of the methods with these hashes, or there are none. An actor of another
-    /// node is not asked.
-    fn has_any(&self, id: &ActorId, methods: &[u64]) -> bool {
-        if methods.is_empty() || id.node() != self.inner.id {
-            return true;
-        }
-        let Some(actor) = self.inner.actors.get(id.instance()) else { return true };
-        methods.iter().take(LOOK_UP_METHODS_MAX).any(|hash| actor.method_and_types(*hash).is_some())
-    }
-
-    fn look_inside(&self, operation: Operation, body: &[u8], reply: NodeReply) {
-        // A hook that keeps peers from snapshots also keeps them from what later versions report.
-        let permission = if operation == Operation::Diagnose { Operation::Snapshot } else { operation };
-        if let Err(error) = self.may_ask(permission) {
-            return reply.fail(error);
-        }
-        let bad = |error| operation.bad_arguments(&error);
-        if operation == Operation::Inspect {
-            let id = Postcard::read_own::<ActorId>(body).map_err(bad);
-            return reply.answer_with(id.and_then(|id| self.inner.details(&id)));
-        }
-        match Postcard::read_own::<SnapshotRequest>(body) {
-            // It may take milliseconds, in which the other calls of the peer are to go on.
-            Ok(request) => {
-                let inner = self.inner.clone();
-                self.inner.run(Box::pin(async move {
-                    match operation {
-                        Operation::Diagnose => reply.encoded(&inner.diagnose(&request).await),
-                        _ => reply.encoded(&inner.snapshot_in_steps(&request).await),
-                    }
-                }));
-            }
-            Err(error) => reply.fail(bad(error)),
-        }
-    }
-
-    fn stop(&self, body: &[u8], reply: NodeReply) {
-        if let Err(error) = self.may_ask(Operation::Stop) {
-            return reply.fail(error);
-        }
-        match Postcard::read_own::<u64>(body) {
-            Ok(instance) => {
-                if let Some(actor) = self.inner.actors.open_to_peers(instance) {
-                    actor.stop();
-                }
-                reply.encoded(&());
-            }
-            Err(error) => reply.fail(Operation::Stop.bad_arguments(&error)),
-        }
-    }
-
-    /// Passes a signal from an actor of the peer to an actor of this node that it links to.
+    /// Asks a peer once the earlier calls and casts to its actor `behind` have been sent.
     ///
-    /// Only new links need permission. The other signals concern actors that are already linked, either with permission
-    /// or because this node's actor has made the link.
-    fn link_signal(&self, body: &[u8], reply: NodeReply) {
-        let bad = |why: &dyn fmt::Display| Operation::Link.bad_arguments(why);
-        if body.len() > LINK_LENGTH_MAX {
-            return reply.fail(bad(&format_args!("it is longer than {LINK_LENGTH_MAX} bytes")));
+    /// Like the other ways to ask, this queues the request before it returns, so requests keep their order.
+    pub(crate) fn ask_behind(
+        &'static self,
+        link: &Arc<Link>,
+        behind: Option<u64>,
+        arguments: &A,
+        call: &RemoteCall,
+    ) -> Asking<R> {
+        let outgoing = outgoing(NODE_INSTANCE, key_of(&self.permission.info, None), call, &[]);
+        let pending = self.encode(arguments).and_then(|body| begin(link.clone(), behind, &outgoing, body));
+        Asking { name: self.name(), pending, result: PhantomData }
+    }
+
+    /// Sends the request without waiting for an answer.
+    pub(crate) fn tell(&'static self, link: &Arc<Link>, arguments: &A) {
+        let call = RemoteCall::new(link.inner.settings.call_timeout);
+        let outgoing = outgoing(NODE_INSTANCE, key_of(&self.permission.info, None), &call, &[]);
+        // Sent here, so that it keeps its order with earlier messages. A task then waits until it is handed over,
+        // because dropping the cast before would cancel it.
+        let Ok(key) = self.encode(arguments).and_then(|body| begin_cast(link, &outgoing, body)) else { return };
+        let waiting = link.clone();
+        link.inner.runtimes.run(Box::pin(async move {
+            let _ = PendingCast::new(&waiting, key).await;
+        }));
+    }
+
+    /// Returns what serves this operation. `serve` runs on the reader's task, for requests that are authorized and valid.
+    pub(crate) fn handler(&'static self, serve: fn(&Arc<Link>, A, Responder<R>)) -> Handler {
+        let serve = Box::new(move |link: &Arc<Link>, body: &Bytes, reply: NodeReply| match self.read(link, body) {
+            Ok(arguments) => serve(link, arguments, Responder(reply, PhantomData)),
+            Err(error) => reply.fail(error),
+        });
+        Handler { name: self.name(), serve }
+    }
+
+    fn read(&self, link: &Link, body: &Bytes) -> Result<A, SystemError> {
+        match self.needs {
+            Needs::Own => self.permission.check(link)?,
+            Needs::Other(permission) => permission.check(link)?,
+            Needs::Nothing => {}
         }
-        let (instance, from, signal) = match Postcard::read_own::<(u64, ActorId, LinkSignal)>(body) {
-            Ok(said) => said,
-            Err(error) => return reply.fail(bad(&error)),
+        if body.len() > self.length_max {
+            return Err(self.bad_arguments(&format_args!("it is longer than {} bytes", self.length_max)));
+        }
+        A::read(body).map_err(|error| self.bad_arguments(&error))
+    }
+
+    fn encode(&self, arguments: &A) -> Result<EncodeBuffer, SystemError> {
+        let mut body = EncodeBuffer::new();
+        let unencodable =
+            |why: CodecError| SystemError::Unencodable { method: self.name().into(), why: why.to_string().into() };
+        arguments.write(&mut body).map(|()| body).map_err(unencodable)
+    }
+}
+
+/// The arguments or the result of an operation. Every serde type is one.
+pub(crate) trait Payload: Sized + Send + 'static {
+    fn write(&self, body: &mut EncodeBuffer) -> Result<(), CodecError>;
+
+    /// Decodes a peer's bytes, within the limits for depth and memory.
+    fn read(body: &Bytes) -> Result<Self, CodecError>;
+}
+
+impl<T: Serialize + DeserializeOwned + Send + 'static> Payload for T {
+    fn write(&self, body: &mut EncodeBuffer) -> Result<(), CodecError> {
+        <Postcard as actor_core::Codec<T>>::encode(self, body)
+    }
+
+    fn read(body: &Bytes) -> Result<Self, CodecError> {
+        Postcard::read_own(body)
+    }
+}
+
+/// Waits for the result of an operation. If it is dropped early, the request is cancelled.
+pub(crate) struct Asking<R> {
+    name: &'static str,
+    pending: Result<PendingReply<'static>, SystemError>,
+    result: PhantomData<fn() -> R>,
+}
+
+impl<R: Payload> Future for Asking<R> {
+    type Output = Result<R, SystemError>;
+
+    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
+        let result = match ready!(self.pending.as_mut().map_err(|error| error.clone())?.poll(cx))? {
+            ReplyBody::Value(body) => R::read(&body).map_err(|error| error.to_string()),
+            ReplyBody::Thrown(_) => Err("it has no error of its own".into()),
         };
-        if from.node() != self.peer() {
-            return reply.fail(bad(&format_args!("{from} does not live on node {}", self.peer())));
+        Poll::Ready(result.map_err(|why| SystemError::BadReply { method: self.name.into(), why: why.into() }))
+    }
+}
+
+/// Serves one operation.
+pub(crate) struct Handler {
+    pub(crate) name: &'static str,
+    #[allow(clippy::type_complexity, reason = "an alias would be used once")]
+    pub(crate) serve: Box<dyn Fn(&Arc<Link>, &Bytes, NodeReply) + Send + Sync>,
+}
+
+/// Answers one request. If it is dropped without an answer, the request fails.
+pub(crate) struct Responder<R>(NodeReply, PhantomData<fn(R)>);
+
+impl<R: Payload> Responder<R> {
+    pub(crate) fn send(mut self, result: Result<R, SystemError>) {
+        match result {
+            Ok(value) => self.0.answer(false, |body| value.write(body)),
+            Err(error) => self.0.fail(error),
         }
-        let is_new = !matches!(signal, LinkSignal::Unlink | LinkSignal::Ended(_));
-        if is_new && let Err(error) = self.may_link() {
-            return reply.fail(error);
-        }
-        if is_new && self.watches.waiting() >= self.inner.limits.watches_max {
-            return reply.fail(SystemError::Overloaded { what: "too many actors of the node are linked".into() });
-        }
-        if let Some(actor) = self.inner.actors.get(instance).filter(|actor| !is_new || !actor.is_local_only()) {
-            actor.link_signal(from, signal);
-        }
-        // Each actor link has a task. This answer, which gives the peer room for more casts, is sent by a task that
-        // runs after them. Otherwise, tasks that have started and ended would pile up.
-        self.inner.run(Box::pin(async move { reply.encoded(&()) }));
+    }
+
+    /// Answers from a task of its own, so that the peer's other calls go on meanwhile.
+    pub(crate) fn later(self, result: impl Future<Output = Result<R, SystemError>> + Send + 'static) {
+        let inner = self.0.link.inner.clone();
+        inner.runtimes.run(Box::pin(async move { self.send(result.await) }));
+    }
+
+    /// Returns the responder for a request whose result has another type than usual.
+    pub(crate) fn of_type<T>(self) -> Responder<T> {
+        Responder(self.0, PhantomData)
     }
 }

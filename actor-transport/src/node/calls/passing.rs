@@ -9,10 +9,10 @@ use std::{
 };
 
 use actor_core::{ActorId, DecodeContext, EncodeBuffer, SystemError, catch_panic};
+use actor_wire::now;
 
 use super::encoded::EncodedItems;
 use crate::{
-    clock::now,
     node::{Link, Node, actors::lent::KeepAlive},
     protocol::{ItemsRoom, OutgoingItems},
 };

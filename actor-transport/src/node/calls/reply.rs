@@ -3,12 +3,15 @@
 use std::sync::Arc;
 
 use actor_core::{
-    ActorId, CallSide, Codec, DeadLetter, EncodeBuffer, ErrorType, MethodInfo, OnceId, OnceReply, Outcome, Postcard,
-    ResultHandler, SystemError,
+    ActorId, CallSide, Codec, CodecError, DeadLetter, EncodeBuffer, ErrorType, MethodInfo, OnceId, OnceReply, Outcome,
+    Postcard, ResultHandler, SystemError,
 };
 use bytes::Bytes;
 
-use super::{error_policy::opaque_text, passing::noting};
+use super::{
+    error_policy::opaque_text,
+    passing::{Passed, noting},
+};
 use crate::{
     node::Link,
     protocol::{InboundCastKey, InboundKey, RemoteMethod, Reply},
@@ -24,7 +27,7 @@ pub(crate) enum Origin {
 
 /// Answers one call of a peer, exactly once. If it is dropped without an answer, the call fails.
 pub struct NodeReply {
-    link: Arc<Link>,
+    pub(super) link: Arc<Link>,
     origin: Origin,
     instance: u64,
     method: Arc<RemoteMethod>,
@@ -90,42 +93,31 @@ impl NodeReply {
         self.send(!is_value, &mut buffer);
     }
 
-    pub(crate) fn answer_with<T>(self, result: Result<T, SystemError>)
-    where
-        Postcard: Codec<T>,
-    {
-        match result {
-            Ok(value) => self.encoded(&value),
-            Err(error) => self.fail(error),
-        }
-    }
-
-    /// Answers with a value.
-    pub(crate) fn encoded<T>(mut self, value: &T)
-    where
-        Postcard: Codec<T>,
-    {
-        self.answer(value, false);
-    }
-
-    /// Answers with the method's result, or with its own error if `thrown` is set.
-    fn answer<T>(&mut self, value: &T, thrown: bool)
-    where
-        Postcard: Codec<T>,
-    {
+    /// Answers with the value that `encode` writes: the result, or the method's own error if `thrown` is set.
+    pub(super) fn answer(&mut self, thrown: bool, encode: impl FnOnce(&mut EncodeBuffer) -> Result<(), CodecError>) {
         if matches!(self.origin, Origin::Cast(_)) {
             return self.done();
         }
         let mut buffer = EncodeBuffer::new();
-        let (encoded, references) = noting(|| Postcard::encode(value, &mut buffer));
-        if let Err(error) = encoded {
-            let why = format!("it could not be encoded: {error}").into();
-            return self.failed(SystemError::BadReply { method: self.method.name.clone(), why });
+        match noting(|| encode(&mut buffer)) {
+            (Ok(()), references) if references.is_empty() => self.send(thrown, &mut buffer),
+            (encoded, references) => self.pass_and_send(thrown, &mut buffer, encoded, references),
         }
-        if let Err(why) = self.link.pass(references, &mut buffer) {
-            return self.failed(SystemError::BadReply { method: self.method.name.clone(), why });
+    }
+
+    /// Sends a result that refers to actors or streams, or fails the call if the result could not be encoded.
+    fn pass_and_send(
+        &mut self,
+        thrown: bool,
+        body: &mut EncodeBuffer,
+        encoded: Result<(), CodecError>,
+        references: Vec<Passed>,
+    ) {
+        let encoded = encoded.map_err(|error| format!("it could not be encoded: {error}").into());
+        match encoded.and_then(|()| self.link.pass(references, body)) {
+            Ok(()) => self.send(thrown, body),
+            Err(why) => self.failed(SystemError::BadReply { method: self.method.name.clone(), why }),
         }
-        self.send(thrown, &mut buffer);
     }
 
     fn failed(&mut self, error: SystemError) {
@@ -192,7 +184,7 @@ impl ResultHandler for NodeReply {
     where
         Postcard: Codec<T>,
     {
-        self.answer(value, false);
+        self.answer(false, |body| Postcard::encode(value, body));
     }
 
     fn on_throw<E: 'static>(mut self, error: &E)
@@ -203,7 +195,7 @@ impl ResultHandler for NodeReply {
         // The call is counted once, even if its error cannot be sent.
         self.info = None;
         if self.link.inner.errors.allows::<E>() {
-            self.answer(error, true);
+            self.answer(true, |body| Postcard::encode(error, body));
         } else {
             let text = opaque_text(error);
             self.failed(SystemError::Opaque { text });

@@ -1,6 +1,7 @@
 //! Calls and messages to other nodes, from their first poll to the decoded reply.
 
 use std::{
+    future::poll_fn,
     marker::PhantomData,
     ops::Deref,
     pin::Pin,
@@ -13,17 +14,18 @@ use actor_core::{
     ActorId, BoxFuture, CallError, CallScope, CallSide, EncodeBuffer, ErrorType, MethodInfo, MethodTypes, NodeId,
     OnceId, Postcard, RemoteCall, Reply, SystemError, catch_panic,
 };
+use actor_wire::now;
 use bytes::Bytes;
 use tracing::{Span, level_filters::LevelFilter};
 
 use super::{
-    arguments::NodeEncoder,
+    arguments::{NodeEncoder, decode_here},
+    encoded::Encoded,
     reply_cell::{CellContent, ReplyCell},
 };
 use crate::{
-    clock::now,
     node::{
-        Link, Node,
+        Inner, Link, Node,
         link::shared_session::SentBy,
         streams::remote::{end_with_call, is_list},
     },
@@ -46,14 +48,6 @@ impl Deref for ToLink<'_> {
             Self::Found(link) => link,
         }
     }
-}
-
-pub(crate) fn encode<T>(value: &T, body: &mut EncodeBuffer, method: &str) -> Result<(), SystemError>
-where
-    Postcard: actor_core::Codec<T>,
-{
-    <Postcard as actor_core::Codec<T>>::encode(value, body)
-        .map_err(|error| SystemError::Unencodable { method: method.into(), why: error.to_string().into() })
 }
 
 /// Decodes a reply, which must not have any bytes left over.
@@ -130,8 +124,8 @@ pub(crate) struct Calling<'a, R: Reply<Postcard>> {
     reply: Option<PendingReply<'a>>,
     /// The structure of the method's types.
     structure: u64,
-    /// Set for a call of an entity, which has to be found first, and for one of a foreign actor.
-    boxed: Option<BoxFuture<'a, ResultOf<R>>>,
+    /// Set for a call that takes a route.
+    routed: Option<BoxFuture<'static, Result<RoutedReply, SystemError>>>,
     value: PhantomData<fn() -> R>,
 }
 
@@ -148,11 +142,7 @@ impl<R: Reply<Postcard>> Future for Calling<'_, R> {
         // Computed, because reading the clock takes longer.
         let elapsed = pending.link.time_since_start(call);
         node.inner.statistics.count_and_time(method, CallSide::Caller, elapsed);
-        let result = decode_reply::<R>(reply, method, *structure, &pending.link);
-        if let Err(error) = &result {
-            node.inner.statistics.failed_after(method, CallSide::Caller, ErrorType::of_call(error), elapsed);
-        }
-        Poll::Ready(result)
+        Poll::Ready(decode_reply::<R>(reply, method, *structure, &pending.link, elapsed))
     }
 }
 
@@ -172,7 +162,7 @@ impl<'a, R: Reply<Postcard>> Calling<'a, R> {
             call,
             reply: None,
             structure: 0,
-            boxed: None,
+            routed: None,
             value: PhantomData,
         }
     }
@@ -180,9 +170,9 @@ impl<'a, R: Reply<Postcard>> Calling<'a, R> {
     #[inline]
     fn poll_unsent(&mut self, cx: &mut Context<'_>) -> Poll<ResultOf<R>> {
         let Self { node, target, method, invocation, call, reply, structure, .. } = self;
-        let is_boxed = target.node() == node.inner.id || target.is_entity();
-        let Some(arguments) = invocation.as_mut().filter(|_| !is_boxed) else { return self.poll_boxed(cx) };
-        let sent = node.send_call(target, method, arguments, call, structure, cx);
+        let is_plain = node.known_link(target.node()).is_some() || node.is_plain_and_remote(target);
+        let Some(arguments) = invocation.as_mut().filter(|_| is_plain) else { return self.poll_routed(cx) };
+        let sent = node.send_call(target, method, arguments, call, structure, cx.waker());
         *invocation = None;
         match sent {
             Ok(pending) => *reply = Some(pending),
@@ -192,22 +182,14 @@ impl<'a, R: Reply<Postcard>> Calling<'a, R> {
     }
 
     #[inline(never)]
-    fn poll_boxed(&mut self, cx: &mut Context<'_>) -> Poll<ResultOf<R>> {
-        if let Some(invocation) = self.invocation.take() {
-            let call = self.call.clone();
-            // Which node has the entity is not known yet.
-            self.node.inner.statistics.flow(self.method, None);
-            #[cfg(feature = "entities")]
-            if self.target.is_entity() {
-                self.boxed = Some(self.node.call_entity::<R>(self.target, self.method, invocation, call));
-                return self.poll_boxed(cx);
-            }
-            self.boxed = Some(Box::pin(self.node.call_foreign::<R>(self.target, self.method, invocation, call)));
+    fn poll_routed(&mut self, cx: &mut Context<'_>) -> Poll<ResultOf<R>> {
+        let Self { node, target, method, invocation, call, routed, .. } = self;
+        if let Some(arguments) = invocation.take() {
+            *routed =
+                Some(node.call_by_route(RoutedCall { target: *target, method, arguments, options: call.clone() }));
         }
-        match &mut self.boxed {
-            Some(calling) => calling.as_mut().poll(cx),
-            None => Poll::Ready(Err(CallError::System(SystemError::Cancelled))),
-        }
+        let answer = ready!(routed.as_mut().ok_or(SystemError::Cancelled)?.as_mut().poll(cx))?;
+        Poll::Ready(answer.decode::<R>(&node.inner, method))
     }
 }
 
@@ -219,7 +201,8 @@ fn decode_reply<R: Reply<Postcard>>(
     method: &'static MethodInfo,
     structure: u64,
     link: &Link,
-) -> Result<R::Value, CallError<R::Error>> {
+    elapsed: Duration,
+) -> ResultOf<R> {
     let context = link.context_of(&reply, structure);
     let decoded = match reply {
         ReplyBody::Value(body) => {
@@ -229,13 +212,124 @@ fn decode_reply<R: Reply<Postcard>>(
             decode(body, |body| link.decode(body, |body| R::decode_error(body, &context))).map(Err)
         }
     };
-    match decoded {
-        Ok(result) => result.map_err(CallError::Actor),
-        Err(why) => Err(CallError::System(SystemError::BadReply { method: method.name().into(), why })),
+    conclude(decoded, &link.inner, method, elapsed)
+}
+
+/// Returns the result of a call, and counts it if it has failed.
+#[inline]
+fn conclude<T, E: 'static>(
+    decoded: Result<Result<T, E>, Box<str>>,
+    inner: &Inner,
+    method: &'static MethodInfo,
+    elapsed: Duration,
+) -> Result<T, CallError<E>> {
+    let error = match decoded {
+        Ok(Ok(value)) => return Ok(value),
+        Ok(Err(error)) => CallError::Actor(error),
+        Err(why) => CallError::System(SystemError::BadReply { method: method.name().into(), why }),
+    };
+    inner.statistics.failed_after(method, CallSide::Caller, ErrorType::of_call(&error), elapsed);
+    Err(error)
+}
+
+/// A call or a message with its arguments, for a route.
+pub(crate) struct RoutedCall {
+    pub(crate) target: ActorId,
+    pub(crate) method: &'static MethodInfo,
+    pub(crate) arguments: NodeEncoder,
+    pub(crate) options: RemoteCall,
+}
+
+/// A method's value or its own error, not decoded yet, and the time that the call has taken.
+pub(crate) enum RoutedReply {
+    /// The reply of a peer. `structure` is this node's structure of the method's types.
+    OfPeer { link: Arc<Link>, reply: ReplyBody, structure: u64, elapsed: Duration },
+    /// A result that was encoded on this node.
+    OfThisNode { result: Result<Encoded, Encoded>, elapsed: Duration },
+}
+
+impl RoutedReply {
+    fn decode<R: Reply<Postcard>>(self, inner: &Arc<Inner>, method: &'static MethodInfo) -> ResultOf<R> {
+        let (result, elapsed) = match self {
+            Self::OfPeer { link, reply, structure, elapsed } => {
+                return decode_reply::<R>(reply, method, structure, &link, elapsed);
+            }
+            Self::OfThisNode { result, elapsed } => (result, elapsed),
+        };
+        let (is_value, context) = (result.is_ok(), inner.decode_context());
+        let (Ok(Encoded { body, streams, .. }) | Err(Encoded { body, streams, .. })) = result;
+        let read = |body: &mut Bytes| {
+            if is_value { R::decode_value(body, &context).map(Ok) } else { R::decode_error(body, &context).map(Err) }
+        };
+        let mut streams: Vec<_> = streams.into_iter().map(Some).collect();
+        conclude(decode_here(&mut streams, &context, || decode(body, read)), inner, method, elapsed)
     }
 }
 
 impl Node {
+    /// Calls a plain actor of another node, and leaves the reply encoded. The first poll sends the call.
+    pub(crate) async fn call_encoded(self, call: RoutedCall) -> Result<RoutedReply, SystemError> {
+        let RoutedCall { target, method, mut arguments, options } = call;
+        let (failed, mut structure) = (|error| self.call_failed(method, &options, error), 0);
+        let sent = self.send_call(&target, method, &mut arguments, &options, &mut structure, Waker::noop());
+        let mut pending = sent.map_err(failed)?;
+        let reply = poll_fn(|cx| pending.poll(cx)).await.map_err(failed)?;
+        let elapsed = pending.link.time_since_start(&options);
+        self.inner.statistics.count_and_time(method, CallSide::Caller, elapsed);
+        Ok(RoutedReply::OfPeer { link: pending.link.this().ok_or(SystemError::Cancelled)?, reply, structure, elapsed })
+    }
+
+    /// Sends a one-way message, and waits until it is handed over.
+    pub(crate) async fn send_cast(
+        &self,
+        target: &ActorId,
+        method: &'static MethodInfo,
+        mut arguments: NodeEncoder,
+        options: RemoteCall,
+    ) -> Result<(), SystemError> {
+        if self.known_link(target.node()).is_none()
+            && let Some(route) = self.inner.extensions.route(target)
+        {
+            self.inner.statistics.flow(method, None);
+            return route.cast(&self.inner, RoutedCall { target: *target, method, arguments, options }).await;
+        }
+        self.inner.statistics.flow(method, Some(target.node()));
+        let link = self.link_to(target, method, &mut arguments)?;
+        let chain = encode_chain(&options);
+        let key = key_of(method, options.types.map(|types| (types, &*link)));
+        let outgoing = outgoing(target.instance(), key, &options, &chain);
+        let key = begin_cast(&link, &outgoing, arguments.body).map_err(|error| name_method(error, method))?;
+        // Otherwise the release of the last reference could overtake a cast that waits for its actor.
+        let _held = key.is_waiting().then(|| self.inner.held.get(target));
+        PendingCast::new(&link, key).await
+    }
+
+    /// Returns `true` if calls of this actor go straight to the link of its node.
+    pub(crate) fn is_plain_and_remote(&self, target: &ActorId) -> bool {
+        target.node() != self.inner.id && self.inner.extensions.route(target).is_none()
+    }
+
+    /// Passes a call to the route that claims its target. Without one, the target is an actor that has ended here.
+    pub(crate) fn call_by_route(&self, call: RoutedCall) -> BoxFuture<'static, Result<RoutedReply, SystemError>> {
+        // The node on which the call will run is not known yet.
+        self.inner.statistics.flow(call.method, None);
+        match self.inner.extensions.route(&call.target) {
+            Some(route) => route.call(&self.inner, call),
+            None => {
+                let error = call.arguments.check(call.method.name()).err();
+                Box::pin(std::future::ready(Err(error.unwrap_or_else(|| self.not_here(&call.target, call.method)))))
+            }
+        }
+    }
+
+    /// Returns the error for a remote call to an id of this node. Its actor has ended, or is of another type.
+    fn not_here(&self, target: &ActorId, method: &MethodInfo) -> SystemError {
+        match self.inner.local(target).map(|actor| actor.method(method.hash())) {
+            Ok(None) => SystemError::UnknownMethod { method: method.name().into() },
+            _ => SystemError::UnknownActor { actor: target.to_string().into() },
+        }
+    }
+
     /// Sends a call to another node, and sets `structure` to that of the method's types.
     fn send_call(
         &self,
@@ -244,7 +338,7 @@ impl Node {
         invocation: &mut NodeEncoder,
         call: &RemoteCall,
         structure: &mut u64,
-        cx: &Context<'_>,
+        waker: &Waker,
     ) -> Result<PendingReply<'_>, SystemError> {
         end_with_call(&invocation.references);
         self.inner.statistics.flow(method, Some(target.node()));
@@ -253,7 +347,7 @@ impl Node {
         let key = key_of(method, call.types.map(|types| (types, &*link)));
         *structure = key.structure;
         let outgoing = outgoing(target.instance(), key, call, &chain);
-        PendingReply::begin(link, call.timeout, &outgoing, &mut invocation.body, cx.waker())
+        PendingReply::begin(link, call.timeout, &outgoing, &mut invocation.body, waker)
     }
 
     /// Counts a call that has failed without a reply. Returns its error.
@@ -268,15 +362,13 @@ impl Node {
 
     /// Returns the link for a call to `target`, and prepares the peer for the references among the arguments.
     #[inline(always)]
-    pub(crate) fn link_to(
+    fn link_to(
         &self,
         target: &ActorId,
         method: &'static MethodInfo,
         invocation: &mut NodeEncoder,
     ) -> Result<ToLink<'_>, SystemError> {
-        if let Some(why) = &invocation.failed {
-            return Err(SystemError::Unencodable { method: method.name().into(), why: why.clone() });
-        }
+        invocation.check(method.name())?;
         let link = match self.known_link(target.node()) {
             Some(link) => ToLink::Known(link),
             None => ToLink::Found(self.find_link(target, method)?),
@@ -304,11 +396,7 @@ impl Node {
 
     fn find_link(&self, target: &ActorId, method: &'static MethodInfo) -> Result<Arc<Link>, SystemError> {
         if target.node() == self.inner.id {
-            // The reference is to an actor that has ended, or is of another type.
-            return Err(match self.inner.local(target)?.method(method.hash()) {
-                Some(_) => SystemError::UnknownActor { actor: target.to_string().into() },
-                None => SystemError::UnknownMethod { method: method.name().into() },
-            });
+            return Err(self.not_here(target, method));
         }
         let link = self.inner.link_by_id(target.node())?;
         self.remember_link(&link);
@@ -316,14 +404,32 @@ impl Node {
     }
 }
 
-/// Starts a call over a known link.
+/// Starts a call over a known link. It stays behind the earlier calls and casts to the actor `behind`.
 pub(crate) fn begin(
     link: Arc<Link>,
+    behind: Option<u64>,
     call: &OutgoingCall<'_>,
     mut body: EncodeBuffer,
 ) -> Result<PendingReply<'static>, SystemError> {
-    let remaining = call.deadline.saturating_duration_since(now());
-    PendingReply::begin(ToLink::Found(link), remaining, call, &mut body, Waker::noop())
+    let Some(behind) = behind else {
+        let remaining = call.deadline.saturating_duration_since(now());
+        return PendingReply::begin(ToLink::Found(link), remaining, call, &mut body, Waker::noop());
+    };
+    let cell = Arc::new(ReplyCell::new(Waker::noop().clone()));
+    let key = link.session.update(SentBy::LastCaller, |session| {
+        link.admit(body.len())?;
+        session.call_behind(now(), behind, cell.clone(), call, body)
+    })?;
+    Ok(PendingReply { link: ToLink::Found(link), key: Some(key), cell })
+}
+
+/// Queues a cast. A [`PendingCast`] then waits until it is handed over.
+#[inline]
+pub(crate) fn begin_cast(link: &Link, call: &OutgoingCall<'_>, body: EncodeBuffer) -> Result<CastKey, SystemError> {
+    link.with(|session| {
+        link.admit(body.len())?;
+        session.cast(now(), call, body)
+    })
 }
 
 /// Waits for the reply to a call. If dropped early, cancels the call.
@@ -350,22 +456,6 @@ impl<'a> PendingReply<'a> {
             session.call_for(Some(recipient), remaining, call, body)
         })?;
         Ok(Self { link, key: Some(key), cell })
-    }
-
-    /// Sends a call that stays behind the earlier calls and casts to the actor `behind`.
-    #[cfg(feature = "entities")]
-    pub(crate) fn begin_behind(
-        link: Arc<Link>,
-        behind: u64,
-        call: &OutgoingCall<'_>,
-        body: EncodeBuffer,
-    ) -> Result<Self, SystemError> {
-        let cell = Arc::new(ReplyCell::new(Waker::noop().clone()));
-        let key = link.session.update(SentBy::LastCaller, |session| {
-            link.admit(body.len())?;
-            session.call_behind(now(), behind, cell.clone(), call, body)
-        })?;
-        Ok(Self { link: ToLink::Found(link), key: Some(key), cell })
     }
 
     #[inline]

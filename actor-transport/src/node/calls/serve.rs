@@ -6,26 +6,28 @@ use std::{
 };
 
 use actor_core::{
-    ActorId, AnyRef, CallScope, CancelToken, ChainLink, DeadLetter, IncomingCall, MethodInfo, OnceId, Postcard,
+    ActorId, AnyLocal, CallScope, CancelToken, ChainLink, DeadLetter, IncomingCall, MethodInfo, OnceId, Postcard,
     SystemError, TraceParent,
 };
+use actor_wire::now;
 use bytes::Bytes;
 use tokio::task::block_in_place;
 
 use super::{
     arguments::NodeDecoder,
-    operation::{NODE_INSTANCE, Operation},
+    encoded::WrittenArguments,
+    operation::NODE_INSTANCE,
     reply::{NodeReply, Origin},
-    serving::{Arrived, Callee, LONG_ARGUMENTS},
+    serving::{Arrived, LONG_ARGUMENTS, Serving},
 };
 use crate::{
-    clock::now,
-    extensions::spawn::construct::construct,
     node::{
         Inner, Link, Node, NodeStage,
+        actors::watch::serve_watch,
+        extension::{BeginService, Service},
         link::{reader_state::ReaderState, takeover},
     },
-    protocol::{CloseReason, Event, InboundCall, InboundKey},
+    protocol::{CloseReason, Event, InboundCall, InboundKey, RemoteMethod},
 };
 
 /// A method that keeps a reader's thread for this long is reported.
@@ -36,14 +38,14 @@ pub(crate) type Served = Option<(Box<ReaderState>, Result<(), CloseReason>)>;
 
 /// Serves the events taken from the session, or as many of them as the budget allows. The rest is served next time.
 pub(crate) fn serve(link: &Arc<Link>, reader: Box<ReaderState>) -> Served {
-    let _runtime = link.inner.enter_users_runtime();
+    let _runtime = link.inner.runtimes.enter_users_runtime();
     let in_order = link.session_order.begin();
     let mut turn = ReaderTurn { inner: &link.inner, link, reader: Some(reader), last: None };
     let served = turn.serve(in_order.is_last());
     let Some(mut reader) = turn.reader else {
         // The takeover has ended it.
         std::mem::forget(in_order);
-        link.inner.stalls.reader_returned();
+        link.inner.runtimes.stalls.reader_returned();
         return None;
     };
     reader.serving.end_round();
@@ -71,7 +73,7 @@ impl ReaderTurn<'_> {
             events.filter_map(|event| if let Event::Cancel(key) = event { Some(*key) } else { None }).collect();
         cancelled.sort_unstable();
         let (arrived, half) = (reader.budget.arrived, reader.serving.half.take());
-        let inline = reader.budget.allows_inline() && !self.inner.stalls.has_blocked_reader();
+        let inline = reader.budget.allows_inline() && !self.inner.runtimes.stalls.has_blocked_reader();
         if let Some(call) = reader.serving.waiting.take() {
             if call.reply.key().is_some_and(|key| cancelled.binary_search(&key).is_ok()) {
                 call.reply.fail(SystemError::Cancelled);
@@ -104,12 +106,11 @@ impl ReaderTurn<'_> {
                 }
                 Event::Cancel(key) => self.link.cancel(key),
                 Event::LateReply => self.inner.statistics.late_reply(),
-                Event::Watch { instance } => self.link.serve_watch(instance),
+                Event::Watch { instance } => serve_watch(self.link, instance),
                 Event::Unwatch { instance } => self.link.watches.stop_serving(instance),
                 Event::Terminated { instance, how } => self.link.watches.ended(instance, &how),
-                // A peer that may not take part in the cluster is not notified.
-                Event::System(payload) if self.link.may_ask(Operation::Gossip).is_ok() => {
-                    self.inner.membership_queue.message(self.link.peer(), payload, &self.inner.limits);
+                Event::System(payload) => {
+                    self.inner.extensions.iter().for_each(|extension| extension.system_message(self.link, &payload))
                 }
                 Event::Goodbye(goodbye) => return Err(CloseReason::PeerGoodbye(goodbye)),
                 _ => {}
@@ -133,9 +134,9 @@ impl ReaderTurn<'_> {
             return reply.fail(SystemError::Overloaded { what: what.into() });
         }
         if instance == NODE_INSTANCE
-            && let Some(operation) = Operation::called(&reply.method().name)
+            && let Some(operation) = self.inner.extensions.operation(&reply.method().name)
         {
-            return self.link.operate(operation, &body, reply);
+            return (operation.serve)(self.link, &body, reply);
         }
         let mut incoming = IncomingCall::arrived(arrived, remaining);
         incoming.inline = inline;
@@ -166,18 +167,9 @@ impl ReaderTurn<'_> {
     /// Finds the actor and the method of a call, and runs it. The call waits if the peer has to send its version of the
     /// method first.
     fn run(&mut self, call: Arrived) {
-        if call.instance == NODE_INSTANCE {
-            return self.construct(call);
-        }
-        // `last` is never a foreign actor.
-        let actor = self.last.take().filter(|last| last.instance == call.instance).map(|last| last.actor);
-        if actor.is_none()
-            && let Some(foreign) = self.inner.foreign.get(&ActorId::new(self.inner.id, call.instance))
-        {
-            return self.pass_on(&foreign.any(&Node::without_guard(self.inner.clone())), call);
-        }
+        let last = self.last.take().filter(|last| last.instance == call.instance);
         let Some(reader) = &mut self.reader else { return };
-        match reader.serving.callee(call.instance, actor, call.reply.method()) {
+        match find(self.inner, &mut reader.serving, last, call.instance, call.reply.method()) {
             Ok(Some(callee)) => {
                 execute(self.link, &mut self.reader, &callee, call.body, call.reply, call.incoming);
                 self.last = Some(callee);
@@ -186,48 +178,51 @@ impl ReaderTurn<'_> {
             Err(error) => call.reply.fail(error),
         }
     }
+}
 
-    /// Passes a call on to a service that speaks another protocol.
-    fn pass_on(&mut self, actor: &AnyRef<Node>, call: Arrived) {
-        let Some(reader) = &mut self.reader else { return };
-        let method = call.reply.method().clone();
-        let found = actor.methods().into_iter().find(|(info, _)| info.hash() == method.hash);
-        let found = found.ok_or_else(|| SystemError::UnknownMethod { method: method.name.clone() });
-        let compared = found.and_then(|(info, types)| {
-            self.link.may_call(info)?;
-            Ok(reader.serving.compare(&method, info, types)?.map(|written| (info, written)))
-        });
-        let Some(((info, written), call)) = reader.serving.unless_waiting(call, compared) else { return };
-        let Arrived { body, mut reply, incoming, .. } = call;
-        reply.found(info);
-        let cancel = CancelToken::new();
-        if let Some(key) = reply.key() {
-            self.link.running(key, cancel.clone());
+/// A method that the peer has called.
+struct Callee {
+    instance: u64,
+    runner: Runner,
+    method: Arc<RemoteMethod>,
+    info: &'static MethodInfo,
+    /// How the peer writes the arguments, if it has another version of the method.
+    written: Option<WrittenArguments>,
+}
+
+/// What runs a method.
+enum Runner {
+    Actor(AnyLocal<Node>),
+    Service(BeginService),
+}
+
+/// Finds a method, and what runs it. `last` is another method of the same instance. Returns `None` if the peer has to
+/// send its version of the method first.
+fn find(
+    inner: &Arc<Inner>,
+    serving: &mut Serving,
+    last: Option<Callee>,
+    instance: u64,
+    method: &Arc<RemoteMethod>,
+) -> Result<Option<Callee>, SystemError> {
+    let actor = match last {
+        Some(Callee { runner: Runner::Actor(actor), .. }) => Ok(actor),
+        _ => serving.actor(instance),
+    };
+    let (runner, info, types) = match actor {
+        Ok(actor) => {
+            let unknown = || SystemError::UnknownMethod { method: method.name.clone() };
+            let (info, types) = actor.method_and_types(method.hash).ok_or_else(unknown)?;
+            (Runner::Actor(actor), info, types)
         }
-        let mut decoder = NodeDecoder::of_peer(body, self.link.clone());
-        decoder.set_written(written);
-        let running = actor.call(info, decoder, reply.into(), incoming);
-        self.inner.run(Box::pin(async move { cancel.unless_cancelled(running).await }));
-    }
-
-    fn construct(&mut self, call: Arrived) {
-        let Self { inner, link, reader: Some(reader), .. } = self else { return };
-        let (inner, link) = (*inner, *link);
-        let found = inner.constructors().find(inner.id, call.reply.method());
-        let compared = found.and_then(|found| {
-            let written = reader.serving.compare(call.reply.method(), found.entry.info(), found.entry.types())?;
-            Ok(written.map(|written| (found, written)))
-        });
-        let Some(((constructor, written), call)) = reader.serving.unless_waiting(call, compared) else { return };
-        let Arrived { body, reply, incoming, .. } = call;
-        let (key, length) = (reply.key(), body.len());
-        let decoder = NodeDecoder::of_peer(body, link.clone());
-        run_users_code(link, &mut self.reader, constructor.entry.info(), key, length, || {
-            // No later request has to wait for a constructor.
-            takeover::allow();
-            construct(inner, link, constructor, written, decoder, reply, incoming)
-        });
-    }
+        Err(error) => {
+            let service = inner.extensions.iter().find_map(|extension| extension.service(inner, instance, method));
+            let Service { info, types, begin } = service.ok_or(error)??;
+            (Runner::Service(begin), info, types)
+        }
+    };
+    let written = serving.compare(method, info, types)?;
+    Ok(written.map(|written| Callee { instance, runner, method: method.clone(), info, written }))
 }
 
 #[inline(always)]
@@ -239,18 +234,25 @@ fn execute(
     mut reply: NodeReply,
     incoming: IncomingCall,
 ) {
-    let (Callee { actor, info, written, .. }, inner) = (callee, &link.inner);
+    let (Callee { runner, info, written, .. }, inner) = (callee, &link.inner);
     if let Err(error) = link.may_call(info) {
         return reply.fail(error);
     }
+    let (key, length) = (reply.key(), body.len());
+    let mut decoder = NodeDecoder::of_peer(body, link.clone());
+    let actor = match runner {
+        Runner::Actor(actor) => actor,
+        Runner::Service(begin) => {
+            let begin = || begin(link, decoder, written.clone(), reply, incoming);
+            return run_users_code(link, reader, info, key, length, begin);
+        }
+    };
     // Members of the cluster report what they call. Others are not asked.
     if inner.statistics.records_flows() && inner.peers.is_outsider(link.peer()) {
         inner.statistics.flow(info, None);
     }
     let _calling = inner.statistics.calls_of_peer();
     reply.found(info);
-    let (key, length) = (reply.key(), body.len());
-    let mut decoder = NodeDecoder::of_peer(body, link.clone());
     decoder.set_written(written.clone());
     run_users_code(link, reader, info, key, length, || actor.execute(info, decoder, reply.into(), incoming));
 }
@@ -267,7 +269,7 @@ fn run_users_code(
     begin: impl FnOnce() -> Option<CancelToken>,
 ) {
     let Some(arrived) = reader.as_ref().map(|reader| reader.budget.arrived) else { return };
-    let token = if !link.inner.has_workers {
+    let token = if !link.inner.runtimes.has_workers {
         begin()
     } else if length < LONG_ARGUMENTS {
         takeover::offer(reader, begin)

@@ -6,7 +6,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use actor_core::{ActorId, AnyLocal, IncomingCall, MethodInfo, MethodTypes, SystemError, WeakAnyLocal};
+use actor_core::{ActorId, AnyLocal, IncomingCall, MethodInfo, MethodTypes, NodeId, SystemError, WeakAnyLocal};
+use actor_wire::now;
 use bytes::Bytes;
 
 use super::{
@@ -15,8 +16,7 @@ use super::{
     versions::CallerVersions,
 };
 use crate::{
-    clock::now,
-    node::{Inner, Link, Node, actors::table::Shard},
+    node::{Inner, Link, Node, actors::table::Shard, connect::announced::retain_meaningful},
     protocol::{Event, InboundCall, RemoteMethod, Session},
 };
 
@@ -51,16 +51,6 @@ struct Checked {
     method: Arc<RemoteMethod>,
     types: MethodTypes,
     written: Option<WrittenArguments>,
-}
-
-/// A method of an actor that the peer has called.
-pub(crate) struct Callee {
-    pub(crate) instance: u64,
-    pub(crate) actor: AnyLocal<Node>,
-    pub(crate) method: Arc<RemoteMethod>,
-    pub(crate) info: &'static MethodInfo,
-    /// How the peer writes the arguments, if it has another version of the method.
-    pub(crate) written: Option<WrittenArguments>,
 }
 
 /// A call or a cast whose actor and method have to be found.
@@ -114,11 +104,7 @@ impl Serving {
     pub(crate) fn learn(&mut self) {
         for event in self.events.range(self.learned..) {
             match event {
-                #[cfg(feature = "entities")]
-                Event::Introduced { node, addresses } if self.link.hear_of_entity(*node, addresses) => {}
-                Event::Introduced { node, addresses } if *node != self.inner.id => {
-                    self.inner.peers.hear(*node, self.link.ways_to(addresses));
-                }
+                Event::Introduced { node, addresses } => hear_of(&self.link, *node, addresses),
                 Event::Schema { structure, is_answer: false, schema } => self.link.answer_schema(*structure, schema),
                 Event::Schema { structure, is_answer: true, schema } => self.versions.answered(*structure, schema),
                 _ => {}
@@ -167,38 +153,8 @@ impl Serving {
         }
     }
 
-    /// Returns the call and what was found for it. Otherwise, the call fails, or waits for the peer's version of its
-    /// method.
-    pub(crate) fn unless_waiting<T>(
-        &mut self,
-        call: Arrived,
-        found: Result<Option<T>, SystemError>,
-    ) -> Option<(T, Arrived)> {
-        match found {
-            Ok(Some(found)) => return Some((found, call)),
-            Ok(None) => self.waiting = Some(call),
-            Err(error) => call.reply.fail(error),
-        }
-        None
-    }
-
-    /// Finds a method, and its actor unless that is known. Returns `None` if the peer has to send its version of the
-    /// method first.
-    pub(crate) fn callee(
-        &mut self,
-        instance: u64,
-        actor: Option<AnyLocal<Node>>,
-        method: &Arc<RemoteMethod>,
-    ) -> Result<Option<Callee>, SystemError> {
-        let actor = actor.map_or_else(|| self.actor(instance), Ok)?;
-        let Some((info, types)) = actor.method_and_types(method.hash) else {
-            return Err(SystemError::UnknownMethod { method: method.name.clone() });
-        };
-        let written = self.compare(method, info, types)?;
-        Ok(written.map(|written| Callee { instance, actor, method: method.clone(), info, written }))
-    }
-
-    fn actor(&mut self, instance: u64) -> Result<AnyLocal<Node>, SystemError> {
+    /// Returns the actor with this number, if it is open to the peer.
+    pub(super) fn actor(&mut self, instance: u64) -> Result<AnyLocal<Node>, SystemError> {
         if let Some(actor) = self.actors.get(&instance).and_then(WeakAnyLocal::upgrade) {
             return Ok(actor);
         }
@@ -249,6 +205,23 @@ impl Serving {
         self.checked.push(Checked { method: method.clone(), types, written: written.clone() });
         Ok(Some(written))
     }
+}
+
+/// Learns where a node is that the peer has introduced.
+fn hear_of(link: &Link, node: NodeId, addresses: &[String]) {
+    let inner = &link.inner;
+    if inner.extensions.iter().any(|extension| extension.takes_introduction(link, node, addresses)) || node == inner.id
+    {
+        return;
+    }
+    let mut addresses = addresses.to_vec();
+    // A relayed peer may be on this machine, and cannot be a relay in place of these addresses.
+    if let Some(peer) = link.identity.get().filter(|peer| !peer.is_relayed()) {
+        retain_meaningful(&mut addresses, peer.remote(), peer.proof());
+    }
+    let mut addresses = addresses.iter().filter_map(|address| address.parse().ok()).collect();
+    inner.extensions.iter().for_each(|extension| extension.complete_addresses(link, &mut addresses));
+    inner.peers.hear(node, addresses);
 }
 
 /// The longest time in which a reader serves calls, and runs methods itself, before it lets other tasks run and

@@ -3,11 +3,11 @@
 use std::{borrow::Cow, collections::HashMap};
 
 use actor_core::{DecodeContext, MethodInfo, MethodSchema, MethodTypes, Mismatch, Results, SystemError};
+use actor_wire::now;
 use bytes::Bytes;
 
 use super::encoded::WrittenArguments;
 use crate::{
-    clock::now,
     node::Link,
     protocol::{RemoteMethod, ReplyBody, SCHEMA_LENGTH_MAX},
 };

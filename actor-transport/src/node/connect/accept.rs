@@ -9,10 +9,11 @@ use std::{
         Arc, Mutex,
         atomic::{AtomicBool, Ordering},
     },
-    task::Poll,
     time::Duration,
 };
 
+use actor_core::Pauses;
+use actor_wire::lock;
 use bytes::BytesMut;
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore},
@@ -28,56 +29,54 @@ use super::{
     turns::{Turn, Turns},
 };
 use crate::{
-    lock::lock,
     node::{
         Inner, Link, NodeStage,
         link::{Carries, reader, writer},
+        runtimes::before,
     },
     protocol::{CloseReason, Goodbye, Handshake, HelloConfig, PeerHello, Progress, Reject},
     transport::{Connection, Listener, Receiver, Sender},
 };
 
 /// Pauses after a connection could not be accepted, for example for lack of file descriptors.
-const PAUSE_MIN: Duration = Duration::from_millis(10);
-const PAUSE_MAX: Duration = Duration::from_millis(500);
+const PAUSES: Pauses = Pauses::new(Duration::from_millis(10), Duration::from_millis(500));
 /// Maximum number of connections that are told at the same time that there is no room. Others are closed without an
 /// answer.
 const REFUSALS_MAX: usize = 32;
 
 /// Starts a task that accepts connections until the node ends.
 pub(crate) fn listen(inner: &Arc<Inner>, listener: Box<dyn Listener>) {
-    let task = inner.serve(Box::pin(accept(inner.clone(), listener)));
-    lock(&inner.tasks).push(task.abort_handle());
+    let task = inner.runtimes.serve(Box::pin(accept(inner.clone(), listener)));
+    lock(&inner.connector.listeners).push(task.abort_handle());
 }
 
 async fn accept(inner: Arc<Inner>, mut listener: Box<dyn Listener>) {
     let turns = Turns::new(inner.limits.handshakes_pending_max);
     let refusals = Arc::new(Semaphore::new(REFUSALS_MAX));
     let open = Arc::new(Open::new(&inner));
-    let mut pause = PAUSE_MIN;
+    let mut pauses = PAUSES;
     loop {
         match listener.accept().await {
             Ok(connection) => {
-                pause = PAUSE_MIN;
+                pauses = PAUSES;
                 let remote = connection.remote();
                 let site = site_of(&remote);
                 // Connections beyond the handshake limit wait for their turn. Those beyond the connection limit do not
                 // wait, or a single address could keep all others out.
                 if let Some(slot) = open.make_room(&remote, &site, &turns).await {
-                    inner.serve(Box::pin(welcome(inner.clone(), connection, turns.queue(&site), slot)));
+                    inner.runtimes.serve(Box::pin(welcome(inner.clone(), connection, turns.queue(&site), slot)));
                 } else if let Ok(permit) = refusals.clone().try_acquire_owned() {
-                    inner.serve(Box::pin(turn_away(inner.clone(), connection, permit)));
+                    inner.runtimes.serve(Box::pin(turn_away(inner.clone(), connection, permit)));
                 } else {
-                    inner.refused(&remote, RefusedReason::Rejected(Reject::TooManyConnections));
+                    inner.connector.refused(&remote, RefusedReason::Rejected(Reject::TooManyConnections));
                 }
             }
             Err(error) => {
                 let (error, address) = (actor_core::OneLine(error).to_string(), listener.address());
-                if let Some(line) = inner.alarms.connection_lines.admit(&error) {
+                if let Some(line) = inner.connector.lines.admit(&error) {
                     tracing::warn!(%error, %address, skipped = line.skipped, "a connection could not be accepted");
                 }
-                tokio::time::sleep(pause).await;
-                pause = (pause * 2).min(PAUSE_MAX);
+                tokio::time::sleep(pauses.take()).await;
             }
         }
     }
@@ -98,27 +97,25 @@ async fn welcome(inner: Arc<Inner>, connection: Box<dyn Connection>, mut turn: T
     }
 }
 
-impl Inner {
-    /// Performs the handshake of a connection that other nodes relay.
-    pub(crate) async fn welcome_relayed(self: Arc<Self>, connection: Box<dyn Connection>) {
-        let inbound = InboundConnection::new(&self, &*connection);
-        greet(&inbound, connection, true).await;
-    }
+/// Performs the handshake of a connection that has not come through a listener.
+pub(crate) async fn welcome_unlisted(inner: Arc<Inner>, connection: Box<dyn Connection>) {
+    let inbound = InboundConnection::new(&inner, &*connection);
+    greet(&inbound, connection, true).await;
+}
 
-    /// Returns the link for a connection that a peer has dialed, if this connection is to have one.
-    fn accept(self: &Arc<Self>, hello: &PeerHello) -> Result<Arc<Link>, Reject> {
-        if self.stage() != NodeStage::Running {
-            return Err(Reject::ShuttingDown);
-        }
-        let accepted = self.peers.decide(self.id, hello, |order| Link::new(self, hello.node, order))?;
-        if accepted.is_new {
-            writer::start(&accepted.link);
-        }
-        if let Some(superseded) = accepted.superseded {
-            superseded.say_goodbye(Goodbye::Duplicate);
-        }
-        Ok(accepted.link)
+/// Returns the link for a connection that a peer has dialed, if this connection is to have one.
+fn link_for(inner: &Arc<Inner>, hello: &PeerHello) -> Result<Arc<Link>, Reject> {
+    if inner.stage() != NodeStage::Running {
+        return Err(Reject::ShuttingDown);
     }
+    let accepted = inner.peers.decide(inner.id, hello, |order| Link::new(inner, hello.node, order))?;
+    if accepted.is_new {
+        writer::start(&accepted.link);
+    }
+    if let Some(superseded) = accepted.superseded {
+        superseded.say_goodbye(Goodbye::Duplicate);
+    }
+    Ok(accepted.link)
 }
 
 /// Runs the handshake. Returns `None` if another connection takes its turn.
@@ -127,15 +124,10 @@ async fn unless_lost(
     turn: &mut Turn,
     greet: impl Future<Output = Option<Arc<Link>>>,
 ) -> Option<Arc<Link>> {
-    let (mut greet, mut lost) = (pin!(greet), pin!(turn.is_lost()));
-    poll_fn(|cx| match greet.as_mut().poll(cx) {
-        Poll::Pending => lost.as_mut().poll(cx).map(|()| {
-            inbound.refused(RefusedReason::Displaced);
-            None
-        }),
-        greeted => greeted,
+    before(pin!(turn.is_lost()), greet).await.unwrap_or_else(|| {
+        inbound.refused(RefusedReason::Displaced);
+        None
     })
-    .await
 }
 
 /// Tells the peer that there is no room for its connection.
@@ -173,7 +165,7 @@ impl<'a> InboundConnection<'a> {
 
     fn refused(&self, reason: RefusedReason) {
         if !self.is_told_of.swap(true, Ordering::Relaxed) {
-            self.inner.refused(&self.remote, reason);
+            self.inner.connector.refused(&self.remote, reason);
         }
     }
 }
@@ -189,7 +181,7 @@ async fn shake_hands(
         return None;
     }
     let (proof, carries) = (connection.proof(), Carries::of(&*connection));
-    let secret = inner.secret(&*connection).ok()?;
+    let secret = inner.connector.secret(&*connection).ok()?;
     let (mut receiver, mut sender) = connection.split();
     let mut own = HelloConfig { secret, ..inner.hello(None, 0) };
     retain_meaningful(&mut own.addresses, &inbound.remote, &proof);
@@ -222,9 +214,9 @@ async fn shake_hands(
         }
     };
     retain_meaningful(&mut hello.addresses, &inbound.remote, &proof);
-    // `accept` takes effect at once, so it comes last.
+    // `link_for` takes effect at once, so it comes last.
     let room = if admitted { Ok(()) } else { Err(Reject::TooManyConnections) };
-    let decision = room.and_then(|()| check(&proof, &hello)).and_then(|()| inner.accept(&hello));
+    let decision = room.and_then(|()| check(&proof, &hello)).and_then(|()| link_for(inner, &hello));
     let link = match decision {
         Ok(link) => link,
         Err(reject) => {
@@ -292,7 +284,7 @@ impl Open {
         Self {
             in_all_max: inner.limits.connections_per_listener_max,
             per_network_max: inner.limits.connections_per_address_max,
-            trusted_proxies: inner.trusted_proxies.clone(),
+            trusted_proxies: inner.connector.trusted_proxies.clone(),
             state: Mutex::default(),
         }
     }

@@ -1,20 +1,19 @@
 //! Connects to other nodes.
 
-use std::{collections::VecDeque, future::poll_fn, io, pin::pin, sync::Arc, task::Poll, time::Duration};
+use std::{collections::VecDeque, future::poll_fn, io, pin::pin, sync::Arc, time::Duration};
 
 use actor_core::{BoxFuture, NodeId, SystemError, later};
+use actor_wire::now;
 use bytes::BytesMut;
 use tokio::time::{timeout, timeout_at};
 
 use super::{
     announced::retain_meaningful,
     identity::{check, is_id_for},
-    peers::{Ownership, relay_in},
+    peers::Ownership,
 };
 use crate::{
     Address, Proof,
-    clock::now,
-    extensions::relay::forward,
     node::{
         Inner, Link,
         link::{
@@ -22,6 +21,7 @@ use crate::{
             guard::{LinkGuard, LinkTask},
             reader, writer,
         },
+        runtimes::before,
     },
     protocol::{
         Agreed, CloseReason, Goodbye, Handshake, HandshakeError, HelloConfig, PeerHello, Progress, Reject, Session,
@@ -47,7 +47,7 @@ const BALANCED_ATTEMPTS_MAX: usize = 64;
 /// Starts a task that dials the peer of a link without a connection.
 fn start(link: &Arc<Link>) {
     let guard = LinkGuard::new(link, LinkTask::Dialer);
-    link.inner.serve(Box::pin(async move {
+    link.inner.runtimes.serve(Box::pin(async move {
         dial(&guard.link).await;
         guard.release();
     }));
@@ -74,7 +74,7 @@ async fn dial(link: &Arc<Link>) {
         let until = later(now(), inner.limits.handshake_time_max);
         let attempt = loop {
             let attempt = match inner.peers.begin_dial(link) {
-                Some(sessions) => before_it_settles(link, reach(inner, &address, node, sessions)).await,
+                Some(sessions) => before(pin!(link.settled()), reach(inner, &address, node, sessions)).await,
                 // This node has accepted the peer's connection.
                 None => Some(Err(Failure::Duplicate)),
             };
@@ -142,9 +142,10 @@ async fn reach(inner: &Arc<Inner>, address: &Address, node: NodeId, sessions: u6
             Err(_) => return attempt,
         };
         if other.replace(answered).is_some_and(|before| before != answered) {
-            inner.known_at.set_shared(address);
+            inner.connector.known_at.set_shared(address);
         }
-        let attempts_max = if inner.known_at.is_shared(address) { BALANCED_ATTEMPTS_MAX } else { answers_max };
+        let attempts_max =
+            if inner.connector.known_at.is_shared(address) { BALANCED_ATTEMPTS_MAX } else { answers_max };
         if answered == node || attempts >= attempts_max || now() >= until {
             return attempt;
         }
@@ -159,18 +160,6 @@ fn not_connected(tried: &str, refused: bool, why: String) -> SystemError {
     } else {
         SystemError::Connect { address: tried.into(), why: why.into() }
     }
-}
-
-/// Runs `attempt`. Returns `None` if the link is attached or closed first.
-async fn before_it_settles<T>(link: &Link, attempt: impl Future<Output = T>) -> Option<T> {
-    let (mut attempt, mut settled) = (pin!(attempt), pin!(link.settled()));
-    poll_fn(|cx| {
-        if let Poll::Ready(result) = attempt.as_mut().poll(cx) {
-            return Poll::Ready(Some(result));
-        }
-        settled.as_mut().poll(cx).map(|()| None)
-    })
-    .await
 }
 
 /// Returns half of the exponential pause plus a random part of up to the same length, so that many nodes do not
@@ -302,18 +291,18 @@ impl Inner {
     }
 
     async fn find_at(self: &Arc<Self>, address: &Address) -> Result<Arc<Link>, SystemError> {
-        self.transports.serving(address)?;
-        let attached = || self.known_at.get(address).and_then(|node| self.peers.attached(node));
+        self.connector.transports.serving(address)?;
+        let attached = || self.connector.known_at.get(address).and_then(|node| self.peers.attached(node));
         if let Some(link) = attached() {
             return Ok(link);
         }
-        let turn = self.known_at.asking(address);
+        let turn = self.connector.known_at.asking(address);
         let _turn = turn.lock().await;
         if let Some(link) = attached() {
             return Ok(link);
         }
         let node = self.who_is_at(address).await?;
-        self.known_at.set(address, node);
+        self.connector.known_at.set(address, node);
         if node == self.id {
             let why = "it is this node itself".into();
             return Err(SystemError::Connect { address: address.to_string().into(), why });
@@ -323,7 +312,7 @@ impl Inner {
         link.settled().await;
         let found_others = match link.failure() {
             Some(SystemError::NodeReplaced { .. }) => true,
-            Some(_) => self.known_at.is_shared(address),
+            Some(_) => self.connector.known_at.is_shared(address),
             None => false,
         };
         if found_others && let Some(link) = self.link_to_any_at(address).await {
@@ -336,7 +325,7 @@ impl Inner {
     async fn link_to_any_at(self: &Arc<Self>, address: &Address) -> Option<Arc<Link>> {
         let connection = connect(self, address, None, 0).await.ok()?;
         let hello = connection.hello();
-        self.known_at.set(address, hello.node);
+        self.connector.known_at.set(address, hello.node);
         self.peers.answered(hello.node, address);
         // The link was not dialed, so the connection competes with others as an incoming one does.
         let accepted = self.peers.decide(self.id, &hello, |order| Link::new(self, hello.node, order)).ok()?;
@@ -354,12 +343,12 @@ impl Inner {
     }
 
     fn is_local(&self, address: &Address) -> bool {
-        self.transports.get(address).is_some_and(|transport| transport.is_local())
+        self.connector.transports.get(address).is_some_and(|transport| transport.is_local())
     }
 
     /// Returns `true` if `node` must have ended, given that `new` answers at `address`.
     fn proves_replacement(&self, address: &Address, node: NodeId, new: NodeId) -> bool {
-        if self.known_at.is_shared(address) || self.is_of_another_machine(address, node) {
+        if self.connector.known_at.is_shared(address) || self.is_of_another_machine(address, node) {
             return false;
         }
         // The node may be on another machine, behind a proxy on this one.
@@ -377,8 +366,7 @@ impl Inner {
         if !address.is_numeric() {
             return None;
         }
-        let services: Vec<String> =
-            self.discoveries.iter().filter_map(|at| at.service_name()).map(Into::into).collect();
+        let services: Vec<_> = self.extensions.iter().flat_map(|extension| extension.service_names()).collect();
         Some(Arc::new(move |name| {
             expected.is_some_and(|node| is_id_for(node, name)) || services.iter().any(|host| covers_host(name, host))
         }))
@@ -392,7 +380,7 @@ impl Inner {
 
     /// Returns `true` if this node itself answers at `address`.
     pub(crate) fn is_at(&self, address: &Address) -> bool {
-        self.addresses.contains(address) || self.known_at.get(address) == Some(self.id)
+        self.addresses.contains(address) || self.connector.known_at.get(address) == Some(self.id)
     }
 
     /// Asks for the id of the node at `address`. A node reveals its id when a dialer expects another one.
@@ -409,6 +397,16 @@ impl Inner {
         };
         Err(not_connected(address.as_str(), refused, why))
     }
+
+    /// Connects to the node at `address`, and returns its id.
+    pub(crate) fn connect(self: &Arc<Self>, address: Address) -> BoxFuture<'_, Result<NodeId, SystemError>> {
+        let inner = self.clone();
+        let connecting = Box::pin(async move {
+            let link = inner.link_at(&address).await?;
+            link.failure().map_or(Ok(link.peer()), Err)
+        });
+        Box::pin(self.runtimes.on_runtime(self.settings.call_timeout, connecting))
+    }
 }
 
 /// Connects and performs the handshake, within the time limit of a dial. `sessions` is the number of earlier sessions
@@ -422,14 +420,16 @@ async fn connect(
     let time = inner.limits.dial_time_max;
     let until = later(now(), time).into();
     let silent = |_| Failure::Other(format!("no reply within {} ms", time.as_millis()));
-    if let Some(relay) = relay_in(address) {
-        let attempt = async {
-            let tunnel = forward::connect(inner, relay, expected.unwrap_or(NO_NODE)).await?;
-            shake_hands(inner, Box::new(tunnel), expected, sessions).await
-        };
+    let node = expected.unwrap_or(NO_NODE);
+    if let Some(dialing) = inner.extensions.iter().find_map(|extension| extension.dial(inner, address, node)) {
+        let attempt = async { shake_hands(inner, dialing.await?, expected, sessions).await };
         return timeout_at(until, attempt).await.map_err(silent)?;
     }
-    let transport = inner.transports.get(address).ok_or_else(|| Failure::Other(inner.transports.none_fits()))?;
+    let transport = inner
+        .connector
+        .transports
+        .get(address)
+        .ok_or_else(|| Failure::Other(inner.connector.transports.none_fits()))?;
     let sockets = timeout_at(until, transport.sockets_of(address)).await.map_err(silent)??;
     let is_asking = expected == Some(NO_NODE);
     // The outer error lets the next IP address be tried.
@@ -475,7 +475,7 @@ async fn shake_hands(
 ) -> Result<Connected, Failure> {
     connection.establish().await?;
     let (proof, remote, carries) = (connection.proof(), connection.remote(), Carries::of(&*connection));
-    let secret = inner.secret(&*connection)?;
+    let secret = inner.connector.secret(&*connection)?;
     let (mut receiver, mut sender) = connection.split();
     let mut own = HelloConfig { secret, ..inner.hello(expected, sessions) };
     retain_meaningful(&mut own.addresses, &remote, &proof);

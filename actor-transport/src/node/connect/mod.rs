@@ -2,6 +2,7 @@
 
 pub(crate) mod accept;
 pub(crate) mod announced;
+pub(crate) mod connector;
 pub(crate) mod dial;
 pub(crate) mod identity;
 pub(crate) mod network;

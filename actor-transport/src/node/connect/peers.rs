@@ -7,11 +7,10 @@ use std::{
 };
 
 use actor_core::{NodeId, SystemError, later};
+use actor_wire::{lock, now};
 
 use crate::{
     Address,
-    clock::now,
-    lock::lock,
     node::link::session_order::{SessionOrder, SessionOrders},
     protocol::{PeerHello, Reject, SessionStats, survives},
 };
@@ -506,7 +505,7 @@ impl<L> KnownNode<L> {
     fn learn(&mut self, addresses: impl IntoIterator<Item = Address>) {
         for address in addresses {
             // Relays are used only if no direct address is known.
-            let is_relay = |address: &Address| relay_in(address).is_some();
+            let is_relay = |address: &Address| address.through().is_some();
             if !is_relay(&address) {
                 self.addresses.retain(|known| !is_relay(known));
             } else if !self.addresses.iter().all(is_relay) {
@@ -563,17 +562,4 @@ impl KnownAddresses {
         known.asking.retain(|_, turn| Arc::strong_count(turn) > 1);
         known.asking.entry(address.clone()).or_default().clone()
     }
-}
-
-/// The scheme of an address that names a node through which another one is reached.
-const RELAY_SCHEME: &str = "relay";
-
-/// Returns the address for all nodes that can be reached through `relay`.
-pub(crate) fn address_through(relay: NodeId) -> Option<Address> {
-    format!("{RELAY_SCHEME}://{relay}").parse().ok()
-}
-
-/// Returns the node that this address names as a relay.
-pub(crate) fn relay_in(address: &Address) -> Option<NodeId> {
-    if address.scheme() == RELAY_SCHEME { address.rest().parse().ok() } else { None }
 }

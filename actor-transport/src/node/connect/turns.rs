@@ -6,9 +6,8 @@ use std::{
     sync::{Arc, Mutex},
 };
 
+use actor_wire::lock;
 use tokio::sync::watch;
-
-use crate::lock::lock;
 
 /// Handshakes in progress, and connections that wait for their turn, by remote address.
 ///

@@ -3,10 +3,10 @@
 use std::sync::{Arc, atomic::Ordering};
 
 use actor_core::{OneLine, SystemError, Terminated};
+use actor_wire::lock;
 
-use super::outbox::Outbox;
+use super::shared_session::Outbox;
 use crate::{
-    lock::lock,
     node::Link,
     protocol::{CloseReason, Goodbye},
 };
@@ -73,11 +73,7 @@ impl Link {
         }
         let lost = actor_core::NetworkError::new(self.peer, why.to_string());
         self.watches.lose(&Terminated::NodeLost(lost));
-        let has_ended = matches!(why, CloseReason::PeerGoodbye(Goodbye::Done | Goodbye::ShuttingDown));
-        self.inner.spawned.without_owner(self.peer, has_ended);
-        self.inner.tunnels.lost(self.peer, &why.to_string());
-        self.inner.references_lost(self.peer, self.identity.get().is_some(), has_ended);
-        self.inner.membership_queue.connection(self.peer, self.failure());
+        self.inner.extensions.iter().for_each(|extension| extension.peer_lost(self, why));
         self.changed.notify_waiters();
         self.session.writer.notify_one();
         if let Some(reader) = lock(&self.reader).take() {

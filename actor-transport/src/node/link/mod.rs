@@ -1,10 +1,9 @@
 //! The link to one peer. Its session is shared by callers, reader and writer.
 
-pub(crate) mod authorize;
 pub(crate) mod closing;
 pub(crate) mod guard;
 pub(crate) mod memory;
-pub(crate) mod outbox;
+
 pub(crate) mod reader;
 pub(crate) mod reader_state;
 pub(crate) mod session_order;
@@ -21,16 +20,13 @@ use std::{
     time::{Duration, Instant},
 };
 
-use actor_core::{CallScope, CancelToken, NodeId, Peer, RemoteCall, SystemError};
-use tokio::{
-    sync::{Notify, Semaphore},
-    task::AbortHandle,
-};
+use actor_core::{CallScope, CancelToken, MethodInfo, NodeId, Peer, RemoteCall, SystemError, catch_panic};
+use actor_wire::{lock, now};
+use tokio::{sync::Notify, task::AbortHandle};
 
 use self::{
-    outbox::Outbox,
     session_order::SessionOrder,
-    shared_session::{SentBy, SharedSession},
+    shared_session::{Outbox, SentBy, SharedSession},
     writer_turns::WriterTurns,
 };
 use super::{
@@ -39,12 +35,8 @@ use super::{
     calls::callee_versions::CalleeVersions,
     connect::{identity::PeerIdentity, peers::PeerLink},
 };
-#[cfg(feature = "entities")]
-use crate::extensions::entities::table::Introduced;
 use crate::{
     Proof,
-    clock::now,
-    lock::lock,
     message_buffer::KeepsBuffers,
     protocol::{Agreed, InboundKey, Session, SessionStats},
     transport::{Connection, Sender},
@@ -96,9 +88,7 @@ impl Link {
             casts: AtomicUsize::new(0),
             watches: Watches::default(),
             callee_versions: CalleeVersions::default(),
-            #[cfg(feature = "entities")]
-            introduced: Introduced::default(),
-            relayed: Arc::new(Semaphore::new(inner.limits.relayed_per_peer_max)),
+            state: Mutex::default(),
             reader: Mutex::default(),
             writer: Mutex::default(),
             writer_turns: WriterTurns::default(),
@@ -212,7 +202,7 @@ impl Link {
         });
         self.changed.notify_waiters();
         if attached {
-            self.inner.membership_queue.connection(self.peer, None);
+            self.inner.extensions.iter().for_each(|extension| extension.peer_connected(self));
         }
         attached
     }
@@ -296,6 +286,46 @@ impl Link {
     /// Returns the next deadline of the session.
     pub(crate) fn next_timeout(&self) -> Option<std::time::Instant> {
         self.session.peek(|session| session.next_timeout())
+    }
+
+    /// Checks that the peer may call a method or constructor.
+    ///
+    /// # Errors
+    /// [`SystemError::Unauthorized`] if it may not, or if the hook panicked.
+    pub(crate) fn may_call(&self, method: &MethodInfo) -> Result<(), SystemError> {
+        self.authorize(method, !method.constructs())
+    }
+
+    /// Calls the `authorize` hook. Without a hook, peers without a certificate on a transport that uses certificates
+    /// may do only what is `public`. All other peers may do everything.
+    pub(crate) fn authorize(&self, method: &MethodInfo, public: bool) -> Result<(), SystemError> {
+        let why = match (self.identity.get(), &self.inner.authorize) {
+            (None, _) => "",
+            // A panic must not end the task that serves all calls of this peer.
+            (Some(peer), Some(authorize)) => match catch_panic(|| authorize(peer, method)) {
+                Ok(true) => return Ok(()),
+                Ok(false) => "",
+                Err(_) => ": the `authorize` hook of the node asked has panicked",
+            },
+            (Some(peer), None) if public || !peer.is_stranger() => return Ok(()),
+            (Some(_), None) => ": peers without a certificate need an `authorize` hook that allows it",
+        };
+        Err(SystemError::Unauthorized { why: format!("{}{why}", method.name()).into() })
+    }
+
+    /// Returns what an extension keeps for this link. It is created on first use.
+    pub(crate) fn state<T: Default + Send + Sync + 'static>(&self) -> Arc<T> {
+        let mut all = lock(&self.state);
+        all.iter().find_map(|state| state.clone().downcast().ok()).unwrap_or_else(|| {
+            let state = Arc::<T>::default();
+            all.push(state.clone());
+            state
+        })
+    }
+
+    /// Returns the features that both nodes have, once there is a connection.
+    pub(crate) fn features(&self) -> Option<u64> {
+        self.session.peek(Session::features)
     }
 }
 

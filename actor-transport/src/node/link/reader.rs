@@ -9,11 +9,11 @@ use std::{
 };
 
 use actor_core::{wake_later, yield_now};
+use actor_wire::now;
 use bytes::BytesMut;
 
 use super::{Carries, reader_state::ReaderState, shared_session::ReaderStage};
 use crate::{
-    clock::now,
     node::{
         Link,
         calls::{
@@ -36,7 +36,7 @@ pub(crate) fn start(link: &Arc<Link>, receiver: Box<dyn Receiver>, rest: BytesMu
 /// Goes on reading in a new task, because a method blocks the thread of the old one.
 pub(crate) fn take_over(mut reader: Box<ReaderState>) {
     let link = &reader.guard.link;
-    link.inner.stalls.reader_blocked();
+    link.inner.runtimes.stalls.reader_blocked();
     link.session_order.end_round();
     reader.budget.spend();
     spawn(reader, true);
@@ -44,7 +44,7 @@ pub(crate) fn take_over(mut reader: Box<ReaderState>) {
 
 fn spawn(reader: Box<ReaderState>, is_serving: bool) {
     let link = reader.guard.link.clone();
-    let task = link.inner.serve(Box::pin(async move {
+    let task = link.inner.runtimes.serve(Box::pin(async move {
         read(reader, is_serving).await;
     }));
     link.set_reader(task.abort_handle());
@@ -64,7 +64,7 @@ async fn read(mut reader: Box<ReaderState>, mut is_serving: bool) -> Option<()> 
     loop {
         if is_serving || !reader.incoming().bytes.is_empty() {
             let mut taken;
-            (reader, taken) = if mem::take(&mut is_serving) { serve(link, reader)? } else { take(link, reader)? };
+            (reader, taken) = if mem::take(&mut is_serving) { serve_turn(link, reader)? } else { take(link, reader)? };
             let news = &mut reader.news;
             // Also wake callers whose replies came before an invalid frame.
             if !news.is_empty() {
@@ -78,7 +78,7 @@ async fn read(mut reader: Box<ReaderState>, mut is_serving: bool) -> Option<()> 
             while taken.is_ok() && !reader.serving.has_nothing() {
                 yield_now().await;
                 reader.budget.begin_turn();
-                (reader, taken) = serve(link, reader)?;
+                (reader, taken) = serve_turn(link, reader)?;
             }
             if let Err(why) = taken {
                 link.end(&why);
@@ -166,7 +166,7 @@ fn take(link: &Arc<Link>, mut reader: Box<ReaderState>) -> Served {
         }
         return Some((reader, received));
     }
-    if received.is_ok() { serve(link, reader) } else { Some((reader, received)) }
+    if received.is_ok() { serve_turn(link, reader) } else { Some((reader, received)) }
 }
 
 /// Discards incomplete messages if the peer holds more of the node's memory than it may. Fails if that is not enough.
@@ -176,7 +176,7 @@ fn keep_to_share(link: &Link, session: &mut Session) -> Result<(), CloseReason> 
 }
 
 /// Serves what was read, or as much of it as fits into one turn.
-fn serve(link: &Arc<Link>, reader: Box<ReaderState>) -> Served {
+fn serve_turn(link: &Arc<Link>, reader: Box<ReaderState>) -> Served {
     link.session.set_reader(ReaderStage::Serving);
     let served = serve::serve(link, reader)?;
     link.session.set_reader(ReaderStage::Reading);
@@ -203,7 +203,7 @@ async fn wake(link: &Link, callers: &mut Vec<Waker>) {
             return Poll::Ready(());
         }
         callers.push(cx.waker().clone());
-        if link.inner.has_workers {
+        if link.inner.runtimes.has_workers {
             wake_later(callers.drain(..).rev());
         } else {
             callers.drain(..).for_each(Waker::wake);

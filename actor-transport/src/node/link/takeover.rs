@@ -14,10 +14,10 @@ use std::{
     },
 };
 
+use actor_wire::lock;
 use crossbeam_utils::atomic::AtomicCell;
 
 use super::reader_state::ReaderState;
-use crate::lock::lock;
 
 /// Without a destructor, a plain store puts it into a slot. It is `None` again when [`offer`] returns.
 type Offered = ManuallyDrop<Option<Box<ReaderState>>>;

@@ -9,16 +9,16 @@ use std::{
 };
 
 use actor_core::{later, yield_now};
+use actor_wire::now;
 use tokio::time::timeout;
 
 use super::{
     guard::{LinkGuard, LinkTask},
-    outbox::Flushed,
+    shared_session::Flushed,
 };
 use crate::{
-    clock::now,
     message_buffer,
-    node::Link,
+    node::{Link, actors::watch::tell_ends},
     protocol::{CloseReason, Session},
 };
 
@@ -35,7 +35,7 @@ const REMINDERS_MAX: u32 = 2;
 /// Starts the writer of a link. An earlier one ends when it runs again.
 pub(crate) fn start(link: &Arc<Link>) {
     let number = link.writer_turns.replace_writer();
-    let task = link.inner.serve(Box::pin(write(LinkGuard::new(link, LinkTask::Writer), number)));
+    let task = link.inner.runtimes.serve(Box::pin(write(LinkGuard::new(link, LinkTask::Writer), number)));
     link.set_writer(task.abort_handle());
 }
 
@@ -68,7 +68,7 @@ async fn write(guard: LinkGuard, number: u32) {
             link.session.writer.notify_one();
             return guard.release();
         }
-        link.tell_ends();
+        tell_ends(link);
         // Read once: if the process is paused during this turn, the next one notices that it is late.
         let began = now();
         if let (Some((since, _)), Some(planned)) = (&mut stalled, wake_at) {

@@ -9,10 +9,10 @@ use std::{
 };
 
 use actor_core::{Outcome, PendingChange, SystemError};
+use actor_wire::lock;
 use futures_core::Stream;
 
 use super::streaming::Streaming;
-use crate::lock::lock;
 
 /// Sends items to any number of subscribers, on any node.
 ///

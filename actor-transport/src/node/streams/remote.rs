@@ -11,11 +11,10 @@ use std::{
 };
 
 use actor_core::{CodecError, DecodeContext, EncodeBuffer, Schema, SystemError, catch_panic};
+use actor_wire::{lock, now};
 use bytes::Bytes;
 
 use crate::{
-    clock::now,
-    lock::lock,
     node::{
         Link,
         calls::{
@@ -93,40 +92,38 @@ fn in_list(message: &[u8], position: usize) -> Option<u64> {
     message.get(start..)?.first_chunk::<NUMBER_LENGTH>().map(|number| u64::from_le_bytes(*number))
 }
 
-impl Link {
-    /// Begins to send the streams of a message, and appends the list of their numbers to it.
-    ///
-    /// # Errors
-    /// Fails if too many streams are open, or if the link is closed.
-    pub(crate) fn send_streams(&self, streams: Vec<Passed>, body: &mut EncodeBuffer) -> Result<(), Box<str>> {
-        let mut count = 0_u64;
-        for passed in streams {
-            if let (Passed::Departing(stream), Some(link)) = (passed, self.this()) {
-                let Departing { source, sent } = *stream;
-                let number = self.with(|session| session.open_items(now())).map_err(|error| error.to_string())?;
-                let _ = sent.on.set((link.clone(), number));
-                let sending = ItemSender { link, number, source, items: OutgoingItems::default(), is_over: false };
-                self.inner.run(Box::pin(sending));
-                body.put_slice(&number.to_le_bytes());
-                count += 1;
-            }
+/// Begins to send the streams of a message, and appends the list of their numbers to it.
+///
+/// # Errors
+/// Fails if too many streams are open, or if the link is closed.
+pub(crate) fn send_streams(link: &Link, streams: Vec<Passed>, body: &mut EncodeBuffer) -> Result<(), Box<str>> {
+    let mut count = 0_u64;
+    for passed in streams {
+        if let (Passed::Departing(stream), Some(this)) = (passed, link.this()) {
+            let Departing { source, sent } = *stream;
+            let number = link.with(|session| session.open_items(now())).map_err(|error| error.to_string())?;
+            let _ = sent.on.set((this.clone(), number));
+            let sending = ItemSender { link: this, number, source, items: OutgoingItems::default(), is_over: false };
+            link.inner.runtimes.run(Box::pin(sending));
+            body.put_slice(&number.to_le_bytes());
+            count += 1;
         }
-        if count > 0 {
-            body.put_slice(&count.to_le_bytes());
-        }
-        Ok(())
     }
+    if count > 0 {
+        body.put_slice(&count.to_le_bytes());
+    }
+    Ok(())
+}
 
-    /// Begins to read a stream from a message that was just decoded. `rest` is what is left of the message.
-    pub(crate) fn claim_stream(&self, stream: &Arc<Arriving>, rest: &[u8]) {
-        let (Some(link), Some(number)) = (self.this(), in_list(rest, stream.position)) else { return };
-        let claimed = self.with(|session| session.claim_items(now(), number));
-        let is_claimed = claimed.is_ok();
-        let _ = stream.from.set(claimed.map(|()| Feed::Peer(link, number)));
-        // The value may have been dropped already, for example because a later part of the message is invalid.
-        if is_claimed && Arc::strong_count(stream) == 1 {
-            self.with(|session| session.close_items(number));
-        }
+/// Begins to read a stream from a message that was just decoded. `rest` is what is left of the message.
+pub(crate) fn claim_stream(link: &Link, stream: &Arc<Arriving>, rest: &[u8]) {
+    let (Some(this), Some(number)) = (link.this(), in_list(rest, stream.position)) else { return };
+    let claimed = link.with(|session| session.claim_items(now(), number));
+    let is_claimed = claimed.is_ok();
+    let _ = stream.from.set(claimed.map(|()| Feed::Peer(this, number)));
+    // The value may have been dropped already, for example because a later part of the message is invalid.
+    if is_claimed && Arc::strong_count(stream) == 1 {
+        link.with(|session| session.close_items(number));
     }
 }
 

@@ -14,6 +14,7 @@ use std::{
 };
 
 use actor_core::{CodecError, Follows, Postcard, SystemError, Trial};
+use actor_wire::lock;
 use futures_core::Stream;
 use serde::{
     Deserialize, Deserializer, Serialize, Serializer,
@@ -22,10 +23,7 @@ use serde::{
 };
 
 use super::remote::{DecodeItems, Reading, Ticket};
-use crate::{
-    lock::lock,
-    node::calls::passing::{Departing, ItemBatch, ItemSource},
-};
+use crate::node::calls::passing::{Departing, ItemBatch, ItemSource};
 
 /// A stream that can be an argument or a result of a distributed method.
 ///

@@ -25,8 +25,7 @@ use crate::{
         calls::reply_cell::ReplyCell,
         link::{
             memory::Memory,
-            outbox::Outbox,
-            shared_session::{Notifications, ReaderStage, SentBy, SharedSession},
+            shared_session::{Notifications, Outbox, ReaderStage, SentBy, SharedSession},
         },
     },
     protocol::{Frame, OutgoingCall, Session},

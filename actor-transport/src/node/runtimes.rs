@@ -1,27 +1,63 @@
-//! Timers and sockets for callers outside the node's runtime: on a thread without a runtime, or on another runtime.
+//! The runtimes of a node, and their timers and sockets for callers on a thread without a runtime, or on another one.
 
 use std::{
     future::poll_fn,
     pin::{Pin, pin},
+    sync::Arc,
     task::Poll,
     time::{Duration, Instant},
 };
 
 use actor_core::{BoxFuture, Outcome, SystemError, later};
-use tokio::{runtime::Handle, task::JoinHandle};
+use actor_wire::now;
+use tokio::{
+    runtime::{EnterGuard, Handle, RuntimeFlavor},
+    task::JoinHandle,
+};
 
-use super::{Inner, Node};
-use crate::clock::now;
+use super::{own_runtime::OwnRuntime, stalls::Stalls};
 
-impl Node {
-    /// Returns the output of `work` if it ends within this time. Needs no runtime on the caller's thread.
-    #[doc(hidden)]
-    pub async fn within<T>(&self, time: Duration, work: impl Future<Output = T>) -> Option<T> {
-        self.inner.within(time, work).await
-    }
+/// Where a node's tasks run.
+pub(crate) struct Runtimes {
+    /// The user's runtime, on which actors run.
+    pub(crate) actors: Handle,
+    /// The runtime that serves connections.
+    pub(crate) io: Handle,
+    /// Keeps that runtime alive, if it is the node's own.
+    pub(super) own: Option<OwnRuntime>,
+    /// `true` if the runtime that serves connections has several threads.
+    pub(super) has_workers: bool,
+    pub(super) stalls: Arc<Stalls>,
 }
 
-impl Inner {
+impl Runtimes {
+    /// Uses the current runtime for actors, and also for connections unless the node has its `own`.
+    pub(crate) fn new(own: Option<OwnRuntime>) -> Self {
+        let actors = Handle::current();
+        let io = own.as_ref().map_or(&actors, OwnRuntime::handle).clone();
+        let has_workers = io.runtime_flavor() == RuntimeFlavor::MultiThread && io.metrics().num_workers() > 1;
+        Self { actors, io, own, has_workers, stalls: Arc::default() }
+    }
+
+    /// Runs a task that serves connections or the membership.
+    ///
+    /// The future is boxed, like all futures that can be and are not generic. Otherwise every program that awaits them
+    /// would compile them again, along with a copy of the runtime's code for each.
+    pub(crate) fn serve(&self, task: BoxFuture<'static, ()>) -> JoinHandle<()> {
+        self.io.spawn(task)
+    }
+
+    /// Runs a task on the runtime of the actors.
+    pub(crate) fn run(&self, task: BoxFuture<'static, ()>) -> JoinHandle<()> {
+        self.actors.spawn(task)
+    }
+
+    /// Enters the user's runtime, if the node has its own. While the guard is held, tasks that user code spawns on the
+    /// node's threads run on the user's runtime.
+    pub(crate) fn enter_users_runtime(&self) -> Option<EnterGuard<'_>> {
+        self.own.as_ref().map(|_| self.actors.enter())
+    }
+
     pub(crate) async fn within<T>(&self, time: Duration, work: impl Future<Output = T>) -> Option<T> {
         // The caller's runtime is preferred, because the node's may have ended.
         if Handle::try_current().is_ok() {
@@ -32,12 +68,12 @@ impl Inner {
 
     /// Waits until `deadline` on the clock of the node's runtime, even if the program does not drive that runtime.
     pub(crate) fn sleep_until(&self, deadline: Instant) -> BoxFuture<'static, ()> {
-        let is_on_runtime = is_current(&self.runtime);
+        let is_on_runtime = is_current(&self.actors);
         // A task runs only while its runtime does, so the runtime's timer is enough for it.
         if is_on_runtime && tokio::task::try_id().is_some() {
             return Box::pin(tokio::time::sleep_until(deadline.into()));
         }
-        let _runtime = (!is_on_runtime).then(|| self.runtime.enter());
+        let _runtime = (!is_on_runtime).then(|| self.actors.enter());
         let (sleep, backstop) = (tokio::time::sleep_until(deadline.into()), self.stalls.backstop(deadline));
         Box::pin(async move {
             before(backstop, sleep).await;
@@ -55,10 +91,10 @@ impl Inner {
         work: BoxFuture<'static, Result<T, SystemError>>,
     ) -> Result<T, SystemError> {
         let backstop = self.stalls.backstop(later(now(), time));
-        let done = if is_current(&self.runtime) || is_current(&self.io) {
+        let done = if is_current(&self.actors) || is_current(&self.io) {
             before(backstop, work).await
         } else {
-            let mut task = AbortOnDrop(self.runtime.spawn(work));
+            let mut task = AbortOnDrop(self.actors.spawn(work));
             before(backstop, &mut task.0).await.map(|joined| match joined.map_err(|error| error.try_into_panic()) {
                 Ok(result) => result,
                 Err(Ok(panic)) => std::panic::resume_unwind(panic),
@@ -75,7 +111,7 @@ impl Inner {
     pub(crate) async fn with_runtime<T>(&self, work: impl Future<Output = T>) -> T {
         let mut work = pin!(work);
         poll_fn(|cx| {
-            let _runtime = Handle::try_current().is_err().then(|| self.runtime.enter());
+            let _runtime = Handle::try_current().is_err().then(|| self.actors.enter());
             work.as_mut().poll(cx)
         })
         .await
@@ -87,7 +123,7 @@ fn is_current(runtime: &Handle) -> bool {
 }
 
 /// Returns the output of `work`, or `None` if `end` completes first.
-async fn before<T>(mut end: impl Future<Output = ()> + Unpin, work: impl Future<Output = T>) -> Option<T> {
+pub(crate) async fn before<T>(mut end: impl Future<Output = ()> + Unpin, work: impl Future<Output = T>) -> Option<T> {
     let mut work = pin!(work);
     poll_fn(|cx| match work.as_mut().poll(cx) {
         Poll::Ready(output) => Poll::Ready(Some(output)),

@@ -1,0 +1,57 @@
+//! Adds types of entities to a builder.
+
+use std::{any::TypeId, sync::Arc};
+
+use actor_core::DistributedActor;
+use actor_entity::{Entities as EntityOptions, Host, kind_of};
+use serde::{Serialize, de::DeserializeOwned};
+
+use super::NodeBuilder;
+use crate::{
+    extensions::entities::{
+        names::{POOLED, PRIVATE, label},
+        owners::Owners,
+        types::EntityType,
+    },
+    node::Node,
+};
+
+impl NodeBuilder {
+    /// Hosts entities of type `A`, whose state is kept in a store.
+    ///
+    /// An entity is an actor that is addressed by its key: see [`Node::entity`]. Call this once for each type.
+    ///
+    /// The type's state is created with `Default` and stored with serde. A method with `&mut self` replies when its
+    /// change is durable. A method with `&self` writes nothing.
+    ///
+    /// In a cluster, the members that host the type share its entities. They must open the same store.
+    ///
+    /// Pass a store, or [`Entities`](EntityOptions) to set more than that. Needs the feature `entities`.
+    ///
+    #[cfg_attr(not(doctest), doc = include_str!("../examples/entity.md"))]
+    #[must_use]
+    pub fn entities<A>(mut self, store: impl Into<EntityOptions<A>>) -> Self
+    where
+        A: DistributedActor<System = Node> + Default + Serialize + DeserializeOwned,
+    {
+        let former_kind = self.entity_types.former_kind::<A>();
+        let options = store.into().with_former_kind(former_kind);
+        // Only members that share the store share the entities.
+        let is_shared = options.is_shared();
+        let store = if is_shared { POOLED } else { PRIVATE };
+        if let Some(kind) = former_kind {
+            self = self.label(label(kind), store);
+        }
+        self.entity_types.0.push(EntityType {
+            former_kind,
+            ty: TypeId::of::<A>(),
+            is_reentrant: A::METHODS.iter().any(|entry| entry.interleaves()),
+            is_shared,
+            host: Box::new(move |inner| {
+                let node = Node::without_guard(inner.clone());
+                Host::<A>::new(&node, inner.id, options, Arc::new(Owners(inner.clone())))
+            }),
+        });
+        self.label(label(kind_of::<A>()), store)
+    }
+}

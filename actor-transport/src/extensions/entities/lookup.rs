@@ -1,0 +1,81 @@
+//! Answers peers that look for an entity, or that introduce one.
+
+use std::{sync::Arc, time::Duration};
+
+use actor_core::{ActorId, AnyLocal, NodeId, SystemError};
+use actor_entity::EntityId;
+
+use super::{
+    names::{entity_named, not_hosted, read_store_news},
+    placement::owner_of,
+    route::deliver_messages,
+    search::ASK_THERE,
+    stand_ins::hear_of_store,
+    table::{Entities, Introduced},
+    types::with_current_kind,
+};
+use crate::node::{Inner, Link, Node, NodeStage, calls::operation::Responder, extension::Extension};
+
+/// How long a look-up waits for an entity to leave. Then it fails with `ShuttingDown`, and the peer asks again.
+const LET_GO_WAIT_MAX: Duration = Duration::from_secs(1);
+
+/// Learns the name of an entity that the peer has sent a reference to. Returns `false` if this is not an entity.
+pub(crate) fn hear_of_entity(link: &Link, node: NodeId, addresses: &[String]) -> bool {
+    let Some(id) = addresses.first().and_then(|address| entity_named(address)) else { return false };
+    // A peer cannot give an entity the id of another one.
+    if id.actor_id().node() == node {
+        let route = Entities::of(&link.inner).route(id);
+        route.heard_from(link.peer());
+        link.state::<Introduced>().add(route);
+    }
+    true
+}
+
+/// Answers a peer that looks for an entity.
+pub(crate) fn look_up_entity(link: &Arc<Link>, name: &str, reply: Responder<ActorId>) {
+    if let Some((kind, has_store)) = read_store_news(name) {
+        return reply.of_type().send(hear_of_store(&link.inner, link.peer(), kind, has_store));
+    }
+    let Some(id) = entity_named(name) else {
+        return reply.send(Err(SystemError::UnknownName { name: name.into() }));
+    };
+    let (link, id) = (link.clone(), with_current_kind(&link.inner, id));
+    reply.later(async move {
+        let (found, _entity) = find_entity(&link.inner, &id).await?;
+        link.lend_own([&found]).map(|()| found)
+    });
+}
+
+/// Returns the id under which peers call an entity, and its handle, which keeps it alive until the peer does.
+/// Returns the node to ask instead if the entity does not run here. If it has to move, it is saved first, and the messages
+/// that have followed it arrive first.
+async fn find_entity(inner: &Arc<Inner>, id: &EntityId) -> Result<(ActorId, Option<AnyLocal<Node>>), SystemError> {
+    let host = Entities::of(inner).host(id.kind());
+    match (owner_of(inner, id).unwrap_or(inner.id), host) {
+        (owner, Some(host)) if owner == inner.id => {
+            let entity = host.entity(id.key()).filter(|_| inner.stage() == NodeStage::Running);
+            let entity = entity.ok_or(SystemError::ShuttingDown)?;
+            Entities::of(inner).moves.note_found();
+            Ok((number(inner, id, &entity), Some(entity)))
+        }
+        // The only host may be starting again, so the caller goes on looking.
+        (owner, None) if owner == inner.id => Err(not_hosted(id)),
+        (owner, host) => {
+            if let Some(host) = host {
+                let left = async {
+                    host.let_go(id.key()).await;
+                    // The entity's new node may be waiting for this answer before it gives its own.
+                    let _ = tokio::time::timeout(LET_GO_WAIT_MAX / 2, deliver_messages(inner, id)).await;
+                };
+                tokio::time::timeout(LET_GO_WAIT_MAX, left).await.map_err(|_| SystemError::ShuttingDown)?;
+            }
+            Ok((ActorId::new(owner, ASK_THERE), None))
+        }
+    }
+}
+
+fn number(inner: &Inner, id: &EntityId, entity: &AnyLocal<Node>) -> ActorId {
+    let number = Entities::of(inner).number(id, || inner.actors.mint());
+    inner.actors.insert(number, entity.downgrade());
+    ActorId::new(inner.id, number)
+}

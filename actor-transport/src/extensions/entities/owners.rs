@@ -1,0 +1,61 @@
+//! Answers the questions of a host about where entities run.
+
+use std::sync::Arc;
+
+use actor_core::{BoxFuture, NodeId};
+use actor_entity::{EntityId, Placement};
+
+use super::{
+    placement::{conflict, lets_go, owner_of},
+    reminders::{pass_reminders, reads_reminders},
+    stand_ins::{set_has_store, stand_ins},
+    table::Entities,
+    troubles::was_taken,
+};
+use crate::{
+    extensions::cluster::state::board,
+    node::{Inner, extension::Extension},
+};
+
+/// The placement of a node's entities.
+pub(crate) struct Owners(pub(crate) Arc<Inner>);
+
+impl Placement for Owners {
+    fn is_here(&self, id: &EntityId) -> bool {
+        owner_of(&self.0, id).is_none_or(|owner| owner == self.0.id)
+    }
+
+    fn is_settled(&self, id: &EntityId) -> bool {
+        let entities = Entities::of(&self.0);
+        !entities.moves.has_searches() || entities.existing(id).is_none_or(|route| !route.line.lock().has_task)
+    }
+
+    fn has_stand_ins(&self, kind: &str) -> bool {
+        !stand_ins(&self.0, kind).is_empty()
+    }
+
+    fn set_has_store(&self, kind: &str, has_store: bool) {
+        set_has_store(&self.0, kind, has_store);
+    }
+
+    fn was_taken(&self, id: &EntityId, owner: NodeId) {
+        was_taken(&self.0, id, owner);
+    }
+
+    fn refusal(&self, id: &EntityId) -> Option<String> {
+        conflict(&board(&self.0).view(), id.kind())
+    }
+
+    fn lets_go(&self, id: &EntityId, owner: NodeId) -> BoxFuture<'static, bool> {
+        let (inner, id) = (self.0.clone(), id.clone());
+        Box::pin(async move { lets_go(&inner, &id, owner).await })
+    }
+
+    fn reads_reminders(&self, kind: &str) -> bool {
+        reads_reminders(&self.0, kind)
+    }
+
+    fn pass_reminders(&self, kind: &str, ids: &[EntityId]) -> Vec<BoxFuture<'static, ()>> {
+        pass_reminders(&self.0, kind, ids)
+    }
+}

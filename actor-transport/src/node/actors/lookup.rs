@@ -1,0 +1,100 @@
+//! Finds actors by their names, on this node and on others.
+
+use std::sync::Arc;
+
+use actor_core::{
+    ActorId, AnyLocal, BoxFuture, CodecError, EncodeBuffer, MethodInfo, Postcard, RemoteCall, SystemError,
+};
+use bytes::Bytes;
+
+use super::held::HeldActor;
+use crate::{
+    Address,
+    node::{
+        Inner, Link, Node,
+        calls::operation::{Needs, Operation, Payload, Permission, Responder},
+    },
+};
+
+pub(crate) static LOOK_UP: Operation<Sought, ActorId> =
+    Operation::new(Permission::new("distributed_actor::Node::lookup").public(), Needs::Own);
+
+/// By how many of its methods an actor is recognized that is looked up.
+const METHODS_MAX: usize = 64;
+
+/// A name, and the hashes of methods of which its actor has to have one, unless there are none.
+pub(crate) struct Sought(pub(crate) String, pub(crate) Option<Vec<u64>>);
+
+impl Payload for Sought {
+    fn write(&self, body: &mut EncodeBuffer) -> Result<(), CodecError> {
+        self.0.write(body)?;
+        self.1.as_ref().map_or(Ok(()), |methods| methods.write(body))
+    }
+
+    fn read(body: &Bytes) -> Result<Self, CodecError> {
+        let (name, rest) = Postcard::take_own(body)?;
+        Ok(Self(name, (!rest.is_empty()).then(|| Postcard::read_own(rest)).transpose()?))
+    }
+}
+
+/// An actor that was looked up, and what keeps it alive until there is a reference.
+type LookedUp = (ActorId, Option<Arc<HeldActor>>);
+
+/// Looks up a name on the node at `address`. Also returns what keeps the actor alive until there is a reference.
+///
+/// An actor on another node has to have one of `methods`, unless there are none.
+pub(crate) fn lookup<'a>(
+    inner: &'a Arc<Inner>,
+    address: &'a Address,
+    name: &'a str,
+    methods: &'static [&'static MethodInfo],
+) -> BoxFuture<'a, Result<LookedUp, SystemError>> {
+    let (node, address, name) = (inner.clone(), address.clone(), name.to_owned());
+    let looking = Box::pin(async move { named_at(&node, &address, &name, methods).await });
+    Box::pin(inner.runtimes.on_runtime(inner.settings.call_timeout, looking))
+}
+
+async fn named_at(
+    inner: &Arc<Inner>,
+    address: &Address,
+    name: &str,
+    methods: &[&MethodInfo],
+) -> Result<LookedUp, SystemError> {
+    let unknown = || SystemError::UnknownName { name: name.into() };
+    let here = || inner.kept.actor(name).map(|(id, _)| (id, None)).ok_or_else(unknown);
+    if inner.is_at(address) {
+        return here();
+    }
+    let call = RemoteCall::new(inner.settings.call_timeout);
+    let link = match tokio::time::timeout(call.timeout, inner.link_at(address)).await {
+        Ok(Ok(link)) => link,
+        Ok(Err(_)) if inner.is_at(address) => return here(),
+        Ok(Err(error)) => return Err(error),
+        Err(_) => return Err(call.deadline_passed(actor_core::Outcome::NotExecuted)),
+    };
+    let hashes: Vec<u64> = methods.iter().take(METHODS_MAX).map(|method| method.hash()).collect();
+    let id = LOOK_UP.ask_behind(&link, None, &Sought(name.to_owned(), Some(hashes)), &call).await?;
+    Ok((id, Some(inner.hold_from(link.peer(), &id))))
+}
+
+/// Answers a peer's look-up.
+pub(super) fn serve(link: &Arc<Link>, Sought(name, methods): Sought, reply: Responder<ActorId>) {
+    let inner = &link.inner;
+    let Some(reply) = inner.extensions.iter().try_fold(reply, |reply, extension| extension.look_up(link, &name, reply))
+    else {
+        return;
+    };
+    reply.send(match inner.kept.actor(&name) {
+        Some((id, actor)) if !has_any(&actor, &methods.unwrap_or_default()) => {
+            Err(SystemError::WrongType { actor: id.to_string().into(), expected: "type that was looked up".into() })
+        }
+        // The peer holds a reference from now on.
+        Some((id, _)) => link.lend_own([&id]).map(|()| id),
+        None => Err(SystemError::UnknownName { name: name.into() }),
+    });
+}
+
+/// Returns `true` if the actor has one of the methods with these hashes, or there are none.
+fn has_any(actor: &AnyLocal<Node>, methods: &[u64]) -> bool {
+    methods.is_empty() || methods.iter().take(METHODS_MAX).any(|hash| actor.method_and_types(*hash).is_some())
+}

@@ -1,0 +1,61 @@
+//! Stops actors of other nodes, and links actors across nodes.
+
+use std::sync::Arc;
+
+use actor_core::{ActorId, LinkSignal, SystemError};
+
+use super::watch::WATCH;
+use crate::node::{
+    Link,
+    calls::operation::{Needs, Operation, Permission, Responder},
+};
+
+pub(crate) static STOP: Operation<u64, ()> =
+    Operation::new(Permission::new("distributed_actor::Node::stop"), Needs::Own);
+
+/// Carries a signal for an actor of the peer, from the actor that it is linked to.
+pub(crate) static LINK: Operation<(u64, ActorId, LinkSignal), ()> =
+    Operation::new(Permission::new("distributed_actor::Node::link"), Needs::Nothing).with_length_max(8192);
+
+pub(super) fn stop(link: &Arc<Link>, instance: u64, reply: Responder<()>) {
+    if let Some(actor) = link.inner.actors.open_to_peers(instance) {
+        actor.stop();
+    }
+    reply.send(Ok(()));
+}
+
+/// Passes a signal from an actor of the peer to an actor of this node that it links to.
+///
+/// Only new links need permission. The other signals concern actors that are already linked, either with permission
+/// or because this node's actor has made the link.
+pub(super) fn link_signal(
+    link: &Arc<Link>,
+    (instance, from, signal): (u64, ActorId, LinkSignal),
+    reply: Responder<()>,
+) {
+    if from.node() != link.peer() {
+        return reply.send(Err(LINK.bad_arguments(&format_args!("{from} does not live on node {}", link.peer()))));
+    }
+    let is_new = !matches!(signal, LinkSignal::Unlink | LinkSignal::Ended(_));
+    if is_new && let Err(error) = admit(link) {
+        return reply.send(Err(error));
+    }
+    if let Some(actor) = link.inner.actors.get(instance).filter(|actor| !is_new || !actor.is_local_only()) {
+        actor.link_signal(from, signal);
+    }
+    // Each actor link has a task. This answer, which gives the peer room for more casts, is sent by a task that
+    // runs after them. Otherwise, tasks that have started and ended would pile up.
+    reply.later(async { Ok(()) });
+}
+
+/// Checks that the peer may link another of its actors to one of this node.
+///
+/// Linked actors are notified of each other's end, and can end each other. So a peer that may not watch or stop
+/// actors may not link to them either.
+fn admit(link: &Link) -> Result<(), SystemError> {
+    [&LINK.permission, &STOP.permission, &WATCH].into_iter().try_for_each(|needed| needed.check(link))?;
+    if link.watches.waiting() >= link.inner.limits.watches_max {
+        return Err(SystemError::Overloaded { what: "too many actors of the node are linked".into() });
+    }
+    Ok(())
+}

@@ -1,0 +1,175 @@
+//! Keeps the result of a call encoded, for a caller that does not know its type.
+
+use std::{
+    any::Any,
+    pin::Pin,
+    sync::Arc,
+    task::{Context, Poll},
+};
+
+use actor_core::{
+    ActorId, CallError, Codec, CodecError, DeadLetter, EncodeBuffer, MethodInfo, Outcome, Postcard, SystemError,
+};
+use actor_wire::now;
+use bytes::Bytes;
+use futures_core::Stream;
+use tokio::sync::oneshot;
+
+use super::{
+    encoded::{Encoded, EncodedItems, ErrorJudge, ErrorReport},
+    error_policy::opaque_text,
+    passing::{ItemBatch, ItemSource, Passed, noting},
+};
+use crate::{
+    node::Inner,
+    protocol::{ItemsRoom, OutgoingItems},
+};
+
+pub(super) type EncodedResult = Result<Encoded, CallError<Encoded>>;
+
+/// Encodes the result of a call. If it is dropped without one, the call fails.
+pub struct EncodedReply {
+    pub(super) inner: Arc<Inner>,
+    pub(super) method: &'static MethodInfo,
+    pub(super) sender: Option<oneshot::Sender<EncodedResult>>,
+    /// The actor of a one-way message, which has no sender.
+    pub(crate) message_to: Option<ActorId>,
+    pub(super) is_json: bool,
+    /// Boxed, so that the handler of a peer's call is cheap to move.
+    pub(super) judge: Option<Box<ErrorJudge>>,
+}
+
+type Encode<'a> = &'a dyn Fn(&mut EncodeBuffer) -> Result<(), CodecError>;
+
+const NO_JSON: &str = "it contains a reference to an actor or a stream, which JSON cannot carry";
+
+impl EncodedReply {
+    fn encode(&self, encode: Encode<'_>, is_json: bool) -> Result<Encoded, SystemError> {
+        let mut buffer = EncodeBuffer::new();
+        buffer.set_json(is_json);
+        let (mut encoded, passed) = noting(|| encode(&mut buffer));
+        if is_json && passed.iter().any(|passed| matches!(passed, Passed::Actor { .. })) {
+            encoded = Err(CodecError::new(NO_JSON));
+        }
+        encoded.map_err(|error| SystemError::BadReply {
+            method: self.method.name().into(),
+            why: format!("it could not be encoded: {error}").into(),
+        })?;
+        Ok(Encoded::departing_as(buffer, passed, is_json))
+    }
+
+    /// Encodes the method's own error. Gateways show its JSON in every protocol.
+    fn encode_error(&self, error: &dyn Any, encode: Encode<'_>) -> Result<Encoded, SystemError> {
+        let mut encoded = self.encode(encode, self.is_json)?;
+        if self.sender.is_some() {
+            let json =
+                if self.is_json { encoded.body.clone() } else { self.encode(encode, true).unwrap_or_default().body };
+            let verdict = self.judge.as_ref().and_then(|judge| judge(error));
+            encoded.report = Some(Box::new(ErrorReport { json, verdict }));
+        }
+        Ok(encoded)
+    }
+
+    fn send(&mut self, result: EncodedResult) {
+        if let Some(sender) = self.sender.take() {
+            // The caller may have given up.
+            let _ = sender.send(result);
+        }
+    }
+
+    pub(crate) fn on_return<T: 'static>(mut self, value: &T)
+    where
+        Postcard: Codec<T>,
+    {
+        let result = self.encode(&|out| Postcard::encode(value, out), self.is_json).map_err(CallError::System);
+        self.send(result);
+    }
+
+    pub(crate) fn on_throw<E: 'static>(mut self, error: &E)
+    where
+        Postcard: Codec<E>,
+    {
+        let error = if self.inner.errors.allows::<E>() {
+            self.encode_error(error, &|out| Postcard::encode(error, out))
+                .map_or_else(CallError::System, CallError::Actor)
+        } else {
+            CallError::System(SystemError::Opaque { text: opaque_text(error) })
+        };
+        self.send(Err(error));
+    }
+
+    pub(crate) fn on_failure(mut self, error: SystemError) {
+        if let Some(actor) = self.message_to {
+            return self.inner.dead_letter(&DeadLetter::new(actor.to_string(), self.method.name(), error));
+        }
+        self.send(Err(CallError::System(self.inner.without_panic_text(error))));
+    }
+}
+
+impl Drop for EncodedReply {
+    fn drop(&mut self) {
+        if self.sender.is_some() {
+            let error = if std::thread::panicking() {
+                SystemError::Panicked { method: self.method.name().into(), message: None }
+            } else {
+                SystemError::ActorStopped { outcome: Outcome::Unknown }
+            };
+            self.send(Err(CallError::System(error)));
+        }
+    }
+}
+
+impl Encoded {
+    /// Takes the streams out of a message that was just encoded.
+    pub(crate) fn departing(body: EncodeBuffer, passed: Vec<Passed>) -> Self {
+        Self::departing_as(body, passed, false)
+    }
+
+    fn departing_as(body: EncodeBuffer, passed: Vec<Passed>, is_json: bool) -> Self {
+        let streams = passed.into_iter().filter_map(|passed| match passed {
+            Passed::Departing(stream) => {
+                Some(Box::pin(ReturnedItems { source: Some(stream.into_source()), is_json }) as EncodedItems)
+            }
+            Passed::Actor { .. } | Passed::Arriving(_) => None,
+        });
+        Self::new(body.into_bytes(), streams.collect())
+    }
+}
+
+/// The items of a stream that a method has returned.
+struct ReturnedItems {
+    /// `None` after the end.
+    source: Option<Box<dyn ItemSource>>,
+    is_json: bool,
+}
+
+impl Stream for ReturnedItems {
+    type Item = Result<Bytes, SystemError>;
+
+    fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
+        let is_json = self.is_json;
+        let Some(source) = &mut self.source else { return Poll::Ready(None) };
+        let mut items = OutgoingItems::default();
+        items.body.set_json(is_json);
+        let room = ItemsRoom { count: 1, bytes: u64::MAX, item_bytes_max: u64::MAX };
+        let (polled, passed) = noting(|| ItemBatch::fill(&mut items, &mut **source, cx, room, now()));
+        let next = match polled {
+            Ok(Poll::Pending) => return Poll::Pending,
+            // The batch's time was over before its first item, because the thread was interrupted.
+            Ok(Poll::Ready(())) if items.count == 0 && items.end.is_none() => {
+                cx.waker().wake_by_ref();
+                return Poll::Pending;
+            }
+            Ok(Poll::Ready(())) if is_json && !passed.is_empty() => {
+                Some(Err(SystemError::Unencodable { method: source.name().into(), why: NO_JSON.into() }))
+            }
+            Ok(Poll::Ready(())) if items.count > 0 => Some(Ok(items.body.into_bytes())),
+            Ok(Poll::Ready(())) => items.end.and_then(Result::err).map(Err),
+            Err(_) => Some(Err(SystemError::Panicked { method: source.name().into(), message: None })),
+        };
+        if !matches!(next, Some(Ok(_))) {
+            self.source = None;
+        }
+        Poll::Ready(next)
+    }
+}

@@ -1,0 +1,240 @@
+//! The points at which features plug into a node. The builder lists the extensions, and the node knows only these traits.
+
+use std::{
+    any::{Any, TypeId},
+    sync::Arc,
+};
+
+use actor_core::{
+    ActorId, AnyLocal, BoxFuture, CancelToken, EncodeBuffer, Hold, IncomingCall, MethodInfo, MethodTypes, NodeId,
+    SystemError,
+};
+use bytes::Bytes;
+
+use super::{
+    Inner, Link, Node,
+    calls::{
+        arguments::NodeDecoder,
+        encoded::WrittenArguments,
+        operation::{Handler, Responder},
+        passing::Passed,
+        reply::NodeReply,
+        send::{RoutedCall, RoutedReply},
+    },
+};
+use crate::{
+    Address,
+    health::Problem,
+    protocol::{CloseReason, RemoteMethod},
+    snapshot::{Diagnosis, NodeSnapshot, SnapshotRequest},
+    transport::Connection,
+};
+
+/// A feature of a node: its state, and the hooks that the node calls.
+///
+/// Extensions are called in the order of the builder's list. Hooks run on the node's own tasks, and must not block.
+#[allow(unused_variables, reason = "most hooks do nothing by default")]
+pub(crate) trait Extension: Any + Send + Sync {
+    /// Returns a node's extension of this type.
+    fn of(inner: &Inner) -> &Self
+    where
+        Self: Sized,
+    {
+        let found = inner.extensions.iter().find_map(|extension| (extension as &dyn Any).downcast_ref());
+        #[allow(clippy::expect_used, reason = "every node has all extensions")]
+        found.expect("the builder lists every extension")
+    }
+
+    /// Returns the operations that peers can ask the extension for. Called once.
+    fn operations(&self) -> Vec<Handler> {
+        Vec::new()
+    }
+
+    /// Returns the extension's route, if it has one. Called once.
+    fn into_route(self: Arc<Self>) -> Option<Arc<dyn Route>> {
+        None
+    }
+
+    /// Called when the node has started, before it accepts connections.
+    fn started(&self, inner: &Arc<Inner>) {}
+
+    /// Makes the connection to `node`, if the address is one for this extension and not for a transport.
+    fn dial(&self, inner: &Arc<Inner>, address: &Address, node: NodeId) -> Option<Dialing> {
+        None
+    }
+
+    /// Returns domain names that a certificate may have in place of the IP address that is dialed.
+    fn service_names(&self) -> Vec<String> {
+        Vec::new()
+    }
+
+    /// Called when a link has got its connection.
+    fn peer_connected(&self, link: &Link) {}
+
+    /// Called when a link has closed, with or without a connection.
+    fn peer_lost(&self, link: &Link, why: &CloseReason) {}
+
+    /// Takes an introduction that is not about a node. Returns `false` for any other.
+    fn takes_introduction(&self, link: &Link, id: NodeId, addresses: &[String]) -> bool {
+        false
+    }
+
+    /// Corrects and completes the addresses that a peer has given for another node.
+    fn complete_addresses(&self, link: &Link, addresses: &mut Vec<Address>) {}
+
+    /// Called for each system message of a peer.
+    fn system_message(&self, link: &Link, payload: &Bytes) {}
+
+    /// Answers a peer's look-up of a name that is not that of a registered actor. Returns `reply` for any other name.
+    fn look_up(&self, link: &Arc<Link>, name: &str, reply: Responder<ActorId>) -> Option<Responder<ActorId>> {
+        Some(reply)
+    }
+
+    /// Finds the method that a peer calls, for an instance number that no actor has.
+    fn service(
+        &self,
+        inner: &Arc<Inner>,
+        instance: u64,
+        method: &RemoteMethod,
+    ) -> Option<Result<Service, SystemError>> {
+        None
+    }
+
+    /// Removes the references from a message that the extension sends in a way of its own. It may append to `body`.
+    ///
+    /// # Errors
+    /// Fails with the reason if the message cannot be sent to this peer.
+    fn send_references(
+        &self,
+        link: &Link,
+        references: &mut Vec<Passed>,
+        body: &mut EncodeBuffer,
+    ) -> Result<(), Box<str>> {
+        Ok(())
+    }
+
+    /// Adds what is wrong.
+    fn problems(&self, inner: &Inner, problems: &mut Vec<Problem>) {}
+
+    /// Adds the extension's part of a snapshot.
+    fn describe(&self, snapshot: &mut NodeSnapshot) {}
+
+    /// Adds the extension's part of a diagnosis.
+    fn diagnose(&self, inner: &Inner, request: &SnapshotRequest, diagnosis: &mut Diagnosis) {}
+
+    /// Returns `true` for a request of a peer that is served although the node is shutting down.
+    fn serves_while_leaving(&self, inner: &Inner, instance: u64, request: &NodeReply, body: &[u8]) -> bool {
+        false
+    }
+
+    /// Returns the extension's work for a step of a graceful shutdown.
+    fn shut_down(&self, inner: &Arc<Inner>, step: ShutdownStep) -> Option<BoxFuture<'static, ()>> {
+        None
+    }
+
+    /// Called when the node closes, before its actors are stopped. The extension drops whatever refers to the node.
+    fn closed(&self) {}
+}
+
+/// Claims ids that are not those of plain actors, and takes their calls.
+///
+/// Calls and results are encoded, so a route is compiled once and not for each method.
+#[allow(unused_variables, reason = "some methods do nothing by default")]
+pub(crate) trait Route: Send + Sync {
+    /// Returns `true` if the id belongs to this route.
+    fn claims(&self, id: &ActorId) -> bool;
+
+    /// Returns the actor for a new reference of the type `protocol`, or `None` if its calls take the route.
+    fn resolve(&self, id: &ActorId, protocol: TypeId, type_name: &str) -> Result<Option<AnyLocal<Node>>, SystemError>;
+
+    /// Returns what keeps the actor known while a message refers to it.
+    fn keep(&self, id: &ActorId) -> Option<Hold>;
+
+    /// Returns what a new reference keeps.
+    fn hold(&self, inner: &Arc<Inner>, id: &ActorId) -> Option<Hold> {
+        self.keep(id)
+    }
+
+    /// Runs a call. Dropping the future cancels it.
+    fn call(&self, inner: &Arc<Inner>, call: RoutedCall) -> BoxFuture<'static, Result<RoutedReply, SystemError>>;
+
+    /// Sends a one-way message. The future completes when the message is handed over.
+    fn cast(&self, inner: &Arc<Inner>, call: RoutedCall) -> BoxFuture<'static, Result<(), SystemError>>;
+
+    /// Returns what errors call the actor, if not by its id.
+    fn name(&self, id: &ActorId) -> Option<String> {
+        None
+    }
+
+    /// Called when a reference is encoded, for a message or for any other purpose.
+    fn reference_encoded(&self, id: &ActorId) {}
+
+    /// Called when the local actor with this id has ended.
+    fn resign(&self, inner: &Inner, id: &ActorId) {}
+
+    /// Returns `true` if the actors store the results of calls that are to take effect once.
+    fn stores_results(&self) -> bool {
+        false
+    }
+
+    /// Returns `true` if the actors last as long as the node, so that a watch ends only with it.
+    fn never_ends(&self) -> bool {
+        false
+    }
+}
+
+/// A connection that an extension is making.
+pub(crate) type Dialing = BoxFuture<'static, Result<Box<dyn Connection>, SystemError>>;
+
+/// A method that peers can call, and that no actor runs.
+pub(crate) struct Service {
+    pub(crate) info: &'static MethodInfo,
+    pub(crate) types: MethodTypes,
+    pub(crate) begin: BeginService,
+}
+
+/// Begins a call that is authorized. Returns the token that cancels it, unless it has ended.
+pub(crate) type BeginService =
+    Box<dyn Fn(&Arc<Link>, NodeDecoder, Option<WrittenArguments>, NodeReply, IncomingCall) -> Option<CancelToken>>;
+
+/// The steps of a graceful shutdown, in their order.
+#[derive(Clone, Copy)]
+pub(crate) enum ShutdownStep {
+    /// The node still listens. The extension limits the time itself.
+    Leave,
+    /// The node has stopped listening, and is about to wait for the calls that it has accepted.
+    Drain,
+    /// Those calls have ended, or their time is over.
+    Save,
+    /// Only if saving took too long. The work runs while the actors stop.
+    Stop,
+}
+
+/// The extensions of a node, with their routes and operations.
+pub(crate) struct Extensions {
+    all: Vec<Arc<dyn Extension>>,
+    routes: Vec<Arc<dyn Route>>,
+    operations: Vec<Handler>,
+}
+
+impl Extensions {
+    pub(crate) fn new(all: Vec<Arc<dyn Extension>>) -> Self {
+        let routes = all.iter().filter_map(|extension| extension.clone().into_route()).collect();
+        let operations = all.iter().flat_map(|extension| extension.operations()).collect();
+        Self { all, routes, operations }
+    }
+
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &dyn Extension> {
+        self.all.iter().map(|extension| &**extension)
+    }
+
+    /// Returns the route that claims an id.
+    pub(crate) fn route(&self, id: &ActorId) -> Option<&dyn Route> {
+        self.routes.iter().map(|route| &**route).find(|route| route.claims(id))
+    }
+
+    /// Returns the operation that a peer calls by this name.
+    pub(crate) fn operation(&self, name: &str) -> Option<&Handler> {
+        self.operations.iter().find(|handler| handler.name == name)
+    }
+}
