@@ -8,14 +8,18 @@ mod builder;
 
 mod extensions;
 pub mod health;
-mod limits;
 
-mod message_buffer;
 #[cfg_attr(not(feature = "entities"), allow(dead_code, reason = "entities alone use some of what it offers"))]
 mod node;
-pub mod protocol;
+
 pub mod snapshot;
 mod transport;
+
+#[doc(inline)]
+pub use actor_session::{
+    self as protocol, SessionStats,
+    limits::{Limits, LimitsError},
+};
 
 #[cfg(feature = "proofs")]
 pub use self::transport::PeerCertificate;
@@ -25,7 +29,6 @@ pub use self::{
         cluster,
         foreign::table::{Foreign, ForeignCall},
     },
-    limits::{Limits, LimitsError},
     node::{
         Node,
         calls::{
@@ -44,7 +47,6 @@ pub use self::{
             streaming::Streaming,
         },
     },
-    protocol::SessionStats,
     transport::{
         Address, Connection, DialTarget, IntoAddress, Listener, Proof, Receiver, Refusal, Sender, Transport,
         TransportError, connect_to_any, stream_connection,

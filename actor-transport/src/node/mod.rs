@@ -44,7 +44,7 @@ use self::{
     link::{memory::Memory, session_order::SessionOrder, shared_session::SharedSession, writer_turns::WriterTurns},
     runtimes::Runtimes,
 };
-use crate::{Address, Limits, message_buffer::KeepsBuffers};
+use crate::{Address, Limits, protocol::message_buffer::KeepsBuffers};
 
 /// A node, which runs local actors and calls actors on other nodes.
 ///

@@ -124,7 +124,7 @@ impl ReaderTurn<'_> {
 
     #[inline(always)]
     fn call(&mut self, origin: Origin, call: InboundCall, arrived: Instant, inline: bool) {
-        let InboundCall { instance, method, remaining, ancestry, body } = call;
+        let InboundCall { instance, method, remaining, ancestry, body, .. } = call;
         let reply = NodeReply::new(self.link.clone(), origin, instance, method);
         if self.inner.stage() != NodeStage::Running && !self.inner.serves_while_leaving(instance, &reply, &body) {
             return reply.fail(SystemError::ShuttingDown);

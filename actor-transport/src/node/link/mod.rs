@@ -3,12 +3,13 @@
 pub(crate) mod closing;
 pub(crate) mod guard;
 pub(crate) mod memory;
-
 pub(crate) mod reader;
 pub(crate) mod reader_state;
 pub(crate) mod session_order;
 pub(crate) mod shared_session;
 pub(crate) mod takeover;
+#[cfg(all(test, loom))]
+mod tests;
 pub(crate) mod writer;
 pub(crate) mod writer_turns;
 
@@ -37,7 +38,7 @@ use super::{
 };
 use crate::{
     Proof,
-    message_buffer::KeepsBuffers,
+    protocol::message_buffer::KeepsBuffers,
     protocol::{Agreed, InboundKey, Session, SessionStats},
     transport::{Connection, Sender},
 };
@@ -92,7 +93,7 @@ impl Link {
             reader: Mutex::default(),
             writer: Mutex::default(),
             writer_turns: WriterTurns::default(),
-            _buffers: KeepsBuffers::new(),
+            _buffers: KeepsBuffers::default(),
         })
     }
 

@@ -1,7 +1,7 @@
 //! A session that callers, the reader and the writer share, and the rule for which of them sends its data.
 //!
 //! The rule: a task that leaves data in the session sends it itself, or wakes the writer. It does neither while the
-//! reader is busy, because the reader looks for data when it has finished. `protocol/tests/sending.rs` checks this with
+//! reader is busy, because the reader looks for data when it has finished. `tests.rs` checks this with
 //! loom.
 
 #[cfg(not(loom))]

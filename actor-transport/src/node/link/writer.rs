@@ -17,9 +17,8 @@ use super::{
     shared_session::Flushed,
 };
 use crate::{
-    message_buffer,
     node::{Link, actors::watch::tell_ends},
-    protocol::{CloseReason, Session},
+    protocol::{CloseReason, Session, message_buffer},
 };
 
 /// How often the writer lets other tasks run while callers are expected to append calls. This bounds the delay if a

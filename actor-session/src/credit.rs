@@ -1,0 +1,136 @@
+//! Credit: room at the receiver for messages (`docs/protocol.md`, section 6).
+
+/// Credit for sending.
+#[derive(Debug, Default)]
+pub(crate) struct CreditOut {
+    window: u64,
+    /// What the receiver may raise the credit to.
+    most: u64,
+    available: u64,
+}
+
+impl CreditOut {
+    pub(crate) fn new(window: u64) -> Self {
+        Self::growing(window, 1)
+    }
+
+    /// Creates credit that the receiver may raise to `factor` times the window.
+    pub(crate) fn growing(window: u64, factor: u64) -> Self {
+        Self { window, most: window.saturating_mul(factor), available: window }
+    }
+
+    /// Returns the cost of a message of this length. It is never more than the whole window.
+    #[inline]
+    pub(crate) fn cost(&self, length: u64) -> u64 {
+        length.min(self.window)
+    }
+
+    pub(crate) fn available(&self) -> u64 {
+        self.available
+    }
+
+    #[inline]
+    pub(crate) fn has(&self, cost: u64) -> bool {
+        cost <= self.available
+    }
+
+    /// Takes `cost`. Returns `false` if there is not enough credit.
+    #[inline]
+    pub(crate) fn take(&mut self, cost: u64) -> bool {
+        match self.available.checked_sub(cost) {
+            Some(left) => {
+                self.available = left;
+                true
+            }
+            None => false,
+        }
+    }
+
+    /// Adds credit that the receiver gives. Returns `false` if it is more than the receiver may give.
+    pub(crate) fn give(&mut self, amount: u64) -> bool {
+        match self.available.checked_add(amount) {
+            Some(available) if available <= self.most => {
+                self.available = available;
+                true
+            }
+            _ => false,
+        }
+    }
+}
+
+/// Credit for receiving.
+#[derive(Debug, Default)]
+pub(crate) struct CreditIn {
+    window: u64,
+    /// Credit for messages that have arrived and are not consumed.
+    held: u64,
+    /// Credit for consumed messages that was not returned to the sender yet.
+    consumed: u64,
+    threshold: u64,
+}
+
+impl CreditIn {
+    /// Creates the credit for a window. `largest` is the cost of the largest message. Credit is returned in batches.
+    /// They are small enough that the credit held back never blocks that message.
+    pub(crate) fn new(window: u64, largest: u64) -> Self {
+        let threshold = (window / 4).min(window.saturating_sub(largest)).max(1);
+        Self { window, held: 0, consumed: 0, threshold }
+    }
+
+    #[inline]
+    pub(crate) fn cost(&self, length: u64) -> u64 {
+        length.min(self.window)
+    }
+
+    /// Notes that a message begins to arrive. Returns `false` if the sender had no credit for it.
+    #[inline]
+    pub(crate) fn begin(&mut self, cost: u64) -> bool {
+        let held = self.held.saturating_add(cost);
+        if held.saturating_add(self.consumed) > self.window {
+            return false;
+        }
+        self.held = held;
+        true
+    }
+
+    #[inline]
+    pub(crate) fn consume(&mut self, cost: u64) {
+        let cost = cost.min(self.held);
+        self.held = self.held.saturating_sub(cost);
+        self.consumed = self.consumed.saturating_add(cost);
+    }
+
+    #[inline]
+    pub(crate) fn is_due(&self) -> bool {
+        self.consumed >= self.threshold
+    }
+
+    /// Takes the credit to return to the sender.
+    #[inline]
+    pub(crate) fn take(&mut self) -> u64 {
+        std::mem::take(&mut self.consumed)
+    }
+
+    /// Makes the window larger. The sender gets the difference with the next credit.
+    pub(crate) fn grow(&mut self, by: u64) {
+        self.window = self.window.saturating_add(by);
+        self.consumed = self.consumed.saturating_add(by);
+        self.threshold = self.window / 4;
+    }
+
+    #[inline]
+    pub(crate) fn window(&self) -> u64 {
+        self.window
+    }
+
+    /// Ends the credit when the connection has ended. Only `held` is still in use, and nothing is returned any more.
+    #[inline]
+    pub(crate) fn end(&mut self, held: u64) {
+        *self = Self { window: self.window, held: self.held.min(held), consumed: 0, threshold: u64::MAX };
+    }
+
+    #[inline]
+    pub(crate) fn held(&self) -> u64 {
+        self.held
+    }
+}

@@ -1,0 +1,134 @@
+//! The slots of this node's calls on the wire. A slot stays taken until the peer has answered, even if the caller has
+//! gone.
+
+use super::{assembly::Assembly, event::CallKey, frame::CallId};
+
+/// How much of a call was sent to the peer.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum FlightStage {
+    Free,
+    /// Nothing: the call waits in a lane.
+    Queued,
+    /// Some chunks, but not the last one.
+    Partly,
+    Sent,
+}
+
+/// A slot for one call.
+#[derive(Debug)]
+pub(crate) struct Flight {
+    /// The generation of the call that holds the slot, or of the next one if it is free.
+    pub(crate) generation: u16,
+    pub(crate) stage: FlightStage,
+    /// The call that waits for the answer. `None` after a deadline or a cancellation.
+    pub(crate) call: Option<CallKey>,
+    pub(crate) instance: u64,
+    /// The credit for requests that the call has taken.
+    pub(crate) cost: u64,
+    /// If anything of the call was sent over a stream for large messages: that stream, and the position at which it
+    /// ends.
+    pub(crate) bulk_end: Option<(usize, u64)>,
+    /// An incomplete reply, whether it is the method's own error, and its cost.
+    pub(crate) reply: Option<Box<(Assembly, bool, u64)>>,
+}
+
+/// All slots, up to the limit of calls in flight.
+#[derive(Debug, Default)]
+pub(crate) struct Flights {
+    slots: Vec<Flight>,
+    free: Vec<u16>,
+    /// Slots that become free when a stream has arrived up to a position, as (stream, position, slot). A later call can
+    /// use another stream, and must not arrive before the earlier call in its slot.
+    freed_later: Vec<(usize, u64, u16)>,
+    limit: usize,
+}
+
+impl Flights {
+    pub(crate) fn new(limit: u32) -> Self {
+        Self { limit: limit as usize, ..Self::default() }
+    }
+
+    #[inline]
+    pub(crate) fn has_room(&self) -> bool {
+        !self.free.is_empty() || self.slots.len() < self.limit
+    }
+
+    /// Returns the slot that [`take`](Self::take) takes next, if there is room.
+    #[inline]
+    pub(crate) fn next_slot(&self) -> Option<u16> {
+        self.free.last().copied().or_else(|| u16::try_from(self.slots.len()).ok().filter(|_| self.has_room()))
+    }
+
+    /// Takes a slot. The one that became free last is reused first, so that few slots are touched if few are needed.
+    #[inline]
+    pub(crate) fn take(&mut self, stage: FlightStage, call: CallKey, instance: u64, cost: u64) -> Option<CallId> {
+        if let Some(slot) = self.free.pop() {
+            let flight = self.slots.get_mut(usize::from(slot))?;
+            (flight.stage, flight.call, flight.instance, flight.cost) = (stage, Some(call), instance, cost);
+            return Some(CallId { slot, generation: flight.generation });
+        }
+        if self.slots.len() >= self.limit {
+            return None;
+        }
+        let slot = u16::try_from(self.slots.len()).ok()?;
+        self.slots.push(Flight { generation: 0, stage, call: Some(call), instance, cost, bulk_end: None, reply: None });
+        Some(CallId { slot, generation: 0 })
+    }
+
+    #[inline]
+    pub(crate) fn get_mut(&mut self, slot: u16) -> Option<&mut Flight> {
+        self.slots.get_mut(usize::from(slot))
+    }
+
+    /// Returns the slot of a call that the peer may know, if the id is right.
+    #[inline]
+    pub(crate) fn known(&mut self, id: CallId) -> Option<&mut Flight> {
+        let flight = self.slots.get_mut(usize::from(id.slot))?;
+        (flight.generation == id.generation && matches!(flight.stage, FlightStage::Partly | FlightStage::Sent))
+            .then_some(flight)
+    }
+
+    /// Frees a slot. If the peer may have seen the call, its id is not used again. `arrived` returns how many bytes of
+    /// a stream have arrived.
+    #[inline(always)]
+    pub(crate) fn release(&mut self, slot: u16, arrived: impl FnOnce(usize) -> u64) {
+        let Some(flight) = self.slots.get_mut(usize::from(slot)) else { return };
+        match flight.stage {
+            FlightStage::Free => return,
+            FlightStage::Queued => {}
+            FlightStage::Partly | FlightStage::Sent => flight.generation = flight.generation.wrapping_add(1),
+        }
+        flight.stage = FlightStage::Free;
+        flight.call = None;
+        flight.reply = None;
+        match flight.bulk_end.take() {
+            Some((stream, end)) if end > arrived(stream) => self.freed_later.push((stream, end, slot)),
+            _ => self.free.push(slot),
+        }
+    }
+
+    /// Frees the slots that waited for this stream to arrive up to this position.
+    pub(crate) fn arrived(&mut self, stream: usize, until: u64) {
+        let free = &mut self.free;
+        self.freed_later.retain(|(of, end, slot)| {
+            let waits = *of != stream || *end > until;
+            if !waits {
+                free.push(*slot);
+            }
+            waits
+        });
+    }
+
+    /// Returns the calls that wait for the rest of a reply.
+    pub(crate) fn incomplete_replies(&mut self) -> impl Iterator<Item = (&mut Option<CallKey>, &mut Assembly)> {
+        self.slots.iter_mut().filter_map(|flight| {
+            let (assembly, _, _) = &mut **flight.reply.as_mut()?;
+            flight.call.is_some().then_some((&mut flight.call, assembly))
+        })
+    }
+
+    #[inline]
+    pub(crate) fn in_flight(&self) -> usize {
+        self.slots.len().saturating_sub(self.free.len()).saturating_sub(self.freed_later.len())
+    }
+}

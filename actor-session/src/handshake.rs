@@ -1,0 +1,428 @@
+//! The handshake: identifies the peer and agrees on limits before a session begins.
+
+use actor_wire::NodeId;
+use bytes::{Buf, Bytes, BytesMut};
+
+use super::{
+    hello::{
+        Announced, Greeting, HELLO_LENGTH_MAX, HelloConfig, MAGIC, PeerHello, Reject, VERSIONS, VersionRange, in_words,
+        write_challenge, write_hello, write_proof, write_reject,
+    },
+    secret::{PROOF_LENGTH, Role},
+    wire::{Malformed, Reader},
+};
+
+const PREFIX_LENGTH: usize = 10;
+
+/// The handshake of one connection (`docs/protocol.md`, section 3).
+///
+/// The dialer's hello is ready to [`transmit`](Self::transmit) immediately. Pass all received bytes to
+/// [`receive`](Self::receive). After each call, send what `transmit` returns, even after an error: it tells the peer
+/// the reason where possible. The handshake has no timeout of its own, so the owner must limit its duration. A
+/// successful handshake yields an [`Agreed`].
+#[derive(Debug)]
+pub struct Handshake {
+    own: HelloConfig,
+    state: HandshakeState,
+    transmit: Option<Bytes>,
+}
+
+#[derive(Debug)]
+enum HandshakeState {
+    /// The dialer has sent this hello and waits for the answer.
+    Dialing {
+        hello: Bytes,
+        /// `true` if the acceptor has proved that it knows the shared secret.
+        proved: bool,
+    },
+    /// The acceptor waits for the hello.
+    Listening,
+    /// The acceptor has received the hello and waits for the dialer's proof of the shared secret.
+    Proving {
+        peer: Box<PeerHello>,
+        hello: Bytes,
+    },
+    /// The acceptor has received the hello and waits for its owner's decision.
+    Deciding(Box<PeerHello>),
+    Over,
+}
+
+/// The outcome of a step of the handshake.
+#[derive(Debug)]
+pub enum Progress {
+    /// For an acceptor: this node asks for a session. Answer with [`Handshake::accept`] or [`Handshake::reject`].
+    Offered(PeerHello),
+    /// For a dialer: the session can begin. Bytes left in the input belong to it.
+    Accepted(Agreed),
+    /// The peer rejected the connection. An acceptor gets this only from a dialer that it has asked to prove the shared
+    /// secret.
+    Rejected(Reject),
+}
+
+/// The result of a successful handshake, needed to attach a session. Only a [`Handshake`] can create one.
+#[derive(Debug, Clone)]
+pub struct Agreed {
+    peer: PeerHello,
+    version: u16,
+    features: u64,
+    limits: Announced,
+    shares_secret: bool,
+}
+
+impl Agreed {
+    fn new(own: &HelloConfig, peer: PeerHello, version: u16) -> Self {
+        let limits = Announced::of(&own.limits).agree(peer.announced);
+        // A handshake with a secret gets this far only if the peer has proved it.
+        let shares_secret = own.secret.is_some();
+        Self { version, features: own.features & peer.features, limits, peer, shares_secret }
+    }
+
+    /// Returns the peer's hello.
+    #[must_use]
+    pub fn peer(&self) -> &PeerHello {
+        &self.peer
+    }
+
+    /// Returns the protocol version in use.
+    #[must_use]
+    pub fn version(&self) -> u16 {
+        self.version
+    }
+
+    /// Returns the features that both nodes support.
+    #[must_use]
+    pub fn features(&self) -> u64 {
+        self.features
+    }
+
+    /// Returns the agreed limits, which apply in both directions.
+    #[must_use]
+    pub fn limits(&self) -> &Announced {
+        &self.limits
+    }
+
+    /// Returns `true` if the peer has proved that it knows the same secret.
+    #[must_use]
+    pub fn shares_secret(&self) -> bool {
+        self.shares_secret
+    }
+
+    pub(crate) fn into_peer(self) -> PeerHello {
+        self.peer
+    }
+}
+
+/// The reason why this node ended a handshake.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum HandshakeError {
+    /// The peer does not speak this protocol. No answer was sent.
+    #[error("the peer does not speak this protocol: it began with `{}`", .start.escape_ascii())]
+    WrongMagic {
+        /// The first bytes that the peer sent.
+        start: Vec<u8>,
+    },
+    /// The announced hello is longer than the limit.
+    #[error("the peer announced a hello of {length} bytes, and the limit is {HELLO_LENGTH_MAX}")]
+    TooLong {
+        /// The announced length, in bytes.
+        length: usize,
+    },
+    /// The checksum of the hello is wrong.
+    #[error("the hello was damaged in transit: its checksum is wrong")]
+    ChecksumMismatch,
+    /// A field of the hello is missing or invalid.
+    #[error("the peer sent a hello with a bad {field}")]
+    Malformed {
+        /// The name of the field.
+        field: &'static str,
+    },
+    /// The two nodes have no protocol version in common.
+    #[error("no common protocol version: the peer speaks versions {} to {}", .peer.least, .peer.most)]
+    VersionUnsupported {
+        /// The versions that the peer speaks.
+        peer: VersionRange,
+    },
+    /// The node that answered is not the incarnation that the dialer expected. Either node can detect this.
+    #[error("expected node {expected}, but {actual} answered")]
+    NodeReplaced {
+        /// The incarnation that the dialer expected.
+        expected: NodeId,
+        /// The incarnation that answered.
+        actual: NodeId,
+    },
+    /// The peer belongs to another cluster.
+    #[error("the peer belongs to {}, and this node to {}", in_words(.peer.as_deref()), in_words(.own.as_deref()))]
+    OtherCluster {
+        /// The name of this node's cluster.
+        own: Option<String>,
+        /// The name of the peer's cluster.
+        peer: Option<String>,
+    },
+    /// The node has dialed itself.
+    #[error("the node has dialed itself")]
+    SelfConnection,
+    /// This node requires a shared secret, and the peer did not offer to prove it.
+    #[error("the peer has not proved the shared secret")]
+    SecretRequired,
+    /// The peer's proof of the shared secret is wrong. The peer has another secret, has replayed an old proof, or the
+    /// connection is being intercepted.
+    #[error("the peer has a different shared secret")]
+    SecretDiffers,
+    /// The peer asks for a shared secret, and this node has none.
+    #[error("the peer requires a shared secret, and this node has none")]
+    NoSecret,
+    /// The dialer sent more than its hello before it got an answer.
+    #[error("the peer sent frames before the handshake was over")]
+    Early,
+    /// A method was called out of order: a dialer cannot accept, an acceptor can accept only once, and nothing can be
+    /// received after the end.
+    #[error("the handshake is not at this step")]
+    OutOfOrder,
+}
+
+impl Handshake {
+    /// Creates the handshake of the node that connects. Its hello is ready to be sent.
+    #[must_use]
+    pub fn dial(own: HelloConfig) -> Self {
+        let transmit: Bytes = write_hello(&own).into();
+        let hello = transmit.slice(PREFIX_LENGTH.min(transmit.len())..);
+        Self { own, state: HandshakeState::Dialing { hello, proved: false }, transmit: Some(transmit) }
+    }
+
+    /// Creates the handshake of the node that accepts a connection.
+    #[must_use]
+    pub fn listen(own: HelloConfig) -> Self {
+        Self { own, state: HandshakeState::Listening, transmit: None }
+    }
+
+    /// Takes the peer's hello from the front of `input` once it is complete.
+    ///
+    /// # Errors
+    /// Fails as soon as the bytes cannot become a hello that leads to a session. A wrong magic is detected at its first
+    /// wrong byte. Send what [`transmit`](Self::transmit) returns, then close the connection.
+    pub fn receive(&mut self, input: &mut BytesMut) -> Result<Option<Progress>, HandshakeError> {
+        match self.state {
+            HandshakeState::Dialing { .. } | HandshakeState::Listening | HandshakeState::Proving { .. } => {}
+            HandshakeState::Deciding(_) if input.is_empty() => return Ok(None),
+            HandshakeState::Deciding(_) => return self.fail(HandshakeError::Early),
+            HandshakeState::Over => return Err(HandshakeError::OutOfOrder),
+        }
+        match self.read(input) {
+            Ok(progress) => Ok(progress),
+            Err(error) => self.fail(error),
+        }
+    }
+
+    /// Accepts the connection. The session can begin once the bytes from [`transmit`](Self::transmit) are sent.
+    ///
+    /// # Errors
+    /// [`HandshakeError::OutOfOrder`] unless a hello was [offered](Progress::Offered) and has not been answered yet.
+    pub fn accept(&mut self) -> Result<Agreed, HandshakeError> {
+        let HandshakeState::Deciding(peer) = std::mem::replace(&mut self.state, HandshakeState::Over) else {
+            return Err(HandshakeError::OutOfOrder);
+        };
+        let answer = HelloConfig { expected: None, secret: None, ..self.own.clone() };
+        self.transmit = Some(write_hello(&answer).into());
+        let version = peer.versions.newest_in_common(VERSIONS).ok_or(HandshakeError::OutOfOrder)?;
+        Ok(Agreed::new(&self.own, *peer, version))
+    }
+
+    /// Rejects the connection. An acceptor can do this at any time before it accepts. Send what
+    /// [`transmit`](Self::transmit) returns, then close the connection.
+    pub fn reject(&mut self, reject: &Reject) {
+        if matches!(
+            self.state,
+            HandshakeState::Listening | HandshakeState::Proving { .. } | HandshakeState::Deciding(_)
+        ) {
+            self.state = HandshakeState::Over;
+            self.transmit = Some(write_reject(reject).into());
+        }
+    }
+
+    /// Returns bytes to send, if there are any.
+    pub fn transmit(&mut self) -> Option<Bytes> {
+        self.transmit.take()
+    }
+
+    fn read(&mut self, input: &mut BytesMut) -> Result<Option<Progress>, HandshakeError> {
+        let Some(body) = take_body(input)? else { return Ok(None) };
+        let greeting = Greeting::read(&body).map_err(|Malformed(field)| HandshakeError::Malformed { field })?;
+        match std::mem::replace(&mut self.state, HandshakeState::Over) {
+            HandshakeState::Dialing { hello, proved } => self.answered(greeting, hello, proved),
+            HandshakeState::Listening => self.greeted(greeting, body, input),
+            HandshakeState::Proving { peer, hello } => self.proved(greeting, peer, &hello, input),
+            HandshakeState::Deciding(_) | HandshakeState::Over => Err(HandshakeError::OutOfOrder),
+        }
+    }
+
+    /// Handles the answer to a dialer's hello.
+    fn answered(
+        &mut self,
+        greeting: Greeting,
+        own_hello: Bytes,
+        proved: bool,
+    ) -> Result<Option<Progress>, HandshakeError> {
+        let needs_proof = self.own.secret.is_some() && !proved;
+        match greeting {
+            // A peer that has not proved the secret is not trusted to say which node has replaced another.
+            Greeting::Reject(Reject::NodeReplaced { .. }) | Greeting::Hello(_) if needs_proof => {
+                Err(HandshakeError::SecretRequired)
+            }
+            Greeting::Reject(reject) => Ok(Some(Progress::Rejected(reject))),
+            Greeting::Challenge { nonce, proof } if needs_proof => {
+                let secret = self.own.secret.as_ref().ok_or(HandshakeError::NoSecret)?;
+                if !secret.is_proof(&proof, Role::Acceptor, &own_hello, &nonce) {
+                    return Err(HandshakeError::SecretDiffers);
+                }
+                self.transmit = Some(write_proof(&secret.prove(Role::Dialer, &own_hello, &nonce)).into());
+                self.state = HandshakeState::Dialing { hello: own_hello, proved: true };
+                Ok(None)
+            }
+            Greeting::Hello(hello) => {
+                self.check(true, &hello)?;
+                let peer = hello.versions;
+                let version = peer.newest_in_common(VERSIONS).ok_or(HandshakeError::VersionUnsupported { peer })?;
+                Ok(Some(Progress::Accepted(Agreed::new(&self.own, hello, version))))
+            }
+            Greeting::Unknown(peer) => Err(HandshakeError::VersionUnsupported { peer }),
+            Greeting::Challenge { .. } | Greeting::Proof(_) => Err(HandshakeError::Malformed { field: "kind" }),
+        }
+    }
+
+    /// Handles the hello that an acceptor has received.
+    fn greeted(
+        &mut self,
+        greeting: Greeting,
+        hello: Bytes,
+        rest: &BytesMut,
+    ) -> Result<Option<Progress>, HandshakeError> {
+        self.state = HandshakeState::Listening;
+        let peer = match greeting {
+            Greeting::Hello(peer) => peer,
+            Greeting::Unknown(peer) => return Err(HandshakeError::VersionUnsupported { peer }),
+            _ => return Err(HandshakeError::Malformed { field: "kind" }),
+        };
+        match (&self.own.secret, &peer.nonce) {
+            (None, None) => self.offer(Box::new(peer), rest),
+            (None, Some(_)) => Err(HandshakeError::NoSecret),
+            (Some(_), None) => Err(HandshakeError::SecretRequired),
+            // The hello is not trusted before the proof.
+            (Some(_), Some(_)) if !rest.is_empty() => Err(HandshakeError::Early),
+            (Some(secret), Some(_)) => {
+                let proof: [u8; PROOF_LENGTH] = secret.prove(Role::Acceptor, &hello, secret.nonce());
+                self.transmit = Some(write_challenge(secret.nonce(), &proof).into());
+                self.state = HandshakeState::Proving { peer: Box::new(peer), hello };
+                Ok(None)
+            }
+        }
+    }
+
+    /// Handles the answer to an acceptor's challenge.
+    fn proved(
+        &mut self,
+        greeting: Greeting,
+        peer: Box<PeerHello>,
+        hello: &[u8],
+        rest: &BytesMut,
+    ) -> Result<Option<Progress>, HandshakeError> {
+        let proof = match greeting {
+            Greeting::Proof(proof) => proof,
+            Greeting::Reject(reject) => return Ok(Some(Progress::Rejected(reject))),
+            _ => {
+                self.state = HandshakeState::Listening;
+                return Err(HandshakeError::Malformed { field: "kind" });
+            }
+        };
+        self.state = HandshakeState::Listening;
+        let secret = self.own.secret.as_ref().ok_or(HandshakeError::NoSecret)?;
+        if !secret.is_proof(&proof, Role::Dialer, hello, secret.nonce()) {
+            return Err(HandshakeError::SecretDiffers);
+        }
+        self.offer(peer, rest)
+    }
+
+    /// Checks the dialer's hello and offers the connection to the acceptor's owner.
+    fn offer(&mut self, peer: Box<PeerHello>, rest: &BytesMut) -> Result<Option<Progress>, HandshakeError> {
+        self.check(false, &peer)?;
+        if !rest.is_empty() {
+            return Err(HandshakeError::Early);
+        }
+        let offered = PeerHello::clone(&peer);
+        self.state = HandshakeState::Deciding(peer);
+        Ok(Some(Progress::Offered(offered)))
+    }
+
+    fn check(&self, dialing: bool, peer: &PeerHello) -> Result<(), HandshakeError> {
+        let (expected, actual) = if dialing { (self.own.expected, peer.node) } else { (peer.expected, self.own.node) };
+        // This comes before the check for a self-connection: a node that was restarted at an address may find itself
+        // there.
+        if let Some(expected) = expected.filter(|expected| *expected != actual) {
+            return Err(HandshakeError::NodeReplaced { expected, actual });
+        }
+        if peer.node == self.own.node {
+            return Err(HandshakeError::SelfConnection);
+        }
+        if peer.cluster != self.own.cluster {
+            let (own, peer) = (self.own.cluster.clone(), peer.cluster.clone());
+            return Err(HandshakeError::OtherCluster { own, peer });
+        }
+        Ok(())
+    }
+
+    /// Ends the handshake and tells the peer why. An acceptor does so unless the peer does not speak the protocol at
+    /// all. A dialer does so only if the acceptor has not proved the secret.
+    fn fail<T>(&mut self, error: HandshakeError) -> Result<T, HandshakeError> {
+        match &error {
+            HandshakeError::WrongMagic { .. } => {}
+            HandshakeError::SecretRequired => self.refuse(&Reject::SecretRequired),
+            HandshakeError::SecretDiffers => self.refuse(&Reject::SecretDiffers),
+            HandshakeError::NoSecret => self.refuse(&Reject::NoSecret),
+            HandshakeError::VersionUnsupported { .. } => {
+                self.reject(&Reject::VersionUnsupported { least: VERSIONS.least, most: VERSIONS.most });
+            }
+            HandshakeError::NodeReplaced { actual, .. } => self.reject(&Reject::NodeReplaced { actual: *actual }),
+            HandshakeError::SelfConnection => self.reject(&Reject::SelfConnection),
+            HandshakeError::OtherCluster { own, .. } => self.reject(&Reject::OtherCluster(own.clone())),
+            _ => self.reject(&Reject::Malformed(error.to_string())),
+        }
+        self.state = HandshakeState::Over;
+        Err(error)
+    }
+
+    fn refuse(&mut self, reject: &Reject) {
+        self.transmit = Some(write_reject(reject).into());
+    }
+}
+
+/// Returns `true` if this connection survives when two nodes have dialed each other: the one dialed by the node with
+/// the smaller id.
+///
+/// Both nodes reach the same verdict, so the acceptor can reject the other connection as a duplicate.
+#[must_use]
+pub fn survives(dialer: NodeId, acceptor: NodeId) -> bool {
+    dialer < acceptor
+}
+
+/// Takes the body of a handshake message once it is complete, and verifies its checksum.
+fn take_body(input: &mut BytesMut) -> Result<Option<Bytes>, HandshakeError> {
+    let magic = input.get(..MAGIC.len()).unwrap_or(input);
+    if !MAGIC.starts_with(magic) {
+        return Err(HandshakeError::WrongMagic { start: magic.to_vec() });
+    }
+    let Some(prefix) = input.get(..PREFIX_LENGTH) else { return Ok(None) };
+    let mut reader = Reader::new(prefix.get(MAGIC.len()..).unwrap_or_default());
+    let malformed = |Malformed(field)| HandshakeError::Malformed { field };
+    let length = usize::from(reader.u16("length").map_err(malformed)?);
+    let checksum = u32::from_le_bytes(reader.array("checksum").map_err(malformed)?);
+    let total = PREFIX_LENGTH.saturating_add(length);
+    if total > HELLO_LENGTH_MAX {
+        return Err(HandshakeError::TooLong { length: total });
+    }
+    if input.len() < total {
+        return Ok(None);
+    }
+    let mut body = input.split_to(total).freeze();
+    body.advance(PREFIX_LENGTH);
+    if crc32fast::hash(&body) == checksum { Ok(Some(body)) } else { Err(HandshakeError::ChecksumMismatch) }
+}

@@ -1,0 +1,509 @@
+//! The messages that nodes exchange before a session begins (`docs/protocol.md`, section 3).
+
+use actor_wire::NodeId;
+
+use crate::{
+    close::clip,
+    frame::{clip_addresses, put_addresses, put_node, read_addresses, read_node},
+    limits::Limits,
+    secret::{PROOF_LENGTH, Secret},
+    wire::{Malformed, Put, Reader},
+};
+
+/// The first bytes on every connection. They are not ASCII, so no text protocol begins with them.
+pub(crate) const MAGIC: [u8; 4] = *b"\xdaCT1";
+/// The versions of the protocol that this node speaks.
+pub(crate) const VERSIONS: VersionRange = VersionRange { least: 1, most: 1 };
+/// Longest hello or rejection, in bytes, including the header. This value is frozen: no version may change it.
+pub const HELLO_LENGTH_MAX: usize = 4096;
+/// Longest name of a node, in bytes.
+pub const NODE_NAME_LENGTH_MAX: usize = 255;
+/// Longest name of a cluster, in bytes.
+pub const CLUSTER_NAME_LENGTH_MAX: usize = 255;
+
+const HELLO: u8 = 1;
+const REJECT: u8 = 2;
+const CHALLENGE: u8 = 3;
+const PROOF: u8 = 4;
+/// Tags of extensions. Unknown ones are skipped.
+const EXTENSION_CLUSTER: u64 = 1;
+const EXTENSION_EXPECTED: u64 = 2;
+const EXTENSION_SESSIONS: u64 = 3;
+const EXTENSION_NONCE: u64 = 4;
+const TEXT_LENGTH_MAX: usize = 256;
+/// Longest addresses in total, in bytes. Sixteen addresses of maximum length would not leave room for the other fields.
+const ADDRESSES_LENGTH_MAX: usize = 2048;
+
+/// The information that a node sends about itself in the handshake.
+#[derive(Debug, Clone)]
+pub struct HelloConfig {
+    /// The id of this incarnation of the node.
+    pub node: NodeId,
+    /// The human-readable name of the node. Only the first [`NODE_NAME_LENGTH_MAX`] bytes are sent.
+    pub name: String,
+    /// The addresses at which the node can be reached. Only the first [`ADDRESSES_MAX`](super::ADDRESSES_MAX) are sent.
+    /// Addresses longer than [`ADDRESS_LENGTH_MAX`](super::ADDRESS_LENGTH_MAX) bytes are skipped.
+    pub addresses: Vec<String>,
+    /// The features that the node supports, one bit each. A feature is used only if both nodes support it.
+    pub features: u64,
+    /// The name of the cluster. Both nodes must have the same name, or none.
+    pub cluster: Option<String>,
+    /// For a dialer: the incarnation that must answer.
+    pub expected: Option<NodeId>,
+    /// For a dialer: the number of sessions between the two nodes that it has seen begin. It tells apart two nodes that
+    /// dial each other at the same time from a peer that reconnects after losing its connection.
+    pub sessions: u64,
+    /// The shared secret. If set, both nodes must prove that they know it.
+    pub secret: Option<Secret>,
+    /// The limits of this node. Those that a peer must respect are announced.
+    pub limits: Limits,
+}
+
+impl HelloConfig {
+    /// Creates the configuration for a node with this id and these limits. All other fields are empty.
+    #[must_use]
+    pub fn new(node: NodeId, limits: Limits) -> Self {
+        Self {
+            node,
+            name: String::new(),
+            addresses: Vec::new(),
+            features: 0,
+            cluster: None,
+            expected: None,
+            sessions: 0,
+            secret: None,
+            limits,
+        }
+    }
+}
+
+/// The bits of [`HelloConfig::features`].
+pub mod feature {
+    /// The node reads values that are written with names.
+    pub const NAMED: u64 = 1;
+    /// The names of entities follow the values of a message.
+    pub const ENTITY_NAMES: u64 = 1 << 1;
+    /// The node takes the operation `remind`.
+    pub const REMINDERS: u64 = 1 << 2;
+    /// The node holds back its casts to an actor when the peer asks for it with a PAUSE frame.
+    pub const PAUSE: u64 = 1 << 5;
+    /// The features that a node announces.
+    pub const ALL: u64 = NAMED | ENTITY_NAMES | REMINDERS | PAUSE;
+}
+
+/// A range of protocol versions, inclusive.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct VersionRange {
+    /// The oldest version.
+    pub least: u16,
+    /// The newest version.
+    pub most: u16,
+}
+
+impl VersionRange {
+    /// Returns the newest version in both ranges, or `None` if they do not overlap.
+    #[must_use]
+    pub fn newest_in_common(self, other: Self) -> Option<u16> {
+        let newest = self.most.min(other.most);
+        (newest >= self.least && newest >= other.least).then_some(newest)
+    }
+}
+
+/// The information that a peer sent about itself in the handshake.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct PeerHello {
+    /// The id of this incarnation of the peer.
+    pub node: NodeId,
+    /// The human-readable name of the peer.
+    pub name: String,
+    /// The addresses at which the peer claims to be reachable.
+    pub addresses: Vec<String>,
+    /// The protocol versions that the peer speaks.
+    pub versions: VersionRange,
+    /// The features that the peer supports, one bit each.
+    pub features: u64,
+    /// The name of the peer's cluster.
+    pub cluster: Option<String>,
+    /// The incarnation that the peer wants to reach.
+    pub expected: Option<NodeId>,
+    /// The number of sessions with this node that the peer has seen begin.
+    pub sessions: u64,
+    /// Random bits for the acceptor's proof, sent by a dialer that has a shared secret.
+    pub nonce: Option<[u8; 32]>,
+    /// The limits that the peer announced.
+    pub announced: Announced,
+}
+
+/// The limits that a node announces to its peer.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Announced {
+    /// See [`Limits::message_length_max`].
+    pub message_length_max: u64,
+    /// See [`Limits::chunk_length_max`].
+    pub chunk_length_max: u32,
+    /// See [`Limits::inbound_bytes_max`].
+    pub inbound_bytes_max: u64,
+    /// See [`Limits::calls_in_flight_max`].
+    pub calls_in_flight_max: u32,
+    /// See [`Limits::casts_in_flight_max`].
+    pub casts_in_flight_max: u32,
+    /// See [`Limits::methods_max`].
+    pub methods_max: u32,
+    /// See [`Limits::streams_max`].
+    pub streams_max: u32,
+    /// See [`Limits::stream_items_max`].
+    pub stream_items_max: u32,
+    /// See [`Limits::stream_bytes_max`].
+    pub stream_bytes_max: u64,
+}
+
+impl Announced {
+    pub(crate) fn of(limits: &Limits) -> Self {
+        Self {
+            message_length_max: limits.message_length_max,
+            chunk_length_max: limits.chunk_length_max,
+            inbound_bytes_max: limits.inbound_bytes_max,
+            calls_in_flight_max: limits.calls_in_flight_max,
+            casts_in_flight_max: limits.casts_in_flight_max,
+            methods_max: limits.methods_max,
+            streams_max: limits.streams_max,
+            stream_items_max: limits.stream_items_max,
+            stream_bytes_max: limits.stream_bytes_max,
+        }
+    }
+
+    /// Returns the smaller of each limit. Messages are limited to half of the inbound bytes, because requests and
+    /// replies each get half of them as credit.
+    pub(crate) fn agree(self, other: Self) -> Self {
+        let inbound_bytes_max = self.inbound_bytes_max.min(other.inbound_bytes_max);
+        let message_length_max = self.message_length_max.min(other.message_length_max);
+        Self {
+            message_length_max: message_length_max.min(inbound_bytes_max / 2),
+            chunk_length_max: self.chunk_length_max.min(other.chunk_length_max),
+            inbound_bytes_max,
+            calls_in_flight_max: self.calls_in_flight_max.min(other.calls_in_flight_max),
+            casts_in_flight_max: self.casts_in_flight_max.min(other.casts_in_flight_max),
+            methods_max: self.methods_max.min(other.methods_max),
+            streams_max: self.streams_max.min(other.streams_max),
+            stream_items_max: self.stream_items_max.min(other.stream_items_max),
+            stream_bytes_max: self.stream_bytes_max.min(other.stream_bytes_max),
+        }
+    }
+
+    fn read(reader: &mut Reader<'_>) -> Result<Self, Malformed> {
+        let announced = Self {
+            message_length_max: reader.varint("message length")?,
+            chunk_length_max: reader.varint_u32("chunk length")?,
+            inbound_bytes_max: reader.varint("inbound bytes")?,
+            calls_in_flight_max: reader.varint_u32("calls in flight")?,
+            casts_in_flight_max: reader.varint_u32("casts in flight")?,
+            methods_max: reader.varint_u32("methods")?,
+            streams_max: reader.varint_u32("streams")?,
+            stream_items_max: reader.varint_u32("items of a stream")?,
+            stream_bytes_max: reader.varint("bytes of a stream")?,
+        };
+        let slots = 1..=Limits::SLOTS_MOST;
+        for (field, holds) in [
+            ("message length", announced.message_length_max > 0),
+            ("chunk length", announced.chunk_length_max >= Limits::CHUNK_LENGTH_LEAST),
+            ("inbound bytes", announced.inbound_bytes_max / 2 >= announced.message_length_max),
+            ("calls in flight", slots.contains(&announced.calls_in_flight_max)),
+            ("casts in flight", slots.contains(&announced.casts_in_flight_max)),
+            ("methods", slots.contains(&announced.methods_max)),
+            ("streams", announced.streams_max <= Limits::SLOTS_MOST),
+            ("items of a stream", announced.stream_items_max >= Limits::STREAM_ITEMS_LEAST),
+            ("bytes of a stream", announced.stream_bytes_max >= Limits::STREAM_BYTES_LEAST),
+        ] {
+            if !holds {
+                return Err(Malformed(field));
+            }
+        }
+        Ok(announced)
+    }
+
+    fn put(self, out: &mut impl Put) {
+        out.put_varint(self.message_length_max);
+        out.put_varint(self.chunk_length_max.into());
+        out.put_varint(self.inbound_bytes_max);
+        out.put_varint(self.calls_in_flight_max.into());
+        out.put_varint(self.casts_in_flight_max.into());
+        out.put_varint(self.methods_max.into());
+        out.put_varint(self.streams_max.into());
+        out.put_varint(self.stream_items_max.into());
+        out.put_varint(self.stream_bytes_max);
+    }
+}
+
+/// The reason why a node rejected a connection.
+///
+/// Usually the acceptor sends it. A dialer sends one only if the acceptor has not proved the shared secret.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum Reject {
+    /// The acceptor speaks none of the dialer's versions.
+    #[error("it only speaks protocol versions {least} to {most}")]
+    VersionUnsupported {
+        /// The oldest version that the acceptor speaks.
+        least: u16,
+        /// The newest version.
+        most: u16,
+    },
+    /// Another connection between the two nodes exists, or takes precedence over this one.
+    #[error("another connection between the two nodes is used")]
+    Duplicate,
+    /// The acceptor is not the incarnation that the dialer expected.
+    #[error("node {actual} answers at that address now")]
+    NodeReplaced {
+        /// The incarnation that answered.
+        actual: NodeId,
+    },
+    /// The acceptor is shutting down.
+    #[error("it is shutting down")]
+    ShuttingDown,
+    /// The acceptor has reached one of its connection limits.
+    #[error("it has too many connections")]
+    TooManyConnections,
+    /// The dialer is not authorized to connect, for this reason.
+    #[error("not authorized: {0}")]
+    Unauthorized(String),
+    /// The dialer has dialed itself.
+    #[error("it is this node itself")]
+    SelfConnection,
+    /// The hello was invalid, for this reason.
+    #[error("it did not understand the hello: {0}")]
+    Malformed(String),
+    /// The node requires proof of a shared secret.
+    #[error("it requires a shared secret")]
+    SecretRequired,
+    /// The proof of the shared secret was wrong. The peer has another secret, or the connection is being intercepted.
+    #[error("it has a different shared secret")]
+    SecretDiffers,
+    /// The acceptor was asked to prove a shared secret and has none.
+    #[error("it has no shared secret")]
+    NoSecret,
+    /// The dialer's certificate does not match the name or the id that the dialer announced.
+    #[error("the certificate is for another name")]
+    NotItsName,
+    /// The dialer belongs to another cluster.
+    #[error("it belongs to {}, and this node does not", in_words(.0.as_deref()))]
+    OtherCluster(Option<String>),
+}
+
+/// Describes a cluster for an error message.
+pub(super) fn in_words(cluster: Option<&str>) -> String {
+    cluster.map_or_else(|| "no named cluster".into(), |name| format!("the cluster `{name}`"))
+}
+
+impl Reject {
+    fn put(&self, out: &mut impl Put) {
+        match self {
+            Self::VersionUnsupported { least, most } => {
+                out.put_u8(0);
+                out.put(&least.to_le_bytes());
+                out.put(&most.to_le_bytes());
+            }
+            Self::Duplicate => out.put_u8(1),
+            Self::NodeReplaced { actual } => {
+                out.put_u8(2);
+                put_node(*actual, out);
+            }
+            Self::ShuttingDown => out.put_u8(3),
+            Self::TooManyConnections => out.put_u8(4),
+            Self::Unauthorized(text) => {
+                out.put_u8(5);
+                out.put_bytes(clip(text, TEXT_LENGTH_MAX).as_bytes());
+            }
+            Self::SelfConnection => out.put_u8(6),
+            Self::Malformed(text) => {
+                out.put_u8(7);
+                out.put_bytes(clip(text, TEXT_LENGTH_MAX).as_bytes());
+            }
+            Self::SecretRequired => out.put_u8(8),
+            Self::SecretDiffers => out.put_u8(9),
+            Self::NoSecret => out.put_u8(10),
+            Self::NotItsName => out.put_u8(11),
+            Self::OtherCluster(name) => {
+                out.put_u8(12);
+                out.put_bytes(clip(name.as_deref().unwrap_or_default(), CLUSTER_NAME_LENGTH_MAX).as_bytes());
+            }
+        }
+    }
+
+    fn read(reader: &mut Reader<'_>) -> Result<Self, Malformed> {
+        Ok(match reader.u8("reason")? {
+            0 => Self::VersionUnsupported { least: reader.u16("version")?, most: reader.u16("version")? },
+            1 => Self::Duplicate,
+            2 => Self::NodeReplaced { actual: read_node(reader)? },
+            3 => Self::ShuttingDown,
+            4 => Self::TooManyConnections,
+            5 => Self::Unauthorized(reader.text(TEXT_LENGTH_MAX, "text")?.into()),
+            6 => Self::SelfConnection,
+            7 => Self::Malformed(reader.text(TEXT_LENGTH_MAX, "text")?.into()),
+            8 => Self::SecretRequired,
+            9 => Self::SecretDiffers,
+            10 => Self::NoSecret,
+            11 => Self::NotItsName,
+            12 => {
+                let name = reader.text(CLUSTER_NAME_LENGTH_MAX, "cluster")?;
+                Self::OtherCluster((!name.is_empty()).then(|| name.into()))
+            }
+            _ => return Err(Malformed("reason")),
+        })
+    }
+}
+
+/// A message of the handshake.
+#[derive(Debug)]
+pub(crate) enum Greeting {
+    Hello(PeerHello),
+    /// A hello in versions that this node does not speak. The rest of it cannot be read.
+    Unknown(VersionRange),
+    Reject(Reject),
+    /// The acceptor proves its secret, and asks for the dialer's proof.
+    Challenge {
+        nonce: [u8; 32],
+        proof: [u8; PROOF_LENGTH],
+    },
+    /// The dialer proves its secret.
+    Proof([u8; PROOF_LENGTH]),
+}
+
+impl Greeting {
+    pub(crate) fn read(body: &[u8]) -> Result<Self, Malformed> {
+        let mut reader = Reader::new(body);
+        match reader.u8("kind")? {
+            HELLO => read_hello(&mut reader),
+            REJECT => {
+                let reject = Reject::read(&mut reader)?;
+                reader.end()?;
+                Ok(Self::Reject(reject))
+            }
+            CHALLENGE => {
+                let challenge = Self::Challenge { nonce: reader.array("nonce")?, proof: reader.array("proof")? };
+                reader.end()?;
+                Ok(challenge)
+            }
+            PROOF => {
+                let proof = reader.array("proof")?;
+                reader.end()?;
+                Ok(Self::Proof(proof))
+            }
+            _ => Err(Malformed("kind")),
+        }
+    }
+}
+
+fn read_hello(reader: &mut Reader<'_>) -> Result<Greeting, Malformed> {
+    let versions = VersionRange { least: reader.u16("version")?, most: reader.u16("version")? };
+    if versions.least == 0 || versions.least > versions.most {
+        return Err(Malformed("version"));
+    }
+    if versions.newest_in_common(VERSIONS).is_none() {
+        return Ok(Greeting::Unknown(versions));
+    }
+    let mut hello = PeerHello {
+        node: read_node(reader)?,
+        name: reader.text(NODE_NAME_LENGTH_MAX, "name")?.into(),
+        addresses: read_addresses(reader)?.into_iter().map(String::from).collect(),
+        versions,
+        features: reader.u64("features")?,
+        cluster: None,
+        expected: None,
+        sessions: 0,
+        nonce: None,
+        announced: Announced::read(reader)?,
+    };
+    if hello.addresses.iter().map(String::len).sum::<usize>() > ADDRESSES_LENGTH_MAX {
+        return Err(Malformed("length of addresses"));
+    }
+    let mut sessions = None;
+    while reader.end().is_err() {
+        let tag = reader.varint("extension")?;
+        let mut value = Reader::new(reader.bytes(HELLO_LENGTH_MAX, "extension")?);
+        match tag {
+            EXTENSION_CLUSTER if hello.cluster.is_none() => {
+                let name = std::str::from_utf8(value.rest()).ok();
+                let name = name.filter(|name| (1..=CLUSTER_NAME_LENGTH_MAX).contains(&name.len()));
+                hello.cluster = Some(name.ok_or(Malformed("cluster"))?.into());
+            }
+            EXTENSION_EXPECTED if hello.expected.is_none() => hello.expected = Some(read_node(&mut value)?),
+            EXTENSION_SESSIONS if sessions.is_none() => sessions = Some(value.u64("sessions")?),
+            EXTENSION_NONCE if hello.nonce.is_none() => hello.nonce = Some(value.array("nonce")?),
+            EXTENSION_CLUSTER | EXTENSION_EXPECTED | EXTENSION_SESSIONS | EXTENSION_NONCE => {
+                return Err(Malformed("repeated extension"));
+            }
+            _ => continue,
+        }
+        value.end()?;
+    }
+    hello.sessions = sessions.unwrap_or_default();
+    Ok(Greeting::Hello(hello))
+}
+
+/// Encodes the hello of a node, ready to be sent.
+pub(crate) fn write_hello(config: &HelloConfig) -> Vec<u8> {
+    let mut body = vec![HELLO];
+    body.put(&VERSIONS.least.to_le_bytes());
+    body.put(&VERSIONS.most.to_le_bytes());
+    put_node(config.node, &mut body);
+    body.put_bytes(clip(&config.name, NODE_NAME_LENGTH_MAX).as_bytes());
+    let mut addresses = clip_addresses(&config.addresses);
+    while addresses.iter().map(|address| address.len()).sum::<usize>() > ADDRESSES_LENGTH_MAX {
+        addresses.pop();
+    }
+    put_addresses(&addresses, &mut body);
+    body.put(&config.features.to_le_bytes());
+    Announced::of(&config.limits).put(&mut body);
+    if let Some(cluster) = &config.cluster {
+        body.put_varint(EXTENSION_CLUSTER);
+        body.put_bytes(clip(cluster, CLUSTER_NAME_LENGTH_MAX).as_bytes());
+    }
+    if let Some(expected) = config.expected {
+        body.put_varint(EXTENSION_EXPECTED);
+        body.put_varint(16);
+        put_node(expected, &mut body);
+    }
+    if config.sessions > 0 {
+        body.put_varint(EXTENSION_SESSIONS);
+        body.put_bytes(&config.sessions.to_le_bytes());
+    }
+    if let Some(secret) = &config.secret {
+        body.put_varint(EXTENSION_NONCE);
+        body.put_bytes(secret.nonce());
+    }
+    enclose(&body)
+}
+
+/// Encodes an acceptor's proof, with the random bits for the dialer's proof.
+pub(crate) fn write_challenge(nonce: &[u8; 32], proof: &[u8; PROOF_LENGTH]) -> Vec<u8> {
+    let mut body = vec![CHALLENGE];
+    body.put(nonce);
+    body.put(proof);
+    enclose(&body)
+}
+
+/// Encodes a dialer's proof.
+pub(crate) fn write_proof(proof: &[u8; PROOF_LENGTH]) -> Vec<u8> {
+    let mut body = vec![PROOF];
+    body.put(proof);
+    enclose(&body)
+}
+
+/// Encodes a rejection, ready to be sent.
+pub(crate) fn write_reject(reject: &Reject) -> Vec<u8> {
+    let mut body = vec![REJECT];
+    reject.put(&mut body);
+    enclose(&body)
+}
+
+/// Adds the header: magic, length of the body (16 bits) and CRC32 of the body.
+fn enclose(body: &[u8]) -> Vec<u8> {
+    let length = u16::try_from(body.len()).unwrap_or(u16::MAX);
+    let mut bytes = MAGIC.to_vec();
+    bytes.put(&length.to_le_bytes());
+    bytes.put(&crc32fast::hash(body).to_le_bytes());
+    bytes.put(body);
+    bytes
+}

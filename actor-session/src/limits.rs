@@ -1,0 +1,406 @@
+//! All limits of a node, in one place.
+
+use std::time::Duration;
+
+const KIB: u64 = 1024;
+const MIB: u64 = 1024 * KIB;
+
+/// The limits of a node. Every queue, table and retry has one.
+///
+/// Start from [`Limits::default`] and change fields. The node checks the result with [`validate`](Self::validate) when
+/// it is built.
+///
+/// Two peers must agree on the limits marked *announced*. Each sends its own in the handshake, and the smaller value
+/// applies to both directions of the connection.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Limits {
+    /// Maximum time for the transport connection and the handshake together. Default: 5 s.
+    pub handshake_time_max: Duration,
+    /// Maximum number of accepted connections per listener that perform their handshake at the same time. Others wait
+    /// for their turn. Default: 256.
+    pub handshakes_pending_max: usize,
+    /// Maximum time for one attempt to reach a peer: name resolution, connection and handshake. Default: 5 s.
+    pub dial_time_max: Duration,
+    /// Pause after the first failed attempt to reach a peer. It doubles with each further failure. Default: 50 ms.
+    pub backoff_min: Duration,
+    /// Longest pause between attempts to reach a peer. Default: 5 s.
+    pub backoff_max: Duration,
+    /// Maximum number of connections per listener. Default: 4,096.
+    ///
+    /// At the limit, a new connection displaces one that has not finished its handshake.
+    pub connections_per_listener_max: usize,
+    /// Maximum number of connections from one remote address or, with IPv6, from one /64 network. Default: 64.
+    ///
+    /// `NodeBuilder::trusted_proxy` exempts an address.
+    pub connections_per_address_max: usize,
+
+    /// Maximum length of the encoded arguments or result of one call, without headers, in bytes. *Announced.*
+    /// Default: 4 MiB; at most 64 MiB.
+    pub message_length_max: u64,
+    /// Length of the chunks that longer messages are split into, in bytes. Other messages can be sent between two
+    /// chunks. *Announced.* Default: 16 KiB; from 1 KiB to 1 MiB.
+    pub chunk_length_max: u32,
+    /// Maximum size of the messages that a connection has received for this node and that are not consumed yet, in
+    /// bytes. One half is for calls and casts, the other for replies. *Announced.* Default: 16 MiB; at least twice
+    /// `message_length_max`.
+    pub inbound_bytes_max: u64,
+    /// Maximum memory for data received from peers, on all connections together, in bytes. Default: 256 MiB.
+    ///
+    /// This counts partial messages, and the decoded arguments of calls and casts until their methods have returned.
+    /// Beyond half of the limit, the peers that hold the most are refused with `Overloaded`.
+    pub inbound_bytes_per_node_max: u64,
+    /// Maximum number of calls in flight on a connection, in each direction. Further calls wait in order until their
+    /// deadline. *Announced.* Default: 1,024; at most 65,536.
+    pub calls_in_flight_max: u32,
+    /// Maximum number of casts on a connection, in each direction, that the receiver has not taken from its buffer.
+    /// *Announced.* Default: 1,024; at most 65,536.
+    pub casts_in_flight_max: u32,
+    /// Maximum number of methods whose names a connection remembers, in each direction. *Announced.* Default: 1,024;
+    /// at most 65,536.
+    pub methods_max: u32,
+    /// Maximum number of streams of items that are open on a connection, in each direction. Sending another one fails
+    /// with `Overloaded`. *Announced.* Default: 16,384; at most 65,536.
+    pub streams_max: u32,
+    /// Maximum number of items of one stream that were sent and that its reader has not taken yet. *Announced.*
+    /// Default: 1,024; at least 4.
+    pub stream_items_max: u32,
+    /// Maximum size of these items, in bytes. *Announced.* Default: 256 KiB; at least 1 KiB.
+    ///
+    /// An item may be as long as a message. Of items longer than half of this limit, two are in flight.
+    ///
+    /// If the path to the source is long and the reader is fast, both limits grow up to 64 times. Together, the streams
+    /// of a connection gain no more than [`inbound_bytes_max`](Self::inbound_bytes_max).
+    pub stream_bytes_max: u64,
+    /// Maximum number of calls and casts that wait on this node for room on one connection. Further ones fail with
+    /// `Overloaded`. Default: 65,536.
+    pub calls_waiting_max: usize,
+    /// Maximum size of the messages of these waiting calls and casts together, in bytes. Further ones fail with
+    /// `Overloaded`. Default: 64 MiB.
+    pub calls_waiting_bytes_max: u64,
+    /// Maximum size of the replies that wait on this node for a peer to take them, in bytes. Further replies are
+    /// replaced by the error `ReplyTooLarge`. Default: 64 MiB.
+    pub replies_waiting_bytes_max: u64,
+    /// Maximum memory for data that waits to be sent, on all connections together, in bytes. Default: 128 MiB.
+    ///
+    /// Beyond half of the limit, calls and casts to the nodes with the most waiting data fail with `Overloaded`, and
+    /// replies to them are replaced by the error `ReplyTooLarge`.
+    pub outbound_bytes_per_node_max: u64,
+    /// Maximum number of actors of one peer that this node watches, and of actors of this node that one peer watches.
+    /// Default: 65,536.
+    pub watches_max: usize,
+    /// Maximum number of queued messages from the memberships of other nodes. Further ones are dropped. Default: 4,096.
+    pub system_messages_max: usize,
+    /// Maximum number of these queued messages from one node. Default: 256.
+    pub system_messages_per_peer_max: usize,
+
+    /// Maximum number of live actors on this node that one peer has started. Default: 65,536.
+    ///
+    /// Peers are identified by the names in their certificates or, without certificates, by their addresses. At the
+    /// limit, the node stops the oldest actor of a node that is no longer connected. If there is none, it refuses to
+    /// start another actor.
+    pub spawned_per_peer_max: usize,
+    /// Maximum number of live actors on this node that all peers together have started. Default: 1,048,576.
+    pub spawned_max: usize,
+    /// Maximum number of actors on this node to which one peer holds references. Default: 65,536.
+    pub references_per_peer_max: usize,
+    /// Maximum number of actors on this node to which peers hold references, for all peers together.
+    /// Default: 1,048,576.
+    pub references_max: usize,
+    /// Maximum number of packets from one peer that this node relays to others at the same time. A packet has
+    /// at most 32 KiB. Default: 256.
+    pub relayed_per_peer_max: usize,
+
+    /// Maximum number of messages in an actor's mailbox, and of methods of a reentrant actor that interleave.
+    /// Default: 1,024.
+    pub mailbox_length_max: u32,
+    /// Maximum number of links of one actor, including those that other actors have made. Default: 65,536.
+    pub links_per_actor_max: u32,
+    /// Deadline of calls that set none. Default: 10 s.
+    pub call_deadline: Duration,
+    /// Longest deadline of a call. Longer ones are shortened to it, whether set here or by a peer. Default: 1 h.
+    pub call_deadline_max: Duration,
+    /// Maximum time for a method under `#[on_start]` or `#[on_stop]`. Default: 10 s.
+    pub hook_time_max: Duration,
+    /// Maximum number of calls nested in one another. Further ones are refused. Default: 32.
+    pub call_chain_length_max: u32,
+    /// Maximum nesting depth of a decoded value. Default: 2,048. See [`DecodeLimits`](actor_wire::DecodeLimits).
+    pub decode_depth_max: u32,
+    /// Heap memory that any decoded value may take, in bytes. Default: 16 MiB.
+    pub decode_heap_base_bytes: usize,
+    /// Additional heap memory that a decoded value may take for each byte of its message, in bytes. Default: 64.
+    pub decode_heap_per_message_byte: usize,
+
+    /// Time of silence after which a peer is sent a ping. Each time it passes again, another ping follows.
+    /// Default: 1 s.
+    pub ping_interval: Duration,
+    /// Time of silence after which a peer is considered lost. Any byte received is a sign of life. Default: 5 s.
+    pub silence_max: Duration,
+    /// Maximum time without progress of a message. Default: 30 s.
+    ///
+    /// The node disconnects a peer that has sent a part of a message and then nothing more of it for this long. The
+    /// same applies to a peer that takes none of the replies that wait for it.
+    pub message_stall_max: Duration,
+    /// Maximum time for which a stream may stand still: no item is sent, and none is taken. After that, it ends with
+    /// the error `Deadline`. Default: 1 h.
+    pub stream_idle_max: Duration,
+    /// Maximum time for which the transport may accept none of the pending bytes. After that, the connection ends.
+    /// Default: 5 s.
+    pub write_stall_max: Duration,
+    /// Time that a peer has to reconnect after its connection was lost. Until then, the actors that it holds references
+    /// to stay alive. Default: 15 s.
+    pub reconnect_time_max: Duration,
+    /// Maximum time that a shutdown waits for calls in progress. Default: 10 s.
+    pub drain_time_max: Duration,
+    /// Number of protocol anomalies that are tolerated from a peer. One more ends the connection. Default: 100.
+    pub anomalies_max: u32,
+    /// Maximum number of pings that a peer may send within one second. Each further one is an anomaly. Default: 10.
+    pub pings_per_second_max: u32,
+    /// Maximum number of introductions of other nodes and of membership messages, together, that a peer may send within
+    /// one second. Each further one is dropped and counts as an anomaly. Default: 10,000.
+    pub hearsay_per_second_max: u32,
+}
+
+/// The ranges of limits that are configured or announced, with the reasons.
+impl Limits {
+    /// Smaller chunks would spend more on headers than on content.
+    pub(crate) const CHUNK_LENGTH_LEAST: u32 = 1024;
+    /// Larger chunks would delay small messages for milliseconds on a fast link.
+    pub(crate) const CHUNK_LENGTH_MOST: u32 = 1024 * 1024;
+    /// A message is assembled in one contiguous buffer.
+    pub(crate) const MESSAGE_LENGTH_MOST: u64 = 64 * MIB;
+    /// A slot takes 16 bits of a call's id.
+    pub(crate) const SLOTS_MOST: u32 = 65_536;
+    /// The reader returns credit when a quarter of it is due.
+    pub(crate) const STREAM_ITEMS_LEAST: u32 = 4;
+    pub(crate) const STREAM_BYTES_LEAST: u64 = KIB;
+
+    /// Maximum memory that a connection takes in any case: buffers, tables, and a little for messages.
+    const CONNECTION_BYTES_MOST: u64 = 128 * KIB;
+
+    /// Returns the maximum memory that peers can make a node with one listener use, in bytes.
+    ///
+    /// The sum covers the memory that all connections share, the messages for the membership, and 128 KiB for each
+    /// connection. With the default limits it is less than 1 GiB.
+    ///
+    /// The figure does not include the state that your methods keep, or the actors that peers may start. It counts the
+    /// content of values, without spare capacity in containers and without the overhead of the allocator.
+    ///
+    /// ```
+    /// let limits = actor_transport::Limits::default();
+    /// assert!(limits.peer_memory_max() < 1 << 30);
+    /// ```
+    #[must_use]
+    pub fn peer_memory_max(&self) -> u64 {
+        let system_messages = (self.system_messages_max as u64).saturating_mul(self.chunk_length_max.into());
+        (self.connections_per_listener_max as u64)
+            .saturating_mul(Self::CONNECTION_BYTES_MOST)
+            .saturating_add(self.inbound_bytes_per_node_max)
+            .saturating_add(self.outbound_bytes_per_node_max)
+            .saturating_add(system_messages)
+    }
+
+    /// Checks that the limits are valid and consistent with each other.
+    ///
+    /// # Errors
+    /// Returns the first invalid limit found, with the reason.
+    pub fn validate(&self) -> Result<(), LimitsError> {
+        let most = |limit, value: u64, least: u64, most: u64| {
+            if (least..=most).contains(&value) {
+                Ok(())
+            } else {
+                Err(LimitsError::OutOfRange { limit, value, least, most })
+            }
+        };
+        most("message_length_max", self.message_length_max, 1, Self::MESSAGE_LENGTH_MOST)?;
+        let chunk = (Self::CHUNK_LENGTH_LEAST, Self::CHUNK_LENGTH_MOST);
+        most("chunk_length_max", self.chunk_length_max.into(), chunk.0.into(), chunk.1.into())?;
+        most("calls_in_flight_max", self.calls_in_flight_max.into(), 1, Self::SLOTS_MOST.into())?;
+        most("casts_in_flight_max", self.casts_in_flight_max.into(), 1, Self::SLOTS_MOST.into())?;
+        most("methods_max", self.methods_max.into(), 1, Self::SLOTS_MOST.into())?;
+        most("streams_max", self.streams_max.into(), 0, Self::SLOTS_MOST.into())?;
+        most("stream_items_max", self.stream_items_max.into(), Self::STREAM_ITEMS_LEAST.into(), u32::MAX.into())?;
+        most("stream_bytes_max", self.stream_bytes_max, Self::STREAM_BYTES_LEAST, u64::MAX)?;
+        if self.inbound_bytes_max / 2 < self.message_length_max {
+            return Err(LimitsError::WindowTooSmall {
+                window: self.inbound_bytes_max,
+                message: self.message_length_max,
+            });
+        }
+        if self.inbound_bytes_per_node_max < self.inbound_bytes_max {
+            return Err(LimitsError::Order { less: "inbound_bytes_max", more: "inbound_bytes_per_node_max" });
+        }
+        // Beyond half of this limit, each connection gets only its share.
+        let least = self.message_length_max.saturating_mul(2);
+        most("outbound_bytes_per_node_max", self.outbound_bytes_per_node_max, least, u64::MAX)?;
+        for (less, more, holds) in [
+            ("ping_interval", "silence_max", self.ping_interval < self.silence_max),
+            ("backoff_min", "backoff_max", self.backoff_min <= self.backoff_max),
+            ("call_deadline", "call_deadline_max", self.call_deadline <= self.call_deadline_max),
+        ] {
+            if !holds {
+                return Err(LimitsError::Order { less, more });
+            }
+        }
+        for (limit, value) in [
+            ("handshake_time_max", self.handshake_time_max),
+            ("dial_time_max", self.dial_time_max),
+            ("backoff_min", self.backoff_min),
+            ("call_deadline", self.call_deadline),
+            ("hook_time_max", self.hook_time_max),
+            ("ping_interval", self.ping_interval),
+            ("write_stall_max", self.write_stall_max),
+            ("message_stall_max", self.message_stall_max),
+            ("stream_idle_max", self.stream_idle_max),
+        ] {
+            if value.is_zero() {
+                return Err(LimitsError::Zero { limit });
+            }
+        }
+        for (limit, value) in [
+            ("handshakes_pending_max", self.handshakes_pending_max),
+            ("connections_per_listener_max", self.connections_per_listener_max),
+            ("connections_per_address_max", self.connections_per_address_max),
+            ("calls_waiting_max", self.calls_waiting_max),
+        ] {
+            if value == 0 {
+                return Err(LimitsError::Zero { limit });
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Default for Limits {
+    fn default() -> Self {
+        Self {
+            handshake_time_max: Duration::from_secs(5),
+            handshakes_pending_max: 256,
+            dial_time_max: Duration::from_secs(5),
+            backoff_min: Duration::from_millis(50),
+            backoff_max: Duration::from_secs(5),
+            connections_per_listener_max: 4096,
+            connections_per_address_max: 64,
+            message_length_max: 4 * MIB,
+            chunk_length_max: 16 * 1024,
+            inbound_bytes_max: 16 * MIB,
+            inbound_bytes_per_node_max: 256 * MIB,
+            calls_in_flight_max: 1024,
+            casts_in_flight_max: 1024,
+            methods_max: 1024,
+            streams_max: 16_384,
+            stream_items_max: 1024,
+            stream_bytes_max: 256 * KIB,
+            calls_waiting_max: 65_536,
+            calls_waiting_bytes_max: 64 * MIB,
+            replies_waiting_bytes_max: 64 * MIB,
+            outbound_bytes_per_node_max: 128 * MIB,
+            watches_max: 65_536,
+            spawned_per_peer_max: 65_536,
+            spawned_max: 1_048_576,
+            references_per_peer_max: 65_536,
+            references_max: 1_048_576,
+            relayed_per_peer_max: 256,
+            system_messages_max: 4096,
+            system_messages_per_peer_max: 256,
+            mailbox_length_max: 1024,
+            links_per_actor_max: 65_536,
+            call_deadline: Duration::from_secs(10),
+            call_deadline_max: Duration::from_secs(60 * 60),
+            hook_time_max: Duration::from_secs(10),
+            call_chain_length_max: 32,
+            decode_depth_max: 2048,
+            decode_heap_base_bytes: 16 * 1024 * 1024,
+            decode_heap_per_message_byte: 64,
+            ping_interval: Duration::from_secs(1),
+            silence_max: Duration::from_secs(5),
+            message_stall_max: Duration::from_secs(30),
+            stream_idle_max: Duration::from_secs(60 * 60),
+            write_stall_max: Duration::from_secs(5),
+            reconnect_time_max: Duration::from_secs(15),
+            drain_time_max: Duration::from_secs(10),
+            anomalies_max: 100,
+            pings_per_second_max: 10,
+            hearsay_per_second_max: 10_000,
+        }
+    }
+}
+
+/// An error for limits that are invalid or contradict each other.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum LimitsError {
+    /// The value is outside its valid range.
+    #[error("`{limit}` is {value}, and must be between {least} and {most}")]
+    OutOfRange {
+        /// The field's name.
+        limit: &'static str,
+        /// The configured value.
+        value: u64,
+        /// The smallest valid value.
+        least: u64,
+        /// The largest valid value.
+        most: u64,
+    },
+    /// The receive window is too small for the longest message, so that such a message could never be sent.
+    #[error("`inbound_bytes_max` is {window}, and must be at least twice `message_length_max`, which is {message}")]
+    WindowTooSmall {
+        /// The window, in bytes.
+        window: u64,
+        /// The longest message, in bytes.
+        message: u64,
+    },
+    /// One limit contradicts another.
+    #[error("`{less}` must {} `{more}`", order_in_words(less))]
+    Order {
+        /// The field that is too large.
+        less: &'static str,
+        /// The field that it must not exceed.
+        more: &'static str,
+    },
+    /// The limit is zero, which would block the node.
+    #[error("`{limit}` must not be zero")]
+    Zero {
+        /// The field's name.
+        limit: &'static str,
+    },
+}
+
+/// `ping_interval` must be strictly smaller: a peer needs time to answer a ping before it is considered lost.
+fn order_in_words(less: &str) -> &'static str {
+    if less == "ping_interval" { "be below" } else { "not be above" }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_default_limits_fit_together() {
+        assert_eq!(Limits::default().validate(), Ok(()));
+    }
+
+    #[test]
+    fn a_window_that_a_message_does_not_fit_into_is_refused() {
+        let limits = Limits { inbound_bytes_max: 8 * MIB - 1, ..Limits::default() };
+        assert_eq!(limits.validate(), Err(LimitsError::WindowTooSmall { window: 8 * MIB - 1, message: 4 * MIB }));
+    }
+
+    #[test]
+    fn limits_beyond_what_the_protocol_supports_are_refused() {
+        let too_many = Limits { calls_in_flight_max: 65_537, ..Limits::default() };
+        assert!(matches!(too_many.validate(), Err(LimitsError::OutOfRange { limit: "calls_in_flight_max", .. })));
+        let too_long = Limits { message_length_max: 64 * MIB + 1, ..Limits::default() };
+        assert!(matches!(too_long.validate(), Err(LimitsError::OutOfRange { limit: "message_length_max", .. })));
+        let too_short = Limits { chunk_length_max: 1023, ..Limits::default() };
+        assert!(matches!(too_short.validate(), Err(LimitsError::OutOfRange { limit: "chunk_length_max", .. })));
+        let silent = Limits { ping_interval: Duration::from_secs(5), ..Limits::default() };
+        assert!(matches!(silent.validate(), Err(LimitsError::Order { .. })));
+        assert_eq!(silent.validate().unwrap_err().to_string(), "`ping_interval` must be below `silence_max`");
+        let patient = Limits { call_deadline: Duration::from_secs(3601), ..Limits::default() };
+        let said = patient.validate().unwrap_err().to_string();
+        assert_eq!(said, "`call_deadline` must not be above `call_deadline_max`");
+        let hasty = Limits { dial_time_max: Duration::ZERO, ..Limits::default() };
+        assert_eq!(hasty.validate(), Err(LimitsError::Zero { limit: "dial_time_max" }));
+    }
+}

@@ -1,0 +1,190 @@
+//! The buffer for outgoing frames.
+
+use std::collections::VecDeque;
+
+use bytes::{Bytes, BytesMut};
+use crc32fast::Hasher;
+
+use super::{
+    frame::{Frame, Pause},
+    input::{PREFIX_LENGTH_MAX, prefix_length},
+    wire::Head,
+};
+
+/// Initial capacity for an attached session, in bytes. Memory that the transport has released is reused.
+const CAPACITY: usize = 16 * 1024;
+
+/// Collects small frames in one buffer, so that they are sent together.
+#[derive(Debug, Default)]
+pub(crate) struct Output {
+    bytes: BytesMut,
+    /// Set if frames carry a checksum. A new hasher would ask for the features of the processor each time.
+    checksum: Option<Hasher>,
+    /// `true` after the last frame was written. Later frames are dropped.
+    sealed: bool,
+    /// Counts how often the transport has taken the buffer. This shows whether a frame has left.
+    epoch: u64,
+    /// Bytes in the buffer that neither credit nor slots limit.
+    unbounded: usize,
+    /// Total bytes handed to the transport.
+    handed: u64,
+    /// Number of whole calls, casts and replies in the buffer.
+    messages: usize,
+}
+
+impl Output {
+    pub(crate) fn attach(&mut self, checksum: bool) {
+        self.checksum = checksum.then(Hasher::new);
+        // Epoch 0 means before the first frame.
+        self.epoch = 1;
+        self.bytes.reserve(CAPACITY);
+    }
+
+    /// Writes a whole call, cast or reply. Inlined, so that only the code for that kind of frame remains.
+    #[inline(always)]
+    pub(crate) fn message(&mut self, frame: &Frame<'_>) {
+        self.messages = self.messages.saturating_add(1);
+        let mut room = Head::ROOM;
+        let mut head = Head::new(&mut room);
+        frame.put_fields(&mut head);
+        self.write(head.into_bytes(), frame.tail(), &[]);
+    }
+
+    /// Writes a whole frame.
+    #[inline]
+    pub(crate) fn frame(&mut self, frame: &Frame<'_>) {
+        self.frame_of_pieces(frame, &[]);
+    }
+
+    /// Writes a whole frame that ends with `pieces`.
+    pub(crate) fn frame_of_pieces(&mut self, frame: &Frame<'_>, pieces: &[Bytes]) {
+        let is_message =
+            matches!(frame, Frame::Call { .. } | Frame::Cast { .. } | Frame::Reply { .. } | Frame::Error { .. });
+        self.messages = self.messages.saturating_add(usize::from(is_message));
+        self.open(frame, pieces);
+        if !self.sealed {
+            for piece in pieces {
+                self.bytes.extend_from_slice(piece);
+            }
+        }
+    }
+
+    /// Writes a frame except for its end, `pieces`. The caller sends those after it, without copying them.
+    pub(crate) fn open(&mut self, frame: &Frame<'_>, pieces: &[Bytes]) {
+        let (mut room, mut long);
+        let head = if frame.fits_head() {
+            room = Head::ROOM;
+            let mut head = Head::new(&mut room);
+            frame.put_fields(&mut head);
+            head.into_bytes()
+        } else {
+            long = vec![0; PREFIX_LENGTH_MAX];
+            frame.put_fields(&mut long);
+            &mut long
+        };
+        self.write(head, frame.tail(), pieces);
+    }
+
+    pub(crate) fn pause(&mut self, pause: Pause) {
+        let mut room = Head::ROOM;
+        let mut head = Head::new(&mut room);
+        pause.put(&mut head);
+        self.write(head.into_bytes(), (&[], &[]), &[]);
+    }
+
+    /// Writes the last frame. Later ones are dropped.
+    pub(crate) fn seal(&mut self, frame: &Frame<'_>) {
+        self.frame(frame);
+        self.sealed = true;
+    }
+
+    /// Writes a frame of a kind that neither credit nor slots limit.
+    pub(crate) fn unbounded_frame(&mut self, frame: &Frame<'_>) {
+        let before = self.bytes.len();
+        self.frame(frame);
+        self.unbounded = self.unbounded.saturating_add(self.bytes.len().saturating_sub(before));
+    }
+
+    /// Moves all bytes to the end of `out`, and returns their number.
+    pub(crate) fn take(&mut self, out: &mut VecDeque<Bytes>) -> usize {
+        let length = self.bytes.len();
+        self.messages = 0;
+        if length > 0 {
+            out.push_back(self.bytes.split().freeze());
+            self.handed = self.handed.saturating_add(length as u64);
+        }
+        length
+    }
+
+    /// Begins a new epoch: everything that was written before has left.
+    pub(crate) fn next_epoch(&mut self) {
+        self.epoch = self.epoch.wrapping_add(1);
+        self.unbounded = 0;
+    }
+
+    #[inline]
+    pub(crate) fn epoch(&self) -> u64 {
+        self.epoch
+    }
+
+    pub(crate) fn handed(&self) -> u64 {
+        self.handed
+    }
+
+    #[inline]
+    pub(crate) fn is_empty(&self) -> bool {
+        self.bytes.is_empty()
+    }
+
+    #[inline]
+    pub(crate) fn len(&self) -> usize {
+        self.bytes.len()
+    }
+
+    /// Returns the number of whole calls, casts and replies that wait for [`take`](Self::take).
+    #[inline]
+    pub(crate) fn messages(&self) -> usize {
+        self.messages
+    }
+
+    pub(crate) fn unbounded_len(&self) -> usize {
+        self.unbounded
+    }
+
+    /// Writes a frame. `head` has [`PREFIX_LENGTH_MAX`] zeros before its fields, so that both are copied at once.
+    #[inline(always)]
+    fn write(&mut self, head: &mut [u8], (chain, payload): (&[u8], &[u8]), pieces: &[Bytes]) {
+        if self.sealed {
+            return;
+        }
+        let here =
+            head.len().saturating_sub(PREFIX_LENGTH_MAX).saturating_add(chain.len()).saturating_add(payload.len());
+        let length = pieces.iter().fold(here, |length, piece| length.saturating_add(piece.len()));
+        let prefix_length = prefix_length(self.checksum.is_some());
+        let head = head.get_mut(PREFIX_LENGTH_MAX.saturating_sub(prefix_length)..).unwrap_or_default();
+        // All parts are bounded far below 4 GiB. The checksum is filled in below.
+        if let Some(prefix) = head.first_chunk_mut() {
+            *prefix = u32::try_from(length).unwrap_or(u32::MAX).to_le_bytes();
+        }
+        let start = self.bytes.len().saturating_add(prefix_length);
+        self.bytes.extend_from_slice(head);
+        if !chain.is_empty() {
+            self.bytes.extend_from_slice(chain);
+        }
+        self.bytes.extend_from_slice(payload);
+        self.write_checksum(start, pieces);
+    }
+
+    /// Fills in the checksum. One pass over everything that was copied costs less than one for each part.
+    #[inline(always)]
+    fn write_checksum(&mut self, start: usize, pieces: &[Bytes]) {
+        let Some(mut checksum) = self.checksum.clone() else { return };
+        checksum.update(self.bytes.get(start..).unwrap_or_default());
+        pieces.iter().for_each(|piece| checksum.update(piece));
+        let checksum = checksum.finalize();
+        let field = start.checked_sub(4).and_then(|field| self.bytes.get_mut(field..start));
+        if let Some(field) = field {
+            field.copy_from_slice(&checksum.to_le_bytes());
+        }
+    }
+}

@@ -1,0 +1,100 @@
+//! The peer's actors that take no casts for now, and the calls and casts that wait for them.
+
+use std::{collections::BTreeMap, ops::Bound};
+
+use super::event::CallKey;
+
+/// Largest number of actors with a queue. A peer returns too little credit in advance to have a tenth as many full.
+const ACTORS_MAX: usize = 1024;
+
+/// A queue for each actor that is paused, or was resumed and has not got all of its requests yet.
+#[derive(Debug, Default)]
+pub(crate) struct PausedActors {
+    queues: BTreeMap<u64, ActorQueue>,
+    /// Number of requests in all queues.
+    count: usize,
+    last_place: u64,
+}
+
+#[derive(Debug, Default)]
+struct ActorQueue {
+    is_paused: bool,
+    /// The requests by their places, which give their order.
+    requests: BTreeMap<u64, CallKey>,
+    bytes: u64,
+}
+
+/// The first request in the queue of an actor.
+pub(crate) struct First {
+    pub(crate) instance: u64,
+    pub(crate) key: CallKey,
+    pub(crate) is_paused: bool,
+}
+
+impl PausedActors {
+    /// Pauses or resumes an actor. Returns `false` if that changes nothing, or if too many are paused.
+    pub(crate) fn set(&mut self, instance: u64, is_paused: bool) -> bool {
+        if self.queues.len() >= ACTORS_MAX && !self.contains(instance) {
+            return false;
+        }
+        let was_paused = std::mem::replace(&mut self.queues.entry(instance).or_default().is_paused, is_paused);
+        self.remove_if_over(instance);
+        was_paused != is_paused
+    }
+
+    #[inline]
+    pub(crate) fn is_empty(&self) -> bool {
+        self.queues.is_empty()
+    }
+
+    /// Returns `true` if requests to the actor have to pass through its queue.
+    #[inline]
+    pub(crate) fn contains(&self, instance: u64) -> bool {
+        !self.is_empty() && self.queues.contains_key(&instance)
+    }
+
+    #[inline]
+    pub(crate) fn count(&self) -> usize {
+        self.count
+    }
+
+    /// Returns the number of requests that wait for the actor, and their bytes.
+    #[inline]
+    pub(crate) fn waiting_for(&self, instance: u64) -> (usize, u64) {
+        self.queues.get(&instance).map_or((0, 0), |queue| (queue.requests.len(), queue.bytes))
+    }
+
+    /// Appends a request to the actor's queue, and returns its place. Returns `None` if the actor has no queue.
+    pub(crate) fn push(&mut self, instance: u64, key: CallKey, length: u64) -> Option<u64> {
+        let queue = self.queues.get_mut(&instance)?;
+        self.last_place = self.last_place.saturating_add(1);
+        queue.requests.insert(self.last_place, key);
+        queue.bytes = queue.bytes.saturating_add(length);
+        self.count = self.count.saturating_add(1);
+        Some(self.last_place)
+    }
+
+    pub(crate) fn remove(&mut self, instance: u64, place: u64, length: u64) {
+        if let Some(queue) = self.queues.get_mut(&instance)
+            && queue.requests.remove(&place).is_some()
+        {
+            queue.bytes = queue.bytes.saturating_sub(length);
+            self.count = self.count.saturating_sub(1);
+            self.remove_if_over(instance);
+        }
+    }
+
+    /// Returns the first request of the next actor after `instance` that has one.
+    pub(crate) fn first_after(&self, instance: Option<u64>) -> Option<First> {
+        let mut queues = self.queues.range((instance.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded));
+        queues.find_map(|(instance, queue)| {
+            Some(First { instance: *instance, key: *queue.requests.first_key_value()?.1, is_paused: queue.is_paused })
+        })
+    }
+
+    fn remove_if_over(&mut self, instance: u64) {
+        if self.queues.get(&instance).is_some_and(|queue| !queue.is_paused && queue.requests.is_empty()) {
+            self.queues.remove(&instance);
+        }
+    }
+}

@@ -1,0 +1,189 @@
+//! Calls and casts of this node, as seen by the caller.
+
+use std::{
+    sync::Arc,
+    task::Waker,
+    time::{Duration, Instant},
+};
+
+use actor_wire::{EncodeBuffer, SystemError};
+use bytes::Bytes;
+
+use super::{
+    event::{CallKey, Recipient, ReplyBody},
+    frame::TRACE_LENGTH,
+    methods::RemoteMethod,
+};
+
+/// A call or a cast that could not be written at once.
+#[derive(Debug)]
+pub(crate) struct Pending {
+    pub(crate) is_cast: bool,
+    pub(crate) instance: u64,
+    /// The actor whose earlier requests this one must not overtake. Mostly `instance`.
+    pub(crate) behind: u64,
+    /// The place in the queue of that actor, if it is paused.
+    pub(crate) place: Option<u64>,
+    pub(crate) method: Arc<RemoteMethod>,
+    /// `None` for a cast without a deadline.
+    pub(crate) deadline: Option<Instant>,
+    pub(crate) trace: Option<[u8; TRACE_LENGTH]>,
+    pub(crate) chain: Bytes,
+    pub(crate) body: EncodeBuffer,
+}
+
+impl Pending {
+    /// Returns the length that counts for credit: payload and call chain.
+    pub(crate) fn length(&self) -> u64 {
+        (self.body.len() as u64).saturating_add(self.chain.len() as u64)
+    }
+
+    pub(crate) fn queued(&self) -> Queued {
+        Queued { behind: self.behind, place: self.place, length: self.length() }
+    }
+}
+
+/// Where a [`Pending`] request waits, and its length.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Queued {
+    pub(crate) behind: u64,
+    pub(crate) place: Option<u64>,
+    pub(crate) length: u64,
+}
+
+/// The state of a call of this node, as seen by its caller.
+#[derive(Debug)]
+pub(crate) enum CallState {
+    Free {
+        next: u32,
+    },
+    /// Nothing was sent: the call waits in the queue.
+    Waiting(Box<Pending>),
+    /// The call has a slot, and the peer may have seen it.
+    Begun {
+        slot: u16,
+    },
+    /// The outcome waits for the caller. It holds this much of the peer's credit.
+    Answered {
+        result: Result<ReplyBody, SystemError>,
+        cost: u64,
+    },
+}
+
+/// A call of this node.
+#[derive(Debug)]
+pub(crate) struct CallEntry {
+    pub(crate) generation: u32,
+    pub(crate) deadline: Instant,
+    pub(crate) timeout: Duration,
+    pub(crate) waker: Option<Waker>,
+    /// The recipient of a short reply, if the caller waits outside the session.
+    pub(crate) recipient: Option<Arc<dyn Recipient>>,
+    pub(crate) state: CallState,
+}
+
+/// All calls of this node that have a caller, and the casts that wait for room.
+#[derive(Debug)]
+pub(crate) struct Calls {
+    entries: Vec<CallEntry>,
+    free: u32,
+    live: usize,
+    /// The generation of the latest call. It is different for each call of the session, until it wraps around.
+    generation: u32,
+}
+
+const NONE: u32 = u32::MAX;
+/// A table with more entries than this is freed once it is empty.
+const KEPT: usize = 2048;
+
+impl Calls {
+    pub(crate) fn new() -> Self {
+        Self { entries: Vec::new(), free: NONE, live: 0, generation: 0 }
+    }
+
+    #[inline(always)]
+    pub(crate) fn insert(
+        &mut self,
+        deadline: Instant,
+        timeout: Duration,
+        recipient: Option<Arc<dyn Recipient>>,
+        state: CallState,
+    ) -> CallKey {
+        self.generation = self.generation.wrapping_add(1);
+        self.live = self.live.saturating_add(1);
+        let generation = self.generation;
+        if let Some(entry) = self.entries.get_mut(self.free as usize) {
+            let index = self.free;
+            if let CallState::Free { next } = entry.state {
+                self.free = next;
+            }
+            (entry.generation, entry.deadline, entry.timeout, entry.state) = (generation, deadline, timeout, state);
+            entry.recipient = recipient;
+            return CallKey { index, generation };
+        }
+        // Memory holds far fewer than 2^32 entries.
+        let index = u32::try_from(self.entries.len()).unwrap_or(NONE);
+        self.entries.push(CallEntry { generation, deadline, timeout, waker: None, recipient, state });
+        CallKey { index, generation }
+    }
+
+    #[inline]
+    pub(crate) fn get_mut(&mut self, key: CallKey) -> Option<&mut CallEntry> {
+        let entry = self.entries.get_mut(key.index as usize)?;
+        (entry.generation == key.generation && !matches!(entry.state, CallState::Free { .. })).then_some(entry)
+    }
+
+    /// Removes a call if it has a recipient, and returns that.
+    #[inline(always)]
+    pub(crate) fn remove_recipient(&mut self, key: CallKey) -> Option<Arc<dyn Recipient>> {
+        let recipient = self.get_mut(key)?.recipient.take()?;
+        self.remove(key);
+        Some(recipient)
+    }
+
+    /// Removes a call and returns its state.
+    #[inline(always)]
+    pub(crate) fn remove(&mut self, key: CallKey) -> Option<CallState> {
+        let free = self.free;
+        let entry = self.get_mut(key)?;
+        (entry.waker, entry.recipient) = (None, None);
+        let state = std::mem::replace(&mut entry.state, CallState::Free { next: free });
+        self.free = key.index;
+        self.live = self.live.saturating_sub(1);
+        if self.live == 0 && self.entries.len() > KEPT {
+            self.entries = Vec::new();
+            self.free = NONE;
+        }
+        Some(state)
+    }
+
+    /// Returns the overdue calls, and the next deadline.
+    pub(crate) fn overdue(&self, now: Instant) -> (Vec<CallKey>, Option<Instant>) {
+        let mut overdue = Vec::new();
+        let mut next: Option<Instant> = None;
+        for (entry, index) in self.entries.iter().zip(0_u32..) {
+            let is_over = match &entry.state {
+                CallState::Free { .. } => continue,
+                // It uses none of the peer's credit, so it can wait for its caller.
+                CallState::Answered { cost: 0, .. } => continue,
+                _ => entry.deadline <= now,
+            };
+            if is_over {
+                overdue.push(CallKey { index, generation: entry.generation });
+            } else {
+                next = Some(next.map_or(entry.deadline, |next| next.min(entry.deadline)));
+            }
+        }
+        (overdue, next)
+    }
+
+    /// Returns the keys of all calls.
+    pub(crate) fn keys(&self) -> Vec<CallKey> {
+        let live = self.entries.iter().zip(0_u32..).filter(|(entry, _)| !matches!(entry.state, CallState::Free { .. }));
+        live.map(|(entry, index)| CallKey { index, generation: entry.generation }).collect()
+    }
+
+    pub(crate) fn live(&self) -> usize {
+        self.live
+    }
+}

@@ -1,0 +1,169 @@
+//! Replies to the peer's calls, from the owner to the wire.
+
+use std::{collections::VecDeque, time::Instant};
+
+use actor_wire::{EncodeBuffer, SystemError, Terminated};
+
+use super::{Answer, Session};
+use crate::{
+    errors,
+    event::{InboundKey, Reply},
+    frame::{CallId, Frame},
+    inbound::InboundState,
+    lanes::{LaneKey, Message, What},
+};
+
+impl Session {
+    /// Answers a call from the peer. Returns `false` if the session was closed, or the call was answered before: the reply
+    /// is then dropped.
+    ///
+    /// The caller gets `ReplyTooLarge` instead if the result is longer than a message may be. The same happens if the
+    /// peer has not taken earlier replies and there is no room left to store this one.
+    pub fn reply(&mut self, key: InboundKey, reply: Reply) -> bool {
+        match reply {
+            Reply::Value(mut body) => self.reply_with(key, false, &mut body),
+            Reply::Thrown(mut body) => self.reply_with(key, true, &mut body),
+            Reply::System(error) => self.end_call(key).map(|actor| self.answer_error(key.0, actor, &error)).is_some(),
+        }
+    }
+
+    /// [Replies](Self::reply) with the method's result, or with its own error if `thrown` is set. `body` is taken if it
+    /// cannot be copied at once.
+    #[inline(always)]
+    #[doc(hidden)]
+    pub fn reply_with(&mut self, key: InboundKey, thrown: bool, body: &mut EncodeBuffer) -> bool {
+        let Some(instance) = self.end_call(key) else { return false };
+        self.answer_call(key.0, instance, thrown, body);
+        true
+    }
+
+    /// Frees the credit of a call. Returns the actor that it called, or `None` if the call was not running.
+    #[inline(always)]
+    fn end_call(&mut self, InboundKey(id): InboundKey) -> Option<u64> {
+        let slot = self.inbound.latest(id).filter(|slot| matches!(slot.state, InboundState::Running))?;
+        slot.state = InboundState::Replying;
+        self.requests_in.consume(slot.cost);
+        Some(slot.instance)
+    }
+
+    #[inline(always)]
+    fn answer_call(&mut self, id: CallId, instance: u64, thrown: bool, body: &mut EncodeBuffer) {
+        let length = body.len() as u64;
+        let room = self.limits.replies_waiting_bytes_max.saturating_sub(self.answers_bytes);
+        let limit = self.agreed.message_length_max.min(room);
+        if length > limit {
+            let error = SystemError::ReplyTooLarge { length, limit };
+            return self.answer_error(id, instance, &error);
+        }
+        if self.answers.is_empty()
+            && !self.lanes.contains(LaneKey::From(instance))
+            && let Some(payload) = body.as_slice()
+            && payload.len() <= self.agreed.chunk_length_max as usize
+            && self.replies_out.take(self.replies_out.cost(length))
+        {
+            self.wire.main.output.message(&Frame::Reply { id, thrown, total: None, payload });
+            self.inbound.release(id, self.wire.main.output.epoch());
+            return;
+        }
+        self.answer(instance, What::Reply { id, thrown }, std::mem::take(body));
+    }
+
+    /// Returns `true` if the owner is processing this call, and the peer has not cancelled it.
+    #[doc(hidden)]
+    pub fn is_wanted(&mut self, InboundKey(id): InboundKey) -> bool {
+        self.inbound.latest(id).is_some_and(|slot| matches!(slot.state, InboundState::Running) && !slot.cancelled)
+    }
+
+    /// Returns the calls that the owner is processing, each with its actor.
+    #[doc(hidden)]
+    pub fn running_calls(&mut self) -> Vec<(InboundKey, u64)> {
+        let keys = self.inbound.running();
+        keys.into_iter().filter_map(|key| Some((key, self.callee(key)?))).collect()
+    }
+
+    /// Returns the actor of a call that the owner is processing.
+    #[doc(hidden)]
+    pub fn callee(&mut self, InboundKey(id): InboundKey) -> Option<u64> {
+        self.inbound.latest(id).filter(|slot| matches!(slot.state, InboundState::Running)).map(|slot| slot.instance)
+    }
+
+    /// Tells the peer that an actor of this node has terminated, if the peer watches it. This is sent after all replies
+    /// of the actor.
+    pub fn terminated(&mut self, instance: u64, how: Terminated) {
+        if self.is_attached() && self.failed.is_none() && self.links.terminated(instance) {
+            let what = What::Terminated { instance, how };
+            self.answer(instance, what, EncodeBuffer::new());
+        }
+    }
+
+    /// Returns `true` if replies have waited for too long for a peer that takes none of them. This is checked when
+    /// bytes arrive: a silent peer is given up sooner.
+    pub(super) fn is_unread(&mut self, now: Instant) -> bool {
+        if self.answers.is_empty() {
+            self.answers_wait_since = None;
+            return false;
+        }
+        self.excuse_absence(now);
+        let since = *self.answers_wait_since.get_or_insert(now);
+        now.saturating_duration_since(since) >= self.limits.message_stall_max
+    }
+
+    /// Sends waiting replies while there is credit for the next one.
+    pub(super) fn pump_answers(&mut self) {
+        while let Some(answer) = self.answers.front() {
+            let length = answer.body.len() as u64;
+            let cost = if matches!(answer.what, What::Reply { .. }) { self.replies_out.cost(length) } else { 0 };
+            if !self.replies_out.take(cost) {
+                return;
+            }
+            if let Some(answer) = self.answers.pop_front() {
+                self.answers_bytes = self.answers_bytes.saturating_sub(length);
+                self.begin_answer(answer);
+            }
+        }
+    }
+
+    /// Answers with an error a call that never ran. The error need not wait for other replies.
+    #[inline]
+    pub(super) fn refuse(&mut self, id: CallId, error: &SystemError) {
+        self.wire.main.output.frame(&Frame::Error { id, error: &errors::encode(error) });
+    }
+
+    fn answer(&mut self, instance: u64, what: What, body: EncodeBuffer) {
+        let length = body.len() as u64;
+        self.answers_bytes = self.answers_bytes.saturating_add(length);
+        self.answers.push_back(Answer { instance, what, body, counted: self.unsent.count(length) });
+        self.pump_answers();
+    }
+
+    fn answer_error(&mut self, id: CallId, instance: u64, error: &SystemError) {
+        let mut body = EncodeBuffer::new();
+        body.put_slice(&errors::encode(error));
+        self.answer(instance, What::Error { id }, body);
+    }
+
+    fn begin_answer(&mut self, answer: Answer) {
+        let Answer { instance, what, body, counted } = answer;
+        let lane = LaneKey::From(instance);
+        let total = body.len() as u64;
+        if what.is_cut(total, self.agreed.chunk_length_max) || self.lanes.contains(lane) {
+            let payload = VecDeque::from(body.into_segments());
+            return self.lanes.push(lane, Message { what, payload, total, begun: false, _counted: counted });
+        }
+        let pieces = body.into_segments();
+        match what {
+            What::Reply { id, thrown } => {
+                self.wire.main.output.frame_of_pieces(&Frame::Reply { id, thrown, total: None, payload: &[] }, &pieces);
+                self.inbound.release(id, self.wire.main.output.epoch());
+            }
+            What::Error { id } => {
+                self.wire.main.output.frame_of_pieces(&Frame::Error { id, error: &[] }, &pieces);
+                self.inbound.release(id, self.wire.main.output.epoch());
+            }
+            What::Terminated { instance, how } => {
+                self.wire.main.output.unbounded_frame(&Frame::Terminated { instance, how })
+            }
+            What::Call { .. } | What::Cast { .. } | What::Items { .. } | What::ItemsEnd { .. } => {}
+        }
+    }
+}

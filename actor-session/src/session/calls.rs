@@ -1,0 +1,360 @@
+//! Calls and casts to the peer, as seen by their callers.
+
+use std::{
+    sync::Arc,
+    task::{Poll, Waker},
+    time::{Duration, Instant},
+};
+
+use actor_wire::{CodecError, EncodeBuffer, FOR_EVER, Postcard, SystemError};
+use bytes::Bytes;
+
+use super::Session;
+use crate::{
+    close::clip,
+    event::{CallKey, CastKey, OutgoingCall, Recipient, ReplyBody},
+    flights::FlightStage,
+    frame::{CHAIN_LENGTH_MAX, Frame, METHOD_NAME_LENGTH_MAX, Request, SIGNATURE_LENGTH_MAX},
+    hello::feature,
+    lanes::LaneKey,
+    methods::{MethodKey, RemoteMethod},
+    request::{CallState, Pending},
+};
+
+/// How many times as many bytes may wait for one paused actor as remain free for all.
+const PAUSED_BYTES_PER_FREE: u64 = 3;
+
+impl Session {
+    /// Calls a method of an actor on the peer, with the arguments in `body`.
+    ///
+    /// The call begins at once if the peer has room for it. Otherwise it waits, in order with all others, until its
+    /// deadline.
+    ///
+    /// # Errors
+    /// If this fails, nothing was sent. The errors are `MessageTooLarge`, `Overloaded` if too much is waiting already,
+    /// `Unencodable` if the method's name, its signature or the call chain is longer than the protocol allows or
+    /// if the peer cannot read the arguments, and the error with which the session was closed.
+    pub fn call(
+        &mut self,
+        now: Instant,
+        call: &OutgoingCall<'_>,
+        mut body: EncodeBuffer,
+    ) -> Result<CallKey, SystemError> {
+        self.call_for(None, call.deadline.saturating_duration_since(now), call, &mut body)
+    }
+
+    /// Makes a [call](Self::call) that has `remaining` left until its deadline. `body` is taken if it cannot be copied
+    /// at once.
+    ///
+    /// A short reply is delivered to `recipient`, and the key is then no longer valid. For any other outcome,
+    /// `recipient` is only notified, and [`poll_reply`](Self::poll_reply) returns the outcome.
+    ///
+    /// # Errors
+    /// See [`call`](Self::call).
+    #[inline(always)]
+    pub fn call_for(
+        &mut self,
+        recipient: Option<Arc<dyn Recipient>>,
+        mut remaining: Duration,
+        call: &OutgoingCall<'_>,
+        body: &mut EncodeBuffer,
+    ) -> Result<CallKey, SystemError> {
+        self.admit(call, body)?;
+        // Only the rare cases need the time.
+        let now = move || call.deadline.checked_sub(remaining).unwrap_or(call.deadline);
+        let mut deadline = call.deadline;
+        if remaining > self.limits.call_deadline_max {
+            (deadline, remaining) = (self.latest_deadline(now()), self.limits.call_deadline_max);
+        }
+        self.note_deadline(deadline);
+        if let Some(payload) = self.small(call.instance, body)
+            && let Some(slot) = self.flights.next_slot()
+            && let cost = self.requests_out.cost(cost_length(call, payload))
+            && self.requests_out.take(cost)
+        {
+            let key = self.calls.insert(deadline, call.timeout, recipient, CallState::Begun { slot });
+            if let Some(id) = self.flights.take(FlightStage::Sent, key, call.instance, cost) {
+                let method = self.method_index(None, &call.method);
+                let request = request_of(method, millis(remaining), call, payload);
+                self.wire.main.output.message(&Frame::Call { id, request });
+            }
+            return Ok(key);
+        }
+        let pending = self.pending(false, Some(deadline), call, std::mem::take(body));
+        Ok(self.wait(now(), pending, call, recipient))
+    }
+
+    /// Makes a [call](Self::call_for) that stays behind the earlier calls and casts to the actor `behind`.
+    #[doc(hidden)]
+    pub fn call_behind(
+        &mut self,
+        now: Instant,
+        behind: u64,
+        recipient: Arc<dyn Recipient>,
+        call: &OutgoingCall<'_>,
+        body: EncodeBuffer,
+    ) -> Result<CallKey, SystemError> {
+        self.admit(call, &body)?;
+        let deadline = call.deadline.min(self.latest_deadline(now));
+        self.note_deadline(deadline);
+        let pending = Pending { behind, ..self.pending(false, Some(deadline), call, body) };
+        Ok(self.wait(now, pending, call, Some(recipient)))
+    }
+
+    /// Sends a message without a reply to an actor on the peer. It waits for room as a call does.
+    ///
+    /// # Errors
+    /// See [`call`](Self::call).
+    #[inline]
+    pub fn cast(&mut self, now: Instant, call: &OutgoingCall<'_>, body: EncodeBuffer) -> Result<CastKey, SystemError> {
+        self.admit(call, &body)?;
+        let deadline = (call.timeout < FOR_EVER).then(|| call.deadline.min(self.latest_deadline(now)));
+        if let Some(payload) = self.small(call.instance, &body)
+            && self.casts_out.has(1)
+            && self.requests_out.take(self.requests_out.cost(cost_length(call, payload)))
+        {
+            self.casts_out.take(1);
+            let method = self.method_index(None, &call.method);
+            let request = request_of(method, remaining_ms(now, deadline), call, payload);
+            self.wire.main.output.message(&Frame::Cast { slot: 0, request });
+            return Ok(CastKey(None));
+        }
+        if let Some(deadline) = deadline {
+            self.note_deadline(deadline);
+        }
+        let pending = self.pending(true, deadline, call, body);
+        Ok(CastKey(Some(self.wait(now, pending, call, None))))
+    }
+
+    /// Returns the outcome of a call, once.
+    ///
+    /// After `Ready` the key is no longer valid. `Pending` stores the waker and replaces an earlier one.
+    #[inline]
+    pub fn poll_reply(&mut self, key: CallKey, waker: &Waker) -> Poll<Result<ReplyBody, SystemError>> {
+        let Some(entry) = self.calls.get_mut(key) else { return Poll::Ready(Err(SystemError::Cancelled)) };
+        if !matches!(entry.state, CallState::Answered { .. }) {
+            match &mut entry.waker {
+                Some(kept) => kept.clone_from(waker),
+                kept => *kept = Some(waker.clone()),
+            }
+            return Poll::Pending;
+        }
+        match self.calls.remove(key) {
+            Some(CallState::Answered { result, cost }) => {
+                self.answer_taken(cost);
+                Poll::Ready(result)
+            }
+            _ => Poll::Ready(Err(SystemError::Cancelled)),
+        }
+    }
+
+    /// Returns `Ready` when a cast has begun or failed.
+    ///
+    /// There is no further news of a cast that has begun. After `Ready` the key is no longer valid.
+    #[inline]
+    pub fn poll_cast(&mut self, key: CastKey, waker: &Waker) -> Poll<Result<(), SystemError>> {
+        match key.0 {
+            None => Poll::Ready(Ok(())),
+            Some(key) => self.poll_reply(key, waker).map_ok(|_| ()),
+        }
+    }
+
+    /// Cancels a call. The key is no longer valid.
+    ///
+    /// If the call has not begun, nothing is sent. Otherwise the peer is told. The call keeps its slot until the peer
+    /// has answered, because its handler may still be running.
+    pub fn cancel(&mut self, now: Instant, key: CallKey) {
+        match self.calls.remove(key) {
+            Some(CallState::Waiting(pending)) => self.forget_waiting(pending.queued()),
+            Some(CallState::Begun { slot }) => {
+                self.abandon(slot);
+            }
+            Some(CallState::Answered { cost, .. }) => self.answer_taken(cost),
+            Some(CallState::Free { .. }) | None => {}
+        }
+        // The cancelled call may have been the one that blocked the queue.
+        self.begin_waiting(now);
+    }
+
+    /// Cancels a cast. If it has not begun, it is not sent. The key is no longer valid.
+    pub fn cancel_cast(&mut self, now: Instant, key: CastKey) {
+        if let Some(key) = key.0 {
+            self.cancel(now, key);
+        }
+    }
+
+    #[inline]
+    fn answer_taken(&mut self, cost: u64) {
+        self.replies_in.consume(cost);
+        self.answered = self.answered.saturating_sub(1);
+        self.answered_bytes = self.answered_bytes.saturating_sub(cost);
+        self.all_taken = self.answered == 0;
+    }
+
+    /// Returns `false` if the peer is known not to read values with names.
+    #[inline]
+    #[doc(hidden)]
+    pub fn may_send_names(&self) -> bool {
+        self.lacking & feature::NAMED == 0
+    }
+
+    /// Checks that the peer can read the values in `body`, as far as is known.
+    #[inline]
+    #[doc(hidden)]
+    pub fn check_readable(&self, body: &EncodeBuffer) -> Result<(), CodecError> {
+        if self.may_send_names() { Ok(()) } else { Postcard::check_compact(body) }
+    }
+
+    /// Fails the calls and casts that have waited for a peer which turns out not to read them.
+    pub(super) fn refuse_unreadable(&mut self) {
+        if self.may_send_names() {
+            return;
+        }
+        for key in self.waiting.clone() {
+            if let Some(CallState::Waiting(pending)) = self.calls.get_mut(key).map(|entry| &entry.state)
+                && let Err(error) = Postcard::check_compact(&pending.body)
+            {
+                let (queued, error) = (pending.queued(), unreadable(&pending.method.name, &error));
+                self.finish(key, Err(error), 0);
+                self.forget_waiting(queued);
+            }
+        }
+    }
+
+    /// Refuses a call early, before it costs anything.
+    #[inline]
+    fn admit(&self, call: &OutgoingCall<'_>, body: &EncodeBuffer) -> Result<(), SystemError> {
+        if let Some(error) = &self.closed {
+            return Err((**error).clone());
+        }
+        if let Err(error) = self.check_readable(body) {
+            return Err(unreadable(call.method.name, &error));
+        }
+        let (length, limit) = (body.len(), self.agreed.message_length_max);
+        if length as u64 > limit {
+            return Err(SystemError::MessageTooLarge { length: length as u64, limit });
+        }
+        let why = if call.chain.len() > CHAIN_LENGTH_MAX {
+            "the call chain is longer than 8 KiB"
+        } else if call.method.name.len() > METHOD_NAME_LENGTH_MAX {
+            "the method's name is longer than 1 KiB"
+        } else if call.method.signature.len() > SIGNATURE_LENGTH_MAX {
+            "the method's signature is longer than 4 KiB"
+        } else {
+            return self.admit_waiting(call.instance, length as u64);
+        };
+        Err(SystemError::Unencodable { method: clip(call.method.name, METHOD_NAME_LENGTH_MAX).into(), why: why.into() })
+    }
+
+    #[inline]
+    fn admit_waiting(&self, instance: u64, length: u64) -> Result<(), SystemError> {
+        if self.waiting.is_empty() && self.paused.count() == 0 {
+            return Ok(());
+        }
+        let (count_max, bytes_max) = (self.limits.calls_waiting_max, self.limits.calls_waiting_bytes_max);
+        let count = self.waiting.len().saturating_sub(self.waiting_stale);
+        let (own_count, own_bytes) = self.paused.waiting_for(instance);
+        let free_bytes = bytes_max.saturating_sub(self.waiting_bytes);
+        // A paused actor gets only a part of the room that is free, so that some is always left for the others.
+        let is_over_share = own_count > 0
+            && (own_count.saturating_add(self.paused.count()) >= count_max.saturating_mul(2)
+                || own_bytes.saturating_add(length) > free_bytes.saturating_mul(PAUSED_BYTES_PER_FREE));
+        let what = if is_over_share {
+            "too many messages wait for this actor, which does not keep up"
+        } else if count >= count_max || self.paused.count() >= count_max.saturating_mul(2) {
+            "too many calls wait for room on the connection"
+        } else if length > free_bytes {
+            "calls with too many bytes wait for room on the connection"
+        } else {
+            return Ok(());
+        };
+        Err(SystemError::Overloaded { what: what.into() })
+    }
+
+    /// Returns the message if it can be written at once, provided that there is credit and a free slot. This requires
+    /// that nothing is queued before it.
+    #[inline]
+    fn small<'a>(&self, instance: u64, body: &'a EncodeBuffer) -> Option<&'a [u8]> {
+        let can_begin = self.is_attached() && self.waiting.is_empty() && self.failed.is_none();
+        if !can_begin || self.lanes.contains(LaneKey::To(instance)) || self.paused.contains(instance) {
+            return None;
+        }
+        body.as_slice().filter(|payload| payload.len() <= self.agreed.chunk_length_max as usize)
+    }
+
+    fn pending(
+        &mut self,
+        is_cast: bool,
+        deadline: Option<Instant>,
+        call: &OutgoingCall<'_>,
+        body: EncodeBuffer,
+    ) -> Pending {
+        let &OutgoingCall { instance, method, trace, chain, .. } = call;
+        let (method, chain) = (self.remembered(method), Bytes::copy_from_slice(chain));
+        Pending { is_cast, instance, behind: instance, place: None, method, deadline, trace, chain, body }
+    }
+
+    fn wait(
+        &mut self,
+        now: Instant,
+        pending: Pending,
+        call: &OutgoingCall<'_>,
+        recipient: Option<Arc<dyn Recipient>>,
+    ) -> CallKey {
+        self.waiting_bytes = self.waiting_bytes.saturating_add(pending.length());
+        let expires = pending.deadline.unwrap_or(call.deadline);
+        let key = self.calls.insert(expires, call.timeout, recipient, CallState::Waiting(Box::new(pending)));
+        self.waiting.push_back(key);
+        self.begin_waiting(now);
+        key
+    }
+
+    /// Returns an owned copy of the method. The latest one is reused: waiting calls often use the same method, and each
+    /// copy takes three allocations.
+    fn remembered(&mut self, method: MethodKey<'_>) -> Arc<RemoteMethod> {
+        match &self.method_waiting {
+            Some(last) if last.key().id() == method.id() => last.clone(),
+            _ => self.method_waiting.insert(RemoteMethod::new(method)).clone(),
+        }
+    }
+}
+
+#[cold]
+fn unreadable(method: &str, error: &CodecError) -> SystemError {
+    SystemError::Unencodable { method: clip(method, METHOD_NAME_LENGTH_MAX).into(), why: error.to_string().into() }
+}
+
+#[inline]
+fn cost_length(call: &OutgoingCall<'_>, payload: &[u8]) -> u64 {
+    (payload.len() as u64).saturating_add(call.chain.len() as u64)
+}
+
+#[inline]
+fn request_of<'a>(method: u32, remaining_ms: u64, call: &OutgoingCall<'a>, payload: &'a [u8]) -> Request<'a> {
+    Request {
+        instance: call.instance,
+        method,
+        remaining_ms,
+        trace: call.trace,
+        chain: call.chain,
+        total: None,
+        payload,
+    }
+}
+
+/// Returns the remaining time in milliseconds, or 0 for a cast without a deadline.
+#[inline]
+pub(super) fn remaining_ms(now: Instant, deadline: Option<Instant>) -> u64 {
+    deadline.map_or(0, |deadline| millis(deadline.saturating_duration_since(now)))
+}
+
+/// Rounds up, so that the callee does not give up before the caller.
+#[inline]
+fn millis(remaining: Duration) -> u64 {
+    let partial = u64::from(!remaining.subsec_nanos().is_multiple_of(1_000_000));
+    remaining
+        .as_secs()
+        .saturating_mul(1000)
+        .saturating_add(u64::from(remaining.subsec_millis()))
+        .saturating_add(partial)
+}

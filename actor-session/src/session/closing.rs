@@ -1,0 +1,99 @@
+//! The end of a session.
+
+use actor_wire::{NetworkError, NodeId, SystemError, Terminated};
+
+use super::Session;
+use crate::{
+    byte_stream::ByteStream,
+    close::{ALL_ANSWERED, CloseReason},
+    event::Event,
+    frame::Frame,
+    request::CallState,
+};
+
+impl Session {
+    /// Closes the session permanently. `peer` is the node that the errors name.
+    ///
+    /// Calls that have begun fail with `Network`, unless the peer has said that it answered all that it has read. Calls
+    /// that have not begun, and all later ones, fail with `Connect`.
+    ///
+    /// Pending events are dropped. They are replaced by one [`Event::Cancel`] for each call of the peer that is still
+    /// running, and one [`Event::Terminated`] for each watched actor of the peer. Replies to those calls are ignored.
+    pub fn close(&mut self, why: &CloseReason, peer: NodeId) {
+        let network = NetworkError::new(peer, why.to_string());
+        let unsent = SystemError::Connect { address: peer.to_string().into(), why: network.to_string().into() };
+        self.end(&SystemError::Network(network.clone()), unsent, &Terminated::NodeLost(network));
+    }
+
+    /// Closes a session that could not be attached. All calls fail with this error, now and later.
+    pub fn refuse_all(&mut self, error: SystemError, peer: NodeId) {
+        let lost = Terminated::NodeLost(NetworkError::new(peer, error.to_string()));
+        self.end(&error.clone(), error, &lost);
+    }
+
+    fn end(&mut self, sent: &SystemError, unsent: SystemError, lost: &Terminated) {
+        if self.is_closed() {
+            return;
+        }
+        let mut answered = 0_u64;
+        for key in self.calls.keys() {
+            let error = match self.calls.get_mut(key).map(|entry| &entry.state) {
+                Some(CallState::Begun { .. }) if !self.has_peer_answered => sent.clone(),
+                Some(CallState::Begun { .. } | CallState::Waiting(_)) => unsent.clone(),
+                Some(CallState::Answered { cost, .. }) => {
+                    answered = answered.saturating_add(*cost);
+                    continue;
+                }
+                Some(CallState::Free { .. }) | None => continue,
+            };
+            self.finish(key, Err(error), 0);
+        }
+        self.closed = Some(Box::new(unsent));
+        self.end_streams(sent);
+        self.events.clear();
+        let running = self.inbound.running().into_iter().map(Event::Cancel);
+        self.events.extend(running);
+        for instance in self.links.take_watching() {
+            self.events.push_back(Event::Terminated { instance, how: lost.clone() });
+        }
+        self.let_go();
+        // Of everything that has arrived, only these replies remain until their callers take them. Anything else would
+        // count against the node's memory forever.
+        self.replies_in.end(answered);
+    }
+
+    /// Ends the protocol. The peer is told why, and nothing else is sent.
+    pub(super) fn fail<T>(&mut self, reason: CloseReason) -> Result<T, CloseReason> {
+        if self.is_attached() {
+            let goodbye = reason.goodbye();
+            let (code, text) = goodbye.to_wire();
+            let is_idle = matches!(reason, CloseReason::OwnGoodbye(_)) && self.inbound.busy() == 0;
+            let code = if is_idle { code | ALL_ANSWERED } else { code };
+            self.wire.iter_mut().for_each(|stream| stream.output.seal(&Frame::Goodbye { code, text }));
+        }
+        self.failed = Some(reason.clone());
+        Err(reason)
+    }
+
+    /// Frees the memory that is no longer needed to send or receive.
+    fn let_go(&mut self) {
+        self.lanes.clear();
+        self.answers.clear();
+        self.answers_bytes = 0;
+        self.waiting.clear();
+        self.waiting_stale = 0;
+        self.paused = Default::default();
+        self.waiting_bytes = 0;
+        self.wire.iter_mut().for_each(ByteStream::let_go);
+        self.requests_in.end(0);
+        self.casts_in.end(0);
+        self.backlogs = None;
+        self.inbound = Default::default();
+        self.flights = Default::default();
+        self.early = Vec::new();
+        self.deadline_next = None;
+        self.expiry_next = None;
+        self.schema_asked = None;
+        self.keepalive = None;
+    }
+}

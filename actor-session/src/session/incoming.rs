@@ -1,0 +1,429 @@
+//! Receiving calls, casts and replies.
+
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use actor_wire::{FOR_EVER, SystemError, later};
+use bytes::Bytes;
+
+use super::{METHODS_LENGTH_MAX, STREAMS_BYTES_MAX, Session};
+use crate::{
+    assembly::Assembly,
+    byte_stream::ByteStreamId,
+    close::CloseReason,
+    errors,
+    event::{Ancestry, Event, InboundCall, InboundKey, ReplyBody},
+    flights::FlightStage,
+    frame::{CallId, ChunkOf, FrameError, Request},
+    inbound::{InboundState, PartialCall, PartialCast},
+    lanes::LaneKey,
+    methods::RemoteMethod,
+    reply_bytes::{COPIED_MAX, ReplyBytes},
+};
+
+impl Session {
+    #[inline(always)]
+    pub(super) fn receive_call(
+        &mut self,
+        now: Instant,
+        on: ByteStreamId,
+        id: CallId,
+        request: &Request<'_>,
+        batch: &Bytes,
+    ) -> Result<(), CloseReason> {
+        let method = self.method(on, request.method)?;
+        let length = request.total.unwrap_or(request.payload.len() as u64);
+        let limit = self.agreed.message_length_max;
+        self.note_part(request.total, request.payload);
+        let slot = self.inbound.begin(id, self.wire.main.output.epoch())?;
+        if length > limit {
+            slot.state = InboundState::Refused { left: length };
+            slot.epoch = self.wire.main.output.epoch();
+            self.refuse(id, &SystemError::MessageTooLarge { length, limit });
+            return self.drop_chunk(id, request.payload);
+        }
+        let cost = self.requests_in.cost(length.saturating_add(request.chain.len() as u64));
+        if !self.requests_in.begin(cost) {
+            return Err(CloseReason::CreditExceeded { of: "bytes of calls and casts" });
+        }
+        (slot.instance, slot.cost) = (request.instance, cost);
+        let remaining = Duration::from_millis(request.remaining_ms).min(self.limits.call_deadline_max);
+        match request.total {
+            None => {
+                check_whole(request.payload, self.agreed.chunk_length_max)?;
+                slot.state = InboundState::Running;
+                let call = inbound_call(request, method, remaining, batch.slice_ref(request.payload));
+                self.events.push_back(Event::Call(InboundKey(id), call));
+            }
+            Some(total) => {
+                let chunk = self.agreed.chunk_length_max;
+                let assembly = Assembly::begin(now, total, request.payload, chunk, &self.buffered)?;
+                let left = total.saturating_sub(request.payload.len() as u64);
+                let expires = later(now, remaining);
+                let call = inbound_call(request, method, remaining, Bytes::new());
+                slot.state = InboundState::Receiving(Box::new(PartialCall {
+                    call,
+                    assembly,
+                    left,
+                    expires,
+                    timeout: remaining,
+                }));
+                self.note_expiry(expires.min(later(now, self.limits.message_stall_max)));
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn receive_cast(
+        &mut self,
+        now: Instant,
+        on: ByteStreamId,
+        slot: u16,
+        request: &Request<'_>,
+        batch: &Bytes,
+    ) -> Result<(), CloseReason> {
+        let method = self.method(on, request.method)?;
+        let length = request.total.unwrap_or(request.payload.len() as u64);
+        self.check_length(length)?;
+        self.note_part(request.total, request.payload);
+        let cost = self.requests_in.cost(length.saturating_add(request.chain.len() as u64));
+        if !self.casts_in.begin(1) {
+            return Err(CloseReason::CreditExceeded { of: "casts" });
+        }
+        if !self.requests_in.begin(cost) {
+            return Err(CloseReason::CreditExceeded { of: "bytes of calls and casts" });
+        }
+        let remaining = match request.remaining_ms {
+            0 => FOR_EVER,
+            ms => Duration::from_millis(ms).min(self.limits.call_deadline_max),
+        };
+        let Some(total) = request.total else {
+            check_whole(request.payload, self.agreed.chunk_length_max)?;
+            let call = inbound_call(request, method, remaining, batch.slice_ref(request.payload));
+            self.cast_arrived(call, cost);
+            return Ok(());
+        };
+        if u32::from(slot) >= self.agreed.casts_in_flight_max {
+            return Err(CloseReason::CreditExceeded { of: "casts" });
+        }
+        let assembly = Assembly::begin(now, total, request.payload, self.agreed.chunk_length_max, &self.buffered)?;
+        self.note_expiry(later(now, self.limits.message_stall_max));
+        let (position, casts) = (usize::from(slot), &mut self.wire.get_mut(on).partial_casts);
+        while casts.len() <= position {
+            casts.push(None);
+        }
+        match casts.get_mut(position) {
+            Some(free @ None) => {
+                let call = inbound_call(request, method, remaining, Bytes::new());
+                *free = Some(Box::new(PartialCast { call, assembly, cost }));
+                Ok(())
+            }
+            _ => Err(CloseReason::CallIdReused),
+        }
+    }
+
+    #[inline(always)]
+    pub(super) fn receive_reply(
+        &mut self,
+        now: Instant,
+        id: CallId,
+        thrown: bool,
+        total: Option<u64>,
+        payload: &[u8],
+        replies: &mut ReplyBytes<'_>,
+    ) -> Result<(), CloseReason> {
+        let length = total.unwrap_or(payload.len() as u64);
+        self.check_length(length)?;
+        self.note_part(total, payload);
+        let cost = self.replies_in.cost(length);
+        if !self.replies_in.begin(cost) {
+            return Err(CloseReason::CreditExceeded { of: "bytes of replies" });
+        }
+        let flight =
+            self.flights.known(id).filter(|flight| flight.stage == FlightStage::Sent && flight.reply.is_none());
+        let Some(flight) = flight else {
+            // Every call is answered exactly once, even a cancelled one, so a late reply always finds its slot.
+            self.replies_in.consume(cost);
+            return self.anomaly("a reply to an unknown call");
+        };
+        match total {
+            None => {
+                check_whole(payload, self.agreed.chunk_length_max)?;
+                let call = flight.call;
+                self.release_flight(id.slot);
+                match call {
+                    Some(key) => {
+                        let is_own = payload.len() <= COPIED_MAX;
+                        self.finish_with(key, reply_body(thrown, replies.take(payload)), is_own, cost);
+                    }
+                    None => {
+                        self.replies_in.consume(cost);
+                        self.events.push_back(Event::LateReply);
+                    }
+                }
+            }
+            Some(total) => {
+                let chunk = self.agreed.chunk_length_max;
+                let mut assembly = Assembly::begin(now, total, payload, chunk, &self.buffered)?;
+                if flight.call.is_none() {
+                    assembly.discard();
+                    self.events.push_back(Event::LateReply);
+                }
+                flight.reply = Some(Box::new((assembly, thrown, cost)));
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn receive_error(&mut self, id: CallId, error: &[u8]) -> Result<(), CloseReason> {
+        let error = errors::decode(error).ok_or(FrameError::Malformed { kind: 5, field: "error" })?;
+        let Some(flight) = self.flights.known(id).filter(|flight| flight.reply.is_none()) else {
+            return self.anomaly("an error for an unknown call");
+        };
+        let (call, stage, instance) = (flight.call, flight.stage, flight.instance);
+        if stage == FlightStage::Partly {
+            // The rest of the call is not needed. The peer waits for a cancellation as its end.
+            self.lanes.remove_call(LaneKey::To(instance), id.slot);
+            self.tell_cancelled(id);
+        }
+        self.release_flight(id.slot);
+        if let Some(key) = call {
+            self.finish(key, Err(error), 0);
+        }
+        Ok(())
+    }
+
+    pub(super) fn receive_chunk(
+        &mut self,
+        now: Instant,
+        on: ByteStreamId,
+        of: ChunkOf,
+        payload: &[u8],
+    ) -> Result<(), CloseReason> {
+        self.is_partial = true;
+        if on.is_none() {
+            self.window_in.arrive(payload.len());
+        }
+        match of {
+            ChunkOf::Call(id) => self.receive_chunk_of_call(now, id, payload),
+            ChunkOf::Reply(id) => self.receive_chunk_of_reply(now, id, payload),
+            ChunkOf::Cast(slot) => self.receive_chunk_of_cast(now, on, slot, payload),
+            ChunkOf::Items(stream) => self.receive_chunk_of_items(now, stream, payload),
+        }
+    }
+
+    pub(super) fn receive_cancel(&mut self, id: CallId) -> Result<(), CloseReason> {
+        let Some(slot) = self.inbound.latest(id) else { return self.anomaly("the cancellation of an unknown call") };
+        let was_cancelled = std::mem::replace(&mut slot.cancelled, true);
+        match &slot.state {
+            InboundState::Receiving(_) => {
+                let cost = slot.cost;
+                self.requests_in.consume(cost);
+                self.refuse(id, &SystemError::Cancelled);
+                self.inbound.release(id, self.wire.main.output.epoch());
+            }
+            InboundState::Refused { .. } => {
+                let epoch = slot.epoch;
+                self.inbound.release(id, epoch);
+            }
+            _ if was_cancelled => return self.anomaly("a second cancellation of one call"),
+            InboundState::Running => self.events.push_back(Event::Cancel(InboundKey(id))),
+            // The cancellation crossed the reply.
+            InboundState::Replying | InboundState::Free => {}
+        }
+        Ok(())
+    }
+
+    fn receive_chunk_of_call(&mut self, now: Instant, id: CallId, payload: &[u8]) -> Result<(), CloseReason> {
+        let Some(slot) = self.inbound.latest(id) else { return self.anomaly("a chunk of an unknown call") };
+        match &mut slot.state {
+            InboundState::Receiving(receiving) => {
+                receiving.left = receiving.left.saturating_sub(payload.len() as u64);
+                if receiving.assembly.push(now, payload)? {
+                    self.is_partial = false;
+                    let received = std::mem::replace(&mut slot.state, InboundState::Running);
+                    if let InboundState::Receiving(receiving) = received {
+                        let PartialCall { mut call, assembly, .. } = *receiving;
+                        call.body = assembly.finish().unwrap_or_default();
+                        self.events.push_back(Event::Call(InboundKey(id), call));
+                    }
+                }
+                Ok(())
+            }
+            InboundState::Refused { .. } => self.drop_chunk(id, payload),
+            _ => self.anomaly("a chunk of an unknown call"),
+        }
+    }
+
+    /// Drops a chunk of a call that was refused. The last one frees the slot.
+    fn drop_chunk(&mut self, id: CallId, payload: &[u8]) -> Result<(), CloseReason> {
+        let chunk = u64::from(self.agreed.chunk_length_max);
+        if let Some(slot) = self.inbound.latest(id)
+            && let InboundState::Refused { left } = &mut slot.state
+        {
+            let (length, expected) = (payload.len() as u64, chunk.min(*left));
+            if length != expected {
+                return Err(CloseReason::ChunkLength { length, expected });
+            }
+            *left = left.saturating_sub(length);
+            if *left == 0 {
+                let epoch = slot.epoch;
+                self.inbound.release(id, epoch);
+            }
+        }
+        Ok(())
+    }
+
+    fn receive_chunk_of_reply(&mut self, now: Instant, id: CallId, payload: &[u8]) -> Result<(), CloseReason> {
+        let Some(flight) = self.flights.known(id) else { return self.anomaly("a chunk of an unknown reply") };
+        let Some(reply) = &mut flight.reply else { return self.anomaly("a chunk of an unknown reply") };
+        if !reply.0.push(now, payload)? {
+            return Ok(());
+        }
+        self.is_partial = false;
+        let (reply, call) = (flight.reply.take(), flight.call);
+        self.release_flight(id.slot);
+        if let Some(reply) = reply {
+            let (assembly, thrown, cost) = *reply;
+            match (assembly.finish(), call) {
+                (Some(body), Some(key)) => self.finish(key, Ok(reply_body(thrown, body)), cost),
+                _ => self.replies_in.consume(cost),
+            }
+        }
+        Ok(())
+    }
+
+    fn receive_chunk_of_cast(
+        &mut self,
+        now: Instant,
+        on: ByteStreamId,
+        slot: u16,
+        payload: &[u8],
+    ) -> Result<(), CloseReason> {
+        let partial = self.wire.get_mut(on).partial_casts.get_mut(usize::from(slot));
+        let Some(partial) = partial else { return self.anomaly("a chunk of an unknown cast") };
+        let Some(cast) = partial else { return self.anomaly("a chunk of an unknown cast") };
+        if cast.assembly.push(now, payload)?
+            && let Some(cast) = partial.take()
+        {
+            self.is_partial = false;
+            let PartialCast { mut call, assembly, cost } = *cast;
+            match assembly.finish() {
+                Some(body) => {
+                    call.body = body;
+                    self.cast_arrived(call, cost);
+                }
+                // The cast was refused.
+                None => self.casts_in.consume(1),
+            }
+        }
+        Ok(())
+    }
+
+    /// Drops all incomplete messages from the peer because memory is short.
+    ///
+    /// Calls are answered with `Overloaded`. Casts are reported as `Event::Refused`, with the same error. This node's
+    /// calls whose replies were arriving fail with `ReplyTooLarge`. Streams of items that hold much end with `Overloaded`.
+    ///
+    /// # Errors
+    /// Fails if the names of the methods that the peer has defined are so long that only the end of the session frees
+    /// enough memory. The owner then proceeds as for [`receive`](Self::receive).
+    pub fn refuse_incomplete(&mut self) -> Result<(), CloseReason> {
+        let error = SystemError::Overloaded { what: "the node's limit for bytes of messages is reached".into() };
+        let calls: Vec<_> = self.inbound.incomplete().map(|(id, _)| id).collect();
+        for id in calls {
+            self.refuse_rest(id, &error);
+        }
+        let casts = self.wire.iter_mut().flat_map(|stream| &mut stream.partial_casts);
+        for cast in casts.flatten().filter(|cast| !cast.assembly.is_discarded()) {
+            cast.assembly.discard();
+            self.requests_in.consume(std::mem::take(&mut cast.cost));
+            let (instance, method) = (cast.call.instance, cast.call.method.clone());
+            self.events.push_back(Event::Refused { instance, method, error: error.clone() });
+        }
+        let mut failed = Vec::new();
+        for (call, assembly) in self.flights.incomplete_replies() {
+            let error = SystemError::ReplyTooLarge { length: assembly.total(), limit: assembly.received() };
+            assembly.discard();
+            failed.extend(call.take().map(|call| (call, error)));
+        }
+        for (call, error) in failed {
+            self.finish(call, Err(error), 0);
+        }
+        self.refuse_items(&error);
+        let is_small = self.wire.methods_bytes() <= METHODS_LENGTH_MAX && self.streams_bytes() <= STREAMS_BYTES_MAX;
+        if is_small { Ok(()) } else { self.fail(CloseReason::NoMemory) }
+    }
+
+    /// Answers an incomplete call with an error. Its remaining chunks are dropped when they arrive.
+    pub(super) fn refuse_rest(&mut self, id: CallId, error: &SystemError) {
+        let epoch = self.wire.main.output.epoch();
+        let Some(slot) = self.inbound.latest(id) else { return };
+        let InboundState::Receiving(receiving) = &slot.state else { return };
+        let (left, cost) = (receiving.left, slot.cost);
+        slot.state = InboundState::Refused { left };
+        slot.epoch = epoch;
+        self.requests_in.consume(cost);
+        self.refuse(id, error);
+    }
+
+    /// Returns the time at which the first of the peer's incomplete messages will have waited for too long for its next
+    /// chunk, or the schema that this node has asked for.
+    pub(super) fn stalls_at(&self) -> Option<Instant> {
+        let casts =
+            self.wire.iter().flat_map(|stream| &stream.partial_casts).flatten().map(|cast| cast.assembly.latest());
+        let calls = self.inbound.incomplete().map(|(_, receiving)| receiving.assembly.latest());
+        calls.chain(casts).chain(self.schema_asked).min().map(|latest| later(latest, self.limits.message_stall_max))
+    }
+
+    pub(super) fn note_expiry(&mut self, expiry: Instant) {
+        if self.expiry_next.is_none_or(|next| expiry < next) {
+            self.expiry_next = Some(expiry);
+            self.timeout_moved = true;
+        }
+    }
+
+    /// Notes that the first part of a chunked message has arrived.
+    #[inline]
+    pub(super) fn note_part(&mut self, total: Option<u64>, payload: &[u8]) {
+        if total.is_some() {
+            self.is_partial = true;
+            // On streams for large messages all bytes are counted, not only these.
+            if self.wire.bulk.is_empty() {
+                self.window_in.arrive(payload.len());
+            }
+        }
+    }
+
+    #[inline]
+    fn method(&mut self, on: ByteStreamId, index: u32) -> Result<Arc<RemoteMethod>, CloseReason> {
+        self.unused_methods = self.unused_methods.saturating_sub(1);
+        self.wire.get_mut(on).methods_in.get(index).cloned().ok_or(CloseReason::UndefinedMethod { index })
+    }
+
+    #[inline]
+    fn check_length(&self, length: u64) -> Result<(), CloseReason> {
+        let limit = self.agreed.message_length_max;
+        if length > limit { Err(CloseReason::MessageLength { length, limit }) } else { Ok(()) }
+    }
+}
+
+/// Checks that a message in one frame is not longer than a chunk.
+#[inline]
+fn check_whole(payload: &[u8], chunk: u32) -> Result<(), CloseReason> {
+    let (length, expected) = (payload.len() as u64, u64::from(chunk));
+    if length > expected { Err(CloseReason::ChunkLength { length, expected }) } else { Ok(()) }
+}
+
+#[inline(always)]
+fn inbound_call(request: &Request<'_>, method: Arc<RemoteMethod>, remaining: Duration, body: Bytes) -> InboundCall {
+    let &Request { instance, trace, chain, .. } = request;
+    let ancestry = (trace.is_some() || !chain.is_empty()).then(|| Box::new(Ancestry { trace, chain: chain.into() }));
+    InboundCall { instance, method, remaining, ancestry, body }
+}
+
+fn reply_body(thrown: bool, body: Bytes) -> ReplyBody {
+    if thrown { ReplyBody::Thrown(body) } else { ReplyBody::Value(body) }
+}

@@ -1,0 +1,88 @@
+//! Flow control for the casts to one actor, so that an actor that is stuck holds up no others.
+
+use std::time::Instant;
+
+use super::Session;
+use crate::{
+    backlogs::{Backlogs, Load},
+    close::CloseReason,
+    event::{Event, InboundCall, InboundCastKey},
+    frame::Pause,
+    paused::First,
+    request::CallState,
+};
+
+impl Session {
+    /// Reports a cast that has arrived completely.
+    pub(super) fn cast_arrived(&mut self, call: InboundCall, cost: u64) {
+        let instance = call.instance;
+        if let Some(backlogs) = &mut self.backlogs {
+            backlogs.arrive(instance, Load::of_cast(cost));
+        }
+        self.events.push_back(Event::Cast(InboundCastKey { instance, cost }, call));
+    }
+
+    /// Returns the credit for a cast that has been processed or dropped, so that the peer can send another one.
+    pub fn cast_done(&mut self, InboundCastKey { instance, cost }: InboundCastKey) {
+        let cast = Load::of_cast(cost);
+        let (credit, resumes) = self.backlogs.as_mut().map_or((cast, false), |backlogs| backlogs.done(instance, cast));
+        self.return_credit(credit);
+        if resumes {
+            self.wire.main.output.pause(Pause { instance, is_paused: false });
+        }
+    }
+
+    /// Pauses the actors that have many casts waiting. If the node `has_memory` to spare, also returns the credit of
+    /// waiting casts. The owner calls this when it has processed the casts that need not wait.
+    #[inline]
+    #[doc(hidden)]
+    pub fn make_room_for_casts(&mut self, has_memory: impl FnOnce() -> bool) {
+        let Some(backlogs) = &mut self.backlogs else { return };
+        while let Some(instance) = backlogs.next_to_pause() {
+            self.wire.main.output.pause(Pause { instance, is_paused: true });
+        }
+        if !backlogs.is_empty() && has_memory() {
+            let credit = backlogs.advance();
+            self.return_credit(credit);
+        }
+    }
+
+    /// Returns the credit that was given back for casts which still wait.
+    #[inline]
+    pub(super) fn advanced(&self) -> Load {
+        self.backlogs.as_ref().map(Backlogs::advanced).unwrap_or_default()
+    }
+
+    #[inline]
+    fn return_credit(&mut self, credit: Load) {
+        self.requests_in.consume(credit.bytes);
+        self.casts_in.consume(credit.casts);
+    }
+
+    #[inline]
+    pub(super) fn receive_pause(&mut self, Pause { instance, is_paused }: Pause) -> Result<(), CloseReason> {
+        if self.paused.set(instance, is_paused) { Ok(()) } else { self.anomaly("a pause that changes nothing") }
+    }
+
+    /// Begins the first request of each actor that has a queue, if it may. Returns `true` if any has begun.
+    ///
+    /// Short calls pass a pause if no cast is before them: the actor may need one to go on.
+    pub(super) fn begin_resumed(&mut self, now: Instant) -> bool {
+        let (mut after, mut has_begun) = (None, false);
+        while let Some(First { instance, key, is_paused }) = self.paused.first_after(after) {
+            after = Some(instance);
+            let Some(CallState::Waiting(pending)) = self.calls.get_mut(key).map(|entry| &entry.state) else { continue };
+            let (place, length) = (pending.place, pending.length());
+            let is_held = is_paused && (pending.is_cast || length > self.agreed.chunk_length_max.into());
+            if let Some(place) = place
+                && !is_held
+                && self.take_room(key)
+            {
+                self.paused.remove(instance, place, length);
+                self.begin(now, key);
+                has_begun = true;
+            }
+        }
+        has_begun
+    }
+}

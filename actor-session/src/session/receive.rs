@@ -1,0 +1,290 @@
+//! Receiving frames.
+
+use std::time::Instant;
+
+use actor_wire::NodeId;
+use bytes::{Bytes, BytesMut};
+
+use super::Session;
+use crate::{
+    byte_stream::ByteStreamId,
+    close::CloseReason,
+    event::Event,
+    frame::{Frame, FrameError, Pause},
+    items::ItemsHead,
+    links::Verdict,
+    methods::MethodKey,
+    reply_bytes::ReplyBytes,
+};
+
+/// Largest number of frames without a call, cast or reply that are processed at once. A read may contain thousands of
+/// them, and each takes as long as a call.
+const MINOR_FRAMES_MAX: usize = 64;
+
+/// Largest number of unsent bytes, in frames whose number only the peer determines.
+const UNBOUNDED_BYTES_MAX: usize = 8 * 1024 * 1024;
+
+impl Session {
+    /// Takes all whole frames from the front of `input`. The beginning of an incomplete frame stays there.
+    ///
+    /// Call it once for each read that returned bytes, and take all events afterwards. Any byte is a sign of life, even
+    /// if no frame is complete.
+    ///
+    /// # Errors
+    /// Fails if the peer broke the protocol. Frames before the error are still valid. A goodbye with the reason is
+    /// ready to be sent: give the writer a moment to send it, then [close](Self::close) the session. All later calls
+    /// return the same error.
+    pub fn receive(&mut self, now: Instant, input: &mut BytesMut) -> Result<(), CloseReason> {
+        while self.receive_some(now, None, input)? {}
+        Ok(())
+    }
+
+    /// Takes whole frames as [`receive`](Self::receive) does, but stops after some dozens that carry no call, cast or
+    /// reply.
+    ///
+    /// `bulk` selects a [stream for large messages](Self::receive_bulk), `None` the connection's first stream. Returns
+    /// `true` if it stopped early and left whole frames in `input`. The owner then lets other tasks run, and calls this
+    /// again before it reads on.
+    ///
+    /// # Errors
+    /// See [`receive`](Self::receive).
+    pub fn receive_some(
+        &mut self,
+        now: Instant,
+        bulk: Option<usize>,
+        input: &mut BytesMut,
+    ) -> Result<bool, CloseReason> {
+        if let Some(reason) = &self.failed {
+            input.clear();
+            return Err(reason.clone());
+        }
+        if input.is_empty() {
+            return Ok(false);
+        }
+        let Some(keepalive) = &mut self.keepalive else { return Err(CloseReason::EndOfStream) };
+        keepalive.heard(now);
+        let (mut minor, mut has_more) = (0_usize, false);
+        let mut is_enough = |body: &[u8]| {
+            minor = minor.saturating_add(usize::from(Frame::is_minor(body)));
+            has_more = minor > MINOR_FRAMES_MAX;
+            has_more
+        };
+        let (whole, wrong) = match bulk {
+            None => self.framing.whole_until(input, is_enough),
+            Some(stream) => self.whole_of_bulk(stream, input, &mut is_enough),
+        };
+        if whole > 0 {
+            let batch = input.split_to(whole).freeze();
+            self.receive_frames(now, &batch, bulk).or_else(|reason| self.fail(reason))?;
+            self.pump_answers();
+            self.begin_waiting(now);
+        }
+        if self.is_unread(now) {
+            return self.fail(CloseReason::Unread);
+        }
+        let unbounded = self.wire.iter().map(|stream| stream.output.unbounded_len());
+        if unbounded.fold(0, usize::saturating_add) > UNBOUNDED_BYTES_MAX {
+            return self.fail(CloseReason::Unread);
+        }
+        match wrong {
+            Some(reason) => self.fail(reason),
+            None => Ok(has_more),
+        }
+    }
+
+    fn receive_frames(&mut self, now: Instant, batch: &Bytes, bulk: Option<usize>) -> Result<(), CloseReason> {
+        self.note_arrival(bulk, batch.len());
+        let (mut rest, hasher) = (&batch[..], crc32fast::Hasher::new());
+        let mut replies = ReplyBytes::of(batch);
+        while let Some(body) = self.framing.next(&mut rest, &hasher)? {
+            self.is_partial = false;
+            if let Some((id, request)) = Frame::parse_call(body) {
+                self.receive_call(now, bulk, id, &request, batch)?;
+            } else if let Some((id, payload)) = Frame::parse_result(body) {
+                self.receive_reply(now, id, false, None, payload, &mut replies)?;
+            } else {
+                self.receive_frame(now, bulk, body, batch, &mut replies)?;
+            }
+            // Frames that must stay behind a message wait for its end, so report that at once.
+            if bulk.is_some() && !self.is_partial {
+                self.window_in.hurry();
+            }
+        }
+        Ok(())
+    }
+
+    #[inline(never)]
+    fn receive_frame(
+        &mut self,
+        now: Instant,
+        on: ByteStreamId,
+        body: &[u8],
+        batch: &Bytes,
+        replies: &mut ReplyBytes<'_>,
+    ) -> Result<(), CloseReason> {
+        if let Some(pause) = Pause::parse(body).filter(|_| self.backlogs.is_some()) {
+            return self.receive_pause(pause?);
+        }
+        match Frame::parse(body)? {
+            Frame::Call { id, request } => self.receive_call(now, on, id, &request, batch),
+            Frame::Reply { id, thrown, total, payload } => self.receive_reply(now, id, thrown, total, payload, replies),
+            Frame::Cast { slot, request } => self.receive_cast(now, on, slot, &request, batch),
+            Frame::Error { id, error } => self.receive_error(id, error),
+            Frame::Chunk { of, payload } => self.receive_chunk(now, on, of, payload),
+            Frame::Items { stream, count, needs_credit, total, payload } => {
+                self.receive_items(now, stream, ItemsHead { count, needs_credit, total }, payload)
+            }
+            Frame::Cancel { id } => self.receive_cancel(id),
+            Frame::Credit { requests, replies, casts } => self.receive_credit(requests, replies, casts),
+            Frame::Arrived { stream, bytes } => self.receive_arrival(now, stream, bytes),
+            // It was already handled by `whole_of_bulk`.
+            Frame::Behind { .. } if on.is_some() => {
+                self.is_partial = true;
+                Ok(())
+            }
+            rare => self.receive_rare(now, on, rare, batch),
+        }
+    }
+
+    fn receive_credit(&mut self, requests: u64, replies: u64, casts: u32) -> Result<(), CloseReason> {
+        if requests == 0 && replies == 0 && casts == 0 {
+            return self.anomaly("credit for nothing");
+        }
+        if replies > 0 {
+            self.answers_wait_since = None;
+        }
+        for (credit, amount, of) in [
+            (&mut self.requests_out, requests, "bytes of calls and casts"),
+            (&mut self.replies_out, replies, "bytes of replies"),
+            (&mut self.casts_out, casts.into(), "casts"),
+        ] {
+            if !credit.give(amount) {
+                return Err(CloseReason::CreditOverflow { of });
+            }
+        }
+        Ok(())
+    }
+
+    fn receive_arrival(&mut self, now: Instant, stream: u32, bytes: u64) -> Result<(), CloseReason> {
+        if bytes == 0 {
+            return self.anomaly("an empty report of arrival");
+        }
+        let mut was_sent = self.window_out.arrive(now, bytes);
+        match stream.checked_sub(1) {
+            None => was_sent &= self.wire.bulk.is_empty(),
+            Some(stream) => was_sent &= self.bulk_arrived(stream as usize, bytes),
+        }
+        if was_sent { Ok(()) } else { Err(CloseReason::CreditOverflow { of: "bytes of chunks" }) }
+    }
+
+    fn receive_rare(
+        &mut self,
+        now: Instant,
+        on: ByteStreamId,
+        frame: Frame<'_>,
+        batch: &Bytes,
+    ) -> Result<(), CloseReason> {
+        match frame {
+            Frame::Ping => {
+                if self.keepalive.as_mut().is_some_and(|keepalive| !keepalive.receive_ping(now, &self.limits)) {
+                    return self.anomaly("pings too often");
+                }
+            }
+            Frame::Pong => {
+                if self.keepalive.as_mut().is_some_and(|keepalive| !keepalive.receive_pong(now)) {
+                    return self.anomaly("a pong without a ping");
+                }
+            }
+            Frame::DefineMethod { index, hash, name, signature, structure } => {
+                if !self.wire.get_mut(on).methods_in.define(index, MethodKey { hash, name, signature, structure }) {
+                    return Err(CloseReason::UndefinedMethod { index });
+                }
+                self.unused_methods = self.unused_methods.saturating_add(1);
+                // Each stream has a table of its own.
+                let tables = (self.wire.bulk.len() as u64).saturating_add(1);
+                if u64::from(self.unused_methods) > u64::from(self.agreed.methods_max).saturating_mul(tables) {
+                    return self.anomaly("a method that it never calls");
+                }
+            }
+            Frame::Schema { structure, is_answer, schema } => {
+                let Some(left) = self.schemas_due.checked_sub(1) else {
+                    return self.anomaly("a schema that was not requested");
+                };
+                self.schemas_due = left;
+                if is_answer {
+                    self.schema_asked = None;
+                }
+                self.events.push_back(Event::Schema { structure, is_answer, schema: Bytes::copy_from_slice(schema) });
+            }
+            Frame::Introduce { node, addresses } => {
+                if !self.allows_hearsay(now) {
+                    return self.anomaly("introductions too often");
+                }
+                self.receive_introduction(node, &addresses);
+            }
+            Frame::Watch { instance } => {
+                let verdict = self.links.receive_watch(instance, self.limits.watches_max);
+                return self.judge(verdict, Event::Watch { instance }, "a second watch of the same actor");
+            }
+            Frame::Unwatch { instance } => {
+                let verdict = self.links.receive_unwatch(instance);
+                return self.judge(verdict, Event::Unwatch { instance }, "the end of a watch that does not exist");
+            }
+            Frame::Terminated { instance, how } => {
+                let verdict = self.links.receive_terminated(instance);
+                return self.judge(
+                    verdict,
+                    Event::Terminated { instance, how },
+                    "the end of an actor that is not watched",
+                );
+            }
+            Frame::System(payload) => {
+                if payload.len() > self.agreed.chunk_length_max as usize {
+                    return Err(FrameError::Malformed { kind: 19, field: "length" }.into());
+                }
+                if !self.allows_hearsay(now) {
+                    return self.anomaly("system messages too often");
+                }
+                self.events.push_back(Event::System(batch.slice_ref(payload)));
+            }
+            Frame::ItemsEnd { stream, error } => return self.receive_items_end(now, stream, error),
+            Frame::ItemsCredit { stream, count, bytes } => {
+                return self.receive_items_credit(now, stream, count, bytes);
+            }
+            Frame::ItemsClose { stream } => return self.receive_items_close(stream),
+            Frame::Behind { .. } => return self.anomaly("behind itself"),
+            Frame::Goodbye { code, text } => self.receive_goodbye(code, text),
+            // Handled by the caller.
+            Frame::Call { .. }
+            | Frame::Cast { .. }
+            | Frame::Reply { .. }
+            | Frame::Error { .. }
+            | Frame::Chunk { .. }
+            | Frame::Items { .. }
+            | Frame::Cancel { .. }
+            | Frame::Credit { .. }
+            | Frame::Arrived { .. } => {}
+        }
+        Ok(())
+    }
+
+    fn allows_hearsay(&mut self, now: Instant) -> bool {
+        let max = self.limits.hearsay_per_second_max;
+        self.hearsay.as_mut().is_none_or(|hearsay| hearsay.allows(now, max))
+    }
+
+    fn receive_introduction(&mut self, node: NodeId, addresses: &[&str]) {
+        let addresses = addresses.iter().map(|address| String::from(*address)).collect();
+        self.events.push_back(Event::Introduced { node, addresses });
+    }
+
+    fn judge(&mut self, verdict: Verdict, event: Event, odd: &'static str) -> Result<(), CloseReason> {
+        match verdict {
+            Verdict::Tell => self.events.push_back(event),
+            Verdict::Ignore => {}
+            Verdict::Anomaly => return self.anomaly(odd),
+            Verdict::TooMany => return Err(CloseReason::TooManyWatches { limit: self.limits.watches_max }),
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,226 @@
+//! Calls and casts to the peer, from the queue to the wire.
+
+use std::{collections::VecDeque, time::Instant};
+
+use actor_wire::{EncodeBuffer, SystemError};
+use bytes::Bytes;
+
+use super::{Session, calls::remaining_ms};
+use crate::{
+    byte_stream::ByteStreamId,
+    event::{CallKey, Delivery, ReplyBody},
+    flights::FlightStage,
+    frame::{CallId, Frame, Request},
+    lanes::{LaneKey, Message, What},
+    methods::{Index, MethodKey},
+    request::{CallState, Pending, Queued},
+};
+
+impl Session {
+    /// Begins waiting calls and casts while there is room for them. Those to one actor keep their order.
+    pub(super) fn begin_waiting(&mut self, now: Instant) {
+        if (self.waiting.is_empty() && self.paused.is_empty()) || !self.is_attached() || self.failed.is_some() {
+            return;
+        }
+        // The queues take turns.
+        while self.take_first_waiting(now) | self.begin_resumed(now) {}
+    }
+
+    /// Takes the first request out of the connection's queue. Returns `false` if there is none, or if it has no room.
+    fn take_first_waiting(&mut self, now: Instant) -> bool {
+        let Some(&key) = self.waiting.front() else { return false };
+        match self.calls.get_mut(key).map(|entry| &mut entry.state) {
+            Some(CallState::Waiting(pending)) => {
+                let (length, whole_length) = (pending.body.len() as u64, pending.length());
+                let limit = self.agreed.message_length_max;
+                // The peer may have a lower limit than this node.
+                if length > limit {
+                    self.waiting_bytes = self.waiting_bytes.saturating_sub(whole_length);
+                    self.finish(key, Err(SystemError::MessageTooLarge { length, limit }), 0);
+                } else if let Some(place) = self.paused.push(pending.behind, key, whole_length) {
+                    pending.place = Some(place);
+                } else if self.take_room(key) {
+                    self.begin(now, key);
+                } else {
+                    return false;
+                }
+            }
+            // Cancelled, or past its deadline.
+            _ => self.waiting_stale = self.waiting_stale.saturating_sub(1),
+        }
+        self.waiting.pop_front();
+        true
+    }
+
+    /// Takes credit for a call or a cast. Returns `false` if there is not enough, or no free slot.
+    pub(super) fn take_room(&mut self, key: CallKey) -> bool {
+        let Some(CallState::Waiting(pending)) = self.calls.get_mut(key).map(|entry| &entry.state) else { return false };
+        let cost = self.requests_out.cost(pending.length());
+        if pending.is_cast {
+            self.casts_out.has(1) && self.requests_out.take(cost) && self.casts_out.take(1)
+        } else {
+            self.flights.has_room() && self.requests_out.take(cost)
+        }
+    }
+
+    /// Begins a call or a cast for which credit was taken.
+    pub(super) fn begin(&mut self, now: Instant, key: CallKey) {
+        let Some(entry) = self.calls.get_mut(key) else { return };
+        let CallState::Waiting(mut pending) = std::mem::replace(&mut entry.state, CallState::Begun { slot: 0 }) else {
+            return;
+        };
+        let length = pending.length();
+        self.waiting_bytes = self.waiting_bytes.saturating_sub(length);
+        let body = std::mem::take(&mut pending.body);
+        let lane = LaneKey::To(pending.instance);
+        let total = body.len() as u64;
+        let whole = total <= self.agreed.chunk_length_max.into() && !self.lanes.contains(lane);
+        if pending.is_cast {
+            self.finish(key, Ok(ReplyBody::Value(Bytes::new())), 0);
+            if whole {
+                self.write_whole(now, None, &pending, body);
+            } else {
+                let what = What::Cast { slot: 0, request: pending };
+                let message = self.message(what, total, body);
+                self.lanes.push(lane, message);
+            }
+            return;
+        }
+        let stage = if whole { FlightStage::Sent } else { FlightStage::Queued };
+        let cost = self.requests_out.cost(length);
+        let Some(id) = self.flights.take(stage, key, pending.instance, cost) else { return };
+        if let Some(entry) = self.calls.get_mut(key) {
+            entry.state = CallState::Begun { slot: id.slot };
+        }
+        if whole {
+            self.write_whole(now, Some(id), &pending, body);
+        } else {
+            let what = What::Call { slot: id.slot, request: pending };
+            let message = self.message(what, total, body);
+            self.lanes.push(lane, message);
+        }
+    }
+
+    #[inline]
+    fn message(&self, what: What, total: u64, body: EncodeBuffer) -> Message {
+        let payload = VecDeque::from(body.into_segments());
+        Message { what, payload, total, begun: false, _counted: self.unsent.count(total) }
+    }
+
+    fn write_whole(&mut self, now: Instant, id: Option<CallId>, pending: &Pending, body: EncodeBuffer) {
+        let method = self.method_index(None, &pending.method.key());
+        let request = pending.request(now, method, None);
+        let frame = match id {
+            Some(id) => Frame::Call { id, request },
+            None => Frame::Cast { slot: 0, request },
+        };
+        self.wire.main.output.frame_of_pieces(&frame, &body.into_segments());
+    }
+
+    /// Returns the method's index. A new method is first defined at the peer.
+    #[inline(always)]
+    pub(super) fn method_index(&mut self, on: ByteStreamId, method: &MethodKey<'_>) -> u32 {
+        let stream = self.wire.get_mut(on);
+        match stream.methods_out.index(method.id()) {
+            Index::Defined(index) => index,
+            Index::New(index) => self.define_method(on, index, method),
+        }
+    }
+
+    #[cold]
+    fn define_method(&mut self, on: ByteStreamId, index: u32, method: &MethodKey<'_>) -> u32 {
+        let &MethodKey { hash, name, signature, structure } = method;
+        self.wire.get_mut(on).output.frame(&Frame::DefineMethod { index, hash, name, signature, structure });
+        self.schemas_due = self.schemas_due.saturating_add(1);
+        index
+    }
+
+    /// Abandons the call in this slot, whose caller no longer waits. Returns `true` if the whole call was sent, so that
+    /// the peer may have it.
+    pub(super) fn abandon(&mut self, slot: u16) -> bool {
+        let Some(flight) = self.flights.get_mut(slot) else { return false };
+        flight.call = None;
+        if let Some(reply) = &mut flight.reply {
+            reply.0.discard();
+        }
+        let (stage, instance, cost) = (flight.stage, flight.instance, flight.cost);
+        let id = CallId { slot, generation: flight.generation };
+        match stage {
+            FlightStage::Free => {}
+            FlightStage::Queued => {
+                self.lanes.remove_call(LaneKey::To(instance), slot);
+                self.release_flight(slot);
+                self.requests_out.give(cost);
+            }
+            FlightStage::Partly => {
+                self.lanes.remove_call(LaneKey::To(instance), slot);
+                self.tell_cancelled(id);
+                // Nothing more of the call will be sent: only the answer is missing.
+                if let Some(flight) = self.flights.get_mut(slot) {
+                    flight.stage = FlightStage::Sent;
+                }
+            }
+            FlightStage::Sent => self.tell_cancelled(id),
+        }
+        stage == FlightStage::Sent
+    }
+
+    /// Stores the outcome of a call and wakes its caller.
+    pub(super) fn finish(&mut self, key: CallKey, result: Result<ReplyBody, SystemError>, cost: u64) {
+        match self.calls.get_mut(key) {
+            Some(entry) => {
+                let recipient = entry.recipient.take();
+                entry.state = CallState::Answered { result, cost };
+                self.answered = self.answered.saturating_add(1);
+                self.answered_bytes = self.answered_bytes.saturating_add(cost);
+                self.wakers.extend(entry.waker.take());
+                self.deliveries.extend(recipient.map(|to| Delivery { to, reply: None }));
+            }
+            None => self.replies_in.consume(cost),
+        }
+    }
+
+    /// Ends a call with a reply that has arrived. A short reply, which is a copy, goes to its recipient at once.
+    /// It then uses no room here, and none of the peer's credit, until the caller takes it.
+    #[inline(always)]
+    pub(super) fn finish_with(&mut self, key: CallKey, reply: ReplyBody, is_own: bool, cost: u64) {
+        let recipient = if is_own { self.calls.remove_recipient(key) } else { None };
+        match recipient {
+            Some(to) => {
+                self.replies_in.consume(cost);
+                self.deliveries.push(Delivery { to, reply: Some(reply) });
+            }
+            None => self.finish(key, Ok(reply), cost),
+        }
+    }
+
+    /// Notes that a waiting call has ended. Its key stays in the connection's queue for now.
+    pub(super) fn forget_waiting(&mut self, Queued { behind, place, length }: Queued) {
+        self.waiting_bytes = self.waiting_bytes.saturating_sub(length);
+        if let Some(place) = place {
+            return self.paused.remove(behind, place, length);
+        }
+        self.waiting_stale = self.waiting_stale.saturating_add(1);
+        // Clean up, so that calls cancelled while they waited do not accumulate.
+        if self.waiting_stale > self.waiting.len() / 2 {
+            let calls = &mut self.calls;
+            self.waiting
+                .retain(|key| calls.get_mut(*key).is_some_and(|entry| matches!(entry.state, CallState::Waiting(_))));
+            self.waiting_stale = 0;
+        }
+    }
+}
+
+impl Pending {
+    pub(super) fn request(&self, now: Instant, method: u32, total: Option<u64>) -> Request<'_> {
+        Request {
+            instance: self.instance,
+            method,
+            remaining_ms: remaining_ms(now, self.deadline),
+            trace: self.trace,
+            chain: &self.chain,
+            total,
+            payload: &[],
+        }
+    }
+}

@@ -1,0 +1,159 @@
+//! Timeouts.
+
+use std::time::{Duration, Instant};
+
+use actor_wire::{Outcome, SystemError, later};
+
+use super::Session;
+use crate::{
+    assembly::Assembly, close::CloseReason, event::CallKey, frame::Frame, inbound::InboundState, request::CallState,
+};
+
+/// If the owner is later than this, it has not been running.
+const LATE: Duration = Duration::from_millis(50);
+
+impl Session {
+    /// Returns the time at which to call [`handle_timeout`](Self::handle_timeout). It is never later than the next
+    /// deadline, but can be earlier.
+    #[must_use]
+    pub fn next_timeout(&self) -> Option<Instant> {
+        if self.failed.is_some() {
+            return self.deadline_next;
+        }
+        let keepalive = self.keepalive.as_ref().map(|keepalive| keepalive.next_timeout(&self.limits));
+        [self.deadline_next, self.expiry_next, self.stall_next, self.streams.check_at, keepalive]
+            .into_iter()
+            .flatten()
+            .min()
+    }
+
+    /// Pings the peer, even if it is not silent, unless the round trip was just measured.
+    #[doc(hidden)]
+    pub fn measure_round_trip(&mut self, now: Instant) {
+        if self.keepalive.as_mut().is_some_and(|keepalive| keepalive.measure(now)) {
+            self.wire.main.output.frame(&Frame::Ping);
+        }
+    }
+
+    /// Ends calls whose deadline has passed, and pings a silent peer.
+    ///
+    /// If the peer has not received the whole call, it fails as `NotExecuted` and nothing more of it is sent. Otherwise
+    /// its outcome is unknown, and the peer is told to cancel it. A reply that its caller has not taken by the deadline
+    /// is dropped, so that it does not hold up others.
+    ///
+    /// # Errors
+    /// Fails if the peer was silent, or let chunks wait, for too long. The owner then proceeds as for
+    /// [`receive`](Self::receive).
+    pub fn handle_timeout(&mut self, now: Instant) -> Result<(), CloseReason> {
+        self.end_overdue_calls(now);
+        if let Some(reason) = &self.failed {
+            return Err(reason.clone());
+        }
+        self.check_streams(now);
+        if self.expiry_next.is_some_and(|expiry| expiry <= now) {
+            self.refuse_overdue(now);
+            let stalls_at = self.stalls_at();
+            if stalls_at.is_some_and(|stall| stall <= now) {
+                return self.fail(CloseReason::message_stalled(self.limits.message_stall_max));
+            }
+            self.expiry_next = self.expiry_next.into_iter().chain(stalls_at).min();
+        }
+        if self.stall_next.is_some_and(|stall| stall <= now) {
+            self.stall_next = self.stall_end();
+            if self.stall_next.is_some_and(|stall| stall <= now) {
+                return self.fail(CloseReason::write_stalled(self.limits.write_stall_max));
+            }
+        }
+        match self.keepalive.as_mut().map(|keepalive| keepalive.handle_timeout(now, &self.limits)) {
+            Some(Ok(true)) => self.wire.main.output.frame(&Frame::Ping),
+            Some(Err(reason)) => return self.fail(reason),
+            Some(Ok(false)) | None => {}
+        }
+        Ok(())
+    }
+
+    /// Ends this node's calls whose deadline has passed.
+    #[doc(hidden)]
+    pub fn end_overdue_calls(&mut self, now: Instant) {
+        if self.deadline_next.is_some_and(|deadline| deadline <= now) {
+            let (overdue, next) = self.calls.overdue(now);
+            self.deadline_next = next;
+            for key in overdue {
+                self.end_overdue(key);
+            }
+            self.begin_waiting(now);
+        }
+    }
+
+    /// Returns when the owner has to run next: at the next timeout, or at `own` if that is earlier. The session remembers
+    /// it, to [notice](Self::excuse_absence) if the owner is late.
+    #[doc(hidden)]
+    pub fn plan_turn(&mut self, own: Option<Instant>) -> Option<Instant> {
+        self.turn_planned = self.next_timeout().into_iter().chain(own).min();
+        self.turn_planned
+    }
+
+    /// Gives the peer more time if the owner is late, as much as it is late.
+    ///
+    /// A node that did not run has sent no ping and read no answer, so that time says nothing about the peer. Deadlines of
+    /// calls stay, because callers have chosen them.
+    #[doc(hidden)]
+    pub fn excuse_absence(&mut self, now: Instant) {
+        let Some(planned) = self.turn_planned.take_if(|planned| now > later(*planned, LATE)) else { return };
+        let absence = now.saturating_duration_since(planned);
+        let postpone = |since: &mut Instant| *since = later(*since, absence).min(now);
+        self.keepalive.iter_mut().for_each(|keepalive| keepalive.postpone(postpone));
+        let calls = self.inbound.assemblies_mut();
+        let casts =
+            self.wire.iter_mut().flat_map(|stream| &mut stream.partial_casts).flatten().map(|cast| &mut cast.assembly);
+        calls.chain(casts).map(Assembly::latest_mut).for_each(postpone);
+        self.streams.sending.values_mut().map(|stream| &mut stream.latest).for_each(postpone);
+        self.streams.receiving.values_mut().map(|stream| &mut stream.latest).for_each(postpone);
+        let others = [self.window_out.still_since_mut(), self.answers_wait_since.as_mut(), self.schema_asked.as_mut()];
+        others.into_iter().flatten().for_each(postpone);
+    }
+
+    /// Notes that the owner is busy with data of the peer. The peer is not silent, but is not being listened to.
+    #[doc(hidden)]
+    pub fn excuse_silence(&mut self, now: Instant) {
+        self.keepalive.iter_mut().for_each(|keepalive| keepalive.heard(now));
+    }
+
+    fn end_overdue(&mut self, key: CallKey) {
+        let Some(entry) = self.calls.get_mut(key) else { return };
+        let after = entry.timeout;
+        let (slot, waiting) = match &mut entry.state {
+            CallState::Begun { slot } => (Some(*slot), None),
+            CallState::Waiting(pending) => (None, Some(pending.queued())),
+            CallState::Answered { cost, .. } => {
+                let cost = std::mem::take(cost);
+                self.replies_in.consume(cost);
+                self.answered = self.answered.saturating_sub(1);
+                self.answered_bytes = self.answered_bytes.saturating_sub(cost);
+                (None, None)
+            }
+            CallState::Free { .. } => return,
+        };
+        let has_left = match slot {
+            Some(slot) => self.abandon(slot),
+            None => waiting.is_none(),
+        };
+        let outcome = if has_left { Outcome::Unknown } else { Outcome::NotExecuted };
+        self.finish(key, Err(SystemError::Deadline { after, outcome }), 0);
+        if let Some(queued) = waiting {
+            self.forget_waiting(queued);
+        }
+    }
+
+    /// Refuses calls of the peer whose chunks have not all arrived by the deadline.
+    fn refuse_overdue(&mut self, now: Instant) {
+        let (overdue, next) = self.inbound.overdue(now);
+        self.expiry_next = next;
+        for id in overdue {
+            let Some(slot) = self.inbound.latest(id) else { continue };
+            let InboundState::Receiving(receiving) = &slot.state else { continue };
+            let after = receiving.timeout;
+            self.refuse_rest(id, &SystemError::Deadline { after, outcome: Outcome::NotExecuted });
+        }
+    }
+}
