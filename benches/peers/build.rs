@@ -1,6 +1,6 @@
 //! What tonic's users have generated: the clients and the servers of services.
 
-#[cfg(any(feature = "peers", feature = "streams", feature = "gateway"))]
+#[cfg(any(feature = "rpc", feature = "streams", feature = "gateway"))]
 fn main() {
     use tonic_build::manual::{Builder, Method, Service};
 
@@ -14,10 +14,18 @@ fn main() {
             .codec_path("tonic_prost::ProstCodec")
     };
     let mut services = Vec::new();
-    if cfg!(feature = "peers") {
+    if cfg!(feature = "rpc") {
         let body = "crate::contenders::tonic::Body";
         let echo = method("echo", "Echo", body, body).build();
         services.push(Service::builder().package("peers").name("Echo").method(echo).build());
+        let (body, order) = ("crate::waiting::tonic::Body", "crate::waiting::tonic::Order");
+        let desk = Service::builder()
+            .package("peers")
+            .name("Desk")
+            .method(method("echo", "Echo", body, body).build())
+            .method(method("wait", "Wait", body, body).build())
+            .method(method("store", "Store", order, order).build());
+        services.push(desk.build());
     }
     if cfg!(feature = "streams") {
         let (number, block) = ("crate::streams::tonic::Number", "crate::streams::tonic::Block");
@@ -37,5 +45,5 @@ fn main() {
     Builder::new().compile(&services);
 }
 
-#[cfg(not(any(feature = "peers", feature = "streams", feature = "gateway")))]
+#[cfg(not(any(feature = "rpc", feature = "streams", feature = "gateway")))]
 fn main() {}

@@ -2,11 +2,7 @@
 
 use std::{path::PathBuf, time::Duration};
 
-use crate::{
-    contender::Contender,
-    contenders,
-    row::{self, Row},
-};
+use crate::{catalog, contender::Contender, contenders, row::Row};
 
 pub(crate) const HELP: &str = "\
 cargo run --release [-- OPTIONS]
@@ -82,7 +78,7 @@ impl Arguments {
                 "check" => arguments.command = Command::Check,
                 "measure" => {
                     let (row, contender, time) = (value()?, value()?, value()?);
-                    let row = row::all().find(|known| known.id == row).ok_or(format!("no row {row}"))?;
+                    let row = catalog::all().find(|known| known.id == row).ok_or(format!("no row {row}"))?;
                     let time = Duration::from_millis(number(&time)? as u64);
                     arguments.command = Command::Measure { row, contender: find(&contender)?, time };
                 }

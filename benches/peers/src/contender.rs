@@ -1,54 +1,15 @@
-//! The contenders, and the traits that they implement.
+//! A contender, and what it can be measured at.
 
-use std::{any::Any, time::Duration};
+use std::time::Duration;
 
-use bytes::Bytes;
 use futures::future::BoxFuture;
 
 use crate::{
     local, process, remote,
     row::{Figures, Work},
+    subject::{Actor, Remote, Serve, Service},
+    waiting::{self, Callee},
 };
-
-/// State in this process with one short method, which adds to a number.
-pub(crate) trait Service: Clone + Send + Sync + 'static {
-    /// What it takes to make one.
-    type Host: Send + Sync + 'static;
-
-    fn host() -> impl Future<Output = Self::Host> + Send;
-    fn spawn(host: &Self::Host) -> impl Future<Output = Self> + Send;
-    fn call(&self, n: u64) -> impl Future<Output = u64> + Send;
-}
-
-/// Such a state that is an actor.
-pub(crate) trait Actor: Service {
-    /// Ends when the message is handed over.
-    fn send(&self, n: u64) -> impl Future<Output = ()> + Send;
-    /// Ends the actor soon. This is the only reference to it.
-    fn stop(self);
-}
-
-/// One method of something in another process, which answers with the bytes that it is given.
-pub(crate) trait Remote: Clone + Send + Sync + 'static {
-    /// Serves at an address until what comes with it is dropped.
-    fn serve() -> impl Future<Output = (String, Kept)> + Send;
-    /// Two callees (actors, where there are any) behind one connection.
-    fn connect(address: String) -> impl Future<Output = [Self; 2]> + Send;
-    fn echo(&self, body: Bytes) -> impl Future<Output = Bytes> + Send;
-
-    /// Hands bytes that do not come back to the callee of that number, where there are as many.
-    fn transfer(&self, callee: usize, body: Bytes) -> impl Future<Output = ()> + Send {
-        let _ = callee;
-        async { drop(self.echo(body).await) }
-    }
-
-    /// Connects anew, makes a call, and disconnects.
-    fn connect_again(&self) -> impl Future<Output = ()> + Send {
-        async {}
-    }
-}
-
-pub(crate) type Kept = Box<dyn Any + Send>;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Kind {
@@ -58,7 +19,6 @@ pub(crate) enum Kind {
 }
 
 pub(crate) type Measure = fn(Work, Duration) -> BoxFuture<'static, Figures>;
-pub(crate) type Serve = fn() -> BoxFuture<'static, (String, Kept)>;
 
 #[derive(Clone, Copy)]
 pub(crate) struct Contender {
@@ -72,6 +32,7 @@ pub(crate) struct Contender {
     /// That one alone, and with small calls.
     over_alone: Option<&'static str>,
     in_flight_max: usize,
+    waiting: Option<(Measure, Serve)>,
     #[cfg(feature = "streams")]
     streams: Option<(Measure, Serve)>,
     #[cfg(feature = "actors")]
@@ -94,6 +55,7 @@ impl Contender {
             over: None,
             over_alone: None,
             in_flight_max: usize::MAX,
+            waiting: None,
             #[cfg(feature = "streams")]
             streams: None,
             #[cfg(feature = "actors")]
@@ -117,6 +79,12 @@ impl Contender {
 
     pub(crate) fn remote<R: Remote>(mut self) -> Self {
         self.remote = Some((|work, time| Box::pin(remote::measure::<R>(work, time)), || Box::pin(R::serve())));
+        self
+    }
+
+    /// Serves methods that wait.
+    pub(crate) fn waiting<C: Callee>(mut self) -> Self {
+        self.waiting = Some((|work, time| Box::pin(waiting::measure::<C>(work, time)), || Box::pin(C::serve())));
         self
     }
 
@@ -174,6 +142,10 @@ impl Contender {
             Work::Calls(calls) => calls,
             Work::Echo(_) => 16,
             Work::Beside => 2,
+            Work::Waiting(id) => {
+                let is_able = self.kind == Kind::Ours || !waiting::OURS_ALONE.contains(&id);
+                return self.waiting.filter(|_| is_able).map(|(measure, _)| measure);
+            }
             Work::Over(scheme) => {
                 let over = self.over.filter(|_| self.over_alone.is_none_or(|alone| alone == scheme));
                 return over.map(|(measure, _)| measure);
@@ -204,6 +176,9 @@ impl Contender {
         #[cfg(feature = "streams")]
         if over.as_ref().is_some_and(|over| over == process::STREAMS) {
             return self.streams.map(|(_, serve)| serve);
+        }
+        if over.as_ref().is_some_and(|over| over == process::WAITING) {
+            return self.waiting.map(|(_, serve)| serve);
         }
         let serves_over = over.is_some();
         let serving = if serves_over { self.over } else { self.remote };

@@ -10,7 +10,7 @@ use crate::{
     builds::{self, Builds},
     chart, goals,
     results::Results,
-    row, table,
+    row, table, waiting,
 };
 
 /// The document that has the picture beside it.
@@ -23,6 +23,9 @@ pub(crate) fn report(results: Option<&Results>, builds: Option<&Builds>, files: 
     if let Some(results) = calls {
         sections.push(("figures", table::figures(results)));
         sections.push(("short", table::short(results)));
+    }
+    if let Some(results) = results.filter(|results| results.any(waiting::ROWS.iter())) {
+        sections.push(("waiting", table::waiting(results)));
     }
     #[cfg(feature = "actors")]
     if let Some(results) = results.filter(|results| results.any(savina::ROWS.iter())) {
@@ -45,8 +48,8 @@ pub(crate) fn report(results: Option<&Results>, builds: Option<&Builds>, files: 
             println!("{text}");
         }
     }
-    goals::report(|row, name| {
-        results.and_then(|results| results.figure(row, name)).or_else(|| builds?.figure(row, name))
+    goals::report(results.map_or(1, |results| results.rounds), |round, row, name| {
+        results.and_then(|results| results.figure(round, row, name)).or_else(|| builds?.figure(row, name))
     });
     for file in files {
         let mut document = std::fs::read_to_string(file).unwrap();

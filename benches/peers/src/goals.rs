@@ -22,10 +22,13 @@ pub(crate) fn read(kind: &str) -> Vec<Bound> {
     bounds.filter(|(its_kind, _)| *its_kind == kind).map(|(_, bound)| bound).collect()
 }
 
-/// Prints whether each goal was met whose figures were measured. `figure` takes a row and a contender.
-pub(crate) fn report(figure: impl Fn(&str, &str) -> Option<f64>) {
+/// Prints whether each goal was met whose figures were measured. `figure` takes a round, a row and a contender.
+///
+/// A ratio is taken in each round, and the median of these counts.
+pub(crate) fn report(rounds: usize, figure: impl Fn(usize, &str, &str) -> Option<f64>) {
     for goal in read("goal") {
-        if let Some(measured) = goal.measured(&figure) {
+        let ratios = (0..rounds).filter_map(|round| goal.measured(|row, contender| figure(round, row, contender)));
+        if let Some(measured) = median(ratios.collect()) {
             println!("{goal}: {measured:.3}, {}", if goal.holds(measured, 1.0) { "met" } else { "MISSED" });
         }
     }
@@ -57,4 +60,11 @@ impl fmt::Display for Bound {
         write!(out, "{} {} {}", self.row, if self.is_upper { "<=" } else { ">=" }, self.value)?;
         if self.divisor.is_empty() { Ok(()) } else { write!(out, " x {}", self.divisor) }
     }
+}
+
+pub(crate) fn median(mut figures: Vec<f64>) -> Option<f64> {
+    figures.sort_by(f64::total_cmp);
+    let middle = figures.len() / 2;
+    let upper = *figures.get(middle)?;
+    Some(if figures.len() % 2 == 1 { upper } else { (figures[middle - 1] + upper) / 2.0 })
 }

@@ -20,9 +20,13 @@ pub(crate) async fn run<C: Call>(callers: usize, batch: u64, time: Duration, cal
 }
 
 pub(crate) async fn for_a_time<C: Call>(callers: usize, batch: u64, time: Duration, call: &C) -> Done {
+    each(vec![call.clone(); callers], batch, time).await
+}
+
+/// Has a task of its own make each of these calls again and again.
+pub(crate) async fn each<C: Call>(calls: Vec<C>, batch: u64, time: Duration) -> Done {
     let began = Instant::now();
-    let callers = (0..callers).map(|_| {
-        let call = call.clone();
+    let callers = calls.into_iter().map(|call| {
         tokio::spawn(async move {
             let mut calls = 0;
             while began.elapsed() < time {

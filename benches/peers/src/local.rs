@@ -7,10 +7,10 @@ use std::{
 };
 
 use crate::{
-    contender::{Actor, Service},
     load::{self, Call},
     process,
     row::{Figures, Work},
+    subject::{Actor, Service},
 };
 
 /// How many actors there are for the row of their memory. The resident memory of a process is known to a few hundred KiB.

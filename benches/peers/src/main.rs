@@ -3,6 +3,7 @@
 
 mod arguments;
 mod builds;
+mod catalog;
 mod chart;
 mod check;
 mod contender;
@@ -26,7 +27,9 @@ mod savina;
 mod slow;
 #[cfg(feature = "streams")]
 mod streams;
+mod subject;
 mod table;
+mod waiting;
 
 use arguments::{Arguments, Command};
 
@@ -39,7 +42,7 @@ fn main() -> std::process::ExitCode {
         }
     };
     match arguments.command {
-        Command::Serve { contender } => process::serve(&contender),
+        Command::Serve { contender } => process::serve(contender.serve().unwrap()),
         Command::Measure { row, contender, time } => run::measure(row, &contender, time),
         Command::Check => return check::check().into(),
         Command::Compare => {

@@ -17,7 +17,7 @@ use nix::{
 };
 use tokio::runtime::Runtime;
 
-use crate::contender::Contender;
+use crate::subject::Serve;
 
 /// Creates the runtime that both processes use.
 pub(crate) fn runtime() -> Runtime {
@@ -87,6 +87,9 @@ pub(crate) const OVER: &str = "PEERS_OVER";
 #[cfg(feature = "streams")]
 pub(crate) const STREAMS: &str = "streams";
 
+/// In place of a scheme: serves methods that wait.
+pub(crate) const WAITING: &str = "waiting";
+
 /// The other process of a remote contender.
 pub(crate) struct Server {
     child: Child,
@@ -118,7 +121,11 @@ impl Server {
 
     #[cfg(feature = "streams")]
     pub(crate) fn resident_of_both(&self) -> u64 {
-        resident() + resident_of(&self.child.id().to_string())
+        resident() + self.resident()
+    }
+
+    pub(crate) fn resident(&self) -> u64 {
+        resident_of(&self.child.id().to_string())
     }
 
     pub(crate) fn processor_time(&self) -> Duration {
@@ -134,9 +141,8 @@ impl Drop for Server {
 }
 
 /// The child's side: serves until its input ends.
-pub(crate) fn serve(contender: &Contender) {
+pub(crate) fn serve(serve: Serve) {
     let runtime = runtime();
-    let serve = contender.serve().unwrap();
     let (address, _kept) = runtime.block_on(async { tokio::spawn(serve()).await.unwrap() });
     println!("{address}");
     std::io::stdout().flush().unwrap();

@@ -5,11 +5,11 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use crate::{
-    contender::Remote,
     load::{self, Call},
     process::Server,
     row::{self, Figures, Work},
     slow,
+    subject::Remote,
 };
 
 const SMALL: usize = 32;

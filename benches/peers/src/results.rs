@@ -4,9 +4,12 @@ use std::collections::HashMap;
 
 pub(crate) use crate::goals::OURS;
 use crate::{
+    catalog,
     contender::{Contender, Kind},
-    contenders, machine,
-    row::{self, Better, Row},
+    contenders,
+    goals::median,
+    machine,
+    row::{Better, Row},
 };
 
 pub(crate) struct Results {
@@ -33,12 +36,13 @@ impl Results {
         median(self.each(row, contender).to_vec())
     }
 
-    /// Returns the median of a contender, which may also be `fastest peer`.
-    pub(crate) fn figure(&self, row: &str, contender: &str) -> Option<f64> {
-        match contender {
-            "fastest peer" => Some(self.best(row::all().find(|known| known.id == row)?, Kind::Peer)?.1),
-            _ => self.median(row, contender),
-        }
+    /// Returns the figure of a contender in one round. The contender may also be `fastest peer`.
+    pub(crate) fn figure(&self, round: usize, row: &str, contender: &str) -> Option<f64> {
+        let contender = match contender {
+            "fastest peer" => self.best(catalog::all().find(|known| known.id == row)?, Kind::Peer)?.0.name,
+            _ => contender,
+        };
+        self.each(row, contender).get(round).copied()
     }
 
     /// Returns `true` if one of these rows was measured.
@@ -60,11 +64,4 @@ impl Results {
             }
         })
     }
-}
-
-pub(crate) fn median(mut figures: Vec<f64>) -> Option<f64> {
-    figures.sort_by(f64::total_cmp);
-    let middle = figures.len() / 2;
-    let upper = *figures.get(middle)?;
-    Some(if figures.len() % 2 == 1 { upper } else { (figures[middle - 1] + upper) / 2.0 })
 }

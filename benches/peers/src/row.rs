@@ -31,6 +31,8 @@ pub(crate) enum Work {
     Handshakes,
     /// Connections over TLS one after the other, alone and while a thousand slow ones are being made.
     Slow,
+    /// Calls of `async fn`s in another process, and many connections, by the id of the first row.
+    Waiting(&'static str),
     /// A benchmark of the Savina suite, by the id of its row.
     #[cfg(feature = "actors")]
     Savina(&'static str),
@@ -178,18 +180,7 @@ const fn over(id: &'static str, title: &'static str, scheme: &'static str) -> Ro
 
 /// The rows of that work, in order.
 pub(crate) fn of(work: Work) -> impl Iterator<Item = &'static Row> {
-    all().filter(move |row| row.work == work)
-}
-
-pub(crate) fn all() -> impl Iterator<Item = &'static Row> {
-    let rows = calls();
-    #[cfg(feature = "actors")]
-    let rows = rows.chain(crate::savina::ROWS);
-    #[cfg(feature = "processes")]
-    let rows = rows.chain(crate::processes::ROWS);
-    #[cfg(feature = "streams")]
-    let rows = rows.chain(crate::streams::ROWS);
-    rows
+    calls().filter(move |row| row.work == work)
 }
 
 /// All rows but those of the sections with tables of their own.

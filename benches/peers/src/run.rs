@@ -4,10 +4,11 @@ use std::{process::Stdio, time::Duration};
 
 use crate::{
     arguments::Options,
+    catalog,
     contender::Contender,
     contenders, process,
     results::Results,
-    row::{self, Row, Work},
+    row::{Row, Work},
 };
 
 /// The time limit for one measurement. Contenders that take longer are left out.
@@ -39,12 +40,12 @@ pub(crate) fn compare(options: &Options) -> Results {
 /// One row for each work: the same work gives the figures of all rows that have it.
 fn first_rows(only: &[String]) -> Vec<&'static Row> {
     // A whole name stands for its row alone: `remote-1` is not `remote-1024`.
-    let means = |word: &str, row: &Row| match row::all().any(|row| row.id == word) {
+    let means = |word: &str, row: &Row| match catalog::all().any(|row| row.id == word) {
         true => row.id == word,
         false => row.id.contains(word),
     };
     let mut rows: Vec<&Row> = Vec::new();
-    for row in row::all().filter(|row| only.is_empty() || only.iter().any(|word| means(word, row))) {
+    for row in catalog::all().filter(|row| only.is_empty() || only.iter().any(|word| means(word, row))) {
         if !rows.iter().any(|seen| seen.work == row.work) {
             rows.push(row);
         }
@@ -70,7 +71,7 @@ fn start(row: &Row, contender: &Contender, time: Duration, results: &mut Results
     }
     for line in String::from_utf8(child.stdout).unwrap().lines() {
         let (id, figure) = line.split_once(' ').unwrap();
-        let row = row::all().find(|row| row.id == id).unwrap();
+        let row = catalog::all().find(|row| row.id == id).unwrap();
         results.add(row.id, contender.name, figure.parse().unwrap());
     }
 }
@@ -80,7 +81,7 @@ pub(crate) fn measure(row: &Row, contender: &Contender, time: Duration) {
     if row.work == Work::One {
         process::stay_on_one_core();
     }
-    if row.work == Work::Slow {
+    if matches!(row.work, Work::Slow | Work::Waiting(_)) {
         process::open_many_files();
     }
     let measure = contender.measure(row.work).unwrap();

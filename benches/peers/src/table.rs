@@ -3,10 +3,12 @@
 use std::fmt::Write;
 
 use crate::{
+    catalog,
     contender::{Contender, Kind},
     contenders, machine,
     results::{OURS, Results},
     row::{self, Better, LOCAL, OVER, REMOTE, Row},
+    waiting,
 };
 
 /// Three significant digits, with commas.
@@ -60,6 +62,13 @@ fn measured<'a>(rows: impl Iterator<Item = &'a Row> + Clone, results: &Results) 
     contenders::all().into_iter().filter(has_figure).collect()
 }
 
+/// Methods that wait, and many connections.
+pub(crate) fn waiting(results: &Results) -> String {
+    let mut out = heading(waiting::ROWS.iter(), results);
+    matrix(waiting::ROWS, results, &mut out);
+    out
+}
+
 /// Streams of items.
 #[cfg(feature = "streams")]
 pub(crate) fn streams(results: &Results) -> String {
@@ -81,7 +90,7 @@ pub(crate) fn savina(results: &Results) -> String {
 /// The README's rows of the Savina suite: the best and the worst, and one each with `fn` and `async fn`.
 #[cfg(feature = "actors")]
 pub(crate) fn savina_short(results: &Results) -> String {
-    headline("in one process", &["savina-requests", "savina-big", "savina-big_async", "savina-queens"], results)
+    headline("in one process", &["savina-requests", "savina-big", "savina-big_calls", "savina-queens"], results)
 }
 
 /// Messages between processes.
@@ -95,14 +104,14 @@ pub(crate) fn processes(results: &Results) -> String {
 
 /// The README's rows for calls between processes, including those that a peer wins.
 pub(crate) fn short(results: &Results) -> String {
-    headline("between two processes", &["remote-1", "remote-64", "remote-1m", "remote-alone"], results)
+    headline("between two processes", &["remote-1", "remote-64", "waits-64", "remote-1m", "remote-alone"], results)
 }
 
 /// A table of these rows, with the fastest peer in each.
 fn headline(title: &str, ids: &[&str], results: &Results) -> String {
     let mut out = format!("| {title} | {OURS} | fastest peer |\n|---|---:|---:|\n");
     for id in ids {
-        let row = row::all().find(|row| row.id == *id).expect("a row of the table");
+        let row = catalog::all().find(|row| row.id == *id).expect("a row of the table");
         if let (Some(ours), Some((peer, theirs))) = (results.median(id, OURS), results.best(row, Kind::Peer)) {
             let (ours, theirs) = (digits(ours), digits(theirs));
             let _ = writeln!(out, "| {}, {} | {ours} | {theirs} ({}) |", row.title, row.unit, peer.name);

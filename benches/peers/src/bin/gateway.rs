@@ -198,7 +198,7 @@ fn row(name: &str, mut ours: Vec<f64>, mut peer: Vec<f64>, id: Option<&str>) {
     let (ratio, ours, peer) = (median(&mut ratios), median(&mut ours), median(&mut peer));
     let (low, high) = (ratios[ROUNDS / 4], ratios[ROUNDS * 3 / 4]);
     println!("{name}: {ours:.0} calls/s, peer {peer:.0}, ratio {ratio:.2}, quartiles {low:.2} and {high:.2}");
-    goals::report(|row, _| (Some(row) == id).then_some(ratio));
+    goals::report(1, |_, row, _| (Some(row) == id).then_some(ratio));
 }
 
 fn main() {

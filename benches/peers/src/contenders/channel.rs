@@ -3,8 +3,8 @@
 use tokio::sync::{mpsc, oneshot};
 
 use crate::{
-    contender::{Actor, Service},
     local::Counter,
+    subject::{Actor, Service},
 };
 
 const MAILBOX: usize = 1024;

@@ -4,8 +4,8 @@ use bytes::Bytes;
 use distributed_actor::{ActorRef, Node, distributed_actor};
 
 use crate::{
-    contender::{Actor, Kept, Remote, Service},
     local,
+    subject::{Actor, Kept, Remote, Service},
 };
 
 struct Counter(local::Counter);

@@ -54,7 +54,7 @@ impl Service for Near {
     }
 }
 
-impl contender::Actor for Near {
+impl subject::Actor for Near {
     async fn send(&self, n: u64) {
         self.0.tell(Add(n)).await.unwrap();
     }

@@ -15,24 +15,28 @@ mod ractor;
 #[cfg(feature = "peers")]
 mod ractor_cluster;
 mod raw;
-#[cfg(feature = "peers")]
+#[cfg(feature = "rpc")]
 mod tarpc;
-#[cfg(feature = "peers")]
+#[cfg(feature = "rpc")]
 pub(crate) mod tonic;
 #[cfg(feature = "peers")]
 mod xtra;
 
-use crate::contender::{Contender, Kind};
 #[cfg(feature = "processes")]
 use crate::processes;
 #[cfg(feature = "actors")]
 use crate::savina::{self, peers};
+use crate::{
+    contender::{Contender, Kind},
+    waiting,
+};
 
 /// All of them, in the order of the table's columns.
 pub(crate) fn all() -> Vec<Contender> {
     let ours = Contender::new(Kind::Ours, "distributed-actor")
         .actor::<distributed_actor::Near>()
-        .remote::<distributed_actor::Far>();
+        .remote::<distributed_actor::Far>()
+        .waiting::<waiting::Ours>();
     #[cfg(feature = "transports")]
     let ours = ours.over::<over::Over>();
     #[cfg(feature = "actors")]
@@ -43,7 +47,13 @@ pub(crate) fn all() -> Vec<Contender> {
     #[cfg(feature = "processes")]
     let channel = channel.processes(processes::channels);
     #[cfg_attr(
-        not(any(feature = "actors", feature = "processes", feature = "streams", feature = "transports")),
+        not(any(
+            feature = "actors",
+            feature = "processes",
+            feature = "rpc",
+            feature = "streams",
+            feature = "transports"
+        )),
         expect(unused_mut)
     )]
     let mut all = vec![
@@ -62,12 +72,13 @@ pub(crate) fn all() -> Vec<Contender> {
     all.extend(frameworks());
     #[cfg(feature = "processes")]
     all.push(Contender::new(Kind::Peer, "Erlang").processes(processes::erlang));
-    #[cfg(feature = "peers")]
+    #[cfg(feature = "rpc")]
     all.extend([
-        Contender::new(Kind::Peer, "tarpc").remote::<tarpc::Far>(),
-        Contender::new(Kind::Peer, "tonic").remote::<tonic::Far>(),
-        Contender::new(Kind::Peer, "ractor_cluster").remote::<ractor_cluster::Far>(),
+        Contender::new(Kind::Peer, "tarpc").remote::<tarpc::Far>().waiting::<waiting::Tarpc>(),
+        Contender::new(Kind::Peer, "tonic").remote::<tonic::Far>().waiting::<waiting::Tonic>(),
     ]);
+    #[cfg(feature = "peers")]
+    all.push(Contender::new(Kind::Peer, "ractor_cluster").remote::<ractor_cluster::Far>());
     #[cfg(feature = "streams")]
     crate::streams::enter(&mut all);
     all

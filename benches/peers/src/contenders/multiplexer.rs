@@ -4,8 +4,8 @@ use bytes::Bytes;
 use tokio::net::TcpListener;
 
 use crate::{
-    contender::{Kept, Remote},
     floors,
+    subject::{Kept, Remote},
 };
 
 #[derive(Clone)]

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::{contender::Service, local::Counter};
+use crate::{local::Counter, subject::Service};
 
 #[derive(Clone)]
 pub(crate) struct Mutex(Arc<tokio::sync::Mutex<Counter>>);

@@ -15,8 +15,8 @@ use distributed_actor::{
 
 use super::distributed_actor::Echo;
 use crate::{
-    contender::{Kept, Remote},
     process::OVER,
+    subject::{Kept, Remote},
 };
 
 /// One for small calls, and one for each of eight transfers.

@@ -18,8 +18,8 @@ use rustls::{
 };
 
 use crate::{
-    contender::{Kept, Remote},
     floors,
+    subject::{Kept, Remote},
 };
 
 const LENGTH_MAX: usize = 64 << 20;

@@ -4,8 +4,8 @@ use ractor::{ActorProcessingErr, ActorRef, RpcReplyPort};
 use ractor_cluster::RactorMessage;
 
 use crate::{
-    contender::{Actor, Service},
     local,
+    subject::{Actor, Service},
 };
 
 struct Counter;

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use ractor::{Actor, ActorProcessingErr, ActorRef, BytesConvertable, RpcReplyPort, pg};
 use ractor_cluster::{NodeServer, NodeServerMessage, RactorClusterMessage, client_connect};
 
-use crate::contender::{Kept, Remote};
+use crate::subject::{Kept, Remote};
 
 struct Echo;
 

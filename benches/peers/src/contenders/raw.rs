@@ -9,7 +9,7 @@ use tokio::{
     sync::Mutex,
 };
 
-use crate::contender::{Kept, Remote};
+use crate::subject::{Kept, Remote};
 
 #[derive(Clone)]
 pub(crate) struct Raw(Arc<Mutex<TcpStream>>);

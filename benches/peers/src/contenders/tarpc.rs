@@ -10,7 +10,7 @@ use tarpc::{
 };
 use tokio::net::{TcpListener, TcpStream};
 
-use crate::contender::{Kept, Remote};
+use crate::subject::{Kept, Remote};
 
 const IN_FLIGHT: usize = 4096;
 

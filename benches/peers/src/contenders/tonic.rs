@@ -7,7 +7,7 @@ use tonic::{
     transport::{Channel, Endpoint, Server, server::TcpIncoming},
 };
 
-use crate::contender::{Kept, Remote};
+use crate::subject::{Kept, Remote};
 
 /// A server of hyper allows 200 streams unless told otherwise.
 const IN_FLIGHT: u32 = 4096;

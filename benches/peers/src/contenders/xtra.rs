@@ -3,8 +3,8 @@
 use xtra::{Address, Context, Handler, Mailbox};
 
 use crate::{
-    contender::{Actor, Service},
     local,
+    subject::{Actor, Service},
 };
 
 const MAILBOX: usize = 1024;

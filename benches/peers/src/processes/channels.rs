@@ -5,7 +5,7 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use tokio::sync::mpsc::{Receiver, Sender, channel};
 
-use super::{MESSAGES, Round, nanoseconds, ring};
+use super::round::{MESSAGES, Round, nanoseconds, ring};
 use crate::row::{Figures, Work};
 
 const MAILBOX: usize = 1024;

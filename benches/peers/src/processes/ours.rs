@@ -9,7 +9,7 @@ use distributed_actor::{
 use futures::future::BoxFuture;
 use tokio::sync::oneshot;
 
-use super::{MESSAGES, REQUESTS, Round, nanoseconds, ring};
+use super::round::{MESSAGES, REQUESTS, Round, nanoseconds, ring};
 use crate::row::{Figures, Work};
 
 pub(crate) fn measure(work: Work, time: Duration) -> BoxFuture<'static, Figures> {

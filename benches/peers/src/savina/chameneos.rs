@@ -7,13 +7,13 @@ use super::{
     shared::Tally,
 };
 
-const CREATURES: u64 = 100;
-const MEETINGS: u64 = 500_000;
+pub(super) const CREATURES: u64 = 100;
+pub(super) const MEETINGS: u64 = 500_000;
 /// Two creatures take part in each meeting.
 pub(super) const RESULT: u64 = 2 * MEETINGS;
 
 /// The colour that both have after a meeting: their own if it is the same, and else the third one.
-fn mix(colour: u8, other: u8) -> u8 {
+pub(super) fn mix(colour: u8, other: u8) -> u8 {
     if colour == other { colour } else { 3 - colour - other }
 }
 

@@ -9,15 +9,15 @@ use super::{
     shared::{Random, Tally},
 };
 
-const WORKERS: u64 = 20;
-const REQUESTS: u64 = 50_000;
-const KEYS: u64 = 1 << 16;
+pub(super) const WORKERS: u64 = 20;
+pub(super) const REQUESTS: u64 = 50_000;
+pub(super) const KEYS: u64 = 1 << 16;
 /// One request in so many writes.
-const READS_PER_WRITE: u64 = 10;
+pub(super) const READS_PER_WRITE: u64 = 10;
 pub(super) const RESULT: u64 = WORKERS * REQUESTS;
 
 /// The only value that is ever written for a key.
-fn value(key: u64) -> u64 {
+pub(super) fn value(key: u64) -> u64 {
     key * key
 }
 

@@ -5,11 +5,14 @@ mod bank;
 mod barber;
 mod big;
 mod big_async;
+mod big_calls;
 mod buffer;
 mod chameneos;
+mod chameneos_async;
 mod counting;
 mod creation;
 mod dictionary;
+mod dictionary_async;
 mod fibonacci;
 mod logistic;
 pub(crate) mod peers;
@@ -18,6 +21,7 @@ mod queens;
 mod requests;
 mod ring;
 mod ring_async;
+mod ring_dispatcher;
 mod shared;
 mod smokers;
 mod throughput;
@@ -70,6 +74,10 @@ benchmarks! {
     queens: "n-queens (computing)",
     ring_async: "thread ring, with `async fn` and `cast`",
     big_async: "big, with `async fn` and `cast`",
+    ring_dispatcher: "thread ring, with `async fn` on one `Dispatcher`",
+    chameneos_async: "chameneos, with `async fn` and `cast`",
+    dictionary_async: "concurrent dictionary, with `async fn`",
+    big_calls: "big, with `reentrant` actors that await calls",
 }
 
 const fn row(id: &'static str, title: &'static str) -> Row {

@@ -8,7 +8,7 @@ use super::{
     shared::Tally,
 };
 
-struct Member {
+pub(super) struct Member {
     number: u64,
     next: Option<ActorRef<Member>>,
     tally: Tally,
@@ -31,8 +31,12 @@ impl Member {
 }
 
 pub(super) async fn ours(node: &Node) -> u64 {
+    run(|member| node.spawn(member)).await
+}
+
+pub(super) async fn run(spawn: impl Fn(Member) -> ActorRef<Member>) -> u64 {
     let tally = Tally::of(1);
-    let member = |number| node.spawn(Member { number, next: None, tally: tally.clone() });
+    let member = |number| spawn(Member { number, next: None, tally: tally.clone() });
     let members: Vec<_> = (0..MEMBERS).map(member).collect();
     for (member, next) in members.iter().zip(members.iter().cycle().skip(1)) {
         member.join(next.clone()).cast().await.unwrap();

@@ -4,29 +4,26 @@
 mod ours;
 mod raw;
 mod remoc;
+mod source;
 pub(crate) mod tonic;
 mod versions;
 
 use std::{
-    any::Any,
     sync::Arc,
     time::{Duration, Instant},
 };
 
 use futures::future::join_all;
 
+use self::source::{LONG, MANY, Streams};
 use crate::{
-    contender::{Contender, Kept, Kind, Serve},
+    contender::{Contender, Kind},
+    goals::OURS,
     load::{self, Call},
     process::Server,
-    results::OURS,
     row::{Better, Figures, Row, Work},
+    subject::Serve,
 };
-
-/// Length of a long item, in bytes.
-const LONG: usize = 64 << 10;
-/// Number of streams that are open at the same time.
-const MANY: usize = 10_000;
 
 pub(crate) const ROWS: &[Row] = &[
     Row {
@@ -79,21 +76,6 @@ pub(crate) const ROWS: &[Row] = &[
         work: Work::Streams("versions"),
     },
 ];
-
-/// A connection to another process that sends streams.
-trait Streams: Sized + Send + Sync + 'static {
-    /// Serves at an address until what comes with it is dropped.
-    fn serve() -> impl Future<Output = (String, Kept)> + Send;
-    fn connect(address: String) -> impl Future<Output = Self> + Send;
-    /// Reads numbers until then, and returns how many there were.
-    fn read_numbers(&self, until: Instant) -> impl Future<Output = u64> + Send;
-    /// Reads items of 64 KiB until then, and returns how many there were.
-    fn read_blocks(&self, until: Instant) -> impl Future<Output = u64> + Send;
-    /// Makes a small call over the same connection.
-    fn call(&self) -> impl Future<Output = ()> + Send;
-    /// Opens a stream without items, and returns its reader.
-    fn open(&self) -> impl Future<Output = Box<dyn Any + Send>> + Send;
-}
 
 /// Adds the contenders of this section to those that have rows elsewhere.
 pub(crate) fn enter(contenders: &mut Vec<Contender>) {
@@ -171,9 +153,4 @@ impl<S: Streams> Call for Small<S> {
     async fn once(&self) {
         self.0.call().await;
     }
-}
-
-/// Returns `true` if it is time to stop. Asks the clock for every 1,024th item alone.
-fn is_over(count: u64, until: Instant) -> bool {
-    count.is_multiple_of(1024) && Instant::now() >= until
 }

@@ -6,8 +6,8 @@ use bytes::Bytes;
 use distributed_actor::{ActorRef, Node, Streaming, distributed_actor};
 use futures::stream;
 
-use super::{LONG, Streams, is_over};
-use crate::contender::Kept;
+use super::source::{LONG, Streams, is_over};
+use crate::subject::Kept;
 
 struct Source;
 

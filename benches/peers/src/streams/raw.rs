@@ -7,8 +7,8 @@ use tokio::{
     net::{TcpListener, TcpStream},
 };
 
-use super::{LONG, Streams};
-use crate::contender::Kept;
+use super::source::{LONG, Streams};
+use crate::subject::Kept;
 
 const FRAME: usize = 16 << 10;
 const HEAD: usize = 8;

@@ -13,8 +13,8 @@ use tokio::{
     sync::Mutex,
 };
 
-use super::{LONG, Streams, is_over};
-use crate::contender::Kept;
+use super::source::{LONG, Streams, is_over};
+use crate::subject::Kept;
 
 /// Items that may wait on the way. The default is 2.
 const BUFFER: usize = 1024;

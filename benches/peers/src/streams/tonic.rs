@@ -10,8 +10,8 @@ use tonic::{
     transport::{Channel, Endpoint, Server, server::TcpIncoming},
 };
 
-use super::{LONG, MANY, Streams, is_over};
-use crate::contender::Kept;
+use super::source::{LONG, MANY, Streams, is_over};
+use crate::subject::Kept;
 
 #[derive(Clone, PartialEq, prost::Message)]
 pub(crate) struct Number {

@@ -1,0 +1,17 @@
+//! The rows of all sections.
+
+use crate::{
+    row::{self, Row},
+    waiting,
+};
+
+pub(crate) fn all() -> impl Iterator<Item = &'static Row> {
+    let rows = row::calls().chain(waiting::ROWS);
+    #[cfg(feature = "actors")]
+    let rows = rows.chain(crate::savina::ROWS);
+    #[cfg(feature = "processes")]
+    let rows = rows.chain(crate::processes::ROWS);
+    #[cfg(feature = "streams")]
+    let rows = rows.chain(crate::streams::ROWS);
+    rows
+}

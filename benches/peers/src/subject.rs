@@ -1,0 +1,47 @@
+//! The traits that contenders implement.
+
+use std::any::Any;
+
+use bytes::Bytes;
+use futures::future::BoxFuture;
+
+/// State in this process with one short method, which adds to a number.
+pub(crate) trait Service: Clone + Send + Sync + 'static {
+    /// What it takes to make one.
+    type Host: Send + Sync + 'static;
+
+    fn host() -> impl Future<Output = Self::Host> + Send;
+    fn spawn(host: &Self::Host) -> impl Future<Output = Self> + Send;
+    fn call(&self, n: u64) -> impl Future<Output = u64> + Send;
+}
+
+/// Such a state that is an actor.
+pub(crate) trait Actor: Service {
+    /// Ends when the message is handed over.
+    fn send(&self, n: u64) -> impl Future<Output = ()> + Send;
+    /// Ends the actor soon. This is the only reference to it.
+    fn stop(self);
+}
+
+/// One method of something in another process, which answers with the bytes that it is given.
+pub(crate) trait Remote: Clone + Send + Sync + 'static {
+    /// Serves at an address until what comes with it is dropped.
+    fn serve() -> impl Future<Output = (String, Kept)> + Send;
+    /// Two callees (actors, where there are any) behind one connection.
+    fn connect(address: String) -> impl Future<Output = [Self; 2]> + Send;
+    fn echo(&self, body: Bytes) -> impl Future<Output = Bytes> + Send;
+
+    /// Hands bytes that do not come back to the callee of that number, where there are as many.
+    fn transfer(&self, callee: usize, body: Bytes) -> impl Future<Output = ()> + Send {
+        let _ = callee;
+        async { drop(self.echo(body).await) }
+    }
+
+    /// Connects anew, makes a call, and disconnects.
+    fn connect_again(&self) -> impl Future<Output = ()> + Send {
+        async {}
+    }
+}
+
+pub(crate) type Kept = Box<dyn Any + Send>;
+pub(crate) type Serve = fn() -> BoxFuture<'static, (String, Kept)>;

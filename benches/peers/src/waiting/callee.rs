@@ -1,0 +1,105 @@
+//! What each contender of this section implements.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+
+use crate::subject::Kept;
+
+/// How many callers have an actor, or a connection, of their own.
+pub(super) const CALLERS: usize = 64;
+/// What the service waits for, in place of a database.
+pub(super) const TIMER: Duration = Duration::from_millis(1);
+
+/// Methods in another process.
+pub(crate) trait Callee: Clone + Send + Sync + 'static {
+    /// Serves at an address until what comes with it is dropped.
+    fn serve() -> impl Future<Output = (String, Kept)> + Send;
+    /// Returns so many callees (actors, where there are any) behind one new connection.
+    fn connect(address: String, callees: usize) -> impl Future<Output = Vec<Self>> + Send;
+    fn echo(&self, kind: Kind, body: Bytes) -> impl Future<Output = Bytes> + Send;
+    /// Waits for [`TIMER`], and sends the order back. Returns the id of what came back.
+    fn store(&self, order: Order) -> impl Future<Output = u64> + Send;
+}
+
+/// The kind of method that answers.
+#[derive(Clone, Copy)]
+pub(crate) enum Kind {
+    Plain,
+    Async,
+    /// It awaits `tokio::task::yield_now`.
+    Waits,
+}
+
+#[derive(Clone, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "rpc", derive(prost::Message))]
+pub(crate) struct Order {
+    #[cfg_attr(feature = "rpc", prost(uint64))]
+    pub(super) id: u64,
+    #[cfg_attr(feature = "rpc", prost(uint64))]
+    customer: u64,
+    #[cfg_attr(feature = "rpc", prost(uint64))]
+    created_at: u64,
+    #[cfg_attr(feature = "rpc", prost(uint64))]
+    cents: u64,
+    #[cfg_attr(feature = "rpc", prost(uint64))]
+    tax_cents: u64,
+    #[cfg_attr(feature = "rpc", prost(uint32))]
+    quantity: u32,
+    #[cfg_attr(feature = "rpc", prost(uint32))]
+    warehouse: u32,
+    #[cfg_attr(feature = "rpc", prost(uint32))]
+    priority: u32,
+    #[cfg_attr(feature = "rpc", prost(double))]
+    weight: f64,
+    #[cfg_attr(feature = "rpc", prost(double))]
+    discount: f64,
+    #[cfg_attr(feature = "rpc", prost(bool))]
+    is_gift: bool,
+    #[cfg_attr(feature = "rpc", prost(bool))]
+    is_paid: bool,
+    #[cfg_attr(feature = "rpc", prost(string))]
+    article: String,
+    #[cfg_attr(feature = "rpc", prost(string))]
+    currency: String,
+    #[cfg_attr(feature = "rpc", prost(string))]
+    name: String,
+    #[cfg_attr(feature = "rpc", prost(string))]
+    street: String,
+    #[cfg_attr(feature = "rpc", prost(string))]
+    city: String,
+    #[cfg_attr(feature = "rpc", prost(string))]
+    postcode: String,
+    #[cfg_attr(feature = "rpc", prost(string))]
+    country: String,
+    #[cfg_attr(feature = "rpc", prost(string))]
+    note: String,
+}
+
+impl Order {
+    pub(super) fn new(id: u64) -> Self {
+        Self {
+            id,
+            customer: id + 7,
+            created_at: 1_790_000_000_000,
+            cents: 12_990,
+            tax_cents: 2_074,
+            quantity: 3,
+            warehouse: 12,
+            priority: 1,
+            weight: 1.25,
+            discount: 0.1,
+            is_gift: false,
+            is_paid: true,
+            article: "lamp-2041".into(),
+            currency: "EUR".into(),
+            name: "Example Ltd".into(),
+            street: "1 Example Street".into(),
+            city: "Exampleton".into(),
+            postcode: "12345".into(),
+            country: "DE".into(),
+            note: "leave it at the door".into(),
+        }
+    }
+}

@@ -1,0 +1,133 @@
+//! Methods that are `async fn` or wait, and servers with many connections, between two processes.
+
+mod callee;
+mod ours;
+#[cfg(feature = "rpc")]
+mod tarpc;
+#[cfg(feature = "rpc")]
+pub(crate) mod tonic;
+
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use futures::{StreamExt, future::try_join_all, stream};
+
+use self::callee::{CALLERS, Kind, Order};
+pub(crate) use self::{callee::Callee, ours::Ours};
+#[cfg(feature = "rpc")]
+pub(crate) use self::{tarpc::Tarpc, tonic::Tonic};
+use crate::{
+    load::{self, Call},
+    process::{Server, WAITING},
+    row::{
+        Better::{self, Less, More},
+        Figures, Row, Work,
+    },
+};
+
+pub(crate) const ROWS: &[Row] = &[
+    row("async-64", "async-64", "`async fn` that does not wait, 64 in flight", "k/s", More),
+    row("async-1024", "async-1024", "`async fn` that does not wait, 1,024 in flight", "k/s", More),
+    row("waits-64", "waits-64", "`async fn` that yields once, an actor for each of 64 callers", "k/s", More),
+    row("waits-64-cpu", "waits-64", "the server's processor time for such a call", "us", Less),
+    row("service-p50", "service", "20 fields and a timer of 1 ms, 2,000 callers at 20,000 calls/s, p50", "us", Less),
+    row("service-p99", "service", "p99 of these calls", "us", Less),
+    row("service-cpu", "service", "the server's processor time for one of them", "us", Less),
+    row("connections-64", "connections-64", "64 connections with one call each", "k/s", More),
+    row("idle-memory", "idle", "the server's memory for each of 10,000 idle clients", "KiB", Less),
+    row("idle-cpu", "idle", "the server's processor time for all of them", "% of a core", Less),
+];
+
+/// The work that peers are not measured at: all their methods are `async fn`, and they do not notice dead clients.
+pub(crate) const OURS_ALONE: &[&str] = &["async-64", "async-1024", "idle"];
+
+const SERVICE_CALLERS: u32 = 2000;
+/// The time between two calls of one of these callers.
+const SERVICE_PERIOD: Duration = Duration::from_millis(100);
+const IDLE_CLIENTS: usize = 10_000;
+const IDLE_TIME: Duration = Duration::from_secs(4);
+
+const fn row(id: &'static str, work: &'static str, title: &'static str, unit: &'static str, better: Better) -> Row {
+    Row { id, title, unit, better, work: Work::Waiting(work) }
+}
+
+pub(crate) async fn measure<C: Callee>(work: Work, time: Duration) -> Figures {
+    let server = Server::start(Some(WAITING));
+    let connect = async |callees| C::connect(server.address().to_owned(), callees).await;
+    let figures = match work {
+        Work::Waiting("async-64") => rate(&server, vec![connect(1).await.remove(0); 64], Kind::Async, time).await,
+        Work::Waiting("async-1024") => rate(&server, vec![connect(1).await.remove(0); 1024], Kind::Async, time).await,
+        Work::Waiting("waits-64") => rate(&server, connect(CALLERS).await, Kind::Waits, time).await,
+        Work::Waiting("connections-64") => {
+            let mut callees = Vec::new();
+            for _ in 0..CALLERS {
+                callees.extend(connect(1).await);
+            }
+            rate(&server, callees, Kind::Plain, time).await
+        }
+        Work::Waiting("service") => {
+            let callee = connect(1).await.remove(0);
+            at_fixed_rate(&server, &callee, time / 2).await;
+            at_fixed_rate(&server, &callee, 2 * time).await
+        }
+        _ => idle::<C>(&server).await,
+    };
+    ROWS.iter().filter(|row| row.work == work).map(|row| row.id).zip(figures).collect()
+}
+
+/// Has one task call each callee. Returns the thousands of calls per second, and the server's microseconds for one.
+async fn rate<C: Callee>(server: &Server, callees: Vec<C>, kind: Kind, time: Duration) -> Vec<f64> {
+    let calls: Vec<_> = callees.into_iter().map(|callee| Echo { callee, kind, body: vec![7; 32].into() }).collect();
+    load::each(calls.clone(), 1, time / 4).await;
+    let before = server.processor_time();
+    let done = load::each(calls, 16, time).await;
+    vec![done.calls / done.seconds / 1e3, (server.processor_time() - before).as_secs_f64() * 1e6 / done.calls]
+}
+
+/// Returns p50 and p99 of the latency, and the server's processor time for a call, in microseconds. A latency counts
+/// from the time at which its call was due, so that a slow reply also shows in the calls that it delays.
+async fn at_fixed_rate<C: Callee>(server: &Server, callee: &C, time: Duration) -> Vec<f64> {
+    let (began, before) = (Instant::now() + SERVICE_PERIOD / 10, server.processor_time());
+    let callers = (0..SERVICE_CALLERS).map(|number| {
+        let callee = callee.clone();
+        tokio::spawn(async move {
+            let (mut due, mut latencies) = (began + SERVICE_PERIOD * number / SERVICE_CALLERS, Vec::new());
+            while due < began + time {
+                tokio::time::sleep_until(due.into()).await;
+                assert_eq!(callee.store(Order::new(number.into())).await, u64::from(number));
+                latencies.push(due.elapsed().as_nanos() as u64);
+                due += SERVICE_PERIOD;
+            }
+            latencies
+        })
+    });
+    let mut latencies = try_join_all(callers).await.unwrap().concat();
+    let microseconds = (server.processor_time() - before).as_secs_f64() * 1e6 / latencies.len() as f64;
+    latencies.sort_unstable();
+    vec![load::quantile(&latencies, 0.5), load::quantile(&latencies, 0.99), microseconds]
+}
+
+/// Returns the server's KiB for each client, and its percentage of a core for all of them.
+async fn idle<C: Callee>(server: &Server) -> Vec<f64> {
+    let before = server.resident();
+    let connecting = (0..IDLE_CLIENTS).map(|_| C::connect(server.address().to_owned(), 1));
+    let _clients: Vec<_> = stream::iter(connecting).buffered(16).collect().await;
+    tokio::time::sleep(IDLE_TIME / 2).await;
+    let began = server.processor_time();
+    tokio::time::sleep(IDLE_TIME).await;
+    let share = (server.processor_time() - began).div_duration_f64(IDLE_TIME);
+    vec![server.resident().saturating_sub(before) as f64 / 1024.0 / IDLE_CLIENTS as f64, 100.0 * share]
+}
+
+#[derive(Clone)]
+struct Echo<C> {
+    callee: C,
+    kind: Kind,
+    body: Bytes,
+}
+
+impl<C: Callee> Call for Echo<C> {
+    async fn once(&self) {
+        assert_eq!(self.callee.echo(self.kind, self.body.clone()).await.len(), self.body.len());
+    }
+}

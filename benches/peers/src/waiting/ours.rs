@@ -1,0 +1,81 @@
+//! This project, with a node's defaults. Only the limits on connections are raised.
+
+use bytes::Bytes;
+use distributed_actor::{ActorRef, Limits, Node, distributed_actor};
+
+use super::callee::{CALLERS, Callee, Kind, Order, TIMER};
+use crate::subject::Kept;
+
+struct Desk;
+
+#[distributed_actor]
+impl Desk {
+    #[distributed]
+    fn echo(&mut self, body: Bytes) -> Bytes {
+        body
+    }
+
+    #[distributed]
+    async fn echo_async(&mut self, body: Bytes) -> Bytes {
+        body
+    }
+
+    #[distributed]
+    async fn wait(&mut self, body: Bytes) -> Bytes {
+        tokio::task::yield_now().await;
+        body
+    }
+}
+
+struct Orders;
+
+#[distributed_actor(reentrant)]
+impl Orders {
+    #[distributed]
+    async fn store(&self, order: Order) -> Order {
+        tokio::time::sleep(TIMER).await;
+        order
+    }
+}
+
+#[derive(Clone)]
+pub(crate) struct Ours {
+    desk: ActorRef<Desk>,
+    orders: ActorRef<Orders>,
+}
+
+impl Callee for Ours {
+    async fn serve() -> (String, Kept) {
+        let mut limits = Limits::default();
+        (limits.connections_per_listener_max, limits.connections_per_address_max) = (20_000, 20_000);
+        let node = Node::builder().limits(limits).listen("tcp://127.0.0.1:0").start().await.unwrap();
+        for number in 0..CALLERS {
+            node.register(&format!("desk-{number}"), &node.spawn(Desk)).unwrap();
+        }
+        node.register("orders", &node.spawn(Orders)).unwrap();
+        (node.address().to_string(), Box::new(node))
+    }
+
+    async fn connect(address: String, callees: usize) -> Vec<Self> {
+        let node = Node::builder().start().await.unwrap();
+        let orders = node.lookup::<Orders>(&address, "orders").await.unwrap();
+        let mut all = Vec::new();
+        for number in 0..callees {
+            let desk = node.lookup(&address, &format!("desk-{number}")).await.unwrap();
+            all.push(Self { desk, orders: orders.clone() });
+        }
+        all
+    }
+
+    async fn echo(&self, kind: Kind, body: Bytes) -> Bytes {
+        match kind {
+            Kind::Plain => self.desk.echo(body).await.unwrap(),
+            Kind::Async => self.desk.echo_async(body).await.unwrap(),
+            Kind::Waits => self.desk.wait(body).await.unwrap(),
+        }
+    }
+
+    async fn store(&self, order: Order) -> u64 {
+        self.orders.store(order).await.unwrap().id
+    }
+}
