@@ -106,11 +106,8 @@ pub mod __macro {
         Constructed, Constructor, ConstructorEntry, Context, DeclaredOf, Delegated, DistributedActor, Entry,
         ExitReason, Forward, IdOf, Method, MethodInfo, MethodList, Never, Parameter, Postcard, Proxy, Reply,
         RequirementOf, Returned, Spawn, SystemError, Target, Terminated,
-        cell::{
-            implementation::{
-                EmptySlot, FilledSlot, ImplSlot, Implementation, RegisteredImplementation, implements_protocols,
-            },
-            shared::lend,
+        cell::implementation::{
+            EmptySlot, FilledSlot, ImplSlot, Implementation, RegisteredImplementation, implements_protocols,
         },
         durable::replies::{AnyReplyEntry, OnReply, ReplyEntry, ReplyMethod},
         lifecycle::{
@@ -118,14 +115,14 @@ pub mod __macro {
             hooks::{ReminderHandler, StartOutcome, TerminationHandler},
         },
         system::{
-            FindProtocols, Message, Open, SharedWork,
+            FindProtocols, LendOf, Message, Open,
             assertions::{
                 Carried, Check, Checked, CodecOf, ContextParameter, ReentrantState, RequirementIn, SharedState,
                 assert_new_name, assert_state,
             },
             bare::{BareActor, Flag, Mark, Marked, NotMarked, OwnImpl, ProtocolImpl, Select},
             error_form::{AnyValue, Forms, InForm, NoForm, ReplyOf, first_form},
-            method::{ResultToOf, SharedMethod, Unshared},
+            method::lend,
             packed::{Packed, Packing, is_short},
             protocol::{Implements, Protocol, ProtocolContext, ProtocolSlot, own_context},
         },

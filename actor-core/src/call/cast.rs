@@ -13,10 +13,11 @@ use tracing::Span;
 
 use super::{
     deadline::{Expiry, poll_expired},
+    direct::run_now,
     enqueue::{EnqueueMode, Tried, WhenFull},
     parts::CallParts,
     result_to::Receiver,
-    spans::{in_span, note_failure, note_returned},
+    spans::{in_span, note_failure},
     surroundings::in_method,
 };
 use crate::{
@@ -167,12 +168,7 @@ fn start<'a, M: Method<A>, A: ?Sized + Callable>(
     let mut args = Some(args);
     if const { !M::INFO.is_async() } && !options.has_metadata() {
         let open = &mut || options.open_one_way(target.system());
-        let tried = local.0.try_run(M::INFO, open, &mut |actor, context| {
-            if let Some(args) = args.take() {
-                now_or_never(M::invoke(actor, context, args)).iter().for_each(note_returned);
-            }
-        });
-        match tried {
+        match run_now::<M, A>(&*local.0, &mut args, open, &mut None) {
             Tried::NotNow => {}
             Tried::Refused(error) => return over(Err(error.into())),
             Tried::Panicked(message) => {

@@ -5,7 +5,7 @@ use std::{
     time::Instant,
 };
 
-use crate::{ActorSystem, BoxFuture};
+use crate::{ActorSystem, BoxFuture, scheduler::parking::is_polled_before};
 
 /// The timer of a deadline, which is created when it is needed.
 pub(crate) type Expiry = Option<BoxFuture<'static, ()>>;
@@ -17,5 +17,8 @@ pub(crate) fn poll_expired(
     deadline: Instant,
     cx: &mut Context<'_>,
 ) -> Poll<()> {
+    if expiry.is_none() && is_polled_before(cx.waker(), deadline) {
+        return Poll::Pending;
+    }
     expiry.get_or_insert_with(|| system.sleep_until(deadline)).as_mut().poll(cx)
 }

@@ -4,6 +4,7 @@ pub(crate) mod cancel;
 pub(crate) mod cast;
 pub(crate) mod deadline;
 pub(crate) mod delegated;
+pub(crate) mod direct;
 pub(crate) mod enqueue;
 pub(crate) mod forward;
 pub(crate) mod group;
@@ -32,7 +33,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use actor_wire::{FOR_EVER, lock, now, now_or_never, system_error};
+use actor_wire::{FOR_EVER, lock, now, system_error};
 use tokio::task::coop;
 use tracing::Span;
 
@@ -47,11 +48,15 @@ use crate::{
         parts::{Opened, Unsent},
         queued::QueuedCall,
         result_to::Receiver,
-        spans::{caller_span, in_span, note_reply, note_returned},
+        spans::{caller_span, in_span, note_reply},
         surroundings::{
             current_metadata, current_trace, has_metadata, has_own_budget, has_trace_or_metadata, may_go_on,
         },
         trace::{TRACE_STATE, checked_trace_state, spans_are_wanted, trace_state_in},
+    },
+    call::{
+        direct::{begin_now, may_begin_now, run_now},
+        reply_cell::ReplyReceiver,
     },
     scheduler::yielding::may_exceed_budget,
     system::method::types_of,
@@ -362,13 +367,7 @@ impl<'a, M: Method<A>, A: ?Sized + Callable> Call<'a, M, A> {
             let Self { args, options, .. } = self;
             let mut result = None;
             let open = &mut || options.open(target.system());
-            let tried = local.0.try_run(M::INFO, open, &mut |actor, context| {
-                if let Some(args) = args.take() {
-                    result = now_or_never(M::invoke(actor, context, args));
-                    result.iter().for_each(note_returned);
-                }
-            });
-            match tried {
+            match run_now::<M, A>(&*local.0, args, open, &mut result) {
                 Tried::Ran => match result {
                     Some(Ok(value)) => return Poll::Ready(Ok(value)),
                     Some(Err(error)) => return has_failed::<M, A>(target, CallError::Actor(error)),
@@ -394,11 +393,27 @@ impl<'a, M: Method<A>, A: ?Sized + Callable> Call<'a, M, A> {
     }
 
     fn queue(&mut self, local: &'a Local<A>, cx: &mut TaskContext<'_>) -> Poll<CallResult<M, A>> {
-        let Some(args) = self.args.take() else { return Poll::Pending };
-        let opened = match self.options.open_queued(self.target.system(), M::INFO) {
+        let Some(mut args) = self.args.take() else { return Poll::Pending };
+        let mut opened = match self.options.open_queued(self.target.system(), M::INFO) {
             Ok(opened) => opened,
             Err(error) => return failed::<M, A>(self.target, error),
         };
+        if const { may_begin_now::<M, A>() } {
+            let (mut result, reply) = (None, &mut self.reply);
+            let wait = &mut |_: &mut _, opened| {
+                let (queued, parts) = QueuedCall::new(&*local.0, opened, false);
+                let cell = queued.cell.clone();
+                cell.begin();
+                *reply = Some(queued.pinned());
+                (Receiver::Caller(cell), parts)
+            };
+            args = match (begin_now::<M, A, _>(&*local.0, args, &mut opened, &mut result, wait), result) {
+                (Some(args), _) => args,
+                (None, Some(Ok(value))) => return Poll::Ready(Ok(value)),
+                (None, Some(Err(error))) => return has_failed::<M, A>(self.target, CallError::Actor(error)),
+                (None, None) => return self.poll_waiting(cx),
+            };
+        }
         let (mut queued, mut call) = QueuedCall::new(&*local.0, opened, M::DELEGATES);
         if self.target.may_move_here() {
             call.unsent = Some(self.options.expect_move(call.deadline));

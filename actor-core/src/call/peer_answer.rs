@@ -17,8 +17,8 @@ enum Answering<H> {
 }
 
 impl<H> PeerAnswer<H> {
-    pub(crate) fn new(handler: H) -> Self {
-        Self(Mutex::new(Some(Answering::Now(handler))))
+    pub(crate) fn new(handler: Option<H>) -> Self {
+        Self(Mutex::new(handler.map(Answering::Now)))
     }
 
     pub(crate) fn answer(&self, answer: impl FnOnce(H) + Send + 'static) {

@@ -3,7 +3,7 @@
 use std::{
     pin::Pin,
     sync::Arc,
-    task::{Context, Poll, Waker, ready},
+    task::{Context, Poll, ready},
     time::{Duration, Instant},
 };
 
@@ -71,11 +71,6 @@ impl<V, E, S: ActorSystem> Future for QueuedCall<'_, V, E, S> {
             return Poll::Ready(result);
         }
         let Some(deadline) = self.deadline else { return Poll::Pending };
-        // A no-op waker means that the calling method is polled for the first time. If it has to wait, it is polled
-        // again with a waker of its own.
-        if cx.waker().will_wake(Waker::noop()) {
-            return Poll::Pending;
-        }
         let system = self.actor.system();
         ready!(poll_expired(&mut self.expiry, system, deadline, cx));
         let outcome = match self.abandon() {

@@ -1,16 +1,15 @@
 //! Where the result of a method goes.
 
-use std::{fmt, sync::Arc};
+use std::sync::Arc;
 
 use super::{peer_answer::PeerAnswer, reply_cell::ReplyCell, spans::note_returned};
-use crate::{ActorSystem, CallError, ErrorType, Permit, Reply};
+use crate::{ActorSystem, BoxFuture, CallError, ErrorType, Permit, Reply};
 
 /// Where the result of a method goes.
 ///
 /// This is one type and not a closure for each case. Otherwise, all code that handles the closures would be compiled for
 /// each method several times.
-#[doc(hidden)]
-pub struct ResultTo<R: Reply<S::Requirement>, S: ActorSystem>(pub(crate) Receiver<R, S>);
+pub(crate) struct ResultTo<R: Reply<S::Requirement>, S: ActorSystem>(pub(crate) Receiver<R, S>);
 
 /// Who receives the result of a method.
 pub(crate) enum Receiver<R: Reply<S::Requirement>, S: ActorSystem> {
@@ -29,9 +28,7 @@ impl<R: Reply<S::Requirement>, S: ActorSystem> ResultTo<R, S> {
     /// Delivers the result.
     #[inline]
     pub(crate) fn send(self, returned: Result<R::Value, R::Error>) {
-        note_returned(&returned);
-        let has_failed = returned.is_err() && !matches!(self.0, Receiver::OneWay);
-        ErrorType::set_latest(has_failed.then(ErrorType::own::<R::Error>));
+        note_result(&returned, !matches!(self.0, Receiver::OneWay));
         match self.0 {
             Receiver::OneWay => {}
             Receiver::Caller(cell) => cell.fill(returned.map_err(CallError::Actor)),
@@ -39,10 +36,16 @@ impl<R: Reply<S::Requirement>, S: ActorSystem> ResultTo<R, S> {
             Receiver::Other(receive) => receive(returned),
         }
     }
+
+    /// Returns a future that delivers the result of `method`.
+    pub(crate) fn send_later(self, method: BoxFuture<'static, Result<R::Value, R::Error>>) -> BoxFuture<'static, ()> {
+        Box::pin(async move { self.send(method.await) })
+    }
 }
 
-impl<R: Reply<S::Requirement>, S: ActorSystem> fmt::Debug for ResultTo<R, S> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("ResultTo")
-    }
+/// Notes how the running method ends, for its span and the statistics. An error counts only if there is a caller.
+#[inline]
+pub(crate) fn note_result<V, E>(returned: &Result<V, E>, has_caller: bool) {
+    note_returned(returned);
+    ErrorType::set_latest((returned.is_err() && has_caller).then(ErrorType::own::<E>));
 }

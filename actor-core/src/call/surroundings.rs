@@ -3,7 +3,7 @@
 //! It is stored in a thread-local while the method is polled. A task that the method starts with `tokio::spawn` does not
 //! inherit it.
 
-use std::{cell::Cell, mem::ManuallyDrop, sync::Arc};
+use std::{cell::Cell, mem::ManuallyDrop, sync::Arc, time::Instant};
 
 use super::metadata::Metadata;
 use crate::{CallScope, MethodInfo, TraceParent, catch_panic};
@@ -13,6 +13,7 @@ use crate::{CallScope, MethodInfo, TraceParent, catch_panic};
 thread_local! {
     static ACTOR: Cell<ManuallyDrop<Option<Arc<dyn OpensScope>>>> = const { Cell::new(ManuallyDrop::new(None)) };
     static METHOD: Cell<Option<&'static MethodInfo>> = const { Cell::new(None) };
+    static DEADLINE: Cell<Option<Instant>> = const { Cell::new(None) };
     static SCOPE: Cell<ManuallyDrop<Option<CallScope>>> = const { Cell::new(ManuallyDrop::new(None)) };
 }
 
@@ -58,34 +59,52 @@ const STEPS_MAX: u32 = 128;
 /// The scope of a running method, or what is needed to create it.
 #[derive(Default)]
 pub(crate) struct Surroundings {
+    /// The method's scope. While `actor` is set, this is the scope of its caller.
     scope: Option<CallScope>,
-    /// Set for a one-way message. Its scope is created when it calls another actor, which few messages do.
+    /// Set until the scope is created, which is when the method calls another actor. Most methods do not.
     actor: Option<Arc<dyn OpensScope>>,
     method: Option<&'static MethodInfo>,
+    deadline: Option<Instant>,
 }
 
-/// An actor that runs a one-way message.
+/// An actor that runs a method.
 pub(crate) trait OpensScope: Send + Sync {
-    /// Creates the scope of the running message, which is about to make a call.
-    fn open_message(self: Arc<Self>, method: &'static MethodInfo) -> Option<CallScope>;
+    /// Creates the scope of a running method, from which other calls can descend.
+    fn open_scope(
+        self: Arc<Self>,
+        method: &'static MethodInfo,
+        deadline: Option<Instant>,
+        trace: Option<TraceParent>,
+        parent: Option<CallScope>,
+    ) -> CallScope;
 }
 
 impl Surroundings {
-    /// Returns the surroundings of a one-way message.
+    /// Returns the surroundings of a call with neither a trace nor metadata, whose scope is created when it is needed.
     #[inline]
-    pub(crate) fn of_message(actor: Arc<dyn OpensScope>, method: &'static MethodInfo) -> Self {
-        Self { scope: None, actor: Some(actor), method: Some(method) }
+    pub(crate) fn unopened(
+        actor: Arc<dyn OpensScope>,
+        method: &'static MethodInfo,
+        deadline: Option<Instant>,
+        parent: Option<CallScope>,
+    ) -> Self {
+        Self { scope: parent, actor: Some(actor), method: Some(method), deadline }
     }
 
     /// Returns the scope, if it has been created.
     #[inline]
     pub(crate) fn scope(&self) -> Option<&CallScope> {
-        self.scope.as_ref()
+        self.scope.as_ref().filter(|_| self.actor.is_none())
+    }
+
+    /// Returns the scope of the caller.
+    pub(crate) fn parent(&self) -> Option<&CallScope> {
+        if self.actor.is_some() { self.scope.as_ref() } else { self.scope.as_ref()?.parent() }
     }
 
     fn open(&mut self) -> Option<CallScope> {
         if let Some((actor, method)) = self.actor.take().zip(self.method) {
-            self.scope = actor.open_message(method);
+            self.scope = Some(actor.open_scope(method, self.deadline, None, self.scope.take()));
         }
         self.scope.clone()
     }
@@ -96,12 +115,13 @@ impl Surroundings {
         self.scope = ManuallyDrop::into_inner(SCOPE.replace(ManuallyDrop::new(self.scope.take())));
         self.actor = ManuallyDrop::into_inner(ACTOR.replace(ManuallyDrop::new(self.actor.take())));
         self.method = METHOD.replace(self.method);
+        self.deadline = DEADLINE.replace(self.deadline);
     }
 }
 
 impl From<Option<CallScope>> for Surroundings {
     fn from(scope: Option<CallScope>) -> Self {
-        Self { scope, actor: None, method: None }
+        Self { scope, actor: None, method: None, deadline: None }
     }
 }
 
@@ -112,7 +132,16 @@ impl CallScope {
         if !MODE.get().has(HAS_SCOPE) {
             return None;
         }
-        with_current(Surroundings::open)
+        // A method that makes many calls has its scope already.
+        let actor = ManuallyDrop::into_inner(ACTOR.take());
+        if actor.is_some() {
+            ACTOR.set(ManuallyDrop::new(actor));
+            return with_current(Surroundings::open);
+        }
+        let scope = SCOPE.take();
+        let current = Option::clone(&scope);
+        SCOPE.set(scope);
+        current
     }
 }
 
@@ -242,8 +271,8 @@ pub(crate) fn within<R>(surroundings: &mut Surroundings, run: impl FnOnce() -> R
         }
     }
     let facts = match &surroundings.scope {
-        None if surroundings.actor.is_none() => 0,
-        None => HAS_SCOPE,
+        _ if surroundings.actor.is_some() => HAS_SCOPE,
+        None => 0,
         Some(scope) => {
             let has_metadata = if scope.0.metadata.is_some() { HAS_METADATA } else { 0 };
             let has_trace = if scope.trace().is_some() { HAS_TRACE } else { 0 };

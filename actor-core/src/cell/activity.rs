@@ -1,41 +1,36 @@
 //! Runs the jobs of an actor until none is left.
 
 use std::{
-    cell::Cell,
-    future::poll_fn,
+    mem,
     ops::ControlFlow::{self, Break, Continue},
     pin::Pin,
     sync::Arc,
-    task::{Context as TaskContext, Poll, Waker},
-    time::Duration,
+    task::{Context as TaskContext, Poll},
 };
 
-use actor_wire::{drop_safely, now};
-use tracing::Span;
+use actor_wire::{now, now_or_never};
 
 use super::{
-    actor_cell::{ActorCell, CellState, JobEnd, PendingMethod, StateParts},
-    interleaving::Interleaving,
+    actor_cell::{ActorCell, CellState, JobEnd, PendingMethod, Ran, StateParts},
+    held::{Held, taking_back},
+    interleaving::interleave,
     mailbox::{Batch, MailboxItem, Next},
-    running_job::{Ran, RunningJob},
+    running_job::{Interruption, PendingJob, RunningJob},
+    spare,
 };
 use crate::{
-    ActorSystem, Context, DistributedActor, ErrorType, Measured, MethodInfo, Outcome, SystemError, Terminated,
-    TraceParent,
+    ActorSystem, BoxFuture, Context, DistributedActor, MethodInfo, SystemError, Terminated,
     call::{
-        spans::callee_span,
-        surroundings::{as_method, notice_yield},
+        surroundings::{Surroundings, within},
         trace::spans_are_wanted,
     },
     catch_panic,
-    cell::spare,
     lifecycle::hooks,
     scheduler::{
         estimate::{Estimate, RunMode, is_sample},
-        pool::{Ready, waited},
-        round::{collect, keep_order, shelve_ready, step_aside},
+        round::{TURN_MAX, keep_order, shelve_ready, step_aside},
     },
-    system::{Envelope, Job, JobKind, Message, MethodKinds},
+    system::{AnyLocalActor, Envelope, JobKind, Message, MethodKinds, OneWay, Open},
 };
 
 /// How many short methods count as one long method.
@@ -44,23 +39,12 @@ use crate::{
 /// there are callers, they would never find the actor idle again.
 const SHORT_TO_LONG: usize = 8;
 
-/// An actor pauses after this much estimated work, however few messages that were. In nanoseconds. A count of
-/// messages would let a backlog of slow methods starve timers and sockets.
-const TURN_MAX: u32 = 100_000;
-
-/// The time that is assumed for work without an estimate, in nanoseconds.
-const UNKNOWN_NANOS: u32 = 1000;
-
-/// How many actors may run on one stack, each called by the one before. One-way calls could otherwise go on from actor
-/// to actor forever.
-const INLINE_DEPTH_MAX: u32 = 16;
-
 /// The result of an actor's turn.
-struct Progress<A: DistributedActor> {
+pub(super) struct Progress<A: DistributedActor> {
     /// About how long the turn took.
-    nanos: u32,
-    /// Set if a method is pending. Otherwise the actor is idle, has ended, or waits for its next turn.
-    pending: Option<PendingMethod<A>>,
+    pub(super) nanos: u32,
+    /// Set if a method, or other work, is pending. Otherwise the actor is idle, has ended, or waits for its next turn.
+    pub(super) pending: Option<(Option<&'static MethodInfo>, PendingMethod<A>)>,
 }
 
 /// What an actor has done since other actors of its thread have run.
@@ -83,45 +67,23 @@ impl Turn {
         Progress { nanos: self.nanos, pending: None }
     }
 
-    fn waits_for<A: DistributedActor>(self, method: PendingMethod<A>) -> Progress<A> {
-        Progress { nanos: self.nanos, pending: Some(method) }
+    fn waits_for<A: DistributedActor>(
+        self,
+        method: Option<&'static MethodInfo>,
+        rest: PendingMethod<A>,
+    ) -> Progress<A> {
+        Progress { nanos: self.nanos, pending: Some((method, rest)) }
     }
 }
 
 /// Messages that were taken out of the mailbox together, if any were.
 type Taken<A> = Option<Batch<Envelope<A>>>;
 
-/// An actor that has something to do, and waits for its turn.
-impl<A: DistributedActor> Ready for CellState<A> {
-    fn run(mut self: Box<Self>) -> u32 {
-        let Some(cell) = self.cell.take() else {
-            CellState::end(Some(self));
-            return UNKNOWN_NANOS;
-        };
-        let Progress { nanos, pending } = cell.work(self, false);
-        if let Some(method) = pending {
-            // The method may wait for an actor that is ready, too. So it is polled again after the ready actors.
-            Suspended::new(cell, method).go_on_soon();
-        } else if let Some(mut cell) = Arc::into_inner(cell) {
-            cell.end_unreferenced(true);
-        }
-        nanos
-    }
-
-    fn abandon(mut self: Box<Self>) {
-        let Some(cell) = self.cell.take() else { return CellState::end(Some(self)) };
-        if let Some(job) = self.first.take() {
-            cell.refuse(job, SystemError::ActorStopped { outcome: Outcome::NotExecuted });
-        }
-        cell.finish(Some(self), Terminated::Stopped);
-    }
-}
-
 impl<A: DistributedActor> ActorCell<A> {
     /// Runs the first job, and then the jobs in the mailbox. With `inline`, runs only the first job, because this is
     /// its caller's task.
     #[inline(always)]
-    fn work(self: &Arc<Self>, mut state: Box<CellState<A>>, inline: bool) -> Progress<A> {
+    pub(super) fn work(self: &Arc<Self>, mut state: Box<CellState<A>>, inline: bool) -> Progress<A> {
         let mut turn = Turn { inline, ..Turn::NEW };
         // Most turns consist of one message.
         if !A::HAS_CONDITIONS
@@ -130,10 +92,10 @@ impl<A: DistributedActor> ActorCell<A> {
         {
             let method = message.method();
             let estimate = self.begin_job(Some(method), &mut turn);
-            state = match self.run_message(state, method, estimate, turn) {
+            state = match self.run_message(state, method, estimate) {
                 Ok((state, JobEnd::Done)) => state,
                 Ok((state, end)) => return self.end(state, &end, turn),
-                Err(method) => return turn.waits_for(method),
+                Err(rest) => return turn.waits_for(Some(method), rest),
             };
             state = match self.mailbox.restore(state) {
                 Some(state) => state,
@@ -141,6 +103,12 @@ impl<A: DistributedActor> ActorCell<A> {
             };
         }
         self.work_on(state, turn)
+    }
+
+    /// Goes on after a method that has waited. `nanos` is what the turn has taken so far.
+    pub(super) fn resume(self: &Arc<Self>, state: Box<CellState<A>>, end: JobEnd, nanos: u32) -> Progress<A> {
+        let turn = Turn { nanos, has_waited: true, ..Turn::NEW };
+        if let JobEnd::Done = end { self.work_on(state, turn) } else { self.end(state, &end, turn) }
     }
 
     /// Runs jobs until none is left, or until other actors have to run.
@@ -163,15 +131,15 @@ impl<A: DistributedActor> ActorCell<A> {
                     Ok(state) => state,
                     Err(first) => {
                         self.mailbox.put_back(&mut taken);
-                        return turn.waits_for(first);
+                        return turn.waits_for(None, first);
                     }
                 };
             }
             let method = state.first.as_ref().and_then(Envelope::method);
             let estimate = self.begin_job(method, &mut turn);
             let ran = match (method, &state.first) {
-                (Some(method), Some(job)) if job.is_message() => self.run_message(state, method, estimate, turn),
-                _ => self.run_job(state, estimate, turn),
+                (Some(method), Some(job)) if job.is_message() => self.run_message(state, method, estimate),
+                _ => self.run_job(state, estimate),
             };
             if !matches!(ran, Ok((_, JobEnd::Done))) {
                 self.mailbox.put_back(&mut taken);
@@ -179,7 +147,7 @@ impl<A: DistributedActor> ActorCell<A> {
             state = match ran {
                 Ok((state, JobEnd::Done)) => state,
                 Ok((state, end)) => return self.end(state, &end, turn),
-                Err(method) => return turn.waits_for(method),
+                Err(rest) => return turn.waits_for(method, rest),
             };
         }
     }
@@ -257,26 +225,62 @@ impl<A: DistributedActor> ActorCell<A> {
         estimate
     }
 
-    /// Runs `state.first`, which [is a message](Envelope::is_message).
+    /// Runs `state.first`, which [is a message](Envelope::is_message). Most work between actors is of this kind.
+    ///
+    /// A message that has proved short has no caller, no deadline and no span, and is not measured. So it becomes a
+    /// [`RunningJob`] only if it panics, waits or calls another actor.
     #[inline(always)]
     fn run_message(
         self: &Arc<Self>,
         mut state: Box<CellState<A>>,
         method: &'static MethodInfo,
         estimate: Estimate,
-        turn: Turn,
     ) -> Ran<A> {
         if spans_are_wanted() || !self.is_known_short(Some(method), estimate) {
             // If only other actors know the method, this run is the sample.
             let mode = if estimate.is_of_others { RunMode::InlineAndMeasure } else { estimate.mode };
-            return self.run_job(state, Estimate { mode, ..estimate }, turn);
+            return self.run_job(state, Estimate { mode, ..estimate });
         }
         let _running = self.count(method);
         if const { MethodKinds::of(A::METHODS).has_async } && method.is_async() {
-            return self.begin_short(state);
+            return self.begin_message(state, method);
         }
-        let end = self.run_short(&mut state, method);
-        Ok((state, end))
+        let StateParts { actor, context, first, .. } = &mut **state;
+        let ran = catch_panic(|| match first.take() {
+            Some(Envelope::Message(message)) => message.open(Run(actor, context)),
+            Some(Envelope::Job(mut job)) => job.work.run(actor, context),
+            None => {}
+        });
+        match ran {
+            Ok(()) => Ok((state, JobEnd::Done)),
+            Err(message) => self.settle_message(method, Surroundings::default(), Err(message), Some(state), None),
+        }
+    }
+
+    /// Begins `state.first`, a message for an `async fn`.
+    #[inline(always)]
+    fn begin_message(self: &Arc<Self>, mut state: Box<CellState<A>>, method: &'static MethodInfo) -> Ran<A> {
+        let Some(Envelope::Message(message)) = state.first.take() else { return Ok((state, JobEnd::Done)) };
+        let (mut surroundings, mut future) = (Surroundings::unopened(self.clone(), method, None, None), None);
+        let begin = || message.open(Begin(Held::new(state), &mut future));
+        match taking_back(|| within(&mut surroundings, || catch_panic(begin))) {
+            (Ok(Poll::Ready(())), Some(state)) if surroundings.scope().is_none() => Ok((state, JobEnd::Done)),
+            (polled, state) => self.settle_message(method, surroundings, polled, state, future),
+        }
+    }
+
+    #[inline(never)]
+    fn settle_message(
+        &self,
+        method: &'static MethodInfo,
+        surroundings: Surroundings,
+        polled: Result<Poll<()>, Option<Box<str>>>,
+        state: Option<Box<CellState<A>>>,
+        future: Option<BoxFuture<'static, ()>>,
+    ) -> Ran<A> {
+        let mut job = RunningJob::default();
+        (job.method, job.surroundings) = (Some(method), surroundings);
+        settle(self, &mut job, Interruption::of(polled), state, future)
     }
 
     /// Ends the actor after a job that has ended this way.
@@ -307,42 +311,45 @@ impl<A: DistributedActor> ActorCell<A> {
 
     /// Runs `state.first`, whatever it is.
     #[inline(never)]
-    fn run_job(self: &Arc<Self>, mut state: Box<CellState<A>>, estimate: Estimate, turn: Turn) -> Ran<A> {
+    fn run_job(self: &Arc<Self>, mut state: Box<CellState<A>>, estimate: Estimate) -> Ran<A> {
         let Some(job) = state.first.take().map(Envelope::into_job) else { return Ok((state, JobEnd::Done)) };
         // A method that has proved short may block all the same. Local messages cost too little for this precaution.
         let is_of_peer = job.call.as_ref().is_some_and(|call| call.cancel.is_some());
         let _shelved = if is_of_peer && !estimate.may_be_long() { shelve_ready(&self.system) } else { None };
-        if job.kind == JobKind::Now {
-            let end = self.run_call(&mut state, job, estimate);
-            return Ok((state, end));
+        let _away = if estimate.may_be_long() { step_aside(&self.system, estimate.nanos > 0) } else { None };
+        if const { MethodKinds::of(A::METHODS).has_interleaving }
+            && job.kind == JobKind::Shared
+            && let Some(lend) = job.method.and_then(|method| (A::METHODS.get(method.position())?.lend)())
+        {
+            return interleave(self, state, (job, lend), self.turn_length_max() / SHORT_TO_LONG);
         }
-        let _away = self.step_aside_if_long(estimate);
-        // The type of the future depends on the actor alone.
-        let key = const { if let [first, ..] = A::METHODS { !first.info.hash() } else { 0 } };
-        if const { MethodKinds::of(A::METHODS).has_interleaving } && job.kind == JobKind::Shared {
-            let bounds = (turn.handled, self.turn_length_max());
-            return spare::poll_once(key, || self.clone().interleave(state, job.into(), turn.inline, bounds));
-        }
-        let measured = match estimate.mode {
-            RunMode::Schedule => Some(Measured::Always),
-            RunMode::Inline => None,
-            RunMode::InlineAndMeasure => Some(Measured::Sample),
+        let mode = match job.kind {
+            JobKind::Now if self.is_known_short(job.method, estimate) => RunMode::Inline,
+            JobKind::Now if !estimate.may_be_long() => RunMode::InlineAndMeasure,
+            _ => estimate.mode,
         };
-        spare::poll_once(key, || self.clone().begin(state, job.into(), measured))
-    }
-
-    /// Runs a `fn` in a span, if a subscriber wants it.
-    #[inline]
-    pub(crate) fn in_span<R>(
-        &self,
-        method: &'static MethodInfo,
-        trace: impl FnOnce() -> Option<TraceParent>,
-        run: impl FnOnce() -> R,
-    ) -> R {
-        match callee_span(self.system.settings(), method, &self.id, None, trace) {
-            None => run(),
-            Some(span) => run_in(&span, run),
+        let mut running = RunningJob::default();
+        let Some(mut job) = running.begin_queued(self, job, mode.measured()) else { return Ok((state, JobEnd::Done)) };
+        state.context.scope = running.scope().cloned();
+        if job.kind == JobKind::Now {
+            let StateParts { actor, context, .. } = &mut **state;
+            let ran = running.run(&**self, &mut || {
+                job.work.run(actor, context);
+                Poll::Ready(())
+            });
+            return settle(self, &mut running, ran, Some(state), None);
         }
+        let (mut parts, mut future) = (Some((job, Held::new(state))), None);
+        let mut begin = || {
+            let Some((mut job, mut state)) = parts.take() else { return Poll::Ready(()) };
+            let begin = || async move {
+                let (actor, context) = state.get();
+                job.work.begin(actor, context).await;
+            };
+            spare::poll_once(spare::key_of::<A>(0), begin, &mut future)
+        };
+        let (polled, state) = taking_back(|| running.run(&**self, &mut begin));
+        settle(self, &mut running, polled, state, future)
     }
 
     /// Returns `true` if a `fn` is known to be short, and need not be measured this time. If it is known from other
@@ -363,93 +370,6 @@ impl<A: DistributedActor> ActorCell<A> {
         }
     }
 
-    /// Runs a `fn` and measures it. A long one does not keep other actors waiting.
-    fn timed(&self, method: Option<&'static MethodInfo>, estimate: Estimate, run: &mut dyn FnMut()) {
-        let away = self.step_aside_if_long(estimate);
-        ErrorType::set_latest(None);
-        let started = now();
-        run();
-        let elapsed = now().saturating_duration_since(started);
-        drop(away);
-        if let Some(method) = method {
-            self.has_run_for(method, elapsed, if estimate.may_be_long() { Measured::Always } else { Measured::Sample });
-        }
-    }
-
-    /// Runs a `fn` that has a waiting caller, a deadline or a trace.
-    fn run_call(&self, state: &mut CellState<A>, job: Box<Job<A>>, estimate: Estimate) -> JobEnd {
-        let mut mail = job.into();
-        let mut turn = RunningJob::of(self, &mut mail, None);
-        let Some(Envelope::Job(mut job)) = turn.begin(self, mail) else { return JobEnd::Done };
-        let StateParts { actor, context, .. } = &mut **state;
-        enter(self, context, &turn);
-        let method = turn.method();
-        let mut ran = Ok(());
-        let run = &mut || ran = turn.run(&mut || job.work.run(actor, context));
-        if self.is_known_short(method, estimate) {
-            run()
-        } else {
-            self.timed(method, estimate, run)
-        }
-        context.scope = None;
-        turn.end_in(self, context, ran)
-    }
-
-    /// Runs an `async fn` that has the actor to itself.
-    async fn begin(
-        self: Arc<Self>,
-        mut state: Box<CellState<A>>,
-        mut mail: Envelope<A>,
-        measured: Option<Measured>,
-    ) -> (Box<CellState<A>>, JobEnd) {
-        let mut turn = RunningJob::of(&self, &mut mail, measured);
-        let Some(Envelope::Job(mut job)) = turn.begin(&self, mail) else { return (state, JobEnd::Done) };
-        let ran = {
-            let StateParts { actor, context, .. } = &mut **state;
-            enter(&self, context, &turn);
-            let mut future = job.work.begin(actor, context);
-            let ran = poll_fn(|cx| turn.poll(&mut future, &|waker| self.mailbox.poll_stop_now(waker), cx)).await;
-            // A future that has ended holds nothing of the user's.
-            if ran.is_ok() { ran } else { turn.drop_future(future, ran) }
-        };
-        state.context.scope = None;
-        let end = turn.end_in(&self, &state.context, ran);
-        (state, end)
-    }
-
-    /// Runs a method that can interleave with others, and those others.
-    async fn interleave(
-        self: Arc<Self>,
-        mut state: Box<CellState<A>>,
-        mut mail: Envelope<A>,
-        inline: bool,
-        (handled, limit): (usize, usize),
-    ) -> (Box<CellState<A>>, JobEnd) {
-        let mut turn = RunningJob::of(&self, &mut mail, Some(Measured::Always));
-        let Some(mut mail) = turn.begin(&self, mail) else {
-            return (state, JobEnd::Done);
-        };
-        let Some(work) = mail.take_shared() else { return (state, JobEnd::Done) };
-        let bounds = (handled / SHORT_TO_LONG, limit / SHORT_TO_LONG);
-        let end = Interleaving::new(&self, &mut state, (turn, *work), inline, bounds).await;
-        (state, end)
-    }
-
-    /// Runs `job` with this state: on this task if it has proved short, else when the actor's turn comes.
-    pub(crate) fn start(&self, mut state: Box<CellState<A>>, job: Envelope<A>, mode: RunMode) {
-        if mode != RunMode::Schedule
-            && let Some(_depth) = InlineDepth::enter()
-            && let Some(cell) = self.me.upgrade()
-        {
-            state.first = Some(job);
-            if let Some(method) = as_method(|| cell.work(state, true)).pending {
-                Suspended::new(cell, method).go_on_in_task();
-            }
-            return;
-        }
-        self.schedule(state, Some(job));
-    }
-
     /// Stops the actor in order: refuses further jobs and runs the stop hook first.
     fn stop_in_order(self: &Arc<Self>, mut state: Box<CellState<A>>, turn: Turn) -> Progress<A> {
         if !A::HAS_ON_STOP {
@@ -457,21 +377,20 @@ impl<A: DistributedActor> ActorCell<A> {
             return turn.over();
         }
         self.begins_to_stop();
-        self.note_linked_end(&state.context);
+        // If a linked actor has stopped this one, that is its exit reason.
+        if let Some(asked) = self.listeners.get().and_then(|listeners| listeners.link_state().links.asked.clone()) {
+            state.context.note_exit(asked);
+        }
         let cell = self.clone();
-        turn.waits_for(Box::pin(async move {
-            let StateParts { actor, context, .. } = &mut **state;
-            hooks::stop(actor, context, |waker| cell.mailbox.poll_stop_now(waker)).await;
-            (state, JobEnd::StoppedNow)
-        }))
+        turn.waits_for(
+            None,
+            Box::pin(async move {
+                let StateParts { actor, context, .. } = &mut **state;
+                hooks::stop(actor, context, |waker| cell.mailbox.poll_stop_now(waker)).await;
+                (state, JobEnd::StoppedNow)
+            }),
+        )
     }
-}
-
-/// Few programs want spans, so the code for them is kept apart.
-#[cold]
-#[inline(never)]
-fn run_in<R>(span: &Span, run: impl FnOnce() -> R) -> R {
-    span.in_scope(run)
 }
 
 /// Returns `true` if the condition of the job's method holds. A condition that panics holds: the method then runs, and
@@ -482,133 +401,93 @@ fn is_ready<A: DistributedActor>(actor: &A, job: &Envelope<A>) -> bool {
     ready.is_none_or(|ready| catch_panic(|| ready(actor)).unwrap_or(true))
 }
 
-/// A pending method. When it has ended, this goes on with the actor's other jobs.
-///
-/// It gets a task of its own if it waits for more than the actors that are ready on its thread. If it is dropped before its
-/// end, because its runtime was shut down, it ends the actor.
-struct Suspended<A: DistributedActor> {
-    cell: Arc<ActorCell<A>>,
-    /// `None` once the actor needs no task any more.
-    method: Option<PendingMethod<A>>,
-    /// Set if the method only yields, because it has made many calls: how many nanoseconds it ran before that. The largest
-    /// number if that is not known.
-    yielded_after: Option<u32>,
-}
-
-impl<A: DistributedActor> Ready for Suspended<A> {
-    fn run(mut self: Box<Self>) -> u32 {
-        let may_be_long = self.yielded_after.is_some_and(|nanos| nanos > TURN_MAX);
-        let away = if may_be_long { step_aside(&self.cell.system, true) } else { None };
-        let began = self.yielded_after.map(|_| (now(), waited()));
-        let estimated = self.go_on(&mut TaskContext::from_waker(Waker::noop()));
-        let measured = began.map(|(began, before)| (now().saturating_duration_since(began), waited() - before));
-        let nanos = |time: Duration| u32::try_from(time.as_nanos()).unwrap_or(u32::MAX);
-        drop(away);
-        match (&self.method, self.yielded_after) {
-            (None, _) => {}
-            (Some(_), None) => self.go_on_in_task(),
-            (Some(_), Some(unknown)) => {
-                self.yielded_after =
-                    Some(measured.map_or(unknown, |(took, waited)| nanos(took.saturating_sub(waited))));
-                self.go_on_soon();
-            }
-        }
-        estimated.max(measured.map_or(0, |(took, _)| nanos(took)))
+/// Ends a job that has the actor to itself after its first poll. If it is pending, its future still holds the state.
+#[inline]
+pub(super) fn settle<A: DistributedActor>(
+    cell: &ActorCell<A>,
+    job: &mut RunningJob,
+    polled: Poll<Result<(), Interruption>>,
+    state: Option<Box<CellState<A>>>,
+    future: Option<BoxFuture<'static, ()>>,
+) -> Ran<A> {
+    if let (Poll::Ready(ran), Some(state)) = (polled, state) {
+        return Ok(end_job(cell, job, ran, state));
     }
-
-    fn abandon(self: Box<Self>) {}
+    #[allow(clippy::expect_used, reason = "whoever runs an actor has a reference to it")]
+    let cell = cell.me.upgrade().expect("a running actor");
+    Err(Box::pin(Alone::<A>(PendingJob::new(cell, mem::take(job), future))))
 }
 
-impl<A: DistributedActor> Future for Suspended<A> {
+/// Ends a job that had the actor to itself. A panic is recorded as the reason for the actor's end.
+#[inline]
+fn end_job<A: DistributedActor>(
+    cell: &dyn AnyLocalActor<A::System>,
+    job: &mut RunningJob,
+    ran: Result<(), Interruption>,
+    mut state: Box<CellState<A>>,
+) -> (Box<CellState<A>>, JobEnd) {
+    state.context.scope = None;
+    if let Err(Interruption::Panicked(text)) = &ran {
+        state.context.panicked(job.method, text.as_deref());
+    }
+    (state, job.end(cell, ran))
+}
+
+/// A pending job that has the actor to itself.
+struct Alone<A: DistributedActor>(PendingJob<A::System>);
+
+/// Nothing in it is structurally pinned.
+impl<A: DistributedActor> Unpin for Alone<A> {}
+
+impl<A: DistributedActor> Future for Alone<A> {
+    type Output = (Box<CellState<A>>, JobEnd);
+
+    fn poll(mut self: Pin<&mut Self>, cx: &mut TaskContext<'_>) -> Poll<Self::Output> {
+        let pending = &mut self.0;
+        match taking_back(|| pending.poll(true, cx)) {
+            (Poll::Ready(ran), Some(state)) => Poll::Ready(end_job(&*pending.cell, &mut pending.job, ran, state)),
+            _ => Poll::Pending,
+        }
+    }
+}
+
+impl<A: DistributedActor> Drop for Alone<A> {
+    fn drop(&mut self) {
+        CellState::<A>::end(taking_back(|| self.0.abandon()).1);
+    }
+}
+
+/// Opens a message by running its `fn`.
+struct Run<'a, A: DistributedActor>(&'a mut A, &'a Context<A>);
+
+impl<A: DistributedActor> Open<A> for Run<'_, A> {
     type Output = ();
 
-    fn poll(mut self: Pin<&mut Self>, cx: &mut TaskContext<'_>) -> Poll<()> {
-        let system = self.cell.system.clone();
-        collect(&system, || {
-            self.go_on(cx);
-            // In a round, the method takes turns with the actors that it sends to, and no other thread has to be woken.
-            if self.yielded_after.is_some() && self.method.is_some() {
-                Box::new(Self { cell: self.cell.clone(), method: self.method.take(), ..*self }).go_on_soon();
-            }
-        });
-        if self.method.is_some() { Poll::Pending } else { Poll::Ready(()) }
+    #[inline]
+    fn with<M: OneWay<A>>(self, args: M::Args) {
+        if const { !M::INFO.is_async() } {
+            now_or_never(M::invoke(self.0, self.1, args));
+        }
     }
 }
 
-impl<A: DistributedActor> Suspended<A> {
-    fn new(cell: Arc<ActorCell<A>>, method: PendingMethod<A>) -> Box<Self> {
-        Box::new(Self { cell, method: Some(method), yielded_after: None })
-    }
+/// Opens a message by polling its `async fn` for the first time. Leaves the future in the second field if it is pending.
+struct Begin<'a, A: DistributedActor>(Held<A>, &'a mut Option<BoxFuture<'static, ()>>);
 
-    /// Has the method polled again after the actors that are ready.
-    fn go_on_soon(self: Box<Self>) {
-        keep_order();
-        self.cell.clone().run_soon(self);
-    }
+impl<A: DistributedActor> Open<A> for Begin<'_, A> {
+    type Output = Poll<()>;
 
-    /// Gives the method a task. Without a runtime the task is dropped, which fails the call and ends the actor.
-    fn go_on_in_task(self: Box<Self>) {
-        self.cell.clone().run_task(Box::into_pin(self));
-    }
-
-    /// Polls the method, and runs the jobs behind it if it has ended. Returns the estimated nanoseconds.
-    fn go_on(&mut self, cx: &mut TaskContext<'_>) -> u32 {
-        let mut turn = Turn { nanos: UNKNOWN_NANOS, has_waited: true, ..Turn::NEW };
-        while let Some(method) = &mut self.method {
-            let (polled, has_yielded) = notice_yield(|| method.as_mut().poll(cx));
-            self.yielded_after = has_yielded.then_some(u32::MAX);
-            let Poll::Ready((state, end)) = polled else { break };
-            self.method = None;
-            Progress { nanos: turn.nanos, pending: self.method } = match end {
-                JobEnd::Done => self.cell.work_on(state, turn),
-                end => self.cell.end(state, &end, turn),
+    #[inline]
+    fn with<M: OneWay<A>>(self, args: M::Args) -> Poll<()> {
+        let Self(mut state, pending) = self;
+        if const { M::INFO.is_async() } {
+            let begin = move || async move {
+                let (actor, context) = state.get();
+                M::invoke(actor, context, args).await;
             };
+            spare::poll_once(M::INFO.hash(), begin, pending)
+        } else {
+            Poll::Ready(())
         }
-        turn.nanos
-    }
-}
-
-impl<A: DistributedActor> Drop for Suspended<A> {
-    fn drop(&mut self) {
-        if let Some(method) = self.method.take() {
-            drop_safely(method);
-            self.cell.finish(None, Terminated::Stopped);
-        }
-    }
-}
-
-/// Makes the call that runs known to the mailbox and to the method.
-fn enter<A: DistributedActor>(cell: &ActorCell<A>, context: &mut Context<A>, turn: &RunningJob<'_, A::System>) {
-    if let Some(scope) = turn.scope() {
-        cell.mailbox.set_running(scope.call());
-    }
-    context.scope = turn.scope().cloned();
-}
-
-/// Counts an actor that runs on this stack, for as long as this value exists.
-struct InlineDepth;
-
-thread_local! {
-    static INLINE_DEPTH: Cell<u32> = const { Cell::new(0) };
-}
-
-impl InlineDepth {
-    /// Returns `None` if an `async fn` cannot begin here: too deep on the stack, or outside a runtime, whose timers and
-    /// tasks it may need.
-    #[inline]
-    fn enter() -> Option<Self> {
-        tokio::runtime::Handle::try_current().ok()?;
-        let depth = INLINE_DEPTH.get();
-        (depth < INLINE_DEPTH_MAX).then(|| {
-            INLINE_DEPTH.set(depth + 1);
-            Self
-        })
-    }
-}
-
-impl Drop for InlineDepth {
-    #[inline]
-    fn drop(&mut self) {
-        INLINE_DEPTH.set(INLINE_DEPTH.get().saturating_sub(1));
     }
 }

@@ -4,40 +4,30 @@ use std::{
     mem,
     ops::{Deref, DerefMut},
     sync::{Arc, OnceLock, Weak},
-    time::Instant,
+    time::Duration,
 };
 
-use actor_wire::{drop_safely, now};
-use tracing::Span;
+use actor_wire::drop_safely;
 
-use super::mailbox::{Mailbox, Pushed, Sent};
+use super::{mailbox::Mailbox, spare};
 use crate::{
-    ActorSystem, BoxFuture, CallScope, Context, DeadLetter, Dispatcher, DistributedActor, ExitReason, IdOf, Measured,
-    MethodInfo, Outcome, SystemError, Terminated, TraceParent,
-    call::{
-        enqueue::{EnqueueMode, Stop, Tried, WhenFull},
-        parts::Opened,
-        scope::Named,
-        spans::{callee_span, note_panic},
-        surroundings::{OpensScope, Surroundings, as_method, catch_within},
-    },
-    catch_panic,
-    cell::spare,
+    ActorSystem, BoxFuture, CallSide, Calling, Context, DeadLetter, Dispatcher, DistributedActor, ExitReason, IdOf,
+    MethodInfo, Outcome, SystemError, Terminated,
+    call::enqueue::Stop,
     lifecycle::{
         end_listeners::{EndListeners, Links, end_of_state},
         hooks,
         link::ActorEnd,
-        options::{Overflow, Overflowed, SpawnOptions},
+        options::{Overflow, SpawnOptions},
         restart_state::RestartState,
     },
-    scheduler::estimate::Estimates,
-    scheduler::{estimate::RunMode, round::RunOnce},
-    system::Owner,
-    system::{Enqueued, Envelope, Job, LocalActor, OpenCall, Refused, RunNow, Ticket, report},
+    scheduler::{
+        estimate::{Estimate, Estimates, nanos_elsewhere, tell_others},
+        pool::Ready,
+        round::{RunOnce, submit},
+    },
+    system::{Envelope, MethodKinds, Owner, report},
 };
-
-/// How many full mailboxes may redirect one job. Two of them could otherwise redirect it forever.
-const REDIRECTS_MAX: u8 = 8;
 
 /// One actor in this process.
 pub(crate) struct ActorCell<A: DistributedActor> {
@@ -87,6 +77,10 @@ pub(crate) trait StateOwner<A: DistributedActor>: Owner {
 /// A pending method, with the actor's state. Its output says what the method's end means for the actor.
 pub(crate) type PendingMethod<A> = BoxFuture<'static, (Box<CellState<A>>, JobEnd)>;
 
+/// The state after a job, and how the job has ended. Or, as an error, the method if it is pending after its first poll. It is
+/// then polled again without being woken.
+pub(super) type Ran<A> = Result<(Box<CellState<A>>, JobEnd), PendingMethod<A>>;
+
 /// What the end of one job means for its actor.
 pub(crate) enum JobEnd {
     /// The actor goes on.
@@ -99,7 +93,7 @@ pub(crate) enum JobEnd {
 
 /// The part of an actor that the mailbox guards, in memory that another actor may use later.
 pub(crate) struct CellState<A: DistributedActor> {
-    /// `None` only while no actor uses the memory.
+    /// `None` while no actor uses the memory, and while methods that interleave share the state.
     parts: Option<StateParts<A>>,
 }
 
@@ -124,6 +118,16 @@ impl<A: DistributedActor> CellState<A> {
         }
     }
 
+    /// Takes the actor out, for methods that interleave.
+    #[allow(clippy::expect_used, reason = "`refill` follows before the box is used again")]
+    pub(super) fn take_out(&mut self) -> (A, Context<A>) {
+        self.parts.take().map(|parts| (parts.actor, parts.context)).expect("an actor that has not ended")
+    }
+
+    pub(super) fn refill(&mut self, parts: Option<(A, Context<A>)>) {
+        self.parts = parts.map(|(actor, context)| StateParts { actor, context, first: None, cell: None });
+    }
+
     /// Drops the state of an actor that has ended, if there is one.
     pub(crate) fn end(state: Option<Box<Self>>) {
         if let Some(mut state) = state {
@@ -137,7 +141,7 @@ impl<A: DistributedActor> Deref for CellState<A> {
     type Target = StateParts<A>;
 
     #[inline(always)]
-    #[allow(clippy::expect_used, reason = "only `end` takes the parts")]
+    #[allow(clippy::expect_used, reason = "a box without parts is not used")]
     fn deref(&self) -> &StateParts<A> {
         self.parts.as_ref().expect("an actor that has not ended")
     }
@@ -145,7 +149,7 @@ impl<A: DistributedActor> Deref for CellState<A> {
 
 impl<A: DistributedActor> DerefMut for CellState<A> {
     #[inline(always)]
-    #[allow(clippy::expect_used, reason = "only `end` takes the parts")]
+    #[allow(clippy::expect_used, reason = "a box without parts is not used")]
     fn deref_mut(&mut self) -> &mut StateParts<A> {
         self.parts.as_mut().expect("an actor that has not ended")
     }
@@ -189,23 +193,6 @@ impl<A: DistributedActor> ActorCell<A> {
     #[inline]
     pub(crate) fn owner(&self) -> Option<&dyn StateOwner<A>> {
         self.rare.as_ref()?.owner.as_deref()
-    }
-
-    /// Opens the scope of a call of `method` that begins now.
-    pub(super) fn open_scope(
-        &self,
-        method: &'static MethodInfo,
-        deadline: Option<Instant>,
-        trace: Option<TraceParent>,
-        parent: Option<CallScope>,
-    ) -> Option<CallScope> {
-        let name: Arc<dyn Named> = self.me.upgrade()?;
-        Some(CallScope::enter_method(self.system.mint_call_id(), name, method.name(), deadline, trace, parent))
-    }
-
-    /// Returns the surroundings of a one-way message that begins now.
-    pub(super) fn surround_message(&self, method: &'static MethodInfo) -> Surroundings {
-        self.me.upgrade().map(|me| Surroundings::of_message(me, method)).unwrap_or_default()
     }
 
     /// Ends the actor: fails the waiting jobs, gives the id back, drops the state, and announces the end. If a
@@ -298,7 +285,7 @@ impl<A: DistributedActor> ActorCell<A> {
 
     /// Ends the actor like `finish`, from outside its tasks. If dropping the state is work, a task of the system does
     /// it.
-    fn finish_elsewhere(&self, state: Box<CellState<A>>, how: Terminated) {
+    pub(super) fn finish_elsewhere(&self, state: Box<CellState<A>>, how: Terminated) {
         match self.me.upgrade() {
             Some(cell) if state.is_work_to_drop() => {
                 self.run_elsewhere(move || cell.finish(Some(state), how));
@@ -324,7 +311,7 @@ impl<A: DistributedActor> ActorCell<A> {
 
     pub(crate) fn dead_letter(&self, method: Option<&'static MethodInfo>, error: SystemError) {
         let method = method.map_or("when_local", MethodInfo::name);
-        report(&self.system, DeadLetter::new(self.name(), method, error));
+        report(&self.system, DeadLetter::new(self.id.to_string(), method, error));
     }
 
     /// Schedules the actor: when its turn comes, it runs `job` and what is in its mailbox.
@@ -333,98 +320,6 @@ impl<A: DistributedActor> ActorCell<A> {
         let Some(cell) = self.me.upgrade() else { return };
         (state.first, state.cell) = (job, Some(cell));
         self.run_soon(state);
-    }
-
-    /// Applies `policy` to a job that found the mailbox full.
-    fn overflowed(&self, job: Envelope<A>, policy: &Overflow<A>) -> Result<Enqueued<A::System>, Refused<A>> {
-        let full = || SystemError::Overloaded { what: format!("the mailbox of actor {} is full", self.id).into() };
-        match policy {
-            Overflow::Wait => match self.mailbox.push(job, usize::MAX, None, descends) {
-                Pushed::Full(job) => Err(Refused { job, error: full() }),
-                pushed => self.pushed(pushed),
-            },
-            Overflow::Reject => Err(Refused { job, error: full() }),
-            Overflow::DropNewest => {
-                self.refuse(job, full());
-                Ok(Enqueued::Started)
-            }
-            Overflow::DropOldest => {
-                if let Some(oldest) = self.mailbox.displace() {
-                    self.refuse(oldest, full());
-                }
-                self.overflowed(job, &Overflow::Wait)
-            }
-            Overflow::Redirect(other) => match (crate::ActorRef::local(other), job.redirected()) {
-                (Some(local), (job, redirects)) if other.id() != &self.id && redirects <= REDIRECTS_MAX => {
-                    Ok(match local.0.enqueue(job, EnqueueMode::QUEUED)? {
-                        Enqueued::Started => Enqueued::Started,
-                        Enqueued::Waiting(ticket) => {
-                            let redirected = ticket.redirected.or_else(|| Some(local.erase()));
-                            Enqueued::Waiting(Ticket { redirected, ..ticket })
-                        }
-                    })
-                }
-                (_, (job, _)) => Err(Refused { job, error: full() }),
-            },
-            Overflow::Decide(decide) => {
-                let decided = catch_panic(|| decide(job.method())).ok();
-                self.decided(job, decided, full)
-            }
-            Overflow::Transform(transform) => {
-                let (method, mut decided) = (job.method(), None);
-                let mut job = job.into_job();
-                job.work.with_arguments(&mut |arguments| {
-                    decided = catch_panic(|| transform(&mut Overflowed { method, arguments })).ok();
-                });
-                self.decided(job.into(), decided, full)
-            }
-        }
-    }
-
-    /// Applies what a function has decided for a job. A function that panics has not decided.
-    fn decided(
-        &self,
-        job: Envelope<A>,
-        decided: Option<Overflow<A>>,
-        full: impl FnOnce() -> SystemError,
-    ) -> Result<Enqueued<A::System>, Refused<A>> {
-        match decided {
-            // Only one decision is allowed: a function that returns functions could go on forever.
-            Some(Overflow::Decide(_) | Overflow::Transform(_)) | None => Err(Refused { job, error: full() }),
-            Some(decided) => self.overflowed(job, &decided),
-        }
-    }
-
-    fn pushed(&self, pushed: Pushed<Box<CellState<A>>, Envelope<A>>) -> Result<Enqueued<A::System>, Refused<A>> {
-        match pushed {
-            Pushed::Start(state, job, mode) => {
-                self.start(state, job, mode);
-                Ok(Enqueued::Started)
-            }
-            Pushed::Queued { ticket, has_room } => {
-                if let Some(owner) = self.owner() {
-                    owner.state_is_needed(self);
-                }
-                Ok(Enqueued::Waiting(Ticket { number: ticket, has_room, redirected: None }))
-            }
-            Pushed::Full(job) => {
-                let policy = self.rare.as_ref().map_or(&Overflow::Reject, |rare| &rare.overflow);
-                self.overflowed(job, policy)
-            }
-            Pushed::Deadlock(job) => Err(Refused { error: deadlock(job.parent(), job.method(), self), job }),
-            Pushed::Ended(job) => Err(Refused { job, error: self.gone_for_now() }),
-        }
-    }
-
-    /// Returns how many jobs may be queued beyond the mailbox's capacity.
-    fn excess(&self, full: WhenFull) -> usize {
-        match full {
-            WhenFull::Ignore => usize::MAX,
-            _ if !self.waits_for_room() => 0,
-            WhenFull::Wait => usize::MAX,
-            WhenFull::Fail => 0,
-            WhenFull::Exceed => self.system.settings().mailbox_excess_max,
-        }
     }
 
     /// Returns the error for jobs that are not accepted: the actor has ended, or is without a state.
@@ -438,137 +333,11 @@ impl<A: DistributedActor> ActorCell<A> {
     }
 
     fn unknown(&self) -> SystemError {
-        SystemError::UnknownActor { actor: self.name().into() }
-    }
-}
-
-impl<A: DistributedActor> Named for ActorCell<A> {
-    fn name(&self) -> String {
-        self.id.to_string()
-    }
-
-    fn run_beside(&self, rest: BoxFuture<'static, ()>) {
-        drop(self.system.execute(rest));
-    }
-
-    fn dead_letter(&self, method: &'static MethodInfo, error: SystemError) {
-        ActorCell::dead_letter(self, Some(method), error);
-    }
-}
-
-impl<A: DistributedActor> OpensScope for ActorCell<A> {
-    fn open_message(self: Arc<Self>, method: &'static MethodInfo) -> Option<CallScope> {
-        let scope = self.open_scope(method, None, None, None)?;
-        self.mailbox.set_running(scope.call());
-        Some(scope)
-    }
-}
-
-impl<A: DistributedActor> LocalActor<A, Context<A>> for ActorCell<A> {
-    #[inline]
-    fn try_run(&self, method: &'static MethodInfo, open: OpenCall<'_>, run: RunNow<'_, A>) -> Tried {
-        if A::HAS_CONDITIONS {
-            return Tried::NotNow;
-        }
-        match self.mailbox.take(method.place(), self.system.settings().inline_time_max) {
-            Some(taken) if self.owner().is_none_or(|owner| owner.may_read() && !self.mailbox.is_stopping()) => {
-                self.run_taken(taken, method, open, run)
-            }
-            Some((state, _)) => {
-                self.give_back(state);
-                Tried::NotNow
-            }
-            None => self.try_run_bound(method, open, run),
-        }
-    }
-
-    fn enqueue(
-        &self,
-        job: Envelope<A>,
-        EnqueueMode { inline, full }: EnqueueMode,
-    ) -> Result<Enqueued<A::System>, Refused<A>> {
-        let excess = self.excess(full);
-        let judged = match job.method() {
-            Some(method) if inline => Some((method.place(), self.system.settings().inline_time_max)),
-            _ => None,
-        };
-        let mut pushed = self.mailbox.push(job, excess, judged, descends);
-        if inline
-            && let Pushed::Start(_, _, mode) = &mut pushed
-            && self.is_within()
-        {
-            *mode = RunMode::Inline;
-        }
-        self.pushed(pushed)
-    }
-
-    fn send(&self, message: Envelope<A>, full: WhenFull) -> Option<Box<SystemError>> {
-        self.note_call(|| message.method());
-        if let Some(state) = self.mailbox.take_for_later() {
-            self.schedule(state, Some(message));
-            return None;
-        }
-        let message = match self.mailbox.send(message, || self.excess(full)) {
-            Sent::Start(state) => {
-                self.schedule(state, None);
-                return None;
-            }
-            Sent::Queued => return None,
-            Sent::NotPlain(message) => message,
-        };
-        self.enqueue(message, EnqueueMode { inline: false, full }).err().map(|refused| Box::new(refused.error))
-    }
-
-    fn notify(&self, job: Box<Job<A>>) {
-        if let Err(refused) = self.pushed(self.mailbox.push(job.into(), usize::MAX, None, descends)) {
-            self.refuse(refused.job, refused.error);
-        }
+        SystemError::UnknownActor { actor: self.id.to_string().into() }
     }
 }
 
 impl<A: DistributedActor> ActorCell<A> {
-    /// Runs a `fn` with the state that was taken for it.
-    #[inline(always)]
-    pub(super) fn run_taken(
-        &self,
-        (mut state, mode): (Box<CellState<A>>, RunMode),
-        method: &'static MethodInfo,
-        open: OpenCall<'_>,
-        run: RunNow<'_, A>,
-    ) -> Tried {
-        self.note_call(|| Some(method));
-        let _running = self.count(method);
-        let started = (mode == RunMode::InlineAndMeasure).then(now);
-        let ran = if method.uses_context() {
-            match open() {
-                Ok(opened) => self.run_in_scope(&mut state, method, opened, run),
-                Err(error) => {
-                    self.give_back(state);
-                    return Tried::Refused(error);
-                }
-            }
-        } else {
-            let StateParts { actor, context, .. } = &mut **state;
-            let run = || as_method(|| catch_panic(|| run(actor, context))).inspect_err(|_| note_panic(method));
-            self.in_span(method, || open().ok()?.trace, run)
-        };
-        if let Some(started) = started {
-            let elapsed = now().saturating_duration_since(started);
-            self.has_run_for(method, elapsed, Measured::Sample);
-        }
-        match ran {
-            Ok(()) => {
-                self.give_back(state);
-                Tried::Ran
-            }
-            Err(message) => {
-                state.context.panicked(Some(method), message.as_deref());
-                self.finish_elsewhere(state, Terminated::Panicked);
-                Tried::Panicked(message)
-            }
-        }
-    }
-
     pub(crate) fn stop_itself(&self, stop: Stop) {
         match self.mailbox.stop(stop) {
             // The actor has to run once more to stop in order.
@@ -578,32 +347,111 @@ impl<A: DistributedActor> ActorCell<A> {
         }
     }
 
-    fn run_in_scope(
-        &self,
-        state: &mut CellState<A>,
-        method: &'static MethodInfo,
-        opened: Opened,
-        run: RunNow<'_, A>,
-    ) -> Result<(), Option<Box<str>>> {
-        let Opened { deadline, trace, parent, .. } = opened;
-        let scope = self.open_scope(method, deadline, trace, parent);
-        state.context.scope.clone_from(&scope);
-        let mut scope = scope.into();
-        let StateParts { actor, context, .. } = &mut **state;
-        let span = callee_span(self.system.settings(), method, &self.id, context.scope.as_ref(), || trace);
-        let _entered = span.as_ref().map(Span::enter);
-        let ran = catch_within(&mut scope, &mut || run(actor, context));
-        if ran.is_err() {
-            note_panic(method);
-        }
-        context.scope = None;
-        ran
-    }
-
     #[inline]
     pub(crate) fn give_back(&self, state: Box<CellState<A>>) {
         if let Some(state) = self.mailbox.restore(state) {
             self.schedule(state, None);
+        }
+    }
+}
+
+/// Where the actor runs, and what is known of its methods.
+impl<A: DistributedActor> ActorCell<A> {
+    pub(crate) fn dispatcher(&self) -> Option<&Dispatcher> {
+        self.rare.as_ref()?.dispatcher.as_ref()
+    }
+
+    /// Runs a task of the actor, on its dispatcher if it has one. Without a runtime the task is dropped.
+    pub(crate) fn run_task(&self, task: BoxFuture<'static, ()>) {
+        match self.dispatcher() {
+            Some(dispatcher) => dispatcher.execute(&self.system, task),
+            None => drop(self.system.execute(task)),
+        }
+    }
+
+    /// Runs `ready` soon, on the actor's dispatcher if it has one.
+    pub(super) fn run_soon(&self, ready: Box<dyn Ready>) {
+        match self.dispatcher() {
+            Some(dispatcher) => dispatcher.submit(&self.system, ready),
+            None => submit(&self.system, ready),
+        }
+    }
+
+    /// Returns `true` if `method` is one of those that interleave.
+    #[inline]
+    pub(super) fn interleaves(method: &MethodInfo) -> bool {
+        let is_reentrant = const { MethodKinds::of(A::METHODS).has_interleaving };
+        is_reentrant
+            && !method.is_of_protocol()
+            && A::METHODS.get(method.position()).is_some_and(|entry| entry.interleaves)
+    }
+
+    /// Returns what is known of a method's run time.
+    #[inline(always)]
+    pub(super) fn estimate(&self, method: &'static MethodInfo) -> Estimate {
+        let (place, limit) = (method.place(), self.system.settings().inline_time_max);
+        let estimate = self.estimates(method).estimate(place, limit);
+        if estimate.nanos > 0 {
+            return estimate;
+        }
+        match nanos_elsewhere(method.hash()) {
+            Some(nanos) => Estimate { nanos, is_of_others: true, ..estimate },
+            None => estimate,
+        }
+    }
+
+    /// Returns the estimates that `method` is in. Callers see only those of the mailbox, which leaves out the methods that
+    /// they may not simply run: those on a dispatcher, and those that the owner guards.
+    #[inline]
+    pub(super) fn estimates(&self, method: &MethodInfo) -> &Estimates {
+        match &self.rare {
+            Some(rare) if rare.dispatcher.is_some() || self.owner().is_some_and(|owner| owner.guards(method)) => {
+                &rare.estimates
+            }
+            _ => self.mailbox.estimates(),
+        }
+    }
+
+    /// Records how long the method took, for this actor and others.
+    pub(super) fn measured(&self, method: &'static MethodInfo, elapsed: Duration) {
+        tell_others(method.hash(), (elapsed <= self.system.settings().inline_time_max).then_some(elapsed));
+        self.estimates(method).record(method.place(), A::METHODS.len(), elapsed);
+    }
+
+    /// Counts a `fn` that begins. The result has to live until it ends.
+    ///
+    /// Inlined, because saving registers for a call would take a third of it.
+    #[inline(always)]
+    pub(super) fn count(&self, method: &'static MethodInfo) -> Option<Calling> {
+        self.count_begun(method);
+        self.system.statistics()?.note_running(method)
+    }
+
+    /// Counts a method that begins. That is before its reply, so that its caller finds the call counted.
+    #[inline(always)]
+    pub(super) fn count_begun(&self, method: &'static MethodInfo) {
+        self.mailbox.set_latest(method.place());
+        if let Some(statistics) = self.system.statistics() {
+            statistics.count(method, CallSide::Callee);
+        }
+    }
+
+    /// Records the end of the actor, or of one of its states.
+    fn note_end(&self, reason: &ExitReason) {
+        if let Some(statistics) = self.system.statistics() {
+            statistics.ended(&self.id, std::any::type_name::<A>(), reason);
+        }
+    }
+
+    /// Returns `true` if a method runs, or is about to.
+    pub(crate) fn is_busy(&self) -> bool {
+        match self.mailbox.take_unless_needed() {
+            // A caller that comes at this moment waits for the state, as for a short method.
+            Some(state) => {
+                self.give_back(state);
+                false
+            }
+            None => !self.mailbox.has_ended(),
         }
     }
 }
@@ -678,15 +526,4 @@ impl<A: DistributedActor> CellState<A> {
     fn is_work_to_drop(&self) -> bool {
         mem::needs_drop::<A>() || self.context.has_children()
     }
-}
-
-/// Returns `true` if `job` descends from a running call.
-fn descends<A: DistributedActor>(job: &Envelope<A>, runs: &dyn Fn(u64) -> bool) -> bool {
-    job.parent().is_some_and(|parent| parent.descends_from(runs))
-}
-
-fn deadlock(parent: Option<&CallScope>, method: Option<&'static MethodInfo>, actor: &dyn Named) -> SystemError {
-    let mut chain = parent.map(CallScope::describe).unwrap_or_default();
-    chain.push(format!("{} of {}", method.map_or("when_local", MethodInfo::name), actor.name()));
-    SystemError::Deadlock { chain }
 }

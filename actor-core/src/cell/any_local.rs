@@ -3,17 +3,32 @@
 use std::{
     any::{Any, TypeId},
     fmt,
-    sync::Arc,
+    sync::{Arc, MutexGuard, OnceLock, Weak},
     task::{Poll, Waker},
+    time::{Duration, Instant},
 };
 
-use super::{actor_cell::ActorCell, implementation::Implementation};
+use super::{
+    actor_cell::ActorCell,
+    implementation::{Implementation, entry},
+    mailbox::LongRun,
+};
 use crate::{
-    ActorState, ActorSystem, AnyLocal, Callable, CancelToken, DecoderOf, DistributedActor, Entry, HandlerOf, IdOf,
-    IncomingCall, Local, MethodInfo, MethodTypes, ResultHandler, SystemError, Terminated, WeakAnyLocal,
+    ActorState, ActorSystem, AnyLocal, BoxFuture, CallScope, Callable, CancelToken, DecoderOf, DistributedActor,
+    HandlerOf, IdOf, IncomingCall, LinkSignal, Local, MethodInfo, MethodTypes, ResultHandler, SystemError, Terminated,
+    TraceParent, WeakAnyLocal,
     call::enqueue::Stop,
+    call::{scope::Named, surroundings::OpensScope},
     lifecycle::ending::Ended,
+    lifecycle::{
+        end_listeners::{EndListeners, LinkState},
+        hooks::unattended,
+        link::LinkKind,
+        links::LinkedCell,
+    },
+    statistics::look::look,
     system::{AnyLocalActor, Owner},
+    system::{Linkable, LocalActor},
 };
 
 impl<S: ActorSystem> AnyLocal<S> {
@@ -296,7 +311,7 @@ impl<A: DistributedActor> AnyLocalActor<A::System> for ActorCell<A> {
     }
 
     fn look(&self, waiting_max: usize) -> ActorState<IdOf<A>> {
-        ActorCell::look(self, waiting_max)
+        look(self, waiting_max)
     }
 
     fn may_be_stuck(&self) -> bool {
@@ -306,10 +321,109 @@ impl<A: DistributedActor> AnyLocalActor<A::System> for ActorCell<A> {
     fn is_busy(&self) -> bool {
         ActorCell::is_busy(self)
     }
+
+    fn poll_stop_now(&self, waker: &Waker) -> bool {
+        self.mailbox.poll_stop_now(waker)
+    }
+
+    fn record_time(&self, method: &'static MethodInfo, elapsed: Duration) {
+        self.measured(method, elapsed);
+    }
+
+    fn begin_long(&self, run: LongRun) -> u64 {
+        self.mailbox.begin_long(run)
+    }
+
+    fn end_long(&self, number: u64) {
+        self.mailbox.end_long(number);
+    }
+
+    fn leave(&self, method: &'static MethodInfo, call: u64) {
+        if Self::interleaves(method) { self.mailbox.end_shared(call) } else { self.mailbox.set_running(0) }
+    }
 }
 
-/// Returns the entry of a method that the actor has itself, or by a protocol.
-pub(crate) fn entry<A: DistributedActor>(method: &MethodInfo) -> Option<&'static Entry<A>> {
-    let own = A::METHODS.get(method.position()).filter(|entry| entry.info.hash() == method.hash());
-    own.or_else(|| Implementation::method(method.hash()))
+impl<A: DistributedActor> OpensScope for ActorCell<A> {
+    fn open_scope(
+        self: Arc<Self>,
+        method: &'static MethodInfo,
+        deadline: Option<Instant>,
+        trace: Option<TraceParent>,
+        parent: Option<CallScope>,
+    ) -> CallScope {
+        let call = self.system.mint_call_id();
+        if Self::interleaves(method) {
+            self.mailbox.begin_shared(Some(call))
+        } else {
+            self.mailbox.set_running(call)
+        }
+        CallScope::enter_method(call, self, method.name(), deadline, trace, parent)
+    }
+}
+
+impl<A: DistributedActor> Named for ActorCell<A> {
+    fn name(&self) -> String {
+        self.id.to_string()
+    }
+
+    fn run_beside(&self, rest: BoxFuture<'static, ()>) {
+        drop(self.system.execute(rest));
+    }
+
+    fn dead_letter(&self, method: &'static MethodInfo, error: SystemError) {
+        ActorCell::dead_letter(self, Some(method), error);
+    }
+}
+
+impl<A: DistributedActor> LinkedCell<A::System> for ActorCell<A> {
+    fn listeners_slot(&self) -> &OnceLock<Arc<EndListeners<A::System>>> {
+        &self.listeners
+    }
+
+    fn weak(&self) -> Weak<dyn LinkedCell<A::System>> {
+        self.me()
+    }
+
+    fn tell_of_end(&self, life: u64, who: IdOf<A>, how: Terminated) {
+        let listeners = self.listeners().clone();
+        self.notify(unattended(move |actor: &mut A, context| {
+            let is_same_state = listeners.link_state().life == life;
+            Box::pin(async move {
+                if is_same_state {
+                    actor.__on_terminated(context, who, how).await;
+                }
+            })
+        }));
+    }
+
+    fn stop_present_state(&self, locked: MutexGuard<'_, LinkState<A::System>>) {
+        let Some(state) = self.mailbox.stop(Stop::AfterCurrent) else { return };
+        drop(locked);
+        // Not on this stack, because linked actors may end each other in a long chain.
+        self.schedule(state, None);
+    }
+}
+
+impl<A: DistributedActor> Linkable<A::System> for ActorCell<A> {
+    fn trap(&self) {
+        self.listeners().link_state().links.traps = true;
+    }
+
+    fn link_to(&self, id: IdOf<A>, local: Option<WeakAnyLocal<A::System>>, kind: LinkKind) {
+        self.links().add_link(id, local, kind);
+    }
+
+    fn unlink_from(&self, id: &IdOf<A>) {
+        self.links().remove_link(id);
+    }
+
+    fn link_signal(&self, from: IdOf<A>, local: Option<WeakAnyLocal<A::System>>, signal: LinkSignal) {
+        self.links().receive(from, local, signal);
+    }
+}
+
+impl<A: DistributedActor> ActorCell<A> {
+    pub(crate) fn links(&self) -> &(dyn LinkedCell<A::System> + 'static) {
+        self
+    }
 }

@@ -1,19 +1,21 @@
 //! Executes calls from other nodes: decodes the arguments, runs the method, and replies.
 
-use std::{any::Any, fmt, sync::Arc};
+use std::{any::Any, fmt, marker::PhantomData, sync::Arc, task::Poll};
 
-use actor_wire::{decode_arguments, now_or_never};
+use actor_wire::decode_arguments;
 
+use super::{held::Access, spare};
 use crate::{
     ActorSystem, Arguments, Callable, CancelToken, DecoderOf, DistributedActor, Entry, FailureOf, HandlerOf,
-    IncomingCall, InvocationEncoder, Method, MethodInfo, MethodTypes, Permit, Reply, ResultHandler, SystemError,
+    IncomingCall, InvocationEncoder, Method, MethodInfo, MethodTypes, OnceReply, Reply, ResultHandler, Returned,
+    SystemError,
+    call::direct::{Exchange, Recipient, begin_now, may_begin_now, run_now},
     call::{
         enqueue::{EnqueueMode, Tried},
-        parts::CallParts,
+        parts::{CallParts, Opened},
         peer_answer::PeerAnswer,
         reply_cell::ReplyReceiver,
         result_to::Receiver,
-        spans::note_returned,
     },
     system::method::types_of,
     system::{Enqueued, Job, LocalActor, Ticket},
@@ -30,6 +32,8 @@ impl<A: DistributedActor> Entry<A> {
             record: record::<A, M>,
             ready: M::READY,
             interleaves: M::INTERLEAVES,
+            lend: M::lend,
+            poll_first: poll_first::<A, M>,
         }
     }
 
@@ -68,93 +72,122 @@ fn record<A: DistributedActor, M: Method<A>>(
     encoder.done()
 }
 
+/// Polls `M` for the first time, for a caller that runs it on its own task.
+fn poll_first<A: DistributedActor, M: Method<A>>(access: &mut dyn Any, exchange: &mut dyn Any) {
+    if const { may_begin_now::<M, A>() }
+        && let Some(access) = access.downcast_mut::<Option<Access<A>>>().and_then(Option::take)
+        && let Some(Exchange { args, result, pending }) = exchange.downcast_mut::<Exchange<M::Args, Returned<M, A>>>()
+        && let Some(args) = args.take()
+    {
+        let key = M::INFO.hash().rotate_left(32);
+        let polled = match access {
+            Access::Alone(mut state) if const { !M::INTERLEAVES } => {
+                let begin = move || async move {
+                    let (actor, context) = state.get();
+                    M::invoke(actor, context, args).await
+                };
+                spare::poll_once(key, begin, pending)
+            }
+            Access::Shared(state) if const { M::INTERLEAVES } => {
+                let begin = move || async move {
+                    let method = {
+                        let (actor, context) = state.get();
+                        M::invoke_shared(actor, context, args)
+                    };
+                    method.await
+                };
+                spare::poll_once(key, begin, pending)
+            }
+            _ => return,
+        };
+        if let Poll::Ready(returned) = polled {
+            *result = Some(returned);
+        }
+    }
+}
+
+/// The handler of a call from another node. It stays here until the method has returned, so that a panic can be reported.
+struct Answerer<R, H>(Option<H>, PhantomData<R>);
+
+impl<R: Reply<H::Requirement>, H: ResultHandler> Recipient<Result<R::Value, R::Error>> for Answerer<R, H> {
+    #[inline(always)]
+    fn begin(&mut self) {
+        H::on_begin();
+    }
+
+    #[inline(always)]
+    fn receive(&mut self, result: Result<R::Value, R::Error>) {
+        if let Some(handler) = self.0.take() {
+            R::answer(result, handler);
+        }
+    }
+}
+
 pub(crate) fn execute<A: DistributedActor, M: Method<A>>(
     actor: &dyn LocalActor<A>,
     decoder: DecoderOf<A>,
     handler: HandlerOf<A>,
     call: IncomingCall,
 ) -> Option<CancelToken> {
-    let (args, permit) = match decode_arguments::<M::Args, _>(M::INFO, decoder) {
+    let (args, mut permit) = match decode_arguments::<M::Args, _>(M::INFO, decoder) {
         Ok(taken) => taken,
         Err(error) => {
             handler.on_failure(error);
             return None;
         }
     };
-    let has_metadata = call.parent.as_ref().is_some_and(|parent| parent.metadata().is_some());
-    let may_run_now = call.inline && call.once.is_none() && !has_metadata;
+    let IncomingCall { inline, ref once, ref parent, .. } = call;
+    let (once, has_metadata) = (once.clone(), parent.as_ref().is_some_and(|parent| parent.metadata().is_some()));
+    let may_run_now = inline && once.is_none();
+    let (mut args, mut answerer) = (Some(args), Answerer::<M::Reply, _>(Some(handler), PhantomData));
     let mut call = Some(call);
-    let mut pending = Some((args, handler));
-    if const { !M::INFO.is_async() } && may_run_now {
-        let open = &mut || match call.take() {
-            Some(call) => Ok(call.open()),
-            None => Err(SystemError::Cancelled),
-        };
-        // The handler stays outside the closure until the method has returned, so that a panic can be reported to the
-        // caller.
-        let mut handler = None;
-        let tried = actor.try_run(M::INFO, open, &mut |actor, context| {
-            if let Some((args, reply_to)) = pending.take() {
-                let reply_to = handler.insert(Some(reply_to));
-                HandlerOf::<A>::on_begin();
-                if let Some(result) = now_or_never(M::invoke(actor, context, args))
-                    && let Some(reply_to) = reply_to.take()
-                {
-                    note_returned(&result);
-                    M::Reply::answer(result, reply_to);
-                }
-            }
-        });
-        match tried {
+    if const { !M::INFO.is_async() } && may_run_now && !has_metadata {
+        let open = &mut || call.take().map(IncomingCall::open).ok_or(SystemError::Cancelled);
+        let error = match run_now::<M, A>(actor, &mut args, open, &mut answerer) {
             Tried::Ran => return None,
-            Tried::Panicked(message) => {
-                if let Some(Some(handler)) = handler {
-                    handler.on_failure(SystemError::Panicked { method: M::INFO.name().into(), message });
-                }
-                return None;
-            }
-            Tried::Refused(error) => {
-                if let Some((_, handler)) = pending {
-                    handler.on_failure(error);
-                }
-                return None;
-            }
-            Tried::NotNow => {}
+            Tried::Panicked(message) => Some(SystemError::Panicked { method: M::INFO.name().into(), message }),
+            Tried::Refused(error) => Some(error),
+            Tried::NotNow => None,
+        };
+        if let Some(error) = error {
+            answerer.0?.on_failure(error);
+            return None;
         }
     }
-    match (pending, call) {
-        (Some((args, handler)), Some(call)) => queue::<A, M>(actor, args, permit, handler, call),
-        _ => None,
+    let (mut args, mut opened) = (args?, call?.open());
+    if const { may_begin_now::<M, A>() } && may_run_now && !opened.timeout.is_zero() {
+        let mut cancel = None;
+        let wait = &mut |answerer: &mut Answerer<_, _>, opened| {
+            let (answer, parts) = parts_of(answerer.0.take(), opened, None);
+            cancel.clone_from(&parts.cancel);
+            (Receiver::Peer(answer, permit.take()), parts)
+        };
+        let Some(unused) = begin_now::<M, A, _>(actor, args, &mut opened, &mut answerer, wait) else { return cancel };
+        args = unused;
     }
-}
-
-fn queue<A: DistributedActor, M: Method<A>>(
-    actor: &dyn LocalActor<A>,
-    args: M::Args,
-    permit: Option<Permit>,
-    handler: HandlerOf<A>,
-    call: IncomingCall,
-) -> Option<CancelToken> {
-    if let Some(once) = &call.once {
+    if let Some(once) = &once {
         once.set_types(types_of::<A, M>());
     }
-    let answer = Arc::new(PeerAnswer::new(handler));
-    let (parts, inline) = parts_of(answer.clone(), call);
+    let (answer, parts) = parts_of(answerer.0, opened, once);
     submit(actor, Job::invoke::<M>(args, Receiver::Peer(answer, permit), Some(parts)), inline)
 }
 
-/// Returns the parts of the call, and whether it may run at once.
-fn parts_of(answer: Arc<impl ReplyReceiver + 'static>, call: IncomingCall) -> (Box<CallParts>, bool) {
-    let (once, inline) = (call.once.clone(), call.inline);
+/// Returns the answer and the parts of a call that waits.
+fn parts_of<H: ResultHandler>(
+    handler: Option<H>,
+    opened: Opened,
+    once: Option<Arc<OnceReply>>,
+) -> (Arc<PeerAnswer<H>>, Box<CallParts>) {
+    let answer = Arc::new(PeerAnswer::new(handler));
     let receiver: Arc<dyn ReplyReceiver> = match &once {
         Some(once) => once.clone(),
-        None => answer,
+        None => answer.clone(),
     };
-    let mut parts = CallParts::of_call(receiver, call.open());
+    let mut parts = CallParts::of_call(receiver, opened);
     // A caller may come back for the result of a call that takes effect once, so that call is not cancelled.
     parts.cancel = if once.is_none() { Some(CancelToken::new()) } else { None };
     parts.once = once;
-    (parts, inline)
+    (answer, parts)
 }
 
 fn submit<A: DistributedActor>(actor: &dyn LocalActor<A>, job: Box<Job<A>>, inline: bool) -> Option<CancelToken> {

@@ -10,12 +10,8 @@ use std::{
 
 use super::actor_cell::ActorCell;
 use crate::{
-    BoxFuture, Callable, Context, DistributedActor, Entry, Local, MethodInfo, Protocol, ProtocolContext, SystemError,
-    call::enqueue::{EnqueueMode, Tried, WhenFull},
-    system::{
-        Change, Enqueued, Envelope, FindProtocols, Job, LocalActor, OpenCall, Refused, RunNow, Work,
-        protocol::ProtocolSlot,
-    },
+    DistributedActor, Entry, Local, MethodInfo, Protocol,
+    system::{FindProtocols, LocalActor, protocol::ProtocolSlot},
 };
 
 /// The implementation of one protocol by `A`.
@@ -228,66 +224,8 @@ impl<A: DistributedActor> Local<A> {
     }
 }
 
-impl<A: DistributedActor, P: ?Sized + Protocol<A>> LocalActor<P, ProtocolContext> for ActorCell<A> {
-    #[inline]
-    fn try_run(&self, method: &'static MethodInfo, open: OpenCall<'_>, run: RunNow<'_, P>) -> Tried {
-        LocalActor::<A>::try_run(self, method, open, &mut |actor, context| run(P::of(actor), context))
-    }
-
-    fn enqueue(&self, job: Envelope<P>, entry: EnqueueMode) -> Result<Enqueued<A::System>, Refused<P>> {
-        match LocalActor::<A>::enqueue(self, of_actor(job), entry) {
-            Ok(enqueued) => Ok(enqueued),
-            Err(Refused { mut job, error }) => {
-                Err(Refused { job: Job::without_work(job.method(), job.take_call()).into(), error })
-            }
-        }
-    }
-
-    fn send(&self, message: Envelope<P>, full: WhenFull) -> Option<Box<SystemError>> {
-        LocalActor::<A>::send(self, of_actor(message), full)
-    }
-
-    fn notify(&self, job: Box<Job<P>>) {
-        LocalActor::<A>::notify(self, job.through());
-    }
-}
-
-impl<A: ?Sized + Callable> Job<A> {
-    /// Returns the job of a protocol as a job of an actor that implements it.
-    fn through<B: DistributedActor>(mut self: Box<Self>) -> Box<Job<B>>
-    where
-        A: Protocol<B>,
-    {
-        let (method, kind, call) = (self.method, self.kind, self.call.take());
-        Box::new(Job { method, kind, call, shared: None, work: Through(self) })
-    }
-}
-
-/// Returns the work as the actor's mailbox holds it.
-fn of_actor<A: DistributedActor, P: ?Sized + Protocol<A>>(envelope: Envelope<P>) -> Envelope<A> {
-    match envelope {
-        Envelope::Message(never) => match never {},
-        Envelope::Job(job) => job.through().into(),
-    }
-}
-
-/// The work of a job for a protocol's implementation.
-struct Through<P: ?Sized + Callable>(Box<Job<P>>);
-
-impl<A: DistributedActor, P: ?Sized + Protocol<A>> Work<A> for Through<P> {
-    fn run(&mut self, actor: &mut A, context: &Context<A>) {
-        self.0.work.run(P::of(actor), context);
-    }
-
-    fn begin<'a>(&mut self, actor: &'a mut A, context: &'a Context<A>) -> BoxFuture<'a, ()> {
-        self.0.work.begin(P::of(actor), context)
-    }
-
-    fn with_arguments(&mut self, change: Change<'_>) {
-        self.0.work.with_arguments(change);
-    }
-
-    fn take_arguments(&mut self) -> Option<Box<dyn Any + Send>> {
-        self.0.work.take_arguments()
-    }
+/// Returns the entry of a method that the actor has itself, or by a protocol.
+pub(crate) fn entry<A: DistributedActor>(method: &MethodInfo) -> Option<&'static Entry<A>> {
+    let own = A::METHODS.get(method.position()).filter(|entry| entry.info.hash() == method.hash());
+    own.or_else(|| Implementation::method(method.hash()))
 }

@@ -1,189 +1,188 @@
-//! The pending methods of a reentrant actor. One task polls them all, so that one runs at a time.
+//! The pending methods of a reentrant actor.
+//!
+//! Only the thread that has their set may run one of them, or begin another. That is the actor's activity, or a caller that
+//! has borrowed the set from the mailbox.
 
 use std::{
+    any::Any,
     pin::Pin,
+    sync::Arc,
     task::{Context as TaskContext, Poll, Waker},
 };
 
 use super::{
-    actor_cell::{ActorCell, CellState, JobEnd, StateParts},
+    actor_cell::{ActorCell, CellState, JobEnd, Ran},
+    held::Borrowed,
     mailbox::NextShared,
-    running_job::{Interruption, RunningJob},
+    running_job::{Interruption, PendingJob, RunningJob},
+    spare,
 };
 use crate::{
-    BoxFuture, CallScope, Context, DistributedActor, Measured,
-    scheduler::future_set::{FutureSet, Reserved},
-    system::{SharedWork, lend::Lent},
+    BoxFuture, Context, DistributedActor, Measured,
+    scheduler::future_set::FutureSet,
+    system::{Job, LendOf, lend::Lent},
 };
 
-/// Runs a job that may interleave, and all that may run beside it, until none is left. The output says what this means
-/// for the actor.
-///
-/// If it is dropped early, the callers of pending jobs learn that the actor was stopped.
-pub(super) struct Interleaving<'a, A: DistributedActor> {
-    cell: &'a ActorCell<A>,
-    actor: Lent<'a, A>,
-    context: &'a Context<A>,
-    /// The first job, until the first poll.
-    first: Option<InterleavedJob<'a, A>>,
-    /// `true` if the first poll is on the caller's task, which only the first job may hold up.
-    inline: bool,
-    futures: FutureSet<InterleavedJob<'a, A>>,
-    handled: usize,
-    /// How many jobs may begin, and how many may be polled again, before other tasks of the thread run.
-    handled_max: usize,
+/// The state of a reentrant actor, and the methods that share it.
+pub(super) struct PendingSet<A: DistributedActor> {
+    jobs: FutureSet<PendingJob<A::System>>,
+    lent: Lent<A, Context<A>>,
+    /// Set if the actor has to end.
+    end: Option<JobEnd>,
 }
 
-impl<'a, A: DistributedActor> Interleaving<'a, A> {
-    /// Begins with `work`, whose turn has come.
-    pub(crate) fn new(
-        cell: &'a ActorCell<A>,
-        state: &'a mut CellState<A>,
-        (turn, work): (RunningJob<'a, A::System>, SharedWork<A>),
-        inline: bool,
-        (handled, handled_max): (usize, usize),
-    ) -> Self {
-        let StateParts { actor, context, .. } = &**state;
-        let actor = work.lend(actor);
-        let first = Some(InterleavedJob::new(cell, turn, work, actor, context));
-        Self { cell, actor, context, first, inline, futures: FutureSet::new(), handled, handled_max }
-    }
-
-    /// Runs the jobs beside the first one. Returns `Some` if the actor has to end.
-    fn poll_others(&mut self, cx: &mut TaskContext<'_>) -> Option<JobEnd> {
-        // Jobs that are woken from now on, perhaps by themselves, wait for the next poll.
-        let woken = self.futures.listen(cx.waker());
-        if woken > self.handled_max {
-            cx.waker().wake_by_ref();
+impl<A: DistributedActor> PendingSet<A> {
+    /// Takes the set from the mailbox, if a caller may begin another method now.
+    #[inline]
+    pub(super) fn borrow(cell: &ActorCell<A>) -> Option<Box<Self>> {
+        let set = cell.mailbox.borrow_pending()?.downcast::<Self>().ok()?;
+        if set.end.is_none() && set.jobs.len() < cell.mailbox.room() {
+            return Some(set);
         }
-        for _ in 0..woken.min(self.handled_max) {
-            let Some((pending, place, waker)) = self.futures.next_woken() else { break };
-            if let Some(end) = self.poll_one(pending, place, &waker) {
-                return Some(end);
-            }
-        }
-        while self.handled < self.handled_max {
-            let mut job = match self.cell.mailbox.next_shared(self.futures.len(), cx.waker()) {
-                NextShared::Job(job) => job,
-                NextShared::None => return None,
-                NextShared::StopNow => return Some(JobEnd::StoppedNow),
-            };
-            self.handled += 1;
-            let mut turn = RunningJob::of(self.cell, &mut job, Some(Measured::Always));
-            let Some(mut mail) = turn.begin(self.cell, job) else { continue };
-            let Some(work) = mail.take_shared() else { continue };
-            if let Some(end) = self.begin(InterleavedJob::new(self.cell, turn, *work, self.actor, self.context)) {
-                return Some(end);
-            }
-        }
-        cx.waker().wake_by_ref();
+        cell.mailbox.leave_pending(set);
         None
     }
 
-    fn begin(&mut self, pending: InterleavedJob<'a, A>) -> Option<JobEnd> {
-        let (place, waker) = self.futures.reserve();
-        self.poll_one(pending, place, &waker)
+    /// Returns the state for a job that has begun.
+    #[inline]
+    pub(super) fn lend(&self, job: &RunningJob) -> Borrowed<A> {
+        let uses_context = job.method.is_some_and(|method| method.uses_context());
+        let context = uses_context.then(|| Box::new(self.lent.get().1.for_call(job.scope().cloned())));
+        Borrowed { lent: self.lent.clone(), context }
     }
 
-    /// Polls one job. Returns `Some` if the actor has to end.
-    fn poll_one(&mut self, mut pending: InterleavedJob<'a, A>, place: Reserved, waker: &Waker) -> Option<JobEnd> {
-        match pending.poll(&mut TaskContext::from_waker(waker)) {
-            Poll::Pending => {
-                self.futures.settle(place, Some(pending));
-                None
+    /// Ends a job after its first poll, or adds it to the set.
+    #[inline]
+    pub(super) fn settle(
+        &mut self,
+        cell: &ActorCell<A>,
+        job: &mut RunningJob,
+        polled: Poll<Result<(), Interruption>>,
+        future: Option<BoxFuture<'static, ()>>,
+    ) {
+        if let Poll::Ready(ran) = polled {
+            if let end @ (JobEnd::Panicked | JobEnd::StoppedNow) = job.end(cell, ran) {
+                self.end = Some(end);
+                self.jobs.wake_listener();
             }
-            Poll::Ready(ran) => {
-                self.futures.settle(place, None);
-                match pending.end(ran) {
-                    JobEnd::Done => None,
-                    end => Some(end),
+        } else if let Some(cell) = cell.me.upgrade() {
+            let (place, waker) = self.jobs.reserve();
+            self.jobs.settle(place, Some(PendingJob::new(cell, std::mem::take(job), future)));
+            waker.wake();
+        }
+    }
+
+    /// Begins a job from the mailbox.
+    fn begin(&mut self, cell: &ActorCell<A>, job: Box<Job<A>>) {
+        let mut running = RunningJob::default();
+        let Some(job) = running.begin_queued(cell, job, Some(Measured::Always)) else { return };
+        let (mut parts, mut future) = (Some((job, self.lend(&running))), None);
+        let polled = running.run(cell, &mut || {
+            let Some((mut job, state)) = parts.take() else { return Poll::Ready(()) };
+            let share = || async move {
+                let method = {
+                    let (actor, context) = state.get();
+                    job.work.share(actor, context)
+                };
+                method.await;
+            };
+            spare::poll_once(spare::key_of::<A>(1), share, &mut future)
+        });
+        self.settle(cell, &mut running, polled, future);
+    }
+
+    /// Begins the jobs that wait, and polls those that were woken: at most `jobs_max` of each.
+    fn poll(&mut self, cell: &ActorCell<A>, jobs_max: usize, waker: &Waker) {
+        let (mut begun, mut polled) = (0, 0);
+        self.jobs.stop_listening();
+        while self.end.is_none() {
+            // Jobs that are woken from now on, perhaps by themselves, wait until the mailbox has had its turn.
+            for _ in 0..self.jobs.woken().min(jobs_max - polled) {
+                let Some((mut job, place, waker)) = self.jobs.next_woken() else { break };
+                polled += 1;
+                // Requests to stop the actor are checked once for all jobs, not for each of them.
+                let Poll::Ready(ran) = job.poll(false, &mut TaskContext::from_waker(&waker)) else {
+                    self.jobs.settle(place, Some(job));
+                    continue;
+                };
+                self.jobs.settle(place, None);
+                if let end @ (JobEnd::Panicked | JobEnd::StoppedNow) = job.job.end(cell, ran) {
+                    self.end = Some(end);
+                    return;
                 }
             }
-        }
-    }
-}
-
-/// Nothing in it is structurally pinned.
-impl<A: DistributedActor> Unpin for Interleaving<'_, A> {}
-
-impl<A: DistributedActor> Future for Interleaving<'_, A> {
-    type Output = JobEnd;
-
-    fn poll(self: Pin<&mut Self>, cx: &mut TaskContext<'_>) -> Poll<Self::Output> {
-        let this = self.get_mut();
-        let inline = std::mem::take(&mut this.inline);
-        let mut end = None;
-        if let Some(first) = this.first.take() {
-            this.futures.listen(cx.waker());
-            end = this.begin(first);
-        }
-        if end.is_none() && !inline {
-            end = this.poll_others(cx);
-        }
-        match end {
-            Some(end) => {
-                // The callers of the pending jobs are notified before the actor's end is announced.
-                this.futures = FutureSet::new();
-                Poll::Ready(end)
+            if begun == jobs_max {
+                return waker.wake_by_ref();
             }
-            None if this.futures.len() == 0 => Poll::Ready(JobEnd::Done),
-            None => {
-                this.handled = 0;
-                Poll::Pending
+            match cell.mailbox.next_shared(self.jobs.len(), waker) {
+                NextShared::Job(job) => self.begin(cell, job.into_job()),
+                NextShared::StopNow => self.end = Some(JobEnd::StoppedNow),
+                NextShared::None if self.jobs.listen(waker) > 0 => return waker.wake_by_ref(),
+                NextShared::None => return,
             }
-        }
-    }
-}
-
-/// One job that has begun.
-struct InterleavedJob<'a, A: DistributedActor> {
-    /// `None` once the job has ended.
-    parts: Option<(BoxFuture<'a, ()>, RunningJob<'a, A::System>)>,
-    cell: &'a ActorCell<A>,
-    call: Option<u64>,
-}
-
-impl<'a, A: DistributedActor> InterleavedJob<'a, A> {
-    fn new(
-        cell: &'a ActorCell<A>,
-        turn: RunningJob<'a, A::System>,
-        work: SharedWork<A>,
-        actor: Lent<'a, A>,
-        context: &'a Context<A>,
-    ) -> Self {
-        let call = turn.scope().map(CallScope::call);
-        cell.mailbox.begin_shared(call);
-        let future = work.run(actor, context.for_call(turn.scope().cloned()));
-        Self { parts: Some((future, turn)), cell, call }
-    }
-
-    fn poll(&mut self, cx: &mut TaskContext<'_>) -> Poll<Result<(), Interruption>> {
-        match &mut self.parts {
-            // Requests to stop the actor are checked once for all jobs, not for each of them.
-            Some((future, turn)) => turn.poll(future, &|_| false, cx),
-            None => Poll::Ready(Ok(())),
+            begun += 1;
         }
     }
 
-    fn end(mut self, ran: Result<(), Interruption>) -> JobEnd {
-        match self.parts.take() {
-            Some((future, mut turn)) => {
-                let ran = turn.drop_future(future, ran);
-                turn.end(ran)
-            }
-            None => JobEnd::Done,
-        }
+    fn is_over(&self) -> bool {
+        self.end.is_some() || self.jobs.len() == 0
+    }
+
+    /// Puts the state back into its box. The callers of pending jobs are notified before the actor's end is announced.
+    fn finish(self, mut state: Box<CellState<A>>) -> (Box<CellState<A>>, JobEnd) {
+        let Self { jobs, lent, end } = self;
+        drop(jobs);
+        state.refill(lent.take_back());
+        (state, end.unwrap_or(JobEnd::Done))
     }
 }
 
-impl<A: DistributedActor> Drop for InterleavedJob<'_, A> {
+/// Runs a job that may interleave, and all that may run beside it, until none is left. At most `jobs_max` of them run before
+/// other tasks of the thread do.
+pub(super) fn interleave<A: DistributedActor>(
+    cell: &Arc<ActorCell<A>>,
+    mut state: Box<CellState<A>>,
+    (job, lend): (Box<Job<A>>, LendOf<A>),
+    jobs_max: usize,
+) -> Ran<A> {
+    let (actor, context) = state.take_out();
+    let mut set = PendingSet { jobs: FutureSet::new(), lent: lend.0(actor, context), end: None };
+    cell.mailbox.begin_shared(None);
+    set.begin(cell, job);
+    if set.is_over() {
+        return Ok(set.finish(state));
+    }
+    cell.mailbox.leave_pending(Box::new(set));
+    Err(Box::pin(Interleaving { cell: cell.clone(), state: Some(state), jobs_max }))
+}
+
+/// The activity of an actor whose methods interleave. If it is dropped early, their callers learn that the actor was stopped.
+struct Interleaving<A: DistributedActor> {
+    cell: Arc<ActorCell<A>>,
+    /// The empty box of the state, until it is returned.
+    state: Option<Box<CellState<A>>>,
+    jobs_max: usize,
+}
+
+impl<A: DistributedActor> Future for Interleaving<A> {
+    type Output = (Box<CellState<A>>, JobEnd);
+
+    fn poll(mut self: Pin<&mut Self>, cx: &mut TaskContext<'_>) -> Poll<Self::Output> {
+        let taken = self.cell.mailbox.take_pending(cx.waker()).map(<Box<dyn Any + Send>>::downcast::<PendingSet<A>>);
+        let Some(Ok(mut set)) = taken else { return Poll::Pending };
+        set.poll(&self.cell, self.jobs_max, cx.waker());
+        if let Some(state) = self.state.take_if(|_| set.is_over()) {
+            return Poll::Ready(set.finish(state));
+        }
+        self.cell.mailbox.leave_pending(set);
+        Poll::Pending
+    }
+}
+
+impl<A: DistributedActor> Drop for Interleaving<A> {
     fn drop(&mut self) {
-        if let Some((future, mut turn)) = self.parts.take() {
-            // A panic while its locals are dropped is reported, but changes nothing: the actor ends.
-            drop(turn.drop_future(future, Err(Interruption::StoppedNow)));
-        }
-        if let Some(call) = self.call {
-            self.cell.mailbox.end_shared(call);
+        if self.state.is_some() {
+            drop(self.cell.mailbox.take_pending(Waker::noop()));
         }
     }
 }

@@ -6,14 +6,14 @@ use actor_wire::now_or_never;
 
 use super::{delegating::Delegating, mailbox::MailboxItem};
 use crate::{
-    BoxFuture, CallScope, Callable, CancelToken, Method, MethodInfo,
+    BoxFuture, CallScope, Callable, CancelToken, Context, DistributedActor, Method, MethodInfo, Protocol,
     call::{
         parts::{CallParts, Purpose},
         reply_cell::ReplyReceiver,
         result_to::{Receiver, ResultTo},
     },
     system::{
-        self, Change, Envelope, Job, JobKind, Message, Open, SharedWork, Work,
+        self, Change, Envelope, Job, JobKind, Message, Open, Work,
         method::{ReceiverOf, ResultToOf},
     },
 };
@@ -62,27 +62,11 @@ impl<A: ?Sized + Callable> Envelope<A> {
         })
     }
 
-    /// Takes the parts of a call beside its method and arguments.
-    pub(super) fn take_call(&mut self) -> Option<Box<CallParts>> {
-        match self {
-            Self::Message(_) => None,
-            Self::Job(job) => job.call.take(),
-        }
-    }
-
     /// Takes the receiver of the result, if there is one.
     pub(super) fn take_answer(&mut self) -> Option<Arc<dyn ReplyReceiver>> {
         match self {
             Self::Message(_) => None,
             Self::Job(job) => job.call.as_mut()?.answer.take(),
-        }
-    }
-
-    /// Takes the work of a job that interleaves with others.
-    pub(super) fn take_shared(&mut self) -> Option<Box<SharedWork<A>>> {
-        match self {
-            Self::Message(_) => None,
-            Self::Job(job) => job.shared.take(),
         }
     }
 
@@ -111,6 +95,16 @@ impl<A: ?Sized + Callable> From<Box<Job<A>>> for Envelope<A> {
 }
 
 impl<A: ?Sized + Callable> Job<A> {
+    #[inline]
+    pub(crate) fn new(
+        method: Option<&'static MethodInfo>,
+        kind: JobKind,
+        call: Option<Box<CallParts>>,
+        work: impl Work<A> + 'static,
+    ) -> Box<Self> {
+        Box::new(Job { method, kind, call, actor: PhantomData, work })
+    }
+
     /// Creates a job that invokes `M`.
     #[inline]
     pub(crate) fn invoke<M: Method<A>>(
@@ -119,24 +113,17 @@ impl<A: ?Sized + Callable> Job<A> {
         call: Option<Box<CallParts>>,
     ) -> Box<Self> {
         let (method, result_to) = (Some(M::INFO), ResultTo(receiver));
-        let (args, result_to) = if M::INTERLEAVES {
-            match M::share(args, result_to) {
-                Ok(work) => {
-                    let shared = Some(Box::new(work));
-                    return Box::new(Job { method, kind: JobKind::Shared, call, shared, work: Nothing });
-                }
-                Err(unshared) => unshared,
-            }
-        } else {
-            (args, result_to)
-        };
         if M::DELEGATES {
             let work = Delegating::<M, _, _>::new(args, result_to, M::INFO, call.as_deref());
-            return Box::new(Job { method, kind: JobKind::Async, call, shared: None, work });
+            return Job::new(method, JobKind::Async, call, work);
         }
-        let kind = if M::INFO.is_async() { JobKind::Async } else { JobKind::Now };
+        let kind = match (M::INTERLEAVES, M::INFO.is_async()) {
+            (true, _) => JobKind::Shared,
+            (false, true) => JobKind::Async,
+            (false, false) => JobKind::Now,
+        };
         let work = Invocation::<M, _, _> { parts: Some((args, result_to)), method: PhantomData };
-        Box::new(Job { method, kind, call, shared: None, work })
+        Job::new(method, kind, call, work)
     }
 
     /// Creates a job that runs `run` on the actor. Failures go to `answer`.
@@ -145,7 +132,7 @@ impl<A: ?Sized + Callable> Job<A> {
         answer: Arc<dyn ReplyReceiver>,
     ) -> Box<Self> {
         let call = Some(CallParts::of_work(answer));
-        Box::new(Job { method: None, kind: JobKind::Now, call, shared: None, work: Now(Some(run)) })
+        Job::new(None, JobKind::Now, call, Now(Some(run)))
     }
 
     /// Sets what a job is for that is not a method call.
@@ -162,12 +149,12 @@ impl<A: ?Sized + Callable> Job<A> {
         answer: Arc<dyn ReplyReceiver>,
     ) -> Box<Self> {
         let call = Some(CallParts::of_work(answer));
-        Box::new(Job { method: None, kind: JobKind::Async, call, shared: None, work: Later(Some(begin)) })
+        Job::new(None, JobKind::Async, call, Later(Some(begin)))
     }
 
     /// Creates a job with nothing to do, for the rest of one that was refused.
     pub(super) fn without_work(method: Option<&'static MethodInfo>, call: Option<Box<CallParts>>) -> Box<Self> {
-        Box::new(Job { method, kind: JobKind::Now, call, shared: None, work: Nothing })
+        Job::new(method, JobKind::Now, call, Nothing)
     }
 }
 
@@ -238,7 +225,7 @@ impl<M: Method<A>, A: ?Sized + Callable> Work<A> for Invocation<M, M::Args, Resu
     }
 
     fn begin<'a>(&mut self, actor: &'a mut A, context: &'a A::Context) -> BoxFuture<'a, ()> {
-        if const { M::INFO.is_async() }
+        if const { M::INFO.is_async() && !M::INTERLEAVES }
             && let Some((args, result_to)) = self.parts.take()
         {
             return Box::pin(async move { result_to.send(M::invoke(actor, context, args).await) });
@@ -246,8 +233,18 @@ impl<M: Method<A>, A: ?Sized + Callable> Work<A> for Invocation<M, M::Args, Resu
         Box::pin(std::future::ready(()))
     }
 
+    fn share<'a>(&mut self, actor: &'a A, context: &'a A::Context) -> BoxFuture<'a, ()> {
+        if M::INTERLEAVES
+            && let Some((args, result_to)) = self.parts.take()
+        {
+            let method = M::invoke_shared(actor, context, args);
+            return Box::pin(async move { result_to.send(method.await) });
+        }
+        Box::pin(std::future::ready(()))
+    }
+
     fn with_arguments(&mut self, change: Change<'_>) {
-        change(self.parts.as_mut().map(|(args, _)| args as _));
+        change(self.parts.as_mut().filter(|_| !M::INTERLEAVES).map(|(args, _)| args as _));
     }
 
     fn take_arguments(&mut self) -> Option<Box<dyn Any + Send>> {
@@ -255,7 +252,6 @@ impl<M: Method<A>, A: ?Sized + Callable> Work<A> for Invocation<M, M::Args, Resu
     }
 }
 
-/// The work of a job that keeps its real work in the field `shared`.
 struct Nothing;
 
 impl<A: ?Sized + Callable> Work<A> for Nothing {}
@@ -281,5 +277,45 @@ where
             Some(begin) => begin(actor, context),
             None => Box::pin(std::future::ready(())),
         }
+    }
+}
+
+impl<A: ?Sized + Callable> Job<A> {
+    /// Returns the job of a protocol as a job of an actor that implements it.
+    pub(super) fn through<B: DistributedActor>(mut self: Box<Self>) -> Box<Job<B>>
+    where
+        A: Protocol<B>,
+    {
+        let (method, kind, call) = (self.method, self.kind, self.call.take());
+        Job::new(method, kind, call, Through(self))
+    }
+}
+
+/// Returns the work as the actor's mailbox holds it.
+pub(super) fn of_actor<A: DistributedActor, P: ?Sized + Protocol<A>>(envelope: Envelope<P>) -> Envelope<A> {
+    match envelope {
+        Envelope::Message(never) => match never {},
+        Envelope::Job(job) => job.through().into(),
+    }
+}
+
+/// The work of a job for a protocol's implementation.
+struct Through<P: ?Sized + Callable>(Box<Job<P>>);
+
+impl<A: DistributedActor, P: ?Sized + Protocol<A>> Work<A> for Through<P> {
+    fn run(&mut self, actor: &mut A, context: &Context<A>) {
+        self.0.work.run(P::of(actor), context);
+    }
+
+    fn begin<'a>(&mut self, actor: &'a mut A, context: &'a Context<A>) -> BoxFuture<'a, ()> {
+        self.0.work.begin(P::of(actor), context)
+    }
+
+    fn with_arguments(&mut self, change: Change<'_>) {
+        self.0.work.with_arguments(change);
+    }
+
+    fn take_arguments(&mut self) -> Option<Box<dyn Any + Send>> {
+        self.0.work.take_arguments()
     }
 }

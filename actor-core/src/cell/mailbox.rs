@@ -9,6 +9,7 @@
 //! second thread. So the second thread sees the flag.
 
 use std::{
+    any::Any,
     sync::atomic::Ordering::Relaxed,
     task::{Poll, Waker},
     time::Duration,
@@ -478,6 +479,37 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         }
     }
 
+    /// Takes the pending jobs for a caller that begins another one on its own task, if no job would be overtaken.
+    #[inline]
+    pub(crate) fn borrow_pending(&self) -> Option<Box<dyn Any + Send>> {
+        let mut inner = self.lock();
+        if inner.needs_attention() {
+            return None;
+        }
+        inner.sharing().filter(|sharing| sharing.nested.is_empty())?.pending.take()
+    }
+
+    /// Takes the pending jobs for their activity. If a caller has them, `waker` is woken when they are back.
+    pub(crate) fn take_pending(&self, waker: &Waker) -> Option<Box<dyn Any + Send>> {
+        let mut inner = self.lock();
+        let sharing = inner.sharing()?;
+        if sharing.pending.is_none() {
+            store_waker(&mut sharing.wants_pending, waker);
+        }
+        sharing.pending.take()
+    }
+
+    /// Leaves the pending jobs to the next thread that wants them. Drops them if the actor has ended.
+    #[inline]
+    pub(crate) fn leave_pending(&self, pending: Box<dyn Any + Send>) {
+        let mut inner = self.lock();
+        let Some(sharing) = inner.sharing() else { return };
+        sharing.pending = Some(pending);
+        let activity = sharing.wants_pending.take();
+        drop(inner);
+        wake(activity);
+    }
+
     /// Returns a job that may run beside the `pending` jobs that interleave. If there is none, `waker` is woken when
     /// there is one, or when all of them have to be cancelled.
     pub(crate) fn next_shared(&self, pending: usize, waker: &Waker) -> NextShared<J> {
@@ -602,7 +634,8 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         self.attention.store(inner.needs_attention(), Ordering::Release);
     }
 
-    fn room(&self) -> usize {
+    /// Returns how many jobs may wait, and how many may interleave.
+    pub(crate) fn room(&self) -> usize {
         usize::try_from(self.capacity).unwrap_or(usize::MAX)
     }
 

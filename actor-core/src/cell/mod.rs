@@ -6,9 +6,11 @@
 
 pub(crate) mod activity;
 pub(crate) mod actor_cell;
+mod admission;
 pub(crate) mod any_local;
 pub(crate) mod delegating;
 pub(crate) mod execute;
+pub(crate) mod held;
 pub(crate) mod implementation;
 pub(crate) mod interleaving;
 pub(crate) mod job;
@@ -16,9 +18,7 @@ pub(crate) mod local_actor;
 #[cfg(all(test, loom))]
 mod loom_tests;
 pub(crate) mod mailbox;
-pub(crate) mod message;
+pub(crate) mod ready;
 pub(crate) mod running_job;
-pub(crate) mod scheduling;
-pub(crate) mod shared;
 pub(crate) mod spare;
 pub(crate) mod sync;

@@ -1,79 +1,54 @@
 //! A running job: its surroundings, its caller, and what can end it early.
+//!
+//! Nothing here depends on the actor's type, except for what is inlined at a job's beginning.
 
 use std::{
-    task::{Context as TaskContext, Poll, Waker},
+    sync::Arc,
+    task::{Context as TaskContext, Poll},
     time::{Duration, Instant},
 };
 
 use actor_wire::{drop_safely, now};
 
 use super::{
-    actor_cell::{ActorCell, CellState, JobEnd, PendingMethod},
-    mailbox::{LongRun, MailboxItem},
+    actor_cell::{ActorCell, JobEnd},
+    mailbox::LongRun,
 };
 use crate::{
-    ActorSystem, BoxFuture, CallScope, CancelToken, Context, DeadLetter, DistributedActor, ErrorType, Measured,
-    MethodInfo, Outcome, SystemError,
+    ActorSystem, BoxFuture, CallScope, CancelToken, DeadLetter, DistributedActor, ErrorType, Measured, MethodInfo,
+    Outcome, SystemError, TraceParent,
     call::{
         deadline::{Expiry, poll_expired},
         parts::CallParts,
         spans::{callee_span, note_failure},
-        surroundings::{Surroundings, within},
+        surroundings::{OpensScope, Surroundings, within},
+        trace::spans_are_wanted,
     },
     catch_panic,
-    statistics::counting::{note_running, took},
-    system::{AnyLocalActor, Envelope, report},
+    system::{AnyLocalActor, Job, report},
 };
 
-/// The state after a job, and how the job has ended. Or, as an error, the method if it is pending after its first
-/// poll. It is then polled again without being woken.
-pub(crate) type Ran<A> = Result<(Box<CellState<A>>, JobEnd), PendingMethod<A>>;
-
-/// A job that runs. If it is dropped before its end, its caller learns that the actor was stopped.
-pub(super) struct RunningJob<'a, S: ActorSystem> {
-    cell: &'a dyn JobCell<S>,
-    system: &'a S,
-    /// `None` for the work of `when_local`.
-    method: Option<&'static MethodInfo>,
-    call: Option<Box<CallParts>>,
-    is_over: bool,
-    surroundings: Surroundings,
+/// A job that has begun. It has to be [ended](Self::end).
+#[derive(Default)]
+pub(super) struct RunningJob {
+    /// `None` for work that is not a method call.
+    pub(super) method: Option<&'static MethodInfo>,
+    /// `None` for a plain message, and while a method runs on its caller's task.
+    pub(super) call: Option<Box<CallParts>>,
+    pub(super) surroundings: Surroundings,
     /// Set if a tracing subscriber wants it. Boxed, since this struct is moved.
     span: Option<Box<tracing::Span>>,
-    /// `true` if the job was polled before.
-    begun: bool,
     /// Set if the time to the job's end or its first await is measured.
     measured: Option<Measured>,
     time: Time,
     /// Set once the mailbox knows the job as one that waits for something.
     long: Option<u64>,
-    /// The timer of the job's deadline, once it is needed.
-    expiry: Expiry,
-}
-
-/// What a running job needs of an actor's cell. The rest does not depend on the actor's type, and is compiled once.
-trait JobCell<S: ActorSystem>: AnyLocalActor<S> {
-    fn record_time(&self, method: &'static MethodInfo, elapsed: Duration);
-    fn begin_long(&self, run: LongRun) -> u64;
-    fn end_long(&self, number: u64);
-}
-
-impl<A: DistributedActor> JobCell<A::System> for ActorCell<A> {
-    fn record_time(&self, method: &'static MethodInfo, elapsed: Duration) {
-        self.measured(method, elapsed);
-    }
-
-    fn begin_long(&self, run: LongRun) -> u64 {
-        self.mailbox.begin_long(run)
-    }
-
-    fn end_long(&self, number: u64) {
-        self.mailbox.end_long(number);
-    }
 }
 
 /// What is known of the time that a job takes.
+#[derive(Default)]
 enum Time {
+    #[default]
     Unknown,
     Since(Instant),
     Took(Duration),
@@ -86,235 +61,145 @@ pub(super) enum Interruption {
     StoppedNow,
 }
 
-impl<'a, S: ActorSystem> RunningJob<'a, S> {
-    /// Takes over the call of a job from the mailbox. [`begin`](Self::begin) is a second step, so that this large struct
-    /// need not be moved.
+impl Interruption {
+    /// Converts the result of a poll whose panic was caught.
     #[inline]
-    pub(crate) fn of<A: DistributedActor<System = S>>(
-        cell: &'a ActorCell<A>,
-        mail: &mut Envelope<A>,
-        measured: Option<Measured>,
-    ) -> Self {
-        Self::new(cell, mail.method(), mail.take_call(), measured)
+    pub(super) fn of(polled: Result<Poll<()>, Option<Box<str>>>) -> Poll<Result<(), Self>> {
+        polled.map_or_else(|message| Poll::Ready(Err(Self::Panicked(message))), |polled| polled.map(Ok))
     }
+}
 
-    /// Takes over a one-way message that was polled once.
-    pub(super) fn of_polled<A: DistributedActor<System = S>>(
-        cell: &'a ActorCell<A>,
-        method: &'static MethodInfo,
-        surroundings: Surroundings,
-    ) -> Self {
-        let mut job = Self::new(cell, Some(method), None, None);
-        (job.surroundings, job.begun) = (surroundings, true);
-        job
-    }
+/// The deadline, trace and parent of a call.
+type Origin = (Option<Instant>, Option<TraceParent>, Option<CallScope>);
 
+impl RunningJob {
+    /// Begins a job from the mailbox. Returns `None` if the call has expired or was cancelled.
     #[inline]
-    fn new<A: DistributedActor<System = S>>(
-        cell: &'a ActorCell<A>,
-        method: Option<&'static MethodInfo>,
-        call: Option<Box<CallParts>>,
-        measured: Option<Measured>,
-    ) -> Self {
-        Self {
-            cell,
-            system: &cell.system,
-            method,
-            is_over: false,
-            surroundings: Surroundings::default(),
-            span: None,
-            begun: false,
-            measured,
-            time: Time::Unknown,
-            long: None,
-            call,
-            expiry: None,
-        }
-    }
-
-    /// Begins the job, and returns it. Returns `None` if the call has expired or was cancelled.
-    #[inline]
-    pub(crate) fn begin<A: DistributedActor<System = S>>(
+    pub(super) fn begin_queued<A: DistributedActor>(
         &mut self,
         cell: &ActorCell<A>,
-        mail: Envelope<A>,
-    ) -> Option<Envelope<A>> {
+        mut job: Box<Job<A>>,
+        measured: Option<Measured>,
+    ) -> Option<Box<Job<A>>> {
+        (self.method, self.call) = (job.method, job.call.take());
         if let Some(Err(error)) = self.call.as_deref().map(is_wanted) {
-            match error {
-                Some(error) => self.fail(error),
-                None => self.is_over = true,
+            if let Some(error) = error {
+                self.fail(cell, error);
             }
-            drop_safely(mail);
+            drop_safely(job);
             return None;
         }
-        if let Some(method) = self.method {
-            cell.count_begun(method);
-            let (deadline, trace, parent) = match &mut self.call {
-                Some(call) => (call.deadline, call.trace, call.parent.take()),
-                None => (None, None, None),
-            };
-            if self.call.is_none() && method.is_async() && !mail.is_shared() {
-                self.surroundings = cell.surround_message(method);
-            } else if method.is_async()
-                || method.uses_context()
-                || parent.as_ref().is_some_and(|parent| parent.metadata().is_some())
-            {
-                self.surroundings = cell.open_scope(method, deadline, trace, parent).into();
-            }
-            self.span = callee_span(cell.system.settings(), method, &cell.id, self.scope(), || trace).map(Box::new);
+        if let Some(method) = job.method {
+            let origin = self.call.as_mut().map(|call| (call.deadline, call.trace, call.parent.take()));
+            self.begin(cell, method, origin.unwrap_or_default(), measured);
         }
-        Some(mail)
+        Some(job)
     }
 
-    /// Returns the running method, or `None` for the work of `when_local`.
-    pub(crate) fn method(&self) -> Option<&'static MethodInfo> {
-        self.method
+    /// Begins a call of `method`. This is not a constructor, so that the large struct need not be moved.
+    #[inline]
+    pub(super) fn begin<A: DistributedActor>(
+        &mut self,
+        cell: &ActorCell<A>,
+        method: &'static MethodInfo,
+        (deadline, trace, parent): Origin,
+        measured: Option<Measured>,
+    ) {
+        (self.method, self.measured) = (Some(method), measured);
+        cell.count_begun(method);
+        let needs_scope = method.uses_context()
+            || parent.as_ref().is_some_and(|parent| parent.metadata().is_some())
+            || (method.is_async() && (trace.is_some() || spans_are_wanted()));
+        if (needs_scope || method.is_async())
+            && let Some(me) = cell.me.upgrade()
+        {
+            self.surroundings = match needs_scope {
+                true => Some(me.open_scope(method, deadline, trace, parent)).into(),
+                false => Surroundings::unopened(me, method, deadline, parent),
+            };
+        }
+        self.span = callee_span(cell.system.settings(), method, &cell.id, self.scope(), || trace).map(Box::new);
     }
 
     /// Returns the scope of the call, if others can descend from it.
-    pub(crate) fn scope(&self) -> Option<&CallScope> {
+    pub(super) fn scope(&self) -> Option<&CallScope> {
         self.surroundings.scope()
     }
 
-    /// Runs work that is not a future.
-    pub(crate) fn run(&mut self, run: &mut dyn FnMut()) -> Result<(), Interruption> {
-        self.surround(run).map_err(Interruption::Panicked)
-    }
-
-    /// Polls the job's future. `stopped` returns `true` if the whole actor has to end.
-    pub(crate) fn poll(
+    /// Runs the job to its end or its first await. `run` has no waker: a pending job is polled again without a wake.
+    pub(super) fn run<S: ActorSystem>(
         &mut self,
-        future: &mut BoxFuture<'_, ()>,
-        stopped: &dyn Fn(&Waker) -> bool,
-        cx: &mut TaskContext<'_>,
+        cell: &dyn AnyLocalActor<S>,
+        run: &mut dyn FnMut() -> Poll<()>,
     ) -> Poll<Result<(), Interruption>> {
-        if self.begun
-            && let Some(cut) = self.cut(stopped, cx)
-        {
-            return Poll::Ready(Err(cut));
-        }
-        let first = !std::mem::replace(&mut self.begun, true);
-        let started = (first && self.measured.is_some()).then(now);
+        let started = self.measured.map(|_| now());
         ErrorType::set_latest(None);
-        let polled = self.surround(|| future.as_mut().poll(cx));
-        if let Some(started) = started {
-            let elapsed = self.measured(started);
+        let polled = self.surround(cell.system(), run);
+        if let Some((started, method)) = started.zip(self.method) {
+            let elapsed = now().saturating_duration_since(started);
+            cell.record_time(method, elapsed);
             self.time = if matches!(polled, Ok(Poll::Pending)) { Time::Since(started) } else { Time::Took(elapsed) };
         }
-        match polled {
-            Ok(Poll::Ready(())) => Poll::Ready(Ok(())),
-            Ok(Poll::Pending) if first => match self.cut(stopped, cx) {
-                Some(cut) => Poll::Ready(Err(cut)),
-                None => Poll::Pending,
-            },
-            Ok(Poll::Pending) => {
-                self.takes_long();
-                Poll::Pending
-            }
-            Err(message) => Poll::Ready(Err(Interruption::Panicked(message))),
-        }
-    }
-
-    /// Drops the job's future. If the method was cancelled half-way, its locals are dropped now, as if it had returned.
-    pub(super) fn drop_future(
-        &mut self,
-        future: BoxFuture<'_, ()>,
-        ran: Result<(), Interruption>,
-    ) -> Result<(), Interruption> {
-        let dropped = self.surround(|| drop(future));
-        match (ran, dropped) {
-            (Err(Interruption::GivenUp(_) | Interruption::StoppedNow), Err(message)) => {
-                Err(Interruption::Panicked(message))
-            }
-            (ran, _) => ran,
-        }
-    }
-
-    /// Ends a job that had the actor to itself. A panic is recorded as the reason for the actor's end.
-    pub(super) fn end_in<A: DistributedActor>(
-        &mut self,
-        cell: &ActorCell<A>,
-        context: &Context<A>,
-        ran: Result<(), Interruption>,
-    ) -> JobEnd {
-        if self.scope().is_some() {
-            cell.mailbox.set_running(0);
-        }
-        if let Err(Interruption::Panicked(text)) = &ran {
-            context.panicked(self.method, text.as_deref());
-        }
-        self.end(ran)
+        Interruption::of(polled)
     }
 
     /// Ends the job. Its caller learns how, unless it has its answer already.
-    pub(crate) fn end(&mut self, ran: Result<(), Interruption>) -> JobEnd {
-        match ran {
+    pub(super) fn end<S: ActorSystem>(&mut self, cell: &dyn AnyLocalActor<S>, ran: Result<(), Interruption>) -> JobEnd {
+        if let Some((method, scope)) = self.method.zip(self.scope()) {
+            cell.leave(method, scope.call());
+        }
+        let (error, end) = match ran {
             Ok(()) => {
-                self.is_over = true;
-                self.took();
-                JobEnd::Done
+                self.took(cell);
+                return JobEnd::Done;
             }
-            Err(Interruption::GivenUp(error)) => {
-                self.fail(error);
-                JobEnd::Done
-            }
+            Err(Interruption::GivenUp(error)) => (error, JobEnd::Done),
             Err(Interruption::StoppedNow) => {
-                self.fail(SystemError::ActorStopped { outcome: Outcome::Unknown });
-                JobEnd::StoppedNow
+                (SystemError::ActorStopped { outcome: Outcome::Unknown }, JobEnd::StoppedNow)
             }
             Err(Interruption::Panicked(message)) => {
-                let method = self.method.map_or("when_local", MethodInfo::name).into();
-                self.fail(SystemError::Panicked { method, message });
-                JobEnd::Panicked
+                (SystemError::Panicked { method: self.name().into(), message }, JobEnd::Panicked)
             }
-        }
+        };
+        self.fail(cell, error);
+        end
+    }
+
+    fn name(&self) -> &'static str {
+        self.method.map_or("when_local", MethodInfo::name)
     }
 
     /// Runs `run` as a part of the call.
-    fn surround<R>(&mut self, run: impl FnOnce() -> R) -> Result<R, Option<Box<str>>> {
-        let _running = self.method.and_then(|method| note_running(self.system, method));
+    #[inline(always)]
+    fn surround<R>(&mut self, system: &impl ActorSystem, run: impl FnOnce() -> R) -> Result<R, Option<Box<str>>> {
+        let _running = self.method.and_then(|method| system.statistics()?.note_running(method));
         let _entered = self.span.as_deref().map(tracing::Span::enter);
         within(&mut self.surroundings, || catch_panic(run))
     }
 
-    /// Records the time that the method took to its end or its first await.
-    fn measured(&self, started: Instant) -> Duration {
-        let elapsed = now().saturating_duration_since(started);
-        if let Some(method) = self.method {
-            self.cell.record_time(method, elapsed);
-        }
-        elapsed
-    }
-
     /// Makes a method that waits for something known to tools. One that only waits for actors of its own thread is over
     /// before this is called.
-    fn takes_long(&mut self) {
-        if self.long.is_some() {
-            return;
-        }
+    fn takes_long<S: ActorSystem>(&mut self, cell: &dyn AnyLocalActor<S>) {
         // From now on, the time is known exactly.
         self.measured = Some(Measured::Always);
-        let since = match self.time {
-            Time::Since(since) => since,
-            _ => now(),
-        };
+        let since = if let Time::Since(since) = self.time { since } else { now() };
         self.time = Time::Since(since);
-        let run = LongRun { method: self.method, since: Some(since), scope: self.scope().cloned() };
-        self.long = Some(self.cell.begin_long(run));
-        self.set_waiting(true);
+        let run = LongRun { method: self.method, since: Some(since), parent: self.surroundings.parent().cloned() };
+        self.long = Some(cell.begin_long(run));
+        self.set_waiting(cell.system(), true);
     }
 
-    fn set_waiting(&self, is_waiting: bool) {
-        if let Some((method, statistics)) = self.method.zip(self.system.statistics()) {
+    fn set_waiting(&self, system: &impl ActorSystem, is_waiting: bool) {
+        if let Some((method, statistics)) = self.method.zip(system.statistics()) {
             statistics.set_waiting(method, is_waiting);
         }
     }
 
     /// Records how long the call has taken.
-    fn took(&mut self) {
+    fn took<S: ActorSystem>(&mut self, cell: &dyn AnyLocalActor<S>) {
         if let Some(number) = self.long.take() {
-            self.cell.end_long(number);
-            self.set_waiting(false);
+            cell.end_long(number);
+            self.set_waiting(cell.system(), false);
         }
         let (Some(method), Some(measured)) = (self.method, self.measured) else { return };
         let elapsed = match self.time {
@@ -322,54 +207,110 @@ impl<'a, S: ActorSystem> RunningJob<'a, S> {
             Time::Since(since) => now().saturating_duration_since(since),
             Time::Took(elapsed) => elapsed,
         };
-        took(self.system, method, elapsed, measured);
-    }
-
-    /// Returns why a pending method has to end early, if it has to.
-    fn cut(&mut self, stopped: &dyn Fn(&Waker) -> bool, cx: &mut TaskContext<'_>) -> Option<Interruption> {
-        if stopped(cx.waker()) {
-            return Some(Interruption::StoppedNow);
-        }
-        // Only a call from another node can end early, and only if its method does not always run to completion.
-        let call = self.call.as_ref()?;
-        let completes =
-            |method: &MethodInfo| method.completes() || (method.is_exclusive() && self.cell.owner().is_some());
-        let cancel = call.cancel.as_ref().filter(|_| !self.method.is_some_and(completes))?;
-        if cancel.poll(cx.waker()) {
-            return Some(Interruption::GivenUp(SystemError::Cancelled));
-        }
-        let (deadline, timeout) = (call.deadline?, call.timeout);
-        match poll_expired(&mut self.expiry, self.system, deadline, cx) {
-            Poll::Ready(()) => {
-                Some(Interruption::GivenUp(SystemError::Deadline { after: timeout, outcome: Outcome::Unknown }))
-            }
-            Poll::Pending => None,
+        if let Some(statistics) = cell.system().statistics() {
+            statistics.method_took(method, elapsed, measured);
         }
     }
 
     /// Reports that the job has failed.
-    fn fail(&mut self, error: SystemError) {
-        self.is_over = true;
+    #[cold]
+    fn fail<S: ActorSystem>(&mut self, cell: &dyn AnyLocalActor<S>, error: SystemError) {
         ErrorType::set_latest(Some(ErrorType::of(&error)));
-        self.took();
+        self.took(cell);
         if let Some(span) = &self.span {
             span.in_scope(|| note_failure(&error));
         }
         match self.call.take().and_then(|call| call.answer) {
             Some(answer) => answer.fail(error),
-            None => report(
-                self.system,
-                DeadLetter::new(self.cell.name(), self.method.map_or("when_local", MethodInfo::name), error),
-            ),
+            None => report(cell.system(), DeadLetter::new(cell.name(), self.name(), error)),
         }
     }
 }
 
-impl<S: ActorSystem> Drop for RunningJob<'_, S> {
-    fn drop(&mut self) {
-        if !self.is_over {
-            self.fail(SystemError::ActorStopped { outcome: Outcome::Unknown });
+/// A job that was pending at its first poll. If it is dropped before its end, its caller learns that the actor was stopped.
+pub(super) struct PendingJob<S: ActorSystem> {
+    pub(super) cell: Arc<dyn AnyLocalActor<S>>,
+    pub(super) job: RunningJob,
+    /// `None` once the job only has to be [ended](RunningJob::end).
+    future: Option<BoxFuture<'static, ()>>,
+    /// The timer of the job's deadline, once it is needed.
+    expiry: Expiry,
+}
+
+impl<S: ActorSystem> PendingJob<S> {
+    pub(super) fn new(
+        cell: Arc<dyn AnyLocalActor<S>>,
+        job: RunningJob,
+        future: Option<BoxFuture<'static, ()>>,
+    ) -> Self {
+        Self { cell, job, future, expiry: None }
+    }
+
+    /// Polls the job, and drops its future when it ends. `is_alone` makes it watch for requests to stop the actor.
+    pub(super) fn poll(&mut self, is_alone: bool, cx: &mut TaskContext<'_>) -> Poll<Result<(), Interruption>> {
+        if let Some(cut) = self.cut(is_alone, cx) {
+            return Poll::Ready(self.drop_future(Err(cut)));
         }
+        let Some(future) = &mut self.future else { return Poll::Ready(Ok(())) };
+        ErrorType::set_latest(None);
+        match self.job.surround(self.cell.system(), || future.as_mut().poll(cx)) {
+            Ok(Poll::Pending) => {
+                if self.job.long.is_none() {
+                    self.job.takes_long(&*self.cell);
+                }
+                Poll::Pending
+            }
+            Ok(Poll::Ready(())) => {
+                // A future that has ended holds nothing of the user's.
+                self.future = None;
+                Poll::Ready(Ok(()))
+            }
+            Err(message) => Poll::Ready(self.drop_future(Err(Interruption::Panicked(message)))),
+        }
+    }
+
+    /// Drops the job's future. If the method was cancelled half-way, its locals are dropped now, as if it had returned.
+    fn drop_future(&mut self, ran: Result<(), Interruption>) -> Result<(), Interruption> {
+        let future = self.future.take();
+        match (ran, self.job.surround(self.cell.system(), || drop(future))) {
+            (Err(Interruption::GivenUp(_) | Interruption::StoppedNow), Err(message)) => {
+                Err(Interruption::Panicked(message))
+            }
+            (ran, _) => ran,
+        }
+    }
+
+    /// Returns why the job has to end early, if it has to.
+    fn cut(&mut self, is_alone: bool, cx: &mut TaskContext<'_>) -> Option<Interruption> {
+        if is_alone && self.cell.poll_stop_now(cx.waker()) {
+            return Some(Interruption::StoppedNow);
+        }
+        // Only a call from another node can end early, and only if its method does not always run to completion.
+        let call = self.job.call.as_ref()?;
+        let completes =
+            |method: &MethodInfo| method.completes() || (method.is_exclusive() && self.cell.owner().is_some());
+        let cancel = call.cancel.as_ref().filter(|_| !self.job.method.is_some_and(completes))?;
+        if cancel.poll(cx.waker()) {
+            return Some(Interruption::GivenUp(SystemError::Cancelled));
+        }
+        let late = SystemError::Deadline { after: call.timeout, outcome: Outcome::Unknown };
+        poll_expired(&mut self.expiry, self.cell.system(), call.deadline?, cx)
+            .is_ready()
+            .then_some(Interruption::GivenUp(late))
+    }
+
+    /// Ends the job if it is pending. A panic while its locals are dropped is reported, but changes nothing.
+    pub(super) fn abandon(&mut self) {
+        if self.future.is_some() {
+            drop(self.drop_future(Ok(())));
+            self.job.end(&*self.cell, Err(Interruption::StoppedNow));
+        }
+    }
+}
+
+impl<S: ActorSystem> Drop for PendingJob<S> {
+    fn drop(&mut self) {
+        self.abandon();
     }
 }
 

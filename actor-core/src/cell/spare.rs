@@ -17,7 +17,7 @@ use std::{
 
 use actor_wire::lock;
 
-use crate::BoxFuture;
+use crate::{BoxFuture, DistributedActor};
 
 type Spare = Vec<Box<dyn Any + Send>>;
 
@@ -80,7 +80,7 @@ fn take_any() -> Option<Box<dyn Any + Send>> {
     .ok()?
 }
 
-/// Polls the future that `make` returns, and returns it as an error if it is pending.
+/// Polls the future that `make` returns, and leaves it in `pending` if it has not ended.
 ///
 /// A future that may be pending has to be boxed before its first poll. One that ends at once leaves its box to the next
 /// future with the same `key`.
@@ -88,7 +88,8 @@ fn take_any() -> Option<Box<dyn Any + Send>> {
 pub(super) fn poll_once<F: Future + Send + 'static>(
     key: u64,
     make: impl FnOnce() -> F,
-) -> Result<F::Output, BoxFuture<'static, F::Output>> {
+    pending: &mut Option<BoxFuture<'static, F::Output>>,
+) -> Poll<F::Output> {
     // A thread that is ending may have lost its futures.
     let replace = |future| ENDED.try_with(|ended| ended[key as usize % FUTURES].replace(future)).ok().flatten();
     let mut future = match replace(None).map(<Box<dyn Any>>::downcast::<Pin<Box<F>>>) {
@@ -99,10 +100,16 @@ pub(super) fn poll_once<F: Future + Send + 'static>(
         _ => Box::new(Box::pin(make())),
     };
     let Poll::Ready(output) = Pin::as_mut(&mut *future).poll(&mut Context::from_waker(Waker::noop())) else {
-        return Err(*future);
+        *pending = Some(*future);
+        return Poll::Pending;
     };
     if size_of::<F>() <= FUTURE_LENGTH_MAX {
         replace(Some(future));
     }
-    Ok(output)
+    Poll::Ready(output)
+}
+
+/// Returns a key for futures whose type depends on the actor alone.
+pub(super) const fn key_of<A: DistributedActor>(kind: u64) -> u64 {
+    if let [first, ..] = A::METHODS { !first.info.hash() ^ kind } else { kind }
 }

@@ -7,7 +7,7 @@ use actor_wire::{FOR_EVER, drop_safely, lock, now_or_never, system_error};
 use crate::{
     ActorSystem, DeadLetter, DistributedActor, MethodInfo, RemoteCall, SystemError,
     call::parts::{CallParts, Opened},
-    cell::{actor_cell::ActorCell, any_local::entry},
+    cell::{actor_cell::ActorCell, implementation::entry},
     system::{Envelope, report},
 };
 

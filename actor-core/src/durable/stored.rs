@@ -188,7 +188,7 @@ fn saves_after<A: DistributedActor>(cell: &Arc<ActorCell<A>>, mail: Envelope<A>)
         None => Arc::new(DeadLetterOnFailure { cell: cell.clone(), method }),
     };
     let work = Saving { job: Some(job), answer, once, cell: cell.clone(), purpose };
-    Envelope::Job(Box::new(Job { method, kind, call, shared: None, work }))
+    Envelope::Job(Job::new(method, kind, call, work))
 }
 
 fn refuse_all<A: DistributedActor>(cell: &ActorCell<A>, error: &SystemError) {

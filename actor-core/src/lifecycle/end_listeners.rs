@@ -24,7 +24,7 @@ pub(crate) struct LinkState<S: ActorSystem> {
     /// Set once the actor has ended forever.
     over: Option<ActorEnd>,
     /// How many states the actor has had before this one.
-    pub(super) life: u64,
+    pub(crate) life: u64,
     pub(crate) links: Links<S>,
 }
 
@@ -32,7 +32,7 @@ pub(crate) struct LinkState<S: ActorSystem> {
 pub(crate) struct Links<S: ActorSystem> {
     entries: BTreeMap<S::ActorId, LinkEntry<S>>,
     /// `true` if the actor is notified when linked actors end, and goes on.
-    pub(super) traps: bool,
+    pub(crate) traps: bool,
     /// The exit reason if something outside the actor stops it, such as the end of a linked actor.
     pub(crate) asked: Option<ExitReason>,
     /// `true` if the clients have been asked to stop before this actor.

@@ -219,7 +219,7 @@ impl<A: DistributedActor> Drop for Panics<'_, A> {
 }
 
 /// Creates a job without a waiting caller, which is not reported as a dead letter if it does not run.
-pub(super) fn unattended<A: ?Sized + Callable>(
+pub(crate) fn unattended<A: ?Sized + Callable>(
     begin: impl for<'a> FnOnce(&'a mut A, &'a A::Context) -> BoxFuture<'a, ()> + Send + 'static,
 ) -> Box<Job<A>> {
     Job::begin(begin, Arc::new(IgnoredResult))

@@ -12,15 +12,11 @@ use actor_wire::{after, wake};
 
 use super::{
     end_listeners::{Added, EndListeners, LinkState, LinkedActor},
-    hooks::unattended,
     link::{ActorEnd, LinkKind},
 };
 use crate::{
-    ActorRef, ActorSystem, AnyLocal, Callable, Context, DistributedActor, Exit, ExitReason, IdOf, LinkSignal,
-    Terminated, TerminationHandler, WeakAnyLocal,
-    call::enqueue::Stop,
-    cell::actor_cell::ActorCell,
-    system::{AnyLocalActor, Linkable, LocalActor},
+    ActorRef, ActorSystem, AnyLocal, Callable, Context, DistributedActor, Exit, ExitReason, LinkSignal, Terminated,
+    TerminationHandler, WeakAnyLocal, call::enqueue::Stop, system::AnyLocalActor,
 };
 
 impl<A: ?Sized + Callable> Context<A> {
@@ -96,73 +92,12 @@ pub(crate) trait LinkedCell<S: ActorSystem>: AnyLocalActor<S> {
     fn stop_present_state(&self, locked: MutexGuard<'_, LinkState<S>>);
 }
 
-impl<A: DistributedActor> LinkedCell<A::System> for ActorCell<A> {
-    fn listeners_slot(&self) -> &OnceLock<Arc<EndListeners<A::System>>> {
-        &self.listeners
-    }
-
-    fn weak(&self) -> Weak<dyn LinkedCell<A::System>> {
-        self.me()
-    }
-
-    fn tell_of_end(&self, life: u64, who: IdOf<A>, how: Terminated) {
-        let listeners = self.listeners().clone();
-        self.notify(unattended(move |actor: &mut A, context| {
-            let is_same_state = listeners.link_state().life == life;
-            Box::pin(async move {
-                if is_same_state {
-                    actor.__on_terminated(context, who, how).await;
-                }
-            })
-        }));
-    }
-
-    fn stop_present_state(&self, locked: MutexGuard<'_, LinkState<A::System>>) {
-        let Some(state) = self.mailbox.stop(Stop::AfterCurrent) else { return };
-        drop(locked);
-        // Not on this stack, because linked actors may end each other in a long chain.
-        self.schedule(state, None);
-    }
-}
-
-impl<A: DistributedActor> Linkable<A::System> for ActorCell<A> {
-    fn trap(&self) {
-        self.listeners().link_state().links.traps = true;
-    }
-
-    fn link_to(&self, id: IdOf<A>, local: Option<WeakAnyLocal<A::System>>, kind: LinkKind) {
-        self.links().add_link(id, local, kind);
-    }
-
-    fn unlink_from(&self, id: &IdOf<A>) {
-        self.links().remove_link(id);
-    }
-
-    fn link_signal(&self, from: IdOf<A>, local: Option<WeakAnyLocal<A::System>>, signal: LinkSignal) {
-        self.links().receive(from, local, signal);
-    }
-}
-
-impl<A: DistributedActor> ActorCell<A> {
-    pub(crate) fn links(&self) -> &(dyn LinkedCell<A::System> + 'static) {
-        self
-    }
-
-    /// Makes the reason for which a linked actor has stopped this one its exit reason.
-    pub(crate) fn note_linked_end(&self, context: &Context<A>) {
-        let asked = self.listeners.get().and_then(|listeners| listeners.link_state().links.asked.clone());
-        if let Some(asked) = asked {
-            context.note_exit(asked);
-        }
-    }
-}
-
 impl<S: ActorSystem> dyn LinkedCell<S> {
     fn listeners(&self) -> &Arc<EndListeners<S>> {
         self.listeners_slot().get_or_init(Arc::default)
     }
 
-    fn add_link(&self, id: S::ActorId, local: Option<WeakAnyLocal<S>>, kind: LinkKind) {
+    pub(crate) fn add_link(&self, id: S::ActorId, local: Option<WeakAnyLocal<S>>, kind: LinkKind) {
         if id == *self.id() {
             return;
         }
@@ -177,13 +112,13 @@ impl<S: ActorSystem> dyn LinkedCell<S> {
         self.signal(&id, &peer, if kind.linked { LinkSignal::Link } else { LinkSignal::Depend });
     }
 
-    fn remove_link(&self, id: &S::ActorId) {
+    pub(crate) fn remove_link(&self, id: &S::ActorId) {
         if let Some(peer) = self.take_back(id, LinkKind::TO_SERVER) {
             self.signal(id, &peer, LinkSignal::Unlink);
         }
     }
 
-    fn receive(&self, from: S::ActorId, local: Option<WeakAnyLocal<S>>, signal: LinkSignal) {
+    pub(crate) fn receive(&self, from: S::ActorId, local: Option<WeakAnyLocal<S>>, signal: LinkSignal) {
         let kind = match signal {
             LinkSignal::Link => LinkKind::LINKED,
             LinkSignal::Depend => LinkKind::TO_CLIENT,

@@ -14,7 +14,6 @@ use std::{
     sync::{Arc, Mutex, MutexGuard, TryLockError},
     task::{Context as TaskContext, Poll, Waker},
     thread,
-    time::Instant,
 };
 
 use actor_wire::{lock, now, wake};
@@ -26,7 +25,7 @@ use tokio::{
 use super::{
     future_set::FutureSet,
     pool::Ready,
-    round::{ROUND_MAX, STRETCH},
+    round::{OVERHEAD, ROUND_MAX, STRETCH, STRETCHES_MAX, UNKNOWN_NANOS},
 };
 use crate::{
     ActorSystem, BoxFuture, CancelToken, Never, SystemError,
@@ -37,9 +36,6 @@ use crate::{
     },
     wake_later,
 };
-
-/// The number of activities that a strand polls before it yields to other tasks of its thread.
-const POLLS_MAX: usize = 64;
 
 /// A group of actors that never run at the same time. Clones refer to the same dispatcher.
 ///
@@ -369,13 +365,11 @@ struct Strand {
     has_ended: bool,
     /// `true` if a woken method goes before the next ready actor.
     woken_first: bool,
-    /// When it last let timers and sockets have their turn.
-    yielded_at: Instant,
 }
 
 impl Strand {
     fn new(shared: Arc<DispatcherState>, is_brief: bool) -> Self {
-        Self { shared, activities: FutureSet::new(), is_brief, has_ended: false, woken_first: false, yielded_at: now() }
+        Self { shared, activities: FutureSet::new(), is_brief, has_ended: false, woken_first: false }
     }
 
     /// Polls the next activity that has something to do. Returns its estimated nanoseconds, or `None` if there is none.
@@ -393,17 +387,24 @@ impl Strand {
         let is_over = task.as_mut().poll(&mut TaskContext::from_waker(&waker)).is_ready();
         // A finished activity is dropped here, as a part of its run.
         self.activities.settle(place, (!is_over).then_some(task));
-        Some(0)
+        Some(UNKNOWN_NANOS)
     }
 
-    /// Has the strand polled again. tokio looks for timers and sockets only at every 61st plain wake.
-    fn go_on_later(&mut self, waker: &Waker) {
-        let now = now();
-        if now.saturating_duration_since(self.yielded_at) < ROUND_MAX {
-            return waker.wake_by_ref();
+    /// Polls activities until none has anything to do, or until timers and sockets have to have their turn.
+    fn run(&mut self) {
+        let (began, mut spent, mut stretches) = (now(), 0_u32, 0);
+        while has_budget_remaining() {
+            // Woken methods and ready actors take turns, so that neither can keep the others waiting.
+            self.woken_first = !self.woken_first && self.activities.len() > 0;
+            let Some(nanos) = self.poll_one() else { return };
+            spent = spent.saturating_add(nanos).saturating_add(OVERHEAD);
+            if spent >= STRETCH {
+                (spent, stretches) = (0, stretches + 1);
+                if stretches == STRETCHES_MAX || now().saturating_duration_since(began) >= ROUND_MAX {
+                    return;
+                }
+            }
         }
-        self.yielded_at = now;
-        wake_later([waker.clone()]);
     }
 }
 
@@ -422,13 +423,7 @@ impl Future for Strand {
         let _current = Current::enter(shared.address());
         // Messages between its own actors must not wake the strand: it decides below how to go on.
         let _waker = shared.lock().waker.take();
-        let (mut polls, mut spent) = (0, 0_u32);
-        while polls < POLLS_MAX && spent < STRETCH && has_budget_remaining() {
-            // Woken methods and ready actors take turns, so that neither can keep the others waiting.
-            this.woken_first = !this.woken_first && this.activities.len() > 0;
-            let Some(nanos) = as_method(|| this.poll_one()) else { break };
-            (polls, spent) = (polls + 1, spent.saturating_add(nanos));
-        }
+        as_method(|| this.run());
         let is_woken = this.activities.listen(cx.waker()) > 0;
         let is_given = {
             // Dropped after the lock.
@@ -447,7 +442,7 @@ impl Future for Strand {
             !is_empty
         };
         if is_woken || is_given {
-            this.go_on_later(cx.waker());
+            wake_later([cx.waker().clone()]);
         }
         Poll::Pending
     }

@@ -11,7 +11,7 @@ use std::{
 
 use actor_wire::OF_PROTOCOLS;
 
-use crate::MethodInfo;
+use crate::Measured;
 
 /// How many times short methods run between two measurements. Reading the clock twice costs more than the call itself.
 ///
@@ -30,28 +30,28 @@ const FEW: usize = 4;
 static SHORT: [AtomicU64; 256] = [const { AtomicU64::new(0) }; 256];
 const NANOS: u64 = 0xffff;
 
-/// Returns how many nanoseconds the method has taken in another actor, if it has proved short there.
+/// Returns how many nanoseconds the method with this hash has taken in another actor, if it has proved short there.
 #[inline]
-pub(crate) fn nanos_elsewhere(method: &MethodInfo) -> Option<u32> {
-    let known = SHORT.get(slot(method))?.load(Ordering::Relaxed);
-    ((known ^ method.hash()) & !NANOS == 0).then_some((known & NANOS) as u32)
+pub(crate) fn nanos_elsewhere(hash: u64) -> Option<u32> {
+    let known = SHORT.get(slot(hash))?.load(Ordering::Relaxed);
+    ((known ^ hash) & !NANOS == 0).then_some((known & NANOS) as u32)
 }
 
 /// Records for other actors how long the method took, if that was short.
-pub(crate) fn tell_others(method: &MethodInfo, elapsed: Option<Duration>) {
+pub(crate) fn tell_others(hash: u64, elapsed: Option<Duration>) {
     let nanos = elapsed.map_or(0, |elapsed| u64::try_from(elapsed.as_nanos()).unwrap_or(NANOS).clamp(1, NANOS));
-    let known = u64::from(nanos_elsewhere(method).unwrap_or(0));
+    let known = u64::from(nanos_elsewhere(hash).unwrap_or(0));
     // Small changes are not worth a write that all threads see.
     if (known / 2..=known * 2).contains(&nanos) {
         return;
     }
-    if let Some(short) = SHORT.get(slot(method)) {
-        short.store(if nanos > 0 { method.hash() & !NANOS | nanos } else { 0 }, Ordering::Relaxed);
+    if let Some(short) = SHORT.get(slot(hash)) {
+        short.store(if nanos > 0 { hash & !NANOS | nanos } else { 0 }, Ordering::Relaxed);
     }
 }
 
-fn slot(method: &MethodInfo) -> usize {
-    usize::from((method.hash() >> 16) as u8)
+fn slot(hash: u64) -> usize {
+    usize::from((hash >> 16) as u8)
 }
 
 /// A running estimate of the time that each method of one actor takes.
@@ -93,6 +93,18 @@ pub(crate) enum RunMode {
     Inline,
     /// It is short as far as is known, and has to be measured again.
     InlineAndMeasure,
+}
+
+impl RunMode {
+    /// Returns how the time of a method that runs in this mode is measured, if it is.
+    #[inline]
+    pub(crate) fn measured(self) -> Option<Measured> {
+        match self {
+            Self::Schedule => Some(Measured::Always),
+            Self::Inline => None,
+            Self::InlineAndMeasure => Some(Measured::Sample),
+        }
+    }
 }
 
 /// How a method should run, and how many nanoseconds it has taken; 0 if nothing is known.

@@ -12,6 +12,8 @@ use std::{
     task::{Wake, Waker},
 };
 
+use actor_wire::wake;
+
 use crate::cell::sync::{Mutex, lock};
 
 /// A set of members that knows which of them were woken.
@@ -68,6 +70,22 @@ impl<T> FutureSet<T> {
         state.woken.len()
     }
 
+    /// Keeps members from waking the task that polls them now.
+    pub(crate) fn stop_listening(&self) {
+        let _task = lock(&self.queue.0).task.take();
+    }
+
+    /// Wakes the task that listens, as a member would.
+    pub(crate) fn wake_listener(&self) {
+        let task = lock(&self.queue.0).task.take();
+        wake(task);
+    }
+
+    /// Returns how many members were woken.
+    pub(crate) fn woken(&self) -> usize {
+        lock(&self.queue.0).woken.len()
+    }
+
     /// Reserves a place for a new member, and returns the waker for it.
     pub(crate) fn reserve(&mut self) -> (Reserved, Waker) {
         let place = self.free.pop().unwrap_or_else(|| {
@@ -118,9 +136,7 @@ impl Wake for Handle {
             state.woken.push_back(self.place);
             state.task.take()
         };
-        if let Some(task) = task {
-            task.wake();
-        }
+        wake(task);
     }
 }
 

@@ -3,6 +3,7 @@
 pub(crate) mod dispatcher;
 pub(crate) mod estimate;
 pub(crate) mod future_set;
+pub(crate) mod parking;
 pub(crate) mod pool;
 pub(crate) mod round;
 pub(crate) mod yielding;

@@ -14,6 +14,8 @@ use std::{
 use actor_wire::lock;
 use crossbeam_utils::atomic::AtomicCell;
 
+use super::parking::Lot;
+
 /// How long a system's work stays on one thread after two threads have been in each other's way. Actors that keep
 /// calling one actor are faster on one thread.
 const CONTENDED_TIME: Duration = Duration::from_millis(5);
@@ -72,6 +74,7 @@ pub(crate) struct Pool {
     shared: Mutex<PoolState>,
     /// `true` if work waits here. A hint for rounds that have work of their own.
     pub(crate) waiting: AtomicBool,
+    pub(crate) parked: Lot,
 }
 
 /// Invariant: while work waits here, a round runs or is about to.

@@ -32,8 +32,13 @@ use crate::{ActorSystem, call::surroundings::as_method, catch_panic};
 
 /// The estimated work of a round between two looks at the clock, in nanoseconds.
 pub(crate) const STRETCH: u32 = 50_000;
+/// An actor pauses after this much estimated work, however few messages that were. In nanoseconds. A count of
+/// messages would let a backlog of slow methods starve timers and sockets.
+pub(crate) const TURN_MAX: u32 = 100_000;
+/// The time that is assumed for work without an estimate, in nanoseconds.
+pub(crate) const UNKNOWN_NANOS: u32 = 1000;
 /// The cost of running an actor, beside its methods, in nanoseconds.
-const OVERHEAD: u32 = 40;
+pub(super) const OVERHEAD: u32 = 40;
 /// How long a round may keep its thread from timers, sockets and other tasks.
 pub(super) const ROUND_MAX: Duration = Duration::from_micros(200);
 /// A pause of about 1 us, in turns of a short loop.
@@ -42,7 +47,7 @@ const PAUSE: u32 = 64;
 /// much larger ones are slower.
 const BATCH: u32 = 96;
 /// The longest round in virtual time, where none passes while actors run. In stretches.
-const STRETCHES_MAX: u32 = 8;
+pub(super) const STRETCHES_MAX: u32 = 8;
 /// How long the newest actors go first before the one that has waited longest, in estimated nanoseconds. Short methods
 /// take less than half of their estimate, which includes reading the clock.
 const NEWEST_FIRST: u32 = 16_000;
@@ -94,6 +99,12 @@ pub(crate) fn submit_here(ready: Box<dyn Ready>) {
 #[inline]
 pub(crate) fn is_here<S: ActorSystem>(system: &S) -> bool {
     OF.get() == key(system)
+}
+
+/// Returns `true` if this thread runs a round of any system, and so is within a runtime.
+#[inline]
+pub(crate) fn is_in_round() -> bool {
+    OF.get() != 0
 }
 
 #[inline(never)]

@@ -1,7 +1,7 @@
 //! Finds out what an actor is doing.
 
 use crate::{
-    ActorState, ActorSystem, CallScope, DistributedActor, MethodInfo, RunningCall, WaitingJob,
+    ActorState, CallScope, DistributedActor, IdOf, MethodInfo, RunningCall, WaitingJob,
     cell::{
         actor_cell::ActorCell,
         mailbox::{LongRun, Seen},
@@ -9,41 +9,25 @@ use crate::{
     lifecycle::end_listeners::LinkState,
 };
 
-impl<A: DistributedActor> ActorCell<A> {
-    /// Describes the actor, with at most `waiting_max` of the calls that wait for it. Links are listed only if there is
-    /// room for calls.
-    pub(crate) fn look(&self, waiting_max: usize) -> ActorState<<A::System as ActorSystem>::ActorId> {
-        let mut seen = self.mailbox.look(waiting_max);
-        if seen.runs.is_empty()
-            && self.is_busy()
-            && let Some(latest) = A::METHODS.get(seen.latest)
-        {
-            seen.runs.push(LongRun { method: Some(latest.info), since: None, scope: None });
-        }
-        let links = self.listeners.get().filter(|_| waiting_max > 0);
-        describe(seen, links.map(|links| LinkState::ids(&links.link_state())).unwrap_or_default())
+/// Describes an actor, with at most `waiting_max` of the calls that wait for it. Links are listed only if there is room
+/// for calls.
+pub(crate) fn look<A: DistributedActor>(cell: &ActorCell<A>, waiting_max: usize) -> ActorState<IdOf<A>> {
+    let mut seen = cell.mailbox.look(waiting_max);
+    if seen.runs.is_empty()
+        && cell.is_busy()
+        && let Some(latest) = A::METHODS.get(seen.latest)
+    {
+        seen.runs.push(LongRun { method: Some(latest.info), since: None, parent: None });
     }
-
-    /// Returns `true` if a method runs, or is about to.
-    pub(crate) fn is_busy(&self) -> bool {
-        match self.mailbox.take_unless_needed() {
-            // A caller that comes at this moment waits for the state, as for a short method.
-            Some(state) => {
-                self.give_back(state);
-                false
-            }
-            None => !self.mailbox.has_ended(),
-        }
-    }
+    let links = cell.listeners.get().filter(|_| waiting_max > 0);
+    describe(seen, links.map(|links| LinkState::ids(&links.link_state())).unwrap_or_default())
 }
 
 fn describe<Id>(seen: Seen, links: Vec<Id>) -> ActorState<Id> {
-    let running = seen.runs.into_iter().filter_map(|run| {
-        let mut callers = callers(run.scope);
-        // The last one is the method itself.
-        callers.pop();
-        Some(RunningCall { method: run.method?, since: run.since, callers })
-    });
+    let running = seen
+        .runs
+        .into_iter()
+        .filter_map(|run| Some(RunningCall { method: run.method?, since: run.since, callers: callers(run.parent) }));
     let waiting = seen
         .waiting
         .into_iter()

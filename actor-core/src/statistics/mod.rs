@@ -1,7 +1,6 @@
 //! What an actor system knows about its calls and actors: counters, latencies, and the latest failures and exits.
 
 pub(crate) mod actor_state;
-pub(crate) mod counting;
 mod durations;
 mod errors;
 mod flows;
@@ -310,6 +309,22 @@ impl Statistics {
     fn make_own_table(&self) -> Option<&Table> {
         let table = self.tables.get(thread::take_place())?.get_or_init(Box::default);
         Some(table)
+    }
+
+    /// Notes which method runs, if a tool records the calls between actors. The result has to live until it ends.
+    #[inline(always)]
+    pub(crate) fn note_running(&self, method: &'static MethodInfo) -> Option<Calling> {
+        self.records_flows().then(|| Calling::from(CallOrigin::Method(method)))
+    }
+
+    /// Records how long a whole method took on this system.
+    pub(crate) fn method_took(&self, method: &'static MethodInfo, elapsed: Duration, measured: Measured) {
+        self.took(method, CallSide::Callee, elapsed, measured);
+        if measured == Measured::Always
+            && let Some(error) = ErrorType::take_latest()
+        {
+            self.failed_after(method, CallSide::Callee, error, elapsed);
+        }
     }
 }
 

@@ -1,13 +1,14 @@
 //! The methods of actors.
 
-use std::marker::PhantomData;
+use std::{marker::PhantomData, sync::Arc};
 
 use actor_wire::Described;
 
 use crate::{
-    Arguments, CallError, Callable, Delegated, FailureOf, MethodInfo, MethodTypes, Never, Reply, RequirementOf,
+    Arguments, CallError, Callable, Context, Delegated, FailureOf, MethodInfo, MethodTypes, Never, Reply,
+    RequirementOf,
     call::result_to::{Receiver, ResultTo},
-    system::{Message, Open, SharedWork},
+    system::{LendOf, Message, Open, assertions::ReentrantState, lend::Lend},
 };
 
 /// A distributed method of `A`.
@@ -66,25 +67,28 @@ pub trait Method<A: ?Sized + Callable>: 'static {
     #[doc(hidden)]
     const INTERLEAVES: bool = false;
 
-    /// Returns the work that runs the method interleaved with others of its kind, if it can.
+    /// Returns the proof that such methods can share the actor's state.
     #[doc(hidden)]
-    fn share(args: Self::Args, result_to: ResultToOf<Self, A>) -> Result<SharedWork<A>, Unshared<Self, A>>
-    where
-        Self: Sized,
-    {
-        Err((args, result_to))
+    fn lend() -> Option<LendOf<A>> {
+        None
     }
-}
 
-/// A method that can interleave with others of its kind.
-#[doc(hidden)]
-pub trait SharedMethod<A: ?Sized + Callable>: Method<A> {
-    /// Runs the method.
+    /// Runs such a method while others are pending.
+    #[doc(hidden)]
     fn invoke_shared<'a>(
         actor: &'a A,
         context: &'a A::Context,
         args: Self::Args,
-    ) -> impl Future<Output = Returned<Self, A>> + Send + 'a;
+    ) -> impl Future<Output = Returned<Self, A>> + Send + 'a {
+        let _ = (actor, context, args);
+        std::future::pending()
+    }
+}
+
+/// Creates the proof for a state that is `Sync`.
+#[must_use]
+pub fn lend<A: ReentrantState + Callable<Context = Context<A>> + 'static>() -> LendOf<A> {
+    Lend(|actor, context| Arc::new((actor, context)))
 }
 
 /// The value that a call of `M` returns.
@@ -99,11 +103,7 @@ pub type Returned<M, A> = Result<ValueOf<M, A>, ThrownOf<M, A>>;
 pub type CallResult<M, A> = Result<ValueOf<M, A>, CallError<ThrownOf<M, A>, FailureOf<A>>>;
 
 /// Where the result of a method goes.
-#[doc(hidden)]
-pub type ResultToOf<M, A> = ResultTo<<M as Method<A>>::Reply, <A as Callable>::System>;
-/// The parts of a call that cannot interleave.
-#[doc(hidden)]
-pub type Unshared<M, A> = (<M as Method<A>>::Args, ResultToOf<M, A>);
+pub(crate) type ResultToOf<M, A> = ResultTo<<M as Method<A>>::Reply, <A as Callable>::System>;
 /// Who receives the result of a method.
 pub(crate) type ReceiverOf<M, A> = Receiver<<M as Method<A>>::Reply, <A as Callable>::System>;
 

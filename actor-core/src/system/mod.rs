@@ -1,8 +1,8 @@
 //! Actor systems, actors, and the references between them.
 //!
 //! A system hands out references to actors, and an actor names its system. These definitions refer to each other, so they
-//! share a file. The methods of the types are in files with the same names, such as `context.rs`, `target.rs` and
-//! `local/job.rs`.
+//! share a file. The methods of the types are in files with the same names, such as `lifecycle/context.rs`,
+//! `call/target.rs` and `cell/job.rs`.
 
 pub(crate) mod assertions;
 pub(crate) mod bare;
@@ -16,9 +16,10 @@ pub(crate) mod settings;
 
 use std::{
     any::{Any, TypeId},
+    marker::PhantomData,
     sync::{Arc, Mutex, OnceLock, Weak},
     task::{Poll, Waker},
-    time::Instant,
+    time::{Duration, Instant},
 };
 
 use crate::{
@@ -31,8 +32,9 @@ use crate::{
         scope::Named,
     },
     catch_panic,
+    cell::mailbox::LongRun,
     lifecycle::{ending::Ended, link::LinkKind},
-    system::lend::{Lend, Lent},
+    system::lend::Lend,
 };
 
 /// A guard that a reference to a remote actor keeps until its last clone is dropped: see [`ActorSystem::hold`].
@@ -385,7 +387,14 @@ pub struct Entry<A: Callable> {
     pub(crate) record: RecordArguments<A>,
     pub(crate) ready: Option<fn(&A) -> bool>,
     pub(crate) interleaves: bool,
+    pub(crate) lend: fn() -> Option<LendOf<A>>,
+    /// Polls the method for the first time. It takes an `Access` to the state, and the call's `Exchange`.
+    pub(crate) poll_first: fn(access: &mut dyn Any, exchange: &mut dyn Any),
 }
+
+/// Proof that the state of `A` can be shared between threads.
+#[doc(hidden)]
+pub type LendOf<A> = Lend<A, <A as Callable>::Context>;
 
 /// Records arguments that were [taken](Work::take_arguments) out of a job.
 pub(crate) type RecordArguments<A> =
@@ -539,6 +548,15 @@ pub(crate) trait AnyLocalActor<S: ActorSystem>: Linkable<S> {
     fn look(&self, waiting_max: usize) -> ActorState<S::ActorId>;
     fn may_be_stuck(&self) -> bool;
     fn is_busy(&self) -> bool;
+    /// Returns `true` if the running method has to be cancelled. Otherwise `waker` is woken when it has to be.
+    fn poll_stop_now(&self, waker: &Waker) -> bool;
+    /// Records how long a method took to its end or its first await.
+    fn record_time(&self, method: &'static MethodInfo, elapsed: Duration);
+    /// Adds a running method that waits for something, for tools. Returns its number.
+    fn begin_long(&self, run: LongRun) -> u64;
+    fn end_long(&self, number: u64);
+    /// Notes that a call has ended from which others could descend.
+    fn leave(&self, method: &'static MethodInfo, call: u64);
 }
 
 /// The owner of an actor whose state comes and goes, for code that does not know the actor's type.
@@ -557,6 +575,10 @@ pub(crate) trait LocalActor<A: ?Sized + Callable, C: ?Sized = <A as Callable>::C
     /// call only if the method uses its own context.
     fn try_run(&self, method: &'static MethodInfo, open: OpenCall<'_>, run: RunNow<'_, A>) -> Tried;
 
+    /// Begins an `async fn` or a method that interleaves, if the actor is free for it and the method has proved short.
+    /// Returns `false` if the call has to be queued.
+    fn try_begin(&self, method: &'static MethodInfo, opened: &mut Opened, call: &mut dyn DirectCall) -> bool;
+
     /// Queues `job`, or starts it.
     fn enqueue(&self, job: Envelope<A>, mode: EnqueueMode) -> Result<Enqueued<A::System>, Refused<A>>;
 
@@ -566,6 +588,14 @@ pub(crate) trait LocalActor<A: ?Sized + Callable, C: ?Sized = <A as Callable>::C
     /// Queues a job regardless of the mailbox's capacity. The actor itself has requested each of these jobs, which
     /// limits their number.
     fn notify(&self, job: Box<Job<A>>);
+}
+
+/// A call whose method begins on the caller's own task.
+pub(crate) trait DirectCall {
+    /// Passes the call's `Exchange` to `poll`. Delivers the result if there is one then.
+    fn poll_first(&mut self, poll: &mut dyn FnMut(&mut dyn Any)) -> Poll<()>;
+    /// Prepares the caller to wait. Returns the rest of the method, unless it has panicked, and the parts of the call.
+    fn wait(&mut self, opened: &Opened) -> (Option<BoxFuture<'static, ()>>, Box<CallParts>);
 }
 
 pub(crate) type OpenCall<'a> = &'a mut dyn FnMut() -> Result<Opened, SystemError>;
@@ -610,8 +640,7 @@ pub(crate) struct Job<A: ?Sized + Callable, W: ?Sized = dyn Work<A>> {
     pub(crate) kind: JobKind,
     /// `None` for a one-way message with neither a deadline nor a trace, as most have.
     pub(crate) call: Option<Box<CallParts>>,
-    /// Set if the job interleaves with others.
-    pub(crate) shared: Option<Box<SharedWork<A>>>,
+    pub(crate) actor: PhantomData<fn(&A)>,
     pub(crate) work: W,
 }
 
@@ -626,7 +655,7 @@ pub(crate) enum JobKind {
     Shared,
 }
 
-/// The work of a job. `run` or `begin` is called once.
+/// The work of a job. `run`, `begin` or `share` is called once.
 pub(crate) trait Work<A: ?Sized + Callable>: Send {
     /// Runs a `fn`.
     fn run(&mut self, actor: &mut A, context: &A::Context) {
@@ -635,6 +664,12 @@ pub(crate) trait Work<A: ?Sized + Callable>: Send {
 
     /// Begins an `async fn`.
     fn begin<'a>(&mut self, actor: &'a mut A, context: &'a A::Context) -> BoxFuture<'a, ()> {
+        let _ = (actor, context);
+        Box::pin(std::future::ready(()))
+    }
+
+    /// Begins a method that interleaves with others.
+    fn share<'a>(&mut self, actor: &'a A, context: &'a A::Context) -> BoxFuture<'a, ()> {
         let _ = (actor, context);
         Box::pin(std::future::ready(()))
     }
@@ -652,11 +687,3 @@ pub(crate) trait Work<A: ?Sized + Callable>: Send {
 
 /// A function that sees the arguments of a call as a tuple, and may change them.
 pub(crate) type Change<'a> = &'a mut dyn FnMut(Option<&mut dyn Any>);
-
-/// The work of a call that interleaves with others.
-pub struct SharedWork<A: ?Sized + Callable> {
-    pub(crate) lend: Lend<A>,
-    pub(crate) run: Box<RunShared<A>>,
-}
-
-pub(crate) type RunShared<A> = dyn for<'a> FnOnce(Lent<'a, A>, Context<A>) -> BoxFuture<'a, ()> + Send;

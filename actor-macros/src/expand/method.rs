@@ -42,11 +42,10 @@ pub(crate) fn implementation(common: &Common<'_>, method: &Method) -> TokenStrea
                 ::core::option::Option::Some(<#ty>::#ready);
         }
     });
-    let shared = shared(common, method);
-    let (invoke, share) = match shared {
-        Some(_) => (invoke_exclusively(common, method), share(common)),
-        None if method.delegates => (delegate(common, method), TokenStream::new()),
-        None => (invoke(common, method), TokenStream::new()),
+    let invoke = match (common.actor.options.reentrant, method.receiver) {
+        (Some(_), Receiver::Shared(_)) => interleave(common, method),
+        _ if method.delegates => delegate(common, method),
+        _ => invoke(common, method),
     };
     quote! {
         #[automatically_derived]
@@ -58,54 +57,26 @@ pub(crate) fn implementation(common: &Common<'_>, method: &Method) -> TokenStrea
             #ready
             #invoke
             #pack
-            #share
-        }
-
-        #shared
-    }
-}
-
-/// Generates the code that runs a method of a reentrant actor while others are pending. Returns `None` if the method
-/// cannot interleave.
-fn shared(common: &Common<'_>, method: &Method) -> Option<TokenStream> {
-    let (Some(_), Receiver::Shared(_)) = (common.actor.options.reentrant, method.receiver) else { return None };
-    let Common { support, ty, bounded, .. } = common;
-    let (condition, Names { marker, .. }) = (&method.condition, Names::of(method));
-    let (declared, _, bounds) = bounded.split_for_impl();
-    let (header, body) = (header(common, method, &quote!(invoke_shared), &quote!(&'__call #ty)), body(common, method));
-    Some(quote! {
-        #[automatically_derived]
-        #condition
-        impl #declared #support::SharedMethod<#ty> for #marker #bounds {
-            #header { #body }
-        }
-    })
-}
-
-/// Generates the code that runs such a method when it has exclusive access to the actor.
-fn invoke_exclusively(common: &Common<'_>, method: &Method) -> TokenStream {
-    let Common { support, ty, .. } = common;
-    let header = header(common, method, &quote!(invoke), &quote!(&'__call mut #ty));
-    quote! {
-        #header {
-            <Self as #support::SharedMethod<#ty>>::invoke_shared(__actor, __context, __arguments)
         }
     }
 }
 
-fn share(common: &Common<'_>) -> TokenStream {
+/// Generates the code that runs a method of a reentrant actor, alone or while others are pending.
+fn interleave(common: &Common<'_>, method: &Method) -> TokenStream {
     let Common { support, ty, .. } = common;
     let lend = assertions::reentrant_state(common);
+    let alone = header(common, method, &quote!(invoke), &quote!(&'__call mut #ty));
+    let (shared, body) = (header(common, method, &quote!(invoke_shared), &quote!(&'__call #ty)), body(common, method));
     quote! {
         const INTERLEAVES: ::core::primitive::bool = true;
 
-        fn share(
-            __arguments: Self::Args,
-            __result_to: #support::ResultToOf<Self, #ty>,
-        ) -> ::core::result::Result<#support::SharedWork<#ty>, #support::Unshared<Self, #ty>> {
+        fn lend() -> ::core::option::Option<#support::LendOf<#ty>> {
             let __lend = #lend;
-            ::core::result::Result::Ok(#support::SharedWork::new::<Self>(__lend(), __arguments, __result_to))
+            ::core::option::Option::Some(__lend())
         }
+
+        #alone { <Self as #support::Method<#ty>>::invoke_shared(__actor, __context, __arguments) }
+        #shared { #body }
     }
 }
 

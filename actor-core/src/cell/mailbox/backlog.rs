@@ -1,7 +1,8 @@
 //! The jobs that wait in a mailbox, and their order. All of this is under the mailbox's lock.
 
 use std::{
-    collections::{BTreeMap, HashSet, VecDeque},
+    any::Any,
+    collections::{BTreeMap, BTreeSet, VecDeque},
     task::Waker,
     time::Instant,
 };
@@ -43,7 +44,8 @@ pub(crate) struct LongRun {
     pub(crate) method: Option<&'static MethodInfo>,
     /// `None` if it is not known.
     pub(crate) since: Option<Instant>,
-    pub(crate) scope: Option<CallScope>,
+    /// The call that made this one.
+    pub(crate) parent: Option<CallScope>,
 }
 
 /// The methods of one actor that wait for something, by number.
@@ -111,10 +113,14 @@ pub(super) struct Backlog<J> {
 /// Jobs that interleave.
 pub(super) struct Sharing<J> {
     /// The numbers of the pending calls, if others can descend from them.
-    pub(super) calls: HashSet<u64>,
+    pub(super) calls: BTreeSet<u64>,
     /// Jobs that descend from these calls, and so cannot wait for them to end. There is at most one for each waiting
     /// caller, because one-way calls descend from nothing.
     pub(super) nested: VecDeque<QueuedJob<J>>,
+    /// The pending jobs, while no thread polls them.
+    pub(super) pending: Option<Box<dyn Any + Send>>,
+    /// Woken when a caller has given them back.
+    pub(super) wants_pending: Option<Waker>,
 }
 
 /// A job in the queue.
@@ -290,6 +296,6 @@ pub(super) fn find<J>(queue: &VecDeque<QueuedJob<J>>, ticket: u64) -> Result<usi
 
 impl<J> Default for Sharing<J> {
     fn default() -> Self {
-        Self { calls: HashSet::new(), nested: VecDeque::new() }
+        Self { calls: BTreeSet::new(), nested: VecDeque::new(), pending: None, wants_pending: None }
     }
 }

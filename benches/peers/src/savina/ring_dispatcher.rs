@@ -7,5 +7,5 @@ use super::ring_async::run;
 
 pub(super) async fn ours(node: &Node) -> u64 {
     let dispatcher = Dispatcher::new();
-    run(|member| node.spawn_with(SpawnOptions::new().dispatcher(&dispatcher), |_| member)).await
+    run(|member| node.spawn_with(member, SpawnOptions::new().dispatcher(&dispatcher))).await
 }
