@@ -1,8 +1,10 @@
+pub use actor_core::{OnReply, Posting};
 #[cfg(feature = "postgres")]
 pub use actor_entity::PostgresStore;
 pub use actor_entity::{
-    Change, Claim, Claimed, DuePage, Edit, Entities, EntityId, EntryPage, EntryStore, Epoch, FileStore, KeyRange,
-    MemoryStore, Record, Saved, StateStore, StoreError, VacantPage,
+    Change, Claim, Claimed, Cursor, CursorError, DuePage, Edit, Entities, EntityId, EntryPage, EntryStore, Epoch,
+    FileStore, KeyRange, Log, MemoryStore, Record, Saved, StateStore, StoreError, Table, TableEntry, VacantPage,
 };
 #[cfg(feature = "etcd")]
 pub use actor_entity::{EtcdOptions, EtcdStore};
+pub use actor_transport::{TestContext, TestPost};

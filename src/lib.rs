@@ -367,7 +367,7 @@ pub use actor_entity::EtcdStore;
 #[cfg(feature = "postgres")]
 pub use actor_entity::PostgresStore;
 #[cfg(feature = "entities")]
-pub use actor_entity::{FileStore, MemoryStore};
+pub use actor_entity::{Cursor, FileStore, Log, MemoryStore, Table};
 #[cfg(feature = "gateway")]
 pub use actor_gateway::{Gateway, GrpcService};
 pub use actor_transport::{Address, Limits, Node, NodeBuilder, Publisher, SlowSubscriber, Streaming};

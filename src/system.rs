@@ -3,7 +3,7 @@ pub use actor_core::Protobuf;
 pub use actor_core::{
     ActorIdentity, ActorSystem, AnyLocal, AnyRef, Arguments, As, BoxFuture, CallResult, CallScope, Callable, ChainLink,
     Codec, Constructed, Constructor, ConstructorEntry, Decide, DecodeContext, DecodeLimits, DecoderOf,
-    DistributedActor, EncodeBuffer, Entry, FailureOf, Forward, HandlerOf, Hold, IdOf, InvocationDecoder,
+    DistributedActor, EncodeBuffer, EntitySystem, Entry, FailureOf, Forward, HandlerOf, Hold, IdOf, InvocationDecoder,
     InvocationEncoder, LinkSignal, Local, Method, MethodInfo, MethodList, Orphan, Overflowed, Pace, Parameter, Peer,
     Postcard, Protocol, ProtocolContext, Proxy, ReminderHandler, RemoteCall, Reply, RequirementOf, RestartableActor,
     ResultHandler, Returned, Segments, Settings, Spawn, SpawnSystem, Started, Target, TerminationHandler, ThrownOf,

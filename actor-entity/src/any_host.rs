@@ -1,8 +1,8 @@
 //! The interface between an actor system and the entities of each type.
 
-use actor_core::{ActorSystem, AnyLocal, BoxFuture, NodeId};
+use actor_core::{ActorSystem, AnyLocal, BoxFuture, NodeId, SystemError};
 
-use crate::{EntityId, EntityReport, StoreReport};
+use crate::{Delivery, EntityId, EntityReport, Receipt, RunPost, StoreReport};
 
 /// A [`Host`](crate::Host) without its type.
 pub trait AnyHost<S: ActorSystem>: Send + Sync {
@@ -52,6 +52,17 @@ pub trait AnyHost<S: ActorSystem>: Send + Sync {
     fn call_reminders(&self, ids: Vec<EntityId>, reads_for_all: bool) -> BoxFuture<'static, ()> {
         let _ = (ids, reads_for_all);
         Box::pin(std::future::ready(()))
+    }
+
+    /// Runs posts on an entity, unless they have run before. `run` queues each on the actor of [`entity`](Self::entity).
+    fn receive<'a>(
+        &'a self,
+        key: &'a str,
+        delivery: &'a Delivery,
+        run: RunPost<'a>,
+    ) -> BoxFuture<'a, Result<Receipt, SystemError>> {
+        let _ = (delivery, run);
+        Box::pin(std::future::ready(Err(SystemError::UnknownName { name: key.into() })))
     }
 
     /// Runs the waiting calls, saves and unloads all entities, and loads no more.

@@ -10,6 +10,7 @@ use std::{
 };
 
 use actor_core::{ActorSystem, BoxFuture, HeldReply, NodeId, OneLine, Outcome};
+use actor_wire::lock;
 use bytes::Bytes;
 use tokio::{
     sync::{Notify, oneshot},
@@ -17,9 +18,10 @@ use tokio::{
 };
 
 use crate::{
-    Change, Claim, Claimed, DuePage, EntityId, Epoch, Placement, Record, Saved, StateStore, StoreError,
+    Change, Claim, Claimed, DuePage, Edit, EntityId, Epoch, Placement, Record, Saved, StateStore, StoreError,
     activation::Activation,
     batches::{Batch, Batches, LENGTH_MAX},
+    open_ledger::Write,
     reminders::Alarm,
     report::StoreMeter,
 };
@@ -63,6 +65,10 @@ type Claiming = (Claim, oneshot::Sender<Result<Claimed, StoreError>>);
 /// A change, and the replies that wait for it.
 struct Saving<S: ActorSystem> {
     change: Change,
+    edits: Vec<Edit>,
+    /// See [`Write`].
+    revision: u64,
+    next_time: Option<u64>,
     activation: Arc<Activation<S>>,
     replies: Vec<HeldReply>,
 }
@@ -74,6 +80,7 @@ impl<S: ActorSystem> Committer<S> {
         system: S,
         placement: Arc<dyn Placement>,
         timeout: Duration,
+        alarm: Alarm,
     ) -> Arc<Self> {
         let queue = Queue {
             changed: VecDeque::new(),
@@ -91,7 +98,7 @@ impl<S: ActorSystem> Committer<S> {
             meter: StoreMeter::new(),
             timeout,
             queue: Mutex::new(queue),
-            alarm: Arc::default(),
+            alarm: Arc::new(alarm),
             emptied: Notify::new(),
         })
     }
@@ -99,6 +106,48 @@ impl<S: ActorSystem> Committer<S> {
     /// Queues an activation with changes, or with replies that wait for earlier ones.
     pub(crate) fn save(self: &Arc<Self>, activation: Arc<Activation<S>>) {
         self.add(|queue| queue.changed.push_back(activation));
+    }
+
+    /// Waits until a revision of an activation's ledger is durable. Returns `false` if it never will be.
+    pub(crate) async fn saved(self: &Arc<Self>, activation: &Arc<Activation<S>>, revision: u64) -> bool {
+        let Some((saved, has_to_queue)) = activation.wait_for(revision) else { return true };
+        if has_to_queue {
+            self.save(activation.clone());
+        }
+        saved.await.is_ok()
+    }
+
+    /// Returns `true` if the store keeps entries beside its records.
+    pub(crate) fn has_entries(&self) -> bool {
+        lock(&self.store).as_ref().is_some_and(|store| store.entries().is_some())
+    }
+
+    /// Reads all entries of an entity that this node has claimed.
+    pub(crate) async fn read_entries(&self, id: &EntityId, epoch: Epoch) -> Result<Vec<(Bytes, Bytes)>, StoreError> {
+        let mut entries = Vec::<(Bytes, Bytes)>::new();
+        loop {
+            let (id, after) = (id.clone(), entries.last().map(|(key, _)| key.clone()));
+            let page = self.within_limit(|store| match store.entries() {
+                Some(store) => store.read(id, epoch, after),
+                None => Box::pin(std::future::ready(Err(StoreError::new(NO_ENTRIES)))),
+            });
+            let page = page.await?.ok_or_else(|| StoreError::new(TAKEN_OVER))?;
+            if page.is_empty() {
+                return Ok(entries);
+            }
+            entries.extend(page);
+        }
+    }
+
+    /// Writes changes at once, each with its edits.
+    pub(crate) async fn write(&self, changes: Vec<(Change, Vec<Edit>)>) -> Result<Vec<Saved>, StoreError> {
+        let has_edits = changes.iter().any(|(_, edits)| !edits.is_empty());
+        self.within_limit(|store| match store.entries() {
+            _ if !has_edits => store.save(changes.into_iter().map(|(change, _)| change).collect()),
+            Some(store) => store.save_with(changes),
+            None => Box::pin(std::future::ready(Err(StoreError::new(NO_ENTRIES)))),
+        })
+        .await
     }
 
     /// Gives an entity up, after its changes are saved. The result completes when that is done.
@@ -242,11 +291,11 @@ impl<S: ActorSystem> Committer<S> {
         let mut saving = Vec::with_capacity(changed.len());
         let mut unchanged = Vec::new();
         for activation in changed {
-            let (record, replies) = activation.take();
-            match record {
-                Some(record) => {
+            let (write, replies) = activation.take();
+            match write {
+                Some(Write { record, edits, revision, next_time }) => {
                     let change = Change { id: activation.id.clone(), epoch: activation.epoch(), record };
-                    saving.push(Saving { change, activation, replies });
+                    saving.push(Saving { change, edits, revision, next_time, activation, replies });
                 }
                 None => unchanged.push((activation, replies)),
             }
@@ -262,14 +311,14 @@ impl<S: ActorSystem> Committer<S> {
             self.lock().saved = Arc::downgrade(&row.activation);
         }
         let mut fenced = None;
-        let mut batches = Batches::new(saving, |row| row.change.record.bytes.len(), self.timeout);
+        let mut batches = Batches::new(saving, Saving::length, self.timeout);
         while let Some((Batch { rows, was_sent }, given_up)) = batches.take() {
             if let Some(error) = given_up {
                 self.lose_all(rows, &error, if was_sent { Outcome::Unknown } else { Outcome::NotExecuted });
                 continue;
             }
-            let changes = rows.iter().map(|row| row.change.clone()).collect();
-            match one_each(self.within_limit(|store| store.save(changes)).await, rows.len()) {
+            let changes = rows.iter().map(|row| (row.change.clone(), row.edits.clone())).collect();
+            match one_each(self.write(changes).await, rows.len()) {
                 Ok(results) => {
                     let first = rows.iter().zip(&results).find(|(_, saved)| **saved == Saved::Fenced);
                     fenced = fenced.or(first.map(|(row, _)| row.activation.clone()));
@@ -319,8 +368,9 @@ impl<S: ActorSystem> Committer<S> {
                 }
             }
         }
-        self.alarm.set(written.iter().map(|Saving { change, .. }| (&change.id, change.record.remind_at)));
+        self.alarm.set(written.iter().map(|row| (&row.change.id, row.next_time)));
         for row in &mut written {
+            row.activation.was_saved(row.revision);
             mem::take(&mut row.replies).into_iter().for_each(HeldReply::finish_confirmed);
         }
         written
@@ -337,7 +387,7 @@ impl<S: ActorSystem> Committer<S> {
             Ok(results) => results,
             Err(error) => return self.lose_all(written, &error, Outcome::NotExecuted),
         };
-        for (Saving { change, activation, replies }, claimed) in written.into_iter().zip(results) {
+        for (Saving { change, activation, replies, .. }, claimed) in written.into_iter().zip(results) {
             match claimed {
                 // Another node may have had the entity in between, and then the state may be another.
                 Claimed::Won { epoch, record } if record.as_ref() == Some(&change.record) => activation.renew(epoch),
@@ -432,6 +482,14 @@ impl<S: ActorSystem> Committer<S> {
 }
 
 const TAKEN_OVER: &str = "another node has taken the entity over";
+const NO_ENTRIES: &str = "its tables are stored as entries, but this store has none: a wrapper of a store has to pass \
+                          `StateStore::entries` on";
+
+impl<S: ActorSystem> Saving<S> {
+    fn length(&self) -> usize {
+        self.change.record.bytes.len() + self.edits.iter().map(Edit::length).sum::<usize>()
+    }
+}
 
 fn one_each<T>(results: Result<Vec<T>, StoreError>, count: usize) -> Result<Vec<T>, StoreError> {
     match results? {

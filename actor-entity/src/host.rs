@@ -10,14 +10,13 @@ use std::{
         atomic::{AtomicBool, AtomicU8, Ordering},
     },
     task::Poll,
-    time::{Duration, SystemTime},
+    time::Duration,
 };
 
 use actor_core::{
-    ActorId, ActorSystem, AnyLocal, BoxFuture, DecodeContext, DistributedActor, HeldReply, Local, NodeId, OnceId,
-    Outcome, Pauses, Presence, Storage, SystemError, WeakLocal, catch_panic, spawn_stored,
+    ActorId, ActorSystem, AnyLocal, BoxFuture, DecodeContext, DistributedActor, Local, NodeId, Pauses, Presence,
+    SystemError, WeakLocal, spawn_stored,
 };
-use bytes::Bytes;
 use serde::{Serialize, de::DeserializeOwned};
 use tokio::{
     sync::Notify,
@@ -25,21 +24,21 @@ use tokio::{
 };
 
 use crate::{
-    Claim, Claimed, Entities, EntityId, EntityReport, Epoch, Placement, Record, StoreError, StoreReport,
+    Claim, Claimed, Delivery, Entities, EntityId, EntityReport, Epoch, Placement, Receipt, Record, RunPost, StoreError,
+    StoreReport,
     activation::Activation,
     any_host::AnyHost,
     committer::Committer,
     kind_of,
     loaded::{Listed, LoadedEntities},
-    record::Notes,
-    reminders::{Alarm, Tried},
+    open_ledger::Rules,
+    posts::{courier::Courier, receive::receive},
+    reminders::Alarm,
     store_watch::StoreWatch,
 };
 
 /// How long a former owner may insist that it runs an entity. Then the entity is taken over.
 const LET_GO_TIME_MAX: Duration = Duration::from_secs(5);
-/// Maximum length of a key. Databases limit what an index can contain, and one bad key would fail a whole batch.
-const KEY_LENGTH_MAX: usize = 1024;
 /// An entity is unloaded when this many checks in a row have found it unused.
 const UNUSED_CHECKS: u8 = 2;
 /// How often a node that shuts down asks its entities to unload.
@@ -52,9 +51,11 @@ pub struct Host<A: DistributedActor> {
     me: Weak<Self>,
     kind: Arc<str>,
     system: A::System,
-    options: Entities<A>,
+    pub(crate) options: Entities<A>,
+    pub(crate) rules: Rules,
     placement: Arc<dyn Placement>,
-    context: DecodeContext,
+    pub(crate) context: DecodeContext,
+    pub(crate) courier: Arc<Courier<A::System>>,
     committer: Arc<Committer<A::System>>,
     known: Mutex<Known<A>>,
     loaded: Mutex<LoadedEntities<Entity<A>>>,
@@ -93,8 +94,17 @@ where
         if !is_shared {
             options.stale_max = Duration::MAX;
         }
-        let committer =
-            Committer::new(options.store.take(), node, system.clone(), placement.clone(), options.store_timeout);
+        let committer = Committer::new(
+            options.store.take(),
+            node,
+            system.clone(),
+            placement.clone(),
+            options.store_timeout,
+            Alarm::new(options.clock_ahead),
+        );
+        let milliseconds = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
+        let (lifetime, clock_ahead) = (options.expire_after.map(milliseconds), milliseconds(options.clock_ahead));
+        let rules = Rules { lifetime, has_entry_store: committer.has_entries(), clock_ahead };
         let store_watch = StoreWatch::new(&committer, placement.clone(), kind_of::<A>().into());
         // A store of this process alone does not go away by itself.
         if is_shared {
@@ -105,8 +115,10 @@ where
             me: me.clone(),
             kind: kind_of::<A>().into(),
             context: DecodeContext::new(system.clone()),
+            courier: Courier::new::<A>(system.clone(), placement.clone(), committer.clone()),
             system,
             options,
+            rules,
             placement,
             committer,
             known: Mutex::new(Known { entities: HashMap::new(), by_id: HashMap::new() }),
@@ -161,21 +173,9 @@ where
         }
     }
 
-    /// Calls the next reminder of an entity that is due. Returns `Ok(false)` if there is none, and `None` if the entity was
-    /// dropped in between.
-    pub(crate) async fn call_reminder(&self, key: &str, tried: &Tried) -> Option<Result<bool, SystemError>> {
-        let actor = self.find(key)?;
-        let entity = lock(&self.known).entities.get(key)?.entity.clone();
-        let tried = tried.clone();
-        Some(actor.call_reminder(move || entity.upgrade()?.take_due_reminder(&tried)).await)
-    }
-
-    pub(crate) fn read(&self, record: &Record) -> Result<(A, Notes), Box<str>> {
-        self.options.read(record, &self.context)
-    }
-
-    pub(crate) fn write(&self, state: &A, notes: &mut Notes) -> Result<Record, Box<str>> {
-        self.options.write(state, notes, &self.context)
+    /// Returns an entity and its actor. Returns `None` only while the host is dropped.
+    pub(crate) fn with_actor(&self, key: &str) -> Option<(Arc<Entity<A>>, Local<A>)> {
+        self.known(key).or_else(|| self.find(key).and_then(|_kept| self.known(key)))
     }
 }
 
@@ -223,7 +223,7 @@ impl<A: DistributedActor> Host<A> {
     }
 
     /// Notes that an entity was loaded. Unloads another one if there are too many.
-    fn was_loaded(&self, entity: &Arc<Entity<A>>) {
+    pub(crate) fn was_loaded(&self, entity: &Arc<Entity<A>>) {
         let (victim, begins) = {
             let mut loaded = lock(&self.loaded);
             loaded.add(entity);
@@ -238,7 +238,7 @@ impl<A: DistributedActor> Host<A> {
         }
     }
 
-    fn was_unloaded(&self) {
+    pub(crate) fn was_unloaded(&self) {
         let mut loaded = lock(&self.loaded);
         loaded.count -= 1;
         if loaded.count == 0 {
@@ -247,7 +247,7 @@ impl<A: DistributedActor> Host<A> {
     }
 
     /// Called after an error of the store. If this node has lost it, others run its entities.
-    fn watch_store(&self) {
+    pub(crate) fn watch_store(&self) {
         if !self.is_closed() && self.store_watch.begins() {
             drop(self.system.execute(Box::pin(self.store_watch.clone().probe())));
         }
@@ -327,7 +327,7 @@ where
     }
 
     fn store_report(&self) -> StoreReport {
-        self.committer.meter.report()
+        StoreReport { failing_posts: self.courier.failures.report(), ..self.committer.meter.report() }
     }
 
     fn search(&self, text: &str, limit: usize) -> Vec<EntityReport> {
@@ -372,7 +372,19 @@ where
     }
 
     fn call_reminders(&self, ids: Vec<EntityId>, reads_for_all: bool) -> BoxFuture<'static, ()> {
-        if A::HAS_ON_REMINDER { self.alarm().pass(ids, reads_for_all) } else { Box::pin(std::future::ready(())) }
+        self.alarm().pass(ids, reads_for_all)
+    }
+
+    fn receive<'a>(
+        &'a self,
+        key: &'a str,
+        delivery: &'a Delivery,
+        run: RunPost<'a>,
+    ) -> BoxFuture<'a, Result<Receipt, SystemError>> {
+        Box::pin(async move {
+            let entity = self.with_actor(key).ok_or(SystemError::ShuttingDown)?;
+            receive(&entity, &self.committer, delivery, run).await
+        })
     }
 
     fn save_all(&self) -> BoxFuture<'_, ()> {
@@ -401,22 +413,22 @@ impl<A: DistributedActor> fmt::Debug for Host<A> {
 
 /// An entity that this node has a reference to, or has loaded.
 pub(crate) struct Entity<A: DistributedActor> {
-    me: Weak<Self>,
-    host: Arc<Host<A>>,
-    id: EntityId,
+    pub(crate) me: Weak<Self>,
+    pub(crate) host: Arc<Host<A>>,
+    pub(crate) id: EntityId,
     loaded: Mutex<Option<Loaded<A>>>,
-    presence: Arc<Presence>,
+    pub(crate) presence: Arc<Presence>,
     /// How many checks in a row have found it unused.
-    unused_checks: AtomicU8,
+    pub(crate) unused_checks: AtomicU8,
     /// `true` while it is in the host's list of loaded entities.
     is_listed: AtomicBool,
-    is_loading: AtomicBool,
+    pub(crate) is_loading: AtomicBool,
 }
 
-struct Loaded<A: DistributedActor> {
-    activation: Arc<Activation<A::System>>,
+pub(crate) struct Loaded<A: DistributedActor> {
+    pub(crate) activation: Arc<Activation<A::System>>,
     /// Keeps the state loaded.
-    actor: Local<A>,
+    pub(crate) actor: Local<A>,
 }
 
 impl<A: DistributedActor> Entity<A> {
@@ -434,13 +446,14 @@ impl<A: DistributedActor> Entity<A> {
         })
     }
 
-    fn activation(&self) -> Option<Arc<Activation<A::System>>> {
+    pub(crate) fn activation(&self) -> Option<Arc<Activation<A::System>>> {
         Some(self.lock().as_ref()?.activation.clone())
     }
 
     /// Called by the regular check. Unloads the entity when several ones in a row have found it unused.
     fn unload_if_idle(&self) {
-        if self.presence.take_called() {
+        let is_posting = || self.activation().and_then(|it| it.with_ledger(|open| open.ledger.outbox.has_work()));
+        if self.presence.take_called() || is_posting() == Some(true) {
             self.unused_checks.store(0, Ordering::Relaxed);
         } else if self.unused_checks.load(Ordering::Relaxed) + 1 >= UNUSED_CHECKS {
             self.unload();
@@ -458,7 +471,7 @@ impl<A: DistributedActor> Entity<A> {
     }
 
     /// Checks again whether the entity runs here. If it does no longer, unloads it once the waiting calls have run.
-    fn rebalance(self: &Arc<Self>) {
+    pub(crate) fn rebalance(self: &Arc<Self>) {
         let placement = self.host.placement();
         if placement.is_here(&self.id) {
             if !self.presence.is_here() && placement.is_settled(&self.id) {
@@ -485,11 +498,6 @@ impl<A: DistributedActor> Entity<A> {
         actor.drained().await;
     }
 
-    /// Removes the next reminder that is due and was not tried yet. Returns its name.
-    pub(crate) fn take_due_reminder(&self, tried: &Tried) -> Option<Box<str>> {
-        self.activation()?.with_notes(|notes| notes.reminders.take_due(&mut lock(tried)))
-    }
-
     /// Drops the state at once.
     pub(crate) fn end(&self) {
         let actor = self.lock().as_ref().map(|loaded| loaded.actor.erase());
@@ -498,7 +506,7 @@ impl<A: DistributedActor> Entity<A> {
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, Option<Loaded<A>>> {
+    pub(crate) fn lock(&self) -> MutexGuard<'_, Option<Loaded<A>>> {
         self.loaded.lock().unwrap_or_else(|poisoned| poisoned.into_inner())
     }
 }
@@ -517,138 +525,10 @@ impl<A: DistributedActor> Listed for Entity<A> {
     }
 }
 
-impl<A> Entity<A>
-where
-    A: DistributedActor + Default + Serialize + DeserializeOwned,
-    A::System: ActorSystem<ActorId = ActorId>,
-{
-    async fn activate(self: Arc<Self>, actor: Local<A>) -> Result<A, SystemError> {
-        let has_moved =
-            || SystemError::WrongNode { actor: self.id.to_string().into(), why: "it has moved to another node".into() };
-        self.is_loading.store(true, Ordering::SeqCst);
-        if !self.host.placement().is_here(&self.id) {
-            return Err(has_moved());
-        }
-        if self.host.is_closed() {
-            return Err(SystemError::ShuttingDown);
-        }
-        let key = self.id.key();
-        if key.len() > KEY_LENGTH_MAX || key.contains('\0') {
-            let why = format!("the key of an entity must have at most {KEY_LENGTH_MAX} bytes, and no zero byte");
-            return Err(SystemError::BadAddress { address: "".into(), why: why.into() });
-        }
-        let failed = |why: &str| storage_error(&self.id, why);
-        if let Some(why) = self.host.placement().refusal(&self.id) {
-            return Err(failed(&why));
-        }
-        let asked_at = Instant::now();
-        let (epoch, record) = self.host.claim(&self.id).await.map_err(|error| {
-            if self.host.placement().is_here(&self.id) { failed(&error.to_string()) } else { has_moved() }
-        })?;
-        // This runs the user's `Default` and `Deserialize`.
-        let read = catch_panic(|| match &record {
-            Some(record) => self.host.read(record),
-            None => Ok((A::default(), Notes::default())),
-        });
-        let read = read.unwrap_or_else(|_| Err("reading its state panicked".into()));
-        self.host.committer.meter.was_read(&self.id, read.as_ref().err().map(|why| &**why));
-        let (state, notes) = read.map_err(|why| failed(&why))?;
-        let activation = Activation::new(self.id.clone(), epoch, actor.erase().downgrade(), record.as_ref(), notes);
-        self.presence.confirm(asked_at.into_std());
-        self.presence.note_call();
-        self.unused_checks.store(0, Ordering::Relaxed);
-        *self.lock() = Some(Loaded { activation, actor });
-        self.host.was_loaded(&self);
-        self.is_loading.store(false, Ordering::SeqCst);
-        self.rebalance();
-        Ok(state)
-    }
-}
-
-impl<A> Storage<A> for Entity<A>
-where
-    A: DistributedActor + Default + Serialize + DeserializeOwned,
-    A::System: ActorSystem<ActorId = ActorId>,
-{
-    fn presence(&self) -> &Arc<Presence> {
-        &self.presence
-    }
-
-    fn load(&self, actor: Local<A>) -> BoxFuture<'static, Result<A, SystemError>> {
-        match self.me.upgrade() {
-            Some(me) => Box::pin(me.activate(actor)),
-            None => Box::pin(std::future::ready(Err(SystemError::ShuttingDown))),
-        }
-    }
-
-    fn confirm(&self) -> BoxFuture<'static, Result<bool, SystemError>> {
-        let (host, activation) = (self.host.clone(), self.activation());
-        Box::pin(async move {
-            let Some(activation) = activation else { return Ok(false) };
-            match host.committer.claim(Claim { id: activation.id.clone(), replaces: None }).await {
-                Ok(claimed) => Ok(host.committer.still_owns(&activation, &claimed)),
-                Err(error) => {
-                    host.watch_store();
-                    Err(storage_error(&activation.id, &error.to_string()))
-                }
-            }
-        })
-    }
-
-    fn save(&self, state: Option<&A>, reply: HeldReply) {
-        let Some(activation) = self.activation() else { return };
-        let record = match state.map(|state| activation.with_notes(|notes| self.host.write(state, notes))).transpose() {
-            Ok(record) => record,
-            Err(why) => {
-                self.host.committer.meter.bad_state(&self.id, &why, "written");
-                return activation.refuse(reply, &format!("its state cannot be written: {why}"));
-            }
-        };
-        if activation.add(record, reply) {
-            self.host.committer().save(activation);
-        }
-    }
-
-    fn result_of(&self, call: OnceId) -> Option<Bytes> {
-        self.activation()?.with_notes(|notes| notes.results.get(call))
-    }
-
-    fn keep_result(&self, call: OnceId, result: Bytes) {
-        if let Some(loaded) = &*self.lock() {
-            loaded.activation.with_notes(|notes| notes.results.add(call, result));
-        }
-    }
-
-    fn set_reminder(&self, name: &str, at: Option<SystemTime>) {
-        if let Some(loaded) = &*self.lock() {
-            loaded.activation.with_notes(|notes| notes.reminders.set(name, at));
-        }
-    }
-
-    fn unloaded(&self) {
-        let loaded = self.lock().take();
-        if let Some(Loaded { activation, actor }) = loaded {
-            drop(self.host.committer().release(activation.id.clone(), activation.epoch()));
-            self.host.was_unloaded();
-            if activation.is_lost() {
-                self.host.watch_store();
-            }
-            drop(actor);
-        } else if let Some(me) = self.me.upgrade() {
-            self.is_loading.store(false, Ordering::SeqCst);
-            me.rebalance();
-        }
-    }
-}
-
 impl<A: DistributedActor> Drop for Entity<A> {
     fn drop(&mut self) {
         self.host.forget(self);
     }
-}
-
-fn storage_error(id: &EntityId, why: &str) -> SystemError {
-    SystemError::Storage { actor: id.to_string().into(), why: why.into(), outcome: Outcome::NotExecuted }
 }
 
 pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {

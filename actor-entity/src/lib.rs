@@ -6,12 +6,15 @@
 mod activation;
 mod any_host;
 mod batches;
+mod collections;
 mod committer;
 mod edit;
 #[cfg(any(feature = "etcd", feature = "file"))]
 mod encoded;
+mod entity_storage;
 #[cfg(feature = "etcd")]
 mod etcd_store;
+mod export;
 #[cfg(feature = "file")]
 mod file_store;
 mod former_kinds;
@@ -19,12 +22,15 @@ mod fuzz;
 mod host;
 mod key_range;
 mod kind;
+mod ledger;
 mod loaded;
 mod memory_store;
+mod open_ledger;
 mod options;
 mod placement;
 #[cfg(feature = "postgres")]
 mod postgres_store;
+mod posts;
 mod record;
 mod reminder_calls;
 mod reminders;
@@ -44,6 +50,11 @@ pub use self::file_store::FileStore;
 pub use self::postgres_store::PostgresStore;
 pub use self::{
     any_host::AnyHost,
+    collections::{
+        cursor::{Cursor, CursorError},
+        log::Log,
+        table::{Table, TableEntry},
+    },
     edit::Edit,
     host::Host,
     key_range::KeyRange,
@@ -51,7 +62,8 @@ pub use self::{
     memory_store::MemoryStore,
     options::Entities,
     placement::Placement,
-    report::{EntityReport, StoreReport},
+    posts::delivery::{Attempt, Delivery, Receipt, RunPost},
+    report::{EntityReport, FailingPost, StoreReport},
     store::{
         Change, Claim, Claimed, DuePage, EntityId, EntryPage, EntryStore, Epoch, Record, Saved, StateStore, StoreError,
         VacantPage,

@@ -3,10 +3,12 @@
 use std::{collections::BTreeMap, fmt, sync::Arc, time::Duration};
 
 use actor_core::DecodeContext;
+use bytes::Bytes;
 use serde::de::DeserializeOwned;
 
 use crate::{
     Record, StateStore,
+    collections::scope::{self, TableChanges},
     record::{self, Notes},
 };
 
@@ -28,6 +30,8 @@ pub struct Entities<A> {
     pub(crate) loaded_max: usize,
     pub(crate) store_timeout: Duration,
     pub(crate) stale_max: Duration,
+    pub(crate) expire_after: Option<Duration>,
+    pub(crate) clock_ahead: Duration,
     version: u32,
     migrations: BTreeMap<u32, Migration<A>>,
     removed_fields: Vec<Box<str>>,
@@ -44,6 +48,8 @@ impl<A> Entities<A> {
             loaded_max: 100_000,
             store_timeout: Duration::from_secs(5),
             stale_max: Duration::from_secs(2),
+            expire_after: None,
+            clock_ahead: Duration::ZERO,
             version: 1,
             migrations: BTreeMap::new(),
             removed_fields: Vec::new(),
@@ -88,6 +94,25 @@ impl<A> Entities<A> {
     #[must_use]
     pub fn stale_max(mut self, time: Duration) -> Self {
         self.stale_max = time;
+        self
+    }
+
+    /// [Deletes](actor_core::Context::delete) an entity when no method with `&mut self` has run for this time. By default,
+    /// entities stay forever.
+    ///
+    /// Reads and reminders do not extend the time. An entity that was stored without it gets it with its next change.
+    /// [`Context::expire_after`](actor_core::Context::expire_after) sets another time for one entity.
+    #[must_use]
+    pub fn expire_after(mut self, time: Duration) -> Self {
+        self.expire_after = Some(time);
+        self
+    }
+
+    /// Sets this host's clock ahead of the calendar, to simulate nodes whose clocks disagree.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn clock_ahead(mut self, time: Duration) -> Self {
+        self.clock_ahead = time;
         self
     }
 
@@ -150,19 +175,31 @@ impl<A> Entities<A> {
 }
 
 impl<A: serde::Serialize + DeserializeOwned> Entities<A> {
-    pub(crate) fn write(&self, state: &A, notes: &mut Notes, context: &DecodeContext) -> Result<Record, Box<str>> {
-        let remind_at = notes.reminders.next()?;
-        let bytes = record::encode(state, notes, &self.removed_fields, context)?;
-        Ok(Record { bytes, version: self.version, remind_at })
+    pub(crate) fn write(
+        &self,
+        state: &A,
+        notes: &mut Notes,
+        context: &DecodeContext,
+    ) -> Result<(Record, Option<TableChanges>), Box<str>> {
+        let (remind_at, removed) = (notes.reminders.next()?, &self.removed_fields);
+        let (bytes, tables) = scope::saving(notes, removed, |notes| record::encode(state, notes, removed, context))?;
+        Ok((Record { bytes, version: self.version, remind_at }, tables))
     }
 
-    pub(crate) fn read(&self, record: &Record, context: &DecodeContext) -> Result<(A, Notes), Box<str>> {
+    /// Reads a state. `tables` are the numbers of its collections.
+    pub(crate) fn read(
+        &self,
+        record: &Record,
+        tables: &[u64],
+        entries: Vec<(Bytes, Bytes)>,
+        context: &DecodeContext,
+    ) -> Result<(A, Notes), Box<str>> {
         let version = record.version;
-        let read = match self.migrations.get(&version) {
+        let read = scope::loading(tables, entries, || match self.migrations.get(&version) {
             _ if version == self.version => record::decode(&record.bytes, &self.removed_fields, context),
             Some(migrate) => migrate(&record.bytes, context),
             None => Err(format!("this program reads version {}", self.version).into()),
-        };
+        });
         read.map_err(|why| format!("its state has version {version} and cannot be read: {why}").into())
     }
 }

@@ -1,8 +1,8 @@
 //! Where entities run.
 
-use actor_core::{BoxFuture, NodeId};
+use actor_core::{BoxFuture, NodeId, PostAddress, SystemError};
 
-use crate::EntityId;
+use crate::{Delivery, EntityId, Receipt};
 
 /// Decides which node runs an entity. For actor systems.
 pub trait Placement: Send + Sync + 'static {
@@ -50,5 +50,12 @@ pub trait Placement: Send + Sync + 'static {
     fn pass_reminders(&self, kind: &str, ids: &[EntityId]) -> Vec<BoxFuture<'static, ()>> {
         let _ = (kind, ids);
         Vec::new()
+    }
+
+    /// Passes posts to [`AnyHost::receive`](crate::AnyHost::receive) on the node that runs their receiver, or to
+    /// [`Delivery::run_first`] if that is a service.
+    fn deliver(&self, to: &PostAddress, delivery: Delivery) -> BoxFuture<'static, Result<Receipt, SystemError>> {
+        let _ = delivery;
+        Box::pin(std::future::ready(Err(SystemError::UnknownName { name: to.to_string().into() })))
     }
 }

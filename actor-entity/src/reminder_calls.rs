@@ -1,4 +1,4 @@
-//! Calls the reminders of entities when they are due.
+//! Wakes entities that are due: for a reminder, for their posts, or because they expire.
 //!
 //! One member of a cluster reads the due entities of a kind from the store, and passes each to the member that runs it.
 //! A member that does not hear from the reader takes its place.
@@ -10,7 +10,8 @@ use std::{
 };
 
 use actor_core::{
-    ActorId, ActorSystem, DistributedActor, LogLimit, NodeId, OneLine, Pauses, SystemError, calendar_time,
+    __macro::implements_protocols, ActorId, ActorSystem, DistributedActor, LogLimit, NodeId, OneLine, Pauses,
+    SystemError,
 };
 use serde::{Serialize, de::DeserializeOwned};
 use tokio::{
@@ -21,13 +22,15 @@ use tokio::{
 use crate::{
     Entities, EntityId, Placement,
     host::{Host, lock},
-    reminders::{Awaited, PAUSE, PERIOD, Tried, milliseconds},
+    reminders::{Awaited, PAUSE, PERIOD, Tried},
 };
 
 /// How many due entities are read at once.
 const PAGE: usize = 8192;
 /// How many entities are called at once. The next ones wait for them, but only for `PERIOD`.
 const GROUP: usize = 1024;
+/// How often the store is asked for a type that cannot set reminders or post. Another version of it may have.
+const RARE_PERIOD: Duration = Duration::from_secs(60);
 /// The first and the longest pause before a reminder is called again that has failed.
 const AGAIN: Pauses = Pauses::new(Duration::from_secs(1), Duration::from_secs(60));
 
@@ -38,13 +41,17 @@ where
 {
     /// Creates the host of a type on `system`, which is known to the store as `node`.
     pub fn new(system: &A::System, node: NodeId, options: Entities<A>, placement: Arc<dyn Placement>) -> Arc<Self> {
+        let has_context = A::METHODS.iter().any(|entry| entry.info().uses_context())
+            || A::HAS_ON_START
+            || A::HAS_ON_REMINDER
+            || !A::__replies().is_empty()
+            || implements_protocols::<A>();
+        let period = if has_context || options.expire_after.is_some() { PERIOD } else { RARE_PERIOD };
         let host = Self::without_reminders(system, node, options, placement);
-        if A::HAS_ON_REMINDER {
-            let calls =
-                ReminderCalls { host: Arc::downgrade(&host), called: Arc::default(), failure_lines: Arc::default() };
-            drop(host.system().execute(Box::pin(calls.clone().follow_alarm())));
-            drop(host.system().execute(Box::pin(calls.look_regularly())));
-        }
+        let calls =
+            ReminderCalls { host: Arc::downgrade(&host), called: Arc::default(), failure_lines: Arc::default() };
+        drop(host.system().execute(Box::pin(calls.clone().follow_alarm())));
+        drop(host.system().execute(Box::pin(calls.look_regularly(period))));
         host
     }
 }
@@ -73,9 +80,12 @@ where
         }
     }
 
-    async fn look_regularly(self) {
+    async fn look_regularly(self, period: Duration) {
+        if period > PERIOD {
+            sleep(period).await;
+        }
         while self.open().is_some() {
-            let next = Instant::now() + PERIOD;
+            let next = Instant::now() + period;
             self.look().await;
             sleep_until(next.max(Instant::now() + PAUSE)).await;
         }
@@ -84,7 +94,7 @@ where
     /// Reads each due entity once, and has its reminders called, unless another member does that.
     async fn look(&self) -> Option<()> {
         self.open().filter(|host| !host.alarm().is_served() || host.placement().reads_reminders(host.kind()))?;
-        let (now, mut after) = (milliseconds(calendar_time()), None);
+        let (now, mut after) = (self.open()?.alarm().now(), None);
         loop {
             let host = self.open()?;
             let page = host.committer().due(host.kind(), now, after, PAGE).await;

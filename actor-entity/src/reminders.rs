@@ -27,11 +27,15 @@ impl Reminders {
         self.0.is_empty()
     }
 
-    pub(crate) fn set(&mut self, name: &str, at: Option<SystemTime>) {
+    pub(crate) fn set(&mut self, name: &str, at: Option<u64>) {
         match at {
-            Some(at) => self.0.insert(name.into(), milliseconds(at)),
+            Some(at) => self.0.insert(name.into(), at),
             None => self.0.remove(name),
         };
+    }
+
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&str, u64)> {
+        self.0.iter().map(|(name, at)| (&**name, *at))
     }
 
     /// Returns the time of the next reminder.
@@ -51,8 +55,7 @@ impl Reminders {
     }
 
     /// Removes the earliest reminder that is due and was not tried yet. Returns its name.
-    pub(crate) fn take_due(&mut self, tried: &mut HashSet<Box<str>>) -> Option<Box<str>> {
-        let now = milliseconds(calendar_time());
+    pub(crate) fn take_due(&mut self, now: u64, tried: &mut HashSet<Box<str>>) -> Option<Box<str>> {
         let due = self.0.iter().filter(|(name, at)| **at <= now && !tried.contains(*name));
         let name = due.min_by_key(|(_, at)| **at)?.0.clone();
         self.0.remove(&name);
@@ -81,6 +84,8 @@ const FIRST_SILENCE_MAX: Duration = Duration::from_millis(1500);
 pub(crate) struct Alarm {
     state: Mutex<AlarmState>,
     has_changed: Notify,
+    /// By how much the host's clock is ahead of the calendar.
+    clock_ahead: Duration,
 }
 
 struct AlarmState {
@@ -97,8 +102,8 @@ struct AlarmState {
 /// Held for each entity of a group until its reminders were called once. No message is ever sent.
 pub(crate) type Awaited = mpsc::Sender<()>;
 
-impl Default for Alarm {
-    fn default() -> Self {
+impl Alarm {
+    pub(crate) fn new(clock_ahead: Duration) -> Self {
         let served_until = Instant::now() + FIRST_SILENCE_MAX;
         let state = AlarmState {
             soon: BTreeSet::new(),
@@ -107,14 +112,17 @@ impl Default for Alarm {
             passed: Vec::new(),
             served_until,
         };
-        Self { state: Mutex::new(state), has_changed: Notify::new() }
+        Self { state: Mutex::new(state), has_changed: Notify::new(), clock_ahead }
     }
-}
 
-impl Alarm {
+    /// Returns the time on the host's clock.
+    pub(crate) fn now(&self) -> u64 {
+        milliseconds(calendar_time() + self.clock_ahead)
+    }
+
     /// Called when entities were saved, with the times of their next reminders.
     pub(crate) fn set<'a>(&self, saved: impl Iterator<Item = (&'a EntityId, Option<u64>)>) {
-        let next_look = milliseconds(calendar_time() + PERIOD);
+        let next_look = milliseconds(calendar_time() + self.clock_ahead + PERIOD);
         let AlarmState { soon, times, .. } = &mut *self.lock();
         let first = soon.first().map(|(at, _)| *at);
         for (id, at) in saved {
@@ -165,7 +173,7 @@ impl Alarm {
             if let Some((ids, awaited)) = passed.pop() {
                 return (ids, Some(awaited));
             }
-            let (now, mut due) = (milliseconds(calendar_time()), std::mem::take(again));
+            let (now, mut due) = (self.now(), std::mem::take(again));
             while soon.first().is_some_and(|(at, _)| *at <= now)
                 && let Some((_, id)) = soon.pop_first()
             {

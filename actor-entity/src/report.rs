@@ -31,6 +31,24 @@ pub struct StoreReport {
     pub last_error: Option<StoreError>,
     /// The latest entities whose states could not be read, with the reasons.
     pub unreadable: Vec<(EntityId, Box<str>)>,
+    /// The posts of the host's entities that fail, at most 100. Those with the most attempts come first.
+    pub failing_posts: Vec<FailingPost>,
+}
+
+/// A post that has failed, and will be tried again. For actor systems.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub struct FailingPost {
+    /// The entity that has posted it.
+    pub sender: EntityId,
+    /// The entity or the service that it goes to.
+    pub receiver: String,
+    /// The method that fails: that of the receiver, or the sender's reply method.
+    pub method: Box<str>,
+    /// How often it has failed on this host.
+    pub attempts: u32,
+    /// The latest error.
+    pub error: Box<str>,
 }
 
 /// A loaded entity. For actor systems.

@@ -21,6 +21,8 @@ pub use actor_session::{
     limits::{Limits, LimitsError},
 };
 
+#[cfg(feature = "entities")]
+pub use self::builder::test_context::{TestContext, TestPost};
 #[cfg(feature = "proofs")]
 pub use self::transport::PeerCertificate;
 pub use self::{

@@ -65,17 +65,21 @@ impl<A: DistributedActor> Local<A> {
         if is_vacant || !cell.is_busy() {
             return;
         }
-        let _ = self.loaded().await;
+        let _ = self.when_loaded(|| ()).await;
     }
 
-    /// Waits until the calls that wait for a stored actor now have run, and loads its state if necessary.
+    /// Calls `run` when the calls that wait for a stored actor now have run. Loads its state if necessary.
     ///
     /// # Errors
     /// If the state cannot be loaded.
-    pub async fn loaded(&self) -> Result<(), SystemError> {
+    pub async fn when_loaded(&self, run: impl FnOnce() + Send + 'static) -> Result<(), SystemError> {
         let reached = Arc::new(ReplyCell::<(), Never, SystemError>::new());
         let reply_to = reached.clone();
-        self.0.notify(Job::run(move |_, _| reply_to.fill(Ok(())), reached.clone()).meant_as(Purpose::Mark));
+        let work = move |_: &mut A, _: &Context<A>| {
+            run();
+            reply_to.fill(Ok(()));
+        };
+        self.0.notify(Job::run(work, reached.clone()).meant_as(Purpose::Mark));
         poll_fn(|cx| reached.poll(cx.waker())).await.map_err(SystemError::from)
     }
 }

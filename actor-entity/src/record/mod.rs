@@ -7,6 +7,7 @@ mod compare;
 mod fault;
 mod format;
 mod item;
+pub(crate) mod json;
 mod kept;
 mod patch;
 mod reader;
@@ -14,7 +15,7 @@ mod sections;
 mod survey;
 mod writer;
 
-use std::any::type_name;
+use std::{any::type_name, collections::HashMap};
 
 use actor_core::{DecodeContext, EntityNames, NameTable, catch_panic};
 use bytes::Bytes;
@@ -44,11 +45,27 @@ pub(crate) struct Notes {
     pub(crate) reminders: Reminders,
     /// The stored fields that this program does not know.
     kept: Option<Box<UnknownFields>>,
+    pub(crate) tables: Option<Box<KnownTables>>,
+}
+
+/// The stored tables and logs of a loaded state.
+#[derive(Debug, Default)]
+pub(crate) struct KnownTables {
+    /// Identifies the activation in the links of its collections. It is 0 until there is one.
+    pub(crate) home: u64,
+    /// The numbers of the collections, in order.
+    pub(crate) numbers: Vec<u64>,
+    /// The stored values that may have fields which this program does not know, by collection and slot.
+    pub(crate) unread: HashMap<(u64, u64), Bytes>,
 }
 
 impl Notes {
+    pub(crate) fn with_results(results: Results) -> Self {
+        Self { results, ..Self::default() }
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
-        self.results.is_empty() && self.reminders.is_empty() && self.kept.is_none()
+        self.results.is_empty() && self.reminders.is_empty() && self.kept.is_none() && self.tables.is_none()
     }
 }
 
@@ -141,6 +158,21 @@ pub(crate) fn decode_old<A: DeserializeOwned>(bytes: &[u8], context: &DecodeCont
     decode_with(bytes, context, |_, _, _| None)
 }
 
+/// Decodes an entry of a collection. Also returns `true` if it may have fields that `A` does not have.
+pub(crate) fn decode_entry<A: DeserializeOwned>(bytes: &[u8], context: &DecodeContext) -> Result<(A, bool), Box<str>> {
+    let mut has_unread = false;
+    let (value, _) = decode_with(bytes, context, |_, _, unread| {
+        has_unread = unread.may_be_more || !unread.ignored.is_empty();
+        None
+    })?;
+    Ok((value, has_unread))
+}
+
+/// Returns the results in a record whose state may not be readable.
+pub(crate) fn results_in(bytes: &[u8]) -> Results {
+    Sections::parse(bytes).and_then(|sections| read_note(sections.results)).unwrap_or_default()
+}
+
 fn decode_with<A: DeserializeOwned>(
     bytes: &[u8],
     context: &DecodeContext,
@@ -151,7 +183,7 @@ fn decode_with<A: DeserializeOwned>(
         let (state, unread) = read_state(sections.state, sections.dialect, sections.names.as_ref())?;
         let (results, reminders) = (read_note(sections.results)?, read_note(sections.reminders)?);
         let kept = keep(&state, &sections, &unread);
-        Ok((state, Notes { results, reminders, kept }))
+        Ok((state, Notes { results, reminders, kept, tables: None }))
     };
     context.scope(decode).map_err(|fault: Fault| fault.to_string().into())
 }

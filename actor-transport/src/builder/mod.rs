@@ -4,6 +4,8 @@
 pub(crate) mod entities;
 pub(crate) mod env;
 pub(crate) mod start;
+#[cfg(feature = "entities")]
+pub(crate) mod test_context;
 
 use std::{fmt, net::IpAddr, sync::Arc, time::Duration};
 
@@ -201,6 +203,16 @@ impl NodeBuilder {
         self
     }
 
+    /// Offers a value to all actors of the node, such as a connection pool or settings.
+    ///
+    /// A method gets it with [`ctx.get::<T>()`](actor_core::Context::get). There is one value of each type: a later one
+    /// replaces the earlier one.
+    #[must_use]
+    pub fn provide<T: Send + Sync + 'static>(mut self, value: T) -> Self {
+        self.settings = self.settings.provide(value);
+        self
+    }
+
     /// Sets whether panic messages are sent to callers on other nodes. The default is `false`, because they may contain
     /// secrets.
     #[must_use]
@@ -228,6 +240,7 @@ impl NodeBuilder {
     /// | `distributed_actor::Node::register` | name an actor that it starts here |
     /// | `distributed_actor::Node::gossip` | take part in the cluster |
     /// | `distributed_actor::Node::remind` | as a member, have the due reminders of entities called |
+    /// | `distributed_actor::Node::post` | deliver the posts of its entities; the hook also sees each of their methods |
     /// | `distributed_actor::Node::snapshot` | list the actors, entities, connections, problems and latest failures of this node |
     /// | `distributed_actor::Node::inspect` | see the calls, links and failures of one actor |
     ///

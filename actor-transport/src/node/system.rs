@@ -18,6 +18,7 @@ use super::{
         arguments::{NodeDecoder, NodeEncoder},
         encoded_reply::EncodedReply,
         passing::{is_noting, note},
+        recorded_reply::RecordedReply,
         reply::NodeReply,
         send::Calling,
     },
@@ -172,6 +173,8 @@ pub enum NodeHandler {
     Peer(NodeReply),
     /// Keeps the result encoded.
     Encoded(EncodedReply),
+    /// Records the result of a post.
+    Recorded(RecordedReply),
 }
 
 impl From<NodeReply> for NodeHandler {
@@ -196,6 +199,7 @@ impl ResultHandler for NodeHandler {
         match self {
             Self::Peer(reply) => reply.on_return(value),
             Self::Encoded(reply) => reply.on_return(value),
+            Self::Recorded(reply) => reply.record(true, value),
         }
     }
 
@@ -206,6 +210,7 @@ impl ResultHandler for NodeHandler {
         match self {
             Self::Peer(reply) => reply.on_throw(error),
             Self::Encoded(reply) => reply.on_throw(error),
+            Self::Recorded(reply) => reply.record(false, error),
         }
     }
 
@@ -213,6 +218,7 @@ impl ResultHandler for NodeHandler {
         match self {
             Self::Peer(reply) => reply.on_failure(error),
             Self::Encoded(reply) => reply.on_failure(error),
+            Self::Recorded(reply) => reply.once.fail(error),
         }
     }
 
@@ -220,6 +226,7 @@ impl ResultHandler for NodeHandler {
         match self {
             Self::Peer(reply) => reply.is_one_way(),
             Self::Encoded(reply) => reply.message_to.is_some(),
+            Self::Recorded(_) => false,
         }
     }
 

@@ -9,6 +9,7 @@ pub(crate) mod names;
 pub(crate) mod naming;
 pub(crate) mod owners;
 pub(crate) mod placement;
+pub(crate) mod posts;
 pub(crate) mod reminders;
 pub(crate) mod route;
 pub(crate) mod search;
@@ -28,6 +29,7 @@ use self::{
     lookup::{hear_of_entity, look_up_entity},
     names::is_name,
     naming::name_entities,
+    posts::{POST, serve_posts},
     reminders::{REMIND, remind},
     route::{call_entity, cast_to_entity},
     table::{Entities, table_name},
@@ -77,7 +79,7 @@ impl Node {
 
 impl Extension for Entities {
     fn operations(&self) -> Vec<Handler> {
-        vec![REMIND.handler(remind)]
+        vec![REMIND.handler(remind), POST.handler(serve_posts)]
     }
 
     fn into_route(self: Arc<Self>) -> Option<Arc<dyn Route>> {

@@ -2,11 +2,12 @@
 
 use std::sync::Arc;
 
-use actor_core::{BoxFuture, NodeId};
-use actor_entity::{EntityId, Placement};
+use actor_core::{BoxFuture, NodeId, PostAddress, SystemError};
+use actor_entity::{Delivery, EntityId, Placement, Receipt};
 
 use super::{
     placement::{conflict, lets_go, owner_of},
+    posts::deliver,
     reminders::{pass_reminders, reads_reminders},
     stand_ins::{set_has_store, stand_ins},
     table::Entities,
@@ -57,5 +58,9 @@ impl Placement for Owners {
 
     fn pass_reminders(&self, kind: &str, ids: &[EntityId]) -> Vec<BoxFuture<'static, ()>> {
         pass_reminders(&self.0, kind, ids)
+    }
+
+    fn deliver(&self, to: &PostAddress, delivery: Delivery) -> BoxFuture<'static, Result<Receipt, SystemError>> {
+        Box::pin(deliver(self.0.clone(), to.clone(), delivery))
     }
 }

@@ -321,6 +321,31 @@ fn cast_here(inner: &Arc<Inner>, id: &EntityId, call: RoutedCall) -> Result<(), 
     Ok(())
 }
 
+/// Finds an entity, and returns the answer to the request that `ask` makes there. Follows the entity if it has moved.
+pub(crate) async fn ask_at_entity<
+    T: Send + 'static,
+    Asking: Future<Output = Result<T, SystemError>> + Send + 'static,
+>(
+    inner: &Arc<Inner>,
+    id: EntityId,
+    call: &RemoteCall,
+    ask: impl Fn(Destination) -> Result<Asking, SystemError> + Send + Sync + 'static,
+) -> Result<T, SystemError> {
+    let answer = Arc::new(Mutex::new(None));
+    let answer_to = answer.clone();
+    let send = Box::new(move |to| -> Sending {
+        let (asking, answer_to) = (ask(to), answer_to.clone());
+        Box::pin(async move {
+            let answer = asking?.await?;
+            *lock(&answer_to) = Some(answer);
+            Ok(None)
+        })
+    });
+    let route = Entities::of(inner).route(id);
+    EntityRequest { inner: inner.clone(), route, is_one_way: false, bytes: 0, send }.reach(call).await?;
+    lock(&answer).take().ok_or(SystemError::Cancelled)
+}
+
 /// Waits until the messages that this node has sent to an entity so far are in its mailbox.
 pub(crate) async fn deliver_messages(inner: &Arc<Inner>, id: &EntityId) {
     let Some(route) = Entities::of(inner).existing(id).filter(|route| route.line.lock().has_task) else { return };

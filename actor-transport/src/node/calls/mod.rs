@@ -8,6 +8,7 @@ pub(crate) mod encoded_reply;
 pub(crate) mod error_policy;
 pub(crate) mod operation;
 pub(crate) mod passing;
+pub(crate) mod recorded_reply;
 pub(crate) mod reply;
 pub(crate) mod reply_cell;
 pub(crate) mod running;

@@ -1,0 +1,69 @@
+//! How a collection stands in a record, and its entries in a store. `docs/protocol.md` describes the bytes.
+
+use bytes::Bytes;
+
+use crate::Edit;
+
+const TABLE: &[u8; 6] = b"\xc1table";
+const LOG: &[u8; 6] = b"\xc1lines";
+
+/// What a record has in place of a collection.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Marker {
+    /// A random number, with which the keys of its entries begin.
+    pub(crate) number: u64,
+    pub(crate) count: u64,
+    /// The id of a log, and the position of its first line. `None` for a table.
+    pub(crate) log: Option<(u64, u64)>,
+}
+
+impl Marker {
+    pub(crate) fn to_bytes(self) -> Vec<u8> {
+        let magic = if self.log.is_some() { LOG } else { TABLE };
+        let numbers = [self.number, self.count].into_iter().chain(self.log.into_iter().flat_map(<[u64; 2]>::from));
+        magic.iter().copied().chain(numbers.flat_map(u64::to_be_bytes)).collect()
+    }
+
+    pub(crate) fn parse(bytes: &[u8]) -> Option<Self> {
+        let (magic, rest) = bytes.split_first_chunk()?;
+        let (numbers, []) = rest.as_chunks() else { return None };
+        match (magic, &numbers.iter().copied().map(u64::from_be_bytes).collect::<Vec<_>>()[..]) {
+            (TABLE, &[number, count]) => Some(Self { number, count, log: None }),
+            (LOG, &[number, count, id, first]) => Some(Self { number, count, log: Some((id, first)) }),
+            _ => None,
+        }
+    }
+
+    /// Returns the numbers of all that looks like a marker in a record, even in fields that this program does not know.
+    pub(crate) fn numbers_in(record: &[u8]) -> impl Iterator<Item = u64> {
+        record.windows(TABLE.len() + 8).filter_map(|window| {
+            let (magic, number) = window.split_first_chunk()?;
+            [TABLE, LOG].contains(&magic).then(|| number.try_into().ok().map(u64::from_be_bytes))?
+        })
+    }
+}
+
+/// Returns the key of an entry. A log's slots are the positions of its lines.
+pub(crate) fn key(number: u64, slot: u64) -> Bytes {
+    [number.to_be_bytes(), slot.to_be_bytes()].concat().into()
+}
+
+/// Returns the number of an entry's collection, and its slot.
+pub(crate) fn parse_key(key: &[u8]) -> Option<(u64, u64)> {
+    let ([number, slot], []) = key.as_chunks() else { return None };
+    Some((u64::from_be_bytes(*number), u64::from_be_bytes(*slot)))
+}
+
+pub(crate) fn remove(number: u64, slots: std::ops::Range<u64>) -> Edit {
+    Edit::Remove { from: key(number, slots.start), to: key(number, slots.end) }
+}
+
+/// Returns the value of a table's entry, from the records of its key and its value.
+pub(crate) fn pair(key: &[u8], value: &[u8]) -> Bytes {
+    [&u32::try_from(key.len()).unwrap_or(u32::MAX).to_be_bytes(), key, value].concat().into()
+}
+
+pub(crate) fn split_pair(pair: &[u8]) -> Option<(&[u8], &[u8])> {
+    let (length, rest) = pair.split_first_chunk()?;
+    rest.split_at_checked(usize::try_from(u32::from_be_bytes(*length)).ok()?)
+}

@@ -1,0 +1,274 @@
+//! A list that grows at its end.
+
+use std::{
+    collections::{VecDeque, vec_deque},
+    fmt,
+    marker::PhantomData,
+    ops::Range,
+    sync::Mutex,
+};
+
+use actor_wire::lock;
+use serde::{
+    Deserialize, Deserializer, Serialize, Serializer,
+    de::{self, DeserializeOwned, SeqAccess, Visitor, value::SeqAccessDeserializer},
+    ser,
+};
+
+use super::{
+    cursor::{Cursor, CursorError},
+    entry::Marker,
+    scope::{self, Link},
+};
+
+/// A list that grows at its end. As a part of an entity's state, it writes only its new lines.
+///
+/// All lines are loaded with the entity, so keep a log to tens of megabytes: see [`truncate`](Self::truncate). A stored
+/// `Vec` can be read as a log. Anywhere but in a stored state, a log is serialized as a list, without its cursors.
+///
+/// ```
+/// use actor_entity::{Cursor, Log};
+///
+/// let mut lines = Log::new();
+/// let seen: Cursor = lines.push("hello");
+/// lines.push("again");
+/// let unseen: Vec<_> = lines.after(seen)?.map(|(_, line)| *line).collect();
+/// assert_eq!(unseen, ["again"]);
+/// # Ok::<(), actor_entity::CursorError>(())
+/// ```
+pub struct Log<T> {
+    lines: VecDeque<T>,
+    /// Tells its cursors from those of other logs. It is 0 until there is a line.
+    id: u64,
+    /// The number of lines that were removed.
+    first: u64,
+    /// The number of lines that a stand-in stands for.
+    unread: usize,
+    /// The stored entries, and the positions that they have.
+    stored: Mutex<(Option<Link>, Range<u64>)>,
+}
+
+impl<T> Log<T> {
+    /// Creates an empty log.
+    #[must_use]
+    pub const fn new() -> Self {
+        Self { lines: VecDeque::new(), id: 0, first: 0, unread: 0, stored: Mutex::new((None, 0..0)) }
+    }
+
+    /// Appends a line, and returns the cursor behind it.
+    pub fn push(&mut self, line: T) -> Cursor {
+        if self.id == 0 {
+            self.id = scope::random();
+        }
+        self.lines.push_back(line);
+        self.end()
+    }
+
+    /// Returns the cursor behind the newest line.
+    pub fn end(&self) -> Cursor {
+        Cursor { log: self.id, position: self.positions().end }
+    }
+
+    /// Returns the lines behind a cursor, the oldest first, each with the cursor behind it.
+    ///
+    /// # Errors
+    /// If the cursor belongs to another log, or if lines behind it were removed. [`Cursor::START`] never fails.
+    pub fn after(
+        &self,
+        cursor: Cursor,
+    ) -> Result<impl DoubleEndedIterator<Item = (Cursor, &T)> + ExactSizeIterator, CursorError> {
+        let skipped = self.count_before(cursor)?;
+        let behind = move |index: usize| Cursor { log: self.id, position: self.first + (skipped + index) as u64 + 1 };
+        Ok(self.lines.range(skipped..).enumerate().map(move |(index, line)| (behind(index), line)))
+    }
+
+    /// Removes the oldest lines, and keeps the newest `count`. Cursors before a removed line then fail.
+    pub fn truncate(&mut self, count: usize) {
+        let removed = self.lines.len().saturating_sub(count);
+        self.lines.drain(..removed);
+        self.first += removed as u64;
+    }
+
+    /// Removes the lines before a cursor, if it has any left.
+    ///
+    /// # Errors
+    /// If the cursor belongs to another log.
+    pub fn truncate_through(&mut self, cursor: Cursor) -> Result<(), CursorError> {
+        match self.count_before(cursor) {
+            Ok(removed) => self.truncate(self.lines.len() - removed),
+            Err(CursorError::Truncated) => {}
+            Err(error) => return Err(error),
+        }
+        Ok(())
+    }
+
+    /// Removes all lines.
+    pub fn clear(&mut self) {
+        self.truncate(0);
+    }
+
+    /// Returns the lines, the oldest first.
+    pub fn iter(&self) -> vec_deque::Iter<'_, T> {
+        self.lines.iter()
+    }
+
+    /// Returns the oldest line.
+    pub fn first(&self) -> Option<&T> {
+        self.lines.front()
+    }
+
+    /// Returns the newest line.
+    pub fn last(&self) -> Option<&T> {
+        self.lines.back()
+    }
+
+    /// Returns the number of lines.
+    pub fn len(&self) -> usize {
+        self.lines.len() + self.unread
+    }
+
+    /// Returns `true` if there are no lines.
+    pub fn is_empty(&self) -> bool {
+        self.len() == 0
+    }
+
+    fn positions(&self) -> Range<u64> {
+        self.first..self.first + self.lines.len() as u64
+    }
+
+    fn count_before(&self, cursor: Cursor) -> Result<usize, CursorError> {
+        match cursor {
+            Cursor::START => Ok(0),
+            Cursor { log, position } if log != self.id || position > self.positions().end => Err(CursorError::OtherLog),
+            Cursor { position, .. } => Ok(position.checked_sub(self.first).ok_or(CursorError::Truncated)? as usize),
+        }
+    }
+}
+
+impl<T: Serialize + DeserializeOwned> Serialize for Log<T> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let number = {
+            let ((link, stored), now) = (&mut *lock(&self.stored), self.positions());
+            scope::write(link, |entries, is_new| {
+                let before = std::mem::replace(stored, now.clone());
+                let before = if is_new { now.start..now.start } else { before };
+                if before.start < now.start.min(before.end) {
+                    entries.remove(before.start..now.start);
+                }
+                let start = before.end.max(now.start);
+                let added = self.lines.range((start - now.start) as usize..);
+                (start..).zip(added).try_for_each(|(position, line)| entries.put_line(position, line))
+            })
+        };
+        let Some(number) = number.map_err(ser::Error::custom)? else { return self.lines.serialize(serializer) };
+        let marker = Marker { number, count: self.len() as u64, log: Some((self.id, self.first)) };
+        serializer.serialize_bytes(&marker.to_bytes())
+    }
+}
+
+impl<'de, T: DeserializeOwned> Deserialize<'de> for Log<T> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        if scope::is_open() {
+            deserializer.deserialize_any(StoredLog(PhantomData))
+        } else {
+            Vec::deserialize(deserializer).map(Self::from_iter)
+        }
+    }
+}
+
+/// Reads a log from a record.
+struct StoredLog<T>(PhantomData<T>);
+
+impl<'de, T: DeserializeOwned> Visitor<'de> for StoredLog<T> {
+    type Value = Log<T>;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a log, or a list")
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(self, lines: A) -> Result<Log<T>, A::Error> {
+        Vec::deserialize(SeqAccessDeserializer::new(lines)).map(Log::from_iter)
+    }
+
+    fn visit_bytes<E: de::Error>(self, bytes: &[u8]) -> Result<Log<T>, E> {
+        let Some(marker @ Marker { log: Some((id, first)), count, .. }) = Marker::parse(bytes) else {
+            return Err(E::invalid_type(de::Unexpected::Other("a table or a byte string"), &self));
+        };
+        let end = first.checked_add(count).filter(|end| *end <= i64::MAX as u64);
+        let (mut lines, end) = (VecDeque::new(), end.ok_or_else(|| E::custom("the log is damaged"))?);
+        let link = scope::read(marker, |entries, slots| {
+            for ((slot, line), position) in slots.into_iter().zip(first..) {
+                lines.push_back(if slot == position {
+                    entries.read_line(&line)
+                } else {
+                    Err("a line is missing".into())
+                }?);
+            }
+            Ok(())
+        });
+        let link = link.map_err(E::custom)?;
+        let unread = if link.is_stand_in() { count as usize } else { 0 };
+        Ok(Log { lines, id, first, unread, stored: Mutex::new((Some(link), first..end)) })
+    }
+}
+
+impl<T> Default for Log<T> {
+    fn default() -> Self {
+        Self::new()
+    }
+}
+
+/// A clone has the same cursors. In a state, it is written whole.
+impl<T: Clone> Clone for Log<T> {
+    fn clone(&self) -> Self {
+        Self { lines: self.lines.clone(), id: self.id, first: self.first, ..Self::new() }
+    }
+}
+
+impl<T: PartialEq> PartialEq for Log<T> {
+    fn eq(&self, other: &Self) -> bool {
+        self.lines == other.lines
+    }
+}
+
+impl<T: Eq> Eq for Log<T> {}
+
+impl<T: fmt::Debug> fmt::Debug for Log<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.lines.fmt(f)
+    }
+}
+
+impl<T> Extend<T> for Log<T> {
+    fn extend<I: IntoIterator<Item = T>>(&mut self, lines: I) {
+        for line in lines {
+            self.push(line);
+        }
+    }
+}
+
+impl<T> FromIterator<T> for Log<T> {
+    fn from_iter<I: IntoIterator<Item = T>>(lines: I) -> Self {
+        let mut log = Self::new();
+        log.extend(lines);
+        log
+    }
+}
+
+impl<T> IntoIterator for Log<T> {
+    type Item = T;
+    type IntoIter = vec_deque::IntoIter<T>;
+
+    fn into_iter(self) -> Self::IntoIter {
+        self.lines.into_iter()
+    }
+}
+
+impl<'a, T> IntoIterator for &'a Log<T> {
+    type Item = &'a T;
+    type IntoIter = vec_deque::Iter<'a, T>;
+
+    fn into_iter(self) -> Self::IntoIter {
+        self.iter()
+    }
+}

@@ -1,0 +1,7 @@
+//! Collections in a state that write only what has changed.
+
+pub(crate) mod cursor;
+pub(crate) mod entry;
+pub(crate) mod log;
+pub(crate) mod scope;
+pub(crate) mod table;

@@ -1,0 +1,110 @@
+//! What the sender and the receiver of posts send each other.
+
+use std::{sync::Arc, time::Duration};
+
+use actor_core::{OnceReply, PostNumber, Signature, StoredValues, SystemError};
+use serde::{Deserialize, Serialize};
+use tokio::sync::oneshot;
+
+/// The next posts of one sender to one receiver. For actor systems.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Delivery {
+    pub(crate) sender: u128,
+    pub(crate) stamp: PostNumber,
+    /// The sender has removed its posts up to this one, durably.
+    pub(crate) done: Option<PostNumber>,
+    pub(crate) posts: Vec<SentPost>,
+}
+
+/// One post of a [`Delivery`].
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct SentPost {
+    pub(crate) number: PostNumber,
+    pub(crate) call: StoredValues,
+    pub(crate) wants_result: bool,
+}
+
+/// A post that is to be run now. For actor systems.
+#[derive(Debug)]
+pub struct Attempt<'a> {
+    pub(crate) sender: u128,
+    pub(crate) post: &'a SentPost,
+    /// Where the result has to be recorded.
+    pub reply: Arc<OnceReply>,
+}
+
+/// Queues the method of a post, and returns the receiver's version of it.
+pub type RunPost<'a> = &'a (dyn Fn(Attempt<'_>) -> Result<Signature, SystemError> + Send + Sync);
+
+/// The answer to a [`Delivery`]. All that it reports is durable. For actor systems.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub struct Receipt {
+    /// The sender's posts up to this one have run.
+    pub(crate) ran: Option<PostNumber>,
+    pub(crate) results: Vec<(PostNumber, StoredValues)>,
+    /// The stamp for later posts.
+    pub(crate) stamp: PostNumber,
+    /// Why the next post has not run.
+    pub(crate) refusal: Option<Refusal>,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) enum Refusal {
+    /// The stamp is older than a mark that the receiver has forgotten.
+    Stale,
+    /// The receiver has too many marks.
+    Busy,
+    Failed {
+        why: Box<str>,
+        is_passing: bool,
+    },
+}
+
+impl Refusal {
+    pub(crate) fn of(error: &SystemError) -> Self {
+        let is_passing = error.may_have_moved()
+            || matches!(error, SystemError::Overloaded { .. } | SystemError::ActorStopped { .. });
+        let why = match error {
+            // A panic's text is not for every peer.
+            SystemError::Panicked { method, .. } => format!("`{method}` panicked"),
+            error => error.to_string(),
+        };
+        Self::Failed { why: why.into(), is_passing }
+    }
+}
+
+impl Delivery {
+    /// How long a delivery may take. Then it is sent again.
+    pub const TIME_MAX: Duration = Duration::from_secs(60);
+    /// Maximum number of posts in one delivery.
+    pub(crate) const POSTS_MAX: usize = 256;
+
+    /// Runs the first post on an ordinary actor, which keeps no marks.
+    ///
+    /// # Errors
+    /// If the method does not return.
+    pub async fn run_first(&self, run: RunPost<'_>) -> Result<Receipt, SystemError> {
+        let Some(post) = self.posts.first() else { return Ok(Receipt::default()) };
+        let (sender, result) = oneshot::channel();
+        let reply = OnceReply::of_post(None, post.wants_result, move |result| drop(sender.send(result)));
+        let signature = run(Attempt { sender: self.sender, post, reply })?;
+        let bytes = result.await.unwrap_or(Err(SystemError::Cancelled))?;
+        let results = Vec::from_iter(post.wants_result.then_some((post.number, StoredValues { signature, bytes })));
+        Ok(Receipt { ran: Some(post.number), results, ..Receipt::default() })
+    }
+}
+
+impl Attempt<'_> {
+    /// Returns the post's id, which is the same in each attempt.
+    #[must_use]
+    pub fn id(&self) -> String {
+        let PostNumber(epoch, count) = self.post.number;
+        format!("{:032x}-{epoch}-{count}", self.sender)
+    }
+
+    /// Returns the method and its arguments.
+    #[must_use]
+    pub fn call(&self) -> &StoredValues {
+        &self.post.call
+    }
+}

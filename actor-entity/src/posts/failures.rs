@@ -1,0 +1,101 @@
+//! The posts that fail: when they are tried again, and what is reported of them.
+//!
+//! They are kept outside of their senders, because a reply method that panics ends its entity's activation.
+
+use std::{
+    collections::HashMap,
+    sync::{Mutex, MutexGuard, PoisonError},
+    time::Duration,
+};
+
+use actor_core::{LogLimit, OneLine, Pauses, PostAddress};
+use tokio::time::Instant;
+
+use crate::{EntityId, FailingPost};
+
+const PAUSES: Pauses = Pauses::new(Duration::from_millis(50), Duration::from_secs(60));
+/// The longest pause after an error that passes by itself, such as a receiver that moves.
+const PASSING_PAUSE_MAX: Duration = Duration::from_secs(5);
+/// Such errors are reported from this attempt on.
+const PASSING_ATTEMPTS: u32 = 5;
+/// A failure is forgotten if no attempt follows for this long. Its sender has then moved.
+const SILENCE_MAX: Duration = Duration::from_secs(90);
+const REPORTED_MAX: usize = 100;
+
+/// The posts of one sender to one receiver, or their reply methods.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub(crate) struct Way {
+    pub(crate) sender: EntityId,
+    pub(crate) receiver: PostAddress,
+    pub(crate) is_reply: bool,
+}
+
+#[derive(Default)]
+pub(crate) struct Failures {
+    by_way: Mutex<HashMap<Way, Failure>>,
+    lines: LogLimit,
+}
+
+struct Failure {
+    report: FailingPost,
+    is_reported: bool,
+    pauses: Pauses,
+    again_at: Instant,
+}
+
+impl Failures {
+    /// Returns the time of the next attempt, if the last one has failed.
+    pub(crate) fn again_at(&self, way: &Way) -> Option<Instant> {
+        Some(self.lock().get(way)?.again_at)
+    }
+
+    pub(crate) fn succeeded(&self, way: &Way) {
+        let mut by_way = self.lock();
+        if !by_way.is_empty() {
+            by_way.remove(way);
+        }
+    }
+
+    pub(crate) fn failed(&self, way: &Way, method: &str, error: &str, is_passing: bool) {
+        let (now, mut by_way) = (Instant::now(), self.lock());
+        if by_way.len() == by_way.capacity() {
+            by_way.retain(|_, failure| failure.is_recent(now));
+        }
+        let failure = by_way.entry(way.clone()).or_insert_with(|| {
+            let (sender, receiver) = (way.sender.clone(), way.receiver.to_string());
+            let report = FailingPost { sender, receiver, method: "".into(), attempts: 0, error: "".into() };
+            Failure { report, is_reported: false, pauses: PAUSES, again_at: now }
+        });
+        let (pause, attempts) = (failure.pauses.take(), failure.report.attempts.saturating_add(1));
+        failure.again_at = now + if is_passing { pause.min(PASSING_PAUSE_MAX) } else { pause };
+        (failure.report.method, failure.report.attempts, failure.report.error) =
+            (method.into(), attempts, error.into());
+        failure.is_reported |= !is_passing || attempts >= PASSING_ATTEMPTS;
+        let is_reported = failure.is_reported;
+        drop(by_way);
+        if is_reported && let Some(line) = self.lines.admit(method) {
+            let (sender, receiver, error) = (OneLine(&way.sender), OneLine(&way.receiver), OneLine(error));
+            let (method, skipped) = (OneLine(method), line.skipped);
+            tracing::warn!(%method, attempts, %error, skipped, "a post of {sender} to {receiver} has failed, and will be tried again");
+        }
+    }
+
+    /// Returns the posts that have failed most often.
+    pub(crate) fn report(&self) -> Vec<FailingPost> {
+        let (now, mut by_way) = (Instant::now(), self.lock());
+        by_way.retain(|_, failure| failure.is_recent(now));
+        let mut reports: Vec<_> = by_way.values().filter(|it| it.is_reported).map(|it| &it.report).collect();
+        reports.sort_unstable_by_key(|report| (u32::MAX - report.attempts, &report.sender, &report.receiver));
+        reports.into_iter().take(REPORTED_MAX).cloned().collect()
+    }
+
+    fn lock(&self) -> MutexGuard<'_, HashMap<Way, Failure>> {
+        self.by_way.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Failure {
+    fn is_recent(&self, now: Instant) -> bool {
+        now < self.again_at + SILENCE_MAX
+    }
+}

@@ -1,0 +1,159 @@
+//! What a receiver knows of the posts that it has run.
+//!
+//! Marks are saved until their senders confirm them. Then they stay in memory for a while, so that few stamps are stale.
+
+use std::{
+    collections::{BTreeMap, HashMap, VecDeque},
+    time::Duration,
+};
+
+use actor_core::{PostMark, PostNumber};
+use serde::{Deserialize, Serialize};
+use tokio::time::Instant;
+
+use super::signatures::Values;
+
+/// Limits on the saved marks and on the bytes of their results, which keep them below 64 KiB. Further posts wait.
+const OPEN_MAX: usize = 1000;
+const RESULT_BYTES_MAX: usize = 24 * 1024;
+/// What a result takes beside its bytes.
+const RESULT_OVERHEAD: usize = 32;
+/// How many confirmed marks are remembered at least and at most, and for how long in between.
+const RECENT_MIN: usize = 32;
+const RECENT_MAX: usize = 16 * 1024;
+const RECENT_TIME: Duration = Duration::from_secs(2);
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Marks {
+    /// By sender.
+    open: BTreeMap<[u8; 16], Mark>,
+    /// The count at the latest confirmation.
+    confirmed: PostNumber,
+    #[serde(skip)]
+    result_bytes: usize,
+    #[serde(skip)]
+    recent: Recent,
+}
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Mark {
+    /// The sender's posts up to this one have run.
+    last: PostNumber,
+    pub(crate) results: Vec<(PostNumber, Values)>,
+    /// The revision of the ledger that has this mark.
+    #[serde(skip)]
+    pub(crate) revision: u64,
+}
+
+/// The confirmed marks that are not forgotten yet.
+#[derive(Debug, Default)]
+struct Recent {
+    /// The last post of each sender, and the count at its confirmation.
+    by_sender: HashMap<u128, (PostNumber, PostNumber)>,
+    order: VecDeque<(u128, PostNumber, Instant)>,
+    /// The count at the confirmation of the latest mark that is forgotten.
+    forgotten: PostNumber,
+}
+
+/// What becomes of a post that arrives.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Verdict {
+    Runs,
+    HasRun,
+    /// The post before it has not run.
+    Early,
+    /// It may have run, and its mark may be forgotten.
+    Stale,
+    Busy,
+}
+
+impl Marks {
+    /// Called when the marks were read from the store.
+    pub(crate) fn loaded(&mut self) {
+        self.recent.forgotten = self.confirmed;
+        self.result_bytes = self.values().map(weight).sum();
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.open.is_empty() && self.confirmed == PostNumber::default()
+    }
+
+    pub(crate) fn values(&self) -> impl Iterator<Item = &Values> {
+        self.open.values().flat_map(|mark| &mark.results).map(|(_, result)| result)
+    }
+
+    pub(crate) fn open(&self, sender: u128) -> Option<&Mark> {
+        self.open.get(&sender.to_be_bytes())
+    }
+
+    /// Returns the last post of a sender that has run, unless that is forgotten.
+    pub(crate) fn last(&self, sender: u128) -> Option<PostNumber> {
+        self.open(sender).map(|mark| mark.last).or_else(|| Some(self.recent.by_sender.get(&sender)?.0))
+    }
+
+    /// Returns a stamp that is older than all later confirmations, also those of later owners.
+    pub(crate) fn stamp(&self, epoch: u64) -> PostNumber {
+        self.confirmed.max(PostNumber(epoch, 0))
+    }
+
+    pub(crate) fn verdict(&self, post: &PostMark) -> Verdict {
+        let is_full = || {
+            self.result_bytes > RESULT_BYTES_MAX || (self.open.len() >= OPEN_MAX && self.open(post.sender).is_none())
+        };
+        match self.last(post.sender) {
+            Some(last) if post.number <= last => Verdict::HasRun,
+            None if post.stamp < self.recent.forgotten => Verdict::Stale,
+            last if last < post.previous => Verdict::Early,
+            _ if is_full() => Verdict::Busy,
+            _ => Verdict::Runs,
+        }
+    }
+
+    /// Notes that a sender's posts up to this one have run.
+    pub(crate) fn add(&mut self, sender: u128, number: PostNumber, result: Option<Values>, revision: u64) {
+        self.result_bytes += result.as_ref().map_or(0, weight);
+        let mark = self.open.entry(sender.to_be_bytes()).or_default();
+        (mark.last, mark.revision) = (mark.last.max(number), revision);
+        mark.results.extend(result.map(|result| (number, result)));
+    }
+
+    /// Removes what a sender needs no longer, because it has removed its posts up to `done`. Returns `true` if there was
+    /// something.
+    pub(crate) fn confirm(&mut self, sender: u128, done: PostNumber, epoch: u64) -> bool {
+        let Some(mark) = self.open.get_mut(&sender.to_be_bytes()) else { return false };
+        let taken = mark.results.extract_if(.., |(number, _)| *number <= done);
+        let freed: usize = taken.map(|(_, result)| weight(&result)).sum();
+        self.result_bytes -= freed;
+        let last = mark.last;
+        if last > done {
+            return freed > 0;
+        }
+        self.open.remove(&sender.to_be_bytes());
+        let PostNumber(epoch, count) = self.stamp(epoch);
+        self.confirmed = PostNumber(epoch, count + 1);
+        self.recent.add(sender, last, self.confirmed);
+        true
+    }
+}
+
+impl Recent {
+    fn add(&mut self, sender: u128, last: PostNumber, confirmed: PostNumber) {
+        let now = Instant::now();
+        self.by_sender.insert(sender, (last, confirmed));
+        self.order.push_back((sender, confirmed, now));
+        while let Some(&(sender, confirmed, at)) = self.order.front()
+            && (self.order.len() > RECENT_MAX || (self.order.len() > RECENT_MIN && now - at > RECENT_TIME))
+        {
+            self.order.pop_front();
+            // A later mark of the same sender stands for this one.
+            if self.by_sender.get(&sender).is_some_and(|(_, latest)| *latest == confirmed) {
+                self.by_sender.remove(&sender);
+                self.forgotten = confirmed;
+            }
+        }
+    }
+}
+
+fn weight(result: &Values) -> usize {
+    result.bytes.len() + RESULT_OVERHEAD
+}

@@ -1,0 +1,128 @@
+//! Purses pay each other while members fail, the store fails, and clocks are a day apart. `ENTITY_SEEDS` sets the number
+//! of runs, and `ENTITY_FIRST_SEED` the first one.
+
+use std::time::Duration;
+
+use actor_testkit::Network;
+use distributed_actor::{Node, NodeBuilder, entities::StateStore};
+use tokio::time::sleep;
+
+use crate::{
+    purses::{Purse, purse, read},
+    shaky::{Line, Shaky},
+    tripwire::until,
+};
+
+const MEMBERS: usize = 3;
+const PURSES: usize = 4;
+const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+
+#[test]
+fn every_post_takes_effect_once_and_in_order_whatever_fails() {
+    let number = |name, default| std::env::var(name).map_or(default, |text| text.parse().unwrap());
+    let first: u64 = number("ENTITY_FIRST_SEED", 0);
+    for seed in first..first + number("ENTITY_SEEDS", 6) {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().start_paused(true).build().unwrap();
+        runtime.block_on(run(seed));
+    }
+}
+
+async fn run(seed: u64) {
+    let (network, store, mut random) = (Network::seeded(seed), Shaky::new(seed), Random(seed));
+    network.latency(Duration::from_millis(1));
+    network.jitter(Duration::from_millis(3));
+    // An entity that is unloaded forgets its confirmed marks.
+    let idle = Duration::from_millis([50, 500, 60_000][random.below(3)]);
+    let lines: Vec<_> = (0..MEMBERS).map(|_| store.other_line()).collect();
+    let member = |one: usize| {
+        let purses = lines[one].entities::<Purse>().idle(idle).clock_ahead(DAY * ((seed as u32 + one as u32) % 3));
+        move |builder: NodeBuilder| builder.join(["sim://node0", "sim://node1"]).entities(purses)
+    };
+    let mut nodes = Vec::new();
+    for one in 0..MEMBERS {
+        nodes.push(network.node_with(member(one)).await);
+    }
+    all_see(&nodes).await;
+    for _ in 0..3 {
+        // The fault meets posts at any step.
+        for _ in 0..4 {
+            pay(&nodes, &mut random);
+        }
+        sleep(Duration::from_millis(random.below(60) as u64)).await;
+        let (one, other) = (random.below(MEMBERS), random.below(MEMBERS));
+        match random.below(5) {
+            0 => network.partition(&nodes[one], &nodes[(one + 1) % MEMBERS]),
+            1 => (0..MEMBERS).filter(|each| *each != one).for_each(|each| network.partition(&nodes[one], &nodes[each])),
+            2 => {
+                network.pause(&nodes[one]);
+                lines[one].set_line(Line::Silent);
+            }
+            3 => {
+                network.crash(&nodes[one]);
+                nodes[one] = network.restart_with(&nodes[one], member(one)).await;
+            }
+            _ => lines[other].set_line([Line::Silent, Line::Refused][random.below(2)]),
+        }
+        for _ in 0..1 + random.below(6) {
+            sleep(Duration::from_millis(random.below(3000) as u64)).await;
+            pay(&nodes, &mut random);
+        }
+        network.heal();
+        nodes.iter().for_each(|node| network.resume(node));
+        if random.below(2) == 0 {
+            // A former owner sends again before it can learn from the store that it is one.
+            sleep(Duration::from_secs(2)).await;
+        }
+        lines.iter().for_each(|line| line.set_line(Line::Works));
+        sleep(Duration::from_millis(random.below(2000) as u64)).await;
+    }
+    all_see(&nodes).await;
+    // The last calls and late writes end.
+    sleep(Duration::from_secs(6)).await;
+    let is_settled = async || store.due(1, 1).await.is_ok_and(|due| due.is_empty());
+    until(&format!("all posts of seed {seed} end"), is_settled).await;
+    // Reads may be this stale.
+    sleep(Duration::from_secs(2)).await;
+    check(seed, &nodes[0]).await;
+    store.check();
+    nodes.iter().for_each(Node::close);
+}
+
+/// Starts a payment from any node, whose caller may never learn what became of it.
+fn pay(nodes: &[Node], random: &mut Random) {
+    let from = purse(&nodes[random.below(MEMBERS)], &random.below(PURSES).to_string());
+    let (to, count) = (random.below(PURSES).to_string(), 1 + random.below(3) as u64);
+    tokio::spawn(async move { from.pay(to, count).timeout(Duration::from_secs(1)).await });
+}
+
+async fn check(seed: u64, node: &Node) {
+    let mut purses = Vec::new();
+    for key in 0..PURSES {
+        purses.push(read(node, &key.to_string()).await);
+    }
+    for (from, sender) in purses.iter().enumerate() {
+        assert_eq!(sender.faults, [""; 0], "seed {seed}");
+        assert_eq!(sender.answered, sender.sent, "seed {seed}, purse {from}");
+        for (to, receiver) in purses.iter().enumerate() {
+            let (sent, received) = (sender.sent.get(&to.to_string()), receiver.received.get(&from.to_string()));
+            assert_eq!(received, sent, "seed {seed}, from {from} to {to}");
+        }
+    }
+    assert_eq!(purses.iter().map(|purse| purse.cents).sum::<i64>(), 0, "seed {seed}");
+    assert!(purses.iter().any(|purse| !purse.sent.is_empty()), "seed {seed} has no payment");
+}
+
+async fn all_see(nodes: &[Node]) {
+    for node in nodes {
+        node.cluster().wait_until(|view| view.alive() == MEMBERS, Duration::from_secs(60)).await.unwrap();
+    }
+}
+
+struct Random(u64);
+
+impl Random {
+    fn below(&mut self, limit: usize) -> usize {
+        self.0 = self.0.wrapping_add(1).wrapping_mul(0x9e37_79b9_7f4a_7c15).rotate_left(29);
+        (self.0.wrapping_mul(0xbf58_476d_1ce4_e5b9) >> 33) as usize % limit
+    }
+}

@@ -1,0 +1,187 @@
+//! Posts that are open while the program is upgraded.
+
+use std::time::Duration;
+
+use actor_entity::{AnyHost, Host, Placement};
+use distributed_actor::{BoxFuture, Node, NodeId, entities::EntityId};
+use tokio::time::sleep;
+
+use crate::{
+    purses::{Purse, purse, purses},
+    tripwire::{Tripwire, until},
+};
+
+mod old {
+    use distributed_actor::{Context, distributed_actor};
+    use serde::{Deserialize, Serialize};
+
+    #[derive(Default, Serialize, Deserialize)]
+    pub(super) struct Parcel {
+        weight: u32,
+        color: String,
+    }
+
+    #[derive(Default, Serialize, Deserialize)]
+    pub(super) struct Depot {
+        events: Vec<String>,
+    }
+
+    #[distributed_actor(name = "Depot")]
+    impl Depot {
+        #[distributed]
+        pub(super) fn ship(&mut self, #[ctx] ctx: &Context<Self>) {
+            let parcel = || Parcel { weight: 3, color: "red".into() };
+            ctx.post(ctx.entity::<Depot>("far").weigh(parcel())).then(Self::reply_weighed(parcel()));
+        }
+
+        #[distributed]
+        pub(super) fn ship_by_air(&mut self, #[ctx] ctx: &Context<Self>) {
+            ctx.post(ctx.entity::<Depot>("far").fly());
+        }
+
+        #[distributed]
+        pub(super) fn fly(&mut self) {
+            self.events.push("flown".into());
+        }
+
+        #[distributed]
+        pub(super) fn weigh(&mut self, parcel: Parcel) -> Parcel {
+            Parcel { weight: parcel.weight + 1, ..parcel }
+        }
+
+        #[on_reply]
+        async fn weighed(&mut self, _before: Parcel, _after: Parcel) {
+            std::panic::resume_unwind(Box::new("expected by the test"))
+        }
+
+        #[distributed]
+        pub(super) fn events(&self) -> Vec<String> {
+            self.events.clone()
+        }
+    }
+}
+
+mod new {
+    use distributed_actor::distributed_actor;
+    use serde::{Deserialize, Serialize};
+
+    #[derive(Debug, Default, Serialize, Deserialize)]
+    pub(super) struct Parcel {
+        #[serde(default)]
+        is_fragile: bool,
+        weight: u32,
+    }
+
+    #[derive(Default, Serialize, Deserialize)]
+    pub(super) struct Depot {
+        events: Vec<String>,
+    }
+
+    #[distributed_actor(name = "Depot")]
+    impl Depot {
+        #[distributed]
+        pub(super) fn weigh(&mut self, parcel: Parcel) -> Parcel {
+            Parcel { weight: parcel.weight + 1, ..parcel }
+        }
+
+        #[on_reply]
+        fn weighed(&mut self, before: Parcel, after: Parcel) {
+            self.events.push(format!("{} {} {}", before.weight, after.weight, before.is_fragile || after.is_fragile));
+        }
+
+        #[distributed]
+        pub(super) fn events(&self) -> Vec<String> {
+            self.events.clone()
+        }
+    }
+}
+
+async fn old_node(store: &Tripwire) -> Node {
+    Node::builder().entities::<old::Depot>(store.clone()).start().await.unwrap()
+}
+
+async fn new_node(store: &Tripwire) -> Node {
+    Node::builder().entities::<new::Depot>(store.clone()).start().await.unwrap()
+}
+
+#[tokio::test(start_paused = true)]
+async fn arguments_and_results_of_another_version_are_bridged() {
+    for has_run in [false, true] {
+        let store = Tripwire::default();
+        let node = old_node(&store).await;
+        if !has_run {
+            store.trip(1, false);
+        }
+        node.entity::<old::Depot>("near").ship().await.unwrap();
+        sleep(Duration::from_millis(10)).await;
+        assert_eq!(store.seen(|seen| seen.records.contains_key("far")), has_run);
+        node.close();
+        let node = new_node(&store).await;
+        let near = node.entity::<new::Depot>("near");
+        until("the reply arrives", async || !near.events().await.unwrap().is_empty()).await;
+        assert_eq!(near.events().await.unwrap(), ["3 4 false"]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_post_to_a_method_that_is_gone_waits_for_a_version_that_has_it() {
+    let store = Tripwire::default();
+    let node = old_node(&store).await;
+    store.trip(1, false);
+    node.entity::<old::Depot>("near").ship_by_air().await.unwrap();
+    node.close();
+    let node = new_node(&store).await;
+    sleep(Duration::from_secs(200)).await;
+    node.shutdown().await;
+    let node = old_node(&store).await;
+    let far = node.entity::<old::Depot>("far");
+    until("the post arrives", async || !far.events().await.unwrap().is_empty()).await;
+    assert_eq!(far.events().await.unwrap(), ["flown"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_reader_of_earlier_formats_refuses_a_row_with_posts() {
+    let store = Tripwire::default();
+    let node = purses(store.clone()).await;
+    purse(&node, "anna").donate("ben".into(), Duration::from_secs(100)).await.unwrap();
+    let bytes = store.record("anna").bytes;
+    let refusal = actor_entity::__fuzz::Records::read::<Purse>(&bytes).unwrap_err();
+    assert!(refusal.contains("has format 3"), "{refusal}");
+    assert!(rmp_serde::from_slice::<serde::de::IgnoredAny>(&bytes).is_err());
+}
+
+/// Runs all entities here, and reaches no receiver.
+struct Island;
+
+impl Placement for Island {
+    fn is_here(&self, _: &EntityId) -> bool {
+        true
+    }
+
+    fn refusal(&self, _: &EntityId) -> Option<String> {
+        None
+    }
+
+    fn lets_go(&self, _: &EntityId, _: NodeId) -> BoxFuture<'static, bool> {
+        Box::pin(async { true })
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_host_reports_the_posts_that_fail() {
+    let store = Tripwire::default();
+    let node = purses(store.clone()).await;
+    store.trip(1, false);
+    purse(&node, "anna").pay("ben".into(), 1).await.unwrap();
+    node.close();
+    let node = Node::builder().start().await.unwrap();
+    let host = Host::<Purse>::new(&node, node.id(), store.into(), std::sync::Arc::new(Island));
+    sleep(Duration::from_secs(20)).await;
+    let [post] = &host.store_report().failing_posts[..] else { panic!("{:?}", host.store_report()) };
+    assert_eq!((post.sender.key(), &*post.receiver), ("anna", "Purse/ben"));
+    assert!(
+        post.method.ends_with("Purse::deposit") && post.attempts > 3 && post.error.contains("Purse/ben"),
+        "{post:?}"
+    );
+    host.close();
+}

@@ -1,0 +1,131 @@
+//! Takes posts to the node that runs their receiver, and runs them there.
+
+use std::{sync::Arc, time::Duration};
+
+use actor_core::{
+    ActorId, ActorRef, AnyLocal, CallScope, Callable, DistributedActor, EntitySystem, IncomingCall, NameTable,
+    PostAddress, RemoteCall, Signature, SystemError,
+};
+use actor_entity::{Attempt, Delivery, EntityId, Receipt};
+use bytes::Bytes;
+
+use super::{line::Destination, names::not_hosted, placement::owner_of, route::ask_at_entity, table::Entities};
+use crate::node::{
+    Inner, Link, Node,
+    calls::{
+        arguments::{NodeDecoder, NodeEncoder},
+        operation::{Needs, Operation, Permission, Responder},
+        passing::Passed,
+        recorded_reply::RecordedReply,
+    },
+    extension::Extension,
+    system::NodeHandler,
+};
+
+/// How long a node outside of the receiver's cluster looks for it. Then the attempt has failed.
+const SEARCH_TIME_MAX: Duration = Duration::from_secs(5);
+
+/// Runs posts on an entity. The peer also needs the permission for each of their methods.
+pub(crate) static POST: Operation<(PostAddress, Delivery), Receipt> =
+    Operation::new(Permission::new("distributed_actor::Node::post"), Needs::Own);
+
+impl EntitySystem for Node {
+    fn entity_ref<A: DistributedActor<System = Self>>(&self, key: &str) -> ActorRef<A> {
+        self.entity(key)
+    }
+
+    fn service_ref<A: Callable<System = Self> + ?Sized + 'static>(&self, name: &str) -> ActorRef<A> {
+        let registered = self.inner.kept.actor(name).map(|(id, _)| id);
+        let id = registered.unwrap_or_else(|| ActorId::new(self.inner.id, self.inner.actors.mint()));
+        ActorRef::resolve(self, id).unwrap_or_else(|_| ActorRef::remote(self, id))
+    }
+
+    fn address_of(&self, id: &ActorId) -> Option<PostAddress> {
+        let entity = id.is_entity().then(|| Entities::of(&self.inner).id_of(id.node()))??;
+        Some(PostAddress::entity(entity.kind(), entity.key()))
+    }
+
+    fn stored_arguments(&self, NodeEncoder { body, references, failed, .. }: NodeEncoder) -> Result<Bytes, Box<str>> {
+        let passing = references.iter().find_map(|passed| match passed {
+            Passed::Actor { id, .. } if id.is_entity() => None,
+            Passed::Actor { .. } => Some("a reference to an ordinary actor"),
+            Passed::Departing(_) | Passed::Arriving(_) => Some("a stream"),
+        });
+        let refusal = passing.map(|what| format!("a post cannot contain {what}, which ends with its process").into());
+        failed.or(refusal).map_or_else(|| Ok(body.into_bytes()), Err)
+    }
+}
+
+/// Sends posts of an entity of this node.
+pub(crate) async fn deliver(inner: Arc<Inner>, to: PostAddress, delivery: Delivery) -> Result<Receipt, SystemError> {
+    let Some(kind) = to.kind() else {
+        let service = inner.kept.actor(to.name()).map(|(_, actor)| actor);
+        let service = service.ok_or_else(|| SystemError::UnknownName { name: to.name().into() })?;
+        return delivery.run_first(&|attempt| run(&inner, &service, None, attempt)).await;
+    };
+    let id = EntityId::new(kind, to.name());
+    match owner_of(&inner, &id) {
+        Some(owner) if owner != inner.id => {
+            POST.ask_within(&inner.link_by_id(owner)?, &(to, delivery), Delivery::TIME_MAX).await
+        }
+        _ if Entities::of(&inner).host(kind).is_some() => receive(&inner, &id, None, &delivery).await,
+        _ => {
+            let (node, entity, request) = (inner.clone(), id.clone(), (to, delivery));
+            ask_at_entity(&inner, id, &RemoteCall::new(SEARCH_TIME_MAX), move |place| match place {
+                Destination::Actor(actor) => {
+                    Ok(POST.ask_within(&node.link_by_id(actor.node())?, &request, Delivery::TIME_MAX))
+                }
+                Destination::Here => Err(not_hosted(&entity)),
+            })
+            .await
+        }
+    }
+}
+
+/// Runs the posts that a peer has sent.
+pub(crate) fn serve_posts(link: &Arc<Link>, (to, delivery): (PostAddress, Delivery), reply: Responder<Receipt>) {
+    let Some(id) = to.kind().map(|kind| EntityId::new(kind, to.name())) else {
+        return reply.send(Err(POST.bad_arguments(&"only entities take posts from other nodes")));
+    };
+    let link = link.clone();
+    reply.later(async move { receive(&link.inner, &id, Some(&link), &delivery).await });
+}
+
+async fn receive(
+    inner: &Arc<Inner>,
+    id: &EntityId,
+    link: Option<&Link>,
+    delivery: &Delivery,
+) -> Result<Receipt, SystemError> {
+    let host = Entities::of(inner).host(id.kind()).ok_or_else(|| not_hosted(id))?;
+    let entity = host.entity(id.key()).ok_or(SystemError::ShuttingDown)?;
+    host.receive(id.key(), delivery, &|attempt| run(inner, &entity, link, attempt)).await
+}
+
+/// Queues the method of a post. `link` leads to the sender, if that runs on another node.
+fn run(
+    inner: &Arc<Inner>,
+    actor: &AnyLocal<Node>,
+    link: Option<&Link>,
+    attempt: Attempt<'_>,
+) -> Result<Signature, SystemError> {
+    let (signature, bytes) = (&attempt.call().signature, &attempt.call().bytes);
+    let found = actor.method_and_types(signature.hash);
+    let (method, types) = found.ok_or_else(|| SystemError::UnknownMethod { method: signature.name().into() })?;
+    link.map_or(Ok(()), |link| link.may_call(method))?;
+    let (context, names) = (inner.decode_context(), NameTable::at_end_of(bytes));
+    // A post that was stored by another version is read like a call of a peer with that version.
+    let (written, own) = (signature.written_for(types, &context)?, Signature::of(method, types, &context));
+    let mut decoder = NodeDecoder::new(bytes.clone(), context);
+    // With a structure, even an empty one, the decoder accepts the names behind the arguments.
+    decoder.set_written(written.or_else(|| names.is_some().then(Arc::default)));
+    let mut call = IncomingCall::new(Delivery::TIME_MAX);
+    if method.uses_context() {
+        let peer = link.and_then(|link| link.caller()?.peer().cloned());
+        call.parent = CallScope::of_post(attempt.id(), inner.mint_call(), peer);
+    }
+    call.once = Some(attempt.reply.clone());
+    let handler = NodeHandler::Recorded(RecordedReply { method, once: attempt.reply });
+    NameTable::scope(names.as_ref(), || actor.execute(method, decoder, handler, call));
+    Ok(own)
+}
