@@ -10,7 +10,42 @@ use super::{
 };
 use crate::message_buffer;
 
-/// An incomplete message. It allocates memory for the bytes that have arrived, not for the announced length.
+/// An incomplete call, cast, reply or batch of items.
+#[derive(Debug)]
+pub(crate) struct Partial<H> {
+    /// What its first frame has said about it.
+    pub(crate) head: H,
+    /// The peer's credit that it has taken.
+    pub(crate) cost: u64,
+    pub(crate) assembly: Assembly,
+}
+
+impl<H> Partial<H> {
+    /// Begins a message of `total` bytes with its first chunk. `buffered` counts its memory.
+    pub(crate) fn begin(
+        head: H,
+        cost: u64,
+        now: Instant,
+        (first, total): (&[u8], u64),
+        chunk: u32,
+        buffered: &ByteCount,
+    ) -> Result<Box<Self>, CloseReason> {
+        let assembly = Assembly::begin(message_buffer::take(total), now, total, first, chunk, buffered)?;
+        Ok(Box::new(Self { head, cost, assembly }))
+    }
+
+    /// Appends the next chunk, and takes the message out of its place if that was the last one.
+    pub(crate) fn complete(
+        place: &mut Option<Box<Self>>,
+        now: Instant,
+        chunk: &[u8],
+    ) -> Result<Option<Self>, CloseReason> {
+        let is_complete = place.as_mut().map_or(Ok(false), |partial| partial.assembly.push(now, chunk))?;
+        Ok(place.take_if(|_| is_complete).map(|partial| *partial))
+    }
+}
+
+/// The bytes of an incomplete message. It allocates memory for the bytes that have arrived, not for the announced length.
 #[derive(Debug)]
 pub(crate) struct Assembly {
     /// `None` if the message is no longer wanted.
@@ -24,19 +59,8 @@ pub(crate) struct Assembly {
 }
 
 impl Assembly {
-    /// Begins a message of `total` bytes with its first chunk.
+    /// Begins a message of `total` bytes with its first chunk, in an empty buffer.
     pub(crate) fn begin(
-        now: Instant,
-        total: u64,
-        first: &[u8],
-        chunk: u32,
-        buffered: &ByteCount,
-    ) -> Result<Self, CloseReason> {
-        Self::begin_in(message_buffer::take(total), now, total, first, chunk, buffered)
-    }
-
-    /// Begins a message in an empty buffer.
-    fn begin_in(
         buffer: Vec<u8>,
         now: Instant,
         total: u64,
@@ -58,7 +82,7 @@ impl Assembly {
     /// Appends the next chunk. Returns `true` if it was the last one.
     pub(crate) fn push(&mut self, now: Instant, chunk: &[u8]) -> Result<bool, CloseReason> {
         let length = chunk.len() as u64;
-        let expected = self.total.saturating_sub(self.received).min(self.chunk);
+        let expected = self.left().min(self.chunk);
         if length != expected {
             return Err(CloseReason::ChunkLength { length, expected });
         }
@@ -101,6 +125,11 @@ impl Assembly {
         self.received
     }
 
+    /// Returns the number of bytes that are still to come.
+    pub(crate) fn left(&self) -> u64 {
+        self.total.saturating_sub(self.received)
+    }
+
     /// When the latest chunk arrived.
     pub(crate) fn latest(&self) -> Instant {
         self.latest
@@ -116,7 +145,7 @@ mod tests {
     use super::*;
 
     fn begin(total: u64, first: &[u8]) -> Result<Assembly, CloseReason> {
-        Assembly::begin_in(Vec::new(), Instant::now(), total, first, 1024, &ByteCount::default())
+        Assembly::begin(Vec::new(), Instant::now(), total, first, 1024, &ByteCount::default())
     }
 
     #[test]
@@ -168,7 +197,7 @@ mod tests {
     #[test]
     fn the_memory_of_a_partial_message_is_counted_until_it_is_released() {
         let buffered = ByteCount::default();
-        let begin = || Assembly::begin(Instant::now(), 1 << 20, &[1; 1024], 1024, &buffered).unwrap();
+        let begin = || Assembly::begin(Vec::new(), Instant::now(), 1 << 20, &[1; 1024], 1024, &buffered).unwrap();
         let (mut one, mut other) = (begin(), begin());
         one.push(Instant::now(), &[2; 1024]).unwrap();
         assert_eq!(buffered.bytes(), 3 * 1024);

@@ -3,7 +3,8 @@
 use std::{collections::VecDeque, iter};
 
 use super::{
-    inbound::PartialCast,
+    assembly::Partial,
+    event::InboundCall,
     methods::{MethodsIn, MethodsOut},
     output::Output,
 };
@@ -60,7 +61,7 @@ pub(super) struct ByteStream {
     pub(super) cast_slots: VecDeque<u16>,
     cast_slots_used: u16,
     /// Incomplete casts of the peer, by slot.
-    pub(super) partial_casts: Vec<Option<Box<PartialCast>>>,
+    pub(super) partial_casts: Vec<Option<Box<Partial<InboundCall>>>>,
 
     // Only streams for large messages use the remaining fields.
     /// Bytes sent on this stream. `arrived` counts those that the peer has reported.

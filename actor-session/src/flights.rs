@@ -1,7 +1,11 @@
 //! The slots of this node's calls on the wire. A slot stays taken until the peer has answered, even if the caller has
 //! gone.
 
-use super::{assembly::Assembly, event::CallKey, frame::CallId};
+use super::{
+    assembly::{Assembly, Partial},
+    event::CallKey,
+    frame::CallId,
+};
 
 /// How much of a call was sent to the peer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -28,8 +32,8 @@ pub(crate) struct Flight {
     /// If anything of the call was sent over a stream for large messages: that stream, and the position at which it
     /// ends.
     pub(crate) bulk_end: Option<(usize, u64)>,
-    /// An incomplete reply, whether it is the method's own error, and its cost.
-    pub(crate) reply: Option<Box<(Assembly, bool, u64)>>,
+    /// An incomplete reply, and whether it is the method's own error.
+    pub(crate) reply: Option<Box<Partial<bool>>>,
 }
 
 /// All slots, up to the limit of calls in flight.
@@ -122,7 +126,7 @@ impl Flights {
     /// Returns the calls that wait for the rest of a reply.
     pub(crate) fn incomplete_replies(&mut self) -> impl Iterator<Item = (&mut Option<CallKey>, &mut Assembly)> {
         self.slots.iter_mut().filter_map(|flight| {
-            let (assembly, _, _) = &mut **flight.reply.as_mut()?;
+            let assembly = &mut flight.reply.as_mut()?.assembly;
             flight.call.is_some().then_some((&mut flight.call, assembly))
         })
     }

@@ -1,9 +1,9 @@
 //! The slots of the peer's calls. A slot is free again when its answer was sent.
 
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use super::{
-    assembly::Assembly,
+    assembly::{Assembly, Partial},
     close::CloseReason,
     event::{InboundCall, InboundKey},
     frame::CallId,
@@ -24,15 +24,8 @@ pub(crate) enum InboundState {
     Replying,
 }
 
-/// An incomplete call.
-#[derive(Debug)]
-pub(crate) struct PartialCall {
-    pub(crate) call: InboundCall,
-    pub(crate) assembly: Assembly,
-    pub(crate) left: u64,
-    pub(crate) expires: Instant,
-    pub(crate) timeout: Duration,
-}
+/// An incomplete call, and its deadline.
+pub(crate) type PartialCall = Partial<(InboundCall, Instant)>;
 
 /// A slot for one call.
 #[derive(Debug)]
@@ -114,11 +107,11 @@ impl Inbound {
     pub(crate) fn overdue(&self, now: Instant) -> (Vec<CallId>, Option<Instant>) {
         let mut overdue = Vec::new();
         let mut next: Option<Instant> = None;
-        for (id, receiving) in self.incomplete() {
-            if receiving.expires <= now {
+        for (id, &Partial { head: (_, expires), .. }) in self.incomplete() {
+            if expires <= now {
                 overdue.push(id);
             } else {
-                next = Some(next.map_or(receiving.expires, |next| next.min(receiving.expires)));
+                next = Some(next.map_or(expires, |next| next.min(expires)));
             }
         }
         (overdue, next)
@@ -154,12 +147,4 @@ impl Inbound {
     pub(crate) fn busy(&self) -> usize {
         self.busy
     }
-}
-
-/// An incomplete cast of the peer.
-#[derive(Debug)]
-pub(super) struct PartialCast {
-    pub(super) call: InboundCall,
-    pub(super) assembly: Assembly,
-    pub(super) cost: u64,
 }

@@ -10,7 +10,7 @@ use actor_wire::{EncodeBuffer, SystemError};
 use bytes::Bytes;
 
 use super::{
-    assembly::Assembly,
+    assembly::Partial,
     counted::Counted,
     credit::{CreditIn, CreditOut},
     hello::Announced,
@@ -113,7 +113,7 @@ pub(crate) struct IncomingStream {
     /// The credit of the items that the reader took last.
     pub(crate) taken: (u64, u64),
     /// Items that arrive in chunks, and their cost.
-    pub(crate) partial: Option<Box<(Assembly, ItemsHead, u64)>>,
+    pub(crate) partial: Option<Box<Partial<ItemsHead>>>,
     /// How the stream ends for its reader, after the items.
     pub(crate) end: Option<Result<(), SystemError>>,
     pub(crate) waker: Option<Waker>,
@@ -231,14 +231,14 @@ impl IncomingStream {
     pub(crate) fn clear(&mut self) {
         self.batches.clear();
         if let Some(partial) = &mut self.partial {
-            partial.0.discard();
+            partial.assembly.discard();
         }
     }
 
     /// Returns the bytes that the stream holds.
     #[inline]
     pub(crate) fn held(&self) -> u64 {
-        let partial = self.partial.as_ref().map_or(0, |partial| partial.0.received());
+        let partial = self.partial.as_ref().map_or(0, |partial| partial.assembly.received());
         self.batches.iter().fold(partial, |held, (items, _)| held.saturating_add(items.body.len() as u64))
     }
 }

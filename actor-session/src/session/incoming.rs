@@ -10,14 +10,14 @@ use bytes::Bytes;
 
 use super::{METHODS_LENGTH_MAX, STREAMS_BYTES_MAX, Session};
 use crate::{
-    assembly::Assembly,
+    assembly::Partial,
     byte_stream::ByteStreamId,
     close::CloseReason,
     errors,
     event::{Ancestry, Event, InboundCall, InboundKey, ReplyBody},
     flights::FlightStage,
     frame::{CallId, ChunkOf, FrameError, Request},
-    inbound::{InboundState, PartialCall, PartialCast},
+    inbound::InboundState,
     lanes::LaneKey,
     methods::RemoteMethod,
     reply_bytes::{COPIED_MAX, ReplyBytes},
@@ -58,18 +58,10 @@ impl Session {
                 self.events.push_back(Event::Call(InboundKey(id), call));
             }
             Some(total) => {
-                let chunk = self.agreed.chunk_length_max;
-                let assembly = Assembly::begin(now, total, request.payload, chunk, &self.buffered)?;
-                let left = total.saturating_sub(request.payload.len() as u64);
-                let expires = later(now, remaining);
-                let call = inbound_call(request, method, remaining, Bytes::new());
-                slot.state = InboundState::Receiving(Box::new(PartialCall {
-                    call,
-                    assembly,
-                    left,
-                    expires,
-                    timeout: remaining,
-                }));
+                let (chunk, expires) = (self.agreed.chunk_length_max, later(now, remaining));
+                let head = (inbound_call(request, method, remaining, Bytes::new()), expires);
+                let partial = Partial::begin(head, cost, now, (request.payload, total), chunk, &self.buffered)?;
+                slot.state = InboundState::Receiving(partial);
                 self.note_expiry(expires.min(later(now, self.limits.message_stall_max)));
             }
         }
@@ -108,20 +100,15 @@ impl Session {
         if u32::from(slot) >= self.agreed.casts_in_flight_max {
             return Err(CloseReason::CreditExceeded { of: "casts" });
         }
-        let assembly = Assembly::begin(now, total, request.payload, self.agreed.chunk_length_max, &self.buffered)?;
+        let (call, chunk) = (inbound_call(request, method, remaining, Bytes::new()), self.agreed.chunk_length_max);
+        let partial = Partial::begin(call, cost, now, (request.payload, total), chunk, &self.buffered)?;
         self.note_expiry(later(now, self.limits.message_stall_max));
         let (position, casts) = (usize::from(slot), &mut self.wire.get_mut(on).partial_casts);
         while casts.len() <= position {
             casts.push(None);
         }
-        match casts.get_mut(position) {
-            Some(free @ None) => {
-                let call = inbound_call(request, method, remaining, Bytes::new());
-                *free = Some(Box::new(PartialCast { call, assembly, cost }));
-                Ok(())
-            }
-            _ => Err(CloseReason::CallIdReused),
-        }
+        *casts.get_mut(position).filter(|place| place.is_none()).ok_or(CloseReason::CallIdReused)? = Some(partial);
+        Ok(())
     }
 
     #[inline(always)]
@@ -166,12 +153,12 @@ impl Session {
             }
             Some(total) => {
                 let chunk = self.agreed.chunk_length_max;
-                let mut assembly = Assembly::begin(now, total, payload, chunk, &self.buffered)?;
+                let mut partial = Partial::begin(thrown, cost, now, (payload, total), chunk, &self.buffered)?;
                 if flight.call.is_none() {
-                    assembly.discard();
+                    partial.assembly.discard();
                     self.events.push_back(Event::LateReply);
                 }
-                flight.reply = Some(Box::new((assembly, thrown, cost)));
+                flight.reply = Some(partial);
             }
         }
         Ok(())
@@ -240,12 +227,11 @@ impl Session {
         let Some(slot) = self.inbound.latest(id) else { return self.anomaly("a chunk of an unknown call") };
         match &mut slot.state {
             InboundState::Receiving(receiving) => {
-                receiving.left = receiving.left.saturating_sub(payload.len() as u64);
                 if receiving.assembly.push(now, payload)? {
                     self.is_partial = false;
                     let received = std::mem::replace(&mut slot.state, InboundState::Running);
                     if let InboundState::Receiving(receiving) = received {
-                        let PartialCall { mut call, assembly, .. } = *receiving;
+                        let Partial { head: (mut call, _), assembly, .. } = *receiving;
                         call.body = assembly.finish().unwrap_or_default();
                         self.events.push_back(Event::Call(InboundKey(id), call));
                     }
@@ -277,16 +263,12 @@ impl Session {
     }
 
     fn receive_chunk_of_reply(&mut self, now: Instant, id: CallId, payload: &[u8]) -> Result<(), CloseReason> {
-        let Some(flight) = self.flights.known(id) else { return self.anomaly("a chunk of an unknown reply") };
-        let Some(reply) = &mut flight.reply else { return self.anomaly("a chunk of an unknown reply") };
-        if !reply.0.push(now, payload)? {
-            return Ok(());
-        }
-        self.is_partial = false;
-        let (reply, call) = (flight.reply.take(), flight.call);
-        self.release_flight(id.slot);
-        if let Some(reply) = reply {
-            let (assembly, thrown, cost) = *reply;
+        let flight = self.flights.known(id).filter(|flight| flight.reply.is_some());
+        let Some(flight) = flight else { return self.anomaly("a chunk of an unknown reply") };
+        let call = flight.call;
+        if let Some(Partial { head: thrown, cost, assembly }) = Partial::complete(&mut flight.reply, now, payload)? {
+            self.is_partial = false;
+            self.release_flight(id.slot);
             match (assembly.finish(), call) {
                 (Some(body), Some(key)) => self.finish(key, Ok(reply_body(thrown, body)), cost),
                 _ => self.replies_in.consume(cost),
@@ -302,14 +284,10 @@ impl Session {
         slot: u16,
         payload: &[u8],
     ) -> Result<(), CloseReason> {
-        let partial = self.wire.get_mut(on).partial_casts.get_mut(usize::from(slot));
-        let Some(partial) = partial else { return self.anomaly("a chunk of an unknown cast") };
-        let Some(cast) = partial else { return self.anomaly("a chunk of an unknown cast") };
-        if cast.assembly.push(now, payload)?
-            && let Some(cast) = partial.take()
-        {
+        let place = self.wire.get_mut(on).partial_casts.get_mut(usize::from(slot)).filter(|place| place.is_some());
+        let Some(place) = place else { return self.anomaly("a chunk of an unknown cast") };
+        if let Some(Partial { head: mut call, cost, assembly }) = Partial::complete(place, now, payload)? {
             self.is_partial = false;
-            let PartialCast { mut call, assembly, cost } = *cast;
             match assembly.finish() {
                 Some(body) => {
                     call.body = body;
@@ -340,7 +318,7 @@ impl Session {
         for cast in casts.flatten().filter(|cast| !cast.assembly.is_discarded()) {
             cast.assembly.discard();
             self.requests_in.consume(std::mem::take(&mut cast.cost));
-            let (instance, method) = (cast.call.instance, cast.call.method.clone());
+            let (instance, method) = (cast.head.instance, cast.head.method.clone());
             self.events.push_back(Event::Refused { instance, method, error: error.clone() });
         }
         let mut failed = Vec::new();
@@ -362,7 +340,7 @@ impl Session {
         let epoch = self.wire.main.output.epoch();
         let Some(slot) = self.inbound.latest(id) else { return };
         let InboundState::Receiving(receiving) = &slot.state else { return };
-        let (left, cost) = (receiving.left, slot.cost);
+        let (left, cost) = (receiving.assembly.left(), slot.cost);
         slot.state = InboundState::Refused { left };
         slot.epoch = epoch;
         self.requests_in.consume(cost);

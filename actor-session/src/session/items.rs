@@ -10,7 +10,7 @@ use actor_wire::{EncodeBuffer, Outcome, SystemError, later};
 
 use super::Session;
 use crate::{
-    assembly::Assembly,
+    assembly::Partial,
     close::CloseReason,
     errors,
     frame::{Frame, FrameError, ITEMS_END},
@@ -255,11 +255,11 @@ impl Session {
         }
         receiving.latest = now;
         if let Some(total) = total {
-            let mut assembly = Assembly::begin(now, total, payload, chunk, &self.buffered)?;
+            let mut partial = Partial::begin(head, cost, now, (payload, total), chunk, &self.buffered)?;
             if !receiving.is_open() {
-                assembly.discard();
+                partial.assembly.discard();
             }
-            receiving.partial = Some(Box::new((assembly, head, cost)));
+            receiving.partial = Some(partial);
             return Ok(());
         }
         if payload.len() > chunk as usize {
@@ -281,22 +281,17 @@ impl Session {
         stream: u64,
         payload: &[u8],
     ) -> Result<(), CloseReason> {
-        let receiving = self.streams.receiving.get_mut(&stream);
+        let receiving = self.streams.receiving.get_mut(&stream).filter(|receiving| receiving.partial.is_some());
         let Some(receiving) = receiving else { return self.anomaly("a chunk of unknown items") };
-        let Some(partial) = &mut receiving.partial else { return self.anomaly("a chunk of unknown items") };
-        if !partial.0.push(now, payload)? {
+        let Some(Partial { head, cost, assembly }) = Partial::complete(&mut receiving.partial, now, payload)? else {
             return Ok(());
-        }
+        };
         self.is_partial = false;
         receiving.latest = now;
-        if let Some(partial) = receiving.partial.take() {
-            let (assembly, ItemsHead { count, needs_credit, .. }, cost) = *partial;
-            let length = assembly.total();
-            if let Some(body) = assembly.finish() {
-                let _counted = self.buffered.count(length);
-                receiving.batches.push_back((InboundItems { count, body, needs_credit, _counted }, cost));
-                self.wakers.extend(receiving.waker.take());
-            }
+        if let Some(body) = assembly.finish() {
+            let (ItemsHead { count, needs_credit, .. }, _counted) = (head, self.buffered.count(body.len() as u64));
+            receiving.batches.push_back((InboundItems { count, body, needs_credit, _counted }, cost));
+            self.wakers.extend(receiving.waker.take());
         }
         Ok(())
     }

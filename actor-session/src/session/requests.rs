@@ -141,7 +141,7 @@ impl Session {
         let Some(flight) = self.flights.get_mut(slot) else { return false };
         flight.call = None;
         if let Some(reply) = &mut flight.reply {
-            reply.0.discard();
+            reply.assembly.discard();
         }
         let (stage, instance, cost) = (flight.stage, flight.instance, flight.cost);
         let id = CallId { slot, generation: flight.generation };

@@ -152,7 +152,7 @@ impl Session {
         for id in overdue {
             let Some(slot) = self.inbound.latest(id) else { continue };
             let InboundState::Receiving(receiving) = &slot.state else { continue };
-            let after = receiving.timeout;
+            let after = receiving.head.0.remaining;
             self.refuse_rest(id, &SystemError::Deadline { after, outcome: Outcome::NotExecuted });
         }
     }
