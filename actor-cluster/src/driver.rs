@@ -15,6 +15,7 @@ use actor_transport::{
     Address,
     cluster::{Host, Member, MemberState, News},
 };
+use actor_wire::now;
 use tokio::time::sleep_until;
 
 use crate::{
@@ -22,7 +23,7 @@ use crate::{
     identity::{About, Identity},
     registry::{Outgoing, Packet, Shared},
     swim::{PACKET_LENGTH, Swim},
-    times::{Times, now},
+    times::Times,
     wire::Message,
 };
 

@@ -1,6 +1,6 @@
 //! The times of the membership protocol, in one place.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use actor_core::SystemError;
 
@@ -118,11 +118,6 @@ impl Times {
         }
         Ok(())
     }
-}
-
-/// Returns the time, which is virtual in a paused tokio runtime.
-pub(crate) fn now() -> Instant {
-    tokio::time::Instant::now().into_std()
 }
 
 #[cfg(test)]

@@ -4,7 +4,11 @@ use std::fmt::{Display, Write};
 
 use actor_transport::{
     health::ProblemKind,
-    snapshot::{Diagnosis, Histogram, NodeSnapshot, Side},
+    snapshot::{
+        Diagnosis, Histogram, Metric,
+        MetricKind::{self, Counter, Gauge},
+        NodeSnapshot, Side,
+    },
 };
 
 /// The content type of the format.
@@ -12,78 +16,58 @@ pub(crate) const KIND: &str = "text/plain; version=0.0.4; charset=utf-8";
 
 const SYSTEM: (&str, &str) = ("rpc_system_name", "distributed_actor");
 
+// The metrics that only the console has.
+const STARTED: Metric = Metric("actor.started", Counter, "Actors that have started, by type.");
+const FAILED: Metric = Metric("actor.failed", Counter, "Actors that have panicked or failed, by type.");
+const STUCK: Metric = Metric("actor.stuck", Gauge, "Actors with a long method or a full mailbox.");
+const UPTIME: Metric = Metric("actor.node.uptime_seconds", Gauge, "Time since the node was started.");
+const STREAMS: Metric = Metric("actor.node.streams", Gauge, "Open streams to and from other nodes.");
+const CONNECTIONS: Metric = Metric("actor.node.connections", Gauge, "Connections to other nodes.");
+
 pub(crate) fn text(node: &NodeSnapshot, diagnosis: &Diagnosis) -> String {
-    let mut out = Text(String::new());
+    let mut out = Text::default();
     let name = [("node", node.name.as_str())];
 
-    for (side, metric, help) in [
-        (Side::Callee, "rpc_server_call_duration_seconds", "Run time of methods on this node."),
-        (Side::Caller, "rpc_client_call_duration_seconds", "Time from a call to another node until its reply."),
-    ] {
-        out.head(metric, "histogram", help);
+    for (side, metric) in [(Side::Callee, Metric::SERVED), (Side::Caller, Metric::CALLED)] {
+        out.head(metric);
         for calls in diagnosis.durations.iter().filter(|calls| calls.side == side) {
             let method = rpc_method(&calls.actor_type, &calls.method);
             let mut labels = vec![SYSTEM, ("rpc_method", &*method)];
             labels.extend(Some(("error_type", &*calls.error_type)).filter(|(_, name)| !name.is_empty()));
-            out.histogram(metric, &labels, &calls.latency);
+            out.histogram(&labels, &calls.latency);
         }
     }
-    for (side, metric, help) in [
-        (Side::Callee, "rpc_server_call_failures_total", "Calls of methods on this node that have failed."),
-        (Side::Caller, "rpc_client_call_failures_total", "Calls to other nodes that have failed."),
-    ] {
-        out.head(metric, "counter", help);
-        for method in node.methods.iter().filter(|method| method.side == side) {
-            out.line(
-                metric,
-                &[SYSTEM, ("rpc_method", &rpc_method(&method.actor_type, &method.method))],
-                method.failures,
-            );
+    for (side, metric) in [(Side::Callee, Metric::SERVED_FAILED), (Side::Caller, Metric::CALLED_FAILED)] {
+        out.head(metric);
+        for calls in node.methods.iter().filter(|calls| calls.side == side) {
+            out.line("", &[SYSTEM, ("rpc_method", &rpc_method(&calls.actor_type, &calls.method))], calls.failures);
         }
     }
 
-    out.head("actor_running", "gauge", "Actors that run, by type.");
-    for one in &node.types {
-        out.line("actor_running", &[("actor_type", &one.name)], one.running);
-    }
-    out.head("actor_started_total", "counter", "Actors that have started, by type.");
-    for one in &node.types {
-        out.line("actor_started_total", &[("actor_type", &one.name)], one.started);
-    }
-    out.head("actor_failed_total", "counter", "Actors that have panicked or failed, by type.");
-    for one in &node.types {
-        out.line("actor_failed_total", &[("actor_type", &one.name)], one.failed);
-    }
-    out.single("actor_dead_letters_total", "counter", "One-way messages that have failed.", &name, node.dead_letters);
-    let late = "Replies whose callers had given up.";
-    out.single("actor_late_replies_total", "counter", late, &name, node.late_replies);
-    out.single("actor_stuck", "gauge", "Actors with a long method or a full mailbox.", &name, node.stuck.len());
-    out.single("actor_node_uptime_seconds", "gauge", "Time since the node was started.", &name, node.uptime_seconds);
-    out.single("actor_node_streams", "gauge", "Open streams to and from other nodes.", &name, node.streams);
-    let connected = node.connections.iter().filter(|connection| connection.connected).count();
-    out.single("actor_node_connections", "gauge", "Connections to other nodes.", &name, connected);
+    out.each(Metric::RUNNING, "actor_type", node.types.iter().map(|one| (&one.name, one.running)));
+    out.each(STARTED, "actor_type", node.types.iter().map(|one| (&one.name, one.started)));
+    out.each(FAILED, "actor_type", node.types.iter().map(|one| (&one.name, one.failed)));
+    out.single(Metric::DEAD_LETTERS, &name, node.dead_letters);
+    out.single(Metric::LATE_REPLIES, &name, node.late_replies);
+    out.single(STUCK, &name, node.stuck.len());
+    out.single(UPTIME, &name, node.uptime_seconds);
+    out.single(STREAMS, &name, node.streams);
+    out.single(CONNECTIONS, &name, node.connections.iter().filter(|connection| connection.connected).count());
 
-    out.head("actor_node_problems", "gauge", "Problems of this node, by kind.");
+    out.head(Metric::PROBLEMS);
     for kind in ProblemKind::ALL {
         let count = diagnosis.problems.iter().filter(|problem| problem.kind == *kind).count();
-        out.line("actor_node_problems", &[name[0], ("kind", kind.name())], count);
+        out.line("", &[name[0], ("kind", kind.name())], count);
     }
-    let is_ready = !diagnosis.problems.iter().any(|problem| problem.blocks_readiness);
-    out.single("actor_node_ready", "gauge", "1 if the node is ready for requests.", &name, u8::from(is_ready));
+    out.single(Metric::READY, &name, u8::from(!diagnosis.problems.iter().any(|problem| problem.blocks_readiness)));
 
-    out.head("actor_entities_loaded", "gauge", "Entities that are loaded, by type.");
-    for one in &node.entities {
-        out.line("actor_entities_loaded", &[("entity_type", &one.name)], one.loaded);
-    }
-    out.head("actor_store_request_duration_seconds", "histogram", "Time of requests to the store.");
+    out.each(Metric::LOADED, "entity_type", node.entities.iter().map(|one| (&one.name, one.loaded)));
+    out.head(Metric::STORE_TIME);
     for store in &diagnosis.stores {
-        out.histogram("actor_store_request_duration_seconds", &[("entity_type", &store.entity_type)], &store.latency);
+        out.histogram(&[("entity_type", &store.entity_type)], &store.latency);
     }
-    out.head("actor_store_errors_total", "counter", "Requests to the store that have failed.");
-    for store in &diagnosis.stores {
-        out.line("actor_store_errors_total", &[("entity_type", &store.entity_type)], store.errors);
-    }
-    out.0
+    out.each(Metric::STORE_ERRORS, "entity_type", diagnosis.stores.iter().map(|one| (&one.entity_type, one.errors)));
+    out.text
 }
 
 fn rpc_method(actor_type: &str, method: &str) -> String {
@@ -92,37 +76,53 @@ fn rpc_method(actor_type: &str, method: &str) -> String {
 
 type Labels<'a> = &'a [(&'a str, &'a str)];
 
-struct Text(String);
+#[derive(Default)]
+struct Text {
+    text: String,
+    /// Prometheus' name for the metric whose lines are being written.
+    metric: String,
+}
 
 impl Text {
-    fn head(&mut self, metric: &str, kind: &str, help: &str) {
-        let _ = writeln!(self.0, "# HELP {metric} {help}\n# TYPE {metric} {kind}");
+    fn head(&mut self, Metric(name, kind, help): Metric) {
+        let (unit, kind) = match kind {
+            Counter => ("_total", "counter"),
+            Gauge => ("", "gauge"),
+            MetricKind::Histogram => ("_seconds", "histogram"),
+        };
+        self.metric = name.replace('.', "_") + unit;
+        let _ = writeln!(self.text, "# HELP {0} {help}\n# TYPE {0} {kind}", self.metric);
     }
 
-    fn single(&mut self, metric: &str, kind: &str, help: &str, labels: Labels<'_>, value: impl Display) {
-        self.head(metric, kind, help);
-        self.line(metric, labels, value);
+    fn single(&mut self, metric: Metric, labels: Labels<'_>, value: impl Display) {
+        self.head(metric);
+        self.line("", labels, value);
+    }
+
+    fn each<'a>(&mut self, metric: Metric, label: &str, values: impl Iterator<Item = (&'a String, u64)>) {
+        self.head(metric);
+        values.for_each(|(name, value)| self.line("", &[(label, name)], value));
     }
 
     /// The format wants the number of calls up to each bound, and not those of each bucket.
-    fn histogram(&mut self, metric: &str, labels: Labels<'_>, latency: &Histogram) {
+    fn histogram(&mut self, labels: Labels<'_>, latency: &Histogram) {
         let mut calls = 0_u64;
         for (at, bound) in Histogram::BOUNDS.iter().enumerate() {
             calls = calls.saturating_add(latency.counts.get(at).copied().unwrap_or_default());
-            self.line(&format!("{metric}_bucket"), &[labels, &[("le", &bound.to_string())]].concat(), calls);
+            self.line("_bucket", &[labels, &[("le", &bound.to_string())]].concat(), calls);
         }
-        self.line(&format!("{metric}_bucket"), &[labels, &[("le", "+Inf")]].concat(), latency.count());
-        self.line(&format!("{metric}_sum"), labels, latency.sum_seconds);
-        self.line(&format!("{metric}_count"), labels, latency.count());
+        self.line("_bucket", &[labels, &[("le", "+Inf")]].concat(), latency.count());
+        self.line("_sum", labels, latency.sum_seconds);
+        self.line("_count", labels, latency.count());
     }
 
-    fn line(&mut self, metric: &str, labels: Labels<'_>, value: impl Display) {
-        self.0.push_str(metric);
+    fn line(&mut self, suffix: &str, labels: Labels<'_>, value: impl Display) {
+        self.text.extend([&self.metric, suffix]);
         for (at, (name, value)) in labels.iter().enumerate() {
             let value = value.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n");
-            let _ = write!(self.0, "{}{name}=\"{value}\"", if at == 0 { '{' } else { ',' });
+            let _ = write!(self.text, "{}{name}=\"{value}\"", if at == 0 { '{' } else { ',' });
         }
-        let _ = writeln!(self.0, "{} {value}", if labels.is_empty() { "" } else { "}" });
+        let _ = writeln!(self.text, "{} {value}", if labels.is_empty() { "" } else { "}" });
     }
 }
 

@@ -8,8 +8,11 @@ use serde::{Deserialize, Serialize};
 mod convert;
 mod diagnosis;
 mod histogram;
+mod metric;
 mod side;
 
+#[doc(hidden)]
+pub use self::metric::{Metric, MetricKind};
 pub use self::{
     diagnosis::{DeadMember, Diagnosis, DurationSnapshot, EntitySnapshot, StoreSnapshot},
     histogram::Histogram,

@@ -12,13 +12,14 @@ use actor_core::{
 };
 use actor_entity::{Claim as StoreClaim, Claimed, EntityId, Epoch, StateStore, StoreError};
 use actor_transport::Node;
+use actor_wire::now;
 use tokio::{
     sync::oneshot,
     time::{sleep, timeout},
 };
 
 use super::{claim::Claim, handle::Registry, packet::Kind, shared::Shared, singleton::Singleton};
-use crate::{digest, times::now};
+use crate::digest;
 
 /// How often a holder renews its lease, and how often others look whether it does.
 const PERIOD: Duration = Duration::from_secs(1);

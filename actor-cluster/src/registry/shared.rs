@@ -7,6 +7,7 @@ use std::{
 };
 
 use actor_core::{ActorId, BoxFuture, NodeId};
+use actor_wire::now;
 use tokio::sync::{Notify, watch};
 
 use super::{
@@ -14,7 +15,6 @@ use super::{
     packet::{Entry, Kind, Outgoing, Packet},
     votes::Elections,
 };
-use crate::times::now;
 
 /// How long members are asked for their loads after an actor was placed by load.
 const LOADS_WANTED: Duration = Duration::from_secs(30);
@@ -228,7 +228,7 @@ impl Shared {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(|poisoned| poisoned.into_inner())
+        actor_wire::lock(&self.state)
     }
 }
 

@@ -9,13 +9,14 @@ use std::{
 
 use actor_core::{ActorRef, DistributedActor, Termination, catch_panic};
 use actor_transport::Node;
+use actor_wire::now;
 use tokio::{
     sync::oneshot,
     time::{sleep, timeout},
 };
 
 use super::{claim::Claim, handle::Registry};
-use crate::{digest, times::now};
+use crate::digest;
 
 /// How often a member checks whether it has to act.
 const LOOK_PERIOD: Duration = Duration::from_millis(250);

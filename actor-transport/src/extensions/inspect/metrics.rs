@@ -13,6 +13,7 @@ use crate::{extensions::entities::table::Entities, node::extension::Extension};
 use crate::{
     health::ProblemKind,
     node::{Inner, Node},
+    snapshot::{Metric, MetricKind},
 };
 
 impl Node {
@@ -42,19 +43,17 @@ impl Node {
 }
 
 fn describe() {
-    let (run_time, round_trip) = ("run time of methods on this node", "time until the replies of other nodes");
-    describe_histogram!("rpc.server.call.duration", Unit::Seconds, run_time);
-    describe_histogram!("rpc.client.call.duration", Unit::Seconds, round_trip);
-    describe_counter!("rpc.server.call.failures", Unit::Count, "calls of methods on this node that have failed");
-    describe_counter!("rpc.client.call.failures", Unit::Count, "calls to other nodes that have failed");
-    describe_gauge!("actor.running", Unit::Count, "actors that run on this node");
-    describe_counter!("actor.dead_letters", Unit::Count, "one-way messages that have failed");
-    describe_counter!("actor.late_replies", Unit::Count, "replies whose callers had given up");
-    describe_gauge!("actor.node.problems", Unit::Count, "problems of this node");
-    describe_gauge!("actor.node.ready", Unit::Count, "1 if this node is ready for requests");
-    describe_gauge!("actor.entities.loaded", Unit::Count, "entities that are loaded on this node");
-    describe_histogram!("actor.store.request.duration", Unit::Seconds, "time of requests to the store");
-    describe_counter!("actor.store.errors", Unit::Count, "requests to the store that have failed");
+    let calls = [Metric::SERVED, Metric::CALLED, Metric::SERVED_FAILED, Metric::CALLED_FAILED];
+    let node = [Metric::RUNNING, Metric::DEAD_LETTERS, Metric::LATE_REPLIES, Metric::PROBLEMS, Metric::READY];
+    for Metric(name, kind, help) in
+        [&calls[..], &node, &[Metric::LOADED, Metric::STORE_TIME, Metric::STORE_ERRORS]].concat()
+    {
+        match kind {
+            MetricKind::Counter => describe_counter!(name, Unit::Count, help),
+            MetricKind::Gauge => describe_gauge!(name, Unit::Count, help),
+            MetricKind::Histogram => describe_histogram!(name, Unit::Seconds, help),
+        }
+    }
 }
 
 async fn publish(inner: Arc<Inner>, period: Duration) {
@@ -70,24 +69,24 @@ async fn publish(inner: Arc<Inner>, period: Duration) {
         }
         #[cfg(feature = "entities")]
         for hosted in &*Entities::of(&inner).hosts() {
-            let (name, report) = ("actor.store.request.duration", hosted.host.store_report());
+            let (name, report) = (Metric::STORE_TIME.0, hosted.host.store_report());
             let labels = vec![Label::new("entity.type", hosted.host.kind().to_owned())];
-            gauge!("actor.entities.loaded", labels.clone()).set(hosted.host.loaded() as f64);
-            counter!("actor.store.errors", labels.clone()).absolute(report.errors);
+            gauge!(Metric::LOADED.0, labels.clone()).set(hosted.host.loaded() as f64);
+            counter!(Metric::STORE_ERRORS.0, labels.clone()).absolute(report.errors);
             let before = published.entry((name, hosted.host.kind().to_owned(), None)).or_default();
             record(&histogram!(name, labels), &report.latencies, before);
         }
         let problems = problems(&inner);
         for kind in ProblemKind::ALL {
             let count = problems.iter().filter(|problem| problem.kind == *kind).count();
-            gauge!("actor.node.problems", "kind" => kind.name()).set(count as f64);
+            gauge!(Metric::PROBLEMS.0, "kind" => kind.name()).set(count as f64);
         }
-        gauge!("actor.node.ready").set(u8::from(!problems.iter().any(|problem| problem.blocks_readiness)));
+        gauge!(Metric::READY.0).set(u8::from(!problems.iter().any(|problem| problem.blocks_readiness)));
         for (actor_type, running) in running_by_type(&inner).await {
-            gauge!("actor.running", "actor.type" => actor_type).set(running as f64);
+            gauge!(Metric::RUNNING.0, "actor.type" => actor_type).set(running as f64);
         }
-        counter!("actor.dead_letters").absolute(inner.dead_letter_count());
-        counter!("actor.late_replies").absolute(inner.statistics.late_replies());
+        counter!(Metric::DEAD_LETTERS.0).absolute(inner.dead_letter_count());
+        counter!(Metric::LATE_REPLIES.0).absolute(inner.statistics.late_replies());
         tokio::time::sleep(period).await;
     }
 }
@@ -95,8 +94,8 @@ async fn publish(inner: Arc<Inner>, period: Duration) {
 /// Returns the metrics for durations and failures.
 fn names(side: CallSide) -> (&'static str, &'static str) {
     match side {
-        CallSide::Callee => ("rpc.server.call.duration", "rpc.server.call.failures"),
-        CallSide::Caller => ("rpc.client.call.duration", "rpc.client.call.failures"),
+        CallSide::Callee => (Metric::SERVED.0, Metric::SERVED_FAILED.0),
+        CallSide::Caller => (Metric::CALLED.0, Metric::CALLED_FAILED.0),
     }
 }
 
