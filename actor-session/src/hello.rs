@@ -85,10 +85,12 @@ pub mod feature {
     pub const ENTITY_NAMES: u64 = 1 << 1;
     /// The node takes the operation `remind`.
     pub const REMINDERS: u64 = 1 << 2;
+    /// The node serves calls whose arguments and results are the pieces of JSON.
+    pub const JSON: u64 = 1 << 3;
     /// The node holds back its casts to an actor when the peer asks for it with a PAUSE frame.
     pub const PAUSE: u64 = 1 << 5;
     /// The features that a node announces.
-    pub const ALL: u64 = NAMED | ENTITY_NAMES | REMINDERS | PAUSE;
+    pub const ALL: u64 = NAMED | ENTITY_NAMES | REMINDERS | JSON | PAUSE;
 }
 
 /// A range of protocol versions, inclusive.

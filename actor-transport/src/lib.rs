@@ -61,6 +61,9 @@ pub mod __private {
 
     pub use crate::{
         builder::env::{DiscoveryFromEnv, TlsFiles, TlsFilesError, TransportFromEnv},
-        node::calls::encoded::{ErrorJudge, ErrorReport},
+        node::calls::{
+            encoded::{ErrorJudge, ErrorReport},
+            json_callee::{GatewayForms, decode_base64},
+        },
     };
 }

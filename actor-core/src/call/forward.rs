@@ -1,13 +1,24 @@
 //! Passes calls on to an actor of any type, on any node.
 
-use std::{fmt, future::poll_fn, pin::Pin, sync::Arc};
+use std::{
+    any::{Any, TypeId},
+    fmt,
+    future::poll_fn,
+    pin::Pin,
+    sync::Arc,
+};
 
-use actor_wire::{decode_arguments, system_error};
+use actor_wire::{catch_panic, decode_arguments, system_error};
+use bytes::Bytes;
 
-use super::surroundings::{Surroundings, within};
+use super::{
+    CallOptions, spans,
+    surroundings::{Surroundings, within},
+};
 use crate::{
-    ActorRef, ActorSystem, BoxFuture, Call, CallError, Callable, DecoderOf, HandlerOf, IdOf, IncomingCall, Method,
-    MethodInfo, MethodTypes, Permit, Reply, ResultHandler, SystemError, system::method::types_of,
+    ActorRef, ActorSystem, BoxFuture, Call, CallError, Callable, DecodeContext, DecoderOf, ErrorType, HandlerOf, IdOf,
+    IncomingCall, Method, MethodInfo, MethodTypes, Permit, RemoteCall, Reply, ResultHandler, SystemError,
+    system::method::types_of,
 };
 
 /// An actor or a protocol whose methods can be listed, and called without its type.
@@ -27,6 +38,7 @@ pub struct Forward<A: ?Sized + Callable> {
     info: &'static MethodInfo,
     types: MethodTypes,
     pass: Pass<A>,
+    decode_error: fn(Bytes, &DecodeContext) -> AnyError,
 }
 
 type Pass<A> = fn(&ActorRef<A>, DecoderOf<A>, HandlerOf<A>, IncomingCall) -> BoxFuture<'static, ()>;
@@ -35,7 +47,7 @@ impl<A: ?Sized + Callable + 'static> Forward<A> {
     /// Creates the entry of the method `M`.
     #[must_use]
     pub const fn of<M: Method<A>>() -> Self {
-        Self { info: M::INFO, types: types_of::<A, M>(), pass: pass::<A, M> }
+        Self { info: M::INFO, types: types_of::<A, M>(), pass: pass::<A, M>, decode_error: decode_error::<A, M> }
     }
 
     /// Returns the method's description.
@@ -89,6 +101,13 @@ impl<S: ActorSystem> AnyRef<S> {
     ) -> BoxFuture<'static, ()> {
         self.0.call(method, decoder, handler, call)
     }
+
+    /// Decodes a method's own error, for a caller that has passed the call on in encoded form.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn decode_error(&self, method: &MethodInfo, body: Bytes, context: &DecodeContext) -> Option<AnyError> {
+        self.0.decode_error(method, body, context)
+    }
 }
 
 impl<S: ActorSystem> Clone for AnyRef<S> {
@@ -107,6 +126,7 @@ impl<S: ActorSystem> fmt::Debug for AnyRef<S> {
 trait AnyTarget<S: ActorSystem>: Send + Sync {
     fn id(&self) -> &S::ActorId;
     fn methods(&self) -> Vec<(&'static MethodInfo, MethodTypes)>;
+    fn decode_error(&self, method: &MethodInfo, body: Bytes, context: &DecodeContext) -> Option<AnyError>;
     fn call(
         &self,
         method: &'static MethodInfo,
@@ -123,6 +143,11 @@ impl<A: MethodList + ?Sized> AnyTarget<A::System> for ActorRef<A> {
 
     fn methods(&self) -> Vec<(&'static MethodInfo, MethodTypes)> {
         A::FORWARDS.iter().map(|forward| (forward.info, forward.types)).collect()
+    }
+
+    fn decode_error(&self, method: &MethodInfo, body: Bytes, context: &DecodeContext) -> Option<AnyError> {
+        let forward = A::FORWARDS.iter().find(|forward| forward.info.hash() == method.hash())?;
+        Some((forward.decode_error)(body, context))
     }
 
     fn call(
@@ -183,5 +208,53 @@ async fn run<A: ?Sized + Callable + 'static, M: Method<A>>(
         Ok(value) => M::Reply::answer(Ok(value), handler),
         Err(CallError::Actor(error)) => M::Reply::answer(Err(error), handler),
         Err(CallError::System(error)) => handler.on_failure(system_error(&error)),
+    }
+}
+
+/// A method's own error, without its type.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct AnyError {
+    /// The error's type.
+    pub ty: TypeId,
+    /// Its class in statistics, which is the name of the type.
+    pub class: ErrorType,
+    /// The error, if it could be decoded.
+    pub value: Option<Box<dyn Any + Send>>,
+}
+
+fn decode_error<A: ?Sized + Callable + 'static, M: Method<A>>(mut body: Bytes, context: &DecodeContext) -> AnyError {
+    fn erase<E: Send + 'static>(error: Option<E>) -> AnyError {
+        let result = error.map_or(Ok(()), Err);
+        spans::note_returned(&result);
+        AnyError {
+            ty: TypeId::of::<E>(),
+            class: ErrorType::own::<E>(),
+            value: result.err().map(|error| Box::new(error) as _),
+        }
+    }
+    erase(catch_panic(|| M::Reply::decode_error(&mut body, context)).ok().and_then(Result::ok))
+}
+
+impl IncomingCall {
+    /// Has `send` pass the call on to another node, with the deadline, trace, metadata and span of a typed call.
+    #[doc(hidden)]
+    pub fn pass_on<'a, T: Send + 'a>(
+        self,
+        system: &impl ActorSystem,
+        (actor, method, types): (&dyn fmt::Display, &'static MethodInfo, MethodTypes),
+        send: impl FnOnce(RemoteCall) -> BoxFuture<'a, Result<T, SystemError>>,
+    ) -> Result<BoxFuture<'a, Result<T, SystemError>>, SystemError> {
+        let mut options = CallOptions { timeout: Some(self.timeout), ..CallOptions::default() };
+        if self.trace.is_some() {
+            options.extras.get_or_insert_default().trace = self.trace;
+        }
+        let open = || (options.span(system.settings(), method, actor), options.open(system));
+        let (span, opened) = within(&mut Surroundings::from(self.parent), open);
+        let sending = send(RemoteCall::of(opened?, types));
+        Ok(match span {
+            Some(span) => spans::in_span(sending, span, spans::note_failure),
+            None => sending,
+        })
     }
 }

@@ -24,6 +24,15 @@ pub struct ChainLink {
     pub method: String,
 }
 
+impl ChainLink {
+    /// Returns a link that stands for no call, and tells the callee's system something about the call that it ends.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn mark(name: &str) -> Self {
+        Self { call: 0, actor: String::new(), method: name.into() }
+    }
+}
+
 /// Keys and values that travel with a call, and with all calls made for it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Metadata(Vec<(Arc<str>, Arc<str>)>);

@@ -4,13 +4,17 @@ mod read;
 mod write;
 
 use actor_core::__json::JsonForms;
+use actor_transport::__private::{GatewayForms, decode_base64, inventory};
 
 pub(crate) use self::{
     read::{JsonParameter, arguments},
     write::{Layout, Style},
 };
 
-pub(crate) static FORMS: JsonForms = JsonForms { bytes: read::bytes, text };
+pub(crate) static FORMS: JsonForms = JsonForms { bytes: decode_base64, text };
+
+// For the JSON that gateways on other nodes pass on.
+inventory::submit!(GatewayForms(&FORMS));
 
 fn text(pieces: &[u8]) -> Result<String, String> {
     Layout::default().print(pieces, Style::default())

@@ -3,10 +3,6 @@
 use std::borrow::Cow;
 
 use actor_core::__json::Piece;
-use base64::{
-    Engine as _, alphabet,
-    engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig, general_purpose::STANDARD},
-};
 use serde::{Deserialize, de::IgnoredAny};
 
 /// Arrays and objects may be nested this deep, as in serde_json.
@@ -107,18 +103,4 @@ pub(super) fn pieces(json: &[u8]) -> Result<Vec<u8>, String> {
         rest = rest.get(length..).unwrap_or_default();
     }
     Ok(pieces)
-}
-
-/// Decodes base64. Unless it `is_strict`, the text may have the URL-safe alphabet, and may lack its padding.
-pub(super) fn bytes(text: &str, is_strict: bool) -> Result<Vec<u8>, String> {
-    const CONFIG: GeneralPurposeConfig =
-        GeneralPurposeConfig::new().with_decode_padding_mode(DecodePaddingMode::Indifferent);
-    static LENIENT: GeneralPurpose = GeneralPurpose::new(&alphabet::STANDARD, CONFIG);
-    static URL_SAFE: GeneralPurpose = GeneralPurpose::new(&alphabet::URL_SAFE, CONFIG);
-    let bytes = if is_strict {
-        STANDARD.decode(text)
-    } else {
-        LENIENT.decode(text).or_else(|error| URL_SAFE.decode(text).or(Err(error)))
-    };
-    bytes.map_err(|error| error.to_string())
 }

@@ -155,6 +155,11 @@ pub(crate) trait Route: Send + Sync {
         self.keep(id)
     }
 
+    /// Returns `false` if a call would go to another node at this time.
+    fn is_here(&self, inner: &Inner, id: &ActorId) -> bool {
+        true
+    }
+
     /// Runs a call. Dropping the future cancels it.
     fn call(&self, inner: &Arc<Inner>, call: RoutedCall) -> BoxFuture<'static, Result<RoutedReply, SystemError>>;
 

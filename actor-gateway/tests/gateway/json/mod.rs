@@ -1,5 +1,6 @@
 //! The JSON of the gateway is that of serde_json, and the OpenAPI document describes it.
 
+mod remote;
 mod validate;
 mod zoo;
 
@@ -76,21 +77,27 @@ async fn a_local_actor_reads_and_writes_what_serde_json_does() {
 }
 
 #[tokio::test]
-async fn a_remote_actor_does_the_same_or_refuses_what_cannot_travel_between_nodes() {
-    compare(&remote().await, &["login", "shown"]).await;
+async fn a_remote_actor_does_the_same() {
+    compare(&remote().await, &[]).await;
+}
+
+#[tokio::test]
+async fn an_actor_on_a_released_node_does_the_same_or_refuses_what_cannot_travel_between_nodes() {
+    compare(&remote::released().await, &["login", "shown"]).await;
 }
 
 #[tokio::test]
 async fn a_field_that_is_only_written_is_in_the_answer() {
     let answer = local(|gateway| gateway).await.web.post("/zoo/person", "").await;
     assert_eq!(answer, (200, r#"{"id":7001,"age":30}"#.into()));
-    let (status, answer) = remote().await.web.post("/zoo/person", "").await;
+    assert_eq!(remote().await.web.post("/zoo/person", "").await, answer);
+    let (status, answer) = remote::released().await.web.post("/zoo/person", "").await;
     assert!(status == 500 && answer.contains("`id`"), "{status} {answer}");
 }
 
 #[tokio::test]
 async fn errors_and_the_items_of_streams_are_json_like_results() {
-    for site in [local(|gateway| gateway).await, remote().await] {
+    for site in [local(|gateway| gateway).await, remote().await, remote::released().await] {
         let (status, answer) =
             site.web.post("/zoo/fail", &format!(r#"{{"event":{SEEN},"number":{}}}"#, u128::MAX)).await;
         assert!(status == 422 && answer.starts_with(&format!(r#"{{"error":[{SEEN},{}],"#, u128::MAX)), "{answer}");

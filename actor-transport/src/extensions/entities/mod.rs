@@ -152,6 +152,11 @@ impl Route for Entities {
         Ok(self.host(entity.kind()).and_then(|host| host.entity(entity.key())))
     }
 
+    fn is_here(&self, inner: &Inner, id: &ActorId) -> bool {
+        let hosted = self.id_of(id.node()).filter(|entity| self.host(entity.kind()).is_some());
+        hosted.is_some_and(|entity| placement::owner_of(inner, &entity).is_none_or(|owner| owner == inner.id))
+    }
+
     fn keep(&self, id: &ActorId) -> Option<Hold> {
         Some(self.known(id).ok()?)
     }

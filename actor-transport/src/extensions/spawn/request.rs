@@ -133,7 +133,7 @@ impl Node {
         let link = self.inner.link_by_id(node).map_err(CallError::System)?;
         let passed = link.pass(references, &mut body);
         passed.map_err(|what| CallError::System(SystemError::Overloaded { what }))?;
-        let chain = encode_chain(&call);
+        let chain = encode_chain(&call, false);
         let key = key_of(constructor, call.types.map(|types| (types, &*link)));
         let outgoing = outgoing(NODE_INSTANCE, key, &call, &chain);
         let bad = |why| CallError::System(SystemError::BadReply { method: constructor.name().into(), why });

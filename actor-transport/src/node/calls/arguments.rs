@@ -3,8 +3,8 @@
 use std::{cell::Cell, mem, sync::Arc};
 
 use actor_core::{
-    Codec, CodecError, DecodeContext, DecodeMemory, EncodeBuffer, InvocationDecoder, InvocationEncoder, MethodInfo,
-    Permit, Postcard, SystemError,
+    __json::JsonForms, Codec, CodecError, DecodeContext, DecodeMemory, EncodeBuffer, InvocationDecoder,
+    InvocationEncoder, MethodInfo, Permit, Postcard, SystemError,
 };
 use bytes::Bytes;
 
@@ -74,6 +74,20 @@ enum ArgumentSource {
     /// Boxed, so that the decoder of a peer's call is cheap to move.
     Here(Box<(DecodeContext, Vec<Option<EncodedItems>>)>),
     Peer(Arc<Link>),
+    /// A gateway on a peer.
+    Json(Box<(Arc<Link>, DecodeContext)>),
+}
+
+impl ArgumentSource {
+    /// Returns the link whose share of memory the arguments count towards.
+    #[inline]
+    fn link(&self) -> Option<&Link> {
+        match self {
+            Self::Here(_) => None,
+            Self::Peer(link) => Some(link),
+            Self::Json(json) => Some(&json.0),
+        }
+    }
 }
 
 thread_local! {
@@ -92,6 +106,12 @@ impl NodeDecoder {
     #[inline]
     pub(crate) fn of_peer(body: Bytes, link: Arc<Link>) -> Self {
         Self { body, source: ArgumentSource::Peer(link), written: None, read: 0, held: 0 }
+    }
+
+    /// Decodes the pieces of JSON that a peer has passed on.
+    pub(crate) fn of_json(body: Bytes, link: Arc<Link>, forms: &'static JsonForms) -> Self {
+        let context = link.context_of_arguments.clone().with_json(Some(forms));
+        Self { body, source: ArgumentSource::Json(Box::new((link, context))), written: None, read: 0, held: 0 }
     }
 
     /// Sets the streams that the arguments of a local call refer to.
@@ -158,6 +178,7 @@ impl InvocationDecoder for NodeDecoder {
                 decode_here(streams, context, || decode(&mut self.body, context))
             }
             ArgumentSource::Peer(link) => link.decode(&mut self.body, |body| decode(body, &link.context_of_arguments)),
+            ArgumentSource::Json(json) => decode(&mut self.body, &json.1),
         }
     }
 
@@ -182,12 +203,10 @@ impl InvocationDecoder for NodeDecoder {
     #[inline]
     fn into_permit(mut self) -> Option<Permit> {
         let bytes = mem::take(&mut self.held);
-        match &self.source {
-            ArgumentSource::Peer(link) if bytes > 0 => {
-                Some(Box::new(ArgumentMemory { share: link.session.inbound.clone(), bytes }))
-            }
-            _ => None,
+        if bytes == 0 {
+            return None;
         }
+        Some(Box::new(ArgumentMemory { share: self.source.link()?.session.inbound.clone(), bytes }))
     }
 }
 
@@ -195,8 +214,8 @@ impl Drop for NodeDecoder {
     /// Frees the memory of arguments that could not be decoded or were dropped.
     #[inline]
     fn drop(&mut self) {
-        if let ArgumentSource::Peer(link) = &self.source
-            && self.held > 0
+        if self.held > 0
+            && let Some(link) = self.source.link()
         {
             link.session.inbound.give_back(self.held);
         }

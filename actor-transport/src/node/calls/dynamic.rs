@@ -17,6 +17,7 @@ use super::{
     arguments::NodeDecoder,
     encoded::{Encoded, ErrorJudge, WrittenArguments},
     encoded_reply::{EncodedReply, EncodedResult},
+    json_caller::{call_in_json, takes_json},
 };
 use crate::node::{Inner, Node, NodeStage, system::NodeHandler};
 
@@ -119,11 +120,17 @@ impl NamedActor {
         judge: Option<ErrorJudge>,
     ) -> EncodedCall {
         let (sender, reply) = oneshot::channel();
-        let (inner, sender, is_json) = (self.inner.clone(), Some(sender), json.is_some());
-        let handler = EncodedReply { inner, method, sender, message_to: None, is_json, judge: judge.map(Box::new) };
+        let mut handler = EncodedReply::new(&self.inner, method);
+        (handler.sender, handler.is_json, handler.judge) = (Some(sender), json.is_some(), judge.map(Box::new));
         if self.inner.stage() != NodeStage::Running {
             handler.on_failure(SystemError::ShuttingDown);
             return EncodedCall { reply, running: None };
+        }
+        if let (Way::Reference(actor), Some(forms)) = (&self.way, json)
+            && takes_json(&self.inner, &self.id, &arguments, &call)
+        {
+            let passing = call_in_json(actor.clone(), arguments.body, call, forms, handler);
+            return EncodedCall { reply, running: Some(RunningCall::Elsewhere(Box::pin(passing))) };
         }
         let mut decoder = NodeDecoder::new(arguments.body, self.inner.decode_context().with_json(json));
         decoder.set_streams(arguments.streams);
@@ -198,8 +205,8 @@ pub(crate) fn send_here(
     arguments: Encoded,
     call: IncomingCall,
 ) {
-    let handler =
-        EncodedReply { inner: inner.clone(), method, sender: None, message_to: Some(id), is_json: false, judge: None };
+    let mut handler = EncodedReply::new(inner, method);
+    handler.message_to = Some(id);
     let mut decoder = NodeDecoder::new(arguments.body, inner.decode_context());
     decoder.set_streams(arguments.streams);
     actor.execute(method, decoder, NodeHandler::Encoded(handler), call);

@@ -8,7 +8,8 @@ use std::{
 };
 
 use actor_core::{
-    ActorId, CallError, Codec, CodecError, DeadLetter, EncodeBuffer, MethodInfo, Outcome, Postcard, SystemError,
+    ActorId, CallError, Codec, CodecError, DeadLetter, EncodeBuffer, ErrorType, MethodInfo, Outcome, Postcard,
+    SystemError,
 };
 use actor_wire::now;
 use bytes::Bytes;
@@ -37,6 +38,8 @@ pub struct EncodedReply {
     pub(super) is_json: bool,
     /// Boxed, so that the handler of a peer's call is cheap to move.
     pub(super) judge: Option<Box<ErrorJudge>>,
+    /// Takes the result in place of `sender`, for a gateway on another node.
+    pub(super) to_peer: Option<Box<dyn FnOnce(EncodedResult) + Send>>,
 }
 
 type Encode<'a> = &'a dyn Fn(&mut EncodeBuffer) -> Result<(), CodecError>;
@@ -44,6 +47,19 @@ type Encode<'a> = &'a dyn Fn(&mut EncodeBuffer) -> Result<(), CodecError>;
 const NO_JSON: &str = "it contains a reference to an actor or a stream, which JSON cannot carry";
 
 impl EncodedReply {
+    /// Creates a handler whose result goes nowhere.
+    pub(crate) fn new(inner: &Arc<Inner>, method: &'static MethodInfo) -> Self {
+        Self {
+            inner: inner.clone(),
+            method,
+            sender: None,
+            message_to: None,
+            is_json: false,
+            judge: None,
+            to_peer: None,
+        }
+    }
+
     fn encode(&self, encode: Encode<'_>, is_json: bool) -> Result<Encoded, SystemError> {
         let mut buffer = EncodeBuffer::new();
         buffer.set_json(is_json);
@@ -59,21 +75,27 @@ impl EncodedReply {
     }
 
     /// Encodes the method's own error. Gateways show its JSON in every protocol.
-    fn encode_error(&self, error: &dyn Any, encode: Encode<'_>) -> Result<Encoded, SystemError> {
+    fn encode_error(&self, error: &dyn Any, class: ErrorType, encode: Encode<'_>) -> Result<Encoded, SystemError> {
         let mut encoded = self.encode(encode, self.is_json)?;
         if self.sender.is_some() {
             let json =
                 if self.is_json { encoded.body.clone() } else { self.encode(encode, true).unwrap_or_default().body };
             let verdict = self.judge.as_ref().and_then(|judge| judge(error));
-            encoded.report = Some(Box::new(ErrorReport { json, verdict }));
+            encoded.report = Some(Box::new(ErrorReport { json, verdict, class }));
+        } else if self.to_peer.is_some() {
+            // The gateway chooses the status by the error itself, which its JSON may not give back.
+            let json = std::mem::replace(&mut encoded.body, self.encode(encode, false).unwrap_or_default().body);
+            encoded.report = Some(Box::new(ErrorReport { json, verdict: None, class }));
         }
         Ok(encoded)
     }
 
-    fn send(&mut self, result: EncodedResult) {
+    pub(super) fn send(&mut self, result: EncodedResult) {
         if let Some(sender) = self.sender.take() {
             // The caller may have given up.
             let _ = sender.send(result);
+        } else if let Some(to_peer) = self.to_peer.take() {
+            to_peer(result);
         }
     }
 
@@ -90,7 +112,7 @@ impl EncodedReply {
         Postcard: Codec<E>,
     {
         let error = if self.inner.errors.allows::<E>() {
-            self.encode_error(error, &|out| Postcard::encode(error, out))
+            self.encode_error(error, ErrorType::own::<E>(), &|out| Postcard::encode(error, out))
                 .map_or_else(CallError::System, CallError::Actor)
         } else {
             CallError::System(SystemError::Opaque { text: opaque_text(error) })
@@ -108,7 +130,7 @@ impl EncodedReply {
 
 impl Drop for EncodedReply {
     fn drop(&mut self) {
-        if self.sender.is_some() {
+        if self.sender.is_some() || self.to_peer.is_some() {
             let error = if std::thread::panicking() {
                 SystemError::Panicked { method: self.method.name().into(), message: None }
             } else {

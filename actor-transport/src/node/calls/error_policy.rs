@@ -1,6 +1,9 @@
 //! Which errors of methods are sent to other nodes with their types.
 
-use std::{any::TypeId, collections::HashSet};
+use std::{
+    any::{Any, TypeId},
+    collections::HashSet,
+};
 
 /// Selects which method errors are sent to other nodes with their types.
 ///
@@ -35,18 +38,26 @@ impl ErrorPolicy {
     }
 
     pub(crate) fn allows<E: 'static>(&self) -> bool {
+        self.allows_type(TypeId::of::<E>())
+    }
+
+    pub(crate) fn allows_type(&self, ty: TypeId) -> bool {
         match self {
             Self::All => true,
             Self::None => false,
-            Self::Only(types) => types.contains(&TypeId::of::<E>()),
+            Self::Only(types) => types.contains(&ty),
         }
     }
 }
 
 /// Describes an error whose type is not sent: the text of a string, or else the name of the error's type.
 pub(crate) fn opaque_text<E: 'static>(error: &E) -> Box<str> {
-    match (error as &dyn std::any::Any).downcast_ref::<String>() {
+    opaque_text_of(error, std::any::type_name::<E>())
+}
+
+pub(crate) fn opaque_text_of(error: &dyn Any, type_name: &str) -> Box<str> {
+    match error.downcast_ref::<String>() {
         Some(text) => text.as_str().into(),
-        None => format!("an error of type {}", std::any::type_name::<E>()).into(),
+        None => format!("an error of type {type_name}").into(),
     }
 }

@@ -51,7 +51,7 @@ impl NodeReply {
     }
 
     /// Counts a call of an actor's method that has failed.
-    fn count_failure(&self, error_type: ErrorType, error: &dyn Fn() -> String) {
+    pub(super) fn count_failure(&self, error_type: ErrorType, error: &dyn Fn() -> String) {
         if let Some(info) = self.info {
             let inner = &self.link.inner;
             let actor = ActorId::new(inner.id, self.instance);

@@ -11,8 +11,8 @@ use std::{
 };
 
 use actor_core::{
-    ActorId, BoxFuture, CallError, CallScope, CallSide, EncodeBuffer, ErrorType, MethodInfo, MethodTypes, NodeId,
-    OnceId, Postcard, RemoteCall, Reply, SystemError, catch_panic,
+    ActorId, BoxFuture, CallError, CallScope, CallSide, ChainLink, EncodeBuffer, ErrorType, MethodInfo, MethodTypes,
+    NodeId, OnceId, Outcome, Postcard, RemoteCall, Reply, SystemError, catch_panic,
 };
 use actor_wire::now;
 use bytes::Bytes;
@@ -20,16 +20,17 @@ use tracing::{Span, level_filters::LevelFilter};
 
 use super::{
     arguments::{NodeEncoder, decode_here},
-    encoded::Encoded,
+    encoded::{Encoded, JSON_MARK, is_needs_types, needs_types},
     reply_cell::{CellContent, ReplyCell},
 };
 use crate::{
     node::{
         Inner, Link, Node,
         link::shared_session::SentBy,
+        runtimes::before,
         streams::remote::{end_with_call, is_list},
     },
-    protocol::{CallKey, CastKey, MethodKey, OutgoingCall, ReplyBody},
+    protocol::{CallKey, CastKey, MethodKey, OutgoingCall, ReplyBody, feature},
 };
 
 /// A link. It is only reference-counted if the handle does not hold it.
@@ -94,13 +95,14 @@ pub(crate) fn outgoing<'a>(
 }
 
 #[inline]
-pub(crate) fn encode_chain(call: &RemoteCall) -> Vec<u8> {
-    if call.parent.is_none() && call.once.is_none() { Vec::new() } else { encode_links(call) }
+pub(crate) fn encode_chain(call: &RemoteCall, is_json: bool) -> Vec<u8> {
+    if call.parent.is_none() && call.once.is_none() && !is_json { Vec::new() } else { encode_links(call, is_json) }
 }
 
-fn encode_links(call: &RemoteCall) -> Vec<u8> {
+fn encode_links(call: &RemoteCall, is_json: bool) -> Vec<u8> {
     let mut links = call.parent.as_ref().map(CallScope::to_links).unwrap_or_default();
     links.extend(call.once.map(OnceId::to_link));
+    links.extend(is_json.then(|| ChainLink::mark(JSON_MARK)));
     // A chain consists of strings and numbers, so encoding it cannot fail.
     postcard::to_allocvec(&links).unwrap_or_default()
 }
@@ -271,12 +273,29 @@ impl Node {
     pub(crate) async fn call_encoded(self, call: RoutedCall) -> Result<RoutedReply, SystemError> {
         let RoutedCall { target, method, mut arguments, options } = call;
         let (failed, mut structure) = (|error| self.call_failed(method, &options, error), 0);
+        if arguments.is_json {
+            self.check_json(&target, method, &options).await.map_err(failed)?;
+        }
         let sent = self.send_call(&target, method, &mut arguments, &options, &mut structure, Waker::noop());
         let mut pending = sent.map_err(failed)?;
         let reply = poll_fn(|cx| pending.poll(cx)).await.map_err(failed)?;
         let elapsed = pending.link.time_since_start(&options);
         self.inner.statistics.count_and_time(method, CallSide::Caller, elapsed);
         Ok(RoutedReply::OfPeer { link: pending.link.this().ok_or(SystemError::Cancelled)?, reply, structure, elapsed })
+    }
+
+    /// Waits for the connection to an actor's node, and checks that this node takes calls in JSON.
+    async fn check_json(&self, target: &ActorId, method: &MethodInfo, call: &RemoteCall) -> Result<(), SystemError> {
+        let link = self.inner.link_by_id(target.node())?;
+        if link.features().is_none() {
+            let settled = before(self.inner.runtimes.sleep_until(call.deadline), link.settled()).await;
+            settled.ok_or_else(|| call.deadline_passed(Outcome::NotExecuted))?;
+        }
+        match link.features() {
+            Some(features) if features & feature::JSON != 0 => Ok(()),
+            Some(_) => Err(needs_types(method.name())),
+            None => Err(link.failure().unwrap_or(SystemError::Cancelled)),
+        }
     }
 
     /// Sends a one-way message, and waits until it is handed over.
@@ -295,7 +314,7 @@ impl Node {
         }
         self.inner.statistics.flow(method, Some(target.node()));
         let link = self.link_to(target, method, &mut arguments)?;
-        let chain = encode_chain(&options);
+        let chain = encode_chain(&options, false);
         let key = key_of(method, options.types.map(|types| (types, &*link)));
         let outgoing = outgoing(target.instance(), key, &options, &chain);
         let key = begin_cast(&link, &outgoing, arguments.body).map_err(|error| name_method(error, method))?;
@@ -343,7 +362,7 @@ impl Node {
         end_with_call(&invocation.references);
         self.inner.statistics.flow(method, Some(target.node()));
         let link = self.link_to(target, method, invocation)?;
-        let chain = encode_chain(call);
+        let chain = encode_chain(call, invocation.is_json);
         let key = key_of(method, call.types.map(|types| (types, &*link)));
         *structure = key.structure;
         let outgoing = outgoing(target.instance(), key, call, &chain);
@@ -353,6 +372,10 @@ impl Node {
     /// Counts a call that has failed without a reply. Returns its error.
     #[cold]
     fn call_failed(&self, method: &'static MethodInfo, call: &RemoteCall, error: SystemError) -> SystemError {
+        // The call is about to be sent again, and is counted then.
+        if is_needs_types(&error) {
+            return error;
+        }
         let begun = call.deadline.checked_sub(call.timeout).unwrap_or(call.deadline);
         let elapsed = now().saturating_duration_since(begun);
         self.inner.statistics.count_and_time(method, CallSide::Caller, elapsed);

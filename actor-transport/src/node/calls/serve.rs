@@ -15,7 +15,8 @@ use tokio::task::block_in_place;
 
 use super::{
     arguments::NodeDecoder,
-    encoded::WrittenArguments,
+    encoded::{JSON_MARK, WrittenArguments, needs_types},
+    json_callee::{json_forms, json_reply},
     operation::NODE_INSTANCE,
     reply::{NodeReply, Origin},
     serving::{Arrived, LONG_ARGUMENTS, Serving},
@@ -26,6 +27,7 @@ use crate::{
         actors::watch::serve_watch,
         extension::{BeginService, Service},
         link::{reader_state::ReaderState, takeover},
+        system::NodeHandler,
     },
     protocol::{CloseReason, Event, InboundCall, InboundKey, RemoteMethod},
 };
@@ -143,8 +145,8 @@ impl ReaderTurn<'_> {
         match ancestry {
             None => incoming.parent = self.link.caller().cloned(),
             Some(ancestry) => {
-                let once;
-                (incoming.parent, once) = match chain(&ancestry.chain, self.link) {
+                let (once, is_json);
+                (incoming.parent, once, is_json) = match chain(&ancestry.chain, self.link) {
                     Ok(chain) => chain,
                     Err(error) => return reply.fail(error),
                 };
@@ -152,7 +154,10 @@ impl ReaderTurn<'_> {
                 if let Some(id) = once.filter(|_| instance != NODE_INSTANCE) {
                     let (reply, once) = reply.recorded(id);
                     incoming.once = Some(once);
-                    return self.run(Arrived { instance, body, reply, incoming });
+                    return self.run(Arrived { instance, body, reply, incoming, is_json });
+                }
+                if is_json {
+                    return self.run(Arrived { instance, body, reply, incoming, is_json });
                 }
             }
         }
@@ -160,7 +165,7 @@ impl ReaderTurn<'_> {
             Some(last) if last.instance == instance && Arc::ptr_eq(&last.method, reply.method()) => {
                 execute(self.link, &mut self.reader, last, body, reply, incoming);
             }
-            _ => self.run(Arrived { instance, body, reply, incoming }),
+            _ => self.run(Arrived { instance, body, reply, incoming, is_json: false }),
         }
     }
 
@@ -170,6 +175,7 @@ impl ReaderTurn<'_> {
         let last = self.last.take().filter(|last| last.instance == call.instance);
         let Some(reader) = &mut self.reader else { return };
         match find(self.inner, &mut reader.serving, last, call.instance, call.reply.method()) {
+            Ok(Some(callee)) if call.is_json => execute_json(self.link, &mut self.reader, &callee, call),
             Ok(Some(callee)) => {
                 execute(self.link, &mut self.reader, &callee, call.body, call.reply, call.incoming);
                 self.last = Some(callee);
@@ -234,7 +240,7 @@ fn execute(
     mut reply: NodeReply,
     incoming: IncomingCall,
 ) {
-    let (Callee { runner, info, written, .. }, inner) = (callee, &link.inner);
+    let Callee { runner, info, written, .. } = callee;
     if let Err(error) = link.may_call(info) {
         return reply.fail(error);
     }
@@ -247,14 +253,39 @@ fn execute(
             return run_users_code(link, reader, info, key, length, begin);
         }
     };
+    let _calling = note_call(link, info);
+    reply.found(info);
+    decoder.set_written(written.clone());
+    run_users_code(link, reader, info, key, length, || actor.execute(info, decoder, reply.into(), incoming));
+}
+
+/// Runs a call whose arguments are the pieces of JSON.
+#[inline(never)]
+fn execute_json(link: &Arc<Link>, reader: &mut Option<Box<ReaderState>>, callee: &Callee, call: Arrived) {
+    let (Arrived { body, mut reply, incoming, .. }, info) = (call, callee.info);
+    if let Err(error) = link.may_call(info) {
+        return reply.fail(error);
+    }
+    // Other versions of a method, services and stored results all need values with their types.
+    let (Runner::Actor(actor), None, key @ Some(_)) = (&callee.runner, &callee.written, reply.key()) else {
+        return reply.fail(needs_types(info.name()));
+    };
+    let _calling = note_call(link, info);
+    reply.found(info);
+    let (length, decoder) = (body.len(), NodeDecoder::of_json(body, link.clone(), json_forms()));
+    let handler = NodeHandler::Encoded(json_reply(reply, info));
+    run_users_code(link, reader, info, key, length, || actor.execute(info, decoder, handler, incoming));
+}
+
+/// Notes for the statistics that a peer calls, until the result is dropped.
+#[inline(always)]
+fn note_call(link: &Link, info: &'static MethodInfo) -> impl Sized {
+    let inner = &link.inner;
     // Members of the cluster report what they call. Others are not asked.
     if inner.statistics.records_flows() && inner.peers.is_outsider(link.peer()) {
         inner.statistics.flow(info, None);
     }
-    let _calling = inner.statistics.calls_of_peer();
-    reply.found(info);
-    decoder.set_written(written.clone());
-    run_users_code(link, reader, info, key, length, || actor.execute(info, decoder, reply.into(), incoming));
+    inner.statistics.calls_of_peer()
 }
 
 /// Decodes `length` bytes of arguments, and begins the call. `begin` returns the token that cancels the call, unless it
@@ -308,16 +339,17 @@ fn after_takeover(link: &Link, method: &MethodInfo, arrived: Instant, call: Opti
     }
 }
 
-/// Decodes the chain of calls that came with a call.
-fn chain(encoded: &[u8], link: &Link) -> Result<(Option<CallScope>, Option<OnceId>), SystemError> {
+/// Decodes the chain of calls that came with a call. Also returns `true` if the call is in JSON.
+fn chain(encoded: &[u8], link: &Link) -> Result<(Option<CallScope>, Option<OnceId>, bool), SystemError> {
     if encoded.is_empty() {
-        return Ok((link.caller().cloned(), None));
+        return Ok((link.caller().cloned(), None, false));
     }
     let mut links: Vec<ChainLink> = Postcard::read_own(encoded).map_err(|error| SystemError::BadArguments {
         method: "the chain of calls".into(),
         why: error.to_string().into(),
     })?;
+    let is_json = links.pop_if(|link| link.method == JSON_MARK).is_some();
     let once = OnceId::take_from(&mut links);
     let parent = CallScope::from_links(links, link.caller().and_then(CallScope::peer).cloned());
-    Ok((parent.or_else(|| link.caller().cloned()), once))
+    Ok((parent.or_else(|| link.caller().cloned()), once, is_json))
 }

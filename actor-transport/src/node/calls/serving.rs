@@ -59,6 +59,8 @@ pub(crate) struct Arrived {
     pub(crate) body: Bytes,
     pub(crate) reply: NodeReply,
     pub(crate) incoming: IncomingCall,
+    /// `true` if a gateway has passed on the pieces of JSON.
+    pub(crate) is_json: bool,
 }
 
 /// Maximum number of compared methods that a reader remembers.

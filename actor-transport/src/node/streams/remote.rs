@@ -84,6 +84,11 @@ pub(crate) fn is_list(rest: &[u8]) -> bool {
         && rest.len().is_multiple_of(NUMBER_LENGTH)
 }
 
+/// Returns the number of streams in the rest of a message, if that is a list of them.
+pub(crate) fn list_length(rest: &[u8]) -> Option<usize> {
+    is_list(rest).then(|| rest.len() / NUMBER_LENGTH - 1)
+}
+
 /// Returns the number of the stream at this position in the list at the end of a message.
 fn in_list(message: &[u8], position: usize) -> Option<u64> {
     let (message, count) = message.split_last_chunk::<NUMBER_LENGTH>()?;

@@ -97,7 +97,6 @@ enum Items<T> {
     /// The last field has items that have arrived with an earlier one, the next one last.
     Remote(Reading, DecodeItems<T>, Vec<T>),
     /// The items of an array in a gateway's JSON.
-    #[cfg(feature = "gateway")]
     Listed(std::vec::IntoIter<T>),
     /// The stream was sent to another node.
     Sent(Box<Sent>),
@@ -143,6 +142,11 @@ impl<T> Streaming<T> {
         poll_fn(|cx| self.poll_item(cx)).await
     }
 
+    /// Returns the stream of the items that `decode` reads.
+    pub(crate) fn of_peer(reading: Reading, decode: DecodeItems<T>) -> Self {
+        Self::of(Items::Remote(reading, decode, Vec::new()))
+    }
+
     fn of(items: Items<T>) -> Self {
         Self { items: Mutex::new(items) }
     }
@@ -172,7 +176,6 @@ impl<T> Items<T> {
             Self::Plain(stream) => ready!(stream.as_mut().poll_next(cx)).map(Ok),
             Self::Results(stream) => ready!(stream.as_mut().poll_next(cx)),
             Self::Remote(reading, decode, more) => ready!(reading.poll_next(cx, *decode, more)),
-            #[cfg(feature = "gateway")]
             Self::Listed(items) => items.next().map(Ok),
             Self::Sent(_) | Self::Ended => None,
         };
@@ -220,7 +223,6 @@ impl<T: Serialize + DeserializeOwned + Send + 'static> Serialize for Streaming<T
             }
             Items::Sent(_) => return Err(S::Error::custom("the stream was sent already")),
             // A made-up stream shows how its items are written.
-            #[cfg(feature = "gateway")]
             Items::Listed(items) if Trial::is_running() => return items.as_slice().serialize(serializer),
             _ if Trial::is_running() => return Err(only_sent()),
             _ => {}
@@ -240,7 +242,6 @@ impl<T: Serialize + DeserializeOwned + Send + 'static> Serialize for Streaming<T
 impl<'de, T: Serialize + DeserializeOwned + Send + 'static> Deserialize<'de> for Streaming<T> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         // All items are there, so a bad one is refused before the method runs.
-        #[cfg(feature = "gateway")]
         if actor_core::DecodeContext::is_in_json() {
             return Vec::deserialize(deserializer).map(|items| Self::of(Items::Listed(items.into_iter())));
         }
@@ -254,7 +255,7 @@ impl<'de, T: Serialize + DeserializeOwned + Send + 'static> Deserialize<'de> for
         let reading = Reading::arrive(position, items.written());
         let reading = reading.ok_or_else(|| D::Error::custom("a stream can only be read from a node's message"))?;
         let decode: DecodeItems<T> = if items.is_named() { Postcard::decode_named } else { Postcard::decode_many };
-        Ok(Self::of(Items::Remote(reading, decode, Vec::new())))
+        Ok(Self::of_peer(reading, decode))
     }
 }
 

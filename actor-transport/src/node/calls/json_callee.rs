@@ -1,0 +1,98 @@
+//! Serves the JSON that a gateway on another node has passed on, so that the user's serde code runs where the actor lives.
+
+use std::task::{Context, Poll, ready};
+
+use actor_core::{__json::JsonForms, CallError, MethodInfo};
+use base64::{
+    Engine as _, alphabet,
+    engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig, general_purpose::STANDARD},
+};
+
+use super::{
+    encoded::{Encoded, EncodedItems, NEEDS_TYPES},
+    encoded_reply::{EncodedReply, EncodedResult},
+    passing::{Departing, ItemBatch, ItemSource},
+    reply::NodeReply,
+};
+
+/// The forms of JSON in a program that has a gateway, which submits them.
+#[derive(Debug)]
+pub struct GatewayForms(pub &'static JsonForms);
+
+inventory::collect!(GatewayForms);
+
+/// Returns the forms in which this node reads JSON.
+pub(super) fn json_forms() -> &'static JsonForms {
+    /// Only a gateway can print JSON, which an argument needs if it keeps its raw text.
+    static WITHOUT_GATEWAY: JsonForms = JsonForms { bytes: decode_base64, text: |_| Err(NEEDS_TYPES.into()) };
+    inventory::iter::<GatewayForms>.into_iter().next().map_or(&WITHOUT_GATEWAY, |forms| forms.0)
+}
+
+/// Decodes base64. Unless it `is_strict`, the text may have the URL-safe alphabet, and may lack its padding.
+///
+/// # Errors
+/// Fails with the reason if the text is not base64.
+pub fn decode_base64(text: &str, is_strict: bool) -> Result<Vec<u8>, String> {
+    const CONFIG: GeneralPurposeConfig =
+        GeneralPurposeConfig::new().with_decode_padding_mode(DecodePaddingMode::Indifferent);
+    static LENIENT: GeneralPurpose = GeneralPurpose::new(&alphabet::STANDARD, CONFIG);
+    static URL_SAFE: GeneralPurpose = GeneralPurpose::new(&alphabet::URL_SAFE, CONFIG);
+    let bytes = if is_strict {
+        STANDARD.decode(text)
+    } else {
+        LENIENT.decode(text).or_else(|error| URL_SAFE.decode(text).or(Err(error)))
+    };
+    bytes.map_err(|error| error.to_string())
+}
+
+/// Returns the handler that answers a call with the pieces of JSON.
+pub(super) fn json_reply(reply: NodeReply, method: &'static MethodInfo) -> EncodedReply {
+    let mut handler = EncodedReply::new(&reply.link.inner, method);
+    handler.is_json = true;
+    handler.to_peer = Some(Box::new(move |result| send(reply, result)));
+    handler
+}
+
+fn send(mut reply: NodeReply, result: EncodedResult) {
+    match result {
+        Ok(Encoded { body, streams, .. }) => reply.answer(false, |out| {
+            out.put_bytes(body);
+            // The value has the positions of its streams already.
+            streams.into_iter().for_each(|items| drop(Departing::depart(Box::new(JsonItems(items)))));
+            Ok(())
+        }),
+        Err(CallError::Actor(Encoded { body, report: Some(report), .. })) => {
+            reply.count_failure(report.class, &|| format!("an error of type {}", report.class.name()));
+            reply.answer(true, |out| {
+                out.put_bytes(report.json);
+                out.put_bytes(body);
+                Ok(())
+            });
+        }
+        // Dropping the reply fails the call.
+        Err(CallError::Actor(_)) => {}
+        Err(CallError::System(error)) => reply.fail(error),
+    }
+}
+
+/// The items of a returned stream, each as the pieces of one value.
+struct JsonItems(EncodedItems);
+
+impl ItemSource for JsonItems {
+    fn poll_encode(&mut self, cx: &mut Context<'_>, batch: &mut ItemBatch) -> Poll<()> {
+        while batch.has_room() {
+            match ready!(self.0.as_mut().poll_next(cx)) {
+                Some(Ok(item)) => batch.add(|out| {
+                    out.put_slice(&item);
+                    Ok(())
+                }),
+                end => batch.finish(end.transpose().map(drop)),
+            }
+        }
+        Poll::Ready(())
+    }
+
+    fn name(&self) -> &'static str {
+        "a stream in JSON"
+    }
+}

@@ -1,0 +1,157 @@
+//! Passes a gateway's JSON on to the node on which the actor lives.
+//!
+//! A type may be written and read in different ways, so its value can change if it is decoded here and encoded again.
+//! That is left for calls that the other node does not take in JSON.
+
+use std::{any::Any, time::Duration};
+
+use actor_core::{
+    __json::{AnyError, JsonForms, Piece},
+    ActorId, AnyRef, BoxFuture, CallError, CallSide, CodecError, DecodeContext, IncomingCall, MethodInfo, Outcome,
+    SystemError,
+};
+use actor_wire::now;
+use bytes::Bytes;
+
+use super::{
+    arguments::{NodeDecoder, NodeEncoder},
+    encoded::{Encoded, EncodedItems, ErrorJudge, ErrorReport, is_needs_types},
+    encoded_reply::{EncodedReply, EncodedResult},
+    error_policy::opaque_text_of,
+    send::{RoutedCall, RoutedReply},
+};
+use crate::{
+    node::{
+        Inner, Link, Node,
+        streams::{
+            remote::{Reading, list_length},
+            streaming::Streaming,
+        },
+        system::NodeHandler,
+    },
+    protocol::ReplyBody,
+};
+
+/// Returns `true` if a call in JSON is to be passed on as it is.
+pub(super) fn takes_json(inner: &Inner, target: &ActorId, arguments: &Encoded, call: &IncomingCall) -> bool {
+    let is_here =
+        || inner.extensions.route(target).map_or(target.node() == inner.id, |route| route.is_here(inner, target));
+    // The result of a call that may be repeated is stored, and may be asked for again in another form.
+    call.repeat.is_none() && arguments.streams.is_empty() && !is_here()
+}
+
+/// Calls an actor of another node, and passes the result to `handler`.
+pub(super) async fn call_in_json(
+    actor: AnyRef<Node>,
+    body: Bytes,
+    mut call: IncomingCall,
+    forms: &'static JsonForms,
+    mut handler: EncodedReply,
+) {
+    let (inner, method, begun) = (handler.inner.clone(), handler.method, now());
+    match pass_on(&actor, body.clone(), call.clone(), &handler).await {
+        Ok(Some(result)) => handler.send(result),
+        Err(error) => handler.on_failure(error),
+        Ok(None) => {
+            call.timeout = call.timeout.saturating_sub(now().saturating_duration_since(begun));
+            let decoder = NodeDecoder::new(body, inner.decode_context().with_json(Some(forms)));
+            actor.call(method, decoder, NodeHandler::Encoded(handler), call).await;
+        }
+    }
+}
+
+/// Sends the call. Its result is `None` if it was not executed, and has to be made with its types.
+fn pass_on(
+    actor: &AnyRef<Node>,
+    body: Bytes,
+    call: IncomingCall,
+    handler: &EncodedReply,
+) -> BoxFuture<'static, Result<Option<EncodedResult>, SystemError>> {
+    let (node, target, method) = (Node::without_guard(handler.inner.clone()), *actor.id(), handler.method);
+    let Some((_, types)) = actor.methods().into_iter().find(|(info, _)| info.hash() == method.hash()) else {
+        return Box::pin(std::future::ready(Ok(None)));
+    };
+    let mut arguments = NodeEncoder { is_json: true, ..NodeEncoder::default() };
+    arguments.body.put_bytes(body);
+    let (actor, judge) = (actor.clone(), handler.judge.as_deref().cloned());
+    let sending = call.pass_on(&node.clone(), (&target, method, types), |options| {
+        Box::pin(async move {
+            let (deadline, is_plain) = (options.deadline, node.is_plain_and_remote(&target));
+            let call = RoutedCall { target, method, arguments, options };
+            let replied = if is_plain { node.call_encoded(call).await } else { node.call_by_route(call).await };
+            match replied {
+                Ok(RoutedReply::OfPeer { link, reply, elapsed, .. }) => {
+                    let result = match reply {
+                        ReplyBody::Value(body) => read_value(&link, body).map(Ok),
+                        ReplyBody::Thrown(body) => read_error(&link, &actor, method, body, judge, elapsed).map(Err),
+                    };
+                    result.map(Some).ok_or_else(|| not_json(method))
+                }
+                Ok(RoutedReply::OfThisNode { .. }) => Err(not_json(method)),
+                Err(error) if is_worth_types(&error, !is_plain && now() < deadline) => Ok(None),
+                Err(error) => Err(error),
+            }
+        })
+    });
+    sending.unwrap_or_else(|error| Box::pin(std::future::ready(Err(error))))
+}
+
+/// Returns `true` if a call that has failed in JSON was not executed, and may have another end with its types.
+fn is_worth_types(error: &SystemError, may_have_come_here: bool) -> bool {
+    // JSON has names and base64, so it is longer. A typed call through a protocol reports a missing method as a wrong type.
+    let is_about_form = matches!(error, SystemError::MessageTooLarge { .. } | SystemError::UnknownMethod { .. });
+    error.outcome() == Outcome::NotExecuted
+        && (is_needs_types(error) || is_about_form || (error.may_have_moved() && may_have_come_here))
+}
+
+fn not_json(method: &MethodInfo) -> SystemError {
+    SystemError::BadReply { method: method.name().into(), why: "it is not the JSON that was asked for".into() }
+}
+
+/// Reads a result, and begins to read its streams.
+fn read_value(link: &Link, mut body: Bytes) -> Option<Encoded> {
+    link.decode(&mut body, |rest| {
+        let value = take_value(rest)?;
+        let count = if rest.is_empty() { 0 } else { list_length(rest)? };
+        let positions = (count <= link.inner.limits.streams_max as usize).then_some(0..count)?;
+        let stream =
+            |position| Some(Box::pin(Streaming::of_peer(Reading::arrive(position, None)?, take_items)) as EncodedItems);
+        Some(Encoded::new(value, positions.map(stream).collect::<Option<_>>()?))
+    })
+}
+
+/// Reads a method's own error: its JSON, followed by the error as nodes encode it.
+fn read_error(
+    link: &Link,
+    actor: &AnyRef<Node>,
+    method: &'static MethodInfo,
+    mut body: Bytes,
+    judge: Option<ErrorJudge>,
+    elapsed: Duration,
+) -> Option<CallError<Encoded>> {
+    let json = take_value(&mut body)?;
+    let AnyError { ty, class, value } = actor.decode_error(method, body, &link.context)?;
+    link.inner.statistics.failed_after(method, CallSide::Caller, class, elapsed);
+    let value = value.as_deref().map(|value| value as &dyn Any);
+    if !link.inner.errors.allows_type(ty) {
+        return Some(CallError::System(SystemError::Opaque {
+            text: opaque_text_of(value.unwrap_or(&()), class.name()),
+        }));
+    }
+    let mut error = Encoded::new(json.clone(), Vec::new());
+    error.report =
+        Some(Box::new(ErrorReport { json, verdict: judge.zip(value).and_then(|(judge, value)| judge(value)), class }));
+    Some(CallError::Actor(error))
+}
+
+fn take_items(body: &mut Bytes, count: usize, _: &DecodeContext, items: &mut Vec<Bytes>) -> Result<(), CodecError> {
+    for _ in 0..count {
+        items.push(take_value(body).ok_or_else(|| CodecError::new("it is not JSON"))?);
+    }
+    Ok(())
+}
+
+fn take_value(body: &mut Bytes) -> Option<Bytes> {
+    let length = Piece::take_value(&mut &body[..])?.len();
+    Some(body.split_to(length))
+}
