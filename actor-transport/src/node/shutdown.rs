@@ -163,9 +163,8 @@ impl Inner {
         for actor in self.actors.all() {
             actor.stop_now();
         }
-        let mut links = self.peers.close();
         // Relayed links go first, because they need the others.
-        links.sort_by_key(|link| !link.is_relayed());
-        links
+        let (relayed, direct): (Vec<_>, Vec<_>) = self.peers.close().into_iter().partition(|link| link.is_relayed());
+        [relayed, direct].concat()
     }
 }

@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use actor_core::{catch_panic, run_ready_actors, wake_yielded_on};
+use actor_core::{BoxFuture, catch_panic, run_ready_actors, wake_yielded_on};
 use actor_wire::{lock, now};
 use tokio::runtime::Handle;
 
@@ -127,7 +127,7 @@ fn stand_in(inner: &Arc<Inner>, runtime: &Handle, has_spare: bool) {
     }
     if has_spare {
         // The worker that wakes up for this task looks after the sockets and timers afterwards.
-        runtime.spawn(async {});
+        runtime.spawn(Box::pin(async {}) as BoxFuture<'static, ()>);
         wake_yielded_on(runtime);
         if runtime.id() == inner.runtimes.actors.id() {
             run_ready_actors(&Node::without_guard(inner.clone()));

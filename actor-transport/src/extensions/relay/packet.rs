@@ -38,7 +38,7 @@ pub(super) struct Relayed(pub(super) Packet, pub(super) Bytes);
 
 impl Payload for Relayed {
     fn write(&self, body: &mut EncodeBuffer) -> Result<(), CodecError> {
-        body.put_slice(&postcard::to_allocvec(&self.0).map_err(CodecError::new)?);
+        self.0.write(body)?;
         body.put_bytes(self.1.clone());
         Ok(())
     }

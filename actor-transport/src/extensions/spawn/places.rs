@@ -5,7 +5,6 @@
 //! node that is no longer connected is stopped to make room.
 
 use std::{
-    cmp::Reverse,
     collections::{BTreeMap, BTreeSet, HashMap},
     sync::Arc,
 };
@@ -17,7 +16,7 @@ use crate::Limits;
 #[derive(Default)]
 pub(super) struct Places {
     /// The nodes that have spawned actors here.
-    spawners: BTreeMap<NodeId, Spawner>,
+    spawners: HashMap<NodeId, Spawner>,
     /// The accounts, by proven name or address.
     accounts: HashMap<Arc<str>, Account>,
 
@@ -95,9 +94,11 @@ impl Places {
             return Ok(None);
         }
         // A peer never takes a place from one that has no more places than itself.
-        let mut larger: Vec<_> = self.accounts.values().filter(|account| account.places > taken).collect();
-        larger.sort_unstable_by_key(|account| Reverse(account.places));
-        let gone = larger.into_iter().find_map(|account| self.gone(account, is_connected));
+        let larger = self.accounts.values().filter(|account| account.places > taken);
+        let gone = larger
+            .filter_map(|account| Some((account.places, self.gone(account, is_connected)?)))
+            .max()
+            .map(|(_, gone)| gone);
 
         gone.ok_or_else(|| full(format!("remote spawn limit reached ({} actors)", self.places))).map(Some)
     }

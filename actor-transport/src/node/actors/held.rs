@@ -21,7 +21,7 @@ pub(crate) struct HeldActor {
     id: ActorId,
     table: Arc<HeldActors>,
     /// The number of references to the actor that each peer has sent.
-    received: Mutex<BTreeMap<NodeId, u64>>,
+    received: Mutex<HashMap<NodeId, u64>>,
 }
 
 #[derive(Default)]

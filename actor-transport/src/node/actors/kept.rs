@@ -1,7 +1,8 @@
 //! The actors that a node itself keeps alive, each with the reasons for it.
 
 use std::{
-    collections::{BTreeMap, HashMap},
+    collections::HashMap,
+    hash::BuildHasherDefault,
     sync::{
         Mutex,
         atomic::{AtomicUsize, Ordering},
@@ -11,6 +12,8 @@ use std::{
 use actor_core::{ActorId, ActorSystem, AnyLocal, Permit, SystemError};
 use actor_wire::lock;
 
+use super::table::InstanceHasher;
+
 pub(crate) struct KeptActors<S: ActorSystem> {
     table: Mutex<KeptTable<S>>,
     /// Number of kept actors. Most nodes keep few, and an actor that ends takes no lock if there are none.
@@ -18,9 +21,9 @@ pub(crate) struct KeptActors<S: ActorSystem> {
 }
 
 struct KeptTable<S: ActorSystem> {
-    actors: BTreeMap<u64, Kept<S>>,
+    actors: HashMap<u64, Kept<S>, BuildHasherDefault<InstanceHasher>>,
     /// `None` for a name that is reserved for an actor that is being spawned.
-    names: BTreeMap<String, Option<ActorId>>,
+    names: HashMap<String, Option<ActorId>>,
     closed: bool,
 }
 
@@ -36,7 +39,7 @@ struct Kept<S: ActorSystem> {
 
 impl<S: ActorSystem> KeptActors<S> {
     pub(crate) fn new() -> Self {
-        let table = KeptTable { actors: BTreeMap::new(), names: BTreeMap::new(), closed: false };
+        let table = KeptTable { actors: HashMap::default(), names: HashMap::new(), closed: false };
         Self { table: Mutex::new(table), count: AtomicUsize::new(0) }
     }
 

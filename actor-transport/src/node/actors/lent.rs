@@ -1,7 +1,7 @@
 //! Actors that this node keeps alive for its peers, because it has sent them references.
 
 use std::{
-    collections::{BTreeMap, BTreeSet, HashMap},
+    collections::{BTreeMap, HashMap, HashSet},
     mem,
     sync::{Arc, Mutex, MutexGuard},
     time::{Duration, Instant},
@@ -30,7 +30,7 @@ struct Loans<S: ActorSystem> {
     count: usize,
     is_checking: bool,
     /// Peers whose connection was lost, and which may come back.
-    awaited: BTreeSet<NodeId>,
+    awaited: HashSet<NodeId>,
     closed: bool,
 }
 
@@ -227,6 +227,6 @@ impl<S: ActorSystem> LentActors<S> {
 
 impl<S: ActorSystem> Loans<S> {
     fn new(closed: bool) -> Self {
-        Self { peers: BTreeMap::new(), count: 0, is_checking: false, awaited: BTreeSet::new(), closed }
+        Self { peers: BTreeMap::new(), count: 0, is_checking: false, awaited: HashSet::new(), closed }
     }
 }

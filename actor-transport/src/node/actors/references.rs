@@ -227,7 +227,8 @@ impl Link {
         let ids = || {
             references.iter().filter_map(|passed| if let Passed::Actor { id, .. } = passed { Some(id) } else { None })
         };
-        let nodes: BTreeSet<_> = ids().map(|id| id.node()).collect();
+        let mut nodes = BTreeSet::new();
+        nodes.extend(ids().map(|id| id.node()));
         self.introduce(nodes);
         let kept = references.into_iter().filter_map(|passed| match passed {
             Passed::Actor { id, keep } => Some((id, keep?)),

@@ -1,7 +1,7 @@
 //! Watches over one link: tasks here that wait for the peer's actors to end, and local actors that the peer watches.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::{BTreeMap, BTreeSet, HashMap},
     sync::Mutex,
     task::{Context, Poll, Waker},
 };
@@ -23,7 +23,7 @@ struct WatchTable {
     waiting: usize,
     /// The ends of this node's actors that the peer watches. They are not awaited in tasks, because a peer can begin
     /// and end watches faster than a runtime can clean up tasks.
-    theirs: BTreeMap<u64, BoxFuture<'static, Terminated>>,
+    theirs: HashMap<u64, BoxFuture<'static, Terminated>>,
     /// The actors in `theirs` whose futures were woken.
     woken: BTreeSet<u64>,
     lost: Option<Terminated>,

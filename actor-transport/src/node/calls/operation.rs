@@ -178,8 +178,10 @@ pub(crate) trait Payload: Sized + Send + 'static {
 }
 
 impl<T: Serialize + DeserializeOwned + Send + 'static> Payload for T {
+    /// Writes plain postcard. The codec for users' values would compile three more decoders for each type.
     fn write(&self, body: &mut EncodeBuffer) -> Result<(), CodecError> {
-        <Postcard as actor_core::Codec<T>>::encode(self, body)
+        body.put_slice(&postcard::to_allocvec(self).map_err(CodecError::new)?);
+        Ok(())
     }
 
     fn read(body: &Bytes) -> Result<Self, CodecError> {

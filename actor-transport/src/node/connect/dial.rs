@@ -337,9 +337,9 @@ impl Inner {
     }
 
     /// Puts addresses that do not leave the machine first. Otherwise the order stays.
-    fn by_preference(&self, mut addresses: Vec<Address>) -> Vec<Address> {
-        addresses.sort_by_key(|address| !self.is_local(address));
-        addresses
+    fn by_preference(&self, addresses: Vec<Address>) -> Vec<Address> {
+        let (local, others): (Vec<_>, Vec<_>) = addresses.into_iter().partition(|address| self.is_local(address));
+        [local, others].concat()
     }
 
     fn is_local(&self, address: &Address) -> bool {
