@@ -7,6 +7,7 @@
 //! (`compare.rs`). What it cannot read is refused before the method runs. Otherwise it reads the values by the writer's
 //! schema (`read.rs`), and passes their fields to `Deserialize` by name.
 
+mod aliases;
 mod compare;
 mod follows;
 mod method;

@@ -33,7 +33,9 @@ pub(crate) enum Quirk {
     AsksSometimes,
     /// It is a struct whose visitor is not derived.
     ByHand,
-    /// It is a struct, and this is the name of one of its fields that have aliases.
+    /// It is an enum with aliases, and this name stands for the variant at this position.
+    Variant(usize, &'static str),
+    /// It is a struct or an enum, and this is the name of one of its members that have aliases.
     OwnName(&'static str),
     /// It is an enum that reads unknown variants, too.
     Open,
@@ -153,6 +155,22 @@ impl Schema {
             self.quirks.iter().any(|(at, quirk)| *at == node && matches!(quirk, Quirk::OwnName(own) if own == name))
         };
         field.names().find(is_own).unwrap_or(field.name())
+    }
+
+    /// Returns the names of each variant of the enum at `node`, its own name first, in a schema for a gateway. It is empty
+    /// unless the enum has aliases: the names in its shape are then not those of the variants at their positions.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn aliased_variants(&self, node: u32) -> Vec<Vec<&'static str>> {
+        let mut variants: Vec<Vec<_>> = Vec::new();
+        for (_, quirk) in self.quirks.iter().filter(|(at, _)| *at == node) {
+            if let Quirk::Variant(position, name) = *quirk {
+                variants.resize(variants.len().max(position + 1), Vec::new());
+                variants[position].push(name);
+            }
+        }
+        variants.iter_mut().for_each(|names| names.sort_by_key(|name| !self.has(node, Quirk::OwnName(name))));
+        variants
     }
 
     /// Returns the full name of the struct, enum or newtype at `node`, in a schema for a gateway.

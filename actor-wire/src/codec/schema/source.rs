@@ -3,7 +3,11 @@
 //! Each type is compiled once for each deserializer that it meets. So there is only one, it only forwards, and all work
 //! is done behind `dyn Source`.
 
-use std::any::type_name;
+use std::{
+    any::type_name,
+    hash::{BuildHasher, BuildHasherDefault, DefaultHasher},
+    mem::discriminant,
+};
 
 use serde::de::{
     DeserializeSeed, Deserializer, EnumAccess, MapAccess, SeqAccess, VariantAccess, Visitor,
@@ -44,6 +48,10 @@ pub(super) trait Source<'de> {
     fn field(&mut self, at: u32, of: Names, next: &mut NextField) -> Result<Option<&str>, Fault>;
     /// Returns the variant of an enum, and the place of its content.
     fn variant(&mut self, at: u32, ty: &'static str, of: Names) -> Result<(Variant<'_>, u32), Fault>;
+    /// Notes what the type has made of that variant: a number that is equal for equal variants, if `ty` is an enum.
+    fn identified(&mut self, _ty: &'static str, _number: &dyn Fn() -> u64) -> Result<(), Fault> {
+        Ok(())
+    }
     /// Returns what is known of values that follow the message.
     fn follows(&mut self, at: u32) -> Result<Following, Fault>;
     /// Notes that a type cannot be read this way.
@@ -398,6 +406,8 @@ impl<'a, 'de> EnumAccess<'de> for OneOf<'a, 'de> {
             Variant::Index(index) => seed.deserialize(U32Deserializer::new(index))?,
             Variant::Name(name) => seed.deserialize(StrDeserializer::new(name))?,
         };
+        let hasher = BuildHasherDefault::<DefaultHasher>::default();
+        source.identified(type_name::<S::Value>(), &|| hasher.hash_one(discriminant(&value)))?;
         Ok((value, Place { source, at }))
     }
 }

@@ -8,6 +8,7 @@ use std::{any::type_name, collections::HashMap};
 use serde::de::DeserializeOwned;
 
 use super::{
+    aliases::Aliases,
     shape::{HasDefault, Member, Quirk, Schema, Shape},
     source::{Following, Names, NextField, Source, Variant, read},
 };
@@ -48,13 +49,33 @@ type Write<T> = fn(&T, &mut Writer) -> Result<(), Unwritable>;
 
 /// Returns the structure of `T`, like [`trace`]. For a gateway's JSON, `write` shows what `Serialize` makes of the values.
 pub(in crate::codec) fn trace_with<T: DeserializeOwned>(with_defaults: bool, write: Option<Write<T>>) -> Schema {
-    Tracer::new(with_defaults, type_name::<T>()).run(ROOT, &mut |tracer| {
+    trace_by(with_defaults, type_name::<T>(), &mut |tracer| {
         let value = read(tracer, ROOT, |place| T::deserialize(place))?;
         if let Some(write) = write {
             tracer.sample(&|writer| write(&value, writer));
         }
         Ok(())
     })
+}
+
+/// An enum with aliases takes a second trace, which finds out their names. So the structure does not depend on that.
+fn trace_by(with_defaults: bool, ty: &'static str, attempt: Attempt<'_>) -> Schema {
+    let mut tracer = Tracer::new(with_defaults, ty);
+    let mut schema = tracer.run(attempt);
+    if with_defaults
+        && !tracer.is_json
+        && tracer.nodes.iter().any(|node| node.aliases.are_suspected(node.shape.as_ref()))
+    {
+        let named = Tracer { finds_aliases: true, ..Tracer::new(true, ty) }.run(attempt);
+        let is_same = |node: u32| named.type_name(node) == schema.type_name(node);
+        let found = named.quirks.iter().filter(|(node, quirk)| {
+            is_same(*node)
+                && matches!((quirk, schema.shape(*node)), (Quirk::Variant(..) | Quirk::OwnName(_), Shape::Enum(..)))
+        });
+        let found: Vec<_> = found.copied().collect();
+        schema.quirks.extend(found);
+    }
+    schema
 }
 
 #[derive(Default)]
@@ -65,6 +86,8 @@ struct Tracer {
     with_defaults: bool,
     /// `true` if the structure is that of a gateway's JSON.
     is_json: bool,
+    /// `true` if each name of an enum with aliases is tried.
+    finds_aliases: bool,
     samples: Vec<Vec<u8>>,
     /// Counts everything that was found out.
     learned: u32,
@@ -82,6 +105,8 @@ struct Tracer {
     given: Given,
     /// The field of a struct that is left out, to see whether it has a default.
     omitted: Option<(u32, usize)>,
+    /// The enum that was just given one of its names, to see which variant that stands for.
+    probed: Option<u32>,
 }
 
 /// One place in the type, or a named type.
@@ -111,6 +136,7 @@ struct Node {
     own_names: Vec<&'static str>,
     /// The content of a variant that the enum does not have, once that was tried.
     stranger: Option<u32>,
+    aliases: Aliases,
 }
 
 struct Step {
@@ -139,14 +165,15 @@ impl Tracer {
         tracer
     }
 
-    fn run(mut self, root: u32, attempt: Attempt<'_>) -> Schema {
+    fn run(&mut self, attempt: Attempt<'_>) -> Schema {
+        let root = ROOT;
         for _ in 0..RUNS_MAX {
             self.begin();
             if !self.at(root).is_wanted || self.steps > STEPS_MAX {
                 break;
             }
             let before = self.learned;
-            match catch_panic(|| attempt(&mut self)) {
+            match catch_panic(|| attempt(self)) {
                 Ok(result) => self.end(result),
                 // The type relies on the values that its own program writes.
                 Err(_) => return Schema::of(vec![Shape::opaque(self.at(root).ty)]),
@@ -160,11 +187,11 @@ impl Tracer {
             self.forget_tagged_contents();
         }
         self.copy(root, &mut HashMap::new(), &mut schema);
-        Schema { samples: self.samples, ..schema }
+        Schema { samples: std::mem::take(&mut self.samples), ..schema }
     }
 
     fn sample(&mut self, write: &dyn Fn(&mut Writer) -> Result<(), Unwritable>) {
-        if self.is_json {
+        if self.is_json || self.finds_aliases {
             let mut writer = Writer::new(Dialect::Gateway);
             if matches!(catch_panic(|| Trial::run(|| write(&mut writer))), Ok(Ok(()))) {
                 self.samples.push(writer.bytes);
@@ -195,7 +222,7 @@ impl Tracer {
         self.open.clear();
         self.failed.clear();
         self.chosen.clear();
-        self.given = Given::Nothing;
+        (self.given, self.probed) = (Given::Nothing, None);
         for node in &mut self.nodes {
             (node.open, node.is_wanted, node.is_incomplete) = (0, false, false);
         }
@@ -231,6 +258,7 @@ impl Tracer {
                 // Samples need a value that the type accepts.
                 Some(shape) if self.is_json && !node.was_read && shape.parts().next().is_none() => true,
                 Some(Shape::Enum(..)) if with_defaults && !self.is_json && node.stranger.is_none() => true,
+                Some(shape) if self.finds_aliases && node.aliases.untried(shape).is_some() => true,
                 Some(shape) => shape.parts().any(is_wanted),
             }
     }
@@ -395,6 +423,7 @@ impl Tracer {
         let quirks = own_names.chain((self.is_json || self.with_defaults).then_some(Quirk::Type(ty)));
         let is_open = self.nodes[node as usize].stranger.is_some_and(|content| self.nodes[content as usize].was_read);
         let quirks = quirks.chain(is_open.then_some(Quirk::Open));
+        let quirks = quirks.chain(self.nodes[node as usize].aliases.quirks(&self.samples));
         schema.quirks.extend(quirks.map(|quirk| (position as u32, quirk)));
         if self.nodes[node as usize].is_by_hand {
             schema.quirks.push((position as u32, Quirk::ByHand));
@@ -577,6 +606,13 @@ impl<'de> Source<'de> for Tracer {
             self.learned += 1;
             return Ok((Variant::Name("?"), content));
         }
+        self.at(node).aliases.names = of.members;
+        if let Some(name) =
+            self.at(node).aliases.untried(&shape).filter(|_| self.finds_aliases && self.omitted.is_none())
+        {
+            (self.probed, self.given) = (Some(node), Given::Stranger);
+            return Ok((Variant::Name(name), node));
+        }
         let variants = shape.members();
         let find = |is_right: fn(&Node) -> bool| {
             let is_free = |content: &Node| content.open == 0 && is_right(content);
@@ -598,6 +634,19 @@ impl<'de> Source<'de> for Tracer {
         // JSON names variants, and so each alias counts as one.
         let name = of.members.get(index).filter(|_| self.is_json);
         Ok((name.map_or(Variant::Index(index as u32), |name| Variant::Name(name)), content))
+    }
+
+    fn identified(&mut self, ty: &'static str, number: &dyn Fn() -> u64) -> Result<(), Fault> {
+        if let Some(node) = self.probed.take() {
+            self.at(node).aliases.tried(number());
+            self.learned += 1;
+            return Err(Fault::NotSelfDescribing);
+        }
+        // Only the identifiers of a derived impl are known to be enums.
+        if let (Given::Variant(node, position), true) = (self.given, ty.contains("::__Field")) {
+            self.at(node).aliases.chosen(position, number());
+        }
+        Ok(())
     }
 
     fn follows(&mut self, at: u32) -> Result<Following, Fault> {

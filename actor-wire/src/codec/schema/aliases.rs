@@ -1,0 +1,56 @@
+//! Finds out which names of an enum belong to which variant. serde lists the aliases among the variants.
+
+use std::collections::BTreeMap;
+
+use super::shape::{Quirk, Shape};
+use crate::codec::named::Piece;
+
+/// What one enum has made of the positions and the names that it was given. Equal numbers stand for equal variants.
+#[derive(Default)]
+pub(super) struct Aliases {
+    pub(super) names: &'static [&'static str],
+    by_position: BTreeMap<usize, u64>,
+    by_name: Vec<u64>,
+}
+
+impl Aliases {
+    pub(super) fn chosen(&mut self, position: usize, variant: u64) {
+        self.by_position.insert(position, variant);
+    }
+
+    pub(super) fn tried(&mut self, variant: u64) {
+        self.by_name.push(variant);
+    }
+
+    /// Returns `true` if there are more names than variants. An enum with `#[serde(other)]` refuses no position, but makes
+    /// the same of several.
+    pub(super) fn are_suspected(&self, shape: Option<&Shape>) -> bool {
+        let Some(Shape::Enum(_, variants)) = shape else { return false };
+        let mut last = self.by_position.values().rev();
+        let repeats = last.next().is_some_and(|variant| last.next() == Some(variant));
+        !self.by_position.is_empty() && (repeats || variants.len() < self.names.len())
+    }
+
+    /// Returns the next name to try.
+    pub(super) fn untried(&self, shape: &Shape) -> Option<&'static str> {
+        self.names.get(self.by_name.len()).copied().filter(|_| self.are_suspected(Some(shape)))
+    }
+
+    /// Returns the variant of each name, if all are known. A variant's own name is the one that `Serialize` has written.
+    pub(super) fn quirks(&self, samples: &[Vec<u8>]) -> Vec<Quirk> {
+        let variants = self.names.iter().zip(&self.by_name).map(|(name, variant)| {
+            let (position, _) = self.by_position.iter().find(|(_, known)| *known == variant)?;
+            Some(Quirk::Variant(*position, name))
+        });
+        let variants: Option<Vec<_>> = variants.collect();
+        let Some(mut quirks) = variants.filter(|all| all.len() == self.names.len()) else { return Vec::new() };
+        let is_written = |name: &str| {
+            samples.iter().any(|sample| {
+                let mut rest = &sample[..];
+                std::iter::from_fn(|| Piece::take(&mut rest)).any(|piece| piece == Piece::Text(name))
+            })
+        };
+        quirks.extend(self.names.iter().filter(|name| is_written(name)).map(|name| Quirk::OwnName(name)));
+        quirks
+    }
+}
