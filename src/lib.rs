@@ -370,6 +370,8 @@ pub use actor_entity::PostgresStore;
 pub use actor_entity::{Cursor, FileStore, Log, MemoryStore, Table};
 #[cfg(feature = "gateway")]
 pub use actor_gateway::{Gateway, GrpcService};
+#[cfg(feature = "entities")]
+pub use actor_transport::Live;
 pub use actor_transport::{Address, Limits, Node, NodeBuilder, Publisher, SlowSubscriber, Streaming};
 
 /// Clusters: the types behind [`Node::cluster`], names, singletons, and the traits for custom discovery and membership.

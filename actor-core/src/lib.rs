@@ -41,6 +41,7 @@ pub use self::{
         pending_change::PendingChange,
         post::{Effects, Post, PostAddress, Signature, StoredValues},
         presence::Presence,
+        query::{Followed, LiveSystem, Place, Query, Subscribing},
         reminders::{ReminderTime, calendar_time},
         replies::OnReply,
         storage::{HeldReply, Storage},
@@ -111,7 +112,10 @@ pub mod __macro {
         cell::implementation::{
             EmptySlot, FilledSlot, ImplSlot, Implementation, RegisteredImplementation, implements_protocols,
         },
-        durable::replies::{AnyReplyEntry, OnReply, ReplyEntry, ReplyMethod},
+        durable::{
+            query::{Following, NotFollowing},
+            replies::{AnyReplyEntry, OnReply, ReplyEntry, ReplyMethod},
+        },
         lifecycle::{
             construct::RegisteredConstructor,
             hooks::{ReminderHandler, StartOutcome, TerminationHandler},
@@ -124,7 +128,7 @@ pub mod __macro {
             },
             bare::{BareActor, Flag, Mark, Marked, NotMarked, OwnImpl, ProtocolImpl, Select},
             error_form::{AnyValue, Forms, InForm, NoForm, ReplyOf, first_form},
-            method::lend,
+            method::{Resumed, Unopened, lend},
             packed::{Packed, Packing, is_short},
             protocol::{Implements, Protocol, ProtocolContext, ProtocolSlot, own_context},
         },

@@ -2,7 +2,7 @@
 
 use actor_core::{ActorSystem, AnyLocal, BoxFuture, NodeId, SystemError};
 
-use crate::{Delivery, EntityId, EntityReport, Receipt, RunPost, StoreReport};
+use crate::{Delivery, EntityId, EntityReport, Receipt, RunPost, StoreReport, Watch};
 
 /// A [`Host`](crate::Host) without its type.
 pub trait AnyHost<S: ActorSystem>: Send + Sync {
@@ -14,6 +14,12 @@ pub trait AnyHost<S: ActorSystem>: Send + Sync {
 
     /// Returns the entity whose references have an id that begins like this.
     fn id_of(&self, node: NodeId) -> Option<EntityId>;
+
+    /// Watches an entity for its subscribers, without loading it. Returns `None` if it does not run here.
+    fn watch(&self, key: &str) -> Option<(AnyLocal<S>, Watch)> {
+        let _ = key;
+        None
+    }
 
     /// Returns the number of entities that are loaded.
     fn loaded(&self) -> usize;

@@ -24,6 +24,7 @@ use crate::{
     open_ledger::Write,
     reminders::Alarm,
     report::StoreMeter,
+    watchers::Watched,
 };
 
 /// Maximum number of entities in one batch.
@@ -40,6 +41,7 @@ pub(crate) struct Committer<S: ActorSystem> {
     system: S,
     placement: Arc<dyn Placement>,
     pub(crate) meter: StoreMeter,
+    pub(crate) watched: Watched,
     /// Time limit for each request to the store.
     timeout: Duration,
     queue: Mutex<Queue<S>>,
@@ -96,6 +98,7 @@ impl<S: ActorSystem> Committer<S> {
             system,
             placement,
             meter: StoreMeter::new(),
+            watched: Watched::default(),
             timeout,
             queue: Mutex::new(queue),
             alarm: Arc::new(alarm),
@@ -371,6 +374,7 @@ impl<S: ActorSystem> Committer<S> {
         self.alarm.set(written.iter().map(|row| (&row.change.id, row.next_time)));
         for row in &mut written {
             row.activation.was_saved(row.revision);
+            self.watched.saved(&row.change);
             mem::take(&mut row.replies).into_iter().for_each(HeldReply::finish_confirmed);
         }
         written
@@ -473,6 +477,8 @@ impl<S: ActorSystem> Committer<S> {
         self.meter.not_saved(rows.len(), &why);
         for Saving { activation, replies, .. } in rows {
             activation.lose(replies, &why, outcome);
+            // The store may have written the change.
+            self.watched.doubt(activation.id.key());
         }
     }
 

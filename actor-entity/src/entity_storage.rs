@@ -23,6 +23,7 @@ use crate::{
     posts::{marks::Verdict, receive::Receiving},
     record::{self, Notes},
     reminders::{Tried, milliseconds},
+    watchers::RowMark,
 };
 
 /// Maximum length of a key. Databases limit what an index can contain, and one bad key would fail a whole batch.
@@ -119,6 +120,7 @@ where
             .claim(id)
             .await
             .map_err(|error| if host.placement().is_here(id) { failed(&error.to_string()) } else { has_moved() })?;
+        let row = RowMark::of(epoch, record.as_ref());
         let opened = host.open(id, epoch, record).await;
         host.committer().meter.was_read(id, opened.as_ref().err().map(|why| &**why));
         let (state, stored) = opened.map_err(|why| {
@@ -136,6 +138,7 @@ where
             self.tend(&activation);
         }
         host.was_loaded(&self);
+        host.committer().watched.get(id.key()).inspect(|watchers| watchers.loaded(row));
         self.is_loading.store(false, Ordering::SeqCst);
         self.rebalance();
         Ok(state)
@@ -273,6 +276,10 @@ where
         self.activation().is_none_or(|activation| !activation.has_state())
     }
 
+    fn present(&self) -> Vec<String> {
+        self.host.committer().watched.get(self.id.key()).map(|watchers| watchers.present()).unwrap_or_default()
+    }
+
     fn admits(&self, post: &PostMark) -> bool {
         self.activation().is_some_and(|it| it.is_running() && it.verdict(post) == Verdict::Runs)
     }
@@ -281,6 +288,10 @@ where
         let loaded = self.lock().take();
         if let Some(Loaded { activation, actor }) = loaded {
             activation.end();
+            if let Some(watchers) = self.host.committer().watched.get(self.id.key()) {
+                let row = RowMark { epoch: activation.epoch(), has_state: activation.has_state() };
+                watchers.unloaded(row, activation.is_lost());
+            }
             if activation.flush() {
                 self.host.committer().save(activation.clone());
             }

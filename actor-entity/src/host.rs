@@ -35,6 +35,7 @@ use crate::{
     posts::{courier::Courier, receive::receive},
     reminders::Alarm,
     store_watch::StoreWatch,
+    watchers::Watch,
 };
 
 /// How long a former owner may insist that it runs an entity. Then the entity is taken over.
@@ -317,6 +318,10 @@ where
         self.find(key).map(|entity| entity.erase())
     }
 
+    fn watch(&self, key: &str) -> Option<(AnyLocal<A::System>, Watch)> {
+        self.begin_watch(key)
+    }
+
     fn id_of(&self, node: NodeId) -> Option<EntityId> {
         let entity = lock(&self.known).by_id.get(&node)?.clone();
         entity.upgrade().map(|entity| entity.id.clone())
@@ -401,6 +406,7 @@ where
         for entity in entities {
             entity.end();
         }
+        self.committer.watched.end_all();
         self.committer.close();
     }
 }
@@ -479,6 +485,7 @@ impl<A: DistributedActor> Entity<A> {
             }
             return;
         }
+        self.host.committer.watched.end(self.id.key());
         // While it is loading, later messages line up behind those that wait for it. This is called again after that.
         if !self.is_loading.load(Ordering::SeqCst) {
             self.presence.set_here(false);

@@ -41,6 +41,8 @@ mod store;
 mod store_watch;
 #[cfg(any(feature = "etcd", feature = "postgres"))]
 mod tls;
+mod watchers;
+mod watching;
 
 #[cfg(feature = "etcd")]
 pub use self::etcd_store::{EtcdOptions, EtcdStore};
@@ -52,6 +54,7 @@ pub use self::{
     any_host::AnyHost,
     collections::{
         cursor::{Cursor, CursorError},
+        follower::{Follower, UNLOADED},
         log::Log,
         table::{Table, TableEntry},
     },
@@ -68,6 +71,7 @@ pub use self::{
         Change, Claim, Claimed, DuePage, EntityId, EntryPage, EntryStore, Epoch, Record, Saved, StateStore, StoreError,
         VacantPage,
     },
+    watchers::{Progress, Watch},
 };
 
 /// Entry points for the fuzzer. Not for use by hand.

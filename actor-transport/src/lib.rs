@@ -23,6 +23,8 @@ pub use actor_session::{
 
 #[cfg(feature = "entities")]
 pub use self::builder::test_context::{TestContext, TestPost};
+#[cfg(feature = "entities")]
+pub use self::extensions::entities::live::values::Live;
 #[cfg(feature = "proofs")]
 pub use self::transport::PeerCertificate;
 pub use self::{
@@ -59,6 +61,8 @@ pub use self::{
 pub mod __private {
     pub use inventory;
 
+    #[cfg(feature = "entities")]
+    pub use crate::extensions::entities::live::shared::{LiveRequest, LiveSubscription, LiveValue};
     pub use crate::{
         builder::env::{DiscoveryFromEnv, TlsFiles, TlsFilesError, TransportFromEnv},
         node::calls::{

@@ -60,7 +60,7 @@ use crate::{
     },
     scheduler::yielding::may_exceed_budget,
     system::method::types_of,
-    system::{Enqueued, Job},
+    system::{Enqueued, Job, method::Unopened},
 };
 
 /// A call of an actor's method: a future that sends nothing until it is first polled.
@@ -361,6 +361,13 @@ impl<'a, M: Method<A>, A: ?Sized + Callable> Call<'a, M, A> {
     #[inline]
     fn start(&mut self, cx: &mut TaskContext<'_>) -> Poll<CallResult<M, A>> {
         let target = self.target;
+        if const { M::FOLLOWS } {
+            let Self { args, options, reply, .. } = self;
+            if let Some(following) = M::follow(Unopened { target, args, open: &|| options.open(target.system()) }) {
+                *reply = Some(following);
+                return self.poll_waiting(cx);
+            }
+        }
         let Some(local) = target.as_local() else { return self.remote(cx) };
         // A method with metadata needs a scope, from which its own calls and messages inherit.
         if const { !M::INFO.is_async() } && !self.options.has_metadata() {

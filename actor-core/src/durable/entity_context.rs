@@ -173,7 +173,7 @@ impl<A: DistributedActor> Context<A> {
         part
     }
 
-    fn storage(&self) -> Option<Arc<dyn Storage<A>>> {
+    pub(super) fn storage(&self) -> Option<Arc<dyn Storage<A>>> {
         Some(Stored::of(&*self.me.upgrade()?.cell()?)?.storage.clone())
     }
 }

@@ -239,7 +239,10 @@ fn unencodable(method: &str, error: &CodecError) -> SystemError {
 }
 
 /// Copies the arguments with the system's codec, because they need not be `Clone`.
-fn copied<M: Method<A>, A: ?Sized + Callable>(target: &Target<A>, args: &M::Args) -> Result<M::Args, FailureOf<A>>
+pub(super) fn copied<M: Method<A>, A: ?Sized + Callable>(
+    target: &Target<A>,
+    args: &M::Args,
+) -> Result<M::Args, FailureOf<A>>
 where
     A::System: SpawnSystem,
 {

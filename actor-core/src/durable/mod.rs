@@ -8,6 +8,7 @@ pub(crate) mod moved;
 pub(crate) mod pending_change;
 pub(crate) mod post;
 pub(crate) mod presence;
+pub(crate) mod query;
 pub(crate) mod reminders;
 pub(crate) mod replies;
 pub(crate) mod storage;

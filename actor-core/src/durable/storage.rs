@@ -68,6 +68,11 @@ pub trait Storage<A: DistributedActor>: Send + Sync + 'static {
         false
     }
 
+    /// Returns the users who watch the actor: see [`Context::present`](crate::Context::present).
+    fn present(&self) -> Vec<String> {
+        Vec::new()
+    }
+
     /// Returns `true` if a post may run now: it has not run before, and it is its turn.
     fn admits(&self, post: &PostMark) -> bool {
         let _ = post;

@@ -59,6 +59,17 @@ pub trait Method<A: ?Sized + Callable>: 'static {
         Err(args)
     }
 
+    /// `true` if the method may follow a log from one of its arguments.
+    #[doc(hidden)]
+    const FOLLOWS: bool = false;
+
+    /// Takes over a call of such a method, so that its stream goes on after a failure.
+    #[doc(hidden)]
+    fn follow(call: Unopened<'_, A, Self::Args>) -> Resumed<Self, A> {
+        let _ = call;
+        None
+    }
+
     /// The condition that calls of the method wait for.
     #[doc(hidden)]
     const READY: Option<fn(&A) -> bool> = None;
@@ -90,6 +101,19 @@ pub trait Method<A: ?Sized + Callable>: 'static {
 pub fn lend<A: ReentrantState + Callable<Context = Context<A>> + 'static>() -> LendOf<A> {
     Lend(|actor, context| Arc::new((actor, context)))
 }
+
+/// A call at its first poll.
+#[doc(hidden)]
+#[allow(missing_debug_implementations, reason = "it is only passed on")]
+pub struct Unopened<'a, A: ?Sized + Callable, Args> {
+    pub(crate) target: &'a crate::Target<A>,
+    pub(crate) args: &'a mut Option<Args>,
+    pub(crate) open: &'a dyn Fn() -> Result<crate::call::parts::Opened, crate::SystemError>,
+}
+
+/// The rest of a call that follows a log, or `None` for any other.
+#[doc(hidden)]
+pub type Resumed<M, A> = Option<crate::BoxFuture<'static, CallResult<M, A>>>;
 
 /// The value that a call of `M` returns.
 pub type ValueOf<M, A> = <<M as Method<A>>::Reply as Reply<RequirementOf<A>>>::Value;

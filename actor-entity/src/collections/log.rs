@@ -18,6 +18,7 @@ use serde::{
 use super::{
     cursor::{Cursor, CursorError},
     entry::Marker,
+    follower::{Follower, Tail},
     scope::{self, Link},
 };
 
@@ -46,13 +47,14 @@ pub struct Log<T> {
     unread: usize,
     /// The stored entries, and the positions that they have.
     stored: Mutex<(Option<Link>, Range<u64>)>,
+    tail: Tail<T>,
 }
 
 impl<T> Log<T> {
     /// Creates an empty log.
     #[must_use]
     pub const fn new() -> Self {
-        Self { lines: VecDeque::new(), id: 0, first: 0, unread: 0, stored: Mutex::new((None, 0..0)) }
+        Self { lines: VecDeque::new(), id: 0, first: 0, unread: 0, stored: Mutex::new((None, 0..0)), tail: Tail::new() }
     }
 
     /// Appends a line, and returns the cursor behind it.
@@ -60,8 +62,10 @@ impl<T> Log<T> {
         if self.id == 0 {
             self.id = scope::random();
         }
+        let cursor = Cursor { log: self.id, position: self.positions().end + 1 };
+        self.tail.push(cursor, &line, self.lines.len() + 1);
         self.lines.push_back(line);
-        self.end()
+        cursor
     }
 
     /// Returns the cursor behind the newest line.
@@ -80,6 +84,34 @@ impl<T> Log<T> {
         let skipped = self.count_before(cursor)?;
         let behind = move |index: usize| Cursor { log: self.id, position: self.first + (skipped + index) as u64 + 1 };
         Ok(self.lines.range(skipped..).enumerate().map(move |(index, line)| (behind(index), line)))
+    }
+
+    /// Returns a stream of the lines behind a cursor, and then of each new line once it is saved.
+    ///
+    /// Return it as `Streaming<(Cursor, T)>` from a method of an entity that takes `&self` and one `Cursor`, or an `Option`
+    /// of one. The reader then gets each line once and in order: after an unload, a move or a crash, its node calls the
+    /// method again with the cursor that it has reached. Any other stream of a log ends with an error then.
+    ///
+    /// The stream fails if [`after`](Self::after) would, or once it would skip removed lines. It does not keep an idle
+    /// entity loaded. While a log has followers, it keeps an encoded copy of the lines from the oldest cursor on.
+    ///
+    /// ```
+    /// use distributed_actor::{Cursor, Log, Streaming, distributed_actor};
+    ///
+    /// #[derive(Default, serde::Serialize, serde::Deserialize)]
+    /// struct Room { lines: Log<String> }
+    ///
+    /// #[distributed_actor]
+    /// impl Room {
+    ///     #[distributed]
+    ///     fn follow(&self, after: Cursor) -> Streaming<(Cursor, String)> { self.lines.follow(after) }
+    /// }
+    /// ```
+    pub fn follow<S: From<Follower<T>>>(&self, after: Cursor) -> S
+    where
+        T: Serialize + DeserializeOwned + 'static,
+    {
+        self.tail.follow(self.after(after), self.positions().end).into()
     }
 
     /// Removes the oldest lines, and keeps the newest `count`. Cursors before a removed line then fail.
@@ -208,7 +240,7 @@ impl<'de, T: DeserializeOwned> Visitor<'de> for StoredLog<T> {
         });
         let link = link.map_err(E::custom)?;
         let unread = if link.is_stand_in() { count as usize } else { 0 };
-        Ok(Log { lines, id, first, unread, stored: Mutex::new((Some(link), first..end)) })
+        Ok(Log { lines, id, first, unread, stored: Mutex::new((Some(link), first..end)), tail: Tail::new() })
     }
 }
 

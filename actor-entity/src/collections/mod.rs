@@ -2,6 +2,7 @@
 
 pub(crate) mod cursor;
 pub(crate) mod entry;
+pub(crate) mod follower;
 pub(crate) mod log;
 pub(crate) mod scope;
 pub(crate) mod table;

@@ -42,6 +42,7 @@ pub(crate) fn implementation(common: &Common<'_>, method: &Method) -> TokenStrea
                 ::core::option::Option::Some(<#ty>::#ready);
         }
     });
+    let follow = follow(common, method);
     let invoke = match (common.actor.options.reentrant, method.receiver) {
         (Some(_), Receiver::Shared(_)) => interleave(common, method),
         _ if method.delegates => delegate(common, method),
@@ -55,6 +56,7 @@ pub(crate) fn implementation(common: &Common<'_>, method: &Method) -> TokenStrea
             type Reply = #reply;
             const INFO: &'static #support::MethodInfo = &#info;
             #ready
+            #follow
             #invoke
             #pack
         }
@@ -78,6 +80,28 @@ fn interleave(common: &Common<'_>, method: &Method) -> TokenStream {
         #alone { <Self as #support::Method<#ty>>::invoke_shared(__actor, __context, __arguments) }
         #shared { #body }
     }
+}
+
+/// Generates the code that resumes the stream of a method which reads a log from a cursor. The names of types only make
+/// the method a candidate; the compiler checks the types themselves.
+fn follow(common: &Common<'_>, method: &Method) -> Option<TokenStream> {
+    let Common { support, ty, .. } = common;
+    let is_cursor = |ty: &syn::Type| ty.to_token_stream().to_string().trim_end_matches([' ', '>']).ends_with("Cursor");
+    let mut cursors = method.parameters().enumerate().filter(|(_, parameter)| is_cursor(&parameter.ty));
+    let (Some((position, cursor)), None, Receiver::Shared(_)) = (cursors.next(), cursors.next(), method.receiver)
+    else {
+        return None;
+    };
+    let (position, cursor) = (syn::Index::from(position), common.spelled_out(&cursor.ty));
+    Some(quote! {
+        const FOLLOWS: ::core::primitive::bool = true;
+
+        fn follow(__call: #support::Unopened<'_, #ty, Self::Args>) -> #support::Resumed<Self, #ty> {
+            #[allow(unused_imports)]
+            use #support::NotFollowing as _;
+            <#support::Following<Self, #ty, #cursor>>::follow(__call, |__arguments| &mut __arguments.#position)
+        }
+    })
 }
 
 fn invoke(common: &Common<'_>, method: &Method) -> TokenStream {

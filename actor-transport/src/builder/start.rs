@@ -130,6 +130,10 @@ impl NodeBuilder {
             Arc::new(ClusterState::new(id, self.name.clone(), addresses.clone(), joined)),
             #[cfg(feature = "entities")]
             Arc::new(crate::extensions::entities::table::Entities::default()),
+            #[cfg(feature = "entities")]
+            Arc::new(crate::extensions::entities::live::feed::Feeds::default()),
+            #[cfg(feature = "entities")]
+            Arc::new(crate::extensions::entities::live::shared::Queries::default()),
             Arc::new(ForeignActors::default()),
             Arc::new(Spawning::default()),
             Arc::new(Tunnels::default()),

@@ -9,6 +9,8 @@ use std::{
     },
 };
 
+use super::DecodeContext;
+
 thread_local! {
     static IS_RUNNING: Cell<bool> = const { Cell::new(false) };
     static MET: RefCell<Met> = const { RefCell::new(Met { system: None, streams: Vec::new() }) };
@@ -64,6 +66,12 @@ impl Trial {
     /// Notes a stream that is written. `is_named` is set if the value around it is sent with names.
     pub fn meets_stream(is_named: &Arc<AtomicBool>) {
         let _ = MET.try_with(|met| met.borrow_mut().streams.push(is_named.clone()));
+    }
+
+    /// Returns a context that reads the references which were written so far, if there were any.
+    #[must_use]
+    pub fn context() -> Option<DecodeContext> {
+        Self::system().map(DecodeContext::of)
     }
 
     /// Returns the system of the references that were written.

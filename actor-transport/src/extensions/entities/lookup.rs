@@ -74,7 +74,7 @@ async fn find_entity(inner: &Arc<Inner>, id: &EntityId) -> Result<(ActorId, Opti
     }
 }
 
-fn number(inner: &Inner, id: &EntityId, entity: &AnyLocal<Node>) -> ActorId {
+pub(super) fn number(inner: &Inner, id: &EntityId, entity: &AnyLocal<Node>) -> ActorId {
     let number = Entities::of(inner).number(id, || inner.actors.mint());
     inner.actors.insert(number, entity.downgrade());
     ActorId::new(inner.id, number)

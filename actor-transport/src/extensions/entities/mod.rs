@@ -3,6 +3,7 @@
 pub(crate) mod leaving;
 pub(crate) mod line;
 pub(crate) mod listing;
+pub(crate) mod live;
 pub(crate) mod lookup;
 pub(crate) mod moves;
 pub(crate) mod names;

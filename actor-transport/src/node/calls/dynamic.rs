@@ -62,6 +62,13 @@ impl Node {
         NamedActor { inner: self.inner.clone(), id: *actor.id(), way: Way::Reference(actor.clone()) }
     }
 
+    /// Returns an actor of this node. Calls of an entity do not follow it to another node.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn local_actor(&self, id: ActorId, actor: AnyLocal<Self>) -> NamedActor {
+        NamedActor { inner: self.inner.clone(), id, way: Way::Local(actor) }
+    }
+
     /// Returns the structure of a method's types.
     #[must_use]
     pub fn schema(&self, types: MethodTypes) -> MethodSchema {

@@ -58,6 +58,11 @@ impl Permission {
         Self { is_public: true, ..self }
     }
 
+    #[cfg(feature = "entities")]
+    pub(crate) const fn info(&self) -> &MethodInfo {
+        &self.info
+    }
+
     /// Checks that the peer has this permission.
     ///
     /// # Errors

@@ -1,0 +1,255 @@
+//! Reads of an entity that are repeated: for live values, and to follow a log after a failure.
+
+use std::{any::Any, fmt, future::poll_fn, marker::PhantomData, pin::Pin, time::Duration};
+
+use super::exactly_once::copied;
+use crate::{
+    ActorSystem, AnyLocal, BoxFuture, Call, CallError, CallResult, CallScope, Callable, Context, DistributedActor,
+    FailureOf, IdOf, Method, SpawnSystem, SystemError, Target, ThrownOf, ValueOf,
+    call::{
+        record,
+        surroundings::{Surroundings, within},
+        trace::TRACE_STATE,
+    },
+    system::{
+        TargetPlace,
+        method::{Resumed, Unopened},
+    },
+};
+
+/// An actor system whose entities have live values.
+#[diagnostic::on_unimplemented(message = "`{Self}` has no live values", note = "`Node` needs the feature `entities`")]
+pub trait LiveSystem: SpawnSystem {
+    /// The results of a method with the value `T` and the error `E`.
+    type Live<T, E>;
+
+    /// Subscribes to the results of a query.
+    fn live<M: Method<A>, A: Callable<System = Self> + ?Sized + 'static>(query: Query<M, A>) -> Subscribing<M, A>;
+}
+
+/// The future of [`Call::live`].
+pub type Subscribing<M, A> = BoxFuture<'static, Result<LiveOf<M, A>, FailureOf<A>>>;
+
+type LiveOf<M, A> = <<A as Callable>::System as LiveSystem>::Live<ValueOf<M, A>, ThrownOf<M, A>>;
+
+impl<M: Method<A>, A: Callable<System: LiveSystem> + ?Sized + 'static> Call<'_, M, A> {
+    /// Subscribes to a method of an entity: yields its result now, and again after each commit that changes it.
+    ///
+    /// The method takes `&self`, and neither takes nor returns a stream. Subscribers see only committed state, and never
+    /// an older one than before. A slow one skips to the newest. The subscription goes on when the entity moves or its node
+    /// crashes, and does not keep an idle entity loaded.
+    ///
+    /// Equal subscriptions of one node share each evaluation. If the method has a context or is an `async fn`, they also
+    /// need equal [metadata](Self::metadata) for that. The call's timeout applies until the first result.
+    ///
+    /// # Errors
+    /// If the actor is not an entity, if the method does not qualify, or as a call of the method fails.
+    ///
+    /// # Examples
+    /// ```
+    /// use distributed_actor::{MemoryStore, Node, distributed_actor};
+    ///
+    /// #[derive(Default, serde::Serialize, serde::Deserialize)]
+    /// struct Counter(u64);
+    ///
+    /// #[distributed_actor]
+    /// impl Counter {
+    ///     #[distributed]
+    ///     fn add(&mut self) { self.0 += 1 }
+    ///
+    ///     #[distributed]
+    ///     fn count(&self) -> u64 { self.0 }
+    /// }
+    ///
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// let node = Node::builder().entities::<Counter>(MemoryStore::new()).start().await?;
+    /// let counter = node.entity::<Counter>("visits");
+    /// let mut counts = counter.count().live().await?;
+    /// assert_eq!(counts.next().await, Some(Ok(0)));
+    /// counter.add().await?;
+    /// assert_eq!(counts.next().await, Some(Ok(1)));
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub fn live(self) -> Subscribing<M, A> {
+        let Self { target, mut args, options, .. } = self;
+        match Query::<M, A>::new(Unopened { target, args: &mut args, open: &|| options.open(target.system()) }, None) {
+            Ok(query) => A::System::live(query),
+            Err(error) => Box::pin(async { Err(error.into()) }),
+        }
+    }
+}
+
+impl<A: DistributedActor> Context<A> {
+    /// Returns the users who watch this entity: those with a [live value](Call::live), or who follow one of its logs.
+    ///
+    /// A user is the metadata `user` of a subscription. Each is listed once, in alphabetical order. Live values of methods
+    /// with a context are evaluated again when the list changes. The list is not stored: after a move, it fills again as
+    /// the subscribers arrive. It is empty for an actor that is not an entity.
+    #[must_use]
+    pub fn present(&self) -> Vec<String> {
+        self.storage().map(|storage| storage.present()).unwrap_or_default()
+    }
+}
+
+/// The one system that runs an entity at the moment.
+pub enum Place<S: ActorSystem> {
+    /// This one.
+    Here(AnyLocal<S>),
+    /// Another one, on which the entity has this id.
+    There(S::ActorId),
+}
+
+impl<S: ActorSystem> Clone for Place<S> {
+    fn clone(&self) -> Self {
+        match self {
+            Self::Here(entity) => Self::Here(entity.clone()),
+            Self::There(id) => Self::There(id.clone()),
+        }
+    }
+}
+
+impl<S: ActorSystem> fmt::Debug for Place<S> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Here(entity) => entity.fmt(f),
+            Self::There(id) => write!(f, "There({id})"),
+        }
+    }
+}
+
+/// A call that can be made any number of times. For actor systems.
+pub struct Query<M: Method<A>, A: ?Sized + Callable> {
+    target: Target<A>,
+    args: M::Args,
+    /// Has the caller's metadata, but neither its chain nor its deadline.
+    scope: Option<CallScope>,
+    timeout: Duration,
+    cursor: Option<CursorIn<M::Args>>,
+}
+
+/// Returns the argument from which a method follows a log.
+type CursorIn<Args> = fn(&mut Args) -> &mut dyn Any;
+
+impl<M: Method<A>, A: ?Sized + Callable + 'static> Query<M, A> {
+    fn new(call: Unopened<'_, A, M::Args>, cursor: Option<CursorIn<M::Args>>) -> Result<Self, SystemError> {
+        let opened = (call.open)()?;
+        let peer = opened.parent.as_ref().and_then(CallScope::peer).cloned().map(CallScope::of_peer);
+        let scope = match opened.parent.as_ref().and_then(CallScope::metadata) {
+            Some(metadata) => {
+                let mut metadata = metadata.clone();
+                metadata.remove(TRACE_STATE);
+                Some(CallScope::with_metadata(peer, metadata))
+            }
+            None => peer,
+        };
+        let args = call.args.take().ok_or(SystemError::Cancelled)?;
+        Ok(Self { target: call.target.clone(), args, scope, timeout: opened.timeout, cursor })
+    }
+
+    /// Returns the system of the caller.
+    pub fn system(&self) -> &A::System {
+        self.target.system()
+    }
+
+    /// Returns the id of the actor.
+    pub fn actor(&self) -> &IdOf<A> {
+        self.target.id()
+    }
+
+    /// Returns the time that the caller has for the first result.
+    pub fn timeout(&self) -> Duration {
+        self.timeout
+    }
+
+    /// Returns the metadata that travels with each call.
+    pub fn metadata(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.scope.as_ref().and_then(CallScope::metadata).into_iter().flat_map(|metadata| metadata.iter())
+    }
+
+    /// Makes the calls without metadata.
+    pub fn forget_caller(&mut self) {
+        self.scope = None;
+    }
+
+    /// Returns the argument from which the method follows a log.
+    pub fn cursor(&mut self) -> Option<&mut dyn Any> {
+        self.cursor.map(|cursor| cursor(&mut self.args))
+    }
+
+    /// Records the arguments.
+    ///
+    /// # Errors
+    /// If they cannot be encoded.
+    pub fn record(&self) -> Result<<A::System as ActorSystem>::Encoder, FailureOf<A>> {
+        record::<M, A>(&self.target, &self.args)
+    }
+
+    /// Calls the entity at one place. The call does not follow it to another.
+    pub fn call_at(&self, place: &Place<A::System>) -> BoxFuture<'static, CallResult<M, A>>
+    where
+        A::System: SpawnSystem,
+    {
+        let target = match place {
+            Place::Here(entity) => entity.downcast().map(Target::resident),
+            Place::There(id) => Some(Target::remote(id.clone(), self.system().clone())),
+        };
+        let wrong = || SystemError::WrongType {
+            actor: self.actor().to_string().into(),
+            expected: std::any::type_name::<A>().into(),
+        };
+        let parts =
+            target.ok_or_else(|| wrong().into()).and_then(|to| Ok((to, copied::<M, A>(&self.target, &self.args)?)));
+        let mut surroundings = Surroundings::from(self.scope.clone());
+        Box::pin(async move {
+            let (target, args) = parts.map_err(CallError::System)?;
+            let mut call = Call::<M, A>::new(&target, args);
+            poll_fn(|cx| within(&mut surroundings, || Pin::new(&mut call).poll(cx))).await
+        })
+    }
+}
+
+impl<M: Method<A>, A: ?Sized + Callable> fmt::Debug for Query<M, A> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Query").field("method", &M::INFO.name()).field("target", &self.target).finish_non_exhaustive()
+    }
+}
+
+/// The entries of a log, which a method returns from a cursor of type `C` on. Their stream goes on after a failure.
+pub trait Followed<S: ActorSystem, C>: Sized {
+    /// Calls the method, and calls it again with a later cursor whenever the stream breaks.
+    fn follow<M, A>(query: Query<M, A>) -> BoxFuture<'static, CallResult<M, A>>
+    where
+        M: Method<A, Reply: crate::Reply<S::Requirement, Value = Self>>,
+        A: Callable<System = S> + ?Sized + 'static;
+}
+
+/// Detects whether the method `M` follows a log from its parameter of type `C`, with [`NotFollowing`] in scope.
+///
+/// The inherent function exists only if it does, and takes precedence over the trait's.
+pub struct Following<M, A: ?Sized, C>(PhantomData<(M, C, A)>);
+
+impl<M: Method<A>, A: Callable + ?Sized + 'static, C> Following<M, A, C>
+where
+    ValueOf<M, A>: Followed<A::System, C>,
+{
+    /// Takes over the call, if it is that of an entity.
+    pub fn follow(call: Unopened<'_, A, M::Args>, cursor: CursorIn<M::Args>) -> Resumed<M, A> {
+        let TargetPlace::Remote(remote) = &call.target.0 else { return None };
+        remote.system.stores_results(&remote.id).then(|| match Query::<M, A>::new(call, Some(cursor)) {
+            Ok(query) => <ValueOf<M, A>>::follow(query),
+            Err(error) => Box::pin(async { Err(CallError::System(error.into())) }),
+        })
+    }
+}
+
+/// See [`Following`].
+pub trait NotFollowing<M: Method<A>, A: Callable + ?Sized> {
+    /// Leaves the call as it is.
+    fn follow(_: Unopened<'_, A, M::Args>, _: CursorIn<M::Args>) -> Resumed<M, A> {
+        None
+    }
+}
+
+impl<M: Method<A>, A: Callable + ?Sized, C> NotFollowing<M, A> for Following<M, A, C> {}

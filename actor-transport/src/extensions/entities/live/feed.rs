@@ -1,0 +1,254 @@
+//! This node's watch of one entity, which all its subscribers share. It follows the entity from node to node.
+
+use std::{
+    collections::{BTreeSet, HashMap, HashSet},
+    pin::pin,
+    sync::Arc,
+    time::Duration,
+};
+
+use actor_core::{ActorId, MethodInfo, Outcome, Pauses, Place, SystemError};
+use actor_entity::Progress;
+use futures_util::{
+    future::{Either, select},
+    stream,
+};
+use tokio::{
+    sync::watch::{Receiver, Sender, channel},
+    time::{sleep, timeout},
+};
+
+use super::{
+    watch::{Notice, Opening, Update, handler, open},
+    weak_table::WeakTable,
+};
+use crate::{
+    Streaming,
+    extensions::{
+        cluster::state::board,
+        entities::{
+            placement::owner_of,
+            table::{Entities, Whereabouts},
+        },
+    },
+    node::{Inner, Node, calls::operation::Handler, extension::Extension, runtimes::before},
+};
+
+/// The metadata that says who is present.
+pub(super) const USER: &str = "user";
+/// The users in one update, which has to fit into a message.
+const USERS_TOGETHER: usize = 64;
+
+/// The feeds of a node. A feed's task ends with its last receiver.
+#[derive(Default)]
+pub(crate) struct Feeds(WeakTable<ActorId, Feed>);
+
+impl Extension for Feeds {
+    fn operations(&self) -> Vec<Handler> {
+        vec![handler()]
+    }
+}
+
+pub(super) struct Feed {
+    wishes: Sender<Wishes>,
+    pub(super) state: Receiver<State>,
+    /// The same, but notifies only when followers have to act. Commits do not wake them.
+    pub(super) shifts: Receiver<State>,
+}
+
+/// What the subscribers want the entity's node to know.
+#[derive(Default)]
+struct Wishes {
+    /// The number of subscriptions of each user.
+    users: HashMap<Arc<str>, usize>,
+    /// The users who have come or gone since the last update.
+    unsent: HashSet<Arc<str>>,
+    methods: BTreeSet<u64>,
+    /// The number of the latest check that was asked for.
+    check: u64,
+    /// Counts the attempts to watch. Only the latest one sends updates.
+    attempt: u64,
+}
+
+#[derive(Clone, Default)]
+pub(super) struct State {
+    /// Rises when a watch ends. All reads of one session go to one node, so none sees an older state than one before.
+    pub(super) session: u64,
+    /// `None` while the entity is looked for, and until its node has done the first check.
+    pub(super) place: Option<Place<Node>>,
+    pub(super) progress: Progress,
+    pub(super) checked: u64,
+    /// Why the last attempt to watch has failed.
+    pub(super) error: Option<SystemError>,
+}
+
+/// One subscriber's use of a feed. Its user is present until this is dropped.
+pub(super) struct Visit {
+    pub(super) feed: Arc<Feed>,
+    user: Option<Arc<str>>,
+    /// What is read after this check is at least as new as all that the subscriber can have seen before.
+    pub(super) check: u64,
+}
+
+impl Visit {
+    pub(super) fn begin(
+        inner: &Arc<Inner>,
+        entity: ActorId,
+        method: &MethodInfo,
+        user: Option<Arc<str>>,
+    ) -> Result<Self, SystemError> {
+        let (route, mut task) = (Entities::of(inner).known(&entity)?, None);
+        let is_running = |feed: &Feed| feed.state.has_changed().is_ok();
+        let feed = Feeds::of(inner).0.get_or_add(entity, is_running, || {
+            let (wishes, (states, state), (shifted, shifts)) =
+                (Sender::default(), channel(State::default()), channel(State::default()));
+            task = Some(Watching { inner: inner.clone(), route, wishes: Sender::clone(&wishes), states, shifted });
+            Feed { wishes, state, shifts }
+        });
+        let mut check = 0;
+        feed.wishes.send_modify(|wishes| {
+            wishes.methods.insert(method.hash());
+            user.iter().for_each(|user| wishes.count(user, 1));
+            wishes.check += 1;
+            check = wishes.check;
+        });
+        if let Some(task) = task {
+            inner.clone().run_until_closed(|_| async move { _ = before(pin!(task.states.closed()), task.run()).await });
+        }
+        Ok(Self { feed, user, check })
+    }
+}
+
+impl Drop for Visit {
+    fn drop(&mut self) {
+        if let Some(user) = &self.user {
+            self.feed.wishes.send_modify(|wishes| wishes.count(user, -1));
+        }
+    }
+}
+
+impl Wishes {
+    fn count(&mut self, user: &Arc<str>, more: isize) {
+        let before = self.users.remove(user).unwrap_or_default();
+        let after = before.saturating_add_signed(more);
+        if after > 0 {
+            self.users.insert(user.clone(), after);
+        }
+        if before == 0 || after == 0 {
+            self.unsent.insert(user.clone());
+        }
+    }
+
+    /// A check is asked for behind the users who have come before it.
+    fn take_update(&mut self, sent_check: u64) -> Update {
+        let users: Vec<_> = self.unsent.iter().take(USERS_TOGETHER).cloned().collect();
+        users.iter().for_each(|user| drop(self.unsent.take(user)));
+        let users = users.iter().map(|user| ((**user).into(), self.users.contains_key(user))).collect();
+        Update { users, check: if self.unsent.is_empty() && self.check > sent_check { self.check } else { 0 } }
+    }
+}
+
+impl State {
+    /// Returns why a feed has ended.
+    pub(super) fn end(&self) -> SystemError {
+        self.error.clone().filter(|error| !is_transient(error)).unwrap_or(SystemError::ShuttingDown)
+    }
+
+    /// Returns the error of a subscriber whose first result has not come in time.
+    pub(super) fn late(&self, after: Duration) -> SystemError {
+        self.error.clone().unwrap_or(SystemError::Deadline { after, outcome: Outcome::NotExecuted })
+    }
+}
+
+/// Returns `true` if a read that has failed like this may succeed later.
+pub(super) fn is_transient(error: &SystemError) -> bool {
+    use SystemError::{Cancelled, Deadline, Overloaded, Storage};
+    error.may_have_moved() || matches!(error, Cancelled | Deadline { .. } | Overloaded { .. } | Storage { .. })
+}
+
+/// The task of a feed.
+struct Watching {
+    inner: Arc<Inner>,
+    route: Arc<Whereabouts>,
+    wishes: Sender<Wishes>,
+    states: Sender<State>,
+    shifted: Sender<State>,
+}
+
+impl Watching {
+    async fn run(&self) {
+        let (wishes, heartbeat) = (self.wishes.clone(), self.inner.limits.stream_idle_max / 3);
+        let opening: Opening = Arc::new(move || begin_attempt(&wishes, heartbeat));
+        let mut pauses = Pauses::OF_CALLS;
+        loop {
+            let error = match open(&self.inner, &self.route, opening.clone()).await {
+                Ok((place, notices)) => self.read(place, notices).await.err(),
+                Err(error) => Some(error),
+            };
+            let (session, has_worked) = (self.states.borrow().session + 1, self.states.borrow().place.is_some());
+            // A stream that was open ends with many kinds of errors, and the next attempt shows whether they last.
+            let error = error.filter(|_| !has_worked);
+            let is_over = error.as_ref().is_some_and(|error| !is_transient(error));
+            self.publish(State { session, error, ..State::default() });
+            match (is_over, has_worked) {
+                (true, _) => return,
+                (_, true) => pauses = Pauses::OF_CALLS,
+                _ => sleep(pauses.take()).await,
+            }
+        }
+    }
+
+    /// Publishes the notices of one watch, until it ends or another node should have the entity.
+    async fn read(&self, place: Place<Node>, mut notices: Streaming<Notice>) -> Result<(), SystemError> {
+        let host = if let Place::There(id) = &place { id.node() } else { self.inner.id };
+        let (mut views, session) = (board(&self.inner).views(), self.states.borrow().session);
+        loop {
+            match select(pin!(notices.next()), pin!(views.changed())).await {
+                Either::Left((notice, _)) => {
+                    let Some(Notice { progress, checked }) = notice.transpose()? else { return Ok(()) };
+                    if checked > 0 {
+                        self.publish(State { session, place: Some(place.clone()), progress, checked, error: None });
+                    }
+                }
+                Either::Right((changed, _)) => {
+                    changed.map_err(|_| SystemError::ShuttingDown)?;
+                    if owner_of(&self.inner, &self.route.id).is_some_and(|owner| owner != host) {
+                        return Ok(());
+                    }
+                    // A member that was cut off may have had the entity.
+                    self.wishes.send_modify(|wishes| wishes.check += 1);
+                }
+            }
+        }
+    }
+
+    fn publish(&self, state: State) {
+        let outline =
+            |state: &State| (state.session, state.place.is_some(), state.progress.doubts, state.progress.loads);
+        self.shifted.send_if_modified(|known| outline(&std::mem::replace(known, state.clone())) != outline(&state));
+        self.states.send_replace(state);
+    }
+}
+
+/// Returns the methods and the updates for a new watch, which knows no user yet.
+fn begin_attempt(wishes: &Sender<Wishes>, heartbeat: Duration) -> (Vec<u64>, Streaming<Update>) {
+    let (mut methods, mut attempt) = (Vec::new(), 0);
+    wishes.send_modify(|wishes| {
+        wishes.attempt += 1;
+        wishes.unsent = wishes.users.keys().cloned().collect();
+        (methods, attempt) = (wishes.methods.iter().copied().collect(), wishes.attempt);
+    });
+    let updates = stream::unfold((wishes.clone(), 0), move |(wishes, sent_check)| async move {
+        let has_news = |now: &Wishes| now.attempt != attempt || now.check > sent_check || !now.unsent.is_empty();
+        // A stream that stands still for too long would end.
+        drop(timeout(heartbeat, wishes.subscribe().wait_for(has_news)).await);
+        let mut update = None;
+        wishes.send_if_modified(|now| {
+            update = (now.attempt == attempt).then(|| now.take_update(sent_check));
+            false
+        });
+        let sent_check = sent_check.max(update.as_ref()?.check);
+        Some((update?, (wishes, sent_check)))
+    });
+    (methods, Streaming::new(updates))
+}

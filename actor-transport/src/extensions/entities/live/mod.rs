@@ -1,0 +1,12 @@
+//! Live values, and followers of logs.
+//!
+//! A node with subscribers watches the entity: the entity's node reports that something was committed, and learns who is
+//! present (`watch.rs`, `feed.rs`). The subscribers' node then reads the entity with an ordinary call, once for all equal
+//! subscriptions (`shared.rs`). So versions, permissions and commits work as for any call.
+
+pub(crate) mod feed;
+mod follow;
+pub(crate) mod shared;
+pub(crate) mod values;
+pub(crate) mod watch;
+pub(crate) mod weak_table;

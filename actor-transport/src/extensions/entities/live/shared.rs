@@ -1,0 +1,194 @@
+//! One evaluation of a live method for all equal subscriptions of a node.
+
+use std::{any::Any, fmt, pin::pin, sync::Arc, time::Duration};
+
+use actor_core::{ActorId, BoxFuture, MethodInfo, Pauses, Place, SystemError};
+use bytes::Bytes;
+use tokio::{
+    sync::watch::{Receiver, Sender, channel},
+    time::{sleep, timeout},
+};
+
+use super::{
+    feed::{Feed, Visit, is_transient},
+    weak_table::WeakTable,
+};
+use crate::node::{Node, extension::Extension, runtimes::before};
+
+/// What a subscriber asks for.
+#[derive(Debug)]
+pub struct LiveRequest {
+    /// The id of the entity.
+    pub entity: ActorId,
+    /// The method that is evaluated.
+    pub method: &'static MethodInfo,
+    /// Equal for subscriptions that may share their values: the arguments, the encoding, and who asks.
+    pub key: Vec<u8>,
+    /// Who is present through the subscription.
+    pub user: Option<Arc<str>>,
+    /// The time for the first value.
+    pub timeout: Duration,
+}
+
+impl LiveRequest {
+    /// Returns `true` if the method, or one that it waits for, can see who asks. Others have to be called without metadata.
+    #[must_use]
+    pub fn is_personal(method: &MethodInfo) -> bool {
+        method.uses_context() || method.is_async() || method.result().contains("Delegated")
+    }
+}
+
+/// The result of an evaluation.
+pub struct LiveValue {
+    /// The encoded result. Subscribers are notified when it changes.
+    pub bytes: Bytes,
+    /// What else they need.
+    pub attached: Box<dyn Any + Send + Sync>,
+}
+
+impl fmt::Debug for LiveValue {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("LiveValue").field(&self.bytes).finish()
+    }
+}
+
+/// Calls a live method at one place.
+pub(super) type Evaluate = Box<dyn FnMut(&Place<Node>) -> BoxFuture<'static, Result<LiveValue, SystemError>> + Send>;
+
+/// The queries of a node, by their feeds, methods and keys. A query's task ends with its last subscriber.
+#[derive(Default)]
+pub(crate) struct Queries(WeakTable<(usize, u64, Vec<u8>), SharedQuery>);
+
+impl Extension for Queries {}
+
+struct SharedQuery {
+    /// Keeps the address in the key from being used again.
+    _feed: Arc<Feed>,
+    latest: Receiver<Latest>,
+    /// Apart from the value, so that a new subscriber wakes no others.
+    status: Receiver<Status>,
+}
+
+/// An error is the last thing that a query reports.
+type Latest = Option<Result<Arc<LiveValue>, SystemError>>;
+
+#[derive(Default)]
+struct Status {
+    /// The value is as new as this check of the feed demands.
+    checked: u64,
+    /// Why the last evaluation has failed.
+    error: Option<SystemError>,
+}
+
+/// The values of a live method after the first one.
+pub struct LiveSubscription {
+    latest: Receiver<Latest>,
+    last: Arc<LiveValue>,
+    _query: Arc<SharedQuery>,
+    _visit: Visit,
+}
+
+impl Node {
+    /// Subscribes to a live method, and returns its first value. For gateways to other protocols.
+    #[doc(hidden)]
+    pub async fn subscribe_live(
+        &self,
+        request: LiveRequest,
+        evaluate: Evaluate,
+    ) -> Result<(Arc<LiveValue>, LiveSubscription), SystemError> {
+        let LiveRequest { entity, method, key, user, timeout: time } = request;
+        let visit = Visit::begin(&self.inner, entity, method, user)?;
+        let key = (Arc::as_ptr(&visit.feed) as usize, method.hash(), key);
+        let is_running =
+            |query: &SharedQuery| query.latest.has_changed().is_ok() && !matches!(*query.latest.borrow(), Some(Err(_)));
+        let query = Queries::of(&self.inner).0.get_or_add(key, is_running, || {
+            let ((values, latest), (statuses, status)) = (channel(None), channel(Status::default()));
+            let task = Evaluating { feed: visit.feed.clone(), method, first_check: visit.check, values, statuses };
+            self.inner.clone().run_until_closed(|_| async move {
+                if let Some(error) = before(pin!(task.values.closed()), task.run(evaluate)).await {
+                    task.values.send_replace(Some(Err(error)));
+                }
+            });
+            SharedQuery { _feed: visit.feed.clone(), latest, status }
+        });
+        let mut status = query.status.clone();
+        let is_checked =
+            timeout(time, status.wait_for(|status| status.checked >= visit.check)).await.map(|now| now.is_ok());
+        let late = |_| query.status.borrow().error.clone().unwrap_or_else(|| visit.feed.state.borrow().late(time));
+        let (is_checked, mut latest) = (is_checked.map_err(late)?, query.latest.clone());
+        let first = latest.borrow_and_update().clone().filter(|first| is_checked || first.is_err());
+        let first = first.unwrap_or(Err(SystemError::ShuttingDown))?;
+        Ok((first.clone(), LiveSubscription { latest, last: first, _query: query, _visit: visit }))
+    }
+}
+
+impl LiveSubscription {
+    /// Waits for a value that differs from the last one.
+    ///
+    /// # Errors
+    /// If the subscription has ended.
+    pub async fn next(&mut self) -> Result<Arc<LiveValue>, SystemError> {
+        loop {
+            self.latest.changed().await.map_err(|_| SystemError::ShuttingDown)?;
+            let next = self.latest.borrow_and_update().clone().unwrap_or(Err(SystemError::ShuttingDown))?;
+            if std::mem::replace(&mut self.last, next.clone()).bytes != next.bytes {
+                return Ok(next);
+            }
+        }
+    }
+}
+
+impl fmt::Debug for LiveSubscription {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("LiveSubscription").field("last", &self.last).finish_non_exhaustive()
+    }
+}
+
+/// The task of a query.
+struct Evaluating {
+    feed: Arc<Feed>,
+    method: &'static MethodInfo,
+    first_check: u64,
+    values: Sender<Latest>,
+    statuses: Sender<Status>,
+}
+
+impl Evaluating {
+    /// Evaluates the method after each change, one evaluation at a time. Returns why that has to end.
+    async fn run(&self, mut evaluate: Evaluate) -> SystemError {
+        let (mut states, mut shifts) = (self.feed.state.clone(), self.feed.shifts.clone());
+        let (mut evaluated, mut pauses) = (None, Pauses::OF_CALLS);
+        while states.has_changed().is_ok() {
+            let state = states.borrow_and_update().clone();
+            let Some(place) = state.place.as_ref().filter(|_| state.checked >= self.first_check) else {
+                let _ = states.changed().await;
+                continue;
+            };
+            let visits = self.method.uses_context().then_some(state.progress.visits);
+            let version = Some((state.session, state.progress.commits, state.progress.doubts, visits));
+            if evaluated != version {
+                let mut moved = pin!(async { drop(shifts.wait_for(|now| now.session != state.session).await) });
+                match before(moved.as_mut(), evaluate(place)).await {
+                    Some(Ok(value)) => self.publish(value),
+                    Some(Err(error)) if !is_transient(&error) => return error,
+                    Some(Err(error)) => {
+                        self.statuses.send_modify(|status| status.error = Some(error));
+                        before(moved, sleep(pauses.take())).await;
+                        continue;
+                    }
+                    None => continue,
+                }
+                (evaluated, pauses) = (version, Pauses::OF_CALLS);
+            }
+            self.statuses.send_replace(Status { checked: state.checked, error: None });
+            let _ = states.changed().await;
+        }
+        states.borrow().end()
+    }
+
+    fn publish(&self, value: LiveValue) {
+        if !matches!(&*self.values.borrow(), Some(Ok(known)) if known.bytes == value.bytes) {
+            self.values.send_replace(Some(Ok(Arc::new(value))));
+        }
+    }
+}

@@ -1,0 +1,160 @@
+//! The operation by which a node watches an entity: a stream in each direction.
+
+use std::{pin::pin, sync::Arc};
+
+use actor_core::{
+    ActorId, ActorSystem, AnyLocal, As, InvocationDecoder, InvocationEncoder, Place, RemoteCall, ResultHandler,
+    SystemError,
+};
+use actor_entity::{EntityId, Progress};
+use bytes::Bytes;
+use futures_util::{
+    future::{Either, select},
+    stream,
+};
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    Streaming,
+    extensions::entities::{
+        line::Destination,
+        lookup::number,
+        names::moving,
+        route::ask_at_entity,
+        table::{Entities, Whereabouts},
+        types::with_current_kind,
+    },
+    node::{
+        Inner, Link, Node,
+        calls::{
+            arguments::{NodeDecoder, NodeEncoder},
+            operation::{Handler, NODE_INSTANCE, Permission},
+            reply::NodeReply,
+        },
+        extension::Extension,
+    },
+};
+
+/// A peer may watch an entity if it may call a method that it subscribes to.
+static WATCH: Permission = Permission::new("distributed_actor::Node::watch_entity");
+
+/// The users that may be present at one entity through one node, and the bytes of each name.
+const USERS_MAX: usize = 100_000;
+const USER_LENGTH_MAX: usize = 4096;
+/// The methods that a request may name.
+const METHODS_MAX: usize = 64;
+
+#[derive(Serialize, Deserialize)]
+struct Request {
+    kind: String,
+    key: String,
+    /// The hashes of the methods that the node subscribes to.
+    methods: Vec<u64>,
+    updates: Streaming<Update>,
+}
+
+/// The entity's number on its node, and the notices.
+type Answer = (u64, Streaming<Notice>);
+
+/// From the subscribers' node. Each is answered with a notice.
+#[derive(Default, Serialize, Deserialize)]
+pub(super) struct Update {
+    /// Users, and whether each is present now.
+    pub(super) users: Vec<(String, bool)>,
+    /// Unless 0, asks for a check that no other node has had the entity. The numbers rise.
+    pub(super) check: u64,
+}
+
+/// From the entity's node.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Notice {
+    pub(super) progress: Progress,
+    /// The latest check that is done.
+    pub(super) checked: u64,
+}
+
+/// Returns the methods and the updates for one attempt to watch.
+pub(super) type Opening = Arc<dyn Fn() -> (Vec<u64>, Streaming<Update>) + Send + Sync>;
+
+/// Finds an entity, and watches it there. The notices end when it moves.
+pub(super) async fn open(
+    inner: &Arc<Inner>,
+    route: &Arc<Whereabouts>,
+    opening: Opening,
+) -> Result<(Place<Node>, Streaming<Notice>), SystemError> {
+    let call = RemoteCall::new(inner.settings.call_timeout);
+    let (node, id, asked) = (Node::without_guard(inner.clone()), route.id.clone(), call.clone());
+    let open = move |to| {
+        let (node, id, call, (methods, updates)) = (node.clone(), id.clone(), asked.clone(), opening());
+        Ok(async move {
+            let Destination::Actor(actor) = to else {
+                return watch(&node.inner, &id, updates).map(|(entity, notices)| (Place::Here(entity), notices));
+            };
+            let request = Request { kind: id.kind().into(), key: id.key().into(), methods, updates };
+            let (number, notices) = ask(&node, ActorId::new(actor.node(), NODE_INSTANCE), request, call).await?;
+            Ok((Place::There(ActorId::new(actor.node(), number)), notices))
+        })
+    };
+    ask_at_entity(inner, route.id.clone(), &call, open).await
+}
+
+async fn ask(node: &Node, host: ActorId, mut request: Request, call: RemoteCall) -> Result<Answer, SystemError> {
+    let mut arguments = NodeEncoder::default();
+    request.methods.truncate(METHODS_MAX);
+    arguments.record_argument(&request)?;
+    let answer = node.remote_call::<As<Answer, false>>(&host, WATCH.info(), arguments, call).await;
+    answer.map_err(|error| match error.into() {
+        // So a node of version 0.1.0 refuses an operation that it does not have.
+        SystemError::UnknownConstructor { .. } => SystemError::UnknownMethod { method: WATCH.info().name().into() },
+        error => error,
+    })
+}
+
+pub(crate) fn handler() -> Handler {
+    let serve = |link: &Arc<Link>, body: &Bytes, reply: NodeReply| match serve(link, body) {
+        Ok(answer) => reply.on_return(&answer),
+        Err(error) => reply.fail(error),
+    };
+    Handler { name: WATCH.info().name(), serve: Box::new(serve) }
+}
+
+fn serve(link: &Arc<Link>, body: &Bytes) -> Result<Answer, SystemError> {
+    let mut decoder = NodeDecoder::of_peer(body.clone(), link.clone());
+    let Request { kind, key, methods, updates } =
+        decoder.next_argument().map_err(|error| decoder.failure(WATCH.info(), &error))?;
+    let id = with_current_kind(&link.inner, EntityId::new(&kind, &key));
+    let (entity, notices) = watch(&link.inner, &id, updates)?;
+    let mut allowed = Err(SystemError::UnknownMethod { method: format!("a live method of {id}").into() });
+    for method in methods.iter().take(METHODS_MAX).filter_map(|hash| entity.method(*hash)) {
+        allowed = allowed.or_else(|_| link.may_call(method));
+    }
+    allowed.map(|()| (number(&link.inner, &id, &entity).instance(), notices))
+}
+
+/// Watches an entity of this node. No update is read before the notices are.
+fn watch(
+    inner: &Inner,
+    id: &EntityId,
+    updates: Streaming<Update>,
+) -> Result<(AnyLocal<Node>, Streaming<Notice>), SystemError> {
+    let host = Entities::of(inner).host(id.kind());
+    let (entity, watch) = host.and_then(|host| host.watch(id.key())).ok_or_else(|| moving(id))?;
+    let notices = stream::unfold((watch, updates, 0), |(mut watch, mut updates, mut checked)| async move {
+        let update = match select(pin!(updates.next()), pin!(watch.changed())).await {
+            Either::Left((update, _)) => update?.ok()?,
+            Either::Right(_) => Update::default(),
+        };
+        let users = update.users.into_iter().filter(|(user, _)| user.len() <= USER_LENGTH_MAX);
+        let count = watch.set_present(users.map(|(user, is_present)| (user.into(), is_present)));
+        if update.check > 0 {
+            watch.check().await;
+            checked = update.check;
+        }
+        let notice = match count {
+            ..=USERS_MAX => Ok(Notice { progress: watch.progress()?, checked }),
+            _ => Err(SystemError::Overloaded { what: format!("more than {USERS_MAX} users are present").into() }),
+        };
+        Some((notice, (watch, updates, checked)))
+    });
+    Ok((entity, Streaming::from_results(notices)))
+}
