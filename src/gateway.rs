@@ -1,4 +1,4 @@
 pub use actor_gateway::{
-    Client, ErrorStatus, Gateway, GatewayError, GatewayHandle, GrpcContract, GrpcEvent, GrpcMetadata, GrpcResponse,
-    GrpcService, GrpcStatus,
+    Admission, Client, Denied, ErrorStatus, Gateway, GatewayError, GatewayHandle, GatewayService, GrpcContract,
+    GrpcEvent, GrpcMetadata, GrpcResponse, GrpcService, GrpcStatus,
 };

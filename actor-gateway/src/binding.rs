@@ -7,6 +7,8 @@ use prost_reflect::{
 };
 
 use crate::{
+    failure::ErrorForm,
+    json::Layout,
     method::{Method, STATUS, Signature},
     names::plain,
     pool::STANDARD,
@@ -63,7 +65,8 @@ pub(crate) fn bind(
         )?,
         None => Vec::new(),
     };
-    Ok(Method { info, rpc: rpc.name().into(), parameters, written: None, value, errors })
+    let error_form = ErrorForm::new(schema.error(), Layout::default());
+    Ok(Method { info, rpc: rpc.name().into(), parameters, written: None, value, errors, error_form })
 }
 
 /// Finds the messages that can hold an error: those with the name of its type or its method, and the status itself.
@@ -405,8 +408,8 @@ fn no_field(member: &Member, message: &MessageDescriptor) -> String {
 
 fn find_value(variant: &Member, values: &EnumDescriptor) -> Result<u32, String> {
     // `VERY_LARGE` and `SIZE_VERY_LARGE` are both common.
-    let names = [plain(variant.name()), plain(&format!("{}{}", values.name(), variant.name()))];
-    let value = values.values().find(|value| names.contains(&plain(value.name())));
+    let mut names = variant.names.iter().map(|name| [plain(name), plain(&format!("{}{name}", values.name()))]);
+    let value = names.find_map(|names| values.values().find(|value| names.contains(&plain(value.name()))));
     value.map(|value| value.number().cast_unsigned()).ok_or_else(|| {
         let names: Vec<_> = values.values().map(|value| value.name().to_owned()).collect();
         format!("{} has no value `{}`, but {}", values.full_name(), variant.name(), names.join(", "))

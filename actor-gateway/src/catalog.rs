@@ -38,14 +38,22 @@ pub(crate) struct Catalog {
 /// An actor, as its gRPC clients see it.
 pub(crate) struct Service {
     /// The name under which the actor is registered.
-    name: String,
+    pub(crate) name: String,
     id: ActorId,
     pub(crate) full_name: String,
     methods: Vec<Arc<Method>>,
     /// The methods that gRPC cannot call: their names in gRPC, and why.
     refused: Vec<(&'static MethodInfo, String, String)>,
     contract: Option<ServiceDescriptor>,
-    generated: OnceLock<Option<ServiceDescriptor>>,
+    generated: OnceLock<Result<ServiceDescriptor, String>>,
+}
+
+/// The method that the path of a gRPC call leads to.
+pub(crate) struct Target {
+    /// For entities, one that stands for all.
+    pub(crate) actor: NamedActor,
+    pub(crate) service: Arc<Service>,
+    pub(crate) method: Arc<Method>,
 }
 
 impl Catalog {
@@ -59,6 +67,9 @@ impl Catalog {
         for (name, contract) in &self.settings.contracts {
             let checked = match self.actor(name) {
                 _ if !served.insert(&contract.name) => Err("it is served twice".into()),
+                _ if self.settings.entities.contains_key(name) => {
+                    Err("a contract has no place for an entity's key".into())
+                }
                 Some(actor) => self.describe(&contract.name, name, &actor).map(drop),
                 // Such an actor may appear later.
                 None if self.settings.references.contains_key(name) => contract.service().map(drop),
@@ -73,7 +84,7 @@ impl Catalog {
                 && types.insert(actor.methods().iter().map(|(info, _)| info.hash()).collect::<Vec<_>>())
                 && let Ok(service) = self.describe(&full_name, &name, &actor)
             {
-                service.descriptor();
+                service.described().map_err(|why| (full_name, why.clone()))?;
             }
         }
         Ok(())
@@ -112,7 +123,7 @@ impl Catalog {
     }
 
     /// Returns the method that a client calls by the path `service/method`.
-    pub(crate) fn target(&self, client: &Client, path: &str) -> Result<(NamedActor, Arc<Method>), Failure> {
+    pub(crate) fn target(&self, client: &Client, path: &str) -> Result<Target, Failure> {
         let unknown = || Failure::new(Code::Unimplemented, format_args!("the gateway exposes no method `{path}`"));
         let (full_name, rpc) = path.rsplit_once('/').ok_or_else(unknown)?;
         let known = self.known(full_name).and_then(|service| Some((self.actor(&service.name)?, service)));
@@ -127,7 +138,7 @@ impl Catalog {
         };
         let may_call = |info| self.settings.access.allows(client, &service.name, info);
         if let Some(method) = service.methods.iter().find(|method| method.rpc == rpc && may_call(method.info)) {
-            return Ok((actor, method.clone()));
+            return Ok(Target { actor, method: method.clone(), service: service.clone() });
         }
         let refused = service.refused.iter().find(|(info, name, _)| name == rpc && may_call(info));
         let refuse = |why| Failure::new(Code::Unimplemented, format_args!("gRPC cannot call `{rpc}`: {why}"));
@@ -183,7 +194,8 @@ impl Catalog {
         }
         let contract =
             self.settings.contracts.iter().map(|(_, contract)| contract).find(|known| known.name == full_name);
-        let service = Service::new(&self.node, (name, actor), full_name, contract);
+        let service =
+            Service::new(&self.node, (name, actor), full_name, contract, self.settings.entities.contains_key(name));
         let service =
             Arc::new(service.inspect_err(|why| tracing::warn!(actor = name, why, "cannot serve its contract"))?);
         let mut known = self.known.write().unwrap_or_else(PoisonError::into_inner);
@@ -201,6 +213,7 @@ impl Service {
         (name, actor): (&str, &NamedActor),
         full_name: &str,
         contract: Option<&GrpcContract>,
+        is_keyed: bool,
     ) -> Result<Self, String> {
         let mut all: Vec<_> = actor.methods().into_iter().map(|(info, types)| (info, node.schema(types))).collect();
         // The actor's own method is the first one with its name.
@@ -215,12 +228,8 @@ impl Service {
                 rpc = format!("{rpc}_{}", number(info.method()));
             }
             let package = full_name.rsplit_once('.').unwrap_or_default().0;
-            match Method::new(
-                info,
-                schema,
-                rpc.clone(),
-                format!("{package}.{}", message_name(full_name, &rpc, "Error")),
-            ) {
+            let error = format!("{package}.{}", message_name(full_name, &rpc, "Error"));
+            match Method::new(info, schema, rpc.clone(), error, is_keyed) {
                 Ok(method) => methods.push(Arc::new(method)),
                 Err(why) => {
                     tracing::warn!(actor = name, method = info.method(), why, "not callable with gRPC");
@@ -242,11 +251,15 @@ impl Service {
 
     /// Describes the service and its messages.
     pub(crate) fn descriptor(&self) -> Option<&ServiceDescriptor> {
+        self.described().ok()
+    }
+
+    fn described(&self) -> Result<&ServiceDescriptor, &String> {
         let generate = || {
             let report = |why: &String| tracing::error!(actor = self.name, why, "its gRPC service cannot be described");
-            describe(&self.full_name, &self.methods).inspect_err(report).ok()
+            describe(&self.full_name, &self.methods).inspect_err(report)
         };
-        self.contract.as_ref().or_else(|| self.generated.get_or_init(generate).as_ref())
+        self.contract.as_ref().map_or_else(|| self.generated.get_or_init(generate).as_ref(), Ok)
     }
 
     /// Returns the service with some of its methods.

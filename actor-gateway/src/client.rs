@@ -1,12 +1,16 @@
 //! What the gateway knows of a client, and what the client may do.
 
-use std::{fmt, net::SocketAddr, sync::Arc};
+use std::{
+    fmt,
+    net::{Ipv4Addr, SocketAddr},
+    sync::Arc,
+};
 
 use actor_core::{CallScope, MethodInfo, NodeId, Peer, catch_panic};
-use axum::http::{HeaderMap, header};
+use axum::http::{HeaderMap, Method as Verb, Request, header};
 use tonic::Code;
 
-use crate::failure::Failure;
+use crate::{failure::Failure, web::query};
 
 /// A client that calls a method through a gateway: see [`Gateway::authorize`](crate::Gateway::authorize).
 #[derive(Clone)]
@@ -40,11 +44,15 @@ impl Client {
     }
 
     /// Describes the client of one request.
-    pub(crate) fn with_token(mut self, headers: &HeaderMap) -> Self {
-        let header = headers.get(header::AUTHORIZATION).and_then(|header| header.to_str().ok());
+    pub(crate) fn with_token<B>(mut self, request: &Request<B>) -> Self {
+        let header = request.headers().get(header::AUTHORIZATION).and_then(|header| header.to_str().ok());
         self.token = header
             .and_then(|header| header.split_once(' '))
             .and_then(|(scheme, token)| scheme.eq_ignore_ascii_case("bearer").then(|| token.trim().into()));
+        // `EventSource` cannot send headers.
+        if self.token.is_none() && request.method() == Verb::GET {
+            self.token = query::value(request.uri().query(), "access_token").map(Into::into);
+        }
         self
     }
 }
@@ -66,6 +74,10 @@ pub(crate) struct Access {
     pub(crate) authorize: Option<Authorize>,
     /// The web sites whose pages may call.
     pub(crate) origins: Vec<Box<str>>,
+    /// `true` if a hook admits requests.
+    pub(crate) has_hook: bool,
+    /// `true` if the gateway is a part of another server.
+    pub(crate) is_mounted: bool,
 }
 
 impl Access {
@@ -88,10 +100,39 @@ impl Access {
     pub(crate) fn check_site(&self, headers: &HeaderMap) -> Result<(), Failure> {
         let Some(origin) = headers.get(header::ORIGIN) else { return Ok(()) };
         let origin = String::from_utf8_lossy(origin.as_bytes());
-        if self.origins.iter().any(|known| **known == *"*" || is_same_site(known, &origin)) {
+        // Any site can give its own name the gateway's address. Its pages then look like the gateway's own, but have no
+        // credentials. So this alone does not admit them to a gateway that asks for none.
+        let host = headers.get(header::HOST).and_then(|host| host.to_str().ok());
+        let is_own = match headers.get("sec-fetch-site") {
+            Some(site) => site == "same-origin",
+            None => origin.split_once("://").is_some_and(|(_, own)| Some(own) == host),
+        };
+        if (is_own && (self.has_hook || self.is_mounted))
+            || self.origins.iter().any(|known| **known == *"*")
+            || self.lists(origin.as_bytes())
+        {
             return Ok(());
         }
         Err(Failure::new(Code::PermissionDenied, format_args!("the gateway is closed to web pages of {origin}")))
+    }
+
+    /// Returns `true` for a site that is allowed by its name.
+    pub(crate) fn lists(&self, origin: &[u8]) -> bool {
+        self.origins.iter().any(|known| is_same_site(known, &String::from_utf8_lossy(origin)))
+    }
+
+    /// Refuses the `GET` of a web page that has not named its site, as it need not for an image or a script.
+    pub(crate) fn check_read(&self, headers: &HeaderMap) -> Result<(), Failure> {
+        let is_foreign = headers.get("sec-fetch-site").is_some_and(|site| site == "cross-site" || site == "same-site");
+        // A site that has given its own name the address of this machine.
+        let host = headers.get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
+        let name = host.rsplit_once(':').map_or(host, |(name, _)| name);
+        let is_renamed = name.contains('.') && !name.ends_with(".localhost") && name.parse::<Ipv4Addr>().is_err();
+        let is_open = !self.has_hook && self.tokens.is_empty();
+        if !headers.contains_key(header::ORIGIN) && (is_foreign || (is_renamed && is_open)) {
+            return Err(Failure::new(Code::PermissionDenied, "the gateway is closed to web pages of other sites"));
+        }
+        Ok(())
     }
 
     /// Returns a site that no browser would send.

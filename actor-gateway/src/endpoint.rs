@@ -8,22 +8,36 @@ use std::{
 use actor_core::{ActorId, MethodInfo, MethodSchema, MethodTypes, Schema, Shape};
 use actor_transport::{NamedActor, Node};
 
-use crate::json::{FORMS, JsonParameter, Layout};
+use crate::{
+    failure::ErrorForm,
+    json::{FORMS, JsonParameter, Layout},
+};
 
-/// Endpoints that are kept. If there are more, all are forgotten, and made again when they are needed.
+/// Actors whose endpoints are kept. If there are more, all are forgotten, and made again when they are needed.
 const KNOWN_MAX: usize = 10_000;
 
-/// The endpoints that were used, by their paths, each with the actor that had the name then.
+/// The endpoints that were used, by the names of their actors, each with the actor that had the name then.
 #[derive(Default)]
 pub(crate) struct Endpoints(RwLock<HashMap<Box<str>, Known>>);
 
-type Known = (ActorId, Arc<Endpoint>);
+type Known = (ActorId, Vec<Arc<Endpoint>>);
+
+/// A method in a description of the gateway.
+pub(crate) struct Listed {
+    /// The name under which its actor is exposed.
+    pub(crate) name: String,
+    /// `true` if the name stands for entities that are called by key.
+    pub(crate) is_keyed: bool,
+    pub(crate) is_entity: bool,
+    pub(crate) endpoint: Arc<Endpoint>,
+}
 
 impl Endpoints {
-    /// Returns the method at `path`, which is the name of `actor`, a slash, and `method`.
-    pub(crate) fn find(&self, node: &Node, actor: &NamedActor, path: &str, method: &str) -> Option<Arc<Endpoint>> {
-        if let Some((id, endpoint)) = self.0.read().unwrap_or_else(PoisonError::into_inner).get(path)
+    /// Returns a method of the actor that is exposed as `name`.
+    pub(crate) fn find(&self, node: &Node, actor: &NamedActor, name: &str, method: &str) -> Option<Arc<Endpoint>> {
+        if let Some((id, endpoints)) = self.0.read().unwrap_or_else(PoisonError::into_inner).get(name)
             && *id == actor.id()
+            && let Some(endpoint) = endpoints.iter().find(|endpoint| endpoint.info.method() == method)
         {
             return Some(endpoint.clone());
         }
@@ -34,7 +48,11 @@ impl Endpoints {
         if known.len() >= KNOWN_MAX {
             known.clear();
         }
-        known.insert(path.into(), (actor.id(), endpoint.clone()));
+        let (id, endpoints) = known.entry(name.into()).or_insert((actor.id(), Vec::new()));
+        if std::mem::replace(id, actor.id()) != actor.id() {
+            endpoints.clear();
+        }
+        endpoints.push(endpoint.clone());
         Some(endpoint)
     }
 }
@@ -52,7 +70,8 @@ pub(crate) struct Endpoint {
     pub(crate) item_out: Option<u32>,
     /// The layout of the result, or of its items.
     pub(crate) value: Layout,
-    pub(crate) error: Option<Layout>,
+    pub(crate) has_error: bool,
+    pub(crate) error: ErrorForm,
 }
 
 impl Endpoint {
@@ -61,13 +80,19 @@ impl Endpoint {
         let both = || compact.parameters().zip(schema.parameters()).map(|((_, compact), (_, json))| (compact, json));
         let items_in = both().map(|(compact, json)| item(compact, json)).collect();
         let is_optional = |schema| matches!(whole(schema), Shape::Option(_) | Shape::Unit);
+        let item_out = item(compact.value(), schema.value());
+        let has_cursors = item_out.is_some_and(|item| match schema.value().shape(item) {
+            Shape::Tuple(parts) => parts.len() == 2 && is_cursor(schema.value(), parts[0]),
+            _ => false,
+        });
+        let follows = has_cursors && !info.is_exclusive() && both().filter(|(_, json)| is_cursor(json, 0)).count() == 1;
         let parameters = (info.parameters().iter().zip(both()))
             .map(|(parameter, (compact, json))| JsonParameter {
                 name: parameter.name,
                 is_optional: is_optional(json) || is_optional(compact),
+                is_cursor: follows && is_cursor(json, 0),
             })
             .collect();
-        let item_out = item(compact.value(), schema.value());
 
         let results = [compact.value(), compact.error()];
         let mut shapes = compact.parameters().map(|(_, schema)| schema).chain(results).flat_map(Schema::shapes);
@@ -78,10 +103,31 @@ impl Endpoint {
             (streams.count() > item_out.iter().len()).then_some("its result contains a stream inside another value")
         };
         let has_error = !matches!(compact.error().shape(0), Shape::Opaque(name) if **name == *"Never");
-        let error = has_error.then(|| Layout::new(schema.error(), 0));
+        let error = ErrorForm::new(compact.error(), Layout::new(schema.error(), 0));
         let value = Layout::new(schema.value(), item_out.unwrap_or(0));
-        Self { info, refusal, schema, parameters, items_in, item_out, value, error }
+        Self { info, refusal, schema, parameters, items_in, item_out, value, has_error, error }
     }
+
+    pub(crate) fn takes_stream(&self) -> bool {
+        self.items_in.iter().any(Option::is_some)
+    }
+
+    /// Returns `true` if the method takes `&self`, and can be called again with the same arguments.
+    pub(crate) fn is_read(&self) -> bool {
+        !self.info.is_exclusive() && !self.takes_stream()
+    }
+
+    /// Returns the name of the parameter from which the method follows a log.
+    pub(crate) fn cursor(&self) -> Option<&'static str> {
+        self.parameters.iter().find(|parameter| parameter.is_cursor).map(|parameter| parameter.name)
+    }
+}
+
+/// Returns `true` for the cursor of a log, or an option of it. Gateways are also built without that type.
+fn is_cursor(schema: &Schema, at: u32) -> bool {
+    let name = schema.type_name(at).unwrap_or_default();
+    let name = name.strip_prefix("core::option::Option<").and_then(|name| name.strip_suffix('>')).unwrap_or(name);
+    name.starts_with("actor_entity::") && name.ends_with("::Cursor")
 }
 
 /// Returns the node of the items in `json`, if the type is a stream.

@@ -2,7 +2,7 @@
 
 use std::{any::Any, sync::Arc};
 
-use actor_core::catch_panic;
+use actor_core::{CallError, catch_panic};
 use axum::http::{HeaderName, HeaderValue, StatusCode};
 use tonic::Code;
 
@@ -99,7 +99,11 @@ pub(crate) struct Statuses(Vec<Choose>);
 
 impl Statuses {
     pub(crate) fn add<E: 'static>(&mut self, choose: impl Fn(&E) -> Option<ErrorStatus> + Send + Sync + 'static) {
-        self.0.push(Arc::new(move |error| choose(error.downcast_ref()?)));
+        self.0.push(Arc::new(move |error| match error.downcast_ref::<CallError<E>>() {
+            // A method passes on the error of a call that it has made.
+            Some(CallError::Actor(error)) => choose(error),
+            _ => choose(error.downcast_ref()?),
+        }));
     }
 
     pub(crate) fn is_empty(&self) -> bool {

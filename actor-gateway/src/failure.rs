@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 
-use actor_core::{Outcome, SystemError};
+use actor_core::{Outcome, Schema, SystemError};
 use actor_transport::Encoded;
 use axum::{
     body::{Body, Bytes},
@@ -15,10 +15,32 @@ use crate::{
     ErrorStatus,
     error_status::Statuses,
     json::{Layout, Style},
+    web::relayed,
 };
 
+const EXPIRED: &str = "the admission of the request has expired";
+
+/// Returns the error with which a stream ends when its admission expires.
+pub(crate) fn expiry() -> SystemError {
+    SystemError::Unauthorized { why: EXPIRED.into() }
+}
+
+/// What is needed to report the errors of a method.
+#[derive(Default)]
+pub(crate) struct ErrorForm {
+    layout: Layout,
+    /// Set if they can hold an error of the system.
+    relaying: Option<Schema>,
+}
+
+impl ErrorForm {
+    pub(crate) fn new(schema: &Schema, layout: Layout) -> Self {
+        Self { layout, relaying: relayed::may_hold(schema).then(|| schema.clone()) }
+    }
+}
+
 /// The error of a request.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct Failure {
     pub(crate) code: Code,
     /// The status in HTTP, if it is not the usual one for the code.
@@ -30,7 +52,7 @@ pub(crate) struct Failure {
 }
 
 /// The error that a method has returned.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct OwnError {
     /// The error in the form of its call.
     pub(crate) encoded: Bytes,
@@ -47,12 +69,11 @@ impl Failure {
     /// Creates the error of a request with another HTTP method than those that are `allowed`.
     pub(crate) fn wrong_verb(allowed: &'static str) -> Self {
         let failure = Self::new(Code::Unimplemented, format_args!("this path takes {allowed}"));
-        failure.with_http(StatusCode::METHOD_NOT_ALLOWED, header::ALLOW, allowed)
+        failure.with_http(StatusCode::METHOD_NOT_ALLOWED).with_header(header::ALLOW, allowed)
     }
 
-    /// Creates the error of a stream that is open when the gateway stops.
-    pub(crate) fn stopped(outcome: Outcome) -> Self {
-        Self { outcome, ..Self::new(Code::Unavailable, "the server is shutting down") }
+    pub(crate) fn expired() -> Self {
+        Self::new(Code::Unauthenticated, EXPIRED)
     }
 
     /// Creates the error of a method that ran, but whose result cannot be shown.
@@ -62,25 +83,27 @@ impl Failure {
     }
 
     /// Reports the method's own error.
-    pub(crate) fn of_method(error: Encoded, layout: Option<&Layout>, style: Style) -> Self {
+    pub(crate) fn of_method(error: Encoded, form: &ErrorForm, style: Style) -> Self {
         let (pieces, verdict) = error.report.map(|report| (report.json, report.verdict)).unwrap_or_default();
-        let json = match layout.unwrap_or(&Layout::default()).print(&pieces, style) {
+        let print = |style| form.layout.print(&pieces, style);
+        let json = match print(style) {
             Ok(json) if error.streams.is_empty() => json,
             Ok(_) => return Self::bad_result("the error contains a stream"),
             Err(why) => return Self::bad_result(why),
         };
-        let message = serde_json::from_str(&json).unwrap_or_else(|_| json.clone());
+        let text = print(Style { is_marked: false, ..style }).unwrap_or_default();
+        let message = serde_json::from_str(&text).unwrap_or(text);
+        let relayed = || relayed::find(form.relaying.as_ref()?, &print(Style::default()).ok()?);
+        let chosen = verdict.and_then(|verdict| verdict.downcast().ok()).map(|status| *status);
         let own = Some(Box::new(OwnError { encoded: error.body, json }));
         let failure = Self { outcome: Outcome::Executed, own, ..Self::new(Code::FailedPrecondition, message) };
-        failure.with_status(verdict.and_then(|verdict| verdict.downcast().ok()).map(|status| *status))
+        failure.with_status(chosen.or_else(|| relayed().as_ref().map(ErrorStatus::from)))
     }
 
-    /// Reports the error that ends a stream. The method that has returned the stream ran.
+    /// Reports the error that ends a stream, with the status that the application has chosen.
     pub(crate) fn of_stream(error: &SystemError, statuses: &Statuses) -> Self {
-        match error {
-            SystemError::ShuttingDown => Self::stopped(Outcome::Executed),
-            _ => Self { outcome: Outcome::Executed, ..Self::of_system(error) }.with_status(statuses.of(error)),
-        }
+        let is_ours = *error == SystemError::ShuttingDown || *error == expiry();
+        Self::from(error.clone()).with_status(if is_ours { None } else { statuses.of(error) })
     }
 
     pub(crate) fn of_system(error: &SystemError) -> Self {
@@ -96,6 +119,7 @@ impl Failure {
             SystemError::Deadline { .. } => Code::DeadlineExceeded,
             SystemError::Cancelled => Code::Cancelled,
             SystemError::Deadlock { .. } => Code::Aborted,
+            _ if relayed::was_unavailable(error) => Code::Unavailable,
             _ => match outcome {
                 Outcome::NotExecuted => Code::Unavailable,
                 Outcome::Unknown => Code::Unknown,
@@ -105,13 +129,20 @@ impl Failure {
         Self { outcome, ..Self::new(code, error) }
     }
 
-    /// Sets the status in HTTP, and the header that belongs to it.
-    pub(crate) fn with_http(mut self, status: StatusCode, name: HeaderName, value: &'static str) -> Self {
-        self.headers.push((name, HeaderValue::from_static(value)));
+    pub(crate) fn with_http(self, status: StatusCode) -> Self {
         Self { http: Some(status), ..self }
     }
 
-    fn with_status(self, status: Option<ErrorStatus>) -> Self {
+    pub(crate) fn with_header(mut self, name: HeaderName, value: &'static str) -> Self {
+        self.headers.push((name, HeaderValue::from_static(value)));
+        self
+    }
+
+    pub(crate) fn with_outcome(self, outcome: Outcome) -> Self {
+        Self { outcome, ..self }
+    }
+
+    pub(crate) fn with_status(self, status: Option<ErrorStatus>) -> Self {
         let Some(ErrorStatus { code, http, message, headers }) = status else { return self };
         Self { code, http: Some(http), message: message.unwrap_or(self.message), headers, ..self }
     }
@@ -131,8 +162,13 @@ impl Failure {
         format!(r#"{{{error}"message":{},"outcome":"{}"}}"#, json!(self.message), self.outcome())
     }
 
-    pub(crate) fn to_response(&self) -> Response<Body> {
-        let status = self.http.unwrap_or(match self.code {
+    /// Returns `true` if a read may succeed when it is sent again.
+    pub(crate) fn is_transient(&self) -> bool {
+        self.own.is_none() && (matches!(self.status().as_u16(), 503 | 504) || self.code == Code::Unknown)
+    }
+
+    pub(crate) fn status(&self) -> StatusCode {
+        self.http.unwrap_or(match self.code {
             Code::InvalidArgument => StatusCode::BAD_REQUEST,
             Code::Unauthenticated => StatusCode::UNAUTHORIZED,
             Code::PermissionDenied => StatusCode::FORBIDDEN,
@@ -144,8 +180,11 @@ impl Failure {
             Code::DeadlineExceeded => StatusCode::GATEWAY_TIMEOUT,
             Code::Cancelled => StatusCode::REQUEST_TIMEOUT,
             _ => StatusCode::INTERNAL_SERVER_ERROR,
-        });
-        let mut response = Response::new(Body::from(self.to_json()));
+        })
+    }
+
+    pub(crate) fn to_response(&self) -> Response<Body> {
+        let (status, mut response) = (self.status(), Response::new(Body::from(self.to_json())));
         *response.status_mut() = status;
         response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
         if status == StatusCode::UNAUTHORIZED {
@@ -153,5 +192,17 @@ impl Failure {
         }
         response.headers_mut().extend(axum::http::HeaderMap::from_iter(self.headers.iter().cloned()));
         response
+    }
+}
+
+/// Reports the error that ends a stream. The method that has returned the stream ran.
+impl From<SystemError> for Failure {
+    fn from(error: SystemError) -> Self {
+        let failure = match error {
+            SystemError::ShuttingDown => Self::new(Code::Unavailable, "the server is shutting down"),
+            _ if error == expiry() => Self::expired(),
+            _ => Self::of_system(&error),
+        };
+        failure.with_outcome(Outcome::Executed)
     }
 }

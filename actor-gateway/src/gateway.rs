@@ -1,6 +1,10 @@
 //! The gateway that users build and start.
 
-use std::{collections::BTreeMap, fmt, io, net::SocketAddr, sync::Arc};
+use std::{
+    fmt, io,
+    net::{IpAddr, Ipv4Addr, SocketAddr},
+    sync::Arc,
+};
 
 use actor_core::{ActorRef, ActorSystem, AnyRef, MethodInfo, MethodList};
 use actor_transport::Node;
@@ -10,7 +14,21 @@ use tokio::{
     task::JoinHandle,
 };
 
-use crate::{Client, ErrorStatus, GrpcContract, client::Access, server, settings::Settings, shared::Shared, tls::Tls};
+use crate::{
+    Client, ErrorStatus, GrpcContract, http, server,
+    settings::Settings,
+    shared::Shared,
+    tls::Tls,
+    typescript,
+    web::{
+        admission::{Admission, Denied},
+        hook::{HookThreads, hook},
+        service::GatewayService,
+    },
+};
+
+/// Stands for an address that is not known.
+const ANYWHERE: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::UNSPECIFIED), 0);
 
 /// A server through which programs in other languages call the actors of a node: with gRPC, and with HTTP and JSON.
 ///
@@ -36,19 +54,7 @@ impl Gateway {
     /// Creates a gateway to the actors of `node`. It does not keep the node open, and ends with it.
     #[must_use]
     pub fn new(node: &Node) -> Self {
-        let access = Access::default();
-        let settings = Settings {
-            exposed: None,
-            references: BTreeMap::new(),
-            contracts: Vec::new(),
-            body_max: 4 * 1024 * 1024,
-            requests_max: 1000,
-            streams_max: None,
-            statuses: Default::default(),
-            style: Default::default(),
-            access,
-            passed: Vec::new(),
-        };
+        let settings = Settings { body_max: 4 * 1024 * 1024, requests_max: 1000, ..Settings::default() };
         Self {
             node: node.unguarded(),
             settings,
@@ -92,8 +98,63 @@ impl Gateway {
         name: impl Into<String>,
         find: impl Fn() -> Option<ActorRef<A>> + Send + Sync + 'static,
     ) -> Self {
-        self.settings.references.insert(name.into(), Arc::new(move || find().map(AnyRef::new)));
+        let name = name.into();
+        self.settings.entities.remove(&name);
+        self.settings.references.insert(name, Arc::new(move || find().map(AnyRef::new)));
         self.settings.exposed.get_or_insert_default();
+        self
+    }
+
+    /// Exposes all entities of type `A` under this name, each by its key. Needs the feature `entities`.
+    ///
+    /// With the name `rooms`, a method is `POST /rooms/{key}/{method}`. One with `&self` also takes `GET`, and is live with
+    /// `Accept: text/event-stream`. In gRPC, each request has the field `key`.
+    ///
+    /// Unless the gateway listens on a loopback address, it also needs [`admit`](Self::admit). All actors whose names are
+    /// not listed become unreachable, as with [`expose`](Self::expose).
+    #[cfg(feature = "entities")]
+    #[must_use]
+    pub fn expose_entities<A>(self, name: impl Into<String>) -> Self
+    where
+        A: actor_core::DistributedActor<System = Node> + MethodList,
+    {
+        let (name, node) = (name.into(), self.node.clone());
+        let any = node.entity::<A>("");
+        let mut gateway = self.expose_found(name.clone(), move || Some(any.clone()));
+        let entities = crate::web::entities::Entities {
+            by_key: Arc::new(move |key| AnyRef::new(node.entity::<A>(key))),
+            by_id: |node, id| AnyRef::new(ActorRef::<A>::remote(node, id)),
+        };
+        gateway.settings.entities.insert(name, entities);
+        gateway
+    }
+
+    /// Sets the hook that admits each call, and says who makes it.
+    ///
+    /// The hook runs after [`bearer_token`](Self::bearer_token) and [`authorize`](Self::authorize), and before the actor is
+    /// loaded. If it panics, or takes longer than a call may, the request is refused. It is not asked for descriptions
+    /// such as `/client.ts`. It runs on threads of its own, and should not block them.
+    ///
+    /// With a hook, no [header](Self::pass_header) sets the metadata `user`, and web pages of the gateway's own origin may
+    /// call. Pages of the [allowed sites](Self::allow_origin) may send cookies.
+    ///
+    /// # Examples
+    /// ```
+    /// use distributed_actor::{Gateway, Node, gateway::{Admission, Denied}};
+    ///
+    /// # async fn user_of(_token: &str) -> Option<String> { None }
+    /// fn gateway(node: &Node) -> Gateway {
+    ///     Gateway::new(node).admit(async |request: &mut Admission| {
+    ///         let token = request.token().ok_or(Denied::Unauthenticated)?;
+    ///         let user = user_of(token).await.ok_or(Denied::Unauthenticated)?;
+    ///         request.set_metadata("user", user); // methods read `ctx.metadata("user")`
+    ///         Ok(())
+    ///     })
+    /// }
+    /// ```
+    #[must_use]
+    pub fn admit(mut self, admit: impl AsyncFn(&mut Admission) -> Result<(), Denied> + Send + Sync + 'static) -> Self {
+        (self.settings.hook, self.settings.access.has_hook) = (Some(hook(admit)), true);
         self
     }
 
@@ -161,6 +222,9 @@ impl Gateway {
     /// Without a status, an error is `FAILED_PRECONDITION` in gRPC, and 422 in HTTP. The same holds if `choose` returns
     /// `None` or panics. It runs on the gateway's node, wherever the actor lives.
     ///
+    /// It also applies to a `CallError<E>` that a method passes on. Without a status, a system's error that a method passes
+    /// on is 504 after a deadline, and 503 if the other actor is out of reach.
+    ///
     /// With [`SystemError`](actor_core::SystemError) as the type, it also applies to errors that end returned streams.
     ///
     /// # Examples
@@ -226,21 +290,18 @@ impl Gateway {
     /// # Errors
     /// - [`GatewayError::Listen`] if the address cannot be used.
     /// - [`GatewayError::Certificate`] if the certificate or its key cannot be used.
-    /// - [`GatewayError::Contract`] if an actor does not fit its [contract](Self::contract).
+    /// - [`GatewayError::Contract`] if an actor does not fit its [contract](Self::contract), or the descriptor that is
+    ///   generated for it is invalid.
     /// - [`GatewayError::EmptyToken`] if a bearer token is empty.
     /// - [`GatewayError::Origin`] if an [allowed origin](Self::allow_origin) is not a site.
     /// - [`GatewayError::NothingExposed`] if other machines can reach the address, and no name was
     ///   [exposed](Self::expose).
+    /// - [`GatewayError::NoAdmission`] if other machines can reach the address, and entities are exposed without
+    ///   [`admit`](Self::admit).
     ///
     /// # Panics
     /// Outside of a tokio runtime.
     pub async fn serve(self, address: impl ToSocketAddrs) -> Result<GatewayHandle, GatewayError> {
-        if self.settings.access.tokens.iter().any(|token| token.is_empty()) {
-            return Err(GatewayError::EmptyToken);
-        }
-        if let Some(origin) = self.settings.access.bad_site() {
-            return Err(GatewayError::Origin { origin: origin.into() });
-        }
         #[cfg(feature = "tls")]
         let tls = match &self.certificate {
             Some((chain, key)) => {
@@ -252,14 +313,64 @@ impl Gateway {
         let tls = Tls::Off;
         let listener = TcpListener::bind(address).await.map_err(GatewayError::Listen)?;
         let address = listener.local_addr().map_err(GatewayError::Listen)?;
-        if self.settings.exposed.is_none() && !address.ip().is_loopback() {
-            return Err(GatewayError::NothingExposed { address });
-        }
-        let shared = Shared::new(self.node, self.settings);
-        shared.catalog.check().map_err(|(service, why)| GatewayError::Contract { service, why })?;
+        let shared = self.start(address)?;
         let (stop, stopping) = watch::channel(false);
         let task = tokio::spawn(server::serve(listener, tls.clone(), shared, stopping));
         Ok(GatewayHandle { address, stop, task, tls })
+    }
+
+    /// Returns the gateway as a tower service, for a server that also has other routes.
+    ///
+    /// That server handles connections and TLS. Its own web pages may call. Clients have their addresses if axum adds
+    /// `ConnectInfo<SocketAddr>`. Most gRPC clients take no prefix, so mount it as the fallback for them.
+    ///
+    /// # Errors
+    /// Those of [`serve`](Self::serve), for an address that other machines can reach.
+    ///
+    /// # Panics
+    /// Outside of a tokio runtime.
+    ///
+    /// # Examples
+    /// ```
+    /// use distributed_actor::{Gateway, Node, gateway::GatewayError};
+    ///
+    /// fn routes(node: &Node) -> Result<axum::Router, GatewayError> {
+    ///     Ok(axum::Router::new().nest_service("/api", Gateway::new(node).expose("shop").into_service()?))
+    /// }
+    /// ```
+    pub fn into_service(mut self) -> Result<GatewayService, GatewayError> {
+        self.settings.access.is_mounted = true;
+        self.start(ANYWHERE).map(GatewayService::new)
+    }
+
+    /// Returns a client for all exposed methods: one TypeScript file without dependencies, as `GET /client.ts` does.
+    #[must_use]
+    pub fn typescript(&self) -> String {
+        let mut settings = self.settings.clone();
+        settings.access.authorize = None;
+        let shared = Shared::new(self.node.clone(), settings, None);
+        typescript::client(&http::list(&shared, &Client::new(self.node.id(), ANYWHERE)))
+    }
+
+    /// Checks the settings of a gateway at this address.
+    fn start(self, address: SocketAddr) -> Result<Arc<Shared>, GatewayError> {
+        let (Self { node, settings, .. }, is_public) = (self, !address.ip().is_loopback());
+        if settings.access.tokens.iter().any(|token| token.is_empty()) {
+            return Err(GatewayError::EmptyToken);
+        }
+        if let Some(origin) = settings.access.bad_site() {
+            return Err(GatewayError::Origin { origin: origin.into() });
+        }
+        if is_public && settings.exposed.is_none() {
+            return Err(GatewayError::NothingExposed { address });
+        }
+        if let Some(name) = settings.entities.keys().next().filter(|_| is_public && settings.hook.is_none()) {
+            return Err(GatewayError::NoAdmission { name: name.clone() });
+        }
+        let hook = settings.hook.as_ref().map(HookThreads::start).transpose().map_err(GatewayError::Listen)?;
+        let shared = Shared::new(node, settings, hook);
+        shared.catalog.check().map_err(|(service, why)| GatewayError::Contract { service, why })?;
+        Ok(shared)
     }
 }
 
@@ -343,7 +454,7 @@ pub enum GatewayError {
         /// The text that was passed to [`Gateway::allow_origin`].
         origin: String,
     },
-    /// An actor does not fit its contract, or the contract's descriptors cannot be used.
+    /// An actor does not fit its contract, or the descriptors of a service cannot be used.
     #[error("the gateway cannot serve `{service}`: {why}")]
     Contract {
         /// The full name of the service.
@@ -356,5 +467,11 @@ pub enum GatewayError {
     NothingExposed {
         /// The address that was asked for.
         address: SocketAddr,
+    },
+    /// Other machines can reach the gateway, and could read, change and create any entity of a type.
+    #[error("other machines can reach the entities `{name}`: call `admit` with a hook that decides who may use which")]
+    NoAdmission {
+        /// The name under which they are exposed.
+        name: String,
     },
 }

@@ -1,131 +1,237 @@
 //! Serves HTTP with JSON.
 
-use std::{
-    collections::BTreeSet,
-    convert::Infallible,
-    io::Read as _,
-    pin::{Pin, pin},
-    sync::Arc,
-    task::{Context, Poll, ready},
-};
+use std::{borrow::Cow, collections::BTreeSet, io::Read as _, pin::pin, sync::Arc};
 
 use actor_transport::{Encoded, EncodedItems, NamedActor};
 use axum::{
     body::{Body, Bytes, to_bytes},
     http::{HeaderMap, HeaderValue, Method as Verb, Request, Response, StatusCode, header, request::Parts},
-    response::{
-        IntoResponse,
-        sse::{Event, KeepAlive, Sse},
-    },
+    response::IntoResponse,
 };
-use futures_core::Stream;
-use hyper::body::Incoming;
-use tokio::sync::OwnedSemaphorePermit;
+use futures_util::{StreamExt as _, stream};
+use percent_encoding::percent_decode_str;
 use tonic::Code;
 
 use crate::{
     Client,
-    call::{Form, Options, call, within},
-    endpoint::Endpoint,
+    call::{Form, call, within},
+    endpoint::{Endpoint, Listed},
+    events::{Events, Frames, frame},
     failure::Failure,
-    json, openapi,
+    json::{self, Style},
+    openapi,
+    options::{Called, Options},
     shared::{BODY_TIME_MAX, Shared},
+    typescript,
+    web::{
+        entities::{self, Entities, KEY_LENGTH_MAX},
+        query,
+    },
 };
 
 const JSON: &str = "application/json";
 
+/// The method that a path leads to.
+struct Target<'a> {
+    name: &'a str,
+    /// For entities, one that stands for all.
+    actor: NamedActor,
+    entity: Option<(&'a Entities, String)>,
+    endpoint: Arc<Endpoint>,
+}
+
 /// Answers one request.
-pub(crate) async fn serve(shared: &Arc<Shared>, client: &Client, request: Request<Incoming>) -> Response<Body> {
+pub(crate) async fn serve(shared: &Arc<Shared>, client: &Client, request: Request<Body>) -> Response<Body> {
     let (head, body) = request.into_parts();
-    let path = percent_encoding::percent_decode_str(head.uri.path()).decode_utf8_lossy();
-    let path = path.strip_prefix('/').unwrap_or(&path);
-    let is_document = || matches!(path, "openapi.json" | "livez" | "readyz") || path.ends_with(".proto");
-    let answer = match head.method {
-        Verb::GET | Verb::HEAD => describe(shared, client, path),
-        _ if is_document() => Err(Failure::wrong_verb("GET, HEAD")),
-        Verb::POST => answer(shared, client, path, &head, body).await,
-        _ => Err(Failure::wrong_verb("POST")),
+    let sent = head.uri.path().strip_prefix('/').unwrap_or_default();
+    let (path, is_get) = (percent_decode_str(sent).decode_utf8_lossy(), matches!(head.method, Verb::GET | Verb::HEAD));
+    let is_document = matches!(&*path, "openapi.json" | "client.ts" | "client.js" | "livez" | "readyz");
+    let answer = if is_document || path.ends_with(".proto") {
+        if is_get { describe(shared, client, &path) } else { Err(Failure::wrong_verb("GET, HEAD")) }
+    } else {
+        match find(shared, client, &path, sent) {
+            Ok(target) if head.method == Verb::POST || (is_get && target.takes_get()) => {
+                answer(shared, client, target, &head, body).await
+            }
+            Ok(target) if target.takes_get() => Err(Failure::wrong_verb("GET, HEAD, POST")),
+            Err(failure) if head.method == Verb::POST || failure.code == Code::InvalidArgument => Err(failure),
+            Err(_) if is_get => Err(not_found()),
+            _ => Err(Failure::wrong_verb("POST")),
+        }
     };
-    answer.unwrap_or_else(|failure| failure.to_response())
+    answer.unwrap_or_else(|failure| match failure.is_transient() && is_get && wants_events(&head.headers) {
+        // `EventSource` gives up after any other status than 200.
+        true => Events::respond(stream::iter([Err(failure)]).boxed(), true, None),
+        false => failure.to_response(),
+    })
 }
 
 /// Returns a description of what the client can call.
 fn describe(shared: &Shared, client: &Client, path: &str) -> Result<Response<Body>, Failure> {
-    if path == "openapi.json" {
-        let mut endpoints = Vec::new();
-        for name in shared.catalog.names() {
-            let methods = shared.catalog.actor(&name).map(|actor| actor.methods()).unwrap_or_default();
-            for method in methods.iter().map(|(info, _)| info.method()).collect::<BTreeSet<_>>() {
-                endpoints
-                    .extend(find(shared, client, &format!("{name}/{method}")).map(|found| (name.clone(), found.1)));
-            }
+    let (content, text) = match path {
+        "openapi.json" => (JSON, openapi::document(&list(shared, client), &shared.settings).to_string()),
+        "client.ts" => ("text/plain; charset=utf-8", typescript::client(&list(shared, client))),
+        "client.js" => ("text/javascript; charset=utf-8", typescript::without_types(&list(shared, client))),
+        _ => {
+            let file = path.strip_suffix(".proto").and_then(|actor| shared.catalog.proto(client, actor));
+            ("text/plain", file.ok_or_else(not_found)?)
         }
-        let document = openapi::document(&endpoints, &shared.settings);
-        return Ok(([(header::CONTENT_TYPE, JSON)], document.to_string()).into_response());
+    };
+    Ok(([(header::CONTENT_TYPE, content)], text).into_response())
+}
+
+fn not_found() -> Failure {
+    Failure::new(Code::NotFound, "methods are called with POST; /openapi.json and /<actor>.proto describe them")
+}
+
+/// Returns all methods that the client can call.
+pub(crate) fn list(shared: &Shared, client: &Client) -> Vec<Listed> {
+    let mut listed = Vec::new();
+    for name in shared.catalog.names() {
+        let Some(actor) = shared.catalog.actor(&name) else { continue };
+        let (is_keyed, is_entity) = (shared.settings.entities.contains_key(&name), actor.id().is_entity());
+        for method in actor.methods().iter().map(|(info, _)| info.method()).collect::<BTreeSet<_>>() {
+            let endpoint = endpoint(shared, client, (&name, &actor), method).ok();
+            listed.extend(endpoint.map(|endpoint| Listed { name: name.clone(), is_keyed, is_entity, endpoint }));
+        }
     }
-    match path.strip_suffix(".proto").and_then(|actor| shared.catalog.proto(client, actor)) {
-        Some(file) => Ok(([(header::CONTENT_TYPE, "text/plain")], file).into_response()),
-        // Web pages can make a browser send GET without asking the gateway first.
-        None if find(shared, client, path).is_ok() => Err(Failure::wrong_verb("POST")),
-        None => {
-            let hint = "methods are called with POST; /openapi.json and /<actor>.proto describe them";
-            Err(Failure::new(Code::NotFound, hint))
-        }
+    listed
+}
+
+/// Returns the method that a client calls by the path `actor/method`, or `entities/key/method`. `sent` is the path before
+/// it was decoded.
+fn find<'a>(shared: &'a Shared, client: &Client, path: &'a str, sent: &str) -> Result<Target<'a>, Failure> {
+    let expected = || Failure::new(Code::NotFound, "expected a path such as /actor/method");
+    let (mut name, method) = path.rsplit_once('/').ok_or_else(expected)?;
+    let (all, mut entity) = (&shared.settings.entities, None);
+    // Split before it is decoded, so that a slash in a key cannot lead to another name.
+    let before_method = sent.rsplit_once('/').unwrap_or_default().0;
+    let mut splits = before_method.rmatch_indices('/').take(if all.is_empty() { 0 } else { KEY_LENGTH_MAX });
+    let keyed = splits
+        .find_map(|(at, _)| Some((all.get_key_value(&*percent_decode_str(&sent[..at]).decode_utf8_lossy())?, at)));
+    if let Some(((known, entities), at)) = keyed {
+        let key = Cow::from(percent_decode_str(&before_method[at + 1..]));
+        (name, entity) = (known, Some((entities, entities::key(&key)?.to_owned())));
+    } else if all.contains_key(name) {
+        entities::key(&[])?;
+    }
+    let actor = shared.catalog.actor(name).ok_or_else(|| unknown(name, method))?;
+    Ok(Target { name, endpoint: endpoint(shared, client, (name, &actor), method)?, actor, entity })
+}
+
+fn endpoint(
+    shared: &Shared,
+    client: &Client,
+    (name, actor): (&str, &NamedActor),
+    method: &str,
+) -> Result<Arc<Endpoint>, Failure> {
+    let endpoint = shared.endpoints.find(&shared.node, actor, name, method);
+    let endpoint = endpoint.filter(|found| shared.settings.access.allows(client, name, found.info));
+    let endpoint = endpoint.ok_or_else(|| unknown(name, method))?;
+    match endpoint.refusal {
+        Some(why) => Err(Failure::new(Code::Unimplemented, format!("other languages cannot call `{method}`: {why}"))),
+        None => Ok(endpoint),
     }
 }
 
-/// Returns the method that a client calls by the path `actor/method`.
-fn find(shared: &Shared, client: &Client, path: &str) -> Result<(NamedActor, Arc<Endpoint>), Failure> {
-    let expected = || Failure::new(Code::NotFound, "expected a path such as /actor/method");
-    let (name, method) = path.rsplit_once('/').ok_or_else(expected)?;
-    let unknown = || Failure::new(Code::Unimplemented, format_args!("the gateway exposes no method `{path}`"));
-    let actor = shared.catalog.actor(name).ok_or_else(unknown)?;
-    let endpoint = shared.endpoints.find(&shared.node, &actor, path, method);
-    let endpoint = endpoint.filter(|found| shared.settings.access.allows(client, name, found.info));
-    let endpoint = endpoint.ok_or_else(unknown)?;
-    match endpoint.refusal {
-        Some(why) => Err(Failure::new(Code::Unimplemented, format!("other languages cannot call `{method}`: {why}"))),
-        None => Ok((actor, endpoint)),
+fn unknown(name: &str, method: &str) -> Failure {
+    Failure::new(Code::Unimplemented, format_args!("the gateway exposes no method `{name}/{method}`"))
+}
+
+impl Target<'_> {
+    /// Web pages can make a browser send GET without asking the gateway first. Only an entity's reads are known to change
+    /// nothing.
+    fn takes_get(&self) -> bool {
+        self.entity.is_some() && self.endpoint.is_read()
     }
 }
 
 async fn answer(
     shared: &Arc<Shared>,
     client: &Client,
-    path: &str,
+    target: Target<'_>,
     head: &Parts,
-    body: Incoming,
+    body: Body,
 ) -> Result<Response<Body>, Failure> {
-    let (actor, endpoint) = find(shared, client, path)?;
-    let mut options = Options::read(client, &head.headers, &shared.settings.passed)?;
-    options.reads_stream = endpoint.items_in.iter().any(Option::is_some);
-    let permit = shared.admit(endpoint.item_out.is_some())?;
-    let body = read(body, &head.headers, shared.settings.body_max).await?;
-    let arguments = json::arguments(&endpoint.parameters, &body, head.uri.query());
-    let arguments = arguments.map_err(|why| Failure::new(Code::InvalidArgument, why))?;
+    let Target { name, mut actor, entity, endpoint } = target;
+    let is_get = head.method != Verb::POST;
+    if is_get {
+        shared.settings.access.check_read(&head.headers)?;
+    }
+    let is_live = entity.is_some() && endpoint.item_out.is_none() && wants_events(&head.headers);
+    if is_live && !endpoint.is_read() {
+        let why = "only a method with `&self` that takes no stream can be live";
+        return Err(Failure::new(Code::InvalidArgument, why).with_http(StatusCode::NOT_ACCEPTABLE));
+    }
+    let called = Called { name, actor: &actor, method: endpoint.info, is_streaming: endpoint.item_out.is_some() };
+    let mut options = Options::read(shared, client, (&head.headers, &head.extensions), &called)?;
+    options.reads_stream = endpoint.takes_stream();
+    options.style.is_marked = accepted(&head.headers).ends_with(b"; numbers=marked");
+    let permit = shared.permit(is_live || endpoint.item_out.is_some())?;
+    options.admit(shared, entity.as_ref().map_or("", |(_, key)| key)).await?;
+    if let Some((entities, key)) = &entity {
+        actor = shared.node.referenced(&(entities.by_key)(key));
+    }
+
+    let invalid = |why: String| Failure::new(Code::InvalidArgument, why);
+    let (body, query) = match is_get {
+        true => (query::to_json(head.uri.query(), &endpoint.schema).map_err(|why| invalid(why.into()))?.into(), None),
+        false => (read(body, &head.headers, shared.settings.body_max).await?, head.uri.query()),
+    };
+    let seen = head.headers.get("last-event-id").map(|id| String::from_utf8_lossy(id.as_bytes()));
+    let arguments = json::arguments(&endpoint.parameters, &body, query, seen.as_deref()).map_err(invalid)?;
     // The call may wait for long.
     drop(body);
-    let (arguments, form) = (Encoded::new(arguments.into(), Vec::new()), Form::Json(endpoint.error.as_ref()));
-    let mut result = call(shared, &actor, endpoint.info, arguments, form, options).await?;
+
+    #[cfg(feature = "entities")]
+    if let (true, Some((entities, _))) = (is_live, &entity) {
+        let entity = (*entities, actor.id());
+        let frames = crate::web::live::subscribe(shared, entity, &endpoint, arguments.into(), options, seen.as_deref());
+        return Ok(Events::respond(Box::pin(frames).await?, true, Some(permit)));
+    }
+    let arguments = Encoded::new(arguments.into(), Vec::new());
+    let mut result = call(shared, &actor, (endpoint.info, &endpoint.error), arguments, Form::Json, &options).await?;
     match (result.streams.pop(), endpoint.item_out) {
         (None, None) => {
-            let value = endpoint.value.print(&result.body, shared.settings.style).map_err(Failure::bad_result)?;
+            let value = endpoint.value.print(&result.body, options.style).map_err(Failure::bad_result)?;
             let mut response = Response::new(Body::from(value));
             response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static(JSON));
+            if is_get {
+                // The next user of a proxy or a browser may be another one.
+                response.headers_mut().insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
+            }
             Ok(response)
         }
-        (items @ Some(_), Some(_)) => {
-            let events = Events { items, endpoint, shared: shared.clone(), _permit: permit };
-            Ok(Sse::new(events).keep_alive(KeepAlive::default()).into_response())
+        (Some(items), Some(_)) => {
+            let is_resumable = entity.is_some() || options.style.is_marked;
+            Ok(Events::respond(frames(items, shared.clone(), endpoint, options.style), is_resumable, Some(permit)))
         }
         _ => Err(Failure::bad_result("it contains a stream inside another value")),
     }
 }
 
+fn accepted(headers: &HeaderMap) -> &[u8] {
+    headers.get(header::ACCEPT).map_or(&[], HeaderValue::as_bytes)
+}
+
+fn wants_events(headers: &HeaderMap) -> bool {
+    accepted(headers).starts_with(b"text/event-stream")
+}
+
+/// Returns an event for each item. If the method follows a log, the id of an event is the item's cursor.
+fn frames(items: EncodedItems, shared: Arc<Shared>, endpoint: Arc<Endpoint>, style: Style) -> Frames {
+    let frames = items.map(move |item| {
+        let item = item.map_err(|error| Failure::of_stream(&error, &shared.settings.statuses))?;
+        let id = if endpoint.cursor().is_some() { json::first_text(&item) } else { None };
+        Ok(frame(id, &endpoint.value.print(&item, style).map_err(Failure::bad_result)?))
+    });
+    frames.boxed()
+}
+
 /// Returns the body of a request, uncompressed.
-async fn read(body: Incoming, headers: &HeaderMap, limit: usize) -> Result<Bytes, Failure> {
+async fn read(body: Body, headers: &HeaderMap, limit: usize) -> Result<Bytes, Failure> {
     let too_long = || Failure::new(Code::OutOfRange, format!("the body could not be read, or has over {limit} bytes"));
-    let body = within(BODY_TIME_MAX, pin!(to_bytes(Body::new(body), limit))).await;
+    let body = within(BODY_TIME_MAX, pin!(to_bytes(body, limit))).await;
     let body = body.map_err(|_| Failure::new(Code::Cancelled, "the body has not arrived in time"))?;
     let body = body.map_err(|_| too_long())?;
     let Some(encoding) = headers.get(header::CONTENT_ENCODING) else { return Ok(body) };
@@ -141,36 +247,7 @@ async fn read(body: Incoming, headers: &HeaderMap, limit: usize) -> Result<Bytes
         }
         other => {
             let failure = Failure::new(Code::Unimplemented, format_args!("the gateway reads gzip, and not `{other}`"));
-            Err(failure.with_http(StatusCode::UNSUPPORTED_MEDIA_TYPE, header::ACCEPT_ENCODING, "gzip"))
+            Err(failure.with_http(StatusCode::UNSUPPORTED_MEDIA_TYPE).with_header(header::ACCEPT_ENCODING, "gzip"))
         }
-    }
-}
-
-/// The items of a stream, as server-sent events. The last event is `end` or `error`.
-struct Events {
-    /// `None` after the end.
-    items: Option<EncodedItems>,
-    endpoint: Arc<Endpoint>,
-    shared: Arc<Shared>,
-    _permit: OwnedSemaphorePermit,
-}
-
-impl Stream for Events {
-    type Item = Result<Event, Infallible>;
-
-    fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
-        let Some(items) = &mut self.items else { return Poll::Ready(None) };
-        let next = ready!(items.as_mut().poll_next(cx));
-        let item = next.map(|item| {
-            let item = item.map_err(|error| Failure::of_stream(&error, &self.shared.settings.statuses))?;
-            self.endpoint.value.print(&item, self.shared.settings.style).map_err(Failure::bad_result)
-        });
-        let event = match item {
-            Some(Ok(item)) => return Poll::Ready(Some(Ok(Event::default().data(item)))),
-            Some(Err(failure)) => Event::default().event("error").data(failure.to_json()),
-            None => Event::default().event("end").data("null"),
-        };
-        self.items = None;
-        Poll::Ready(Some(Ok(event)))
     }
 }

@@ -8,6 +8,7 @@ use actor_core::{Member, Schema, Shape};
 use serde_json::{Map, Value, json};
 
 use crate::{
+    endpoint::Endpoint,
     json::{Layout, Style},
     names::pascal,
 };
@@ -33,6 +34,19 @@ impl Components {
     /// Creates the components. `named` are those that the document has already.
     pub(crate) fn new(style: Style, named: Map<String, Value>) -> Self {
         Self { style, names: HashMap::new(), named }
+    }
+
+    /// Returns the JSON Schema of the object with a method's arguments.
+    pub(crate) fn request(&mut self, endpoint: &Endpoint) -> Value {
+        let mut properties = Map::new();
+        for ((name, schema), item) in endpoint.schema.parameters().zip(&endpoint.items_in) {
+            let value = self.describe(schema, item.unwrap_or(0));
+            properties
+                .insert(name.into(), if item.is_some() { json!({ "type": "array", "items": value }) } else { value });
+        }
+        let required = endpoint.parameters.iter().filter(|parameter| parameter.is_required());
+        let required: Vec<_> = required.map(|parameter| parameter.name).collect();
+        json!({ "type": "object", "properties": properties, "required": required })
     }
 
     /// Returns the JSON Schema of the node `at`.

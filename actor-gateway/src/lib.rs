@@ -11,6 +11,7 @@ mod descriptor;
 mod endpoint;
 mod envelope;
 mod error_status;
+mod events;
 mod failure;
 mod gateway;
 mod grpc;
@@ -20,6 +21,7 @@ mod json_schema;
 mod method;
 mod names;
 mod openapi;
+mod options;
 mod outgoing;
 mod plain;
 mod pool;
@@ -30,7 +32,8 @@ mod server;
 mod settings;
 mod shared;
 mod tls;
-mod trace;
+mod typescript;
+mod web;
 
 pub use self::{
     client::Client,
@@ -39,6 +42,10 @@ pub use self::{
     error_status::ErrorStatus,
     gateway::{Gateway, GatewayError, GatewayHandle},
     outgoing::GrpcService,
+    web::{
+        admission::{Admission, Denied},
+        service::GatewayService,
+    },
 };
 
 /// Entry points for the fuzzer. Not for use by hand.

@@ -5,7 +5,11 @@ use std::sync::Arc;
 use actor_core::{MethodInfo, MethodSchema, Shape};
 use actor_transport::WrittenArguments;
 
-use crate::protobuf::{Fields, Invalid, Part, Reader, Type, check_strays, number};
+use crate::{
+    failure::ErrorForm,
+    json::Layout,
+    protobuf::{Fields, Invalid, Node, Part, Reader, Type, check_strays, number},
+};
 
 /// The message in which gRPC reports errors.
 pub(crate) const STATUS: &str = "google.rpc.Status";
@@ -20,6 +24,7 @@ pub(crate) struct Method {
     pub(crate) value: Part,
     /// The messages that can hold the method's own error, by their full names.
     pub(crate) errors: Vec<(String, Part)>,
+    pub(crate) error_form: ErrorForm,
 }
 
 /// The types of a method.
@@ -45,13 +50,20 @@ impl<'a> Signature<'a> {
 
 impl Method {
     /// Creates a method whose messages the gateway generates. `error` is the full name of the one for its error.
+    ///
+    /// If it `is_keyed`, its first parameter is the key of the entity.
     pub(crate) fn new(
         info: &'static MethodInfo,
         schema: &MethodSchema,
         rpc: String,
         error: String,
+        is_keyed: bool,
     ) -> Result<Self, String> {
-        let signature = Signature::new(schema)?;
+        let mut signature = Signature::new(schema)?;
+        if is_keyed {
+            let name = if schema.parameters().any(|(name, _)| name == "key") { "entity_key" } else { "key" };
+            signature.parameters.insert(0, (name, Type { nodes: vec![Node::String], ..Type::default() }));
+        }
         let mut parameters: Vec<Part> = Vec::new();
         for (name, ty) in signature.parameters {
             if let Some((_, other)) =
@@ -64,7 +76,8 @@ impl Method {
         let errors = signature.error.transpose()?.map(|ty| (error, Part::result(ty))).into_iter().collect();
         let written: Vec<_> = schema.parameters().map(|(_, schema)| schema.with_gaps().map(Arc::new)).collect();
         let written = written.iter().any(Option::is_some).then(|| written.into());
-        Ok(Self { info, rpc, parameters, written, value: Part::result(signature.value), errors })
+        let error_form = ErrorForm::new(schema.error(), Layout::default());
+        Ok(Self { info, rpc, parameters, written, value: Part::result(signature.value), errors, error_form })
     }
 
     /// Returns the parameter that is a stream.

@@ -1,23 +1,24 @@
 //! Describes the methods for clients that use HTTP, as an OpenAPI document.
 
-use std::{collections::HashSet, sync::Arc};
+use std::collections::HashSet;
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Map, Value, json};
 
 use crate::{
-    endpoint::Endpoint,
+    endpoint::{Endpoint, Listed},
     json_schema::{Components, unused},
     names::pascal,
     settings::Settings,
+    web::query,
 };
 
 /// The characters that a segment of a path cannot have as they are.
 const ESCAPED: &AsciiSet =
     &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~').remove(b':').remove(b'@');
 
-/// Returns the document for these methods, each with the name of its actor.
-pub(crate) fn document(endpoints: &[(String, Arc<Endpoint>)], settings: &Settings) -> Value {
+/// Returns the document for these methods.
+pub(crate) fn document(listed: &[Listed], settings: &Settings) -> Value {
     let failure = json!({
         "type": "object",
         "properties": {
@@ -28,14 +29,28 @@ pub(crate) fn document(endpoints: &[(String, Arc<Endpoint>)], settings: &Setting
     });
     let mut components = Components::new(settings.style, Map::from_iter([("Failure".into(), failure)]));
     let (mut paths, mut ids) = (Map::new(), HashSet::new());
-    for (actor, endpoint) in endpoints {
+    for Listed { name: actor, is_keyed, is_entity, endpoint } in listed {
         let method = endpoint.info.method();
         let last_word = actor.rsplit(['/', '.', ':']).find(|word| !word.is_empty()).unwrap_or_default();
         let id = unused(&(pascal(last_word) + &pascal(method)), |id| ids.contains(id));
         let mut operation = operation(endpoint, !settings.statuses.is_empty(), &mut components);
         (operation["operationId"], operation["tags"]) = (json!(id), json!([actor]));
-        ids.insert(id);
-        paths.insert(path(actor, method), json!({ "post": operation }));
+        ids.insert(id.clone());
+        let text = |name, place| json!({ "name": name, "in": place, "required": place == "path", "schema": { "type": "string" } });
+        if *is_entity && endpoint.info.is_exclusive() && endpoint.item_out.is_none() {
+            operation["parameters"] = json!([text("Idempotency-Key", "header")]);
+        }
+        let mut item = json!({ "post": operation });
+        if *is_keyed {
+            item["parameters"] = json!([text("key", "path")]);
+        }
+        if *is_keyed && endpoint.is_read() {
+            let id = unused(&format!("Get{id}"), |id| ids.contains(id));
+            item["get"] = read(&item["post"], endpoint, &id);
+            ids.insert(id);
+        }
+        let key = if *is_keyed { "/{key}" } else { "" };
+        paths.insert(format!("{}{key}{}", path(actor), path(method)), item);
     }
     let mut document = json!({
         "openapi": "3.1.0",
@@ -43,37 +58,62 @@ pub(crate) fn document(endpoints: &[(String, Arc<Endpoint>)], settings: &Setting
         "paths": paths,
         "components": { "schemas": components.named },
     });
-    if !settings.access.tokens.is_empty() {
-        document["security"] = json!([{ "token": [] }]);
+    if settings.access.is_mounted {
+        // The prefix is not known here.
+        document["servers"] = json!([{ "url": "." }]);
+    }
+    let needs_token = !settings.access.tokens.is_empty();
+    if needs_token || settings.access.has_hook {
+        // A hook may also admit requests without a token.
+        document["security"] = if needs_token { json!([{ "token": [] }]) } else { json!([{ "token": [] }, {}]) };
         document["components"]["securitySchemes"] = json!({ "token": { "type": "http", "scheme": "bearer" } });
     }
     document
 }
 
-fn path(actor: &str, method: &str) -> String {
+/// Returns the path for the name of an actor.
+pub(crate) fn path(actor: &str) -> String {
     let escape = |segment| utf8_percent_encode(segment, ESCAPED).to_string();
     // Clients would remove such segments.
     let slash = if actor.split('/').any(|segment| matches!(segment, "" | "." | "..")) { "%2F" } else { "/" };
-    format!("/{}/{}", actor.split('/').map(escape).collect::<Vec<_>>().join(slash), escape(method))
+    format!("/{}", actor.split('/').map(escape).collect::<Vec<_>>().join(slash))
+}
+
+/// Returns the `GET` for an operation, with the arguments in the query. A value is also offered as a live one.
+fn read(post: &Value, endpoint: &Endpoint, id: &str) -> Value {
+    let request = &post["requestBody"]["content"]["application/json"]["schema"];
+    let parameters = endpoint.parameters.iter().zip(endpoint.schema.parameters()).map(|(parameter, (name, ty))| {
+        let (schema, is_required) = (&request["properties"][name], parameter.is_required());
+        let mut described = json!({ "name": name, "in": "query", "required": is_required });
+        match query::is_text(ty, "") {
+            true => described["schema"] = schema.clone(),
+            false => described["content"] = json!({ "application/json": { "schema": schema } }),
+        }
+        described
+    });
+    let mut responses = post["responses"].clone();
+    if let Some(value) = responses["200"]["content"].get("application/json").cloned() {
+        responses["200"]["content"]["text/event-stream"] = value;
+    }
+    json!({
+        "operationId": id,
+        "tags": post["tags"],
+        "description": post["description"],
+        "parameters": parameters.collect::<Vec<_>>(),
+        "responses": responses,
+    })
 }
 
 /// `has_statuses` is `true` if the method's own error may come with any status.
 fn operation(endpoint: &Endpoint, has_statuses: bool, components: &mut Components) -> Value {
-    let mut properties = Map::new();
-    for ((name, schema), item) in endpoint.schema.parameters().zip(&endpoint.items_in) {
-        let value = components.describe(schema, item.unwrap_or(0));
-        properties.insert(name.into(), if item.is_some() { json!({ "type": "array", "items": value }) } else { value });
-    }
-    let required = endpoint.parameters.iter().filter(|parameter| !parameter.is_optional);
-    let required: Vec<_> = required.map(|parameter| parameter.name).collect();
-    let request = json!({ "type": "object", "properties": properties, "required": required });
+    let request = components.request(endpoint);
 
     let content = if endpoint.item_out.is_some() { "text/event-stream" } else { "application/json" };
     let value = components.describe(endpoint.schema.value(), endpoint.item_out.unwrap_or(0));
     let response = |description: &str, content: &str, schema: Value| json!({ "description": description, "content": { content: { "schema": schema } } });
     let mut responses = json!({ "200": response("The result.", content, value) });
     let mut failure = json!({ "$ref": "#/components/schemas/Failure" });
-    if endpoint.error.is_some() {
+    if endpoint.has_error {
         let error = json!({ "error": components.describe(endpoint.schema.error(), 0) });
         let own = json!({ "allOf": [failure, { "type": "object", "properties": error, "required": ["error"] }] });
         responses["422"] = response("The method has failed with an error of its own.", "application/json", own);

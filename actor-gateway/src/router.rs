@@ -2,15 +2,15 @@
 
 use std::{convert::Infallible, sync::Arc};
 
+use actor_core::BoxFuture;
 use axum::{
     body::{Body, HttpBody as _},
     http::{HeaderName, HeaderValue, Method as Verb, Request, Response, StatusCode, header},
 };
-use hyper::body::Incoming;
 use tonic::Code;
 use tonic_web::GrpcWebLayer;
 use tower::{Layer as _, ServiceExt as _, service_fn};
-use tower_http::cors::{AllowOrigin, CorsLayer};
+use tower_http::cors::{AllowHeaders, AllowOrigin, CorsLayer};
 
 use crate::{Client, failure::Failure, grpc, http, shared::Shared};
 
@@ -22,7 +22,11 @@ pub(crate) struct Router {
 }
 
 impl Router {
-    pub(crate) async fn answer(self, request: Request<Incoming>) -> Result<Response<Body>, Infallible> {
+    pub(crate) fn answer_boxed(self, request: Request<Body>) -> BoxFuture<'static, Result<Response<Body>, Infallible>> {
+        Box::pin(self.answer(request))
+    }
+
+    pub(crate) async fn answer(self, request: Request<Body>) -> Result<Response<Body>, Infallible> {
         let is_head = *request.method() == Verb::HEAD;
         // Rare and large futures are boxed, because hyper moves the future of each request several times.
         let mut response = match probe(&self.shared, &request) {
@@ -37,15 +41,27 @@ impl Router {
     }
 
     /// Answers a web page, or the browser that asks which requests the page may make.
-    async fn answer_page(self, request: Request<Incoming>) -> Response<Body> {
+    async fn answer_page(self, request: Request<Body>) -> Response<Body> {
         if let Err(failure) = self.shared.settings.access.check_site(request.headers()) {
             return failure.to_response();
         }
+        let access = &self.shared.settings.access;
+        // Cookies and any headers are for the hook. A site that only `*` admits gets neither.
+        let is_trusted =
+            access.has_hook && request.headers().get(header::ORIGIN).is_some_and(|site| access.lists(site.as_bytes()));
         let exposed = ["grpc-status", "grpc-message", "grpc-status-details-bin", "outcome", "*"];
         let cors = CorsLayer::new()
             .allow_origin(AllowOrigin::mirror_request())
+            .allow_headers(AllowHeaders::mirror_request())
+            .allow_credentials(is_trusted)
             .allow_methods([Verb::GET, Verb::POST])
-            .expose_headers(exposed.map(HeaderName::from_static))
+            .expose_headers(
+                exposed
+                    .into_iter()
+                    .map(|name| if is_trusted && name == "*" { "retry-after" } else { name })
+                    .map(HeaderName::from_static)
+                    .collect::<Vec<_>>(),
+            )
             .max_age(std::time::Duration::from_secs(3600));
         let is_preflight = *request.method() == Verb::OPTIONS;
         let route = |request| {
@@ -55,6 +71,8 @@ impl Router {
         let Ok(mut response) = cors.layer(service_fn(route)).oneshot(request).await;
         if is_preflight {
             *response.status_mut() = StatusCode::NO_CONTENT;
+        }
+        if is_preflight && !is_trusted {
             let passed = self.shared.settings.passed.iter().map(|name| &**name);
             let names: Vec<_> = PAGE_HEADERS.split(' ').chain(passed).collect();
             let names = HeaderValue::try_from(names.join(", "));
@@ -63,9 +81,9 @@ impl Router {
         response
     }
 
-    async fn route(self, request: Request<Incoming>) -> Response<Body> {
+    async fn route(self, request: Request<Body>) -> Response<Body> {
         let Self { shared, client } = self;
-        let client = client.with_token(request.headers());
+        let client = client.with_token(&request);
         let content = request.headers().get(header::CONTENT_TYPE).map_or(&[][..], HeaderValue::as_bytes);
         let essence = content.split(|byte| *byte == b';').next().unwrap_or_default().trim_ascii();
         match essence.strip_prefix(b"application/grpc") {
@@ -80,7 +98,10 @@ impl Router {
             Some(b"-web-text" | b"-web-text+proto") => Box::pin(grpc_web(shared, client, request, true)).await,
             Some(_) => {
                 let failure = Failure::new(Code::Unimplemented, "the messages of gRPC have to be Protocol Buffers");
-                failure.with_http(StatusCode::UNSUPPORTED_MEDIA_TYPE, header::ACCEPT, "application/grpc").to_response()
+                failure
+                    .with_http(StatusCode::UNSUPPORTED_MEDIA_TYPE)
+                    .with_header(header::ACCEPT, "application/grpc")
+                    .to_response()
             }
         }
     }
@@ -88,7 +109,8 @@ impl Router {
 
 /// The headers that web pages may send, besides those that methods can read.
 const PAGE_HEADERS: &str = "authorization content-type content-encoding grpc-timeout traceparent tracestate \
-                            x-grpc-web x-user-agent grpc-encoding grpc-accept-encoding";
+                            x-grpc-web x-user-agent grpc-encoding grpc-accept-encoding idempotency-key \
+                            idempotency-oldest last-event-id";
 
 async fn grpc(shared: Arc<Shared>, client: Client, request: Request<tonic::body::Body>) -> Response<tonic::body::Body> {
     match shared.settings.access.authenticate(&client) {
@@ -97,12 +119,7 @@ async fn grpc(shared: Arc<Shared>, client: Client, request: Request<tonic::body:
     }
 }
 
-async fn grpc_web(
-    shared: Arc<Shared>,
-    client: Client,
-    mut request: Request<Incoming>,
-    is_text: bool,
-) -> Response<Body> {
+async fn grpc_web(shared: Arc<Shared>, client: Client, mut request: Request<Body>, is_text: bool) -> Response<Body> {
     // tonic-web knows the types only without parameters, and answers in base64 only if `accept` says so.
     let content = HeaderValue::from_static(if is_text { "application/grpc-web-text" } else { "application/grpc-web" });
     let headers = request.headers_mut();
@@ -119,7 +136,7 @@ async fn grpc_web(
 }
 
 /// Answers the probes of Kubernetes and of load balancers, which have no token.
-fn probe(shared: &Shared, request: &Request<Incoming>) -> Option<Response<Body>> {
+fn probe(shared: &Shared, request: &Request<Body>) -> Option<Response<Body>> {
     let (status, text) = match request.uri().path() {
         _ if !matches!(*request.method(), Verb::GET | Verb::HEAD) => return None,
         "/livez" => (StatusCode::OK, "alive"),

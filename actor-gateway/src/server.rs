@@ -9,7 +9,10 @@ use std::{
     time::Duration,
 };
 
-use axum::http::{Request, Version};
+use axum::{
+    body::Body,
+    http::{Request, Version},
+};
 use hyper::{body::Incoming, service::service_fn};
 use hyper_util::{
     rt::{TokioExecutor, TokioIo, TokioTimer},
@@ -114,7 +117,7 @@ async fn http_connection(
     let service = service_fn(|request: Request<Incoming>| {
         let count = if request.version() == Version::HTTP_2 { &http2_requests } else { &http1_requests };
         count.fetch_add(1, Ordering::Relaxed);
-        requests.clone().answer(request)
+        requests.clone().answer(request.map(Body::new))
     });
     let mut connection = std::pin::pin!(builder.serve_connection(TokioIo::new(stream), service));
     let mut at_last_check = None;

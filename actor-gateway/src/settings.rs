@@ -8,14 +8,16 @@ use std::{
 use actor_core::AnyRef;
 use actor_transport::Node;
 
-use crate::{GrpcContract, client::Access, error_status::Statuses, json::Style};
+use crate::{GrpcContract, client::Access, error_status::Statuses, json::Style, web::entities::Entities};
 
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub(crate) struct Settings {
     /// The names that callers may use. `None` for all.
     pub(crate) exposed: Option<BTreeSet<String>>,
     /// The actors that are exposed by a reference.
     pub(crate) references: BTreeMap<String, Find>,
+    /// The types of entities. `references` has an entity of each, which stands for all.
+    pub(crate) entities: BTreeMap<String, Entities>,
     /// The existing services that are served, each with the name of its actor.
     pub(crate) contracts: Vec<(String, GrpcContract)>,
     pub(crate) body_max: usize,
@@ -25,6 +27,7 @@ pub(crate) struct Settings {
     pub(crate) statuses: Statuses,
     pub(crate) style: Style,
     pub(crate) access: Access,
+    pub(crate) hook: Option<crate::web::hook::Hook>,
     /// Headers of requests that methods can read, in lower case.
     pub(crate) passed: Vec<Box<str>>,
 }

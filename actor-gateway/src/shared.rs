@@ -2,11 +2,12 @@
 
 use std::{any::Any, sync::Arc, time::Duration};
 
+use actor_core::ActorSystem as _;
 use actor_transport::__private::ErrorJudge;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tonic::Code;
 
-use crate::{catalog::Catalog, endpoint::Endpoints, failure::Failure, settings::Settings};
+use crate::{catalog::Catalog, endpoint::Endpoints, failure::Failure, settings::Settings, web::hook::HookThreads};
 
 /// The rest of a request that is not a stream has to arrive within this time.
 pub(crate) const BODY_TIME_MAX: Duration = Duration::from_secs(30);
@@ -19,6 +20,7 @@ pub(crate) struct Shared {
     pub(crate) settings: Settings,
     /// Chooses the statuses of the methods' own errors.
     pub(crate) judge: Option<ErrorJudge>,
+    pub(crate) hook: Option<HookThreads>,
     /// `true` once the gateway stops.
     pub(crate) stop: watch::Sender<bool>,
     requests: Arc<Semaphore>,
@@ -26,7 +28,7 @@ pub(crate) struct Shared {
 }
 
 impl Shared {
-    pub(crate) fn new(node: actor_transport::Node, settings: Settings) -> Arc<Self> {
+    pub(crate) fn new(node: actor_transport::Node, settings: Settings, hook: Option<HookThreads>) -> Arc<Self> {
         let [requests, streams] = [settings.requests_max, settings.streams_max()].map(Semaphore::new).map(Arc::new);
         let catalog = Catalog::new(node.clone(), &settings);
         let judge = (!settings.statuses.is_empty()).then(|| {
@@ -34,11 +36,15 @@ impl Shared {
             Arc::new(move |error: &dyn Any| Some(Box::new(statuses.of(error)?) as Box<dyn Any + Send>)) as ErrorJudge
         });
         let (endpoints, stop) = Default::default();
-        Arc::new(Self { node, catalog, endpoints, settings, judge, stop, requests, streams })
+        Arc::new(Self { node, catalog, endpoints, settings, judge, hook, stop, requests, streams })
+    }
+
+    pub(crate) fn node_settings(&self) -> &actor_core::Settings {
+        self.node.settings()
     }
 
     /// Counts a request, or one that lasts as long as a stream does. It is over when the permit is dropped.
-    pub(crate) fn admit(&self, is_stream: bool) -> Result<OwnedSemaphorePermit, Failure> {
+    pub(crate) fn permit(&self, is_stream: bool) -> Result<OwnedSemaphorePermit, Failure> {
         let (permits, limit, what) = if is_stream {
             (&self.streams, self.settings.streams_max(), "streams")
         } else {

@@ -6,7 +6,7 @@ use std::{
 };
 
 use actor_core::{Outcome, SystemError};
-use actor_transport::{Encoded, EncodedItems, NamedActor};
+use actor_transport::{Encoded, EncodedItems};
 use bytes::Bytes;
 use futures_util::{
     StreamExt as _,
@@ -18,12 +18,15 @@ use tonic::{Code, Response, Status, Streaming, metadata::MetadataMap};
 
 use super::status::{bad_result, of_envelope, of_method, to_status, unread};
 use crate::{
-    call::{Form, Options, call, within},
+    call::{Form, call, within},
+    catalog::Target,
     envelope::{Wrapping, decode_metadata},
     failure::Failure,
     method::Method,
-    protobuf::{Envelope, Fields, Invalid},
+    options::Options,
+    protobuf::{Envelope, Fields, Invalid, Reader},
     shared::{BODY_TIME_MAX, Shared},
+    web::entities,
 };
 
 /// Encoded messages that are sent to the client. A status of `OK` ends them with trailers.
@@ -34,7 +37,7 @@ type BadItem = Arc<OnceLock<Status>>;
 
 pub(super) async fn run(
     shared: Arc<Shared>,
-    (actor, method): (NamedActor, Arc<Method>),
+    Target { mut actor, service, method }: Target,
     mut options: Options,
     mut messages: Box<Streaming<Bytes>>,
     permit: OwnedSemaphorePermit,
@@ -44,13 +47,23 @@ pub(super) async fn run(
         if method.takes_items_only() { Bytes::new() } else { first(&mut messages, !method.is_streaming()).await? };
     let invalid = |error| to_status(Failure::new(Code::InvalidArgument, error));
     let fields = Fields::read(&first).map_err(invalid)?;
-    let arguments = method.to_arguments(&fields).map_err(invalid)?;
+    let mut arguments = Bytes::from(method.to_arguments(&fields).map_err(invalid)?);
+    if let Some(entities) = shared.settings.entities.get(&service.name) {
+        let mut rest = Reader(&arguments);
+        let key = entities::key(rest.bytes().map_err(invalid)?).map_err(to_status)?;
+        options.admit(&shared, key).await.map_err(to_status)?;
+        actor = shared.node.referenced(&(entities.by_key)(key));
+        arguments = arguments.slice_ref(rest.0);
+    } else {
+        options.admit(&shared, "").await.map_err(to_status)?;
+    }
     let (items, bad_item) =
         method.stream().map(|stream| items(&method, stream.is_in(&fields).then(|| first.clone()), messages)).unzip();
     drop(fields);
-    let arguments = Encoded::new(arguments.into(), items.into_iter().collect());
+    let arguments = Encoded::new(arguments, items.into_iter().collect());
     options.reads_stream = bad_item.is_some();
-    let result = call(&shared, &actor, method.info, arguments, Form::Compact(method.written.clone()), options).await;
+    let form = Form::Compact(method.written.clone());
+    let result = call(&shared, &actor, (method.info, &method.error_form), arguments, form, &options).await;
     let bad_item = move || bad_item.as_ref()?.get().cloned();
     bad_item().map_or(Ok(()), Err)?;
     let mut result = result.map_err(|failure| of_method(failure, &method))?;

@@ -17,7 +17,15 @@ use super::{
     health, reflection,
     status::to_status,
 };
-use crate::{Client, call::Options, failure::Failure, plain::Plain, pool::REFLECTION, shared::Shared};
+use crate::{
+    Client,
+    catalog::Target,
+    failure::Failure,
+    options::{Called, Options},
+    plain::Plain,
+    pool::REFLECTION,
+    shared::Shared,
+};
 
 const CHECK: &str = "/grpc.health.v1.Health/Check";
 const WATCH: &str = "/grpc.health.v1.Health/Watch";
@@ -45,7 +53,7 @@ fn handler(shared: Arc<Shared>, client: Client, request: &Request<Body>) -> Resu
     Ok(match path {
         CHECK => Box::new(|messages| Box::pin(health::check(shared, client, messages))),
         WATCH => {
-            let permit = shared.admit(true)?;
+            let permit = shared.permit(true)?;
             Box::new(|messages| Box::pin(health::watch(shared, client, messages, permit)))
         }
         _ if REFLECTION.contains(&path) => {
@@ -53,8 +61,11 @@ fn handler(shared: Arc<Shared>, client: Client, request: &Request<Body>) -> Resu
         }
         _ => {
             let target = shared.catalog.target(&client, path.trim_start_matches('/'))?;
-            let options = Options::read(&client, request.headers(), &shared.settings.passed)?;
-            let permit = shared.admit(target.1.is_streaming())?;
+            let Target { actor, service, method } = &target;
+            let called =
+                Called { name: &service.name, actor, method: method.info, is_streaming: method.is_streaming() };
+            let options = Options::read(&shared, &client, (request.headers(), request.extensions()), &called)?;
+            let permit = shared.permit(method.is_streaming())?;
             Box::new(|messages| Box::pin(call::run(shared, target, options, messages, permit)))
         }
     })

@@ -50,9 +50,7 @@ pub(super) fn unread(status: &Status, outcome: Outcome) -> Status {
 }
 
 fn failure(code: Code, message: &str, outcome: Outcome) -> Failure {
-    let mut failure = Failure::new(code, message);
-    failure.outcome = outcome;
-    failure
+    Failure::new(code, message).with_outcome(outcome)
 }
 
 /// What `Gateway::error_status` has chosen comes before the code in the message.

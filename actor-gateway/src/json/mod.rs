@@ -7,7 +7,7 @@ use actor_core::__json::JsonForms;
 use actor_transport::__private::{GatewayForms, decode_base64, inventory};
 
 pub(crate) use self::{
-    read::{JsonParameter, arguments},
+    read::{JsonParameter, arguments, first_text},
     write::{Layout, Style},
 };
 
@@ -30,6 +30,6 @@ pub fn fuzz(data: &[u8]) {
     if let Ok(expected) = parse(data) {
         assert_eq!(printed.map(|text| parse(text.as_bytes()).ok()), Ok(Some(expected)));
     }
-    let parameter = JsonParameter { name: "name", is_optional: true };
-    drop(arguments(&[parameter], data, std::str::from_utf8(data).ok()));
+    let parameter = JsonParameter { name: "name", is_optional: true, is_cursor: false };
+    drop(arguments(&[parameter], data, std::str::from_utf8(data).ok(), None));
 }

@@ -12,10 +12,25 @@ pub(crate) struct JsonParameter {
     pub(crate) name: &'static str,
     /// `true` if it is `null` when it is left out.
     pub(crate) is_optional: bool,
+    /// `true` if the method follows a log from here. Without a value, that is its start.
+    pub(crate) is_cursor: bool,
+}
+
+impl JsonParameter {
+    pub(crate) fn is_required(&self) -> bool {
+        !self.is_optional && !self.is_cursor
+    }
 }
 
 /// Returns the name and the pieces of each argument, in the order of the parameters.
-pub(crate) fn arguments(parameters: &[JsonParameter], body: &[u8], query: Option<&str>) -> Result<Vec<u8>, String> {
+///
+/// `resumed` is the cursor that a client has reached. It replaces the one of its first request.
+pub(crate) fn arguments(
+    parameters: &[JsonParameter],
+    body: &[u8],
+    query: Option<&str>,
+    resumed: Option<&str>,
+) -> Result<Vec<u8>, String> {
     const EXPECTED: &str = "expected a JSON object with the parameters";
     let body = body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(body);
     let pieces = pieces(if body.is_empty() { b"{}" } else { body }).map_err(|why| format!("{EXPECTED}: {why}"))?;
@@ -34,9 +49,10 @@ pub(crate) fn arguments(parameters: &[JsonParameter], body: &[u8], query: Option
     let mut arguments = Vec::with_capacity(pieces.len());
     for (parameter, value) in parameters.iter().zip(values) {
         Piece::Text(parameter.name).put(&mut arguments);
-        match value {
-            Some(value) => arguments.extend_from_slice(value),
-            None => absent(parameter, &others, query)?.put(&mut arguments),
+        match (resumed.filter(|_| parameter.is_cursor), value) {
+            (Some(cursor), _) => Piece::Text(cursor).put(&mut arguments),
+            (_, Some(value)) => arguments.extend_from_slice(value),
+            _ => absent(parameter, &others, query)?.put(&mut arguments),
         }
     }
     Ok(arguments)
@@ -57,7 +73,19 @@ fn absent(parameter: &JsonParameter, other_fields: &[&str], query: Option<&str>)
     if let Some(key) = keys.find(|key| !key.is_empty() && is_meant(key)) {
         return Err(format!("`{key:.64}`: the query is not read; send `{name}` in the JSON body"));
     }
-    if parameter.is_optional { Ok(Piece::Null) } else { Err(format!("`{name}`: it is missing")) }
+    match parameter {
+        JsonParameter { is_optional: true, .. } => Ok(Piece::Null),
+        JsonParameter { is_cursor: true, .. } => Ok(Piece::Text("")),
+        _ => Err(format!("`{name}`: it is missing")),
+    }
+}
+
+/// Returns the text with which the pieces of a list begin.
+pub(crate) fn first_text(mut pieces: &[u8]) -> Option<&str> {
+    match (Piece::take(&mut pieces)?, Piece::take(&mut pieces)?) {
+        (Piece::List, Piece::Text(text)) => Some(text),
+        _ => None,
+    }
 }
 
 /// Splits JSON into pieces. Numbers stay text, which serde_json's visitors would round beyond 64 bits.

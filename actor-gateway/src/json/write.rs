@@ -13,7 +13,12 @@ const DEPTH_MAX: usize = 512;
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Style {
     pub(crate) has_long_integers_as_text: bool,
+    /// For the generated client: `E0` follows an integer that is a `bigint`, and `0E1` is NaN. No other number has an `E`.
+    pub(crate) is_marked: bool,
 }
+
+/// JavaScript's numbers hold the integers below this one exactly.
+const EXACT_MAX: u128 = 1 << 53;
 
 /// What the pieces of a value do not tell. For most types, that is nothing.
 #[derive(Default)]
@@ -65,9 +70,15 @@ impl<'a> Printer<'a> {
         let (shape, inside) = self.shape(place);
         let is_buffered = inside == Position::Buffered;
         let has_texts = self.style.has_long_integers_as_text && !is_buffered;
+        // All integers of a `serde_json::Value` have 64 bits.
+        let is_big = |size: u128| self.style.is_marked && (!is_buffered || size >= EXACT_MAX);
         match Piece::take(&mut self.input).ok_or(INCOMPLETE)? {
             Piece::Null => self.put(()),
             Piece::Bool(value) => self.put(value),
+            Piece::Unsigned(number, true) if is_big(number) => self.out.extend(format!("{number}E0").bytes()),
+            Piece::Signed(number, true) if is_big(number.unsigned_abs()) => {
+                self.out.extend(format!("{number}E0").bytes())
+            }
             Piece::Unsigned(number, true) if has_texts => self.quote(number),
             Piece::Signed(number, true) if has_texts => self.quote(number),
             Piece::Unsigned(number, _) => self.put(number),
@@ -116,7 +127,10 @@ impl<'a> Printer<'a> {
                 printer.out.push(b'[');
             }
             let start = printer.out.len();
+            let style = printer.style;
+            printer.style.is_marked &= !has_names;
             printer.value(key, depth)?;
+            printer.style = style;
             if has_names && printer.out.get(start) != Some(&b'"') {
                 printer.out.insert(start, b'"');
                 printer.out.push(b'"');
@@ -163,6 +177,18 @@ impl<'a> Printer<'a> {
     fn float(&mut self, number: impl Into<f64> + Serialize + Copy) {
         match number.into() {
             wide if wide.is_finite() => self.put(number),
+            wide if self.style.is_marked => {
+                self.out.extend(
+                    if wide.is_nan() {
+                        "0E1"
+                    } else if wide > 0.0 {
+                        "1E999"
+                    } else {
+                        "-1E999"
+                    }
+                    .bytes(),
+                );
+            }
             wide if wide.is_nan() => self.put("NaN"),
             wide => self.put(if wide > 0.0 { "Infinity" } else { "-Infinity" }),
         }

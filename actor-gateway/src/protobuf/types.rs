@@ -277,13 +277,18 @@ impl Translation<'_> {
     fn named(&mut self, at: u32, name: &str, members: &[actor_core::Member]) -> Result<Named, String> {
         let (path, is_open) = (self.schema.type_name(at).unwrap_or_default(), self.schema.is_open(at));
         let mut named = Named { name: name.into(), path, members: Vec::new(), is_open };
-        for (position, member) in (1..).zip(members) {
-            if member.is_hidden() {
-                return Err(format!("the names of the variants of `{name}` are not known, because some have aliases"));
-            }
+        let aliased = self.schema.aliased_variants(at);
+        let count = if aliased.is_empty() { members.len() } else { aliased.len() };
+        for (position, member) in (1..).zip(members).take(count) {
             let own = self.schema.own_name(at, member);
-            let names = std::iter::once(own).chain(member.names().filter(|alias| *alias != own));
-            let names: Vec<Box<str>> = names.map(Into::into).collect();
+            let names: Vec<Box<str>> = match aliased.get(position as usize - 1) {
+                Some(names) => names.iter().copied().map(Into::into).collect(),
+                None if member.is_hidden() => {
+                    return Err(format!("the names of the variants of `{name}` are not known"));
+                }
+                None => [own].into_iter().chain(member.names().filter(|alias| *alias != own)).map(Into::into).collect(),
+            };
+            let own = names.first().cloned().unwrap_or_default();
             let numbers =
                 if named.is_ours() { vec![position] } else { names.iter().map(|name| number(name)).collect() };
             let collides = |other: &&Member| other.numbers.iter().any(|number| numbers.contains(number));

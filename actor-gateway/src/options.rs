@@ -1,0 +1,228 @@
+//! What the headers of a request say about its call: the time, the trace, and who makes it.
+
+use std::{borrow::Cow, net::SocketAddr, time::Duration};
+
+use actor_core::{CallScope, IncomingCall, MethodInfo, Repeat, TraceParent};
+use actor_transport::NamedActor;
+use axum::http::{Extensions, HeaderMap};
+use tokio::time::Instant;
+use tonic::Code;
+
+use crate::{
+    client::Client,
+    failure::Failure,
+    json::Style,
+    shared::Shared,
+    web::{admission::Admission, idempotency::Idempotency},
+};
+
+/// The metadata that names the user.
+const USER: &str = "user";
+
+pub(crate) struct Options {
+    scope: CallScope,
+    address: SocketAddr,
+    /// What the method can read, apart from the trace's state.
+    metadata: Vec<(String, String)>,
+    timeout: Option<Duration>,
+    trace: Option<TraceParent>,
+    /// Set until the hook was asked.
+    admission: Option<Box<Admission>>,
+    /// Set until it is known whose key it is. Without a user, it is that of the token.
+    idempotency: Option<Box<(Idempotency, String)>>,
+    repeat: Option<Repeat>,
+    pub(crate) expires: Option<Instant>,
+    pub(crate) style: Style,
+    /// `true` if the method takes a stream. It runs for as long as the stream does.
+    pub(crate) reads_stream: bool,
+}
+
+/// The method that a request is for.
+pub(crate) struct Called<'a> {
+    pub(crate) name: &'a str,
+    pub(crate) actor: &'a NamedActor,
+    pub(crate) method: &'static MethodInfo,
+    pub(crate) is_streaming: bool,
+}
+
+impl Options {
+    /// Reads the headers that gRPC and HTTP have in common.
+    pub(crate) fn read(
+        shared: &Shared,
+        client: &Client,
+        (headers, extensions): (&HeaderMap, &Extensions),
+        called: &Called<'_>,
+    ) -> Result<Self, Failure> {
+        let (mut options, has_hook) = (Self::new(shared, client), shared.hook.is_some());
+        if let Some(text) = header(headers, "grpc-timeout")? {
+            options.timeout = Some(timeout(&text).ok_or_else(|| invalid(format!("`{text}` is not a `grpc-timeout`")))?);
+        }
+        // With a hook, only the hook says who the user is.
+        for name in shared.settings.passed.iter().filter(|name| !has_hook || ***name != *USER) {
+            if let Some(value) = header(headers, name)? {
+                options.set_metadata(name, &value)?;
+            }
+        }
+        options.read_trace(headers);
+        if called.actor.id().is_entity()
+            && called.method.is_exclusive()
+            && let Some(key) = Idempotency::read(headers)?
+        {
+            if called.is_streaming {
+                return Err(invalid("a call with a stream cannot be repeated, so it takes no `Idempotency-Key`"));
+            }
+            options.idempotency = Some(Box::new((key, client.token().unwrap_or_default().into())));
+        }
+        options.admission = has_hook.then(|| {
+            Box::new(Admission {
+                client: client.clone(),
+                headers: headers.clone(),
+                extensions: extensions.clone(),
+                name: called.name.into(),
+                key: String::new(),
+                method: called.method,
+                metadata: Vec::new(),
+                expires: None,
+            })
+        });
+        Ok(options)
+    }
+
+    fn new(shared: &Shared, client: &Client) -> Self {
+        Self {
+            scope: client.scope(),
+            address: client.address(),
+            metadata: Vec::new(),
+            timeout: None,
+            trace: None,
+            admission: None,
+            idempotency: None,
+            repeat: None,
+            expires: None,
+            style: shared.settings.style,
+            reads_stream: false,
+        }
+    }
+
+    /// Asks the hook whether the request may call the entity with this key, and who makes it.
+    pub(crate) async fn admit(&mut self, shared: &Shared, key: &str) -> Result<(), Failure> {
+        let mut identity = Vec::new();
+        if let Some((hook, mut request)) = shared.hook.as_ref().zip(self.admission.take()) {
+            request.key = key.into();
+            let time = self.timeout(shared).min(shared.node_settings().call_timeout);
+            let admitted = Box::pin(hook.ask(request, time)).await?;
+            (self.expires, identity) = (admitted.expires, admitted.metadata);
+            if self.expires.is_some_and(|expires| expires <= Instant::now()) {
+                return Err(Failure::expired());
+            }
+            identity.iter().try_for_each(|(key, value)| self.set_metadata(key, value))?;
+        }
+        if let Some((key, token)) = self.idempotency.take().map(|sent| *sent) {
+            identity.sort();
+            self.repeat = Some(key.of_user(&match self.user() {
+                Some(user) => format!("user {user}"),
+                None if identity.is_empty() => format!("token {token}"),
+                None => format!("{identity:?}"),
+            }));
+        }
+        Ok(())
+    }
+
+    pub(crate) fn user(&self) -> Option<&str> {
+        self.scope.metadata_value(USER)
+    }
+
+    /// Returns the options for calls that serve many requests, and a text that is equal for those which may share them.
+    ///
+    /// Unless the method `is_personal`, it learns nothing of the client.
+    #[cfg_attr(not(feature = "entities"), allow(dead_code, reason = "only live values are shared"))]
+    pub(crate) fn for_sharing(mut self, shared: &Shared, is_personal: bool) -> Result<(Self, String), Failure> {
+        if !is_personal {
+            self.metadata.clear();
+            self.address.set_ip(std::net::Ipv4Addr::UNSPECIFIED.into());
+        }
+        self.address.set_port(0);
+        self.metadata.sort();
+        let mut options = Self { style: self.style, ..Self::new(shared, &Client::new(shared.node.id(), self.address)) };
+        self.metadata.iter().try_for_each(|(key, value)| options.set_metadata(key, value))?;
+        Ok((options, format!("{} {:?}", self.address, self.metadata)))
+    }
+
+    pub(crate) fn timeout(&self, shared: &Shared) -> Duration {
+        let settings = shared.node_settings();
+        let usual = if self.reads_stream { settings.call_timeout_max } else { settings.call_timeout };
+        self.timeout.unwrap_or(usual).min(settings.call_timeout_max)
+    }
+
+    pub(crate) fn to_call(&self, shared: &Shared) -> IncomingCall {
+        let mut call = IncomingCall::new(self.timeout(shared));
+        (call.trace, call.parent) = (self.trace, Some(self.scope.clone()));
+        call.repeat = self.repeat.map(Box::new);
+        call
+    }
+
+    fn set_metadata(&mut self, key: &str, value: &str) -> Result<(), Failure> {
+        self.scope = self.scope.clone().and_metadata(key, value).map_err(invalid)?;
+        self.metadata.retain(|(known, _)| known != key);
+        self.metadata.push((key.into(), value.into()));
+        Ok(())
+    }
+
+    /// As W3C requires, a `traceparent` that is malformed or repeated is ignored, and then the state is, too.
+    fn read_trace(&mut self, headers: &HeaderMap) {
+        let mut parents = headers.get_all("traceparent").iter();
+        let parent = parents.next().filter(|_| parents.next().is_none());
+        self.trace = parent.and_then(|text| text.to_str().ok()?.parse().ok());
+        if self.trace.is_some() {
+            let states: Result<Vec<_>, _> = headers.get_all("tracestate").iter().map(|text| text.to_str()).collect();
+            self.scope = self.scope.clone().and_trace_state(&states.unwrap_or_default().join(","));
+        }
+    }
+}
+
+fn invalid(why: impl ToString) -> Failure {
+    Failure::new(Code::InvalidArgument, why)
+}
+
+/// Returns all values of a header. A value that is no text must not look like an absent one.
+fn header<'a>(headers: &'a HeaderMap, name: &str) -> Result<Option<Cow<'a, str>>, Failure> {
+    headers.get_all(name).iter().try_fold(None, |earlier: Option<Cow<'a, str>>, value| {
+        let why = |_| invalid(format_args!("`{name}` is not printable ASCII"));
+        let value = value.to_str().map_err(why)?;
+        Ok(Some(earlier.map_or(value.into(), |earlier| format!("{earlier}, {value}").into())))
+    })
+}
+
+/// Parses a time such as `100m`.
+fn timeout(text: &str) -> Option<Duration> {
+    let (digits, unit) = text.split_at_checked(text.len().checked_sub(1)?)?;
+    if digits.is_empty() || digits.len() > 8 || !digits.bytes().all(|digit| digit.is_ascii_digit()) {
+        return None;
+    }
+    let number: u64 = digits.parse().ok()?;
+    Some(match unit {
+        "H" => Duration::from_secs(number * 3600),
+        "M" => Duration::from_secs(number * 60),
+        "S" => Duration::from_secs(number),
+        "m" => Duration::from_millis(number),
+        "u" => Duration::from_micros(number),
+        "n" => Duration::from_nanos(number),
+        _ => return None,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_timeout_has_up_to_eight_digits_and_a_unit() {
+        let expected = [("1H", 3_600_000), ("2M", 120_000), ("3S", 3000), ("4m", 4), ("5000u", 5), ("6000000n", 6)];
+        for (text, milliseconds) in expected {
+            assert_eq!(timeout(text), Some(Duration::from_millis(milliseconds)), "{text}");
+        }
+        for text in ["", "S", "1", "1s", "-1S", "+1S", "123456789S", "1ü"] {
+            assert_eq!(timeout(text), None, "{text}");
+        }
+    }
+}

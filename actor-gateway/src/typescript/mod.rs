@@ -1,0 +1,103 @@
+//! Generates a client in TypeScript: `runtime.ts`, followed by the exposed methods and their types.
+
+mod types;
+
+use serde_json::{Map, Value, json};
+
+use self::types::{comment, type_of};
+use crate::{
+    endpoint::{Endpoint, Listed},
+    json::Style,
+    json_schema::Components,
+    openapi,
+};
+
+/// Its types stand only in paragraphs of their own, behind `declare`, and between `const name` and ` = `. So they can be
+/// removed without a compiler.
+const RUNTIME: &str = include_str!("runtime.ts");
+
+/// Returns the client for these methods, which are in the order of their actors' names.
+pub(crate) fn client(listed: &[Listed]) -> String {
+    // A type of the application must not hide one that the runtime uses.
+    let code = RUNTIME.lines().filter(|line| !line.trim_start().starts_with('/'));
+    let words = code.flat_map(|line| line.split(|letter: char| !letter.is_ascii_alphanumeric()));
+    let taken: Map<_, _> = words.map(|word| (word.into(), Value::Null)).collect();
+    let mut components = Components::new(Style::default(), taken);
+    let mut api = String::new();
+    for methods in actors(listed) {
+        let Listed { name, is_keyed, .. } = &methods[0];
+        let members: String = methods.iter().map(|method| member(method, &mut components)).collect();
+        api += &format!("  {}{}: {{\n{members}  }};\n", json!(name), if *is_keyed { "(key: string)" } else { "" });
+    }
+    let types = components.named.iter().filter(|(_, schema)| !schema.is_null());
+    let types: String = types.map(|(name, schema)| format!("export type {name} = {};\n\n", type_of(schema))).collect();
+    format!(
+        "{}{types}export interface Api {{\n{api}}}\n\nconst services: ServiceTable = {};\n",
+        runtime(),
+        table(listed)
+    )
+}
+
+/// Returns the same client as JavaScript, for pages without a build step.
+pub(crate) fn without_types(listed: &[Listed]) -> String {
+    let is_type =
+        |line: &str| ["type ", "export type ", "export interface "].iter().any(|start| line.starts_with(start));
+    let runtime = runtime();
+    let code = runtime.split_inclusive("\n\n").filter(|paragraph| !paragraph.lines().any(is_type)).flat_map(str::lines);
+    let code =
+        code.filter(|line| !line.trim_start().starts_with("declare ") && !line.starts_with("  /**")).map(|line| {
+            let parts = line.split_once(" = ").and_then(|(left, value)| Some((left.split_once(": ")?.0, value)));
+            match parts.filter(|(name, _)| name.split_whitespace().rev().nth(1) == Some("const")) {
+                Some((name, value)) => format!("{name} = {value}\n"),
+                None => format!("{line}\n"),
+            }
+        });
+    format!("{}const services = {};\n", code.collect::<String>(), table(listed))
+}
+
+/// Returns the runtime without what stands in for the generated part.
+fn runtime() -> String {
+    RUNTIME.lines().take_while(|line| *line != "export interface Api {}").flat_map(|line| [line, "\n"]).collect()
+}
+
+fn actors(listed: &[Listed]) -> impl Iterator<Item = &[Listed]> {
+    listed.chunk_by(|one, other| one.name == other.name)
+}
+
+/// Returns what the runtime has to know of the methods.
+fn table(listed: &[Listed]) -> Value {
+    let row = |methods: &[Listed]| {
+        let Listed { name, is_keyed, .. } = &methods[0];
+        let kinds: Vec<_> = methods.iter().map(|method| [method.endpoint.info.method(), kind(method)]).collect();
+        json!([name, openapi::path(name), is_keyed, kinds])
+    };
+    actors(listed).map(row).collect()
+}
+
+/// Says whether the client may send a call again that may have run, and how.
+fn kind(Listed { is_keyed, is_entity, endpoint, .. }: &Listed) -> &'static str {
+    match endpoint.item_out {
+        Some(_) if endpoint.cursor().is_some() => "follow",
+        Some(_) => "stream",
+        None if *is_keyed && endpoint.is_read() => "read",
+        None if *is_entity && !endpoint.takes_stream() => "once",
+        None => "call",
+    }
+}
+
+fn member(method: &Listed, components: &mut Components) -> String {
+    let endpoint: &Endpoint = &method.endpoint;
+    let arguments = type_of(&components.request(endpoint));
+    let value = type_of(&components.describe(endpoint.schema.value(), endpoint.item_out.unwrap_or(0)));
+    let ty = match kind(method) {
+        "follow" | "stream" => format!("Callable<{arguments}, AsyncGenerator<{value}, void>>"),
+        "read" => format!("Watchable<{arguments}, {value}>"),
+        _ => format!("Callable<{arguments}, Promise<{value}>>"),
+    };
+    let mut docs = endpoint.info.docs().trim().to_owned();
+    if endpoint.has_error {
+        let error = type_of(&components.describe(endpoint.schema.error(), 0));
+        docs += &format!("\n@throws A `GatewayError` whose `error` is `{error}`.");
+    }
+    format!("{}    {}: {ty};\n", comment(docs.trim()), json!(endpoint.info.method()))
+}

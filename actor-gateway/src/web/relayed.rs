@@ -1,0 +1,69 @@
+//! Failures of the system that a method has met in a call of its own, and passes on.
+
+use std::any::type_name;
+
+use actor_core::{Outcome, Schema, Shape, SystemError};
+use serde::Deserialize as _;
+use serde_json::Value;
+
+use crate::error_status::ErrorStatus;
+
+/// How the errors begin that say a call may be sent again. A method that has run passes them on as text alone.
+const UNAVAILABLE: [&str; 6] = [
+    "overloaded: ",
+    "the node is shutting down",
+    "cannot connect to ",
+    "no actor ",
+    "unknown node ",
+    "nothing is registered as ",
+];
+
+/// Returns `true` if a method's error of this type can hold a [`SystemError`].
+pub(crate) fn may_hold(schema: &Schema) -> bool {
+    (0..schema.shapes().len() as u32).any(|at| is_system_error(schema, at))
+}
+
+/// Returns the system's error that a method's error is, or has as its variant: as in `CallError`, or with `#[from]`.
+pub(crate) fn find(schema: &Schema, json: &str) -> Option<SystemError> {
+    let whole: Value = serde_json::from_str(json).ok()?;
+    let (mut at, mut value) = (0, &whole);
+    for _ in schema.shapes() {
+        match schema.shape(at) {
+            _ if is_system_error(schema, at) => return SystemError::deserialize(value).ok(),
+            Shape::Newtype(_, inner) => at = *inner,
+            Shape::Enum(_, variants) => {
+                let (name, content) = value.as_object()?.iter().next()?;
+                (at, value) = (variants.iter().find(|variant| variant.name() == name)?.node(), content);
+            }
+            _ => return None,
+        }
+    }
+    None
+}
+
+fn is_system_error(schema: &Schema, at: u32) -> bool {
+    schema.type_name(at) == Some(type_name::<SystemError>())
+}
+
+/// Returns `true` for the text of an error that has said that its call may be sent again.
+pub(crate) fn was_unavailable(error: &SystemError) -> bool {
+    let SystemError::Opaque { text } = error else { return false };
+    UNAVAILABLE.iter().any(|start| text.starts_with(start)) || text.ends_with("its actors are gone")
+}
+
+/// The status for a method that has failed because a call of its own has: 504 after a deadline, 503 if the other actor
+/// is out of reach or overloaded, and 500 otherwise.
+impl From<&SystemError> for ErrorStatus {
+    fn from(error: &SystemError) -> Self {
+        let status = match error {
+            SystemError::Deadline { .. } => Self::DEADLINE_EXCEEDED,
+            SystemError::Overloaded { .. } | SystemError::UnknownName { .. } => Self::UNAVAILABLE,
+            _ if error.may_have_moved() || error.outcome() == Outcome::Unknown || was_unavailable(error) => {
+                Self::UNAVAILABLE
+            }
+            SystemError::Storage { .. } | SystemError::Service { .. } => Self::UNAVAILABLE,
+            _ => Self::INTERNAL,
+        };
+        status.message(error)
+    }
+}

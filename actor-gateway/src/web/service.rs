@@ -1,0 +1,66 @@
+//! The gateway as a part of another server.
+
+use std::{
+    convert::Infallible,
+    fmt,
+    net::{Ipv4Addr, SocketAddr},
+    sync::Arc,
+    task::{Context, Poll},
+};
+
+use actor_core::BoxFuture;
+use axum::{
+    BoxError,
+    body::{Body, Bytes, HttpBody},
+    extract::ConnectInfo,
+    http::{Request, Response},
+};
+
+use crate::{client::Client, router::Router, shared::Shared};
+
+/// A gateway as a tower service: see [`Gateway::into_service`](crate::Gateway::into_service). Clones share their limits.
+#[derive(Clone)]
+pub struct GatewayService(Arc<Shared>);
+
+impl GatewayService {
+    pub(crate) fn new(shared: Arc<Shared>) -> Self {
+        let (node, mut stop, watched) = (shared.node.clone(), shared.stop.subscribe(), Arc::downgrade(&shared));
+        tokio::spawn(async move {
+            tokio::select! {
+                () = node.closed() => drop(watched.upgrade().map(|shared| shared.stop.send_replace(true))),
+                _ = stop.changed() => {}
+            }
+        });
+        Self(shared)
+    }
+
+    /// Ends all open streams, and those that are opened later. A server's graceful shutdown would wait for them forever.
+    ///
+    /// They also end when the node closes.
+    pub fn stop(&self) {
+        self.0.stop.send_replace(true);
+    }
+}
+
+impl<B: HttpBody<Data = Bytes, Error: Into<BoxError>> + Send + 'static> tower::Service<Request<B>> for GatewayService {
+    type Response = Response<Body>;
+    type Error = Infallible;
+    type Future = BoxFuture<'static, Result<Response<Body>, Infallible>>;
+
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn call(&mut self, request: Request<B>) -> Self::Future {
+        let address = request.extensions().get::<ConnectInfo<SocketAddr>>();
+        let address = address.map_or((Ipv4Addr::UNSPECIFIED, 0).into(), |address| address.0);
+        let router = Router { shared: self.0.clone(), client: Client::new(self.0.node.id(), address) };
+        router.answer_boxed(request.map(Body::new))
+    }
+}
+
+impl fmt::Debug for GatewayService {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("GatewayService").field("node", &self.0.node).finish_non_exhaustive()
+    }
+}
