@@ -6,6 +6,7 @@
 mod store;
 
 mod clients;
+mod entities;
 mod grpc;
 mod incoming;
 mod json;

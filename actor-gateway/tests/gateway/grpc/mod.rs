@@ -1,8 +1,9 @@
 //! gRPC with the messages of other people's clients and servers.
 
+mod aliases;
 mod contracts;
 mod generated;
 mod interop;
 mod names;
 mod services;
-mod wire;
+pub(crate) mod wire;

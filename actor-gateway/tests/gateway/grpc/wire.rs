@@ -18,18 +18,18 @@ use tonic_reflection::pb::v1::{
 pub(super) const BANK: &[u8] = include_bytes!("../../protos/bank.binpb");
 
 /// Returns the number of a generated field.
-pub(super) fn number(name: &str) -> u32 {
+pub(crate) fn number(name: &str) -> u32 {
     let hash = name.bytes().fold(0x811c_9dc5_u32, |hash, byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193));
     (hash >> 25) ^ (hash & 0x01ff_ffff)
 }
 
-pub(super) fn bytes(number: u32, content: impl AsRef<[u8]>) -> Vec<u8> {
+pub(crate) fn bytes(number: u32, content: impl AsRef<[u8]>) -> Vec<u8> {
     let mut field = Vec::new();
     encoding::bytes::encode(number, &content.as_ref().to_vec(), &mut field);
     field
 }
 
-pub(super) fn varint(number: u32, value: i64) -> Vec<u8> {
+pub(crate) fn varint(number: u32, value: i64) -> Vec<u8> {
     let mut field = Vec::new();
     encoding::int64::encode(number, &value, &mut field);
     field
@@ -64,12 +64,12 @@ pub(super) async fn call(address: SocketAddr, path: &str, messages: &[Vec<u8>]) 
     if status.code() == tonic::Code::Ok { Ok(answers) } else { Err(status) }
 }
 
-pub(super) async fn unary(address: SocketAddr, path: &str, fields: &[Vec<u8>]) -> Result<Vec<u8>, Status> {
+pub(crate) async fn unary(address: SocketAddr, path: &str, fields: &[Vec<u8>]) -> Result<Vec<u8>, Status> {
     call(address, path, &[fields.concat()]).await.map(|answers| answers.concat())
 }
 
 /// Returns what reflection lists, and the files that describe it.
-pub(super) async fn reflect(address: SocketAddr) -> (Vec<String>, DescriptorPool) {
+pub(crate) async fn reflect(address: SocketAddr) -> (Vec<String>, DescriptorPool) {
     let ask = async |question| {
         let question = ServerReflectionRequest { host: String::new(), message_request: Some(question) };
         let path = "grpc.reflection.v1.ServerReflection/ServerReflectionInfo";

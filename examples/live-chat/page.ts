@@ -1,0 +1,31 @@
+import { connect } from "./api/client.js"; // for the types: curl 127.0.0.1:8080/api/client.ts
+
+const query = new URLSearchParams(location.search);
+const name = query.get("room") || "lobby";
+const user = (sessionStorage.user = query.get("user") || sessionStorage.user || `guest-${Math.ceil(Math.random() * 999)}`);
+const room = connect("/api", { token: user }).rooms(name);
+
+const find = (id = "") => document.getElementById(id) ?? document.body;
+const show = (tag = "", className = "", textContent = "") => Object.assign(document.createElement(tag), { className, textContent });
+const tint = (who = "") => `hue${[...who].reduce((sum, letter) => sum + letter.charCodeAt(0), 0) % 6}`;
+const report = (error = new Error()) => (find("error").textContent = error.message);
+[find("room").textContent, find("user").textContent] = [name, user];
+for (const link of document.links) link.classList.toggle("open", link.text === name);
+
+document.forms[0].onsubmit = (event) => {
+  event.preventDefault();
+  room.say({ text: String(new FormData(document.forms[0]).get("text")) }).catch(report); // retried, and takes effect once
+  document.forms[0].reset();
+};
+
+const showLines = async () => {
+  for await (const [, { user, text, at }] of room.follow()) {
+    const [line, time] = [show("li", tint(user)), new Date(Number(at) * 1000).toLocaleTimeString([], { timeStyle: "short" })];
+    line.append(show("i", "", user[0]), show("b", "", user), show("time", "", time), show("p", "", text));
+    find("lines").append(line);
+  }
+};
+const showUsers = async () => {
+  for await (const users of room.present.live()) find("present").replaceChildren(...users.map((user) => show("li", tint(user), user)));
+};
+Promise.all([showLines(), showUsers()]).catch(report);
