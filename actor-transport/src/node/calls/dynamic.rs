@@ -134,7 +134,7 @@ impl NamedActor {
             return EncodedCall { reply, running: None };
         }
         if let (Way::Reference(actor), Some(forms)) = (&self.way, json)
-            && takes_json(&self.inner, &self.id, &arguments, &call)
+            && takes_json(&self.inner, (&self.id, method), &arguments, &call)
         {
             let passing = call_in_json(actor.clone(), arguments.body, call, forms, handler);
             return EncodedCall { reply, running: Some(RunningCall::Elsewhere(Box::pin(passing))) };

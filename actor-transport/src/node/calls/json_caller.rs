@@ -33,11 +33,18 @@ use crate::{
 };
 
 /// Returns `true` if a call in JSON is to be passed on as it is.
-pub(super) fn takes_json(inner: &Inner, target: &ActorId, arguments: &Encoded, call: &IncomingCall) -> bool {
+pub(super) fn takes_json(
+    inner: &Inner,
+    (target, method): (&ActorId, &MethodInfo),
+    arguments: &Encoded,
+    call: &IncomingCall,
+) -> bool {
     let is_here =
         || inner.extensions.route(target).map_or(target.node() == inner.id, |route| route.is_here(inner, target));
+    // Only a typed call resumes the stream of a log.
+    let may_follow = || method.parameters().iter().any(|parameter| parameter.ty.contains("Cursor"));
     // The result of a call that may be repeated is stored, and may be asked for again in another form.
-    call.repeat.is_none() && arguments.streams.is_empty() && !is_here()
+    call.repeat.is_none() && arguments.streams.is_empty() && !is_here() && !may_follow()
 }
 
 /// Calls an actor of another node, and passes the result to `handler`.
