@@ -43,6 +43,9 @@ pub(crate) fn bind(
         (_, true) if !rpc.is_server_streaming() => Err("the service returns no stream"),
         _ => Ok(()),
     }?;
+    if let Some((name, _)) = signature.parameters.iter().find(|(_, ty)| ty.has_tagged_content && !is_served) {
+        return Err(format!("`{name}` has an enum with `#[serde(tag, content)]`, which cannot be sent to a service"));
+    }
     let are_alone = signature.parameters.iter().filter(|(_, ty)| !ty.is_stream).count() <= 1;
     let parameters = signature.parameters.into_iter().map(|(name, ty)| {
         let is_alone = are_alone || ty.is_stream;

@@ -95,6 +95,11 @@ impl Method {
         self.stream().is_some() || self.value.ty.is_stream
     }
 
+    /// Returns `true` if the result or the error can only be translated if it is written with names.
+    pub(crate) fn wants_names(&self) -> bool {
+        self.value.ty.has_tagged_content || self.errors.iter().any(|(_, error)| error.ty.has_tagged_content)
+    }
+
     /// Returns the place of the method's own error in the message with this name.
     pub(crate) fn error(&self, message: &str) -> Option<&Part> {
         self.errors.iter().find(|(name, _)| name == message).map(|(_, part)| part)

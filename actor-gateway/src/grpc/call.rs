@@ -62,6 +62,7 @@ pub(super) async fn run(
     drop(fields);
     let arguments = Encoded::new(arguments, items.into_iter().collect());
     options.reads_stream = bad_item.is_some();
+    actor.want_names(method.wants_names());
     let form = Form::Compact(method.written.clone());
     let result = call(&shared, &actor, (method.info, &method.error_form), arguments, form, &options).await;
     let bad_item = move || bad_item.as_ref()?.get().cloned();

@@ -12,6 +12,8 @@ pub(crate) struct Type {
     pub(crate) is_foreign: bool,
     /// `true` if the actor can read the value only in the encoding with names.
     pub(crate) needs_names: bool,
+    /// `true` if it contains an enum with `#[serde(tag, content)]`. Such a value has names only if the writer asks for them.
+    pub(crate) has_tagged_content: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -239,7 +241,8 @@ impl Translation<'_> {
             }
             // The schema shows the content of one variant only.
             Shape::Struct(name, fields) if fields.iter().any(|field| self.is_tag(field.node(), name)) => {
-                return Err(format!("`{name}` has `#[serde(tag, content)]`, which has no form in Protocol Buffers"));
+                (self.ty.needs_names, self.ty.has_tagged_content) = (true, true);
+                Node::Any(None)
             }
             Shape::Struct(name, fields) => Node::Struct(self.named(at, name, fields)?),
             Shape::Enum(name, variants) => Node::Enum(self.named(at, name, variants)?),

@@ -27,6 +27,7 @@ pub struct EncodeBuffer {
     pub(super) doubted_at: usize,
     pub(super) is_compact_only: bool,
     pub(super) is_json: bool,
+    pub(super) wants_names: bool,
 }
 
 impl EncodeBuffer {
@@ -35,7 +36,15 @@ impl EncodeBuffer {
     #[inline]
     pub fn new() -> Self {
         let bytes = POOL.try_with(|pool| pool.borrow_mut().pop()).ok().flatten().unwrap_or_default();
-        Self { bytes, chained: Vec::new(), chained_length: 0, doubted_at: 0, is_compact_only: false, is_json: false }
+        Self {
+            bytes,
+            chained: Vec::new(),
+            chained_length: 0,
+            doubted_at: 0,
+            is_compact_only: false,
+            is_json: false,
+            wants_names: false,
+        }
     }
 
     /// Makes [`Postcard`](crate::Postcard) refuse values that need names, for a reader that does not know them.
@@ -47,6 +56,12 @@ impl EncodeBuffer {
     #[doc(hidden)]
     pub fn set_json(&mut self, is_json: bool) {
         self.is_json = is_json;
+    }
+
+    /// Has values with a structure written with names, for a gateway that does not know all of that structure.
+    #[doc(hidden)]
+    pub fn want_names(&mut self, wants_names: bool) {
+        self.wants_names = wants_names;
     }
 
     /// Returns the bytes that were copied, to append to them.
@@ -378,6 +393,7 @@ mod tests {
                     doubted_at: 0,
                     is_compact_only: false,
                     is_json: false,
+                    wants_names: false,
                 });
                 drop(buffers.collect::<Vec<_>>());
                 POOL.with(|pool| pool.borrow().iter().map(Vec::capacity).collect::<Vec<_>>())

@@ -1,11 +1,12 @@
-//! Enums whose variants have aliases.
+//! Enums whose variants have aliases, or a tag beside their content.
 
 use actor_core::distributed_actor;
 use actor_gateway::Gateway;
-use actor_transport::Node;
+use actor_transport::{Node, Streaming};
 use serde::{Deserialize, Serialize};
+use serde_json::json;
 
-use super::wire::{bytes, number, reflect, unary, varint};
+use super::wire::{bytes, call, number, reflect, unary, value, varint};
 
 #[derive(Debug, Serialize, Deserialize)]
 enum Color {
@@ -28,6 +29,22 @@ enum Payment {
     Unknown,
 }
 
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(tag = "t", content = "c")]
+enum Step {
+    Up(u32),
+    Say(String),
+    Move { x: i8, y: i8 },
+    Both(u8, u8),
+    Stop,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+struct Walk {
+    step: Step,
+    id: u64,
+}
+
 struct Till;
 
 #[distributed_actor(crate = actor_core, system = Node)]
@@ -35,6 +52,16 @@ impl Till {
     #[distributed]
     fn paint(&self, color: Color) -> (String, Color) {
         (format!("{color:?}"), color)
+    }
+
+    #[distributed]
+    fn walk(&self, walk: Walk) -> (String, Walk) {
+        (format!("{:?}", walk.step), walk)
+    }
+
+    #[distributed]
+    fn steps(&self, step: Step) -> Streaming<Step> {
+        Streaming::from_iter([step.clone(), step])
     }
 
     #[distributed]
@@ -74,4 +101,22 @@ async fn a_variant_is_read_under_each_of_its_names_and_written_under_its_own() {
     let payment = reflect(address).await.1.get_message_by_name("till.Payment").unwrap();
     let names: Vec<_> = payment.descriptor_proto().field.iter().map(|field| field.name()).collect();
     assert_eq!(names, ["Cash", "Iban", "Voucher", "Unknown"]);
+}
+
+#[tokio::test]
+async fn an_enum_with_a_tag_and_content_is_a_value_in_the_form_of_its_json() {
+    let node = Node::builder().start().await.unwrap();
+    node.register("till", &node.spawn(Till)).unwrap();
+    let address = Gateway::new(&node).serve("127.0.0.1:0").await.unwrap().address();
+    for step in [Step::Up(1), Step::Say("a".into()), Step::Move { x: -1, y: 2 }, Step::Both(1, 2), Step::Stop] {
+        let sent = value(&json!(step));
+        let walk = [bytes(number("step"), &sent), varint(number("id"), -1)].concat();
+        let answer = unary(address, "till.Till/Walk", &[bytes(number("walk"), &walk)]).await;
+        assert_eq!(answer.unwrap(), bytes(1, [bytes(1, format!("{step:?}")), bytes(2, walk)].concat()), "{step:?}");
+        let steps = call(address, "till.Till/Steps", &[bytes(number("step"), &sent)]).await;
+        assert_eq!(steps.unwrap(), vec![bytes(1, sent); 2], "{step:?}");
+    }
+    let refused =
+        unary(address, "till.Till/Steps", &[bytes(number("step"), value(&json!({ "t": "Up", "c": "a" })))]).await;
+    assert_eq!(refused.unwrap_err().code(), tonic::Code::InvalidArgument);
 }

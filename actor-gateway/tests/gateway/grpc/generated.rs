@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 use tonic::{Code, Status};
 use uuid::Uuid;
 
-use super::wire::{bytes, call, number, reflect, unary, varint};
+use super::wire::{bytes, call, number, reflect, unary, value, varint};
 
 #[derive(Serialize, Deserialize)]
 struct Person {
@@ -334,7 +334,8 @@ async fn types_without_a_fixed_structure_are_values_or_are_refused() {
     assert_eq!(stamp.unwrap(), bytes(1, [bytes(1, [7; 16]), bytes(2, price())].concat()));
 
     assert_refused(unary(address, "bank.Bank/Huge", &[]).await, Code::Internal, "cannot hold 18446744073709551615");
-    assert_refused(unary(address, "bank.Bank/Adjacent", &[]).await, Code::Unimplemented, "`Adjacent`");
+    let adjacent = unary(address, "bank.Bank/Adjacent", &[]).await.unwrap();
+    assert_eq!(adjacent, bytes(1, value(&json!({ "type": "Down", "value": -1 }))));
 }
 
 #[test]

@@ -35,6 +35,23 @@ pub(crate) fn varint(number: u32, value: i64) -> Vec<u8> {
     field
 }
 
+/// Returns JSON as a `google.protobuf.Value`.
+pub(super) fn value(json: &serde_json::Value) -> Vec<u8> {
+    fn of(json: &serde_json::Value) -> prost_types::Value {
+        use prost_types::{Struct, value::Kind};
+        match json {
+            serde_json::Value::Object(all) => Kind::StructValue(Struct {
+                fields: all.iter().map(|(name, value)| (name.clone(), of(value))).collect(),
+            })
+            .into(),
+            serde_json::Value::Array(all) => all.iter().map(of).collect::<Vec<_>>().into(),
+            serde_json::Value::String(text) => text.as_str().into(),
+            number => number.as_f64().unwrap().into(),
+        }
+    }
+    of(json).encode_to_vec()
+}
+
 pub(super) fn frame(message: &[u8]) -> Vec<u8> {
     [&[0][..], &(message.len() as u32).to_be_bytes(), message].concat()
 }

@@ -30,6 +30,7 @@ pub struct NamedActor {
     inner: Arc<Inner>,
     id: ActorId,
     way: Way,
+    wants_names: bool,
 }
 
 #[derive(Clone)]
@@ -53,20 +54,30 @@ impl Node {
     #[must_use]
     pub fn registered(&self, name: &str) -> Option<NamedActor> {
         let (id, actor) = self.inner.kept.actor(name)?;
-        (!actor.is_local_only()).then(|| NamedActor { inner: self.inner.clone(), id, way: Way::Local(actor) })
+        (!actor.is_local_only()).then(|| NamedActor {
+            inner: self.inner.clone(),
+            wants_names: false,
+            id,
+            way: Way::Local(actor),
+        })
     }
 
     /// Returns the actor of a reference, which may live on another node.
     #[must_use]
     pub fn referenced(&self, actor: &AnyRef<Self>) -> NamedActor {
-        NamedActor { inner: self.inner.clone(), id: *actor.id(), way: Way::Reference(actor.clone()) }
+        NamedActor {
+            inner: self.inner.clone(),
+            wants_names: false,
+            id: *actor.id(),
+            way: Way::Reference(actor.clone()),
+        }
     }
 
     /// Returns an actor of this node. Calls of an entity do not follow it to another node.
     #[doc(hidden)]
     #[must_use]
     pub fn local_actor(&self, id: ActorId, actor: AnyLocal<Self>) -> NamedActor {
-        NamedActor { inner: self.inner.clone(), id, way: Way::Local(actor) }
+        NamedActor { inner: self.inner.clone(), wants_names: false, id, way: Way::Local(actor) }
     }
 
     /// Returns the structure of a method's types.
@@ -89,6 +100,12 @@ impl Node {
 }
 
 impl NamedActor {
+    /// Has results, errors and items written with names.
+    #[doc(hidden)]
+    pub fn want_names(&mut self, wants_names: bool) {
+        self.wants_names = wants_names;
+    }
+
     /// Returns the actor's id.
     #[must_use]
     pub fn id(&self) -> ActorId {
@@ -129,6 +146,7 @@ impl NamedActor {
         let (sender, reply) = oneshot::channel();
         let mut handler = EncodedReply::new(&self.inner, method);
         (handler.sender, handler.is_json, handler.judge) = (Some(sender), json.is_some(), judge.map(Box::new));
+        handler.wants_names = self.wants_names;
         if self.inner.stage() != NodeStage::Running {
             handler.on_failure(SystemError::ShuttingDown);
             return EncodedCall { reply, running: None };

@@ -36,6 +36,7 @@ pub struct EncodedReply {
     /// The actor of a one-way message, which has no sender.
     pub(crate) message_to: Option<ActorId>,
     pub(super) is_json: bool,
+    pub(super) wants_names: bool,
     /// Boxed, so that the handler of a peer's call is cheap to move.
     pub(super) judge: Option<Box<ErrorJudge>>,
     /// Takes the result in place of `sender`, for a gateway on another node.
@@ -55,6 +56,7 @@ impl EncodedReply {
             sender: None,
             message_to: None,
             is_json: false,
+            wants_names: false,
             judge: None,
             to_peer: None,
         }
@@ -63,6 +65,7 @@ impl EncodedReply {
     fn encode(&self, encode: Encode<'_>, is_json: bool) -> Result<Encoded, SystemError> {
         let mut buffer = EncodeBuffer::new();
         buffer.set_json(is_json);
+        buffer.want_names(self.wants_names);
         let (mut encoded, passed) = noting(|| encode(&mut buffer));
         if is_json && passed.iter().any(|passed| matches!(passed, Passed::Actor { .. })) {
             encoded = Err(CodecError::new(NO_JSON));

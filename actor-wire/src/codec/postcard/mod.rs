@@ -160,6 +160,9 @@ impl<T: Serialize + DeserializeOwned + 'static> ValueEncoder<T> {
         if top_level::is_plain::<T>() {
             return serializer::serialize(value, out);
         }
+        if out.wants_names && !Plan::takes_no_bytes::<T>() {
+            return Postcard::encode_named(value, out);
+        }
         let start = out.position();
         match serializer::serialize_by(self.0, value, out) {
             Ok(true) if !is_marked(out.since(start)) => Ok(()),
