@@ -28,6 +28,7 @@ pages! {
     supervision: "../docs/supervision.md" needs "supervision";
     testing: "../docs/testing.md" needs "entities";
     transports: "../docs/transports.md" needs "cluster" "development-ca" "nats" "quic" "tls";
+    web: "../docs/web.md" needs "entities" "gateway";
     testkit: "../actor-testkit/README.md";
 }
 
