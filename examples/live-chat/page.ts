@@ -10,7 +10,7 @@ const show = (tag = "", className = "", textContent = "") => Object.assign(docum
 const tint = (who = "") => `hue${[...who].reduce((sum, letter) => sum + letter.charCodeAt(0), 0) % 6}`;
 const report = (error = new Error()) => (find("error").textContent = error.message);
 [find("room").textContent, find("user").textContent] = [name, user];
-for (const link of document.links) link.classList.toggle("open", link.text === name);
+for (const link of document.links) link.classList.toggle("open", link.textContent === name);
 
 document.forms[0].onsubmit = (event) => {
   event.preventDefault();
