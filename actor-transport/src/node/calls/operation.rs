@@ -58,7 +58,7 @@ impl Permission {
         Self { is_public: true, ..self }
     }
 
-    #[cfg(feature = "entities")]
+    #[allow(dead_code, reason = "only extensions need it, and a build may have none that does")]
     pub(crate) const fn info(&self) -> &MethodInfo {
         &self.info
     }
