@@ -1,8 +1,8 @@
 //! A bank of three processes, one of which is killed.
 //!
-//! Run `cargo run --example bank --features entities`. One process keeps the accounts on disk. Two branches pay money
-//! into them. Meanwhile the process with the accounts is killed without warning, and started again. Every deposit takes
-//! effect once.
+//! Run `cargo run --example bank --features entities`. One process keeps the accounts on disk. Two branches move money
+//! between them. Meanwhile the process with the accounts is killed without warning, and started again. Every transfer
+//! takes effect once.
 
 use std::{
     env,
@@ -12,12 +12,14 @@ use std::{
     time::Duration,
 };
 
-use distributed_actor::{ActorRef, CallError, FileStore, Node, distributed_actor};
+use distributed_actor::{ActorRef, CallError, Context, FileStore, Node, distributed_actor};
 use serde::{Deserialize, Serialize};
 
 #[derive(Default, Serialize, Deserialize)]
 struct Account {
     cents: u64,
+    /// What was paid to others, and is not known to have arrived.
+    under_way: u64,
 }
 
 #[distributed_actor]
@@ -27,6 +29,25 @@ impl Account {
     fn deposit(&mut self, cents: u64) -> u64 {
         self.cents += cents;
         self.cents
+    }
+
+    /// The deposit is saved together with the withdrawal, and runs once, whatever crashes.
+    #[distributed]
+    fn pay(&mut self, #[ctx] ctx: &Context<Self>, to: String, cents: u64) -> Result<(), String> {
+        self.cents = self.cents.checked_sub(cents).ok_or_else(|| format!("{} has too little", ctx.key()))?;
+        self.under_way += cents;
+        ctx.post(ctx.entity::<Account>(to).deposit(cents)).then(Self::reply_paid(cents));
+        Ok(())
+    }
+
+    #[on_reply]
+    fn paid(&mut self, cents: u64, _balance_of_receiver: u64) {
+        self.under_way -= cents;
+    }
+
+    #[distributed]
+    fn under_way(&self) -> u64 {
+        self.under_way
     }
 
     /// Only reads: nothing is written.
@@ -58,18 +79,19 @@ async fn keep_accounts(address: &str, folder: &str) -> Result<(), Box<dyn Error>
     std::future::pending().await
 }
 
-/// A process that pays 500 cents to anna and to its own customer, in 100 deposits each.
+/// A process whose customer pays 500 cents to anna, in 100 transfers.
 async fn run_branch(contact: &str, own: &str) -> Result<(), Box<dyn Error>> {
     let node = Node::builder().listen("tcp://127.0.0.1:0").join([contact]).start().await?;
-    let accounts: [ActorRef<Account>; 2] = [node.entity("anna"), node.entity(own)];
+    let (account, patience): (ActorRef<Account>, _) = (node.entity(own), Duration::from_secs(60));
     for round in 1..=100 {
-        for account in &accounts {
-            // Repeated until there is a reply, and yet executed once.
-            account.deposit(5).exactly_once().timeout(Duration::from_secs(60)).await?;
-        }
+        // Repeated until there is a reply, and yet executed once.
+        account.pay("anna".into(), 5).exactly_once().timeout(patience).await?;
         if round % 50 == 0 {
-            println!("{round} deposits each");
+            println!("{round} transfers");
         }
+    }
+    while account.under_way().exactly_once().timeout(patience).await? > 0 {
+        tokio::time::sleep(Duration::from_millis(10)).await;
     }
     node.shutdown().await;
     Ok(())
@@ -97,7 +119,7 @@ async fn control() -> Result<(), Box<dyn Error>> {
     for branch in &mut branches {
         branch.end()?;
     }
-    println!("paid in:  {}", balances(&customer).await?);
+    println!("paid:     {}", balances(&customer).await?);
 
     accounts.kill()?;
     let mut accounts = Process::start(&["accounts", &address, folder])?;
