@@ -144,6 +144,9 @@ impl<S: ActorSystem> Committer<S> {
 
     /// Writes changes at once, each with its edits.
     pub(crate) async fn write(&self, changes: Vec<(Change, Vec<Edit>)>) -> Result<Vec<Saved>, StoreError> {
+        if changes.iter().any(|(change, _)| change.record.remind_at.is_some()) {
+            self.alarm.note_used();
+        }
         let has_edits = changes.iter().any(|(_, edits)| !edits.is_empty());
         self.within_limit(|store| match store.entries() {
             _ if !has_edits => store.save(changes.into_iter().map(|(change, _)| change).collect()),

@@ -65,6 +65,9 @@ where
     /// Reads a row that this node has claimed. Deletes its state if that has expired.
     async fn open(&self, id: &EntityId, epoch: Epoch, record: Option<Record>) -> Result<(A, Stored), Box<str>> {
         let is_stored = record.is_some();
+        if record.as_ref().is_some_and(|record| record.remind_at.is_some()) {
+            self.alarm().note_used();
+        }
         let record = record.unwrap_or_else(|| Record::deleted(&[], None));
         let (ledger, mut state) = Ledger::split(record.clone())?;
         let are_outside = ledger.as_ref().is_some_and(|ledger| ledger.tables.are_outside());
@@ -278,6 +281,10 @@ where
 
     fn present(&self) -> Vec<String> {
         self.host.committer().watched.get(self.id.key()).map(|watchers| watchers.present()).unwrap_or_default()
+    }
+
+    fn is_deleted(&self) -> bool {
+        self.activation().is_some_and(|activation| !activation.has_state() && activation.with_ledger(|_| ()).is_some())
     }
 
     fn admits(&self, post: &PostMark) -> bool {

@@ -342,6 +342,7 @@ where
     }
 
     fn rebalance(&self) {
+        self.alarm().doubt();
         let entities: Vec<_> = lock(&self.known).entities.values().filter_map(|known| known.entity.upgrade()).collect();
         for entity in entities {
             entity.rebalance();

@@ -9,10 +9,7 @@ use std::{
     time::Duration,
 };
 
-use actor_core::{
-    __macro::implements_protocols, ActorId, ActorSystem, DistributedActor, LogLimit, NodeId, OneLine, Pauses,
-    SystemError,
-};
+use actor_core::{ActorId, ActorSystem, DistributedActor, LogLimit, NodeId, OneLine, Pauses, SystemError};
 use serde::{Serialize, de::DeserializeOwned};
 use tokio::{
     sync::mpsc,
@@ -29,8 +26,8 @@ use crate::{
 const PAGE: usize = 8192;
 /// How many entities are called at once. The next ones wait for them, but only for `PERIOD`.
 const GROUP: usize = 1024;
-/// How often the store is asked for a type that cannot set reminders or post. Another version of it may have.
-const RARE_PERIOD: Duration = Duration::from_secs(60);
+/// How often the store is asked about a type of which no entity is known to be ever due.
+const PROBE_PERIOD: Duration = Duration::from_secs(60);
 /// The first and the longest pause before a reminder is called again that has failed.
 const AGAIN: Pauses = Pauses::new(Duration::from_secs(1), Duration::from_secs(60));
 
@@ -41,17 +38,11 @@ where
 {
     /// Creates the host of a type on `system`, which is known to the store as `node`.
     pub fn new(system: &A::System, node: NodeId, options: Entities<A>, placement: Arc<dyn Placement>) -> Arc<Self> {
-        let has_context = A::METHODS.iter().any(|entry| entry.info().uses_context())
-            || A::HAS_ON_START
-            || A::HAS_ON_REMINDER
-            || !A::__replies().is_empty()
-            || implements_protocols::<A>();
-        let period = if has_context || options.expire_after.is_some() { PERIOD } else { RARE_PERIOD };
         let host = Self::without_reminders(system, node, options, placement);
         let calls =
             ReminderCalls { host: Arc::downgrade(&host), called: Arc::default(), failure_lines: Arc::default() };
         drop(host.system().execute(Box::pin(calls.clone().follow_alarm())));
-        drop(host.system().execute(Box::pin(calls.look_regularly(period))));
+        drop(host.system().execute(Box::pin(calls.look_regularly())));
         host
     }
 }
@@ -80,15 +71,28 @@ where
         }
     }
 
-    async fn look_regularly(self, period: Duration) {
-        if period > PERIOD {
-            sleep(period).await;
-        }
-        while self.open().is_some() {
-            let next = Instant::now() + period;
-            self.look().await;
+    async fn look_regularly(self) {
+        let mut probe_at = Instant::now();
+        while let Some(alarm) = self.open().map(|host| host.alarm().clone()) {
+            let next = Instant::now() + PERIOD;
+            if !A::HAS_ON_REMINDER && !alarm.is_used() && (alarm.take_doubt() || Instant::now() >= probe_at) {
+                probe_at = Instant::now() + self.probe().await.map_or(PERIOD, |()| PROBE_PERIOD);
+            }
+            if A::HAS_ON_REMINDER || alarm.is_used() {
+                self.look().await;
+            }
             sleep_until(next.max(Instant::now() + PAUSE)).await;
         }
+    }
+
+    /// Finds out whether any entity of the type will ever be due. Most types have none, and need no regular looks.
+    async fn probe(&self) -> Option<()> {
+        let host = self.open()?;
+        let page = host.committer().due(host.kind(), i64::MAX as u64, None, 1).await.ok()?;
+        if page.ids.iter().any(|id| id.kind() == host.kind()) {
+            host.alarm().note_used();
+        }
+        Some(())
     }
 
     /// Reads each due entity once, and has its reminders called, unless another member does that.

@@ -2,7 +2,10 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap, HashSet},
-    sync::{Arc, Mutex, MutexGuard},
+    sync::{
+        Arc, Mutex, MutexGuard,
+        atomic::{AtomicBool, Ordering},
+    },
     time::{Duration, SystemTime, UNIX_EPOCH},
 };
 
@@ -86,6 +89,10 @@ pub(crate) struct Alarm {
     has_changed: Notify,
     /// By how much the host's clock is ahead of the calendar.
     clock_ahead: Duration,
+    /// `true` once an entity of the type is known to have had a time at which it is due.
+    is_used: AtomicBool,
+    /// `true` if entities may have come from another node since the store was asked about that.
+    has_doubt: AtomicBool,
 }
 
 struct AlarmState {
@@ -112,7 +119,30 @@ impl Alarm {
             passed: Vec::new(),
             served_until,
         };
-        Self { state: Mutex::new(state), has_changed: Notify::new(), clock_ahead }
+        Self {
+            state: Mutex::new(state),
+            has_changed: Notify::new(),
+            clock_ahead,
+            is_used: false.into(),
+            has_doubt: false.into(),
+        }
+    }
+
+    pub(crate) fn is_used(&self) -> bool {
+        self.is_used.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn note_used(&self) {
+        self.is_used.store(true, Ordering::Relaxed);
+    }
+
+    /// Called when the placement has changed.
+    pub(crate) fn doubt(&self) {
+        self.has_doubt.store(true, Ordering::Relaxed);
+    }
+
+    pub(crate) fn take_doubt(&self) -> bool {
+        self.has_doubt.swap(false, Ordering::Relaxed)
     }
 
     /// Returns the time on the host's clock.

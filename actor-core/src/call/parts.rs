@@ -151,6 +151,8 @@ pub(crate) enum Purpose {
     Work,
     /// The work of a timer, which has no result.
     Timer,
+    /// What a store has found to be due: a reminder, or work without any of the actor's code.
+    Wake,
     /// Only marks a place in the mailbox.
     Mark,
 }

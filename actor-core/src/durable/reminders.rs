@@ -10,8 +10,10 @@ use actor_wire::{FOR_EVER, now};
 
 use super::storage::Stored;
 use crate::{
-    Context, DistributedActor, Local, Never, ReminderHandler, SystemError, call::reply_cell::ReplyCell,
-    lifecycle::hooks::named, system::Job,
+    Context, DistributedActor, Local, Never, ReminderHandler, SystemError,
+    call::{parts::Purpose, reply_cell::ReplyCell},
+    lifecycle::hooks::named,
+    system::Job,
 };
 
 /// The time of a reminder: a [`SystemTime`], or a [`Duration`] from now.
@@ -97,18 +99,21 @@ impl<A: DistributedActor> Local<A> {
     ) -> Result<bool, SystemError> {
         let cell = Arc::new(ReplyCell::<bool, Never, SystemError>::new());
         let reply_to = cell.clone();
-        self.0.notify(Job::begin(
-            move |actor: &mut A, context| {
-                Box::pin(async move {
-                    let name = take();
-                    if let Some(name) = &name {
-                        named("on_reminder", context, actor.__on_reminder(context, name)).await;
-                    }
-                    reply_to.fill(Ok(name.is_some()));
-                })
-            },
-            cell.clone(),
-        ));
+        self.0.notify(
+            Job::begin(
+                move |actor: &mut A, context| {
+                    Box::pin(async move {
+                        let name = take();
+                        if let Some(name) = &name {
+                            named("on_reminder", context, actor.__on_reminder(context, name)).await;
+                        }
+                        reply_to.fill(Ok(name.is_some()));
+                    })
+                },
+                cell.clone(),
+            )
+            .meant_as(Purpose::Wake),
+        );
         poll_fn(|cx| cell.poll(cx.waker())).await.map_err(SystemError::from)
     }
 }

@@ -73,6 +73,12 @@ pub trait Storage<A: DistributedActor>: Send + Sync + 'static {
         Vec::new()
     }
 
+    /// Returns `true` if the loaded state stands for a deleted entity, whose row may be loaded without a call. Its method
+    /// under `#[on_start]` waits for a call, because it could bring the entity back.
+    fn is_deleted(&self) -> bool {
+        false
+    }
+
     /// Returns `true` if a post may run now: it has not run before, and it is its turn.
     fn admits(&self, post: &PostMark) -> bool {
         let _ = post;
@@ -169,6 +175,8 @@ pub(crate) struct Stored<A: DistributedActor> {
     pub(super) has_set_reminders: AtomicBool,
     /// `true` if the state was confirmed for the job that runs next.
     pub(super) is_confirmed: AtomicBool,
+    /// `true` while the method under `#[on_start]` waits for a call.
+    pub(super) is_unstarted: AtomicBool,
     pub(super) phase: Mutex<Phase>,
 }
 
@@ -189,7 +197,7 @@ impl<A: DistributedActor> Stored<A> {
         match (job.method(), job.purpose()) {
             (Some(method), _) if method.is_exclusive() => self.presence.is_doubted(),
             (Some(_), _) | (None, Purpose::Timer) => !self.presence.is_fresh(),
-            (None, Purpose::Work | Purpose::Mark) => false,
+            (None, Purpose::Work | Purpose::Wake | Purpose::Mark) => false,
         }
     }
 

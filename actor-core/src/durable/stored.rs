@@ -46,6 +46,7 @@ pub fn spawn_stored<A: DistributedActor>(system: &A::System, id: IdOf<A>, storag
             storage,
             has_set_reminders: AtomicBool::new(false),
             is_confirmed: AtomicBool::new(false),
+            is_unstarted: AtomicBool::new(false),
             phase: Mutex::new(Phase::Unloaded),
         };
         ActorCell::vacant(me.clone(), id, system.unguarded(), Box::new(stored))
@@ -107,7 +108,9 @@ impl<A: DistributedActor> StateOwner<A> for Stored<A> {
     /// taken.
     fn may_read(&self) -> bool {
         self.presence.note_call();
-        self.presence.is_saved() && self.presence.is_fresh()
+        self.presence.is_saved()
+            && self.presence.is_fresh()
+            && !(A::HAS_ON_START && self.is_unstarted.load(Ordering::Relaxed))
     }
 
     fn state_is_needed(&self, cell: &ActorCell<A>) {
@@ -127,6 +130,11 @@ impl<A: DistributedActor> StateOwner<A> for Stored<A> {
         cell: &Arc<ActorCell<A>>,
         mut state: Box<CellState<A>>,
     ) -> Result<Box<CellState<A>>, PendingMethod<A>> {
+        let is_call = |job: &Envelope<A>| !matches!(job.purpose(), Purpose::Wake | Purpose::Mark);
+        if A::HAS_ON_START && state.context.is_unstarted && state.first.as_ref().is_some_and(is_call) {
+            self.is_unstarted.store(false, Ordering::Relaxed);
+            return Err(Box::pin(start_first(cell.clone(), state)));
+        }
         if state.first.as_ref().is_some_and(|job| self.needs_confirmation(job)) {
             return Err(Box::pin(confirm(cell.clone(), state)));
         }
@@ -178,6 +186,18 @@ async fn confirm<A: DistributedActor>(
     (state, JobEnd::StoppedNow)
 }
 
+/// Runs the method under `#[on_start]` before `state.first`.
+async fn start_first<A: DistributedActor>(
+    cell: Arc<ActorCell<A>>,
+    mut state: Box<CellState<A>>,
+) -> (Box<CellState<A>>, JobEnd) {
+    state.context.is_unstarted = false;
+    if let Some(call) = state.first.replace(hooks::start().into()) {
+        cell.mailbox.put_first(call);
+    }
+    (state, JobEnd::Done)
+}
+
 /// Wraps a job, so that its reply waits until the state is saved.
 fn saves_after<A: DistributedActor>(cell: &Arc<ActorCell<A>>, mail: Envelope<A>) -> Envelope<A> {
     let purpose = mail.purpose();
@@ -226,13 +246,20 @@ async fn load<A: DistributedActor>(mut loading: Loading<A>) {
     match loaded {
         Ok(actor) => {
             let me = WeakLocal(cell.me() as Weak<dyn LocalActor<A>>);
-            let context = Context::of_entity(cell.system.clone(), cell.id.clone(), me);
+            let mut context = Context::of_entity(cell.system.clone(), cell.id.clone(), me);
+            // A call with a condition may wait for what the hook does.
+            let is_unstarted = A::HAS_ON_START && !A::HAS_CONDITIONS && stored.storage.is_deleted();
+            context.is_unstarted = is_unstarted;
+            stored.is_unstarted.store(is_unstarted, Ordering::Relaxed);
             *stored.phase() = Phase::Loaded;
             if let Some(restart_state) = cell.restart_state() {
                 restart_state.occupy();
             }
             cell.mailbox.revive();
-            cell.occupy(CellState::new(actor, context), A::HAS_ON_START.then(|| hooks::start().into()));
+            cell.occupy(
+                CellState::new(actor, context),
+                (A::HAS_ON_START && !is_unstarted).then(|| hooks::start().into()),
+            );
         }
         Err(moved @ SystemError::WrongNode { .. }) => {
             // Later messages of this system line up behind these.

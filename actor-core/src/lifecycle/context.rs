@@ -16,7 +16,16 @@ use crate::{
 
 impl<A: ?Sized + Callable> Context<A> {
     pub(crate) fn new(system: A::System, id: IdOf<A>, me: WeakLocal<A>) -> Self {
-        Self { system, id, me, scope: None, shared: OnceLock::new(), is_own: true, can_move: false }
+        Self {
+            system,
+            id,
+            me,
+            scope: None,
+            shared: OnceLock::new(),
+            is_own: true,
+            can_move: false,
+            is_unstarted: false,
+        }
     }
 
     /// Creates the context of an entity.
@@ -31,7 +40,16 @@ impl<A: ?Sized + Callable> Context<A> {
     pub(crate) fn for_call(&self, scope: Option<CallScope>) -> Self {
         let shared = self.shared.get_or_init(Arc::default).clone();
         let (system, id, me) = (self.system.clone(), self.id.clone(), self.me.clone());
-        Self { system, id, me, scope, shared: OnceLock::from(shared), is_own: false, can_move: self.can_move }
+        Self {
+            system,
+            id,
+            me,
+            scope,
+            shared: OnceLock::from(shared),
+            is_own: false,
+            can_move: self.can_move,
+            is_unstarted: false,
+        }
     }
 
     pub(crate) fn has_children(&self) -> bool {

@@ -135,7 +135,7 @@ pub(super) async fn run_start<A: DistributedActor>(actor: &mut A, context: &Cont
 /// start has nothing to stop.
 pub(crate) async fn stop<A: DistributedActor>(actor: &mut A, context: &Context<A>, given_up: impl Fn(&Waker) -> bool) {
     let reason = context.exit_reason().unwrap_or_else(|| ExitReason::new(Exit::Stopped, "it was stopped"));
-    if reason.exit() == Exit::StartFailed {
+    if reason.exit() == Exit::StartFailed || context.is_unstarted {
         return;
     }
     let mut hook = Box::pin(async { actor.__on_stop(context, &reason).await });

@@ -451,6 +451,8 @@ pub struct Context<A: ?Sized + Callable> {
     pub(crate) is_own: bool,
     /// `true` if the actor may move to another node, as entities do.
     pub(crate) can_move: bool,
+    /// `true` while the method under `#[on_start]` is put off.
+    pub(crate) is_unstarted: bool,
 }
 
 pub(crate) struct SharedContext<S: ActorSystem> {

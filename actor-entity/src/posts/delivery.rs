@@ -63,7 +63,10 @@ pub(crate) enum Refusal {
 impl Refusal {
     pub(crate) fn of(error: &SystemError) -> Self {
         let is_passing = error.may_have_moved()
-            || matches!(error, SystemError::Overloaded { .. } | SystemError::ActorStopped { .. });
+            || matches!(
+                error,
+                SystemError::Overloaded { .. } | SystemError::ActorStopped { .. } | SystemError::Storage { .. }
+            );
         let why = match error {
             // A panic's text is not for every peer.
             SystemError::Panicked { method, .. } => format!("`{method}` panicked"),

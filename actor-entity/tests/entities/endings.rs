@@ -149,3 +149,21 @@ async fn reading_an_unknown_key_writes_nothing_and_a_deleted_row_ends_with_its_r
         assert_eq!(store.steal("Ticket", key).await.0, None);
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_start_hook_does_not_bring_back_an_entity_that_was_deleted_or_has_expired() {
+    for expires in [false, true] {
+        let store = Tripwire::default();
+        let tickets = Entities::<Ticket>::new(store.clone()).expire_after(MINUTE);
+        let node = Node::builder().entities(tickets).start().await.unwrap();
+        let ticket = node.entity::<Ticket>("stamped");
+        assert_eq!(ticket.number().await, Ok(u64::MAX));
+        if !expires {
+            ticket.tear().exactly_once().await.unwrap();
+        }
+        sleep(if expires { MINUTE * 3 / 2 } else { 121 * MINUTE }).await;
+        assert!(store.record("stamped").is_vacant());
+        // The row is still loaded, and the hook runs before the next calls.
+        assert_eq!(tokio::join!(ticket.number(), ticket.number()), (Ok(u64::MAX), Ok(u64::MAX)));
+    }
+}

@@ -332,3 +332,18 @@ async fn the_hook_of_the_receiver_sees_the_posted_method() {
     settled(&store).await;
     assert_eq!(read(&receivers, "ben").await.cents, 5);
 }
+
+#[tokio::test(start_paused = true)]
+async fn another_member_sends_the_first_post_of_a_type_soon_after_its_sender_has_crashed() {
+    let (network, store) = (Network::seeded(4), MemoryStore::new());
+    let nodes: [Node; 2] = network.cluster(|node| shop(node, &store)).await;
+    sleep(3 * SECOND).await;
+    let key = (0..).map(|key| key.to_string()).find(|key| nodes[0].entity::<Order>(key).is_local()).unwrap();
+    let teller = Teller::default();
+    nodes[1].register("bank", &nodes[1].spawn(teller.clone())).unwrap();
+    nodes[0].entity::<Order>(key).place(5).await.unwrap();
+    network.crash(&nodes[0]);
+    nodes[1].cluster().wait_until(|view| view.members().len() == 1, 40 * SECOND).await.unwrap();
+    sleep(6 * SECOND).await;
+    assert_eq!(teller.attempts.lock().unwrap().len(), 1);
+}
