@@ -1,4 +1,7 @@
 //! Ids and states as bytes, for stores that keep keys and values.
+//!
+//! An id is the kind, a zero byte, and the key. A state is the version of its type (4 bytes), the time of its next
+//! reminder or all ones (8), and the record's bytes. Numbers are big-endian, and times are milliseconds since 1970.
 
 use bytes::Bytes;
 

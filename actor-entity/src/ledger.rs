@@ -1,7 +1,24 @@
 //! What a row has beside the state and its notes: posts, marks, an expiry, and the list of its tables.
 //!
 //! The ledger is written before the encoded state, and only if it has something. It changes without a method running, and
-//! is encoded once for each commit. `docs/protocol.md` describes the bytes.
+//! is encoded once for each commit.
+//!
+//! A record with a ledger is `c1 03`, the ledger, and a record of version 1 or 2. Without a state, it is `c1 04 03` and
+//! the ledger. The ledger is postcard, so **the order of the fields of its types is a stored format**:
+//!
+//! | field | content |
+//! |---|---|
+//! | lanes | by receiver: open posts `(number, call, optional reply)`, results `(number, reply, result)`, the stamp, the last removed number if any |
+//! | delayed posts | a list of `(time, receiver, call, optional reply)` |
+//! | marks | by sender (16 bytes): the last number, and a list of `(number, result)`; then the count of confirmations, a number |
+//! | signatures | the versions of the methods; a call, reply or result is `(structure, bytes)` |
+//! | expiry | optional: `At(time)`, or `Since(time)` of the last change |
+//! | results | those of `exactly_once`, while there is no state |
+//! | tables | the numbers of the collections, their entries if these are inside the record, the number of the last edit |
+//! | reminder | optional: the time of the state's next reminder |
+//!
+//! The number of a post or an edit is `(epoch: u64, count: u64)`. Times are milliseconds since 1970. While a lane has
+//! work, the row's `remind_at` is 0.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,11 @@
-//! How a collection stands in a record, and its entries in a store. `docs/protocol.md` describes the bytes.
+//! How a collection stands in a record, and its entries in a store.
+//!
+//! In the state, a table is the byte string `c1 "table"`, its random number, and its count. A log is `c1 "lines"`, its
+//! number, count, id and first position. Each of these has 8 bytes, big-endian.
+//!
+//! An entry's key is the collection's number and a slot, which in a log is the position. A line of a log is a record of
+//! version 1 or 2. An entry of a table is the length of its key's record (4 bytes), that record, and the record of its
+//! value.
 
 use bytes::Bytes;
 

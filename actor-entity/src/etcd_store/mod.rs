@@ -1,4 +1,12 @@
 //! A store in an etcd cluster.
+//!
+//! `encoded.rs` describes ids, states and times.
+//!
+//! | key, after the prefix | value |
+//! |---|---|
+//! | `o`, id | the owner (16 bytes); the revision of this key is the epoch |
+//! | `s`, id | the state |
+//! | `d`, time (8 bytes), id | empty; marks a reminder, and is deleted once it is due and the state has another time |
 
 mod connection;
 mod messages;

@@ -1,4 +1,15 @@
 //! What the frames of the log contain.
+//!
+//! A frame has one or more entries, and a change shares its frame with its edits. Numbers are big-endian, and
+//! `encoded.rs` describes ids and states.
+//!
+//! | bytes | content |
+//! |---|---|
+//! | 1 | the [`Action`] |
+//! | 4, 4 | the lengths of the id and of the state |
+//! | | the id |
+//! | 8, 16 | the epoch; the owner, or zero. Both are left out for an edit |
+//! | | the state, if there is one. An edit has the length of its first part (4 bytes), and its two parts |
 
 use actor_core::NodeId;
 

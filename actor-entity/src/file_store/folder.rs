@@ -2,6 +2,16 @@
 //!
 //! `data/version` names the format. Format 1 is a database of fjall in `data`, which refuses any other content of that
 //! file. So replacing the file switches a folder to format 2 in one step, for programs of both formats.
+//!
+//! | file of format 2 | content |
+//! |---|---|
+//! | `lock` | empty; locked while the store is open |
+//! | `data/version` | the line `distributed-actor FileStore, format 2`; format 1 starts with `FJL` |
+//! | `entity-log/<position>.log` | frames (`log.rs`) of entries (`entry.rs`); the name is the position of its first byte |
+//! | `entity-log/head` | the positions at which the log starts and up to which it is confirmed (8 bytes each), and their CRC-32 |
+//!
+//! While more than half of the log is outdated, each write also moves the current rows out of the oldest file, which is
+//! then removed.
 
 use std::{
     fs::{self, File},

@@ -6,6 +6,9 @@
 //!
 //! Each batch has a sequence number, one more than the batch before. It is written to a journal, and its rows later
 //! move to segments. The partition `entities` has the rows. The partition `due` only repeats their times, and is skipped.
+//!
+//! `entities` maps an id to the epoch (8 bytes), the owner or zero (16), and the state, if there is one. `due` has an
+//! empty value for the time of each reminder, followed by its id. `encoded.rs` describes ids and states.
 
 use std::{
     borrow::Cow,

@@ -3,6 +3,9 @@
 //! A position counts all bytes that were ever appended. The log is split into segments, which are files named by the
 //! position of their first byte, so a missing or shortened one leaves a gap. The file `head` says where the log starts
 //! and how far it was confirmed. That tells a torn write, which lies beyond, from a lost one.
+//!
+//! A frame is the length of its content (4 bytes), a checksum (4), and the content. The checksum is the CRC-32 of the
+//! position (8 bytes) and the content. Numbers are big-endian.
 
 use std::{
     collections::{HashMap, VecDeque, hash_map},

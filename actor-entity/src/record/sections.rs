@@ -1,4 +1,61 @@
-//! The layout of a record in versions 1 and 2: a map of sections. `docs/protocol.md` describes it.
+//! The layout of a record in versions 1 and 2: a map of sections.
+//!
+//! # Version 1
+//!
+//! A MessagePack map. Readers ignore sections that they do not know.
+//!
+//! | section | value |
+//! |---|---|
+//! | `state` | the state |
+//! | `results` | a list of maps, one for each `exactly_once()` call whose caller may ask again; absent if empty |
+//! | `reminders` | a map from names to times, in milliseconds since 1970; absent if empty |
+//!
+//! A result has `caller`, `number` and `oldest`, which identify the call, `at` in seconds since 1970, and `result`.
+//! That is a byte string: a hash of the result's structure (8 bytes), 0 for a value or 1 for an error, and the result
+//! as it is sent.
+//!
+//! Values are written as `rmp_serde::to_vec_named` writes them, and `is_human_readable` is `false`:
+//!
+//! | serde | MessagePack |
+//! |---|---|
+//! | integers up to 64 bits | the shortest integer |
+//! | `u128`, `i128` | 16 bytes, big-endian |
+//! | `bool`, `f32`, `f64`, string, bytes | the same |
+//! | `char` | a string |
+//! | `None`, `()` | nil |
+//! | `Some(x)`, newtype | `x` |
+//! | unit struct | an empty list |
+//! | sequence, tuple, tuple struct | a list |
+//! | map | a map |
+//! | struct | a map from the names of its fields |
+//! | unit variant | its name |
+//! | other variants | a map with one entry, from its name to its content |
+//!
+//! `Account { cents: 500 }` is `81 a5 "state" 81 a5 "cents" cd 01 f4`. A reference is a map of `node`
+//! (16 numbers) and `instance`.
+//!
+//! # Version 2
+//!
+//! The bytes `c1 02`, and then the map. Nothing follows it.
+//!
+//! | section | value |
+//! |---|---|
+//! | `state`, `results`, `reminders` | as in version 1 |
+//! | `readable` | `true` if the state was written with `is_human_readable`; absent otherwise |
+//! | `entities` | a byte string with the [`NameTable`] of the entities that the state refers to; absent if empty |
+//!
+//! A reader refuses a record with a section that it does not know, or without `state`. So a new section needs no new
+//! version: it is written only for the entities that use it, and no older program can drop it.
+//!
+//! The state differs from version 1 in three ways:
+//!
+//! | serde | version 2 |
+//! |---|---|
+//! | `Some(x)`, if `x` begins with nil or `c1` | `c1`, then `x` |
+//! | unit struct | nil |
+//! | `u128`, `i128` that fits into 64 bits | the shortest integer |
+//!
+//! A reader checks the nesting and all lengths of a record before it decodes any of it.
 
 use actor_core::NameTable;
 use bytes::Bytes;

@@ -2,6 +2,13 @@
 //!
 //! Every member computes this by itself, from the members that it sees. While two members disagree, the store lets only
 //! one of them save.
+//!
+//! Members of different versions have to agree, so these hashes never change:
+//!
+//! - The id of a reference comes from the SHA-256 hash of the kind, a zero byte, and the key. `node` is its first 16
+//!   bytes. The lower 48 bits of `instance` are the next 6, and the upper 16 are `e471`.
+//! - The host is chosen among the members with the label `entities/<kind>`. It is the one with the highest
+//!   `mixed(member ^ node)`, of the lower 64 bits of both, and then with the highest id.
 
 use std::{sync::Arc, time::Duration};
 

@@ -52,7 +52,7 @@ impl Extension for Feeds {
 pub(super) struct Feed {
     wishes: Sender<Wishes>,
     pub(super) state: Receiver<State>,
-    /// The same, but notifies only when followers have to act. Commits do not wake them.
+    /// A copy of `state` that notifies only when followers have to act. Commits do not wake them.
     pub(super) shifts: Receiver<State>,
 }
 
