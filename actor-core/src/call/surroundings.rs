@@ -115,7 +115,10 @@ impl Surroundings {
         self.scope = ManuallyDrop::into_inner(SCOPE.replace(ManuallyDrop::new(self.scope.take())));
         self.actor = ManuallyDrop::into_inner(ACTOR.replace(ManuallyDrop::new(self.actor.take())));
         self.method = METHOD.replace(self.method);
-        self.deadline = DEADLINE.replace(self.deadline);
+        // A deadline is too large to be moved for nothing.
+        if self.deadline.is_some() || DEADLINE.get().is_some() {
+            self.deadline = DEADLINE.replace(self.deadline);
+        }
     }
 }
 
@@ -135,12 +138,12 @@ impl CallScope {
         // A method that makes many calls has its scope already.
         let actor = ManuallyDrop::into_inner(ACTOR.take());
         if actor.is_some() {
-            ACTOR.set(ManuallyDrop::new(actor));
+            let _ = ACTOR.replace(ManuallyDrop::new(actor));
             return with_current(Surroundings::open);
         }
         let scope = SCOPE.take();
         let current = Option::clone(&scope);
-        SCOPE.set(scope);
+        let _ = SCOPE.replace(scope);
         current
     }
 }
@@ -195,9 +198,9 @@ pub(crate) fn may_go_on() -> bool {
     let mode = MODE.get();
     let may = mode.0 < STEPS_MAX * STEP;
     if may {
-        MODE.set(Mode(mode.0 + STEP));
+        MODE.replace(Mode(mode.0 + STEP));
     } else {
-        MODE.set(Mode(mode.0 % STEP));
+        MODE.replace(Mode(mode.0 % STEP));
         HAS_YIELDED.set(true);
     }
     may
@@ -215,7 +218,7 @@ pub(crate) fn notice_yield<R>(poll: impl FnOnce() -> R) -> (R, bool) {
 pub(crate) fn as_method<R>(run: impl FnOnce() -> R) -> R {
     let mode = MODE.get();
     let _restore = RestoreMode(mode);
-    MODE.set(Mode(mode.0 & !(IN_STORED_METHOD | IN_UNLOADING) | IN_METHOD));
+    MODE.replace(Mode(mode.0 & !(IN_STORED_METHOD | IN_UNLOADING) | IN_METHOD));
     run()
 }
 
@@ -255,7 +258,7 @@ struct RestoreMode(Mode);
 impl Drop for RestoreMode {
     #[inline]
     fn drop(&mut self) {
-        MODE.set(self.0);
+        MODE.replace(self.0);
     }
 }
 

@@ -12,11 +12,11 @@ use actor_wire::{now, now_or_never};
 
 use super::{
     actor_cell::{ActorCell, CellState, JobEnd, PendingMethod, Ran, StateParts},
-    held::{Held, taking_back},
+    held::{Held, take_dropped, taking_back},
     interleaving::interleave,
     mailbox::{Batch, MailboxItem, Next},
     running_job::{Interruption, PendingJob, RunningJob},
-    spare,
+    spare::{self, Reused},
 };
 use crate::{
     ActorSystem, BoxFuture, Context, DistributedActor, MethodInfo, SystemError, Terminated,
@@ -243,7 +243,8 @@ impl<A: DistributedActor> ActorCell<A> {
         }
         let _running = self.count(method);
         if const { MethodKinds::of(A::METHODS).has_async } && method.is_async() {
-            return self.begin_message(state, method);
+            let Some(Envelope::Message(message)) = state.first.take() else { return Ok((state, JobEnd::Done)) };
+            return message.open(Begin(self, state));
         }
         let StateParts { actor, context, first, .. } = &mut **state;
         let ran = catch_panic(|| match first.take() {
@@ -257,18 +258,7 @@ impl<A: DistributedActor> ActorCell<A> {
         }
     }
 
-    /// Begins `state.first`, a message for an `async fn`.
-    #[inline(always)]
-    fn begin_message(self: &Arc<Self>, mut state: Box<CellState<A>>, method: &'static MethodInfo) -> Ran<A> {
-        let Some(Envelope::Message(message)) = state.first.take() else { return Ok((state, JobEnd::Done)) };
-        let (mut surroundings, mut future) = (Surroundings::unopened(self.clone(), method, None, None), None);
-        let begin = || message.open(Begin(Held::new(state), &mut future));
-        match taking_back(|| within(&mut surroundings, || catch_panic(begin))) {
-            (Ok(Poll::Ready(())), Some(state)) if surroundings.scope().is_none() => Ok((state, JobEnd::Done)),
-            (polled, state) => self.settle_message(method, surroundings, polled, state, future),
-        }
-    }
-
+    /// Goes on with a message whose method has panicked, is pending, or has made a call that the mailbox knows of.
     #[inline(never)]
     fn settle_message(
         &self,
@@ -471,23 +461,41 @@ impl<A: DistributedActor> Open<A> for Run<'_, A> {
     }
 }
 
-/// Opens a message by polling its `async fn` for the first time. Leaves the future in the second field if it is pending.
-struct Begin<'a, A: DistributedActor>(Held<A>, &'a mut Option<BoxFuture<'static, ()>>);
+/// Opens a message by polling its `async fn` for the first time.
+struct Begin<'a, A: DistributedActor>(&'a Arc<ActorCell<A>>, Box<CellState<A>>);
 
 impl<A: DistributedActor> Open<A> for Begin<'_, A> {
-    type Output = Poll<()>;
+    type Output = Ran<A>;
 
-    #[inline]
-    fn with<M: OneWay<A>>(self, args: M::Args) -> Poll<()> {
-        let Self(mut state, pending) = self;
-        if const { M::INFO.is_async() } {
-            let begin = move || async move {
-                let (actor, context) = state.get();
-                M::invoke(actor, context, args).await;
-            };
-            spare::poll_once(M::INFO.hash(), begin, pending)
-        } else {
-            Poll::Ready(())
+    #[inline(always)]
+    fn with<M: OneWay<A>>(self, args: M::Args) -> Ran<A> {
+        let Self(cell, state) = self;
+        if const { !M::INFO.is_async() } {
+            return Ok((state, JobEnd::Done));
         }
+        let mut state = Held::new(state);
+        // The future is put in its place first, so that the arguments are moved only once.
+        let mut future = Reused::new(M::INFO.hash(), move || async move {
+            let (actor, context) = state.get();
+            M::invoke(actor, context, args).await;
+            state
+        });
+        let mut surroundings = Surroundings::unopened(cell.clone(), M::INFO, None, None);
+        let (polled, state, pending) = match within(&mut surroundings, || catch_panic(|| future.poll())) {
+            Ok(Poll::Ready(held)) => {
+                future.keep();
+                match held.into_state() {
+                    Some(state) if surroundings.scope().is_none() => return Ok((state, JobEnd::Done)),
+                    state => (Ok(Poll::Ready(())), state, None),
+                }
+            }
+            Ok(Poll::Pending) => (Ok(Poll::Pending), None, Some(without_output(future.into_pending()))),
+            Err(message) => (Err(message), take_dropped(), None),
+        };
+        cell.settle_message(M::INFO, surroundings, polled, state, pending)
     }
+}
+
+fn without_output<T: 'static>(future: BoxFuture<'static, T>) -> BoxFuture<'static, ()> {
+    Box::pin(async move { drop(future.await) })
 }

@@ -6,7 +6,7 @@ use super::actor_cell::{CellState, StateParts};
 use crate::{Context, DistributedActor, system::lend::Lent};
 
 thread_local! {
-    /// The state that a future has let go of. Only set within [`taking_back`], so it needs no destructor.
+    /// The state that a future has let go of. It is taken at once, so this needs no destructor.
     static RETURNED: Cell<ManuallyDrop<Option<Box<dyn Any>>>> = const { Cell::new(ManuallyDrop::new(None)) };
 }
 
@@ -34,13 +34,27 @@ impl<A: DistributedActor> Held<A> {
         let StateParts { actor, context, .. } = &mut ***self.0.as_mut().expect("a held state");
         (actor, context)
     }
+
+    /// Returns the state, for a future that has this as its output. That is faster than [`taking_back`].
+    #[inline]
+    pub(super) fn into_state(mut self) -> Option<Box<CellState<A>>> {
+        self.0.take()
+    }
 }
 
 impl<A: DistributedActor> Drop for Held<A> {
     #[inline]
     fn drop(&mut self) {
-        RETURNED.set(ManuallyDrop::new(self.0.take().map(|state| state as _)));
+        if let Some(state) = self.0.take() {
+            let _ = RETURNED.replace(ManuallyDrop::new(Some(state)));
+        }
     }
+}
+
+/// Returns the state of a future that has just panicked on this thread.
+#[cold]
+pub(super) fn take_dropped<A: DistributedActor>() -> Option<Box<CellState<A>>> {
+    ManuallyDrop::into_inner(RETURNED.take())?.downcast().ok()
 }
 
 /// Calls `run`, which must not panic. Also returns the state if a [`Held`] was dropped in it.

@@ -19,7 +19,7 @@ use super::{
 };
 use crate::{
     BoxFuture, Context, DistributedActor, Measured,
-    scheduler::future_set::FutureSet,
+    scheduler::{future_set::FutureSet, pool::note_use},
     system::{Job, LendOf, lend::Lent},
 };
 
@@ -29,13 +29,16 @@ pub(super) struct PendingSet<A: DistributedActor> {
     lent: Lent<A, Context<A>>,
     /// Set if the actor has to end.
     end: Option<JobEnd>,
+    /// The thread that has borrowed the set last.
+    thread: usize,
 }
 
 impl<A: DistributedActor> PendingSet<A> {
     /// Takes the set from the mailbox, if a caller may begin another method now.
     #[inline]
     pub(super) fn borrow(cell: &ActorCell<A>) -> Option<Box<Self>> {
-        let set = cell.mailbox.borrow_pending()?.downcast::<Self>().ok()?;
+        let mut set = cell.mailbox.borrow_pending()?.downcast::<Self>().ok()?;
+        note_use(&mut set.thread);
         if set.end.is_none() && set.jobs.len() < cell.mailbox.room() {
             return Some(set);
         }
@@ -130,7 +133,7 @@ impl<A: DistributedActor> PendingSet<A> {
 
     /// Puts the state back into its box. The callers of pending jobs are notified before the actor's end is announced.
     fn finish(self, mut state: Box<CellState<A>>) -> (Box<CellState<A>>, JobEnd) {
-        let Self { jobs, lent, end } = self;
+        let Self { jobs, lent, end, .. } = self;
         drop(jobs);
         state.refill(lent.take_back());
         (state, end.unwrap_or(JobEnd::Done))
@@ -146,7 +149,7 @@ pub(super) fn interleave<A: DistributedActor>(
     jobs_max: usize,
 ) -> Ran<A> {
     let (actor, context) = state.take_out();
-    let mut set = PendingSet { jobs: FutureSet::new(), lent: lend.0(actor, context), end: None };
+    let mut set = PendingSet { jobs: FutureSet::new(), lent: lend.0(actor, context), end: None, thread: 0 };
     cell.mailbox.begin_shared(None);
     set.begin(cell, job);
     if set.is_over() {

@@ -115,14 +115,14 @@ impl<A: DistributedActor> Ready for Suspended<A> {
         let away = if may_be_long { step_aside(&self.cell.system, true) } else { None };
         // A method that has proved short may block all the same.
         let shelved = if self.may_park() { shelve_ready(&self.cell.system) } else { None };
-        let spot = self.may_park().then(|| self.spot.get_or_insert_with(Spot::new).clone());
+        let spot = self.may_park().then(|| self.spot.take().unwrap_or_else(Spot::new));
         let nanos = match &spot {
             Some(spot) => spot.poll(|waker| self.go_on(waker)),
             None => self.go_on(Waker::noop()),
         };
         drop((away, shelved));
         match spot {
-            _ if self.rest.is_none() => {}
+            _ if self.rest.is_none() => spot.into_iter().for_each(Spot::vacate),
             _ if self.yielded_after.is_some() => self.go_on_soon(),
             Some(spot) if self.may_park() => self.park(spot),
             _ => self.outstay(),
@@ -200,7 +200,8 @@ impl<A: DistributedActor> Suspended<A> {
         self.key.is_some() && self.polls_to_prove == 0
     }
 
-    fn park(self: Box<Self>, spot: Spot) {
+    fn park(mut self: Box<Self>, spot: Spot) {
+        self.spot = Some(spot.clone());
         let cell = self.cell.clone();
         let Some(pool) = &cell.system.settings().pool else { return self.outstay() };
         spot.park(&pool.parked, self, |at, tick| {
@@ -281,7 +282,7 @@ impl InlineDepth {
         }
         let depth = INLINE_DEPTH.get();
         (depth < INLINE_DEPTH_MAX).then(|| {
-            INLINE_DEPTH.set(depth + 1);
+            INLINE_DEPTH.replace(depth + 1);
             Self
         })
     }
@@ -290,6 +291,6 @@ impl InlineDepth {
 impl Drop for InlineDepth {
     #[inline]
     fn drop(&mut self) {
-        INLINE_DEPTH.set(INLINE_DEPTH.get().saturating_sub(1));
+        INLINE_DEPTH.replace(INLINE_DEPTH.get().saturating_sub(1));
     }
 }

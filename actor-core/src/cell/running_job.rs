@@ -248,13 +248,20 @@ impl<S: ActorSystem> PendingJob<S> {
 
     /// Polls the job, and drops its future when it ends. `is_alone` makes it watch for requests to stop the actor.
     pub(super) fn poll(&mut self, is_alone: bool, cx: &mut TaskContext<'_>) -> Poll<Result<(), Interruption>> {
-        if let Some(cut) = self.cut(is_alone, cx) {
+        // Most jobs end at this poll, and need not have left their waker anywhere.
+        let cancel = self.job.call.as_ref().and_then(|call| call.cancel.as_ref());
+        let may_be_cut =
+            self.expiry.is_some() || self.cell.is_stopping() || cancel.is_some_and(CancelToken::is_cancelled);
+        if may_be_cut && let Some(cut) = self.cut(is_alone, cx) {
             return Poll::Ready(self.drop_future(Err(cut)));
         }
         let Some(future) = &mut self.future else { return Poll::Ready(Ok(())) };
         ErrorType::set_latest(None);
         match self.job.surround(self.cell.system(), || future.as_mut().poll(cx)) {
             Ok(Poll::Pending) => {
+                if !may_be_cut && let Some(cut) = self.cut(is_alone, cx) {
+                    return Poll::Ready(self.drop_future(Err(cut)));
+                }
                 if self.job.long.is_none() {
                     self.job.takes_long(&*self.cell);
                 }

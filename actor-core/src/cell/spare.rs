@@ -6,7 +6,7 @@
 use std::{
     any::Any,
     cell::{Cell, RefCell},
-    mem,
+    mem::{self, ManuallyDrop},
     pin::Pin,
     sync::{
         Mutex,
@@ -20,6 +20,7 @@ use actor_wire::lock;
 use crate::{BoxFuture, DistributedActor};
 
 type Spare = Vec<Box<dyn Any + Send>>;
+type Ended = ManuallyDrop<Option<Box<dyn Any>>>;
 
 /// Pieces of memory that a thread keeps, and passes on together.
 const BATCH: usize = 64;
@@ -34,8 +35,10 @@ const FUTURE_LENGTH_MAX: usize = 1024;
 
 thread_local! {
     static OWN: RefCell<Spare> = const { RefCell::new(Vec::new()) };
-    /// Futures that have ended, and so hold nothing. Each is a `Pin<Box<_>>`.
-    static ENDED: [Cell<Option<Box<dyn Any>>>; FUTURES] = const { [const { Cell::new(None) }; FUTURES] };
+    /// Futures that have ended, and so hold nothing. Each is a `Pin<Box<_>>`. Access is faster without a destructor, so
+    /// `FREES_ENDED` frees them.
+    static ENDED: [Cell<Ended>; FUTURES] = const { [const { Cell::new(ManuallyDrop::new(None)) }; FUTURES] };
+    static FREES_ENDED: FreesEnded = const { FreesEnded };
 }
 static BATCHES: Mutex<Vec<Spare>> = Mutex::new(Vec::new());
 /// A hint that saves looking there.
@@ -80,33 +83,79 @@ fn take_any() -> Option<Box<dyn Any + Send>> {
     .ok()?
 }
 
-/// Polls the future that `make` returns, and leaves it in `pending` if it has not ended.
+/// A future in the box of an earlier one of its type.
 ///
 /// A future that may be pending has to be boxed before its first poll. One that ends at once leaves its box to the next
-/// future with the same `key`.
+/// future with the same key.
+pub(super) struct Reused<F> {
+    key: u64,
+    future: Box<Pin<Box<F>>>,
+}
+
+impl<F: Future + Send + 'static> Reused<F> {
+    #[inline(always)]
+    pub(super) fn new(key: u64, make: impl FnOnce() -> F) -> Self {
+        let future = match exchange(key, None).map(<Box<dyn Any>>::downcast::<Pin<Box<F>>>) {
+            Some(Ok(mut ended)) => {
+                ended.set(make());
+                ended
+            }
+            _ => {
+                // A thread that is ending may have lost it.
+                let _ = FREES_ENDED.try_with(|_| ());
+                Box::new(Box::pin(make()))
+            }
+        };
+        Self { key, future }
+    }
+
+    /// Polls the future without a waker.
+    #[inline(always)]
+    pub(super) fn poll(&mut self) -> Poll<F::Output> {
+        Pin::as_mut(&mut *self.future).poll(&mut Context::from_waker(Waker::noop()))
+    }
+
+    /// Keeps the box of a future that has ended.
+    #[inline(always)]
+    pub(super) fn keep(self) {
+        if size_of::<F>() <= FUTURE_LENGTH_MAX {
+            exchange(self.key, Some(self.future));
+        }
+    }
+
+    pub(super) fn into_pending(self) -> BoxFuture<'static, F::Output> {
+        *self.future
+    }
+}
+
+#[inline(always)]
+fn exchange(key: u64, future: Option<Box<dyn Any>>) -> Option<Box<dyn Any>> {
+    ManuallyDrop::into_inner(ENDED.with(|ended| ended[key as usize % FUTURES].replace(ManuallyDrop::new(future))))
+}
+
+struct FreesEnded;
+
+impl Drop for FreesEnded {
+    fn drop(&mut self) {
+        (0..FUTURES as u64).for_each(|key| drop(exchange(key, None)));
+    }
+}
+
+/// Polls the future that `make` returns, and leaves it in `pending` if it has not ended.
 #[inline(always)]
 pub(super) fn poll_once<F: Future + Send + 'static>(
     key: u64,
     make: impl FnOnce() -> F,
     pending: &mut Option<BoxFuture<'static, F::Output>>,
 ) -> Poll<F::Output> {
-    // A thread that is ending may have lost its futures.
-    let replace = |future| ENDED.try_with(|ended| ended[key as usize % FUTURES].replace(future)).ok().flatten();
-    let mut future = match replace(None).map(<Box<dyn Any>>::downcast::<Pin<Box<F>>>) {
-        Some(Ok(mut ended)) => {
-            ended.set(make());
-            ended
-        }
-        _ => Box::new(Box::pin(make())),
-    };
-    let Poll::Ready(output) = Pin::as_mut(&mut *future).poll(&mut Context::from_waker(Waker::noop())) else {
-        *pending = Some(*future);
-        return Poll::Pending;
-    };
-    if size_of::<F>() <= FUTURE_LENGTH_MAX {
-        replace(Some(future));
+    let mut future = Reused::new(key, make);
+    let polled = future.poll();
+    if polled.is_ready() {
+        future.keep()
+    } else {
+        *pending = Some(future.into_pending())
     }
-    Poll::Ready(output)
+    polled
 }
 
 /// Returns a key for futures whose type depends on the actor alone.

@@ -10,6 +10,7 @@ use std::{
     fmt,
     future::poll_fn,
     io,
+    mem::ManuallyDrop,
     pin::Pin,
     sync::{Arc, Mutex, MutexGuard, TryLockError},
     task::{Context as TaskContext, Poll, Waker},
@@ -25,7 +26,7 @@ use tokio::{
 use super::{
     future_set::FutureSet,
     pool::Ready,
-    round::{OVERHEAD, ROUND_MAX, STRETCH, STRETCHES_MAX, UNKNOWN_NANOS},
+    round::{NEWEST_FIRST, OVERHEAD, ROUND_MAX, STRETCH, STRETCHES_MAX, UNKNOWN_NANOS},
 };
 use crate::{
     ActorSystem, BoxFuture, CancelToken, Never, SystemError,
@@ -169,7 +170,13 @@ impl Dispatcher {
     }
 
     /// Has the strand run `ready`.
+    #[inline]
     pub(crate) fn submit<S: ActorSystem>(&self, system: &S, ready: Box<dyn Ready>) {
+        if TAKES_NEXT.get() == self.0.shared.address() {
+            TAKES_NEXT.replace(0);
+            NEXT.replace(Some(ManuallyDrop::new(ready)));
+            return;
+        }
         self.add(system, Task::Ready(ready));
     }
 
@@ -377,7 +384,7 @@ impl Strand {
         let woken = if self.woken_first { self.activities.next_woken() } else { None };
         let task = if woken.is_none() { self.shared.lock().tasks.pop_front() } else { None };
         let (mut task, place, waker) = match task {
-            Some(Task::Ready(ready)) => return Some(ready.run()),
+            Some(Task::Ready(ready)) => return Some(self.run_chain(ready)),
             Some(Task::Future(task)) => {
                 let (place, waker) = self.activities.reserve();
                 (task, place, waker)
@@ -390,6 +397,21 @@ impl Strand {
         Some(UNKNOWN_NANOS)
     }
 
+    /// Runs an actor, then the first one that has become ready by that, and so on for a few microseconds. Returns their
+    /// estimated nanoseconds.
+    fn run_chain(&self, mut ready: Box<dyn Ready>) -> u32 {
+        let (outer, mut spent) = ((TAKES_NEXT.get(), NEXT.take()), 0_u32);
+        loop {
+            TAKES_NEXT.replace(if spent < NEWEST_FIRST { self.shared.address() } else { 0 });
+            spent = spent.saturating_add(ready.run()).saturating_add(OVERHEAD);
+            let Some(next) = NEXT.take() else { break };
+            ready = ManuallyDrop::into_inner(next);
+        }
+        TAKES_NEXT.set(outer.0);
+        NEXT.set(outer.1);
+        spent
+    }
+
     /// Polls activities until none has anything to do, or until timers and sockets have to have their turn.
     fn run(&mut self) {
         let (began, mut spent, mut stretches) = (now(), 0_u32, 0);
@@ -397,7 +419,7 @@ impl Strand {
             // Woken methods and ready actors take turns, so that neither can keep the others waiting.
             self.woken_first = !self.woken_first && self.activities.len() > 0;
             let Some(nanos) = self.poll_one() else { return };
-            spent = spent.saturating_add(nanos).saturating_add(OVERHEAD);
+            spent = spent.saturating_add(nanos);
             if spent >= STRETCH {
                 (spent, stretches) = (0, stretches + 1);
                 if stretches == STRETCHES_MAX || now().saturating_duration_since(began) >= ROUND_MAX {
@@ -466,6 +488,10 @@ impl Drop for Strand {
 thread_local! {
     /// The address of the dispatcher whose actor this thread runs; 0 for none.
     static CURRENT: Cell<usize> = const { Cell::new(0) };
+    /// The address of the dispatcher whose strand runs an actor on this thread, while `NEXT` is free; 0 for none.
+    static TAKES_NEXT: Cell<usize> = const { Cell::new(0) };
+    /// The actor that the strand runs next, without its queue. Empty between turns, so it needs no destructor.
+    static NEXT: Cell<Option<ManuallyDrop<Box<dyn Ready>>>> = const { Cell::new(None) };
 }
 
 /// While this value exists, this thread runs an actor of a dispatcher.

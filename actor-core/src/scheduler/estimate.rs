@@ -188,7 +188,7 @@ pub(crate) fn is_sample() -> bool {
         static UNTIL: Cell<u8> = const { Cell::new(SAMPLE_EVERY) };
     }
     let left = UNTIL.get().checked_sub(1);
-    UNTIL.set(left.unwrap_or(SAMPLE_EVERY));
+    UNTIL.replace(left.unwrap_or(SAMPLE_EVERY));
     left.is_none()
 }
 

@@ -19,6 +19,8 @@ const TICK: Duration = Duration::from_millis(20);
 thread_local! {
     /// The address of the spot whose work this thread polls; 0 for none.
     static POLLED: Cell<usize> = const { Cell::new(0) };
+    /// A spot at which nothing was parked.
+    static UNUSED: Cell<Option<Spot>> = const { Cell::new(None) };
 }
 
 /// Work that can be parked.
@@ -50,7 +52,14 @@ pub(crate) struct Lot(Arc<Mutex<Vec<Spot>>>);
 
 impl Spot {
     pub(crate) fn new() -> Self {
-        Self(Arc::new(Occupancy(Mutex::default())))
+        UNUSED.try_with(Cell::take).ok().flatten().unwrap_or_else(|| Self(Arc::new(Occupancy(Mutex::default()))))
+    }
+
+    /// Leaves the spot to the next work, unless something can still wake it.
+    pub(crate) fn vacate(self) {
+        if Arc::strong_count(&self.0) == 1 {
+            let _ = UNUSED.try_with(|unused| unused.set(Some(self)));
+        }
     }
 
     /// Calls `poll` with the waker of this spot. If the work is pending then, it has to be parked or polled again.

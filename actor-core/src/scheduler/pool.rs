@@ -19,6 +19,8 @@ use super::parking::Lot;
 /// How long a system's work stays on one thread after two threads have been in each other's way. Actors that keep
 /// calling one actor are faster on one thread.
 const CONTENDED_TIME: Duration = Duration::from_millis(5);
+/// About how long it takes to fetch an actor from the cache of another core.
+const FETCH_TIME: Duration = Duration::from_nanos(500);
 
 thread_local! {
     /// How long this thread has waited for actors that ran on other threads.
@@ -28,9 +30,17 @@ thread_local! {
 }
 
 /// Records that this thread has waited for an actor that ran on another thread.
-#[cfg(not(loom))]
 pub(crate) fn note_wait(time: Duration) {
     WAITED.set(WAITED.get().saturating_add(time));
+}
+
+/// Records that this thread uses an actor, and has waited for its memory if `last_thread` was another one.
+#[inline]
+pub(crate) fn note_use(last_thread: &mut usize) {
+    let this_thread = WAITED.with(|waited| std::ptr::from_ref(waited).addr());
+    if mem::replace(last_thread, this_thread) != this_thread {
+        note_wait(FETCH_TIME);
+    }
 }
 
 /// Returns how long this thread has waited in all.

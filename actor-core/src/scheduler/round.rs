@@ -50,7 +50,7 @@ const BATCH: u32 = 96;
 pub(super) const STRETCHES_MAX: u32 = 8;
 /// How long the newest actors go first before the one that has waited longest, in estimated nanoseconds. Short methods
 /// take less than half of their estimate, which includes reading the clock.
-const NEWEST_FIRST: u32 = 16_000;
+pub(super) const NEWEST_FIRST: u32 = 16_000;
 /// Waiting work that takes longer than this is worth another thread, in nanoseconds.
 const BACKLOG_MAX: u32 = 50_000;
 /// A round with less waiting work than this joins another one, in nanoseconds.
@@ -126,7 +126,7 @@ pub fn run_ready_actors<S: ActorSystem>(system: &S) {
 /// Lets all work that is ready on this thread run before what becomes ready now.
 #[inline]
 pub(crate) fn keep_order() {
-    IN_ORDER.set(usize::MAX);
+    IN_ORDER.replace(usize::MAX);
 }
 
 /// Takes the newest work that is ready on this thread. With `in_order`, or if none is new, takes what has waited longest.
@@ -145,7 +145,7 @@ fn next(in_order: bool) -> Option<Box<dyn Ready>> {
         }
         let next = queue.pop_front();
         // New actors stay new. Messages then collect at the few oldest ones, and most others are idle when one arrives.
-        IN_ORDER.set(queue.len().min(old.saturating_sub(1)));
+        IN_ORDER.replace(queue.len().min(old.saturating_sub(1)));
         next
     })
 }

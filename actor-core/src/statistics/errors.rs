@@ -61,7 +61,7 @@ impl ErrorType {
     /// Notes how the running method ends.
     #[inline]
     pub(crate) fn set_latest(error: Option<Self>) {
-        ENDED_WITH.set(error);
+        ENDED_WITH.replace(error);
     }
 
     pub(crate) fn take_latest() -> Option<Self> {
