@@ -16,7 +16,11 @@ pub use actor_macros::{distributed, distributed_actor};
 pub use bytes::Bytes;
 
 #[doc(hidden)]
-pub use self::scheduler::{round::run_ready_actors, yielding::wake_yielded_on};
+pub use self::scheduler::{
+    round::run_ready_actors,
+    woken_queue::{KeyWaker, WokenQueue},
+    yielding::wake_yielded_on,
+};
 pub use self::{
     call::{
         Call,

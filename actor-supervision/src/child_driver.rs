@@ -129,7 +129,7 @@ pub(crate) trait NestedSupervisor: DescribeSupervisor {
 
 /// Runs a function that the user provided, and returns the message if it panics. Otherwise a panic would end the
 /// supervisor and all its children.
-pub(crate) fn catch_panic<T>(run: impl FnOnce() -> T) -> Result<T, String> {
+pub(crate) fn run_users_code<T>(run: impl FnOnce() -> T) -> Result<T, String> {
     actor_core::catch_panic(run).map_err(|text| text.map_or_else(|| "no text".into(), String::from))
 }
 

@@ -5,12 +5,11 @@ use std::{
     time::{Duration, Instant},
 };
 
-use actor_core::{ActorSystem, BoxFuture, ExitReason};
+use actor_core::{ActorSystem, BoxFuture, ExitReason, KeyWaker};
 
 use crate::{
     child_driver::ChildDriver,
     policy::Spec,
-    ready_queue::ChildWaker,
     report::{ChildInfo, ChildState},
 };
 
@@ -23,7 +22,7 @@ pub(crate) struct ChildEntry<S> {
     pub(crate) name: Option<Arc<str>>,
     pub(crate) spec: Arc<Spec>,
     pub(crate) driver: Box<dyn ChildDriver<S>>,
-    pub(crate) waker: Arc<ChildWaker>,
+    pub(crate) waker: Arc<KeyWaker>,
     pub(crate) state: ChildState,
     pub(crate) started: Instant,
     /// Created when the child ends for the first time.
@@ -47,7 +46,7 @@ impl<S: ActorSystem> ChildEntry<S> {
         name: Option<Arc<str>>,
         spec: Arc<Spec>,
         driver: Box<dyn ChildDriver<S>>,
-        waker: Arc<ChildWaker>,
+        waker: Arc<KeyWaker>,
         now: Instant,
     ) -> Self {
         Self { name, spec, driver, waker, state: ChildState::Stopped, started: now, past: None }

@@ -7,7 +7,7 @@ use actor_core::{Codec, DecodeContext};
 use crate::{
     builder::SupervisorBuilder,
     child::{IntoChild, Made, Maker},
-    child_driver::catch_panic,
+    child_driver::run_users_code,
     error::{ChildError, StartError},
     factory::{Arguments, Factory, MakeFrom},
     policy::{Backoff, Queued, Restart, Shutdown, Spec, Strategy},
@@ -51,7 +51,7 @@ impl<S: SupervisionSystem> Supervisor<S> {
                 },
                 Arguments::Sent(mut bytes) => {
                     let context = DecodeContext::new(system.clone());
-                    let decoded = catch_panic(|| <S::Requirement as Codec<T>>::decode(&mut bytes, &context));
+                    let decoded = run_users_code(|| <S::Requirement as Codec<T>>::decode(&mut bytes, &context));
                     match decoded {
                         Ok(Ok(arguments)) if bytes.is_empty() => arguments,
                         Ok(Ok(_)) => return Err(bad(format!("{} bytes follow them", bytes.len()))),
@@ -60,7 +60,7 @@ impl<S: SupervisionSystem> Supervisor<S> {
                     }
                 }
             };
-            let made = catch_panic(|| factory(arguments).into_made());
+            let made = run_users_code(|| factory(arguments).into_made());
             made.map(|Made(driver)| driver).map_err(|why| ChildError::FactoryPanicked { why })
         };
         let builder = SupervisorBuilder::new(Strategy::OneForOne);

@@ -9,7 +9,8 @@ use std::{
     time::Duration,
 };
 
-use actor_core::{ChildReport, Dispatcher, Exit, ExitReason, SpawnSystem, later};
+use actor_core::{ChildReport, Dispatcher, Exit, ExitReason, SpawnSystem, WokenQueue, later};
+use actor_wire::now;
 use tokio::sync::{mpsc, oneshot};
 
 use crate::{
@@ -21,10 +22,9 @@ use crate::{
     factory::Factory,
     intensity::Intensity,
     policy::{AfterEnd, AutoShutdown, EndedBy, Queued, Shutdown, Spec, Strategy},
-    ready_queue::ReadyQueue,
     report::{ChildInfo, ChildState},
     shared::{Command, Shared},
-    time_limit::{after_kill, either, now},
+    time_limit::{after_kill, either},
 };
 
 /// How the children start and stop. This is all that tells an actor group from a supervisor.
@@ -57,7 +57,7 @@ pub(crate) struct Engine<S> {
     /// Makes the children of a dynamic supervisor, which have no names.
     pub(crate) factory: Option<Factory<S>>,
     next_key: Key,
-    ready_queue: Arc<ReadyQueue>,
+    woken: Arc<WokenQueue>,
     pub(crate) shared: Arc<Shared<S>>,
     commands: mpsc::Receiver<Command<S>>,
     /// The actor through which the node stops this engine. An actor group below another engine has none.
@@ -97,7 +97,7 @@ impl<S: SpawnSystem> Engine<S> {
             by_name: HashMap::new(),
             factory: builder.factory,
             next_key: 0,
-            ready_queue: Arc::default(),
+            woken: Arc::default(),
             _guard: TaskGuard(shared.clone()),
             shared,
             commands,
@@ -203,7 +203,9 @@ impl<S: SpawnSystem> Engine<S> {
                 return Poll::Ready(Event::Command(Command::End));
             }
             // Handle ended children before commands, so that replies show the current state.
-            while let Some(key) = self.ready_queue.next(cx.waker()) {
+            while self.woken.listen(Some(cx.waker())) > 0
+                && let Some(key) = self.woken.pop()
+            {
                 if let Some(event) = self.poll_child(key) {
                     return Poll::Ready(event);
                 }
@@ -220,7 +222,7 @@ impl<S: SpawnSystem> Engine<S> {
     /// Polls a child that has woken the supervisor.
     fn poll_child(&mut self, key: Key) -> Option<Event<S>> {
         let entry = self.entries.get_mut(&key)?;
-        let waker = entry.waker.waker();
+        let waker = entry.waker.for_poll();
         let cx = &mut Context::from_waker(&waker);
         match (entry.state, entry.past.as_mut().and_then(|past| past.retry.as_mut())) {
             (ChildState::Running, _) => match entry.driver.poll_ended(cx) {
@@ -414,7 +416,10 @@ impl<S: SpawnSystem> Engine<S> {
     pub(crate) fn enter(&mut self, name: Option<Arc<str>>, spec: Arc<Spec>, driver: Box<dyn ChildDriver<S>>) -> Key {
         let key = self.next_key;
         self.next_key += 1;
-        self.entries.insert(key, ChildEntry::new(name, spec, driver, self.ready_queue.waker(key), now()));
+        let waker = self.woken.waker(key);
+        // So that the child is polled for the first time.
+        std::task::Wake::wake_by_ref(&waker);
+        self.entries.insert(key, ChildEntry::new(name, spec, driver, waker, now()));
         key
     }
 

@@ -20,7 +20,6 @@ mod local;
 mod nested;
 mod picture;
 mod policy;
-mod ready_queue;
 mod recipe;
 mod remote;
 mod report;

@@ -3,9 +3,10 @@
 use std::time::Duration;
 
 use actor_core::{ActorSystem, BoxFuture, Exit, ExitReason, later};
+use actor_wire::now;
 use tokio::sync::watch;
 
-use crate::time_limit::{either, now};
+use crate::time_limit::either;
 
 /// Records whether a supervisor or an actor group was asked to stop, has stopped what runs below it, and has ended.
 #[derive(Default)]

@@ -12,11 +12,11 @@ use actor_core::{
     ActorSystem, BoxFuture, Dispatcher, DistributedActor, Exit, ExitReason, IdOf, RestartableActor, SpawnOptions,
     SpawnSystem, later,
 };
+use actor_wire::now;
 
 use crate::{
     child_driver::{ChildDriver, not_started},
     recipe::Recipe,
-    time_limit::now,
 };
 
 pub(crate) struct Local<A: DistributedActor, E> {

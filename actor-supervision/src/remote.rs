@@ -10,7 +10,7 @@ use std::{
 
 use actor_core::{ActorRef, BoxFuture, DistributedActor, Exit, ExitReason, IdOf, Spawn, SpawnSystem, Termination};
 
-use crate::child_driver::{ChildDriver, catch_panic, not_started};
+use crate::child_driver::{ChildDriver, not_started, run_users_code};
 
 /// Returns the node for the next start.
 pub(crate) type Place<S> = dyn Fn() -> Option<<S as SpawnSystem>::Node> + Send + Sync;
@@ -41,7 +41,7 @@ where
 {
     fn start<'a>(&'a mut self, system: &'a A::System) -> BoxFuture<'a, Result<(), ExitReason>> {
         Box::pin(async move {
-            let place = catch_panic(|| (self.place)()).map_err(|text| {
+            let place = run_users_code(|| (self.place)()).map_err(|text| {
                 ExitReason::new(Exit::StartFailed, format_args!("the function that chooses its node panicked: {text}"))
             })?;
             let Some(node) = place else {

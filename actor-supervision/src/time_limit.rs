@@ -1,21 +1,13 @@
 //! Waits with a time limit.
 
-use std::{
-    future::poll_fn,
-    task::Poll,
-    time::{Duration, Instant},
-};
+use std::{future::poll_fn, task::Poll, time::Duration};
 
-use actor_core::{ActorSystem, later};
+use actor_core::ActorSystem;
+use actor_wire::after;
 
 /// How long to wait for a killed child, which ends at its next await. A child that blocks its thread is abandoned after
 /// this.
 const KILL_TIME: Duration = Duration::from_secs(1);
-
-/// Returns the current time, which is virtual in a paused tokio runtime.
-pub(crate) fn now() -> Instant {
-    tokio::time::Instant::now().into_std()
-}
 
 /// Returns the output of `first`, or the output of `second` as an error if `second` ends earlier.
 pub(crate) async fn either<T, U>(first: impl Future<Output = T>, second: impl Future<Output = U>) -> Result<T, U> {
@@ -31,5 +23,5 @@ pub(crate) async fn either<T, U>(first: impl Future<Output = T>, second: impl Fu
 
 /// Waits for something that was killed, but not for long.
 pub(crate) async fn after_kill<T>(system: &impl ActorSystem, ended: impl Future<Output = T>) {
-    let _ = either(ended, system.sleep_until(later(now(), KILL_TIME))).await;
+    let _ = either(ended, system.sleep_until(after(KILL_TIME))).await;
 }

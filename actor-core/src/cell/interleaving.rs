@@ -63,16 +63,20 @@ impl<A: DistributedActor> PendingSet<A> {
         polled: Poll<Result<(), Interruption>>,
         future: Option<BoxFuture<'static, ()>>,
     ) {
-        if let Poll::Ready(ran) = polled {
-            if let end @ (JobEnd::Panicked | JobEnd::StoppedNow) = job.end(cell, ran) {
-                self.end = Some(end);
-                self.jobs.wake_listener();
-            }
-        } else if let Some(cell) = cell.me.upgrade() {
-            let (place, waker) = self.jobs.reserve();
-            self.jobs.settle(place, Some(PendingJob::new(cell, std::mem::take(job), future)));
-            waker.wake();
-        }
+        let pending = match polled {
+            Poll::Pending => cell.me.upgrade().map(|cell| PendingJob::new(cell, std::mem::take(job), future)),
+            Poll::Ready(ran) => match job.end(cell, ran) {
+                JobEnd::Done => return,
+                end => {
+                    self.end = Some(end);
+                    None
+                }
+            },
+        };
+        // The activity has to poll the job, or to end the actor.
+        let (place, waker) = self.jobs.reserve();
+        self.jobs.settle(place, pending);
+        waker.wake();
     }
 
     /// Begins a job from the mailbox.
@@ -97,10 +101,9 @@ impl<A: DistributedActor> PendingSet<A> {
     /// Begins the jobs that wait, and polls those that were woken: at most `jobs_max` of each.
     fn poll(&mut self, cell: &ActorCell<A>, jobs_max: usize, waker: &Waker) {
         let (mut begun, mut polled) = (0, 0);
-        self.jobs.stop_listening();
         while self.end.is_none() {
             // Jobs that are woken from now on, perhaps by themselves, wait until the mailbox has had its turn.
-            for _ in 0..self.jobs.woken().min(jobs_max - polled) {
+            for _ in 0..self.jobs.stop_listening().min(jobs_max - polled) {
                 let Some((mut job, place, waker)) = self.jobs.next_woken() else { break };
                 polled += 1;
                 // Requests to stop the actor are checked once for all jobs, not for each of them.

@@ -568,6 +568,27 @@ fn loom_a_shared_job_that_comes_when_those_before_it_have_ended_runs() {
 }
 
 #[test]
+fn loom_pending_jobs_that_a_caller_borrows_come_back_to_their_activity() {
+    loom::model(|| {
+        let actor = Actor::new();
+        let _state = actor.mailbox.take(0, LIMIT).unwrap();
+        actor.mailbox.begin_shared(None);
+        actor.mailbox.leave_pending(Box::new(7_u32));
+        let caller = spawn(&actor, |actor| {
+            if let Some(pending) = actor.mailbox.borrow_pending() {
+                actor.mailbox.leave_pending(pending);
+            }
+        });
+        let (woken, waker) = waker();
+        let first = actor.mailbox.take_pending(&waker);
+        caller.join().unwrap();
+        assert!(first.is_some() || woken.0.load(Ordering::SeqCst), "the activity was not woken");
+        let second = actor.mailbox.take_pending(&waker);
+        assert!(first.is_some() != second.is_some(), "exactly one thread has the jobs");
+    });
+}
+
+#[test]
 fn loom_an_interleaving_method_is_notified_of_an_urgent_stop() {
     loom::model(|| {
         let actor = Actor::new();

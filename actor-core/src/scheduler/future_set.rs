@@ -3,18 +3,9 @@
 //! A small replacement for `FuturesUnordered`, without unsafe code. The crate that has it would add four more to every
 //! user's build.
 
-use std::{
-    collections::VecDeque,
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    },
-    task::{Wake, Waker},
-};
+use std::{sync::Arc, task::Waker};
 
-use actor_wire::wake;
-
-use crate::cell::sync::{Mutex, lock};
+use super::woken_queue::{KeyWaker, WokenQueue};
 
 /// A set of members that knows which of them were woken.
 pub(crate) struct FutureSet<T> {
@@ -26,32 +17,13 @@ pub(crate) struct FutureSet<T> {
 
 struct FutureSlot<T> {
     member: Option<T>,
-    handle: Arc<Handle>,
-}
-
-/// Wakes the member at one place. A late wake may reach the next member at this place, which is then polled without
-/// need.
-struct Handle {
-    place: usize,
-    /// `true` if the place is in the list of woken places.
-    is_woken: AtomicBool,
-    queue: Arc<WokenQueue>,
-}
-
-/// The part that all members share.
-struct WokenQueue(Mutex<WokenState>);
-
-#[derive(Default)]
-struct WokenState {
-    /// The places that were woken, in order, each once.
-    woken: VecDeque<usize>,
-    /// Woken when a member is. Taken at the first wake, since one is enough.
-    task: Option<Waker>,
+    /// A late wake may reach the next member at this place, which is then polled without need.
+    waker: Arc<KeyWaker>,
 }
 
 impl<T> FutureSet<T> {
     pub(crate) fn new() -> Self {
-        Self { places: Vec::new(), free: Vec::new(), queue: Arc::new(WokenQueue(Mutex::new(WokenState::default()))) }
+        Self { places: Vec::new(), free: Vec::new(), queue: Arc::default() }
     }
 
     /// Returns the number of members.
@@ -61,40 +33,21 @@ impl<T> FutureSet<T> {
 
     /// Has `waker` woken when a member is. Returns how many members were woken already.
     pub(crate) fn listen(&self, waker: &Waker) -> usize {
-        // Dropped after the lock.
-        let _replaced;
-        let mut state = lock(&self.queue.0);
-        if !state.task.as_ref().is_some_and(|known| known.will_wake(waker)) {
-            _replaced = state.task.replace(waker.clone());
-        }
-        state.woken.len()
+        self.queue.listen(Some(waker))
     }
 
-    /// Keeps members from waking the task that polls them now.
-    pub(crate) fn stop_listening(&self) {
-        let _task = lock(&self.queue.0).task.take();
-    }
-
-    /// Wakes the task that listens, as a member would.
-    pub(crate) fn wake_listener(&self) {
-        let task = lock(&self.queue.0).task.take();
-        wake(task);
-    }
-
-    /// Returns how many members were woken.
-    pub(crate) fn woken(&self) -> usize {
-        lock(&self.queue.0).woken.len()
+    /// Keeps members from waking the task that polls them now. Returns how many of them were woken already.
+    pub(crate) fn stop_listening(&self) -> usize {
+        self.queue.listen(None)
     }
 
     /// Reserves a place for a new member, and returns the waker for it.
     pub(crate) fn reserve(&mut self) -> (Reserved, Waker) {
         let place = self.free.pop().unwrap_or_else(|| {
-            let handle =
-                Handle { place: self.places.len(), is_woken: AtomicBool::new(false), queue: self.queue.clone() };
-            self.places.push(FutureSlot { member: None, handle: Arc::new(handle) });
+            self.places.push(FutureSlot { member: None, waker: self.queue.waker(self.places.len() as u64) });
             self.places.len() - 1
         });
-        (Reserved(place), Waker::from(self.places[place].handle.clone()))
+        (Reserved(place), Waker::from(self.places[place].waker.clone()))
     }
 
     /// Puts a member in the place that was reserved for it, or frees the place if there is none.
@@ -108,12 +61,11 @@ impl<T> FutureSet<T> {
     /// Takes out the next member that was woken. Give it back with `settle`.
     pub(crate) fn next_woken(&mut self) -> Option<(T, Reserved, Waker)> {
         loop {
-            let place = lock(&self.queue.0).woken.pop_front()?;
-            let Some(FutureSlot { member, handle }) = self.places.get_mut(place) else { continue };
-            // Cleared before the member is polled, so that later wakes count.
-            handle.is_woken.store(false, Ordering::SeqCst);
+            let place = self.queue.pop()? as usize;
+            let Some(FutureSlot { member, waker }) = self.places.get_mut(place) else { continue };
+            let waker = waker.for_poll();
             if let Some(member) = member.take() {
-                return Some((member, Reserved(place), Waker::from(handle.clone())));
+                return Some((member, Reserved(place), waker));
             }
         }
     }
@@ -121,24 +73,6 @@ impl<T> FutureSet<T> {
 
 /// The place of a member that is being polled.
 pub(crate) struct Reserved(usize);
-
-impl Wake for Handle {
-    fn wake(self: Arc<Self>) {
-        self.wake_by_ref();
-    }
-
-    fn wake_by_ref(self: &Arc<Self>) {
-        if self.is_woken.swap(true, Ordering::SeqCst) {
-            return;
-        }
-        let task = {
-            let mut state = lock(&self.queue.0);
-            state.woken.push_back(self.place);
-            state.task.take()
-        };
-        wake(task);
-    }
-}
 
 #[cfg(all(test, not(loom)))]
 mod tests {

@@ -6,4 +6,5 @@ pub(crate) mod future_set;
 pub(crate) mod parking;
 pub(crate) mod pool;
 pub(crate) mod round;
+pub(crate) mod woken_queue;
 pub(crate) mod yielding;

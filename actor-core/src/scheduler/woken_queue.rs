@@ -1,0 +1,89 @@
+//! A queue of the futures that have woken their task, so that it does not poll all of them at each wake.
+
+use std::{
+    collections::VecDeque,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    task::{Wake, Waker},
+};
+
+use actor_wire::wake;
+
+use crate::cell::sync::{Mutex, lock};
+
+/// The keys of the futures that one task has to poll.
+#[derive(Debug)]
+pub struct WokenQueue(Mutex<Woken>);
+
+#[derive(Debug, Default)]
+struct Woken {
+    /// In the order of their wakes, each once.
+    keys: VecDeque<u64>,
+    /// Woken when a future is. Taken at the first wake, since one is enough.
+    task: Option<Waker>,
+}
+
+/// The waker of one future, which puts its key into the queue.
+#[derive(Debug)]
+pub struct KeyWaker {
+    key: u64,
+    is_queued: AtomicBool,
+    queue: Arc<WokenQueue>,
+}
+
+impl Default for WokenQueue {
+    fn default() -> Self {
+        Self(Mutex::new(Woken::default()))
+    }
+}
+
+impl WokenQueue {
+    /// Creates the waker of the future with this key.
+    pub fn waker(self: &Arc<Self>, key: u64) -> Arc<KeyWaker> {
+        Arc::new(KeyWaker { key, is_queued: AtomicBool::new(false), queue: self.clone() })
+    }
+
+    /// Returns the key of the next future to poll.
+    pub fn pop(&self) -> Option<u64> {
+        lock(&self.0).keys.pop_front()
+    }
+
+    /// Has `task` woken when a future is, or no task. Returns how many futures were woken already.
+    pub fn listen(&self, task: Option<&Waker>) -> usize {
+        // Dropped after the lock.
+        let _replaced;
+        let mut woken = lock(&self.0);
+        if !woken.task.as_ref().zip(task).is_some_and(|(known, task)| known.will_wake(task)) {
+            _replaced = std::mem::replace(&mut woken.task, task.cloned());
+        }
+        woken.keys.len()
+    }
+}
+
+impl KeyWaker {
+    /// Returns the waker for the next poll. Wakes count again from now on.
+    pub fn for_poll(self: &Arc<Self>) -> Waker {
+        self.is_queued.store(false, Ordering::SeqCst);
+        Waker::from(self.clone())
+    }
+}
+
+impl Wake for KeyWaker {
+    fn wake(self: Arc<Self>) {
+        self.wake_by_ref();
+    }
+
+    fn wake_by_ref(self: &Arc<Self>) {
+        if self.is_queued.swap(true, Ordering::SeqCst) {
+            return;
+        }
+        let task = {
+            let mut woken = lock(&self.queue.0);
+            woken.keys.push_back(self.key);
+            woken.task.take()
+        };
+        wake(task);
+    }
+}
