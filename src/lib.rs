@@ -358,9 +358,9 @@
 pub use actor_console::Console;
 pub use actor_core::{
     ActorId, ActorRef, Bytes, Call, CallError, Caller, CancelToken, Cast, Context, DeadLetter, Delegated, Dispatcher,
-    Exit, ExitReason, Group, IncomingCall, Monitor, NetworkError, NodeId, Outcome, Overflow, SpawnOptions, SystemError,
-    Terminated, Termination, TextError, Timer, TraceParent, TracePropagator, WeakRef, broadcast, distributed,
-    distributed_actor,
+    ExactlyOnce, Exit, ExitReason, Group, IncomingCall, Monitor, NetworkError, NodeId, Outcome, Overflow, ReminderTime,
+    SpawnOptions, SystemError, Terminated, Termination, TextError, Timer, TraceParent, TracePropagator, WeakRef,
+    broadcast, distributed, distributed_actor,
 };
 #[cfg(feature = "etcd")]
 pub use actor_entity::EtcdStore;
