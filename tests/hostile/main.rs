@@ -8,6 +8,7 @@ mod isolated;
 #[path = "../support/mod.rs"]
 mod support;
 
+mod allocations;
 mod bad_input;
 mod calls;
 mod cuts;

@@ -28,3 +28,4 @@ mod scheduling;
 mod short_messages;
 mod spans;
 mod timers;
+mod waiting;

@@ -1,0 +1,93 @@
+//! Allocations for each kind of call. Unlike a time, their number is exact on a busy machine.
+
+use std::time::Duration;
+
+use actor_testkit::Heap;
+use distributed_actor::{Node, distributed_actor};
+
+use crate::isolated::isolated_in_virtual_time;
+
+const CALLS: usize = 1000;
+
+struct Counter;
+
+#[distributed_actor]
+impl Counter {
+    #[distributed]
+    fn plain(&mut self, n: u64) -> u64 {
+        n
+    }
+
+    #[distributed]
+    async fn ready(&mut self, n: u64) -> u64 {
+        n
+    }
+
+    #[distributed]
+    async fn yields(&mut self, n: u64) -> u64 {
+        tokio::task::yield_now().await;
+        n
+    }
+
+    #[distributed]
+    async fn sleeps(&mut self, n: u64) -> u64 {
+        tokio::time::sleep(Duration::from_millis(1)).await;
+        n
+    }
+}
+
+struct Reader;
+
+#[distributed_actor(reentrant)]
+impl Reader {
+    #[distributed]
+    async fn stay(&self) {
+        std::future::pending().await
+    }
+
+    #[distributed]
+    async fn read(&self, n: u64) -> u64 {
+        n
+    }
+}
+
+/// Returns the allocations for one call, rounded, after the method has proved short.
+async fn allocations(call: impl AsyncFn()) -> usize {
+    let mut before = 0;
+    for _ in 0..2 {
+        before = Heap::now().allocations;
+        for _ in 0..CALLS {
+            call().await;
+        }
+    }
+    (Heap::now().allocations - before + CALLS / 2) / CALLS
+}
+
+#[test]
+fn no_kind_of_call_allocates_more_than_it_has_to() {
+    isolated_in_virtual_time(async {
+        let server = Node::builder().listen("mem://?").start().await.unwrap();
+        let client = Node::builder().start().await.unwrap();
+        let (near, reader) = (server.spawn(Counter), server.spawn(Reader));
+        server.register("counter", &near).unwrap();
+        let far = client.lookup::<Counter>(server.address(), "counter").await.unwrap();
+        reader.stay().send().unwrap();
+        let counted = [
+            ("local fn", allocations(async || assert_eq!(near.plain(1).await, Ok(1))).await),
+            ("local async fn", allocations(async || assert_eq!(near.ready(1).await, Ok(1))).await),
+            ("local async message", allocations(async || near.ready(1).cast().await.unwrap()).await),
+            ("local, beside a pending method", allocations(async || assert_eq!(reader.read(1).await, Ok(1))).await),
+            ("local, yields", allocations(async || assert_eq!(near.yields(1).await, Ok(1))).await),
+            ("local, sleeps", allocations(async || assert_eq!(near.sleeps(1).await, Ok(1))).await),
+            ("remote fn", allocations(async || assert_eq!(far.plain(1).await, Ok(1))).await),
+            ("remote async fn", allocations(async || assert_eq!(far.ready(1).await, Ok(1))).await),
+            ("remote message", allocations(async || far.plain(1).cast().await.unwrap()).await),
+            ("remote, yields", allocations(async || assert_eq!(far.yields(1).await, Ok(1))).await),
+            ("remote, sleeps", allocations(async || assert_eq!(far.sleeps(1).await, Ok(1))).await),
+        ];
+        // A lone call that waits also pays for a round, a write and a timer, which many calls share. Remote calls count on
+        // both nodes. Lower a limit when its count has fallen.
+        let limits = [0, 0, 0, 0, 12, 16, 5, 5, 2, 17, 21];
+        assert!(counted.iter().zip(limits).all(|((_, count), limit)| *count <= limit), "{counted:#?}");
+    });
+}
