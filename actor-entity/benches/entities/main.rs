@@ -2,7 +2,14 @@
 //!
 //!     cargo bench -p actor-entity
 //!     DATABASE='host=/run/postgresql user=bank' cargo bench -p actor-entity --features postgres
+//!
+//! `BENCH_PART` selects one of `changes`, `transfers`, `effect`, `writes`, `senders` and `log`.
 #![allow(missing_docs, clippy::unwrap_used)]
+
+mod counted;
+#[cfg(feature = "postgres")]
+mod outbox;
+mod posts;
 
 use std::{
     future::Future,
@@ -82,7 +89,10 @@ fn main() {
         return runtime.block_on(postgres::serve(&contact));
     }
     if let Ok(part) = std::env::var("BENCH_PART") {
-        return runtime.block_on(alone::measure(&part));
+        return match posts::PARTS.contains(&&*part) || part == "changes" {
+            true => runtime.block_on(with_each_store(&part)),
+            false => runtime.block_on(alone::measure(&part)),
+        };
     }
     alone::start_all();
     let folder = tempfile::tempdir_in(std::env::current_dir().unwrap()).unwrap();
@@ -100,11 +110,38 @@ fn main() {
         let store = FileStore::open(folder.path().join("activations")).unwrap();
         activations(store).await;
         orderly_stop().await;
+        for part in posts::PARTS {
+            with_each_store(part).await;
+        }
         #[cfg(feature = "postgres")]
         if let Ok(database) = std::env::var("DATABASE") {
             postgres::measure(&database).await;
         }
     });
+}
+
+/// Runs a part on a `FileStore`, and on the database if there is one.
+async fn with_each_store(part: &str) {
+    if matches!(part, "writes" | "senders") {
+        // These count, and the counts are the same for every store.
+        return posts::measure(part, "MemoryStore", MemoryStore::new()).await;
+    }
+    async fn measure(part: &str, name: &str, store: impl StateStore) {
+        match part {
+            "changes" => row(&format!("durable changes per second, {name}, 1,000 entities"), changes(store).await.0),
+            _ => posts::measure(part, name, store).await,
+        }
+    }
+    let folder = tempfile::tempdir_in(std::env::current_dir().unwrap()).unwrap();
+    measure(part, "FileStore", FileStore::open(folder.path()).unwrap()).await;
+    #[cfg(feature = "postgres")]
+    if let Ok(database) = std::env::var("DATABASE") {
+        measure(part, "PostgresStore", actor_entity::PostgresStore::connect(&database).await.unwrap()).await;
+        if part == "transfers" {
+            row("an outbox by hand in SQL, 16 connections", outbox::transfers(&database, 16, 1).await);
+            row("the same in batches of 1,000", outbox::transfers(&database, 1, 1000).await);
+        }
+    }
 }
 
 fn row(what: &str, figure: f64) {
@@ -139,7 +176,8 @@ async fn rate<F: Future<Output = ()> + Send>(
 /// Returns the changes per second, and how many share a commit.
 async fn changes(store: impl StateStore) -> (f64, usize) {
     let counted = counted::Counted::new(store);
-    let commits = counted.commits();
+    let counts = counted.counts();
+    let commits = || counts.get().commits;
     let node = node(counted).await;
     let items: Vec<ActorRef<Item>> = (0..BUSY).map(|key| node.entity(key.to_string())).collect();
     join_all(items.iter().map(|item| async { item.add(1).await.unwrap() })).await;
@@ -359,54 +397,6 @@ async fn longest_call(items: Vec<ActorRef<Item>>, time: Duration) -> Duration {
         longest
     });
     join_all(calls).await.into_iter().max().unwrap()
-}
-
-/// Counts the commits of a store.
-mod counted {
-    use std::sync::{
-        Arc,
-        atomic::{AtomicU64, Ordering},
-    };
-
-    use distributed_actor::{
-        BoxFuture, NodeId,
-        entities::{Change, Claim, Claimed, EntityId, Epoch, Saved, StateStore, StoreError},
-    };
-
-    pub(super) struct Counted<S> {
-        store: S,
-        commits: Arc<AtomicU64>,
-    }
-
-    impl<S> Counted<S> {
-        pub(super) fn new(store: S) -> Self {
-            Self { store, commits: Arc::default() }
-        }
-
-        pub(super) fn commits(&self) -> impl Fn() -> u64 + use<S> {
-            let commits = self.commits.clone();
-            move || commits.load(Ordering::Relaxed)
-        }
-    }
-
-    impl<S: StateStore> StateStore for Counted<S> {
-        fn claim(&self, owner: NodeId, claims: Vec<Claim>) -> BoxFuture<'_, Result<Vec<Claimed>, StoreError>> {
-            self.store.claim(owner, claims)
-        }
-
-        fn save(&self, changes: Vec<Change>) -> BoxFuture<'_, Result<Vec<Saved>, StoreError>> {
-            self.commits.fetch_add(1, Ordering::Relaxed);
-            self.store.save(changes)
-        }
-
-        fn release(&self, held: Vec<(EntityId, Epoch)>) -> BoxFuture<'_, Result<(), StoreError>> {
-            self.store.release(held)
-        }
-
-        fn due(&self, now: u64, limit: usize) -> BoxFuture<'_, Result<Vec<EntityId>, StoreError>> {
-            self.store.due(now, limit)
-        }
-    }
 }
 
 /// Three processes that share a database.
