@@ -17,6 +17,14 @@ pub(crate) struct Access {
     pub(crate) hosts: Vec<String>,
 }
 
+/// What the console may do beyond reading reports.
+#[derive(Debug, Clone, Copy, Default, serde::Serialize)]
+pub(crate) struct Permissions {
+    pub(crate) may_stop: bool,
+    pub(crate) may_read_entities: bool,
+    pub(crate) may_change_entities: bool,
+}
+
 /// Why a request was refused.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Refusal {

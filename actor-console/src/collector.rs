@@ -14,7 +14,7 @@ use tokio::{
     time::{Instant, timeout},
 };
 
-use crate::metrics;
+use crate::{access::Permissions, metrics};
 
 /// Several pages that are open at once share reports that are at most this old.
 const FRESH: Duration = Duration::from_millis(900);
@@ -39,7 +39,8 @@ pub(crate) struct Collector {
 struct ClusterReport {
     /// The node that serves the console.
     node: String,
-    may_stop: bool,
+    #[serde(flatten)]
+    permissions: Permissions,
     taken_at: f64,
     /// The upper bounds of the buckets of all histograms, in seconds.
     bounds: &'static [f64],
@@ -98,7 +99,7 @@ impl Collector {
     }
 
     /// Returns the state of the whole cluster as JSON.
-    pub(crate) async fn cluster(&self, may_stop: bool) -> Result<String, serde_json::Error> {
+    pub(crate) async fn cluster(&self, permissions: Permissions) -> Result<String, serde_json::Error> {
         let mut latest = self.latest.lock().await;
         if let Some((at, report)) = &*latest
             && at.elapsed() < FRESH
@@ -114,7 +115,7 @@ impl Collector {
             .filter(|report| report.node == own)
             .find_map(|report| Some(report.snapshot.as_ref()?.taken_at));
         let taken_at = taken_at.unwrap_or_default();
-        let report = ClusterReport { node: own, may_stop, taken_at, bounds: &Histogram::BOUNDS, nodes };
+        let report = ClusterReport { node: own, permissions, taken_at, bounds: &Histogram::BOUNDS, nodes };
         let report = serde_json::to_string(&report)?;
         *latest = Some((Instant::now(), report.clone()));
         Ok(report)
@@ -148,6 +149,11 @@ impl Collector {
         let more = entities.len() > FOUND_MAX;
         entities.truncate(FOUND_MAX);
         FoundEntities { entities, more }
+    }
+
+    #[cfg(feature = "entities")]
+    pub(crate) fn node(&self) -> &Node {
+        &self.node
     }
 
     pub(crate) fn readiness(&self) -> Result<(), &'static str> {

@@ -9,7 +9,12 @@ use tokio::{
     task::AbortHandle,
 };
 
-use crate::{access::Access, collector::Collector, requests::Requests, server};
+use crate::{
+    access::{Access, Permissions},
+    collector::Collector,
+    requests::Requests,
+    server,
+};
 
 /// A page that shows the whole cluster, served by one of its nodes.
 ///
@@ -77,7 +82,7 @@ impl Drop for Console {
 #[derive(Debug, Clone, Default)]
 pub struct ConsoleBuilder {
     access: Access,
-    may_stop: bool,
+    permissions: Permissions,
 }
 
 impl ConsoleBuilder {
@@ -107,8 +112,32 @@ impl ConsoleBuilder {
     /// Lets users of the page stop actors.
     #[must_use]
     pub fn allow_stopping(mut self) -> Self {
-        self.may_stop = true;
+        self.permissions.may_stop = true;
         self
+    }
+
+    /// Lets users of the page list the keys of stored entities, and read their states.
+    ///
+    /// Other nodes serve this only if their `authorize` hook allows this node `entity_keys` and `export_entity`.
+    ///
+    /// Needs the feature `entities`.
+    #[cfg(feature = "entities")]
+    #[must_use]
+    pub fn allow_reading_entities(mut self) -> Self {
+        self.permissions.may_read_entities = true;
+        self
+    }
+
+    /// Lets users of the page [read](Self::allow_reading_entities), replace and delete the states of entities.
+    ///
+    /// Other nodes serve this only if their `authorize` hook allows this node `import_entity` and `delete_entity`.
+    ///
+    /// Needs the feature `entities`.
+    #[cfg(feature = "entities")]
+    #[must_use]
+    pub fn allow_changing_entities(mut self) -> Self {
+        self.permissions.may_change_entities = true;
+        self.allow_reading_entities()
     }
 
     /// Serves the console: see [`Console::serve`].
@@ -126,7 +155,7 @@ impl ConsoleBuilder {
         let listener = TcpListener::bind(&*addresses).await.map_err(listen)?;
         let address = listener.local_addr().map_err(listen)?;
         let closed = node.watch_node(node.id());
-        let requests = Requests::new(Collector::new(node.unguarded()), self.access, self.may_stop);
+        let requests = Requests::new(Collector::new(node.unguarded()), self.access, self.permissions);
         let server = tokio::spawn(async move {
             tokio::select! {
                 _ = closed => {}

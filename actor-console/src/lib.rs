@@ -16,12 +16,15 @@
 //! ```
 
 mod access;
+mod answer;
 mod assets;
 mod collector;
 mod console;
 mod metrics;
 mod requests;
 mod server;
+#[cfg(feature = "entities")]
+mod stored;
 #[cfg(feature = "terminal")]
 #[doc(hidden)]
 pub mod terminal;

@@ -1,22 +1,21 @@
 //! Answers requests.
 
-use actor_core::{ActorId, ParseIdError, SystemError};
+use actor_core::{ActorId, ParseIdError};
 use hyper::{
     Method, Request, Response, StatusCode,
     body::Incoming,
     header::{ALLOW, CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, HeaderValue, X_CONTENT_TYPE_OPTIONS},
 };
 use percent_encoding::percent_decode_str;
-use serde::Serialize;
 
 use crate::{
-    access::{Access, Refusal},
+    access::{Access, Permissions},
+    answer::{Answer, error, json, json_text, system_error},
     assets::asset,
     collector::Collector,
     metrics,
 };
 
-const JSON: &str = "application/json";
 /// The page runs only its own scripts, and no other page may show it in a frame.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; \
                       frame-ancestors 'none'; base-uri 'none'; form-action 'none'";
@@ -28,23 +27,18 @@ const KEY_LENGTH_MAX: usize = 1024;
 pub(crate) struct Requests {
     collector: Collector,
     access: Access,
-    may_stop: bool,
-}
-
-/// An answer, before it is a response.
-struct Answer {
-    status: StatusCode,
-    kind: &'static str,
-    text: String,
+    permissions: Permissions,
 }
 
 impl Requests {
-    pub(crate) fn new(collector: Collector, access: Access, may_stop: bool) -> Self {
-        Self { collector, access, may_stop }
+    pub(crate) fn new(collector: Collector, access: Access, permissions: Permissions) -> Self {
+        Self { collector, access, permissions }
     }
 
     pub(crate) async fn answer(&self, request: Request<Incoming>) -> Response<String> {
-        let answer = self.route(&request).await.unwrap_or_else(|failed| failed);
+        let (head, body) = request.into_parts();
+        let request = Request::from_parts(head, ());
+        let answer = self.route(&request, body).await.unwrap_or_else(|failed| failed);
         let mut response = Response::new(answer.text);
         *response.status_mut() = answer.status;
         let headers = response.headers_mut();
@@ -55,12 +49,14 @@ impl Requests {
         headers.insert("cross-origin-resource-policy", HeaderValue::from_static("same-origin"));
         headers.insert("referrer-policy", HeaderValue::from_static("no-referrer"));
         if answer.status == StatusCode::METHOD_NOT_ALLOWED {
-            headers.insert(ALLOW, HeaderValue::from_static("GET, POST"));
+            let is_state = request.uri().path() == "/api/entities/state";
+            headers.insert(ALLOW, HeaderValue::from_static(if is_state { "GET, PUT, DELETE" } else { "GET, POST" }));
         }
         response
     }
 
-    async fn route(&self, request: &Request<Incoming>) -> Result<Answer, Answer> {
+    #[cfg_attr(not(feature = "entities"), expect(unused_variables, reason = "only an import has a body"))]
+    async fn route(&self, request: &Request<()>, body: Incoming) -> Result<Answer, Answer> {
         let path = request.uri().path();
         let is_read = matches!(*request.method(), Method::GET | Method::HEAD);
         if is_read && let Some(answer) = self.probe(path) {
@@ -77,12 +73,22 @@ impl Requests {
                 let text = self.collector.metrics().await.map_err(|failed| system_error(&failed))?;
                 Ok(Answer { status: StatusCode::OK, kind: metrics::KIND, text })
             }
-            (true, ["api", "cluster"]) => Ok(json_text(StatusCode::OK, self.collector.cluster(self.may_stop).await?)),
+            (true, ["api", "cluster"]) => {
+                Ok(json_text(StatusCode::OK, self.collector.cluster(self.permissions).await?))
+            }
             (true, ["api", "actors"]) => {
                 json(StatusCode::OK, &self.collector.search(search(request, SEARCH_LENGTH_MAX)?).await)
             }
             (true, ["api", "entities"]) => {
                 json(StatusCode::OK, &self.collector.search_entities(search(request, KEY_LENGTH_MAX)?).await)
+            }
+            #[cfg(feature = "entities")]
+            (true, ["api", "entities", "keys"]) => {
+                crate::stored::keys(self.collector.node(), self.permissions, request).await
+            }
+            #[cfg(feature = "entities")]
+            (_, ["api", "entities", "state"]) => {
+                crate::stored::state(self.collector.node(), self.permissions, request, body).await
             }
             (true, ["api", "actors", id]) => match self.collector.inspect(&parse(id)?).await {
                 Ok(actor) => json(StatusCode::OK, &actor),
@@ -108,7 +114,7 @@ impl Requests {
     }
 
     fn stop(&self, id: &ActorId) -> Result<Answer, Answer> {
-        if !self.may_stop {
+        if !self.permissions.may_stop {
             let why = "this console may not stop actors: it was built without `allow_stopping`";
             return Err(error(StatusCode::FORBIDDEN, why));
         }
@@ -117,20 +123,7 @@ impl Requests {
     }
 }
 
-impl From<Refusal> for Answer {
-    fn from(refusal: Refusal) -> Self {
-        let status = if refusal == Refusal::Token { StatusCode::UNAUTHORIZED } else { StatusCode::FORBIDDEN };
-        error(status, &refusal.to_string())
-    }
-}
-
-impl From<serde_json::Error> for Answer {
-    fn from(failed: serde_json::Error) -> Self {
-        error(StatusCode::INTERNAL_SERVER_ERROR, &failed.to_string())
-    }
-}
-
-fn search(request: &Request<Incoming>, length_max: usize) -> Result<String, Answer> {
+fn search(request: &Request<()>, length_max: usize) -> Result<String, Answer> {
     let search = parameter(request.uri().query().unwrap_or_default(), "search");
     if search.len() > length_max {
         return Err(error(StatusCode::BAD_REQUEST, &format!("search for at most {length_max} bytes")));
@@ -140,29 +133,6 @@ fn search(request: &Request<Incoming>, length_max: usize) -> Result<String, Answ
 
 fn parse(id: &str) -> Result<ActorId, Answer> {
     id.parse().map_err(|failed: ParseIdError| error(StatusCode::BAD_REQUEST, &failed.to_string()))
-}
-
-fn system_error(failed: &SystemError) -> Answer {
-    let status = match failed {
-        SystemError::UnknownActor { .. } | SystemError::WrongNode { .. } | SystemError::UnknownNode { .. } => {
-            StatusCode::NOT_FOUND
-        }
-        SystemError::Unauthorized { .. } => StatusCode::FORBIDDEN,
-        _ => StatusCode::BAD_GATEWAY,
-    };
-    error(status, &failed.to_string())
-}
-
-fn error(status: StatusCode, text: &str) -> Answer {
-    json_text(status, serde_json::json!({ "error": text }).to_string())
-}
-
-fn json(status: StatusCode, value: &impl Serialize) -> Result<Answer, Answer> {
-    Ok(json_text(status, serde_json::to_string(value)?))
-}
-
-fn json_text(status: StatusCode, text: String) -> Answer {
-    Answer { status, kind: JSON, text }
 }
 
 /// Returns a parameter of a query, or an empty string.

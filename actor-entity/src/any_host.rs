@@ -2,7 +2,7 @@
 
 use actor_core::{ActorSystem, AnyLocal, BoxFuture, NodeId, SystemError};
 
-use crate::{Delivery, EntityId, EntityReport, Receipt, RunPost, StoreReport, Watch};
+use crate::{Delivery, EntityId, EntityReport, KeyRange, Receipt, RunPost, StoreReport, Watch};
 
 /// A [`Host`](crate::Host) without its type.
 pub trait AnyHost<S: ActorSystem>: Send + Sync {
@@ -68,6 +68,28 @@ pub trait AnyHost<S: ActorSystem>: Send + Sync {
         run: RunPost<'a>,
     ) -> BoxFuture<'a, Result<Receipt, SystemError>> {
         let _ = (delivery, run);
+        Box::pin(std::future::ready(Err(SystemError::UnknownName { name: key.into() })))
+    }
+
+    /// Returns the first stored entities in a range: see [`StateStore::keys`](crate::StateStore::keys).
+    fn keys(&self, range: KeyRange, limit: usize) -> BoxFuture<'_, Result<Vec<EntityId>, SystemError>> {
+        let _ = limit;
+        Box::pin(std::future::ready(Err(SystemError::UnknownName { name: range.kind.into() })))
+    }
+
+    /// Returns the state of an entity that runs here as JSON, or `None` if it has none.
+    fn export<'a>(&'a self, key: &'a str) -> BoxFuture<'a, Result<Option<String>, SystemError>> {
+        Box::pin(std::future::ready(Err(SystemError::UnknownName { name: key.into() })))
+    }
+
+    /// Replaces the state of an entity that runs here with an exported one.
+    fn import<'a>(&'a self, key: &'a str, json: &'a str) -> BoxFuture<'a, Result<(), SystemError>> {
+        let _ = json;
+        Box::pin(std::future::ready(Err(SystemError::UnknownName { name: key.into() })))
+    }
+
+    /// Deletes an entity that runs here. Returns `false` if it had no state.
+    fn delete<'a>(&'a self, key: &'a str) -> BoxFuture<'a, Result<bool, SystemError>> {
         Box::pin(std::future::ready(Err(SystemError::UnknownName { name: key.into() })))
     }
 

@@ -18,7 +18,8 @@ use tokio::{
 };
 
 use crate::{
-    Change, Claim, Claimed, DuePage, Edit, EntityId, Epoch, Placement, Record, Saved, StateStore, StoreError,
+    Change, Claim, Claimed, DuePage, Edit, EntityId, Epoch, KeyRange, Placement, Record, Saved, StateStore, StoreError,
+    VacantPage,
     activation::Activation,
     batches::{Batch, Batches, LENGTH_MAX},
     open_ledger::Write,
@@ -260,6 +261,14 @@ impl<S: ActorSystem> Committer<S> {
         let kind = kind.to_owned();
         // Looks for reminders never pause, and must not put off the check.
         self.request(|store| Box::pin(async move { store.due_of_kind(&kind, now, after, limit).await })).await
+    }
+
+    pub(crate) async fn keys(&self, range: KeyRange, limit: usize) -> Result<Vec<EntityId>, StoreError> {
+        self.request(|store| store.keys(range, limit)).await
+    }
+
+    pub(crate) async fn vacant(&self, kind: &str, after: Option<String>) -> Result<VacantPage, StoreError> {
+        self.request(|store| store.vacant(kind.into(), after)).await
     }
 
     /// Gives the store up. Later requests fail.

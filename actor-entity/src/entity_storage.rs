@@ -15,7 +15,7 @@ use serde::{Serialize, de::DeserializeOwned};
 use tokio::time::Instant;
 
 use crate::{
-    Claim, EntityId, Epoch, Record,
+    Claim, EntityId, Epoch, Record, StoreError,
     activation::{Activation, Stored},
     host::{Entity, Host, Loaded},
     ledger::Ledger,
@@ -47,6 +47,24 @@ where
         }
         let (entity, tried) = (Arc::downgrade(&entity), tried.clone());
         Some(actor.call_reminder(move || entity.upgrade()?.take_due(&tried)).await)
+    }
+
+    /// Claims an entity, if this node may run it.
+    pub(crate) async fn claim_here(&self, id: &EntityId) -> Result<(Epoch, Option<Record>), SystemError> {
+        let has_moved =
+            || SystemError::WrongNode { actor: id.to_string().into(), why: "it has moved to another node".into() };
+        if !self.placement().is_here(id) {
+            return Err(has_moved());
+        }
+        if self.is_closed() {
+            return Err(SystemError::ShuttingDown);
+        }
+        check_key(id.key())?;
+        if let Some(why) = self.placement().refusal(id) {
+            return Err(storage_error(id, &why));
+        }
+        let failed = |error: StoreError| storage_error(id, &error.to_string());
+        self.claim(id).await.map_err(|error| if self.placement().is_here(id) { failed(error) } else { has_moved() })
     }
 
     /// Reads the state of a row. `entries` are those that the store has for it.
@@ -104,31 +122,22 @@ where
 {
     async fn activate(self: Arc<Self>, actor: Local<A>) -> Result<A, SystemError> {
         let (host, id) = (&self.host, &self.id);
-        let has_moved =
-            || SystemError::WrongNode { actor: id.to_string().into(), why: "it has moved to another node".into() };
+        // Set first: an operator either sees this load and waits for it, or has added the gate before.
         self.is_loading.store(true, Ordering::SeqCst);
-        if !host.placement().is_here(id) {
-            return Err(has_moved());
-        }
-        if host.is_closed() {
-            return Err(SystemError::ShuttingDown);
-        }
-        check_key(id.key())?;
-        let failed = |why: &str| storage_error(id, why);
-        if let Some(why) = host.placement().refusal(id) {
-            return Err(failed(&why));
+        let mut _turn = None;
+        if let Some(gate) = host.gates.find(id.key()) {
+            self.is_loading.store(false, Ordering::SeqCst);
+            _turn = Some(gate.lock_owned().await);
+            self.is_loading.store(true, Ordering::SeqCst);
         }
         let asked_at = Instant::now();
-        let (epoch, record) = host
-            .claim(id)
-            .await
-            .map_err(|error| if host.placement().is_here(id) { failed(&error.to_string()) } else { has_moved() })?;
+        let (epoch, record) = host.claim_here(id).await?;
         let row = RowMark::of(epoch, record.as_ref());
         let opened = host.open(id, epoch, record).await;
         host.committer().meter.was_read(id, opened.as_ref().err().map(|why| &**why));
         let (state, stored) = opened.map_err(|why| {
             drop(host.committer().release(id.clone(), epoch));
-            failed(&why)
+            storage_error(id, &why)
         })?;
         let has_ledger = stored.ledger.is_some();
         let activation = Activation::new(id.clone(), epoch, actor.erase().downgrade(), stored);
@@ -335,7 +344,7 @@ impl<A: DistributedActor> Receiving<A::System> for (Arc<Entity<A>>, Local<A>) {
     }
 }
 
-fn check_key(key: &str) -> Result<(), SystemError> {
+pub(crate) fn check_key(key: &str) -> Result<(), SystemError> {
     if key.len() <= KEY_LENGTH_MAX && !key.contains('\0') {
         return Ok(());
     }
@@ -343,6 +352,6 @@ fn check_key(key: &str) -> Result<(), SystemError> {
     Err(SystemError::BadAddress { address: "".into(), why: why.into() })
 }
 
-fn storage_error(id: &EntityId, why: &str) -> SystemError {
+pub(crate) fn storage_error(id: &EntityId, why: &str) -> SystemError {
     SystemError::Storage { actor: id.to_string().into(), why: why.into(), outcome: Outcome::NotExecuted }
 }

@@ -24,17 +24,19 @@ use tokio::{
 };
 
 use crate::{
-    Claim, Claimed, Delivery, Entities, EntityId, EntityReport, Epoch, Placement, Receipt, Record, RunPost, StoreError,
-    StoreReport,
+    Claim, Claimed, Delivery, Entities, EntityId, EntityReport, Epoch, KeyRange, Placement, Receipt, Record, RunPost,
+    StoreError, StoreReport,
     activation::Activation,
     any_host::AnyHost,
     committer::Committer,
+    gates::Gates,
     kind_of,
     loaded::{Listed, LoadedEntities},
     open_ledger::Rules,
     posts::{courier::Courier, receive::receive},
     reminders::Alarm,
     store_watch::StoreWatch,
+    sweep::sweep_regularly,
     watchers::Watch,
 };
 
@@ -58,6 +60,7 @@ pub struct Host<A: DistributedActor> {
     pub(crate) context: DecodeContext,
     pub(crate) courier: Arc<Courier<A::System>>,
     committer: Arc<Committer<A::System>>,
+    pub(crate) gates: Gates,
     known: Mutex<Known<A>>,
     loaded: Mutex<LoadedEntities<Entity<A>>>,
     all_unloaded: Notify,
@@ -112,6 +115,8 @@ where
             let checking = StoreWatch::check_regularly(Arc::downgrade(&store_watch));
             drop(system.execute(Box::pin(async move { checking.await.unwrap_or_default() })));
         }
+        let sweeping = sweep_regularly(Arc::downgrade(&committer), Arc::downgrade(&placement), kind_of::<A>().into());
+        drop(system.execute(Box::pin(sweeping)));
         Arc::new_cyclic(|me| Self {
             me: me.clone(),
             kind: kind_of::<A>().into(),
@@ -122,6 +127,7 @@ where
             rules,
             placement,
             committer,
+            gates: Gates::default(),
             known: Mutex::new(Known { entities: HashMap::new(), by_id: HashMap::new() }),
             loaded: Mutex::new(LoadedEntities::new()),
             all_unloaded: Notify::new(),
@@ -391,6 +397,22 @@ where
             let entity = self.with_actor(key).ok_or(SystemError::ShuttingDown)?;
             receive(&entity, &self.committer, delivery, run).await
         })
+    }
+
+    fn keys(&self, range: KeyRange, limit: usize) -> BoxFuture<'_, Result<Vec<EntityId>, SystemError>> {
+        Box::pin(self.list_keys(range, limit))
+    }
+
+    fn export<'a>(&'a self, key: &'a str) -> BoxFuture<'a, Result<Option<String>, SystemError>> {
+        Box::pin(self.export_state(key))
+    }
+
+    fn import<'a>(&'a self, key: &'a str, json: &'a str) -> BoxFuture<'a, Result<(), SystemError>> {
+        Box::pin(self.import_state(key, json))
+    }
+
+    fn delete<'a>(&'a self, key: &'a str) -> BoxFuture<'a, Result<bool, SystemError>> {
+        Box::pin(self.delete_state(key))
     }
 
     fn save_all(&self) -> BoxFuture<'_, ()> {

@@ -19,6 +19,7 @@ mod export;
 mod file_store;
 mod former_kinds;
 mod fuzz;
+mod gates;
 mod host;
 mod key_range;
 mod kind;
@@ -26,6 +27,7 @@ mod ledger;
 mod loaded;
 mod memory_store;
 mod open_ledger;
+mod operations;
 mod options;
 mod placement;
 #[cfg(feature = "postgres")]
@@ -39,6 +41,7 @@ mod results;
 mod row;
 mod store;
 mod store_watch;
+mod sweep;
 #[cfg(any(feature = "etcd", feature = "postgres"))]
 mod tls;
 mod watchers;

@@ -32,6 +32,12 @@ pub trait Placement: Send + Sync + 'static {
         let _ = (id, owner);
     }
 
+    /// Returns `false` if a node has ended, as far as this one knows. Its vacant rows are then removed.
+    fn is_running(&self, node: NodeId) -> bool {
+        let _ = node;
+        true
+    }
+
     /// Returns why this node must not load the entity, or `None` if it may.
     fn refusal(&self, id: &EntityId) -> Option<String>;
 

@@ -38,7 +38,7 @@ pub struct ShakyStore {
     is_steady: bool,
     /// The number of the last request. It decides what happens to the next one.
     requests: Arc<AtomicU64>,
-    seen: Arc<Mutex<Seen>>,
+    seen: Arc<Mutex<Traffic>>,
     line: Arc<Mutex<StoreLine>>,
 }
 
@@ -55,7 +55,7 @@ pub enum StoreLine {
 }
 
 #[derive(Default)]
-struct Seen {
+struct Traffic {
     written: BTreeMap<EntityId, Epoch>,
     claimed: BTreeMap<EntityId, u64>,
     violations: Vec<String>,
@@ -233,7 +233,7 @@ impl EntryStore for ShakyStore {
     }
 }
 
-impl Seen {
+impl Traffic {
     fn note(&mut self, rows: Vec<(EntityId, Epoch)>, results: &[Saved]) {
         for ((id, epoch), _) in rows.into_iter().zip(results).filter(|(_, result)| **result == Saved::Written) {
             let last = self.written.insert(id.clone(), epoch);

@@ -34,6 +34,8 @@ pub enum ProblemKind {
     SharedStore,
     /// The stored state of an entity cannot be read.
     UnreadableState,
+    /// Posts of entities keep failing, and are retried.
+    FailingPost,
     /// A member cannot be reached, or is suspected.
     MemberUnreachable,
     /// A member has died, and no other has taken its place.
@@ -64,6 +66,7 @@ impl ProblemKind {
         Self::StoreDown,
         Self::SharedStore,
         Self::UnreadableState,
+        Self::FailingPost,
         Self::MemberUnreachable,
         Self::MemberDead,
     ];
@@ -87,6 +90,7 @@ impl ProblemKind {
             Self::StoreDown => ("store_down", "the store does not work"),
             Self::SharedStore => ("shared_store", "another cluster uses the same store"),
             Self::UnreadableState => ("unreadable_state", "the state of an entity cannot be read"),
+            Self::FailingPost => ("failing_post", "a post keeps failing"),
             Self::MemberUnreachable => ("member_unreachable", "a member cannot be reached"),
             Self::MemberDead => ("member_dead", "a member is dead"),
             Self::Other => ("other", "the node has a problem"),

@@ -24,7 +24,7 @@ pub use actor_session::{
 #[cfg(feature = "entities")]
 pub use self::builder::test_context::{TestContext, TestPost};
 #[cfg(feature = "entities")]
-pub use self::extensions::entities::live::values::Live;
+pub use self::extensions::entities::{live::values::Live, stored::StoredEntities};
 #[cfg(feature = "proofs")]
 pub use self::transport::PeerCertificate;
 pub use self::{

@@ -14,7 +14,7 @@ mod side;
 #[doc(hidden)]
 pub use self::metric::{Metric, MetricKind};
 pub use self::{
-    diagnosis::{DeadMember, Diagnosis, DurationSnapshot, EntitySnapshot, StoreSnapshot},
+    diagnosis::{DeadMember, Diagnosis, DurationSnapshot, EntitySnapshot, FailingPostSnapshot, StoreSnapshot},
     histogram::Histogram,
     side::Side,
 };

@@ -18,6 +18,7 @@ export function recentCrashes(cluster) {
 const PROBLEMS = {
   shutting_down: "Shutting down", refused: "A contact is refused", alone: "Not in the cluster", store_down: "The store does not work",
   shared_store: "Another cluster uses the store", unreadable_state: "A state cannot be read", member_unreachable: "A member cannot be reached",
+  failing_post: "Posts keep failing",
 };
 
 /** What the nodes report as their health. A problem that several of them have is listed once. */
@@ -27,7 +28,7 @@ function problems(cluster) {
   return [...Map.groupBy(all, (problem) => problem.message).values()].map((same) => {
     const [{ kind, message, node, blocks_readiness }] = same;
     const where = same.length > 3 ? plural(same.length, "node") : same.map((problem) => cluster.nodeName(problem.node)).join(", ");
-    return { level: blocks_readiness ? "bad" : "warn", text: `${PROBLEMS[kind] ?? "A problem"} (${where})`, more: message, link: `#/nodes/${node}` };
+    return { level: blocks_readiness ? "bad" : "warn", text: `${PROBLEMS[kind] ?? "A problem"} (${where})`, more: message, link: kind === "failing_post" ? "#/entities" : `#/nodes/${node}` };
   });
 }
 

@@ -12,6 +12,7 @@ import * as failures from "./views/failures.js";
 import * as methods from "./views/methods.js";
 import * as nodes from "./views/nodes.js";
 import * as overview from "./views/overview.js";
+import * as stored from "./views/stored.js";
 import * as stuck from "./views/stuck.js";
 import * as supervision from "./views/supervision.js";
 
@@ -119,12 +120,15 @@ function showSignIn(message) {
   patch(app.firstChild, page);
 }
 
-document.addEventListener("submit", (event) => {
+document.addEventListener("submit", async (event) => {
   event.preventDefault();
   const values = new FormData(event.target);
   if ("signIn" in event.target.dataset) {
     signIn(values.get("token"));
     refresh();
+  } else if (event.target.dataset.stored) {
+    await stored.submit(event.target, event.submitter, route());
+    refresh({ all: false });
   } else {
     location.hash = `#/${route().name === "entities" ? "entities" : "actors"}?search=${encodeURIComponent(values.get("search").trim())}`;
   }

@@ -38,10 +38,16 @@ export const table = (columns, rows) =>
     h("thead", null, h("tr", null, columns.map(([title, kind, link, current]) => h("th", { class: kind, scope: "col" }, link ? h("a", { href: link, "aria-current": current && "true" }, title, current ? " ↓" : "") : title)))),
     h("tbody", null, rows)));
 
+/** The key of an entity, as a link to its state if the console may read that. */
+export function stateLink(cluster, type, key) {
+  const text = key === "" ? h("span", { class: "faint" }, "the empty key") : h("span", { class: "key" }, key);
+  return cluster.report.may_read_entities ? h("a", { href: `#/entities/state?${new URLSearchParams({ type, key })}` }, text) : text;
+}
+
 /** Entities, each with its node, its size and its next reminder. */
 export function entityTable(cluster, entities) {
   const reminder = ({ reminder, remind_at: at }) => [reminder, h("span", { class: "muted" }, at > cluster.at ? ` in ${duration(at - cluster.at)}` : ", due now")];
-  const row = (entity) => h("tr", null, h("td", { class: "name" }, entity.key), h("td", { title: entity.entity_type }, short(entity.entity_type)), h("td", null, nodeLink(cluster, entity.node)),
+  const row = (entity) => h("tr", null, h("td", { class: "name" }, stateLink(cluster, entity.entity_type, entity.key)), h("td", { title: entity.entity_type }, short(entity.entity_type)), h("td", null, nodeLink(cluster, entity.node)),
     entity.loaded
       ? [h("td", { class: "right tight" }, bytes(entity.bytes)), h("td", null, entity.remind_at === null ? h("span", { class: "faint" }, "none") : reminder(entity))]
       : h("td", { colspan: 2, class: "faint" }, "not loaded; a call would load it there"));

@@ -15,15 +15,16 @@ export function signIn(token) {
   sessionStorage.setItem("token", token);
 }
 
-export const get = (path) => request(path, "GET");
+export const get = async (path) => JSON.parse(await request(path, "GET"));
 export const post = (path) => request(path, "POST");
 
-async function request(path, method) {
+/** Returns the text of the answer. An error has the answer's `status`. */
+export async function request(path, method, { body, seconds = 10 } = {}) {
   const token = sessionStorage.getItem("token");
   const headers = token ? { authorization: `Bearer ${token}` } : {};
-  const response = await fetch(path, { method, headers, signal: AbortSignal.timeout(10_000) });
-  const answer = await response.json().catch(() => ({ error: `status ${response.status}` }));
+  const response = await fetch(path, { method, headers, body, signal: AbortSignal.timeout(1000 * seconds) });
   if (response.status === 401) throw new SignInNeeded(token ? "This token is not the right one." : "The program that serves this page knows it.");
-  if (!response.ok) throw new Error(answer.error);
-  return answer;
+  if (response.ok) return response.text();
+  const answer = await response.json().catch(() => ({ error: `status ${response.status}` }));
+  throw Object.assign(new Error(answer.error), { status: response.status });
 }

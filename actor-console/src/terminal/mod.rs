@@ -1,5 +1,6 @@
 //! The console in a terminal: a client of any member of the cluster.
 
+mod commands;
 mod options;
 mod table;
 mod views;
@@ -17,7 +18,7 @@ use tokio::{
     time::timeout,
 };
 
-use self::{options::USAGE, views::View};
+use self::{commands::Command, options::USAGE, views::View};
 use crate::collector::{NodeReport, Questions, reports};
 
 const PERIOD: Duration = Duration::from_secs(2);
@@ -25,11 +26,18 @@ const LISTED_MAX: usize = 50;
 
 /// Shows the cluster until the user ends the program. If the output is no terminal, prints one report.
 ///
+/// The commands `keys`, `export`, `import` and `delete` work on stored entities, and end when they are done.
+///
 /// # Errors
 /// If the arguments are wrong, or the node does not answer.
 pub async fn run(arguments: &[String]) -> Result<(), Box<dyn Error>> {
     let (builder, arguments) = options::parse(arguments)?;
     let [address, command @ ..] = &*arguments else { return Err(USAGE.into()) };
+    if let Some(command) = Command::parse(command) {
+        let node = builder.start().await?;
+        node.connect(*address).await?;
+        return command.run(&node).await;
+    }
     let mut view = View::parse(&command.join(" ")).ok_or(USAGE)?;
     let node = builder.start().await?;
     let contact = node.connect(*address).await?;

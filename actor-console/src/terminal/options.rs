@@ -17,6 +17,12 @@ actor-console --cluster shop --ca ca.pem --cert me.pem --key me.key tls://shop-0
 
 views: overview, methods, supervision, actors, entities, nodes, stuck, failures, calls
 
+commands, in place of a view:
+  keys <type> [prefix]        lists the stored entities; a key with control characters is quoted as in JSON
+  export <type> <key>         prints a state as JSON
+  import <type> <key> [file]  replaces a state with the JSON in the file or the input
+  delete <type> <key>         deletes a state
+
 options:
   --cluster <name>      the name of the cluster
   --ca <file>           the authorities that issue the certificates of the nodes (PEM)
@@ -24,7 +30,8 @@ options:
   --key <file>          the key of that certificate (PEM)
   --secret-file <file>  the shared secret of the cluster
   --spiffe-ids <list>   the SPIFFE ids that nodes may have
-  --env <prefix>        takes these settings from the variables of a node, such as <prefix>_TLS_CA";
+  --env <prefix>        takes these settings from the variables of a node, such as <prefix>_TLS_CA
+  --                    ends the options, for a key that begins with two dashes";
 
 /// The options, and the variables of `NodeBuilder::from_env` that they stand for.
 const OPTIONS: [(&str, &str); 6] = [
@@ -41,6 +48,10 @@ pub(super) fn parse(arguments: &[String]) -> Result<(NodeBuilder, Vec<&str>), Bo
     let (mut options, mut rest) = (BTreeMap::new(), Vec::new());
     let mut arguments = arguments.iter().map(String::as_str);
     while let Some(argument) = arguments.next() {
+        if argument == "--" {
+            rest.extend(arguments);
+            break;
+        }
         if !argument.starts_with("--") {
             rest.push(argument);
             continue;

@@ -69,7 +69,7 @@ impl View {
             Self::Methods => methods(now, before, ROWS_MAX),
             Self::Supervision => supervision(now),
             Self::Actors(_) => actors(now),
-            Self::Entities(_) => [stores(now), entities(now)].join("\n"),
+            Self::Entities(_) => [stores(now), failing_posts(now), entities(now)].join("\n"),
             Self::Nodes => [nodes(now, before), connections(now)].join("\n"),
             Self::Stuck => stuck(now),
             Self::Failures => failures(now, ROWS_MAX),
@@ -149,6 +149,15 @@ fn stores(now: &[NodeReport]) -> String {
         }
     }
     table.text(ROWS_MAX, "no node hosts entities")
+}
+
+/// Lists the posts in whole lines, because their causes come last.
+fn failing_posts(now: &[NodeReport]) -> String {
+    let stores = diagnosed(now).flat_map(|(_, diagnosis)| &diagnosis.stores);
+    let posts: Vec<_> = stores.flat_map(|store| &store.failing_posts).collect();
+    let mut lines: Vec<_> = posts.iter().take(ROWS_MAX).map(|post| format!("{post}\n")).collect();
+    lines.extend((posts.len() > ROWS_MAX).then(|| format!("and {} more\n", posts.len() - ROWS_MAX)));
+    if lines.is_empty() { "no post keeps failing\n".into() } else { lines.concat() }
 }
 
 fn entities(now: &[NodeReport]) -> String {

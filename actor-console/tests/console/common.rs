@@ -25,6 +25,11 @@ impl Answer {
 
 /// Sends a request with these further header lines.
 pub(crate) async fn request(address: SocketAddr, line: &str, headers: &[&str]) -> Answer {
+    request_with(address, line, headers, "").await
+}
+
+/// Sends a request with a body.
+pub(crate) async fn request_with(address: SocketAddr, line: &str, headers: &[&str], body: &str) -> Answer {
     let mut stream = TcpStream::connect(address).await.expect("the console listens");
     let host = if headers.iter().any(|header| header.starts_with("Host:")) {
         String::new()
@@ -32,7 +37,8 @@ pub(crate) async fn request(address: SocketAddr, line: &str, headers: &[&str]) -
         format!("Host: {address}\r\n")
     };
     let more: String = headers.iter().map(|header| format!("{header}\r\n")).collect();
-    let request = format!("{line} HTTP/1.1\r\n{host}{more}Connection: close\r\n\r\n");
+    let length = if body.is_empty() { String::new() } else { format!("Content-Length: {}\r\n", body.len()) };
+    let request = format!("{line} HTTP/1.1\r\n{host}{more}{length}Connection: close\r\n\r\n{body}");
     stream.write_all(request.as_bytes()).await.expect("the console reads");
     let mut answer = String::new();
     stream.read_to_string(&mut answer).await.expect("the console answers");

@@ -4,11 +4,14 @@
 
 mod browser;
 mod common;
+#[cfg(unix)]
+mod editing;
 mod entities;
 mod health;
 mod prometheus;
 mod server;
 mod shop;
+mod stored;
 mod telemetry;
 #[cfg(feature = "terminal")]
 mod terminal;

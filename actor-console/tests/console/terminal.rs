@@ -1,11 +1,14 @@
 //! The program `actor-console`, which shows a cluster as text.
 
-use std::time::Duration;
+use std::{process::Stdio, time::Duration};
 
 use distributed_actor::{Node, distributed_actor, security::DevelopmentCa, transport::TlsTransport};
-use tokio::process::Command;
+use tokio::{io::AsyncWriteExt, process::Command};
 
-use crate::shop::{Order, Switched, until};
+use crate::{
+    shop::{Order, Switched, until},
+    stored::{Note, ODD_KEY, notes},
+};
 
 struct Counter(u64);
 
@@ -49,6 +52,51 @@ async fn any_member_shows_the_whole_cluster_in_a_terminal() {
         for word in expected {
             assert!(text.contains(word), "{view:?} does not show {word}:\n{text}");
         }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_terminal_lists_exports_imports_and_deletes_entities_and_shows_failing_posts() {
+    let ([one, two], folder) = (notes(|builder| builder).await, tempfile::tempdir().unwrap());
+    let run = async |words: &[&str]| console(&[&[one.address().as_str()], words].concat()).await;
+    for key in ["--a b", ODD_KEY, "\x1b[2J\n\u{9b}"] {
+        one.entity::<Note>(key).write(key.into(), u64::MAX).await.unwrap();
+    }
+    let escaped = r#""\u001b[2J\n\u009b""#;
+    assert_eq!(run(&["keys", "Note"]).await, Ok(format!("{escaped}\n--a b\n{ODD_KEY}\n")));
+    assert_eq!(run(&["keys", "Note", "--", "--"]).await.unwrap(), "--a b\n");
+    assert!(run(&["export", "Note", "\x1b[2J\n\u{9b}"]).await.unwrap().contains(escaped));
+
+    let (json, file) = (run(&["export", "Note", ODD_KEY]).await.unwrap(), folder.path().join("note.json"));
+    std::fs::write(&file, &json).unwrap();
+    assert_eq!(run(&["import", "Note", "copy", file.to_str().unwrap()]).await.unwrap(), "imported Note \"copy\"\n");
+    let mut piped = Command::new(env!("CARGO_BIN_EXE_actor-console"));
+    piped.args([two.address().as_str(), "import", "Note", "piped"]).stdin(Stdio::piped()).stdout(Stdio::null());
+    let mut piped = piped.spawn().unwrap();
+    piped.stdin.take().unwrap().write_all(json.as_bytes()).await.unwrap();
+    assert!(piped.wait().await.unwrap().success());
+    for key in ["copy", "piped"] {
+        assert_eq!(two.entity::<Note>(key).read().await, Ok((ODD_KEY.into(), u64::MAX)));
+    }
+    assert_eq!(run(&["delete", "Note", "copy"]).await.unwrap(), "deleted Note \"copy\"\n");
+    assert_eq!(run(&["delete", "Note", "copy"]).await.unwrap(), "Note \"copy\" had no state\n");
+    for (words, cause) in [
+        (&["export", "Note", "copy"][..], "has no state"),
+        (&["keys", "Notes"], "hosts its type"),
+        (&["delete", "Note"], "usage"),
+        (&["delete", "Note", "a", "b"], "usage"),
+        (&["import", "Note", "a", "absent.json"], "cannot read absent.json"),
+    ] {
+        let error = run(words).await.unwrap_err();
+        assert!(error.contains(cause), "{words:?}: {error}");
+    }
+
+    one.entity::<Note>("\x1b[2Jsender").post_in_vain().await.unwrap();
+    until(|| [&one, &two].iter().any(|node| !node.health().is_empty())).await;
+    for view in ["overview", "entities"] {
+        let text = run(&[view]).await.unwrap();
+        assert!(["sender", "refuse", "has failed"].iter().all(|word| text.contains(word)), "{text}");
+        assert!(!text.contains('\x1b'), "{text}");
     }
 }
 

@@ -56,7 +56,7 @@ pub(super) enum Action {
 
 /// What a row's record is.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Content {
+pub(super) enum RecordKind {
     Nothing,
     State,
     /// A deleted entity of which something has to be kept.
@@ -71,7 +71,7 @@ impl Action {
     }
 }
 
-impl Content {
+impl RecordKind {
     pub(super) fn is_vacant(self) -> bool {
         matches!(self, Self::Nothing | Self::Deleted)
     }
@@ -146,13 +146,13 @@ impl<'a> LogEntry<'a> {
         Some((fields.bytes(length)?, fields.0))
     }
 
-    pub(super) fn content(self) -> Content {
-        let Some(bytes) = self.state.get(encoded::HEAD_LENGTH..) else { return Content::Nothing };
+    pub(super) fn content(self) -> RecordKind {
+        let Some(bytes) = self.state.get(encoded::HEAD_LENGTH..) else { return RecordKind::Nothing };
         // A state is not copied to find out that it is one.
         match bytes.starts_with(DELETED).then(|| self.record()).flatten() {
-            Some(record) if record.is_vacant() => Content::Deleted,
-            Some(record) if record.as_deleted().is_some() => Content::Rest,
-            _ => Content::State,
+            Some(record) if record.is_vacant() => RecordKind::Deleted,
+            Some(record) if record.as_deleted().is_some() => RecordKind::Rest,
+            _ => RecordKind::State,
         }
     }
 

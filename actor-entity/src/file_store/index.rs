@@ -8,7 +8,7 @@ use std::{
 
 use indexmap::{IndexMap, map::RawEntryApiV1};
 
-use super::entry::{Action, Content, Holder, LogEntry};
+use super::entry::{Action, Holder, LogEntry, RecordKind};
 use crate::{DuePage, EntityId, Epoch, KeyRange, VacantPage, edit::remove_range, encoded::NEVER, key_range::least};
 
 #[derive(Default)]
@@ -37,7 +37,7 @@ pub(super) type Entries = BTreeMap<Box<[u8]>, Place>;
 pub(super) struct Slot {
     pub(super) holder: Holder,
     pub(super) place: Place,
-    pub(super) content: Content,
+    pub(super) content: RecordKind,
     /// [`NEVER`] for none, which takes less memory than an `Option`.
     remind_at: u64,
 }
@@ -108,7 +108,7 @@ impl Index {
     /// Returns the first entities in a range that have a state.
     pub(super) fn keys(&self, range: &KeyRange, limit: usize) -> Vec<EntityId> {
         // The keys with a prefix are next to each other, so only the last page has to drop others.
-        let keys = self.rows_from(range).filter(|(_, slot)| slot.content == Content::State).map(|(key, _)| key);
+        let keys = self.rows_from(range).filter(|(_, slot)| slot.content == RecordKind::State).map(|(key, _)| key);
         let keys = least(keys, limit).into_iter().map(Key::text).take_while(|key| range.contains(key));
         keys.map(|key| EntityId::new(&range.kind, &key)).collect()
     }
@@ -159,7 +159,7 @@ impl KindIndex {
                 let (content, remind_at) = (entry.content(), entry.remind_at().unwrap_or(NEVER));
                 let old = self.rows.insert(key, Slot { holder: entry.holder, place: place(), content, remind_at });
                 self.move_reminder(entry.id, old.map_or(NEVER, |old| old.remind_at), remind_at);
-                let deletes = content != Content::State && old.is_some_and(|old| old.content == Content::State);
+                let deletes = content != RecordKind::State && old.is_some_and(|old| old.content == RecordKind::State);
                 (length_of(old.map(|old| old.place)), deletes)
             }
             Action::Hand => {
@@ -171,7 +171,7 @@ impl KindIndex {
                 let (old, entries) = (self.rows.swap_remove(&key), self.entries.remove(&key).unwrap_or_default());
                 self.move_reminder(entry.id, old.map_or(NEVER, |old| old.remind_at), NEVER);
                 // The key of an entity that was only read is not worth a compaction.
-                let deletes = !entries.is_empty() || old.is_none_or(|old| old.content != Content::Nothing);
+                let deletes = !entries.is_empty() || old.is_none_or(|old| old.content != RecordKind::Nothing);
                 (length_of(entries.into_values().chain(old.map(|old| old.place))), deletes)
             }
             Action::Floor => (0, false),

@@ -154,6 +154,25 @@ async fn states_under_the_path_of_the_type_are_found() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_state_under_a_former_name_is_listed_and_does_not_come_back_after_its_deletion() {
+    async fn check<A: DistributedActor<System = Node> + Default + Serialize + DeserializeOwned>(former: &str) {
+        let store = MemoryStore::new();
+        write(&store, former, 10).await;
+        let node = host::<A>(&store).await;
+        if former != "Cell" {
+            assert_eq!(node.entity_keys::<A>("").next().await, Some(Ok("a".into())));
+        }
+        assert_eq!(node.delete_entity::<A>("a").await, Ok(true));
+        assert_eq!(node.export_entity::<A>("a").await, Ok(None));
+        assert_eq!(node.entity_keys::<A>("").next().await, None);
+        assert_eq!(format!("{store:?}"), "MemoryStore { entities: 0 }");
+    }
+    check::<Plain>(type_name::<Plain>()).await;
+    check::<Grown>(type_name::<Grown>()).await;
+    check::<Cell<u8>>("Cell").await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_reminder_under_the_path_of_the_type_is_called_once() {
     let (before, store) = (MemoryStore::new(), MemoryStore::new());
     let node = host::<Grown>(&before).await;

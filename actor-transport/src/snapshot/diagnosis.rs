@@ -47,6 +47,36 @@ pub struct StoreSnapshot {
     pub errors: u64,
     /// The error of the latest request that has failed; empty if none has.
     pub last_error: String,
+    /// Some of the posts that these entities have sent and that keep failing.
+    pub failing_posts: Vec<FailingPostSnapshot>,
+}
+
+/// A post that keeps failing, and is retried. It is displayed as one line.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct FailingPostSnapshot {
+    /// The type of the entity that has posted it.
+    pub entity_type: String,
+    /// The key of that entity.
+    pub key: String,
+    /// The entity or the service that it is for.
+    pub receiver: String,
+    /// The method that fails.
+    pub method: String,
+    /// The number of attempts since the sender was loaded.
+    pub attempts: u32,
+    /// The error of the latest attempt.
+    pub error: String,
+}
+
+impl std::fmt::Display for FailingPostSnapshot {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let Self { entity_type, key, receiver, method, attempts, error } = self;
+        let text = format!(
+            "the post of `{method}` from {entity_type}/{key} to {receiver} has failed {attempts} times: {error}"
+        );
+        std::fmt::Display::fmt(&actor_core::OneLine(text), f)
+    }
 }
 
 /// An entity that runs on this node.

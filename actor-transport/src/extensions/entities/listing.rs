@@ -1,11 +1,11 @@
 //! Describes entities and their stores for tools.
 
-use actor_entity::{EntityId, EntityReport};
+use actor_entity::{EntityId, EntityReport, FailingPost};
 
 use super::{placement::owner_of, table::Entities};
 use crate::{
     node::{Inner, extension::Extension},
-    snapshot::{EntitySnapshot, Histogram, StoreSnapshot},
+    snapshot::{EntitySnapshot, FailingPostSnapshot, Histogram, StoreSnapshot},
 };
 
 pub(crate) fn stores(inner: &Inner) -> Vec<StoreSnapshot> {
@@ -18,6 +18,7 @@ pub(crate) fn stores(inner: &Inner) -> Vec<StoreSnapshot> {
             latency: Histogram::of(&report.latencies, report.seconds),
             errors: report.errors,
             last_error: report.last_error.or(report.outage).map(|error| error.to_string()).unwrap_or_default(),
+            failing_posts: report.failing_posts.iter().map(describe_post).collect(),
         });
     }
     stores
@@ -37,6 +38,17 @@ pub(crate) fn find_entities(inner: &Inner, text: &str, limit: usize) -> Vec<Enti
     found.sort_by_key(|entity| entity.key != text);
     found.truncate(limit);
     found
+}
+
+pub(crate) fn describe_post(post: &FailingPost) -> FailingPostSnapshot {
+    FailingPostSnapshot {
+        entity_type: post.sender.kind().into(),
+        key: post.sender.key().into(),
+        receiver: post.receiver.to_string(),
+        method: post.method.to_string(),
+        attempts: post.attempts,
+        error: post.error.to_string(),
+    }
 }
 
 fn describe(entity: EntityReport) -> EntitySnapshot {

@@ -12,10 +12,13 @@ pub(crate) mod owners;
 pub(crate) mod placement;
 pub(crate) mod posts;
 pub(crate) mod reminders;
+pub(crate) mod requests;
 pub(crate) mod route;
 pub(crate) mod search;
 pub(crate) mod stand_ins;
+pub(crate) mod stored;
 pub(crate) mod table;
+pub(crate) mod transfer;
 pub(crate) mod troubles;
 pub(crate) mod types;
 
@@ -80,7 +83,7 @@ impl Node {
 
 impl Extension for Entities {
     fn operations(&self) -> Vec<Handler> {
-        vec![REMIND.handler(remind), POST.handler(serve_posts)]
+        [REMIND.handler(remind), POST.handler(serve_posts)].into_iter().chain(requests::handlers()).collect()
     }
 
     fn into_route(self: Arc<Self>) -> Option<Arc<dyn Route>> {

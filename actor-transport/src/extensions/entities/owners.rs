@@ -43,6 +43,10 @@ impl Placement for Owners {
         was_taken(&self.0, id, owner);
     }
 
+    fn is_running(&self, node: NodeId) -> bool {
+        node == self.0.id || board(&self.0).view().get(node).is_some() || self.0.peers.attached(node).is_some()
+    }
+
     fn refusal(&self, id: &EntityId) -> Option<String> {
         conflict(&board(&self.0).view(), id.kind())
     }

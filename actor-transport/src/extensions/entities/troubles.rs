@@ -6,7 +6,7 @@ use actor_core::{NodeId, OneLine};
 use actor_entity::EntityId;
 use actor_wire::{lock, now};
 
-use super::table::Entities;
+use super::{listing::describe_post, table::Entities};
 use crate::{
     extensions::cluster::{member::short_id, state::board},
     health::{Problem, ProblemKind},
@@ -25,6 +25,10 @@ pub(crate) fn store_problems(inner: &Inner) -> Vec<Problem> {
         if let Some(error) = report.outage {
             let message = format!("the store of {kind} does not work: {error}");
             problems.push(Problem::new(ProblemKind::StoreDown, true, message));
+        }
+        if let [first, others @ ..] = &*report.failing_posts {
+            let more = if others.is_empty() { String::new() } else { format!(" (and at least {} more)", others.len()) };
+            problems.push(Problem::new(ProblemKind::FailingPost, false, format!("{}{more}", describe_post(first))));
         }
         for (id, why) in report.unreadable {
             problems.push(Problem::new(ProblemKind::UnreadableState, false, format!("entity {id}: {why}")));

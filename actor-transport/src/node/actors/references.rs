@@ -240,7 +240,7 @@ impl Link {
     }
 
     /// Tells the peer the addresses of nodes that a message refers to.
-    fn introduce(&self, nodes: impl IntoIterator<Item = NodeId>) {
+    pub(crate) fn introduce(&self, nodes: impl IntoIterator<Item = NodeId>) {
         let introduce = |node: NodeId, addresses: &[Address]| {
             if node != self.peer && node != self.inner.id {
                 let addresses: Vec<_> = addresses.iter().map(Address::to_string).collect();

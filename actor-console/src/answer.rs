@@ -1,0 +1,53 @@
+//! Answers to requests, and their errors.
+
+use actor_core::SystemError;
+use hyper::StatusCode;
+use serde::Serialize;
+
+use crate::access::Refusal;
+
+const JSON: &str = "application/json";
+
+/// An answer, before it is a response.
+pub(crate) struct Answer {
+    pub(crate) status: StatusCode,
+    pub(crate) kind: &'static str,
+    pub(crate) text: String,
+}
+
+impl From<Refusal> for Answer {
+    fn from(refusal: Refusal) -> Self {
+        let status = if refusal == Refusal::Token { StatusCode::UNAUTHORIZED } else { StatusCode::FORBIDDEN };
+        error(status, &refusal.to_string())
+    }
+}
+
+impl From<serde_json::Error> for Answer {
+    fn from(failed: serde_json::Error) -> Self {
+        error(StatusCode::INTERNAL_SERVER_ERROR, &failed.to_string())
+    }
+}
+
+pub(crate) fn system_error(failed: &SystemError) -> Answer {
+    let status = match failed {
+        SystemError::UnknownActor { .. } | SystemError::WrongNode { .. } | SystemError::UnknownNode { .. } => {
+            StatusCode::NOT_FOUND
+        }
+        SystemError::Unauthorized { .. } => StatusCode::FORBIDDEN,
+        SystemError::BadArguments { .. } | SystemError::BadAddress { .. } => StatusCode::BAD_REQUEST,
+        _ => StatusCode::BAD_GATEWAY,
+    };
+    error(status, &failed.to_string())
+}
+
+pub(crate) fn error(status: StatusCode, text: &str) -> Answer {
+    json_text(status, serde_json::json!({ "error": text }).to_string())
+}
+
+pub(crate) fn json(status: StatusCode, value: &impl Serialize) -> Result<Answer, Answer> {
+    Ok(json_text(status, serde_json::to_string(value)?))
+}
+
+pub(crate) fn json_text(status: StatusCode, text: String) -> Answer {
+    Answer { status, kind: JSON, text }
+}

@@ -1,0 +1,103 @@
+//! Answers requests about the stored states of entities.
+
+use std::time::Duration;
+
+use actor_transport::Node;
+use http_body_util::{BodyExt, LengthLimitError, Limited};
+use hyper::{Method, Request, StatusCode, body::Incoming};
+use percent_encoding::percent_decode_str;
+use serde_json::json;
+use tokio::time::timeout;
+
+use crate::{
+    access::Permissions,
+    answer::{Answer, error, json, json_text, system_error},
+};
+
+/// Maximum number of keys in one answer.
+const KEYS_MAX: usize = 200;
+/// Maximum length of an imported state, and the time for sending it.
+const BODY_LENGTH_MAX: usize = 256 << 20;
+const BODY_TIME_MAX: Duration = Duration::from_secs(120);
+
+/// Lists the keys of `type` that begin with `prefix` and follow `after`.
+pub(crate) async fn keys(node: &Node, permissions: Permissions, request: &Request<()>) -> Result<Answer, Answer> {
+    check(permissions.may_read_entities, "read")?;
+    let entities = node.stored_entities(&required(request, "type")?);
+    let (prefix, after) = (parameter(request, "prefix")?.unwrap_or_default(), parameter(request, "after")?);
+    let (mut all, mut keys) = (entities.keys_after(&prefix, after.as_deref()), Vec::new());
+    while let Some(key) = all.next().await.transpose().map_err(|failed| system_error(&failed))? {
+        if keys.len() == KEYS_MAX {
+            return json(StatusCode::OK, &json!({ "keys": keys, "more": true }));
+        }
+        keys.push(key);
+    }
+    json(StatusCode::OK, &json!({ "keys": keys, "more": false }))
+}
+
+/// Exports, imports or deletes the entity with `type` and `key`.
+///
+/// A form of another site can send neither `PUT` nor `DELETE`, and a script would need a consent that is never given.
+pub(crate) async fn state(
+    node: &Node,
+    permissions: Permissions,
+    request: &Request<()>,
+    body: Incoming,
+) -> Result<Answer, Answer> {
+    match *request.method() {
+        Method::GET | Method::HEAD => check(permissions.may_read_entities, "read")?,
+        Method::PUT | Method::DELETE => check(permissions.may_change_entities, "change")?,
+        ref other => return Err(error(StatusCode::METHOD_NOT_ALLOWED, &format!("{other} is not possible here"))),
+    }
+    let (entities, key) = (node.stored_entities(&required(request, "type")?), required(request, "key")?);
+    let done = match *request.method() {
+        Method::PUT => entities.import(&key, &text(body).await?).await.map(|()| json!({ "imported": key })),
+        Method::DELETE => {
+            entities.delete(&key).await.map(|had_state| json!({ "deleted": key, "had_state": had_state }))
+        }
+        _ => {
+            let exported = entities.export(&key).await.map_err(|failed| system_error(&failed))?;
+            let exported = exported.ok_or_else(|| error(StatusCode::NOT_FOUND, "the entity has no state"))?;
+            return Ok(json_text(StatusCode::OK, exported));
+        }
+    };
+    json(StatusCode::OK, &done.map_err(|failed| system_error(&failed))?)
+}
+
+fn check(is_allowed: bool, verb: &str) -> Result<(), Answer> {
+    let setting = if verb == "read" { "allow_reading_entities" } else { "allow_changing_entities" };
+    let why = || format!("this console may not {verb} entities: it was built without `{setting}`");
+    if is_allowed { Ok(()) } else { Err(error(StatusCode::FORBIDDEN, &why())) }
+}
+
+async fn text(body: Incoming) -> Result<String, Answer> {
+    match timeout(BODY_TIME_MAX, Limited::new(body, BODY_LENGTH_MAX).collect()).await {
+        Ok(Ok(body)) => String::from_utf8(body.to_bytes().into()).map_err(|_| bad("the body is not UTF-8")),
+        Ok(Err(failed)) if failed.is::<LengthLimitError>() => {
+            Err(error(StatusCode::PAYLOAD_TOO_LARGE, &format!("the body is longer than {BODY_LENGTH_MAX} bytes")))
+        }
+        Ok(Err(failed)) => Err(bad(&format!("the body cannot be read: {failed}"))),
+        Err(_) => Err(error(StatusCode::REQUEST_TIMEOUT, "the body has not arrived in time")),
+    }
+}
+
+/// The empty text is a key like any other, so a missing one must not stand for it.
+fn required(request: &Request<()>, name: &str) -> Result<String, Answer> {
+    parameter(request, name)?.ok_or_else(|| bad(&format!("the parameter `{name}` is missing")))
+}
+
+/// Returns a parameter of the query. One that could name another entity than was meant is refused.
+fn parameter(request: &Request<()>, name: &str) -> Result<Option<String>, Answer> {
+    let pairs = request.uri().query().unwrap_or_default().split('&').filter_map(|pair| pair.split_once('='));
+    let mut values = pairs.filter(|(key, _)| *key == name).map(|(_, value)| value.replace('+', " "));
+    let Some(value) = values.next() else { return Ok(None) };
+    if values.next().is_some() {
+        return Err(bad(&format!("the parameter `{name}` is given twice")));
+    }
+    let value = percent_decode_str(&value).decode_utf8();
+    value.map(|value| Some(value.into())).map_err(|_| bad(&format!("the parameter `{name}` is not UTF-8")))
+}
+
+fn bad(why: &str) -> Answer {
+    error(StatusCode::BAD_REQUEST, why)
+}

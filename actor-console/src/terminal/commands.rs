@@ -1,0 +1,93 @@
+//! The commands that list, export, import and delete stored entities.
+
+use std::{
+    error::Error,
+    fs,
+    io::{self, BufWriter, ErrorKind, Write},
+};
+
+use actor_transport::Node;
+
+/// A command about the entities of one type.
+pub(super) struct Command<'a> {
+    kind: &'a str,
+    action: Action<'a>,
+}
+
+enum Action<'a> {
+    Keys { prefix: &'a str },
+    Export { key: &'a str },
+    Import { key: &'a str, file: Option<&'a str> },
+    Delete { key: &'a str },
+}
+
+impl<'a> Command<'a> {
+    /// Returns the command that the words name. Unlike the name of a view, its name cannot be shortened.
+    pub(super) fn parse(words: &[&'a str]) -> Option<Self> {
+        let (kind, action) = match *words {
+            ["keys", kind] => (kind, Action::Keys { prefix: "" }),
+            ["keys", kind, prefix] => (kind, Action::Keys { prefix }),
+            ["export", kind, key] => (kind, Action::Export { key }),
+            ["import", kind, key] => (kind, Action::Import { key, file: None }),
+            ["import", kind, key, file] => (kind, Action::Import { key, file: Some(file) }),
+            ["delete", kind, key] => (kind, Action::Delete { key }),
+            _ => return None,
+        };
+        Some(Self { kind, action })
+    }
+
+    pub(super) async fn run(self, node: &Node) -> Result<(), Box<dyn Error>> {
+        let (entities, mut out) = (node.stored_entities(self.kind), BufWriter::new(io::stdout()));
+        let name = |key: &str| format!("{} {}", self.kind, quoted(key));
+        let mut written = Ok(());
+        match self.action {
+            Action::Keys { prefix } => {
+                let mut keys = entities.keys(prefix);
+                while written.is_ok()
+                    && let Some(key) = keys.next().await.transpose()?
+                {
+                    let is_plain = !key.starts_with('"') && !key.contains(char::is_control);
+                    written = writeln!(out, "{}", if is_plain { key } else { quoted(&key) });
+                }
+            }
+            Action::Export { key } => {
+                let json = entities.export(key).await?.ok_or_else(|| format!("{} has no state", name(key)))?;
+                written = writeln!(out, "{}", without_controls(&json));
+            }
+            Action::Import { key, file } => {
+                let json = file.map_or_else(|| io::read_to_string(io::stdin()), fs::read_to_string);
+                let json = json.map_err(|error| format!("cannot read {}: {error}", file.unwrap_or("the input")))?;
+                entities.import(key, &json).await?;
+                written = writeln!(out, "imported {}", name(key));
+            }
+            Action::Delete { key } => {
+                written = match entities.delete(key).await? {
+                    true => writeln!(out, "deleted {}", name(key)),
+                    false => writeln!(out, "{} had no state", name(key)),
+                };
+            }
+        }
+        match written.and_then(|()| out.flush()) {
+            // A reader such as `head` has seen enough.
+            Err(error) if error.kind() != ErrorKind::BrokenPipe => Err(error.into()),
+            _ => Ok(()),
+        }
+    }
+}
+
+/// Returns a text as a string of JSON.
+fn quoted(text: &str) -> String {
+    without_controls(&serde_json::Value::from(text).to_string())
+}
+
+/// Escapes the control characters that JSON allows within its strings, so that a text cannot control the terminal.
+fn without_controls(json: &str) -> String {
+    let mut text = String::with_capacity(json.len());
+    for one in json.chars() {
+        match one {
+            '\u{7f}'..='\u{9f}' => text.push_str(&format!("\\u{:04x}", u32::from(one))),
+            _ => text.push(one),
+        }
+    }
+    text
+}
