@@ -18,6 +18,7 @@ mod processes;
 #[path = "../entities/removal.rs"]
 mod removal;
 mod server;
+mod shop;
 mod table;
 
 use std::{

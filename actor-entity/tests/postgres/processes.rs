@@ -75,8 +75,18 @@ pub(crate) struct Member {
 
 impl Member {
     pub(crate) fn start(database: &str, address: &str, contacts: &[String]) -> Self {
+        Self::start_as("processes::be_a_member", database, address, contacts).0
+    }
+
+    /// Runs a test that prints `listening at` and its address. Also returns the lines that it prints after that.
+    pub(crate) fn start_as(
+        test: &str,
+        database: &str,
+        address: &str,
+        contacts: &[String],
+    ) -> (Self, impl Iterator<Item = String> + Send + use<>) {
         let mut process = Command::new(std::env::current_exe().unwrap())
-            .args(["processes::be_a_member", "--exact", "--nocapture"])
+            .args([test, "--exact", "--nocapture"])
             .envs([("BANK_DATABASE", database), ("BANK_ADDRESS", address), ("BANK_CONTACTS", &contacts.join(","))])
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
@@ -84,7 +94,7 @@ impl Member {
             .unwrap();
         let mut lines = BufReader::new(process.stdout.take().unwrap()).lines().map_while(Result::ok);
         let address = lines.find_map(|line| Some(line.split_once("listening at ")?.1.to_owned()));
-        Self { process, address: address.unwrap() }
+        (Self { process, address: address.unwrap() }, lines)
     }
 
     pub(crate) fn signal(&self, signal: &str) {
