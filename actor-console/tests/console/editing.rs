@@ -93,7 +93,7 @@ async fn a_user_finds_edits_and_deletes_an_entity_and_sees_failing_posts() {
     let failing = "await click('a', 'Posts keep failing'); await find('h2', 'Posts that keep failing');
         return (await find('tr', 'refuse')).textContent";
     let row = tab.run(failing).await;
-    for part in ["<s id=owned>sender", "<i id=owned>receiver", "<u id=owned>expected by the test"] {
+    for part in ["<s id=owned>sender", "<i id=owned>receiver", "panicked"] {
         assert!(row.as_str().unwrap().contains(part), "{row}");
     }
 

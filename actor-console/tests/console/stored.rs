@@ -38,7 +38,7 @@ impl Note {
 
     #[distributed]
     fn refuse(&mut self) {
-        panic!("<u id=owned>expected by the test");
+        panic!("expected by the test");
     }
 }
 

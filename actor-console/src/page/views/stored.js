@@ -14,15 +14,19 @@ let loads = 0;
 addEventListener("hashchange", () => (shown = null));
 
 export function load(to) {
-  const number = shown ? loads : ++loads;
-  shown ??= request(`/api/entities/${to.id === "keys" ? "keys" : "state"}?${to.options}`, "GET", { seconds: SECONDS }).then(
+  const path = `/api/entities/${to.id === "keys" ? "keys" : "state"}?${to.options}`;
+  // The address changes before its event arrives.
+  if (shown?.path === path) return shown.answer;
+  const number = ++loads;
+  const answer = request(path, "GET", { seconds: SECONDS }).then(
     (text) => ({ number, text: to.id === "keys" ? text : indented(text) }),
     (error) => {
       if (!(error instanceof SignInNeeded)) return { number, error };
       shown = null;
       throw error;
     });
-  return shown;
+  shown = { path, answer };
+  return answer;
 }
 
 export const show = (cluster, to, loaded) => (to.id === "keys" ? keys : state)(cluster, to.options.get("type") ?? "", to.options, loaded);
