@@ -19,7 +19,7 @@ use tokio::{
     time::{Instant, Sleep, sleep},
 };
 
-use crate::failure::Failure;
+use crate::{failure::Failure, handover::Lasting};
 
 /// A comment is sent after this time, so that proxies and clients know that the stream is alive.
 const COMMENT_INTERVAL: Duration = Duration::from_secs(15);
@@ -49,7 +49,11 @@ impl Events {
         let events = Self { frames: Some(frames), is_resumable, comment, _permit: permit };
         let headers = [(header::CONTENT_TYPE, "text/event-stream"), (header::CACHE_CONTROL, "no-cache")];
         // nginx would otherwise hold events back.
-        (headers, [("x-accel-buffering", "no")], Body::new(events)).into_response()
+        let mut response = (headers, [("x-accel-buffering", "no")], Body::new(events)).into_response();
+        if is_resumable {
+            response.extensions_mut().insert(Lasting);
+        }
+        response
     }
 
     fn poll_bytes(&mut self, cx: &mut Context<'_>) -> Poll<Option<Bytes>> {

@@ -15,6 +15,7 @@ mod events;
 mod failure;
 mod gateway;
 mod grpc;
+mod handover;
 mod http;
 mod json;
 mod json_schema;

@@ -13,6 +13,7 @@ use axum::{
     body::Body,
     http::{Request, Version},
 };
+use futures_util::TryFutureExt as _;
 use hyper::{body::Incoming, service::service_fn};
 use hyper_util::{
     rt::{TokioExecutor, TokioIo, TokioTimer},
@@ -24,7 +25,13 @@ use tokio::{
     sync::{Semaphore, watch},
 };
 
-use crate::{Client, router::Router, shared::Shared, tls::Tls};
+use crate::{
+    Client,
+    handover::{Handover, send_rest},
+    router::Router,
+    shared::Shared,
+    tls::Tls,
+};
 
 /// The time between two checks for idle connections. The headers of a request have at least so long to arrive.
 const HEADER_TIME_MAX: Duration = Duration::from_secs(60);
@@ -33,6 +40,8 @@ const HEADER_TIME_MAX: Duration = Duration::from_secs(60);
 const DRAIN_TIME_MAX: Duration = Duration::from_secs(10);
 /// Connections that are open at the same time, besides one for each stream.
 const CONNECTIONS_MAX: usize = 10_000;
+
+type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
 /// Serves connections until the gateway is stopped, or its node is closed.
 pub(crate) async fn serve(listener: TcpListener, tls: Tls, shared: Arc<Shared>, mut stop: watch::Receiver<bool>) {
@@ -87,26 +96,45 @@ async fn connection(stream: TcpStream, address: SocketAddr, tls: &Tls, requests:
     let ended = match tls {
         Tls::Off => http_connection(stream, requests, checks).await,
         #[cfg(feature = "tls")]
-        Tls::On(acceptor) => match tokio::time::timeout(HEADER_TIME_MAX, acceptor.accept(stream)).await {
-            Ok(Ok(stream)) => http_connection(stream, requests, checks).await,
-            Ok(Err(error)) => Err(error.into()),
-            Err(_) => Err("the TLS handshake has taken too long".into()),
-        },
+        Tls::On(acceptor) => {
+            match Box::pin(tokio::time::timeout(HEADER_TIME_MAX, acceptor.accept(stream).map_ok(Box::new))).await {
+                Ok(Ok(stream)) => http_connection(stream, requests, checks).await,
+                Ok(Err(error)) => Err(error.into()),
+                Err(_) => Err("the TLS handshake has taken too long".into()),
+            }
+        }
     };
     if let Err(error) = ended {
         tracing::debug!(%address, error, "a connection to the gateway has failed");
     }
 }
 
-/// Serves a connection until it ends or is idle.
-///
-/// hyper's own limit for headers would set a timer for each request, and begins only when the first bytes have shown
-/// which version of HTTP the client speaks.
 async fn http_connection(
     stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
     requests: Router,
     mut checks: watch::Receiver<()>,
-) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
+) -> Result<(), BoxError> {
+    // In a box, so that a subscriber does not keep its memory.
+    let Some((stream, body)) = Box::pin(serve_requests(stream, requests, &mut checks)).await? else { return Ok(()) };
+    let overdue = async {
+        while checks.changed().await.is_ok() {}
+        tokio::time::sleep(DRAIN_TIME_MAX).await;
+    };
+    tokio::select! {
+        sent = send_rest(stream, body) => Ok(sent?),
+        () = overdue => Ok(()),
+    }
+}
+
+/// Serves a connection until it ends or is idle, or returns it with the lasting body of its last response.
+///
+/// hyper's own limit for headers would set a timer for each request, and begins only when the first bytes have shown
+/// which version of HTTP the client speaks.
+async fn serve_requests<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
+    stream: S,
+    requests: Router,
+    checks: &mut watch::Receiver<()>,
+) -> Result<Option<(S, Body)>, BoxError> {
     let mut builder = Builder::new(TokioExecutor::new());
     // With hyper's default, 200 open streams would block all other calls of their connection.
     let settings = &requests.shared.settings;
@@ -114,16 +142,23 @@ async fn http_connection(
     builder.http2().timer(TokioTimer::new()).keep_alive_interval(Duration::from_secs(60));
     builder.http2().max_concurrent_streams(streams_max);
     let (http1_requests, http2_requests) = (AtomicU64::new(0), AtomicU64::new(0));
+    let handover = Handover::default();
+    let (stream, mut returned) = handover.lend(stream);
     let service = service_fn(|request: Request<Incoming>| {
         let count = if request.version() == Version::HTTP_2 { &http2_requests } else { &http1_requests };
         count.fetch_add(1, Ordering::Relaxed);
-        requests.clone().answer(request.map(Body::new))
+        let handover = (request.version() == Version::HTTP_11).then(|| handover.clone());
+        requests.clone().answer(request.map(Body::new)).map_ok(|response| match handover {
+            Some(handover) => handover.prepare(response),
+            None => response,
+        })
     });
     let mut connection = std::pin::pin!(builder.serve_connection(TokioIo::new(stream), service));
     let mut at_last_check = None;
     loop {
         tokio::select! {
-            ended = connection.as_mut() => return ended,
+            ended = connection.as_mut() => return ended.map(|()| None),
+            Ok(rest) = &mut returned, if !returned.is_terminated() => return Ok(Some(rest)),
             check = checks.changed() => if check.is_err() { break },
         }
         let count = http1_requests.load(Ordering::Relaxed);
@@ -137,5 +172,9 @@ async fn http_connection(
         }
     }
     connection.as_mut().graceful_shutdown();
-    tokio::time::timeout(DRAIN_TIME_MAX, connection).await.unwrap_or(Ok(()))
+    tokio::select! {
+        ended = connection => ended.map(|()| None),
+        Ok(rest) = &mut returned, if !returned.is_terminated() => Ok(Some(rest)),
+        () = tokio::time::sleep(DRAIN_TIME_MAX) => Ok(None),
+    }
 }

@@ -11,9 +11,11 @@ use crate::failure::Failure;
 /// The longest key that a store takes, in bytes.
 pub(crate) const KEY_LENGTH_MAX: usize = 1024;
 
+type ByKey = dyn Fn(&str) -> AnyRef<Node> + Send + Sync;
+
 #[derive(Clone)]
 pub(crate) struct Entities {
-    pub(crate) by_key: Arc<dyn Fn(&str) -> AnyRef<Node> + Send + Sync>,
+    pub(crate) by_key: Arc<ByKey>,
     /// Returns the entity as it runs on one node.
     #[cfg_attr(not(feature = "entities"), allow(dead_code, reason = "only live values need it"))]
     pub(crate) by_id: fn(&Node, ActorId) -> AnyRef<Node>,
