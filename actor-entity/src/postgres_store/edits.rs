@@ -11,10 +11,12 @@ use crate::{
 #[derive(Default)]
 pub(super) struct EditColumns<'a> {
     /// The number, the first key of the range, and the first key behind it.
-    pub(super) removed: (Vec<i64>, Vec<Cow<'a, [u8]>>, Vec<&'a [u8]>),
+    pub(super) removed: Columns<'a, Cow<'a, [u8]>>,
     /// The number, the key and the value.
-    pub(super) put: (Vec<i64>, Vec<&'a [u8]>, Vec<&'a [u8]>),
+    pub(super) put: Columns<'a, &'a [u8]>,
 }
+
+type Columns<'a, Key> = (Vec<i64>, Vec<Key>, Vec<&'a [u8]>);
 
 impl<'a> EditColumns<'a> {
     pub(super) fn add(&mut self, number: i64, edits: &'a [Edit]) {
