@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use actor_testkit::{Network, ShakyStore, StoreLine};
 use distributed_actor::{
-    FileStore, Limits, Live, Log, MemoryStore, Node, NodeId, Outcome, SystemError, Table, distributed_actor,
+    FileStore, Limits, Log, MemoryStore, Node, NodeId, Outcome, SystemError, Table, distributed_actor,
     entities::{Change, Claim, Claimed, Entities, EntityId, Epoch, Record, Saved, StateStore},
 };
 use futures::{TryStreamExt, future::join_all};
