@@ -36,7 +36,7 @@ async fn the_hook_names_the_user_and_no_header_does() {
 
     let guests = Gateway::new(&node).expose_entities::<Board>("boards").pass_header("user").admit(async |_| Ok(()));
     let forged = Request::get("/boards/a/greeting").header("user", "root");
-    assert_eq!(ask(Web::of(guests).await, forged, "").await.1, r#"" for nobody""#);
+    assert_eq!(ask(Web::of(guests).await, forged, "").await.1, r#"" for anyone""#);
 }
 
 #[tokio::test]

@@ -97,7 +97,7 @@ impl Board {
 
     #[distributed]
     fn greeting(&self, #[ctx] ctx: &Context<Self>) -> String {
-        format!("{} for {}", self.topic, ctx.metadata("user").unwrap_or("nobody"))
+        format!("{} for {}", self.topic, ctx.metadata("user").unwrap_or("anyone"))
     }
 
     #[distributed]
