@@ -6,6 +6,11 @@ use actor_wire::later;
 
 use crate::{close::CloseReason, limits::Limits};
 
+/// Number of reads in a row with nothing but pings and pongs, after which a connection may rest.
+const QUIET_READS: u32 = 5;
+/// How many times as long as usual a connection that rests waits before a ping.
+const REST_FACTOR: u32 = 3;
+
 /// Pings a silent peer, and reports one that stays silent.
 #[derive(Debug)]
 pub(crate) struct Keepalive {
@@ -18,6 +23,18 @@ pub(crate) struct Keepalive {
     round_trip: Option<Duration>,
     pong_due: bool,
     pings: Rate,
+    /// Number of reads in a row with nothing but pings and pongs.
+    quiet_reads: u32,
+    rest: Rest,
+}
+
+/// Whether pings are rare, because nothing depends on the connection. A silent peer is given up as soon as ever.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Rest {
+    No,
+    Yes,
+    /// The rest has ended while the peer was silent, and had no reason not to be.
+    Interrupted,
 }
 
 /// Counts frames that a peer sends within one second.
@@ -53,6 +70,8 @@ impl Keepalive {
             round_trip: None,
             pong_due: false,
             pings: Rate::new(now),
+            quiet_reads: 0,
+            rest: Rest::No,
         }
     }
 
@@ -60,6 +79,40 @@ impl Keepalive {
     #[inline]
     pub(crate) fn heard(&mut self, now: Instant) {
         self.heard = now;
+    }
+
+    /// Notes that frames have arrived. Returns `true` if that ends a rest.
+    #[inline]
+    pub(crate) fn read(&mut self, is_quiet: bool) -> bool {
+        if is_quiet {
+            self.quiet_reads = self.quiet_reads.saturating_add(1);
+            return false;
+        }
+        self.end_rest()
+    }
+
+    #[inline]
+    pub(crate) fn is_quiet(&self) -> bool {
+        self.quiet_reads > 0
+    }
+
+    pub(crate) fn can_rest(&self) -> bool {
+        self.rest != Rest::Yes && self.quiet_reads >= QUIET_READS
+    }
+
+    pub(crate) fn rest(&mut self) {
+        self.rest = Rest::Yes;
+    }
+
+    /// Returns `true` if the connection has rested, so that the next ping is due earlier now.
+    #[inline]
+    pub(crate) fn end_rest(&mut self) -> bool {
+        self.quiet_reads = 0;
+        let has_rested = self.rest == Rest::Yes;
+        if has_rested {
+            self.rest = Rest::Interrupted;
+        }
+        has_rested
     }
 
     /// Moves the beginning of the silence, and of the round trip that is being measured.
@@ -115,6 +168,13 @@ impl Keepalive {
 
     /// Returns `true` if a ping must be sent. Fails if the peer was silent for too long.
     pub(crate) fn handle_timeout(&mut self, now: Instant, limits: &Limits) -> Result<bool, CloseReason> {
+        if self.rest == Rest::Interrupted {
+            self.rest = Rest::No;
+            // A call after a rest waits as long for a slow peer as any other, unless a ping is unanswered already.
+            if self.pinged <= self.heard {
+                self.heard = self.heard.max(now.checked_sub(limits.ping_interval).unwrap_or(now));
+            }
+        }
         let silence = now.saturating_duration_since(self.heard);
         if silence >= limits.silence_max {
             let ms = u64::try_from(limits.silence_max.as_millis()).unwrap_or(u64::MAX);
@@ -134,6 +194,12 @@ impl Keepalive {
     }
 
     fn ping_at(&self, limits: &Limits) -> Instant {
-        later(self.heard.max(self.pinged), limits.ping_interval)
+        let usual = limits.ping_interval;
+        if self.rest == Rest::Yes && self.pinged <= self.heard {
+            // There is time for two pings before the peer is given up.
+            let longest = limits.silence_max.saturating_sub(usual.saturating_mul(2));
+            return later(self.heard, usual.saturating_mul(REST_FACTOR).min(longest).max(usual));
+        }
+        later(self.heard.max(self.pinged), usual)
     }
 }

@@ -11,8 +11,10 @@ use super::{
     wire::Head,
 };
 
-/// Initial capacity for an attached session, in bytes. Memory that the transport has released is reused.
+/// Capacity for a session that is in use, in bytes. Memory that the transport has released is reused.
 const CAPACITY: usize = 16 * 1024;
+/// A session is in use once it has sent more bytes than this since it was last quiet.
+const IN_USE: usize = 512;
 
 /// Collects small frames in one buffer, so that they are sent together.
 #[derive(Debug, Default)]
@@ -30,6 +32,8 @@ pub(crate) struct Output {
     handed: u64,
     /// Number of whole calls, casts and replies in the buffer.
     messages: usize,
+    /// Bytes handed to the transport since the session was last quiet.
+    lately: usize,
 }
 
 impl Output {
@@ -37,7 +41,13 @@ impl Output {
         self.checksum = checksum.then(Hasher::new);
         // Epoch 0 means before the first frame.
         self.epoch = 1;
-        self.bytes.reserve(CAPACITY);
+    }
+
+    /// Frees the buffer, because the session is quiet.
+    pub(crate) fn shrink(&mut self) {
+        if self.bytes.is_empty() && std::mem::take(&mut self.lately) > IN_USE {
+            self.bytes = BytesMut::new();
+        }
     }
 
     /// Writes a whole call, cast or reply. Inlined, so that only the code for that kind of frame remains.
@@ -112,6 +122,11 @@ impl Output {
         if length > 0 {
             out.push_back(self.bytes.split().freeze());
             self.handed = self.handed.saturating_add(length as u64);
+            let was_in_use = self.lately > IN_USE;
+            self.lately = self.lately.saturating_add(length);
+            if !was_in_use && self.lately > IN_USE {
+                self.bytes.reserve(CAPACITY);
+            }
         }
         length
     }

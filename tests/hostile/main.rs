@@ -14,6 +14,7 @@ mod calls;
 mod cuts;
 mod descriptors;
 mod heap;
+mod idle;
 mod memory;
 mod programs;
 mod scene;

@@ -73,6 +73,11 @@ impl<'a> Frame<'a> {
         (reader.u8("flags") == Ok(0)).then(|| (id, reader.rest()))
     }
 
+    /// Returns `true` for the kinds of ping and pong.
+    pub(crate) fn is_keepalive(kind: u8) -> bool {
+        matches!(kind, PING | PONG)
+    }
+
     /// Returns `true` if the body belongs to a frame that carries no call, cast or reply, and whose number neither
     /// credit nor slots limit.
     #[inline]

@@ -11,6 +11,7 @@ use crate::{
     close::CloseReason,
     event::Event,
     frame::{Frame, FrameError, Pause},
+    input::prefix_length,
     items::ItemsHead,
     links::Verdict,
     methods::MethodKey,
@@ -76,6 +77,7 @@ impl Session {
         if whole > 0 {
             let batch = input.split_to(whole).freeze();
             self.receive_frames(now, &batch, bulk).or_else(|reason| self.fail(reason))?;
+            self.note_quiet(&batch);
             self.pump_answers();
             self.begin_waiting(now);
         }
@@ -89,6 +91,20 @@ impl Session {
         match wrong {
             Some(reason) => self.fail(reason),
             None => Ok(has_more),
+        }
+    }
+
+    /// Notes whether frames that have arrived were all pings and pongs. If so, frees the memory for sending.
+    #[inline]
+    fn note_quiet(&mut self, batch: &[u8]) {
+        // Both frames have nothing but their kind. Pings may cross, so a read may have two.
+        let length = prefix_length(self.framing.checksum).saturating_add(1);
+        let is_keepalive =
+            |frame: &[u8]| frame.first() == Some(&1) && frame.last().is_some_and(|kind| Frame::is_keepalive(*kind));
+        let is_quiet = batch.len() <= length.saturating_mul(2) && batch.chunks(length).all(is_keepalive);
+        self.timeout_moved |= self.keepalive.as_mut().is_some_and(|keepalive| keepalive.read(is_quiet));
+        if is_quiet {
+            self.wire.iter_mut().for_each(|stream| stream.output.shrink());
         }
     }
 

@@ -6,7 +6,8 @@ use actor_wire::{Outcome, SystemError, later};
 
 use super::Session;
 use crate::{
-    assembly::Assembly, close::CloseReason, event::CallKey, frame::Frame, inbound::InboundState, request::CallState,
+    assembly::Assembly, close::CloseReason, event::CallKey, frame::Frame, inbound::InboundState, keepalive::Keepalive,
+    request::CallState,
 };
 
 /// If the owner is later than this, it has not been running.
@@ -33,6 +34,36 @@ impl Session {
         if self.keepalive.as_mut().is_some_and(|keepalive| keepalive.measure(now)) {
             self.wire.main.output.frame(&Frame::Ping);
         }
+    }
+
+    /// Returns `true` if the latest read had nothing but pings and pongs.
+    #[doc(hidden)]
+    #[inline]
+    #[must_use]
+    pub fn is_quiet(&self) -> bool {
+        self.keepalive.as_ref().is_some_and(Keepalive::is_quiet)
+    }
+
+    /// Returns `true` if the session has been idle for long enough to [rest](Self::rest), and does not rest yet.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn can_rest(&self) -> bool {
+        self.keepalive.as_ref().is_some_and(Keepalive::can_rest) && self.is_idle() && self.streams.open() == 0
+    }
+
+    /// Pings a third as often, until a message is sent or anything but a ping or a pong arrives.
+    #[doc(hidden)]
+    pub fn rest(&mut self) {
+        if self.can_rest() {
+            self.keepalive.iter_mut().for_each(Keepalive::rest);
+        }
+    }
+
+    /// Pings as often as usual again.
+    #[doc(hidden)]
+    #[inline]
+    pub fn end_rest(&mut self) {
+        self.timeout_moved |= self.keepalive.as_mut().is_some_and(Keepalive::end_rest);
     }
 
     /// Ends calls whose deadline has passed, and pings a silent peer.

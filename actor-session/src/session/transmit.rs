@@ -50,6 +50,9 @@ impl Session {
         if !self.is_attached() {
             return false;
         }
+        if self.wire.main.output.messages() > 0 || !self.lanes.is_empty() {
+            self.end_rest();
+        }
         // Messages that begin streams have no reason to overtake their items.
         let begin_streams = std::mem::take(&mut self.streams.opened_lately);
         if self.wire.main.output.messages() > begin_streams && !self.lanes.is_empty() {

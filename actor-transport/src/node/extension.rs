@@ -71,6 +71,11 @@ pub(crate) trait Extension: Any + Send + Sync {
     /// Called when a link has got its connection.
     fn peer_connected(&self, link: &Link) {}
 
+    /// Returns `true` if the extension loses something with this link, even while it is idle. It is then pinged more often.
+    fn depends_on(&self, link: &Link) -> bool {
+        false
+    }
+
     /// Called when a link has closed, with or without a connection.
     fn peer_lost(&self, link: &Link, why: &CloseReason) {}
 

@@ -14,6 +14,8 @@ use super::{Connection, Receiver, Sender, TransportError};
 
 /// Bytes requested per read: several hundred small calls, or one large chunk with room to spare.
 const READ_LENGTH: usize = 64 * 1024;
+/// Bytes requested while a connection is quiet: enough for a hello, or for a few small calls.
+const QUIET_LENGTH: usize = 512;
 /// Maximum number of buffers in one vectored write. Linux accepts up to 1,024.
 const PIECES_MAX: usize = 64;
 
@@ -51,20 +53,33 @@ where
     }
 
     fn split(self: Box<Self>) -> (Box<dyn Receiver>, Box<dyn Sender>) {
-        (Box::new(StreamReceiver { reader: self.reader }), Box::new(StreamSender { writer: self.writer }))
+        (
+            Box::new(StreamReceiver { reader: self.reader, is_quiet: false, has_filled: false }),
+            Box::new(StreamSender { writer: self.writer }),
+        )
     }
 }
 
 struct StreamReceiver<R> {
     reader: R,
+    /// `true` while the small buffer has room. The node hands in a buffer without memory when the connection is quiet.
+    is_quiet: bool,
+    /// `true` if the last read has used up the buffer, so that more is likely to wait.
+    has_filled: bool,
 }
 
 impl<R: AsyncRead + Send + Unpin + 'static> Receiver for StreamReceiver<R> {
     fn poll_receive(&mut self, cx: &mut Context<'_>, into: &mut BytesMut) -> Poll<Result<usize, TransportError>> {
-        if into.capacity() - into.len() < READ_LENGTH / 4 {
+        let room = into.capacity() - into.len();
+        if into.capacity() == 0 && !self.has_filled {
+            self.is_quiet = true;
+            into.reserve(QUIET_LENGTH);
+        } else if room < if self.is_quiet { QUIET_LENGTH / 8 } else { READ_LENGTH / 4 } {
+            self.is_quiet = false;
             into.reserve(READ_LENGTH);
         }
         let read = ready!(pin!(self.reader.read_buf(into)).poll(cx))?;
+        self.has_filled = into.capacity() == into.len();
         Poll::Ready(Ok(read))
     }
 }

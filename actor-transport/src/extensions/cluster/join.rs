@@ -157,6 +157,10 @@ impl Extension for ClusterState {
         self.queue.connection(link.peer(), None);
     }
 
+    fn depends_on(&self, link: &Link) -> bool {
+        self.board.view().get(link.peer()).is_some()
+    }
+
     fn peer_lost(&self, link: &Link, _: &CloseReason) {
         self.queue.connection(link.peer(), link.failure());
     }

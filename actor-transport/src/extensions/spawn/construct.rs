@@ -63,6 +63,10 @@ impl Extension for Spawning {
         }))
     }
 
+    fn depends_on(&self, link: &Link) -> bool {
+        !lock(&self.places).orphans(link.peer(), false).is_empty()
+    }
+
     fn peer_lost(&self, link: &Link, why: &CloseReason) {
         let orphans = lock(&self.places).orphans(link.peer(), why.has_peer_ended());
         orphans.into_iter().filter_map(|instance| link.inner.actors.get(instance)).for_each(|actor| actor.stop());

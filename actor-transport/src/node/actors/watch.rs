@@ -9,9 +9,12 @@ use std::{
 use actor_core::{ActorId, NetworkError, Never, NodeId, SystemError, Terminated};
 use tokio::sync::oneshot;
 
-use crate::node::{
-    Inner, Link, Node,
-    calls::operation::{NODE_INSTANCE, Permission},
+use crate::{
+    node::{
+        Inner, Link, Node,
+        calls::operation::{NODE_INSTANCE, Permission},
+    },
+    protocol::Session,
 };
 
 /// Lets a peer wait for the end of an actor.
@@ -32,6 +35,7 @@ impl Node {
         let lost = (node != inner.id).then(|| inner.link_by_id(node)).map(|link| {
             link.map(|link| {
                 let Ok(lost) = link.watches.add(NODE_INSTANCE, || Ok::<_, Never>(()));
+                link.with(Session::end_rest);
                 lost
             })
         });
@@ -91,6 +95,7 @@ pub(crate) async fn watch(inner: &Arc<Inner>, target: ActorId) -> Terminated {
         Ok(ended) => ended,
         Err(error) => return not_reached(target.node(), &error),
     };
+    link.with(Session::end_rest);
     let mut watch = Watch { link: &link, instance, ended: Some(ended) };
     match watch.ended.as_mut() {
         Some(ended) => ended.await.unwrap_or_else(|_| not_reached(target.node(), &SystemError::ShuttingDown)),

@@ -90,8 +90,10 @@ async fn welcome(inner: Arc<Inner>, connection: Box<dyn Connection>, mut turn: T
     if inner.unless_closed(turn.comes()).await.is_none() {
         return;
     }
-    if let Some(link) = unless_lost(&inbound, &mut turn, greet(&inbound, connection, true)).await {
-        drop(turn);
+    // Boxed, so that the memory of the handshake is not kept for as long as the link.
+    let greeted = Box::pin(unless_lost(&inbound, &mut turn, greet(&inbound, connection, true))).await;
+    if let Some(link) = greeted {
+        drop((turn, inbound));
         link.gone().await;
         drop(slot);
     }

@@ -155,6 +155,10 @@ fn take(link: &Arc<Link>, mut reader: Box<ReaderState>) -> Served {
         incoming.has_more = received == Ok(true);
         let received = received.and_then(|_| keep_to_share(link, session));
         incoming.waits = stream.is_some_and(|stream| session.bulk_waits(stream));
+        if session.is_quiet() && incoming.bytes.is_empty() {
+            // An idle connection keeps no large buffer.
+            incoming.bytes = BytesMut::new();
+        }
         serving.take_events(session);
         received
     });

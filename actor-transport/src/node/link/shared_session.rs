@@ -122,7 +122,9 @@ impl SharedSession {
         }
         news.has_chunks_due = state.session.has_chunks_due();
         news.has_chunks_late = state.session.has_chunks_late();
-        self.unlock(state, if news.has_chunks_due { SentBy::NextOperation } else { SentBy::Writer });
+        // The reader answers a ping itself, because waking the writer costs more.
+        let otherwise = if state.session.is_quiet() { SentBy::ThisTask } else { SentBy::Writer };
+        self.unlock(state, if news.has_chunks_due { SentBy::NextOperation } else { otherwise });
         result
     }
 

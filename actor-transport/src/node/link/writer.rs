@@ -3,6 +3,7 @@
 
 use std::{
     future::poll_fn,
+    pin::pin,
     sync::Arc,
     task::Poll,
     time::{Duration, Instant},
@@ -14,7 +15,7 @@ use tokio::time::timeout;
 
 use super::{
     guard::{LinkGuard, LinkTask},
-    shared_session::Flushed,
+    shared_session::{Flushed, SentBy},
 };
 use crate::{
     node::{Link, actors::watch::tell_ends},
@@ -50,13 +51,13 @@ pub(crate) fn remind(link: &Arc<Link>) {
 
 async fn write(guard: LinkGuard, number: u32) {
     let link = &guard.link;
-    let mut wake_at = None;
+    let (mut wake_at, mut is_timer) = (None, false);
     // Since when the transport has been stalled, and how often it had taken data by then.
     let mut stalled: Option<(Instant, u64)> = None;
     loop {
         // Callers that are ready to run append their calls first, so that one write sends all of them. Without this, a
         // link with 64 calls in flight managed a third of the calls per second.
-        for _ in 0..YIELDS_MAX {
+        for _ in 0..if is_timer { 0 } else { YIELDS_MAX } {
             yield_now().await;
             if !link.session.expects_callers() {
                 break;
@@ -73,11 +74,19 @@ async fn write(guard: LinkGuard, number: u32) {
         if let (Some((since, _)), Some(planned)) = (&mut stalled, wake_at) {
             *since = later(*since, began.saturating_duration_since(planned));
         }
-        if link.next_timeout().is_some_and(|timeout| timeout <= began) {
-            message_buffer::free_unused(began);
-            if let Err(why) = link.session.handle_timeout(began) {
-                link.end(&why);
+        if is_timer && link.session.peek(Session::can_rest) && !is_depended_on(link) {
+            link.session.update(SentBy::NextOperation, Session::rest);
+            // A watch may have begun meanwhile.
+            if link.watches.waiting() > 0 {
+                link.with(Session::end_rest);
             }
+        }
+        let is_due = link.next_timeout().is_some_and(|timeout| timeout <= began);
+        if is_due || is_timer {
+            message_buffer::free_unused(began);
+        }
+        if is_due && let Err(why) = link.session.handle_timeout(began) {
+            link.end(&why);
         }
         // Checked before the flush, so that the flush includes everything up to the goodbye. If another task was
         // sending when the goodbye was added, it may have missed it.
@@ -109,7 +118,7 @@ async fn write(guard: LinkGuard, number: u32) {
         wake_at = link.session.plan_turn(stall_end);
         // While the transport is stalled, it also wakes this task when it is ready: the flush above has registered the
         // waker.
-        wait(link, wake_at, stalled.is_some()).await;
+        is_timer = wait(link, wake_at, stalled.is_some()).await;
     }
     poll_fn(|cx| {
         link.session.outbox().close(cx);
@@ -121,23 +130,28 @@ async fn write(guard: LinkGuard, number: u32) {
     drop(guard);
 }
 
-/// Waits for work, for `wake_at` or, while stalled, for any wake-up.
-async fn wait(link: &Link, wake_at: Option<Instant>, stalled: bool) {
-    let work = link.session.writer.notified();
-    tokio::pin!(work);
-    let mut sleep = wake_at.map(|at| Box::pin(tokio::time::sleep_until(at.into())));
+/// Returns `true` if this node would lose more than an idle connection, should a short pause of the peer end it.
+fn is_depended_on(link: &Link) -> bool {
+    let inner = &link.inner;
+    // Without an address, this node cannot be reached by a peer that calls it back.
+    let is_called_back = inner.addresses.is_empty() && inner.lent.has(link.peer());
+    is_called_back || link.watches.waiting() > 0 || inner.extensions.iter().any(|extension| extension.depends_on(link))
+}
+
+/// Waits for work, for `wake_at` or, while stalled, for any wake-up. Returns `true` if only the time has come.
+async fn wait(link: &Link, wake_at: Option<Instant>, stalled: bool) -> bool {
+    let mut work = pin!(link.session.writer.notified());
+    let mut sleep = pin!(wake_at.map(|at| tokio::time::sleep_until(at.into())));
     let mut polled = false;
     poll_fn(|cx| {
         if work.as_mut().poll(cx).is_ready() {
-            return Poll::Ready(());
+            return Poll::Ready(false);
         }
-        if let Some(sleep) = &mut sleep
-            && sleep.as_mut().poll(cx).is_ready()
-        {
-            return Poll::Ready(());
+        if sleep.as_mut().as_pin_mut().is_some_and(|sleep| sleep.poll(cx).is_ready()) {
+            return Poll::Ready(true);
         }
         // If neither work nor time has caused the second poll, the transport is ready again.
-        if stalled && std::mem::replace(&mut polled, true) { Poll::Ready(()) } else { Poll::Pending }
+        if stalled && std::mem::replace(&mut polled, true) { Poll::Ready(false) } else { Poll::Pending }
     })
-    .await;
+    .await
 }
