@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use actor_core::{NodeId, OneLine};
+use actor_core::{NodeId, OneLine, Pauses};
 use actor_transport::{
     Address,
     cluster::{Discovery, Host},
@@ -70,7 +70,7 @@ async fn try_contact(
         return;
     }
     let mut has_answered = false;
-    let mut pause = PAUSE_MIN;
+    let mut pauses = Pauses::new((PAUSE_MIN * 2).min(pause_max), pause_max);
     loop {
         if !has_answered || is_alone.load(Ordering::Relaxed) {
             match host.connect(&contact).await {
@@ -84,7 +84,7 @@ async fn try_contact(
             }
         }
         let is_hurried = !has_answered && is_alone.load(Ordering::Relaxed);
-        pause = if is_hurried { (pause * 2).min(pause_max) } else { PAUSE_OF_A_MEMBER };
+        let pause = if is_hurried { pauses.take() } else { PAUSE_OF_A_MEMBER };
         // The channel closes when the node has ended or left.
         if timeout(pause, answers.closed()).await.is_ok() {
             return;

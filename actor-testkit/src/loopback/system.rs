@@ -5,7 +5,7 @@ use std::{
     fmt,
     hash::{BuildHasher, RandomState},
     sync::{
-        Arc, Mutex, MutexGuard,
+        Arc, Mutex,
         atomic::{AtomicU64, Ordering},
     },
 };
@@ -15,6 +15,7 @@ use actor_core::{
     DeadLetter, DecodeContext, DistributedActor, IncomingCall, LinkSignal, Local, MethodInfo, NodeId, Outcome,
     Postcard, RemoteCall, Reply, SystemError, Terminated, WeakAnyLocal, WeakLocal, execute_distributed_target, spawn,
 };
+use actor_wire::lock;
 use bytes::Bytes;
 use tokio::sync::oneshot;
 
@@ -402,9 +403,4 @@ impl Drop for Pending {
             cancel.cancel();
         }
     }
-}
-
-/// Locks a mutex, even if it is poisoned. No user code runs under these locks, so the data is still valid.
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(|poisoned| poisoned.into_inner())
 }

@@ -26,7 +26,7 @@ mod fault;
 mod halves;
 mod link;
 mod links;
-mod lock;
+
 mod login;
 mod message;
 mod pipe;

@@ -6,10 +6,10 @@ use std::{
 };
 
 use actor_transport::TransportError;
+use actor_wire::lock;
 
 use crate::{
     link::Link,
-    lock::lock,
     servers::{Access, Servers},
 };
 

@@ -8,11 +8,12 @@ use std::{
     task::{Context, Poll, Waker},
 };
 
+use actor_wire::lock;
 use async_nats::Subject;
 use bytes::{Buf, Bytes, BytesMut};
 use tokio::io::ReadBuf;
 
-use crate::{fault::Fault, lock::lock, message::Kind};
+use crate::{fault::Fault, message::Kind};
 
 /// Bytes that the peer of a new connection may send before this node has read them.
 ///

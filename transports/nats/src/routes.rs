@@ -5,12 +5,12 @@ use std::{
     sync::{Arc, Mutex},
 };
 
+use actor_wire::lock;
 use async_nats::{Message, StatusCode, Subject};
 use tokio::sync::mpsc::Sender;
 
 use crate::{
     fault::Fault,
-    lock::lock,
     message::{Kind, PROTOCOL, parse},
     pipe::Pipe,
 };

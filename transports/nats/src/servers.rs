@@ -6,13 +6,14 @@ use std::{
 };
 
 use actor_transport::{Address, TransportError};
+use actor_wire::lock;
 use async_nats::{
     Client, ConnectError, ConnectErrorKind, ConnectOptions, Event,
     rustls::{self, ClientConfig, RootCertStore},
 };
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 
-use crate::{lock::lock, login::Logins};
+use crate::login::Logins;
 
 /// Time that the only server has to accept a connection and the login.
 const CONNECT_TIME_MAX: Duration = Duration::from_secs(10);

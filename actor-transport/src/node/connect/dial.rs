@@ -2,7 +2,7 @@
 
 use std::{collections::VecDeque, future::poll_fn, io, pin::pin, sync::Arc, time::Duration};
 
-use actor_core::{BoxFuture, NodeId, SystemError, later};
+use actor_core::{BoxFuture, NodeId, Pauses, SystemError, later};
 use actor_wire::now;
 use bytes::BytesMut;
 use tokio::time::{timeout, timeout_at};
@@ -165,8 +165,8 @@ fn not_connected(tried: &str, refused: bool, why: String) -> SystemError {
 /// Returns half of the exponential pause plus a random part of up to the same length, so that many nodes do not
 /// reconnect at once.
 fn backoff(inner: &Inner, failures: u32) -> Duration {
-    let limits = &inner.limits;
-    let pause = limits.backoff_min.saturating_mul(1 << failures.min(16)).min(limits.backoff_max);
+    let mut pauses = Pauses::new(inner.limits.backoff_min, inner.limits.backoff_max);
+    let pause = (0..=failures.min(16)).fold(Duration::ZERO, |_, _| pauses.take());
     // Derived from the node's random id, so that a simulated run can be repeated.
     let jitter = inner.id.to_bits().wrapping_mul(u128::from(failures) * 2 + 1) >> 64 & 0x3ff;
     pause / 2 + pause.mul_f64(jitter as f64 / 2048.0)
