@@ -2,9 +2,12 @@
 
 use std::{net::SocketAddr, time::Duration};
 
-use actor_core::{ActorRef, Context, distributed_actor};
+use actor_core::{
+    __json::{JsonForms, Piece},
+    ActorRef, AnyRef, CallError, Context, IncomingCall, SystemError, distributed_actor,
+};
 use actor_gateway::{ErrorStatus, Gateway};
-use actor_transport::{ErrorPolicy, Node, NodeBuilder, Streaming, protocol::feature};
+use actor_transport::{Encoded, ErrorPolicy, Node, NodeBuilder, Streaming, protocol::feature};
 use distributed_actor::MemoryStore;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -164,6 +167,33 @@ async fn an_entity_does_so_on_whichever_member_it_runs() {
         };
         check(expose(&here, &office).await).await;
     }
+}
+
+#[tokio::test]
+async fn pieces_that_no_gateway_would_send_are_refused_without_a_panic() {
+    static FORMS: JsonForms = JsonForms { bytes: |_, _| Err("no bytes".into()), text: |_| Err("no text".into()) };
+    let (there, here) = (start("there", |node| node).await, start("here", |node| node).await);
+    there.register("zoo", &there.spawn(Zoo)).unwrap();
+    let zoo = here.referenced(&AnyRef::new(here.lookup::<Zoo>(there.address(), "zoo").await.unwrap()));
+    let mut seed = 0x9e37_79b9_7f4a_7c15_u64;
+    let mut random = || {
+        seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+        (seed >> 56) as u8
+    };
+    let mut refused = 0;
+    for (method, _) in zoo.methods().into_iter().cycle().take(2000) {
+        let mut pieces = Vec::new();
+        Piece::Text("value").put(&mut pieces);
+        // Small numbers are tags and lengths.
+        pieces.extend((0..random() % 16).map(|_| random() % 32));
+        let (arguments, call) = (Encoded::new(pieces.into(), Vec::new()), IncomingCall::new(Duration::from_secs(60)));
+        match zoo.call_with(method, arguments, None, call, Some(&FORMS), None).await {
+            Err(CallError::System(SystemError::BadArguments { why, .. })) if !why.contains("panic") => refused += 1,
+            Ok(_) | Err(CallError::Actor(_)) => {}
+            Err(error) => panic!("{}: {error:?}", method.name()),
+        }
+    }
+    assert!(refused > 1000, "{refused}");
 }
 
 /// Returns a zoo on a node that seems not to take JSON, as those of the first release do not.
