@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use actor_wire::later;
+use actor_wire::{NodeId, later};
 
 use crate::{close::CloseReason, limits::Limits};
 
@@ -26,6 +26,8 @@ pub(crate) struct Keepalive {
     /// Number of reads in a row with nothing but pings and pongs.
     quiet_reads: u32,
     rest: Rest,
+    /// Added to the pause of a rest. The two sides differ in it, so that one pings and the other only answers.
+    stagger: Duration,
 }
 
 /// Whether pings are rare, because nothing depends on the connection. A silent peer is given up as soon as ever.
@@ -72,6 +74,7 @@ impl Keepalive {
             pings: Rate::new(now),
             quiet_reads: 0,
             rest: Rest::No,
+            stagger: Duration::ZERO,
         }
     }
 
@@ -100,7 +103,10 @@ impl Keepalive {
         self.rest != Rest::Yes && self.quiet_reads >= QUIET_READS
     }
 
-    pub(crate) fn rest(&mut self) {
+    pub(crate) fn rest(&mut self, peer: NodeId, limits: &Limits) {
+        let [.., part] = (peer.to_bits() as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15).to_le_bytes();
+        // Less than half of an interval.
+        self.stagger = limits.ping_interval.checked_div(512).unwrap_or_default().saturating_mul(part.into());
         self.rest = Rest::Yes;
     }
 
@@ -198,7 +204,8 @@ impl Keepalive {
         if self.rest == Rest::Yes && self.pinged <= self.heard {
             // There is time for two pings before the peer is given up.
             let longest = limits.silence_max.saturating_sub(usual.saturating_mul(2));
-            return later(self.heard, usual.saturating_mul(REST_FACTOR).min(longest).max(usual));
+            let pause = usual.saturating_mul(REST_FACTOR).min(longest).saturating_add(self.stagger);
+            return later(self.heard, if longest > usual { pause } else { usual });
         }
         later(self.heard.max(self.pinged), usual)
     }

@@ -134,7 +134,7 @@ pub struct Limits {
     /// Time of silence after which a peer is sent a ping. Each time it passes again, another ping follows.
     /// Default: 1 s.
     ///
-    /// On a connection that has been idle for five pings, and on which nothing depends, the first ping waits up to three
+    /// On a connection that has been idle for five pings, and on which nothing depends, the first ping waits about three
     /// times as long. Calls, streams, watches, owned actors and membership in a cluster all depend on their connection.
     pub ping_interval: Duration,
     /// Time of silence after which a peer is considered lost. Any byte received is a sign of life. Default: 5 s.

@@ -77,7 +77,8 @@ async fn bytes_in_a_minute(node: &Node) -> u64 {
 
 #[tokio::test(start_paused = true)]
 async fn an_idle_connection_is_pinged_a_third_as_often_as_one_that_is_watched() {
-    let (_network, [server, client], _echo) = idle_for(20 * SECOND).await;
+    // After a minute, the server asks once whether the client still has its reference.
+    let (_network, [server, client], _echo) = idle_for(120 * SECOND).await;
     let idle = bytes_in_a_minute(&server).await;
     let _lost = client.watch_node(server.id());
     let watched = bytes_in_a_minute(&server).await;

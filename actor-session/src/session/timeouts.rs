@@ -54,8 +54,10 @@ impl Session {
     /// Pings a third as often, until a message is sent or anything but a ping or a pong arrives.
     #[doc(hidden)]
     pub fn rest(&mut self) {
-        if self.can_rest() {
-            self.keepalive.iter_mut().for_each(Keepalive::rest);
+        if self.can_rest()
+            && let (Some(keepalive), Some(peer)) = (&mut self.keepalive, &self.peer)
+        {
+            keepalive.rest(peer.node, &self.limits);
         }
     }
 
