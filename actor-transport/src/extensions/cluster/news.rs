@@ -184,7 +184,8 @@ mod tests {
 
     #[test]
     fn system_messages_beyond_a_peers_share_are_dropped_and_others_are_not() {
-        let limits = Limits { system_messages_per_peer_max: 2, system_messages_max: 3, ..Limits::default() };
+        let mut limits = Limits::default();
+        (limits.system_messages_per_peer_max, limits.system_messages_max) = (2, 3);
         let membership_queue = MembershipQueue::default();
         let (one, other) = (NodeId::from_bits(1), NodeId::from_bits(2));
         membership_queue.message(one, Bytes::from_static(b"unread"), &limits);

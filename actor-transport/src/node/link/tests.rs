@@ -52,7 +52,8 @@ impl Link {
     /// Creates a link that has been idle since one call was answered, and whose writer sleeps.
     fn new() -> Arc<Self> {
         let now = Instant::now();
-        let limits = Limits { silence_max: DAY * 2, ping_interval: DAY, ..Limits::default() };
+        let mut limits = Limits::default();
+        (limits.silence_max, limits.ping_interval) = (DAY * 2, DAY);
         let mut session = Session::new(limits.clone());
         session.attach(now, accepted(&limits), false);
         let key = session.call(now, &lasting(now, LONG / 2), body()).unwrap();
