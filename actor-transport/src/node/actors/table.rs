@@ -82,7 +82,6 @@ impl<S: ActorSystem> Actors<S> {
     }
 
     /// Adds an actor under one more number.
-
     pub(crate) fn insert(&self, instance: u64, actor: WeakAnyLocal<S>) {
         self.part(instance).actors.insert(instance, actor);
     }
