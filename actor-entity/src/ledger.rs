@@ -22,7 +22,7 @@
 
 use std::collections::BTreeMap;
 
-use actor_core::{PostAddress, PostNumber};
+use actor_core::{PostAddress, PostNumber, Postcard};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
@@ -83,8 +83,7 @@ impl Ledger {
             (None, None) => return Ok((None, Some(record))),
         };
         let damaged = || Box::from("its posts or tables cannot be read: the record is damaged");
-        let ((mut ledger, remind_at), rest): ((Self, _), _) =
-            postcard::take_from_bytes(encoded).map_err(|_| damaged())?;
+        let ((mut ledger, remind_at), rest): ((Self, _), _) = Postcard::take_own(encoded).map_err(|_| damaged())?;
         let is_described = |values: &Values| ledger.signatures.find(values.structure).is_some();
         if rest.is_empty() == has_state || !ledger.outbox.values().chain(ledger.marks.values()).all(is_described) {
             return Err(damaged());
