@@ -403,7 +403,7 @@ pub(super) fn settle<A: DistributedActor>(
     if let (Poll::Ready(ran), Some(state)) = (polled, state) {
         return Ok(end_job(cell, job, ran, state));
     }
-    #[allow(clippy::expect_used, reason = "whoever runs an actor has a reference to it")]
+    #[allow(clippy::expect_used, reason = "the task that runs an actor has a reference to it")]
     let cell = cell.me.upgrade().expect("a running actor");
     Err(Box::pin(Alone::<A>(PendingJob::new(cell, mem::take(job), future))))
 }

@@ -18,7 +18,7 @@ pub(super) enum Access<A: DistributedActor> {
 
 /// The state, for a method that has the actor to itself.
 ///
-/// The method's future owns this, and so can be moved to whoever polls it next. However the future ends, by returning, by
+/// The method's future owns this, and so can be moved to another task. However the future ends, by returning, by
 /// a panic or by being dropped, the state comes back to [`taking_back`].
 pub(super) struct Held<A: DistributedActor>(Option<Box<CellState<A>>>);
 

@@ -278,7 +278,7 @@ fn stored<S: EntitySystem>(
     system: &S,
     method: &'static MethodInfo,
     types: MethodTypes,
-    record: &dyn Fn(&mut S::Encoder) -> Result<(), S::Error>,
+    record: Recording<'_, S>,
 ) -> Result<StoredValues, SystemError> {
     let mut encoder = system.make_invocation_encoder();
     let (recorded, names) = EntityNames::collect(|| record(&mut encoder));
@@ -293,3 +293,5 @@ fn stored<S: EntitySystem>(
 fn unencodable(method: &MethodInfo, why: Box<str>) -> SystemError {
     SystemError::Unencodable { method: method.name().into(), why }
 }
+
+type Recording<'a, S> = &'a dyn Fn(&mut <S as ActorSystem>::Encoder) -> Result<(), <S as ActorSystem>::Error>;

@@ -38,9 +38,11 @@ pub struct ExactlyOnce<'a, M: Method<A>, A: ?Sized + Callable> {
     /// `None` once the call has begun.
     call: Option<Call<'a, M, A>>,
     key: Option<OnceKey>,
-    begin: fn(Call<'a, M, A>, Option<Repeat>) -> Repeating<'a, M, A>,
+    begin: BeginRepeating<'a, M, A>,
     running: Option<Repeating<'a, M, A>>,
 }
+
+type BeginRepeating<'a, M, A> = fn(Call<'a, M, A>, Option<Repeat>) -> Repeating<'a, M, A>;
 
 /// How long a call that may have run is repeated. Entities keep results for twice as long.
 const REPEAT_TIME_MAX: Duration = Duration::from_secs(60 * 60);
