@@ -101,7 +101,7 @@ impl<S: ActorSystem> Activation<S> {
 
     /// Reads or changes what is saved with the state.
     pub(crate) fn with_notes<R>(&self, run: impl FnOnce(&mut Notes) -> R) -> R {
-        let mut notes = self.notes.lock().unwrap_or_else(|poisoned| poisoned.into_inner());
+        let mut notes = actor_wire::lock(&self.notes);
         if let Some(notes) = notes.as_deref_mut() {
             return run(notes);
         }
@@ -291,7 +291,7 @@ impl<S: ActorSystem> Activation<S> {
     }
 
     fn lock(&self) -> MutexGuard<'_, Unsaved> {
-        self.unsaved.lock().unwrap_or_else(|poisoned| poisoned.into_inner())
+        actor_wire::lock(&self.unsaved)
     }
 }
 

@@ -230,7 +230,7 @@ impl<S: ActorSystem> Committer<S> {
     }
 
     pub(crate) fn is_open(&self) -> bool {
-        self.store.lock().unwrap_or_else(|poisoned| poisoned.into_inner()).is_some()
+        actor_wire::lock(&self.store).is_some()
     }
 
     /// Waits until the changes that are queued now are saved, or have failed.
@@ -273,7 +273,7 @@ impl<S: ActorSystem> Committer<S> {
 
     /// Gives the store up. Later requests fail.
     pub(crate) fn close(&self) {
-        let store = self.store.lock().unwrap_or_else(|poisoned| poisoned.into_inner()).take();
+        let store = actor_wire::lock(&self.store).take();
         drop(store);
     }
 
@@ -471,7 +471,7 @@ impl<S: ActorSystem> Committer<S> {
         &self,
         request: impl for<'a> FnOnce(&'a dyn StateStore) -> BoxFuture<'a, Result<T, StoreError>>,
     ) -> Result<T, StoreError> {
-        let store = self.store.lock().unwrap_or_else(|poisoned| poisoned.into_inner()).clone();
+        let store = actor_wire::lock(&self.store).clone();
         let store = store.ok_or_else(|| StoreError::new("the node is shutting down"))?;
         let late =
             || StoreError::new(format_args!("the store has not answered within {} ms", self.timeout.as_millis()));
@@ -495,7 +495,7 @@ impl<S: ActorSystem> Committer<S> {
     }
 
     fn lock(&self) -> MutexGuard<'_, Queue<S>> {
-        self.queue.lock().unwrap_or_else(|poisoned| poisoned.into_inner())
+        actor_wire::lock(&self.queue)
     }
 }
 

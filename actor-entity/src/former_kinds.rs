@@ -10,7 +10,7 @@
 use std::{
     any::type_name,
     collections::{HashMap, HashSet},
-    sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError},
+    sync::{Arc, Mutex, MutexGuard, OnceLock},
 };
 
 use actor_core::{__macro::implements_protocols, BoxFuture, DistributedActor, NodeId};
@@ -189,7 +189,7 @@ impl FormerKinds {
     }
 
     fn copies(&self) -> MutexGuard<'_, HashMap<(EntityId, Epoch), (EntityId, Epoch)>> {
-        self.copies.lock().unwrap_or_else(PoisonError::into_inner)
+        actor_wire::lock(&self.copies)
     }
 }
 

@@ -17,6 +17,7 @@ use actor_core::{
     ActorId, ActorSystem, AnyLocal, BoxFuture, DecodeContext, DistributedActor, Local, NodeId, Pauses, Presence,
     SystemError, WeakLocal, spawn_stored,
 };
+use actor_wire::lock;
 use serde::{Serialize, de::DeserializeOwned};
 use tokio::{
     sync::Notify,
@@ -537,7 +538,7 @@ impl<A: DistributedActor> Entity<A> {
     }
 
     pub(crate) fn lock(&self) -> MutexGuard<'_, Option<Loaded<A>>> {
-        self.loaded.lock().unwrap_or_else(|poisoned| poisoned.into_inner())
+        lock(&self.loaded)
     }
 }
 
@@ -559,8 +560,4 @@ impl<A: DistributedActor> Drop for Entity<A> {
     fn drop(&mut self) {
         self.host.forget(self);
     }
-}
-
-pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(|poisoned| poisoned.into_inner())
 }

@@ -3,7 +3,7 @@
 use std::{
     any::{TypeId, type_name},
     collections::BTreeMap,
-    sync::{Mutex, PoisonError},
+    sync::Mutex,
 };
 
 use actor_core::DistributedActor;
@@ -19,7 +19,7 @@ pub fn kind_of<A: DistributedActor>() -> &'static str {
     if let Some(name) = name.filter(|_| !A::__IS_GENERIC) {
         return name;
     }
-    let mut composed = COMPOSED.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut composed = actor_wire::lock(&COMPOSED);
     composed.entry(TypeId::of::<A>()).or_insert_with(|| {
         let (path, arguments) = split_arguments(type_name::<A>());
         let name = name.unwrap_or_else(|| path.rsplit("::").next().unwrap_or(path));

@@ -78,7 +78,7 @@ impl MemoryStore {
     }
 
     fn lock(&self) -> MutexGuard<'_, Content> {
-        self.content.lock().unwrap_or_else(|poisoned| poisoned.into_inner())
+        actor_wire::lock(&self.content)
     }
 }
 

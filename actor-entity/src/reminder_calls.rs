@@ -10,6 +10,7 @@ use std::{
 };
 
 use actor_core::{ActorId, ActorSystem, DistributedActor, LogLimit, NodeId, OneLine, Pauses, SystemError};
+use actor_wire::lock;
 use serde::{Serialize, de::DeserializeOwned};
 use tokio::{
     sync::mpsc,
@@ -18,7 +19,7 @@ use tokio::{
 
 use crate::{
     Entities, EntityId, Placement,
-    host::{Host, lock},
+    host::Host,
     reminders::{Awaited, PAUSE, PERIOD, Tried},
 };
 

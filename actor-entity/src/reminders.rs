@@ -220,7 +220,7 @@ impl Alarm {
     }
 
     fn lock(&self) -> MutexGuard<'_, AlarmState> {
-        self.state.lock().unwrap_or_else(|poisoned| poisoned.into_inner())
+        actor_wire::lock(&self.state)
     }
 }
 

@@ -162,7 +162,7 @@ impl Catalog {
         let (contracts, names) = (self.settings.contracts.iter(), self.names());
         let mut all: BTreeMap<_, _> =
             contracts.clone().map(|(name, contract)| (contract.name.clone(), name.clone())).collect();
-        let mut claims = self.claims.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut claims = actor_wire::lock(&self.claims);
         if claims.len() > KNOWN_MAX + names.len() {
             claims.retain(|_, name| names.binary_search(name).is_ok());
         }

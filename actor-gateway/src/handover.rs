@@ -6,7 +6,7 @@ use std::{
     convert::Infallible,
     io::{self, IoSlice},
     pin::Pin,
-    sync::{Arc, Mutex, PoisonError},
+    sync::{Arc, Mutex},
     task::{Context, Poll, ready},
 };
 
@@ -53,7 +53,7 @@ impl Handover {
     }
 
     fn replace(&self, body: Option<Body>) -> Option<Body> {
-        std::mem::replace(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner), body)
+        std::mem::replace(&mut actor_wire::lock(&self.0), body)
     }
 }
 

@@ -127,7 +127,7 @@ impl Inbox {
     }
 
     fn lock(&self) -> MutexGuard<'_, Arrived> {
-        self.arrived.lock().unwrap_or_else(|poisoned| poisoned.into_inner())
+        actor_wire::lock(&self.arrived)
     }
 }
 

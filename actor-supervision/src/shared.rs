@@ -114,7 +114,7 @@ impl<S> Shared<S> {
     }
 
     pub(crate) fn actors(&self) -> MutexGuard<'_, HashMap<Arc<str>, Box<dyn Any + Send + Sync>>> {
-        self.actors.lock().unwrap_or_else(|poisoned| poisoned.into_inner())
+        actor_wire::lock(&self.actors)
     }
 }
 

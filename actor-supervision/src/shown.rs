@@ -52,6 +52,6 @@ impl Shown {
     }
 
     fn lock(&self) -> MutexGuard<'_, Children> {
-        self.children.lock().unwrap_or_else(|poisoned| poisoned.into_inner())
+        actor_wire::lock(&self.children)
     }
 }

@@ -2,7 +2,7 @@
 
 use std::{
     fmt::{Debug, Write},
-    sync::{Arc, Mutex, PoisonError},
+    sync::{Arc, Mutex},
     time::Duration,
 };
 
@@ -36,7 +36,7 @@ impl CapturedLog {
     /// Returns the lines that contain all of these texts.
     #[must_use]
     pub fn lines(&self, texts: &[&str]) -> Vec<String> {
-        let lines = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let lines = actor_wire::lock(&self.0);
         lines.iter().filter(|line| texts.iter().all(|text| line.contains(text))).cloned().collect()
     }
 
@@ -77,7 +77,7 @@ impl Subscriber for CapturedLog {
                 name => write!(line, " {name}={value:?}"),
             };
         });
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).push(line);
+        actor_wire::lock(&self.0).push(line);
     }
 
     fn enter(&self, _: &span::Id) {}

@@ -91,7 +91,7 @@ impl Servers {
 
     pub(super) async fn ask<M: Method>(&self, request: &M) -> Result<M::Response, StoreError> {
         let length = request.encoded_len();
-        let too_large = || self.too_large.lock().unwrap_or_else(|poisoned| poisoned.into_inner());
+        let too_large = || actor_wire::lock(&self.too_large);
         if let Some(known) =
             too_large().as_ref().filter(|known| length >= known.length && known.at.elapsed() < TOO_LARGE_TIME)
         {
@@ -215,7 +215,7 @@ impl Servers {
     }
 
     fn lock(&self) -> MutexGuard<'_, Vec<(usize, EtcdConnection)>> {
-        self.idle.lock().unwrap_or_else(|poisoned| poisoned.into_inner())
+        actor_wire::lock(&self.idle)
     }
 }
 

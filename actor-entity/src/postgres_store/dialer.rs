@@ -138,7 +138,7 @@ impl Dialer {
     }
 
     fn latest(&self) -> MutexGuard<'_, Latest> {
-        self.latest.lock().unwrap_or_else(|poisoned| poisoned.into_inner())
+        actor_wire::lock(&self.latest)
     }
 }
 

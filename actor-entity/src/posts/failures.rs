@@ -4,7 +4,7 @@
 
 use std::{
     collections::HashMap,
-    sync::{Mutex, MutexGuard, PoisonError},
+    sync::{Mutex, MutexGuard},
     time::Duration,
 };
 
@@ -90,7 +90,7 @@ impl Failures {
     }
 
     fn lock(&self) -> MutexGuard<'_, HashMap<Way, Failure>> {
-        self.by_way.lock().unwrap_or_else(PoisonError::into_inner)
+        actor_wire::lock(&self.by_way)
     }
 }
 

@@ -1,12 +1,13 @@
 //! The messages that are sent for one call.
 
 use std::{
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex},
     task::{Context, Poll, ready},
 };
 
 use actor_core::SystemError;
 use actor_transport::EncodedItems;
+use actor_wire::lock;
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt as _, stream};
 use tokio::sync::mpsc;
@@ -103,8 +104,4 @@ impl Source {
             }
         }
     }
-}
-
-fn lock(source: &Mutex<Source>) -> MutexGuard<'_, Source> {
-    source.lock().unwrap_or_else(PoisonError::into_inner)
 }

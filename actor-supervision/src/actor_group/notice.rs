@@ -110,7 +110,7 @@ impl Listener {
     }
 
     fn lock(&self) -> MutexGuard<'_, PendingNotices> {
-        self.inner.lock().unwrap_or_else(|poisoned| poisoned.into_inner())
+        actor_wire::lock(&self.inner)
     }
 }
 

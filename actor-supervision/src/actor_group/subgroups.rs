@@ -1,6 +1,6 @@
 //! The actor groups below another one.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use crate::{lifecycle::Lifecycle, shared::Shared, time_limit::either};
 
@@ -14,7 +14,7 @@ impl<S> Subgroups<S> {
 
     /// Adds an actor group. Returns `false` if the parent is already ending.
     pub(super) fn add(&self, group: &Arc<Shared<S>>) -> bool {
-        let mut groups = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut groups = actor_wire::lock(&self.0);
         let Some(groups) = &mut *groups else { return false };
         groups.retain(|group| !group.lifecycle.has_ended());
         groups.push(group.clone());
@@ -23,7 +23,7 @@ impl<S> Subgroups<S> {
 
     /// Stops all of them at the same time, so that one that hangs does not use up the time of the others.
     pub(super) async fn stop(&self, parent: &Lifecycle) {
-        let groups = self.0.lock().unwrap_or_else(PoisonError::into_inner).take().unwrap_or_default();
+        let groups = actor_wire::lock(&self.0).take().unwrap_or_default();
         groups.iter().rev().for_each(|group| group.ask_to_stop(false));
         for group in groups.into_iter().rev() {
             if either(group.lifecycle.ended(), parent.until_asked_at_once()).await.is_err() {

@@ -98,7 +98,7 @@ impl Faults {
     }
 
     fn lock(&self) -> MutexGuard<'_, FaultState> {
-        self.0.lock().unwrap_or_else(|poisoned| poisoned.into_inner())
+        actor_wire::lock(&self.0)
     }
 
     /// Waits while connecting is stalled. Fails if it is refused.

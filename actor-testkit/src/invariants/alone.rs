@@ -1,6 +1,6 @@
 //! Runs tests one at a time.
 
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 
 use tokio::runtime::{Builder, Runtime};
 
@@ -39,6 +39,6 @@ pub fn alone_in_virtual_time<T>(test: impl Future<Output = T>) -> T {
 #[allow(clippy::expect_used, reason = "a test without a runtime has failed")]
 fn run<T>(test: impl Future<Output = T>, runtime: impl FnOnce() -> std::io::Result<Runtime>) -> T {
     // The lock is poisoned if an earlier test has failed. That does not affect this one.
-    let _turn = TURN.lock().unwrap_or_else(PoisonError::into_inner);
+    let _turn = actor_wire::lock(&TURN);
     runtime().expect("a runtime can be made").block_on(test)
 }

@@ -184,7 +184,7 @@ impl Ledger {
     }
 
     fn lock(&self) -> MutexGuard<'_, LedgerState> {
-        self.state.lock().unwrap_or_else(|poisoned| poisoned.into_inner())
+        actor_wire::lock(&self.state)
     }
 }
 

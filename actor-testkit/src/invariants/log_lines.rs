@@ -98,5 +98,5 @@ impl Subscriber for Counting {
 }
 
 fn lock() -> MutexGuard<'static, Option<LineCounts>> {
-    LINES.lock().unwrap_or_else(|poisoned| poisoned.into_inner())
+    actor_wire::lock(&LINES)
 }

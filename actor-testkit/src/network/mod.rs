@@ -126,11 +126,11 @@ impl Network {
     }
 
     fn started_nodes(&self) -> MutexGuard<'_, Vec<Node>> {
-        self.nodes.lock().unwrap_or_else(|poisoned| poisoned.into_inner())
+        actor_wire::lock(&self.nodes)
     }
 
     fn lock(&self) -> MutexGuard<'_, NetworkState> {
-        self.state.lock().unwrap_or_else(|poisoned| poisoned.into_inner())
+        actor_wire::lock(&self.state)
     }
 }
 

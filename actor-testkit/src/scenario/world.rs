@@ -229,6 +229,6 @@ impl World {
     }
 
     fn lock(&self) -> MutexGuard<'_, WorldState> {
-        self.state.lock().unwrap_or_else(|poisoned| poisoned.into_inner())
+        actor_wire::lock(&self.state)
     }
 }

@@ -48,7 +48,7 @@ impl MemoryTransport {
     }
 
     fn lock(&self) -> MutexGuard<'_, Listening> {
-        self.listening.lock().unwrap_or_else(|poisoned| poisoned.into_inner())
+        actor_wire::lock(&self.listening)
     }
 }
 

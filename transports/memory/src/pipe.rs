@@ -44,7 +44,7 @@ struct State {
 
 impl Pipe {
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(|poisoned| poisoned.into_inner())
+        actor_wire::lock(&self.state)
     }
 
     fn close(&self) {

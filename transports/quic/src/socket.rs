@@ -63,7 +63,7 @@ impl ConnectedSocket {
     }
 
     fn receiving(&self) -> MutexGuard<'_, Receiving> {
-        self.receiving.lock().unwrap_or_else(|poisoned| poisoned.into_inner())
+        actor_wire::lock(&self.receiving)
     }
 
     /// Completes when the peer's port is known to be closed.

@@ -3,7 +3,7 @@
 use std::{
     fmt,
     path::Path,
-    sync::{Arc, Mutex, PoisonError, RwLock},
+    sync::{Arc, Mutex, RwLock},
 };
 
 use actor_transport::{
@@ -241,7 +241,7 @@ impl Tls {
 
     fn follow_files(&self) {
         let Some(files) = &self.files else { return };
-        let mut files = files.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut files = actor_wire::lock(files);
         if !files.have_changed() {
             return;
         }

@@ -4,11 +4,12 @@
 use std::{
     collections::VecDeque,
     pin::Pin,
-    sync::{Arc, Mutex, MutexGuard},
+    sync::{Arc, Mutex},
     task::{Context, Poll, ready},
 };
 
 use actor_transport::{Receiver, Sender, TransportError};
+use actor_wire::lock;
 use bytes::{Bytes, BytesMut};
 use futures_util::{Sink, Stream as _};
 use tokio_tungstenite::{
@@ -33,10 +34,6 @@ type Shared = Arc<Mutex<WebSocketStream<Box<dyn Stream>>>>;
 pub(crate) fn split(stream: WebSocketStream<Box<dyn Stream>>) -> (Box<dyn Receiver>, Box<dyn Sender>) {
     let shared = Arc::new(Mutex::new(stream));
     (Box::new(WebSocketReceiver { stream: shared.clone(), empty: 0 }), Box::new(WebSocketSender(shared)))
-}
-
-fn lock(shared: &Shared) -> MutexGuard<'_, WebSocketStream<Box<dyn Stream>>> {
-    shared.lock().unwrap_or_else(|poisoned| poisoned.into_inner())
 }
 
 struct WebSocketReceiver {
