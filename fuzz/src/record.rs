@@ -51,6 +51,8 @@ pub fn record(data: &[u8]) {
         EntityNames::default().extend(&table);
         NameTable::scope(Some(&table), || NameTable::find(NodeId::from_bits(1)));
     }
+    // Any ledger that can be read can be written, without a panic.
+    let _ = Records::rewrite_ledger(data);
     let Ok((mut state, mut records)) = Records::read::<State>(data) else { return };
     for _ in 0..2 {
         state.count = state.count.wrapping_add(1);
