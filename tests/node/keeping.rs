@@ -48,7 +48,7 @@ impl Phoenix {
         if life > 3 {
             Err("no more lives".into())
         } else {
-            Ok(Self { life, seen: Vec::new(), ending: lives("ending") })
+            Ok(Self { life, seen: Vec::new(), ending: lives(&format!("ending of {test}")) })
         }
     }
 

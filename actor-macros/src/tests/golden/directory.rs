@@ -202,6 +202,13 @@ const _: () = {
             { __resolve_error_form },
         >;
         const INFO: &'static ::distributed_actor::__macro::MethodInfo = &__resolve_info;
+        const INTERLEAVES: ::core::primitive::bool = true;
+        fn lend() -> ::core::option::Option<
+            ::distributed_actor::__macro::LendOf<Directory>,
+        > {
+            let __lend = ::distributed_actor::__macro::lend::<Directory>;
+            ::core::option::Option::Some(__lend())
+        }
         fn invoke<'__call>(
             __actor: &'__call mut Directory,
             __context: &'__call ::distributed_actor::__macro::Context<Directory>,
@@ -209,28 +216,10 @@ const _: () = {
         ) -> impl ::core::future::Future<
             Output = ::distributed_actor::__macro::Returned<Self, Directory>,
         > + ::core::marker::Send + '__call {
-            <Self as ::distributed_actor::__macro::SharedMethod<
+            <Self as ::distributed_actor::__macro::Method<
                 Directory,
             >>::invoke_shared(__actor, __context, __arguments)
         }
-        const INTERLEAVES: ::core::primitive::bool = true;
-        fn share(
-            __arguments: Self::Args,
-            __result_to: ::distributed_actor::__macro::ResultToOf<Self, Directory>,
-        ) -> ::core::result::Result<
-            ::distributed_actor::__macro::SharedWork<Directory>,
-            ::distributed_actor::__macro::Unshared<Self, Directory>,
-        > {
-            let __lend = ::distributed_actor::__macro::lend::<Directory>;
-            ::core::result::Result::Ok(
-                ::distributed_actor::__macro::SharedWork::new::<
-                    Self,
-                >(__lend(), __arguments, __result_to),
-            )
-        }
-    }
-    #[automatically_derived]
-    impl ::distributed_actor::__macro::SharedMethod<Directory> for __resolve {
         fn invoke_shared<'__call>(
             __actor: &'__call Directory,
             __context: &'__call ::distributed_actor::__macro::Context<Directory>,
