@@ -147,7 +147,9 @@ async fn a_reader_of_earlier_formats_refuses_a_row_with_posts() {
     let bytes = store.record("anna").bytes;
     let refusal = actor_entity::__fuzz::Records::read::<Purse>(&bytes).unwrap_err();
     assert!(refusal.contains("has format 3"), "{refusal}");
-    assert!(rmp_serde::from_slice::<serde::de::IgnoredAny>(&bytes).is_err());
+    #[allow(clippy::disallowed_methods, reason = "this is how version 0.1.0 reads a record")]
+    let released = rmp_serde::from_slice::<serde::de::IgnoredAny>(&bytes);
+    assert!(released.is_err());
 }
 
 /// Runs all entities here, and reaches no receiver.

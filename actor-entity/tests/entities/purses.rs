@@ -180,8 +180,10 @@ pub(crate) trait Bank {
 /// Notes the id of each attempt. It declines more than 1,000 cents.
 #[derive(Clone, Default)]
 pub(crate) struct Teller {
-    pub(crate) attempts: Arc<Mutex<Vec<(String, Option<String>)>>>,
+    pub(crate) attempts: Arc<Mutex<Vec<Attempt>>>,
 }
+
+type Attempt = (String, Option<String>);
 
 #[distributed_actor]
 impl Teller {
