@@ -93,6 +93,7 @@ pages! {
 #[cfg_attr(feature = "cluster", doc = include_str!("../actor-transport/src/examples/events.md"))]
 #[doc = include_str!("../actor-transport/src/examples/address.md")]
 #[cfg_attr(feature = "entities", doc = include_str!("../actor-transport/src/examples/entity.md"))]
+#[cfg_attr(feature = "entities", doc = include_str!("../actor-transport/src/examples/entity_keys.md"))]
 #[cfg_attr(feature = "entities", doc = include_str!("../actor-transport/src/examples/test_context.md"))]
 #[cfg_attr(feature = "gateway", doc = include_str!("../actor-gateway/src/access.md"))]
 struct Items;

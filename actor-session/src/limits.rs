@@ -190,7 +190,7 @@ impl Limits {
     /// content of values, without spare capacity in containers and without the overhead of the allocator.
     ///
     /// ```
-    /// let limits = actor_transport::Limits::default();
+    /// let limits = actor_session::limits::Limits::default();
     /// assert!(limits.peer_memory_max() < 1 << 30);
     /// ```
     #[must_use]

@@ -23,28 +23,7 @@ impl Node {
     ///
     /// See [`StoredEntities::keys`]. Needs the feature `entities`.
     ///
-    /// ```
-    /// # use distributed_actor::{MemoryStore, Node, distributed_actor};
-    /// # #[derive(Default, serde::Serialize, serde::Deserialize)]
-    /// # struct Room { topic: String }
-    /// # #[distributed_actor]
-    /// # impl Room { #[distributed] fn set_topic(&mut self, topic: String) { self.topic = topic } }
-    /// # #[tokio::main]
-    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    /// # let node = Node::builder().entities::<Room>(MemoryStore::new()).start().await?;
-    /// node.entity::<Room>("team-7/lunch").set_topic("soup".into()).await?;
-    ///
-    /// let mut keys = node.entity_keys::<Room>("team-7/");
-    /// while let Some(key) = keys.next().await.transpose()? {
-    ///     if let Some(json) = node.export_entity::<Room>(&key).await? {
-    ///         node.import_entity::<Room>(format!("archive/{key}"), &json).await?;
-    ///         node.delete_entity::<Room>(&key).await?;
-    ///     }
-    /// }
-    /// # assert_eq!(node.entity_keys::<Room>("").next().await, Some(Ok("archive/team-7/lunch".into())));
-    /// # Ok(())
-    /// # }
-    /// ```
+    #[cfg_attr(not(doctest), doc = include_str!("../../examples/entity_keys.md"))]
     pub fn entity_keys<A: DistributedActor<System = Self>>(&self, prefix: impl AsRef<str>) -> Streaming<String> {
         self.stored_entities(kind_of::<A>()).keys(prefix.as_ref())
     }
