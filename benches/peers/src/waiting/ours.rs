@@ -50,7 +50,7 @@ impl Callee for Ours {
         (limits.connections_per_listener_max, limits.connections_per_address_max) = (20_000, 20_000);
         let node = Node::builder().limits(limits).listen("tcp://127.0.0.1:0").start().await.unwrap();
         for number in 0..CALLERS {
-            node.register(&format!("desk-{number}"), &node.spawn(Desk)).unwrap();
+            node.register(format!("desk-{number}"), &node.spawn(Desk)).unwrap();
         }
         node.register("orders", &node.spawn(Orders)).unwrap();
         (node.address().to_string(), Box::new(node))
