@@ -36,7 +36,7 @@ impl<M: Method<A>, A: Callable<System: LiveSystem> + ?Sized + 'static> Call<'_, 
     /// Subscribes to a method of an entity: yields its result now, and again after each commit that changes it.
     ///
     /// The method takes `&self`, and neither takes nor returns a stream. Subscribers see only committed state, and never
-    /// an older one than before. A slow one skips to the newest. The subscription goes on when the entity moves or its node
+    /// go back to an earlier state. A slow one skips to the newest. The subscription goes on when the entity moves or its node
     /// crashes, and does not keep an idle entity loaded.
     ///
     /// Equal subscriptions of one node share each evaluation. If the method has a context or is an `async fn`, they also

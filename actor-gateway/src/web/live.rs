@@ -79,7 +79,7 @@ impl Query {
         };
         Ok(match json {
             Ok(json) => {
-                // The same on all gateways, so that a client which comes back through another gets no value twice.
+                // All gateways compute one id, so a client that reconnects through another gets no value twice.
                 let id = BuildHasherDefault::<DefaultHasher>::default().hash_one(&json);
                 LiveValue { bytes: frame(Some(&format!("{id:016x}")), &json), attached: Box::new(()) }
             }

@@ -22,8 +22,8 @@ impl Aliases {
         self.by_name.push(variant);
     }
 
-    /// Returns `true` if there are more names than variants. An enum with `#[serde(other)]` refuses no position, but makes
-    /// the same of several.
+    /// Returns `true` if there are more names than variants. An enum with `#[serde(other)]` refuses no position, but reads
+    /// several positions as one variant.
     pub(super) fn are_suspected(&self, shape: Option<&Shape>) -> bool {
         let Some(Shape::Enum(_, variants)) = shape else { return false };
         let mut last = self.by_position.values().rev();
