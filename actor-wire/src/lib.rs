@@ -58,6 +58,6 @@ pub use self::{
     invocation::decode_arguments,
     lock::lock,
     method_info::{MethodParts, OF_PROTOCOLS, Registered, estimate_place},
-    panics::drop_safely,
+    panics::{OnDrop, drop_safely},
     reply::{NotResult, Probe},
 };

@@ -22,10 +22,9 @@ pub struct CancelToken(Arc<CancelState>);
 
 #[derive(Default)]
 struct CancelState {
-    cancelled: AtomicBool,
+    cancelled: Latch,
     /// The ticket of a call that had to wait in its actor's mailbox; 0 for none.
     ticket: AtomicU64,
-    waker: Mutex<Option<Waker>>,
 }
 
 impl CancelToken {
@@ -37,15 +36,13 @@ impl CancelToken {
 
     /// Cancels the call or task. Does nothing if that has ended.
     pub fn cancel(&self) {
-        self.0.cancelled.store(true, Ordering::SeqCst);
-        let waker = lock(&self.0.waker).take();
-        wake(waker);
+        self.0.cancelled.set();
     }
 
     /// Returns `true` if the token was cancelled.
     #[must_use]
     pub fn is_cancelled(&self) -> bool {
-        self.0.cancelled.load(Ordering::SeqCst)
+        self.0.cancelled.is_set()
     }
 
     /// Runs a future to its end, or until the token is cancelled.
@@ -74,11 +71,7 @@ impl CancelToken {
 
     /// Returns `true` if the token was cancelled. Otherwise `waker` is woken when it is.
     pub(crate) fn poll(&self, waker: &Waker) -> bool {
-        if self.is_cancelled() {
-            return true;
-        }
-        store_waker(&mut lock(&self.0.waker), waker);
-        self.is_cancelled()
+        self.0.cancelled.poll(waker)
     }
 }
 
@@ -94,5 +87,36 @@ pub(crate) struct CancelOnDrop(pub(crate) CancelToken);
 impl Drop for CancelOnDrop {
     fn drop(&mut self) {
         self.0.cancel();
+    }
+}
+
+/// A flag that is set once, and for which one task can wait.
+#[derive(Default)]
+pub(crate) struct Latch {
+    is_set: AtomicBool,
+    waker: Mutex<Option<Waker>>,
+}
+
+impl Latch {
+    pub(crate) fn set(&self) {
+        self.is_set.store(true, Ordering::SeqCst);
+        let waker = lock(&self.waker).take();
+        wake(waker);
+    }
+
+    pub(crate) fn is_set(&self) -> bool {
+        self.is_set.load(Ordering::SeqCst)
+    }
+
+    /// Returns `true` if the flag is set. Otherwise `waker` is woken when it is.
+    pub(crate) fn poll(&self, waker: &Waker) -> bool {
+        self.is_set() || {
+            store_waker(&mut lock(&self.waker), waker);
+            self.is_set()
+        }
+    }
+
+    pub(crate) async fn wait(&self) {
+        poll_fn(|cx| if self.poll(cx.waker()) { Poll::Ready(()) } else { Poll::Pending }).await;
     }
 }

@@ -25,7 +25,7 @@ use crate::{
     SystemError, Target,
     call::{CallOptions, has_budget, note_flow, record},
     system::method::types_of,
-    system::{Enqueued, Envelope, Job, Ticket, report},
+    system::{Envelope, Job, Ticket, report},
 };
 
 /// A one-way message: a future that completes when the message is accepted.
@@ -171,9 +171,8 @@ fn start<'a, M: Method<A>, A: ?Sized + Callable>(
         match run_now::<M, A>(&*local.0, &mut args, open, &mut None) {
             Tried::NotNow => {}
             Tried::Refused(error) => return over(Err(error.into())),
-            Tried::Panicked(message) => {
-                let error = SystemError::Panicked { method: M::INFO.name().into(), message };
-                report(target.system(), DeadLetter::new(target.id().to_string(), M::INFO.name(), error));
+            Tried::Panicked(error) => {
+                local.0.dead_letter(Some(M::INFO), error);
                 return None;
             }
             Tried::Ran => return None,
@@ -193,7 +192,7 @@ fn start<'a, M: Method<A>, A: ?Sized + Callable>(
         Job::invoke::<M>(args, Receiver::OneWay, CallParts::of_message(opened)).into()
     };
     match local.0.enqueue(job, EnqueueMode::INLINE) {
-        Ok(Enqueued::Waiting(ticket)) if !ticket.has_room => {
+        Ok(Some(ticket)) if !ticket.has_room => {
             let waiting = WaitingCast { target, ticket, deadline, timeout, expiry: None, admitted: false };
             Some(Box::new(CastStage::Waiting(waiting)))
         }

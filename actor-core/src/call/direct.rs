@@ -7,7 +7,7 @@ use actor_wire::now_or_never;
 use super::{
     enqueue::Tried,
     parts::{CallParts, Opened},
-    result_to::{ResultTo, note_result},
+    result_to::note_result,
     spans::note_returned,
 };
 use crate::{
@@ -98,6 +98,6 @@ impl<M: Method<A>, A: ?Sized + Callable, R: Recipient<Returned<M, A>>> DirectCal
     #[cold]
     fn wait(&mut self, opened: &Opened) -> (Option<BoxFuture<'static, ()>>, Box<CallParts>) {
         let (receiver, parts) = (self.wait)(self.recipient, opened.clone());
-        (self.exchange.pending.take().map(|method| ResultTo(receiver).send_later(method)), parts)
+        (self.exchange.pending.take().map(|method| receiver.send_later(method)), parts)
     }
 }

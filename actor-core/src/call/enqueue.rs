@@ -37,11 +37,17 @@ pub(crate) enum Tried {
     /// It ran.
     Ran,
     /// It ran and panicked; the actor has ended.
-    Panicked(Option<Box<str>>),
+    Panicked(SystemError),
     /// The call is not possible at all.
     Refused(SystemError),
     /// The call has to be queued.
     NotNow,
+}
+
+/// Returns the error of a method that has panicked.
+#[cold]
+pub(crate) fn panicked(method: &str, message: Option<Box<str>>) -> SystemError {
+    SystemError::Panicked { method: method.into(), message }
 }
 
 /// How urgently an actor has to stop.

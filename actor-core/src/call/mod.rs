@@ -60,7 +60,7 @@ use crate::{
     },
     scheduler::yielding::may_exceed_budget,
     system::method::types_of,
-    system::{Enqueued, Job, method::Unopened},
+    system::{Job, method::Unopened},
 };
 
 /// A call of an actor's method: a future that sends nothing until it is first polled.
@@ -381,10 +381,7 @@ impl<'a, M: Method<A>, A: ?Sized + Callable> Call<'a, M, A> {
                     None => return failed::<M, A>(target, SystemError::Cancelled),
                 },
                 Tried::NotNow => {}
-                Tried::Refused(error) => return failed::<M, A>(target, error),
-                Tried::Panicked(message) => {
-                    return failed::<M, A>(target, SystemError::Panicked { method: M::INFO.name().into(), message });
-                }
+                Tried::Refused(error) | Tried::Panicked(error) => return failed::<M, A>(target, error),
             }
         }
         self.queue(local, cx)
@@ -427,8 +424,7 @@ impl<'a, M: Method<A>, A: ?Sized + Callable> Call<'a, M, A> {
         }
         let job = Job::invoke::<M>(args, Receiver::Caller(queued.cell.clone()), Some(call));
         match local.0.enqueue(job.into(), EnqueueMode::INLINE) {
-            Ok(Enqueued::Started) => {}
-            Ok(Enqueued::Waiting(ticket)) => queued.ticket = Some(ticket),
+            Ok(ticket) => queued.ticket = ticket,
             Err(refused) => return failed::<M, A>(self.target, refused.error),
         }
         // A short method of an idle actor has ended by now, and its call needs no box.

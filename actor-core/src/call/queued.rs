@@ -51,7 +51,7 @@ impl<'a, V: Send + 'static, E: Send + 'static, S: ActorSystem> QueuedCall<'a, V,
 impl<V, E, S: ActorSystem> QueuedCall<'_, V, E, S> {
     /// Gives up waiting. A call that has not begun is removed from the mailbox, and its arguments are dropped.
     fn abandon(&mut self) -> Waited<V, E, S::Error> {
-        let waited = self.cell.abandon(&|| late_reply(self.actor.system()));
+        let waited = self.cell.abandon(&|| late_reply(&self.actor.system));
         if let Some(cancel) = self.cancel.take() {
             cancel.cancel();
         }
@@ -71,7 +71,7 @@ impl<V, E, S: ActorSystem> Future for QueuedCall<'_, V, E, S> {
             return Poll::Ready(result);
         }
         let Some(deadline) = self.deadline else { return Poll::Pending };
-        let system = self.actor.system();
+        let system = &self.actor.system;
         ready!(poll_expired(&mut self.expiry, system, deadline, cx));
         let outcome = match self.abandon() {
             Waited::NeverBegan => Outcome::NotExecuted,

@@ -7,7 +7,7 @@ use std::{
     marker::PhantomData,
     ops::Deref,
     pin::Pin,
-    task::{Context as TaskContext, Poll, ready},
+    task::{Context as TaskContext, Poll},
 };
 
 use actor_wire::now_or_never;
@@ -111,8 +111,8 @@ impl<A: ?Sized + Callable> ActorRef<A> {
         let target = self.target();
         match target.as_local() {
             Some(local) => {
-                local.stop();
-                Termination { state: TerminationSource::Local(local.ended()) }
+                local.untyped().stop();
+                Termination { state: TerminationSource::Local(local.0.ended()) }
             }
             None => {
                 // Watch first: a watch sent after the stop could arrive when the actor is already forgotten.
@@ -132,9 +132,14 @@ impl<A: ?Sized + Callable> ActorRef<A> {
     pub fn terminated(&self) -> Termination {
         let target = self.target();
         match target.as_local() {
-            Some(local) => Termination { state: TerminationSource::Local(local.ended()) },
+            Some(local) => Termination { state: TerminationSource::Local(local.0.ended()) },
             None => watched(target),
         }
+    }
+
+    /// Returns the actor's local handle, if it lives on this system. For implementers of actor systems.
+    pub fn local(this: &Self) -> Option<&Local<A>> {
+        this.target().as_local()
     }
 
     pub(crate) fn target(&self) -> &Target<A> {
@@ -149,13 +154,6 @@ fn watched<A: ?Sized + Callable>(target: &Target<A>) -> Termination {
         ended = Box::pin(std::future::ready(how));
     }
     Termination { state: TerminationSource::Remote(ended) }
-}
-
-impl<A: ?Sized + Callable> ActorRef<A> {
-    /// Returns the actor's local handle, if it lives on this system. For implementers of actor systems.
-    pub fn local(this: &Self) -> Option<&Local<A>> {
-        this.target().as_local()
-    }
 }
 
 /// For implementers of actor systems.
@@ -314,7 +312,7 @@ impl Future for Termination {
     fn poll(mut self: Pin<&mut Self>, cx: &mut TaskContext<'_>) -> Poll<Terminated> {
         match &mut self.state {
             TerminationSource::Local(ended) => ended.poll(cx),
-            TerminationSource::Remote(ended) => Poll::Ready(ready!(ended.as_mut().poll(cx))),
+            TerminationSource::Remote(ended) => ended.as_mut().poll(cx),
         }
     }
 }

@@ -5,13 +5,10 @@ use std::sync::Arc;
 use super::{peer_answer::PeerAnswer, reply_cell::ReplyCell, spans::note_returned};
 use crate::{ActorSystem, BoxFuture, CallError, ErrorType, Permit, Reply};
 
-/// Where the result of a method goes.
+/// Who receives the result of a method.
 ///
 /// This is one type and not a closure for each case. Otherwise, all code that handles the closures would be compiled for
 /// each method several times.
-pub(crate) struct ResultTo<R: Reply<S::Requirement>, S: ActorSystem>(pub(crate) Receiver<R, S>);
-
-/// Who receives the result of a method.
 pub(crate) enum Receiver<R: Reply<S::Requirement>, S: ActorSystem> {
     /// The method was called one way, and its result is dropped.
     OneWay,
@@ -24,16 +21,16 @@ pub(crate) enum Receiver<R: Reply<S::Requirement>, S: ActorSystem> {
 
 type Receive<V, E> = Box<dyn FnOnce(Result<V, E>) + Send>;
 
-impl<R: Reply<S::Requirement>, S: ActorSystem> ResultTo<R, S> {
+impl<R: Reply<S::Requirement>, S: ActorSystem> Receiver<R, S> {
     /// Delivers the result.
     #[inline]
     pub(crate) fn send(self, returned: Result<R::Value, R::Error>) {
-        note_result(&returned, !matches!(self.0, Receiver::OneWay));
-        match self.0 {
-            Receiver::OneWay => {}
-            Receiver::Caller(cell) => cell.fill(returned.map_err(CallError::Actor)),
-            Receiver::Peer(answer, _permit) => answer.answer(move |handler| R::answer(returned, handler)),
-            Receiver::Other(receive) => receive(returned),
+        note_result(&returned, !matches!(self, Self::OneWay));
+        match self {
+            Self::OneWay => {}
+            Self::Caller(cell) => cell.fill(returned.map_err(CallError::Actor)),
+            Self::Peer(answer, _permit) => answer.answer(move |handler| R::answer(returned, handler)),
+            Self::Other(receive) => receive(returned),
         }
     }
 

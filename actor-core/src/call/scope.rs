@@ -1,6 +1,7 @@
 //! The scope of a call: the calls that led to it, its deadline and its trace.
 
 use std::{
+    borrow::Cow,
     cell::Cell,
     fmt,
     hash::{BuildHasher, RandomState},
@@ -18,10 +19,11 @@ use crate::{BoxFuture, ChainLink, MethodInfo, Peer, SystemError, TraceParent};
 #[derive(Clone)]
 pub struct CallScope(pub(crate) Arc<CallFrame>);
 
+#[derive(Clone)]
 pub(crate) struct CallFrame {
     call: u64,
     actor: ActorName,
-    method: MethodName,
+    method: Cow<'static, str>,
     deadline: Option<Instant>,
     trace: Option<TraceParent>,
     pub(crate) metadata: Option<Arc<Metadata>>,
@@ -38,25 +40,15 @@ pub(crate) trait Named: Send + Sync {
     fn name(&self) -> String;
 
     /// Runs the rest of a call that no longer needs the actor's state. An actor that is still being made has no calls.
-    fn run_beside(&self, rest: BoxFuture<'static, ()>) {
-        drop(rest);
-    }
+    fn run_beside(&self, _: BoxFuture<'static, ()>) {}
 
     /// Reports that a one-way message to the actor has failed.
-    fn dead_letter(&self, method: &'static MethodInfo, error: SystemError) {
-        let _ = (method, error);
-    }
+    fn report_failure(&self, _: &'static MethodInfo, _: SystemError) {}
 }
 
 #[derive(Clone)]
 enum ActorName {
     Here(Arc<dyn Named>),
-    Elsewhere(Box<str>),
-}
-
-#[derive(Clone)]
-enum MethodName {
-    Here(&'static str),
     Elsewhere(Box<str>),
 }
 
@@ -74,7 +66,7 @@ impl CallScope {
         Self(Arc::new(CallFrame {
             call,
             actor: ActorName::Here(actor),
-            method: MethodName::Here(method),
+            method: method.into(),
             deadline,
             trace,
             metadata,
@@ -96,7 +88,7 @@ impl CallScope {
         Self(Arc::new(CallFrame {
             call: 0,
             actor: ActorName::Elsewhere("".into()),
-            method: MethodName::Here(""),
+            method: "".into(),
             deadline: None,
             trace: None,
             metadata,
@@ -122,18 +114,9 @@ impl CallScope {
     }
 
     fn changed(&self, call: u64, metadata: Option<Arc<Metadata>>) -> Self {
-        let CallFrame { actor, method, deadline, trace, peer, parent, depth, .. } = &*self.0;
-        Self(Arc::new(CallFrame {
-            call,
-            actor: actor.clone(),
-            method: method.clone(),
-            deadline: *deadline,
-            trace: *trace,
-            metadata,
-            peer: peer.clone(),
-            parent: parent.clone(),
-            depth: *depth,
-        }))
+        let mut frame = CallFrame::clone(&self.0);
+        (frame.call, frame.metadata) = (call, metadata);
+        Self(Arc::new(frame))
     }
 
     /// Runs the rest of this call, which no longer needs the state of its actor.
@@ -146,7 +129,7 @@ impl CallScope {
     /// Reports that this call, a one-way message, has failed.
     pub(crate) fn dead_letter(&self, method: &'static MethodInfo, error: SystemError) {
         if let ActorName::Here(actor) = &self.0.actor {
-            actor.dead_letter(method, error);
+            actor.report_failure(method, error);
         }
     }
 
@@ -197,7 +180,7 @@ impl CallScope {
             Some(Self(Arc::new(CallFrame {
                 call: link.call,
                 actor: ActorName::Elsewhere(link.actor.into()),
-                method: MethodName::Elsewhere(link.method.into()),
+                method: link.method.into(),
                 deadline: None,
                 trace: None,
                 metadata: metadata.clone(),
@@ -262,10 +245,7 @@ impl CallScope {
     }
 
     pub(crate) fn method(&self) -> &str {
-        match &self.0.method {
-            MethodName::Here(method) => method,
-            MethodName::Elsewhere(method) => method,
-        }
+        &self.0.method
     }
 
     /// Returns `true` if `those` accepts this call or one that led to it.

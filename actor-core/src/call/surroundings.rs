@@ -5,7 +5,7 @@
 
 use std::{cell::Cell, mem::ManuallyDrop, sync::Arc, time::Instant};
 
-use super::metadata::Metadata;
+use super::{metadata::Metadata, scope::Named};
 use crate::{CallScope, MethodInfo, TraceParent, catch_panic};
 
 // The parts of the running method's `Surroundings`. Each is a value of its own, because moving them together would stall
@@ -68,15 +68,9 @@ pub(crate) struct Surroundings {
 }
 
 /// An actor that runs a method.
-pub(crate) trait OpensScope: Send + Sync {
-    /// Creates the scope of a running method, from which other calls can descend.
-    fn open_scope(
-        self: Arc<Self>,
-        method: &'static MethodInfo,
-        deadline: Option<Instant>,
-        trace: Option<TraceParent>,
-        parent: Option<CallScope>,
-    ) -> CallScope;
+pub(crate) trait OpensScope: Named {
+    /// Lets other calls descend from a running method. Returns the number of its call.
+    fn open_call(&self, method: &'static MethodInfo) -> u64;
 }
 
 impl Surroundings {
@@ -104,7 +98,8 @@ impl Surroundings {
 
     fn open(&mut self) -> Option<CallScope> {
         if let Some((actor, method)) = self.actor.take().zip(self.method) {
-            self.scope = Some(actor.open_scope(method, self.deadline, None, self.scope.take()));
+            let (call, parent) = (actor.open_call(method), self.scope.take());
+            self.scope = Some(CallScope::enter_method(call, actor, method.name(), self.deadline, None, parent));
         }
         self.scope.clone()
     }

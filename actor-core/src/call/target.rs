@@ -4,15 +4,15 @@ use std::{fmt, sync::Arc};
 
 use crate::{
     ActorSystem, Callable, DistributedActor, IdOf, Local, Protocol, Target,
-    system::{RemoteTarget, TargetPlace},
+    system::{Owner, RemoteTarget, TargetPlace},
 };
 
 impl<A: ?Sized + Callable> Target<A> {
     pub(crate) fn local(local: Local<A>) -> Self {
-        let Some(presence) = local.0.owner().map(|owner| owner.presence().clone()) else {
+        let Some(presence) = local.0.owner().and_then(Owner::presence).cloned() else {
             return Self(TargetPlace::Local(local));
         };
-        let (id, system) = (local.0.id().clone(), local.0.system().clone());
+        let (id, system) = (local.0.id.clone(), local.0.system.clone());
         Self(TargetPlace::Remote(Arc::new(RemoteTarget { id, system, hold: None, home: Some((local, presence)) })))
     }
 
@@ -34,14 +34,14 @@ impl<A: ?Sized + Callable> Target<A> {
 
     pub(crate) fn id(&self) -> &IdOf<A> {
         match &self.0 {
-            TargetPlace::Local(local) => local.0.id(),
+            TargetPlace::Local(local) => &local.0.id,
             TargetPlace::Remote(remote) => &remote.id,
         }
     }
 
     pub(crate) fn system(&self) -> &A::System {
         match &self.0 {
-            TargetPlace::Local(local) => local.0.system(),
+            TargetPlace::Local(local) => &local.0.system,
             TargetPlace::Remote(remote) => &remote.system,
         }
     }

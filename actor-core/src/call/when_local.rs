@@ -8,7 +8,7 @@ use super::{
 };
 use crate::{
     ActorRef, CallScope, Callable, Local, SystemError,
-    system::{Enqueued, Job, Ticket},
+    system::{Job, Ticket},
 };
 
 impl<A: ?Sized + Callable> ActorRef<A> {
@@ -52,10 +52,7 @@ async fn when_local<A: ?Sized + Callable, R: Send + 'static>(
     if let Some(call) = &mut job.call {
         call.parent = CallScope::current();
     }
-    let ticket = match local.0.enqueue(job.into(), EnqueueMode { inline: false, full }).ok()? {
-        Enqueued::Started => None,
-        Enqueued::Waiting(ticket) => Some(ticket),
-    };
+    let ticket = local.0.enqueue(job.into(), EnqueueMode { inline: false, full }).ok()?;
     /// Removes the job from the mailbox when the waiting future is dropped.
     struct Abandon<'a, A: ?Sized + Callable, R> {
         cell: Arc<ReplyCell<R, crate::Never, SystemError>>,

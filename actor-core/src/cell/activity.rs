@@ -87,7 +87,7 @@ impl<A: DistributedActor> ActorCell<A> {
         let mut turn = Turn { inline, ..Turn::NEW };
         // Most turns consist of one message.
         if !A::HAS_CONDITIONS
-            && self.owner().is_none()
+            && self.owner_of_jobs().is_none()
             && let Some(Envelope::Message(message)) = &state.first
         {
             let method = message.method();
@@ -119,14 +119,14 @@ impl<A: DistributedActor> ActorCell<A> {
             state = match self.take_next(state, turn, &mut taken) {
                 Continue(state) => state,
                 Break(progress) => {
-                    // Actors whose state comes and goes are idle most of the time, and there are many of them.
-                    if self.owner().is_some() {
+                    // Actors whose state is loaded for their jobs are idle most of the time, and there are many of them.
+                    if self.owner_of_jobs().is_some() {
                         self.mailbox.shrink();
                     }
                     return progress;
                 }
             };
-            if let Some(owner) = self.owner() {
+            if let Some(owner) = self.owner_of_jobs() {
                 state = match owner.prepare(self, state) {
                     Ok(state) => state,
                     Err(first) => {
@@ -360,13 +360,15 @@ impl<A: DistributedActor> ActorCell<A> {
         }
     }
 
-    /// Stops the actor in order: refuses further jobs and runs the stop hook first.
+    /// Stops the actor in order: refuses further jobs, unless it can get another state, and runs the stop hook first.
     fn stop_in_order(self: &Arc<Self>, mut state: Box<CellState<A>>, turn: Turn) -> Progress<A> {
         if !A::HAS_ON_STOP {
             self.finish(Some(state), Terminated::Stopped);
             return turn.over();
         }
-        self.begins_to_stop();
+        if !self.may_return() {
+            self.refuse_waiting();
+        }
         // If a linked actor has stopped this one, that is its exit reason.
         if let Some(asked) = self.listeners.get().and_then(|listeners| listeners.link_state().links.asked.clone()) {
             state.context.note_exit(asked);

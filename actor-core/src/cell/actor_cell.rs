@@ -1,9 +1,10 @@
 //! The cell of an actor: its state, its mailbox, its end.
 
 use std::{
+    any::type_name,
     mem,
     ops::{Deref, DerefMut},
-    sync::{Arc, OnceLock, Weak},
+    sync::{Arc, Weak},
     time::Duration,
 };
 
@@ -11,33 +12,38 @@ use actor_wire::drop_safely;
 
 use super::{mailbox::Mailbox, spare};
 use crate::{
-    ActorSystem, BoxFuture, CallSide, Calling, Context, DeadLetter, Dispatcher, DistributedActor, ExitReason, IdOf,
-    MethodInfo, Outcome, SystemError, Terminated,
-    call::enqueue::Stop,
+    ActorSystem, BoxFuture, CallSide, Calling, Context, Dispatcher, DistributedActor, ExitReason, IdOf, MethodInfo,
+    Outcome, SystemError, Terminated, WeakAnyLocal,
     lifecycle::{
-        end_listeners::{EndListeners, Links, end_of_state},
+        end_listeners::{Links, end_of_state},
         hooks,
         link::ActorEnd,
         options::{Overflow, SpawnOptions},
-        restart_state::RestartState,
     },
     scheduler::{
         estimate::{Estimate, Estimates, nanos_elsewhere, tell_others},
         pool::Ready,
         round::{RunOnce, submit},
     },
-    system::{Envelope, MethodKinds, Owner, report},
+    system::{CellCore, Envelope, MethodKinds, Owner},
 };
 
 /// One actor in this process.
 pub(crate) struct ActorCell<A: DistributedActor> {
     pub(crate) mailbox: Mailbox<Box<CellState<A>>, Envelope<A>>,
-    pub(crate) id: IdOf<A>,
-    pub(crate) system: A::System,
-    pub(crate) listeners: OnceLock<Arc<EndListeners<A::System>>>,
+    core: CellCore<A::System>,
     /// Set if the actor has unusual options. Boxed, because that is rare.
     pub(crate) rare: Option<Box<RareOptions<A>>>,
     pub(crate) me: Weak<Self>,
+}
+
+impl<A: DistributedActor> Deref for ActorCell<A> {
+    type Target = CellCore<A::System>;
+
+    #[inline(always)]
+    fn deref(&self) -> &Self::Target {
+        &self.core
+    }
 }
 
 /// Options that few actors have.
@@ -45,33 +51,40 @@ pub(crate) struct RareOptions<A: DistributedActor> {
     pub(super) overflow: Overflow<A>,
     pub(super) dispatcher: Option<Dispatcher>,
     pub(super) estimates: Estimates,
-    /// Set if the state can be replaced.
-    restart_state: Option<Arc<RestartState>>,
     pub(super) is_local_only: bool,
-    owner: Option<Box<dyn StateOwner<A>>>,
+    owner: Option<Arc<dyn StateOwner<A>>>,
+    /// What [`Owner::sees_jobs`] returns.
+    owner_sees_jobs: bool,
 }
 
-/// Owns an actor whose state comes and goes: it provides a state when jobs wait, and sees each job before it runs.
+/// Owns an actor whose state comes and goes, because it is restarted or kept in a store.
 ///
-/// Its code is reached through a pointer, so it is not compiled for other actors.
+/// Its code is reached through a pointer, so it is not compiled for other actors. The methods with defaults are called
+/// only if the owner [sees jobs](Owner::sees_jobs).
 pub(crate) trait StateOwner<A: DistributedActor>: Owner {
-    /// Returns `true` if calls of `method` have to pass [`prepare`](Self::prepare), and so may not run on their caller's
-    /// task.
-    fn guards(&self, method: &MethodInfo) -> bool;
-    /// Returns `true` if a caller that has taken the state may read it.
-    fn may_read(&self) -> bool;
-    /// Called when a job was queued. The actor may be without a state.
-    fn state_is_needed(&self, cell: &ActorCell<A>);
-    /// Prepares `state.first`, the job that runs next. The error is work that the job has to wait for.
-    fn prepare(
-        &self,
-        cell: &Arc<ActorCell<A>>,
-        state: Box<CellState<A>>,
-    ) -> Result<Box<CellState<A>>, PendingMethod<A>>;
     /// Drops a state that has ended.
     fn drop_state(&self, state: Option<Box<CellState<A>>>);
-    /// Called when the actor can get another state.
-    fn state_has_ended(&self, cell: &ActorCell<A>, reason: &ExitReason);
+    /// Called when the actor can get another state. Returns `false` if there will be none after all.
+    fn state_has_ended(&self, cell: &ActorCell<A>, reason: &ExitReason) -> bool;
+
+    /// Returns `true` if calls of the method have to pass [`prepare`](Self::prepare), and so may not run on their caller's
+    /// task.
+    fn guards(&self, _: &MethodInfo) -> bool {
+        false
+    }
+
+    /// Returns `true` if a caller that has taken the state may read it.
+    fn may_read(&self) -> bool {
+        true
+    }
+
+    /// Called when a job was queued. The actor may be without a state.
+    fn state_is_needed(&self, _: &ActorCell<A>) {}
+
+    /// Prepares `state.first`, the job that runs next. The error is work that the job has to wait for.
+    fn prepare(&self, _: &Arc<ActorCell<A>>, state: Box<CellState<A>>) -> Result<Box<CellState<A>>, PendingMethod<A>> {
+        Ok(state)
+    }
 }
 
 /// A pending method, with the actor's state. Its output says what the method's end means for the actor.
@@ -135,6 +148,11 @@ impl<A: DistributedActor> CellState<A> {
             spare::keep(state);
         }
     }
+
+    /// Returns `true` if dropping the state runs user code, or may end other actors.
+    fn is_work_to_drop(&self) -> bool {
+        mem::needs_drop::<A>() || self.context.has_children()
+    }
 }
 
 impl<A: DistributedActor> Deref for CellState<A> {
@@ -156,128 +174,96 @@ impl<A: DistributedActor> DerefMut for CellState<A> {
 }
 
 impl<A: DistributedActor> ActorCell<A> {
+    /// Creates a cell. Without a `state`, its owner provides one when the actor is called.
     pub(crate) fn new(
         me: Weak<Self>,
-        id: IdOf<A>,
-        system: A::System,
-        state: Box<CellState<A>>,
+        core: CellCore<A::System>,
+        state: Option<Box<CellState<A>>>,
         options: SpawnOptions<A>,
-        restart_state: Option<Arc<RestartState>>,
+        owner: Option<Arc<dyn StateOwner<A>>>,
     ) -> Self {
-        let capacity = options.mailbox_length_max.map_or(system.settings().mailbox_length_max, Into::into);
+        let capacity = options.mailbox_length_max.map_or(core.system.settings().mailbox_length_max, Into::into);
         let SpawnOptions { overflow, dispatcher, is_local_only, .. } = options;
-        let is_plain =
-            matches!((&overflow, &dispatcher, &restart_state), (Overflow::Wait, None, None)) && !is_local_only;
+        let is_plain = matches!((&overflow, &dispatcher, &owner), (Overflow::Wait, None, None)) && !is_local_only;
         let rare = (!is_plain).then(|| {
-            let estimates = Estimates::default();
-            Box::new(RareOptions { overflow, dispatcher, estimates, restart_state, is_local_only, owner: None })
+            let (estimates, owner_sees_jobs) =
+                (Estimates::default(), matches!(&owner, Some(owner) if owner.sees_jobs()));
+            Box::new(RareOptions { overflow, dispatcher, estimates, is_local_only, owner, owner_sees_jobs })
         });
-        let mailbox = Mailbox::new(state, capacity);
-        Self { mailbox, id, system, listeners: OnceLock::new(), rare, me }
+        let mailbox = match state {
+            Some(state) => Mailbox::new(state, capacity),
+            None => Mailbox::vacant(capacity),
+        };
+        Self { mailbox, core, rare, me }
     }
 
-    /// Creates an actor without a state, which `owner` provides when the actor is called.
-    pub(crate) fn vacant(me: Weak<Self>, id: IdOf<A>, system: A::System, owner: Box<dyn StateOwner<A>>) -> Self {
-        let mailbox = Mailbox::vacant(system.settings().mailbox_length_max);
-        let rare = Some(Box::new(RareOptions {
-            overflow: Overflow::Wait,
-            dispatcher: None,
-            estimates: Estimates::default(),
-            restart_state: Some(RestartState::vacant()),
-            is_local_only: false,
-            owner: Some(owner),
-        }));
-        Self { mailbox, id, system, listeners: OnceLock::new(), rare, me }
-    }
-
-    #[inline]
     pub(crate) fn owner(&self) -> Option<&dyn StateOwner<A>> {
         self.rare.as_ref()?.owner.as_deref()
     }
 
-    /// Ends the actor: fails the waiting jobs, gives the id back, drops the state, and announces the end. If a
-    /// supervisor can still restart the actor, only its state ends.
+    /// Returns the owner if it has to see each job.
+    #[inline]
+    pub(super) fn owner_of_jobs(&self) -> Option<&dyn StateOwner<A>> {
+        match &self.rare {
+            Some(rare) if rare.owner_sees_jobs => rare.owner.as_deref(),
+            _ => None,
+        }
+    }
+
+    /// Ends the actor: fails the waiting jobs, gives the id back, drops the state, and announces the end. If its owner
+    /// can give the actor another state, only this one ends.
     pub(crate) fn finish(&self, state: Option<Box<CellState<A>>>, how: Terminated) {
         let own_reason = if let Some(state) = &state { state.context.exit_reason() } else { None };
         let (end, links) = end_of_state(self.listeners.get(), how, own_reason);
-        if let Some(restart_state) = self.restart_state()
-            && !restart_state.is_over()
-        {
-            let wants_restart = state.as_ref().and_then(|state| state.context.wants_restart());
-            match self.owner() {
-                Some(owner) => owner.drop_state(state),
-                None => CellState::end(state),
-            }
-            // Before the actor can get another state, which may be linked again.
-            if let Some(links) = links {
-                links.tell(&self.system, &self.id, &end);
-            }
-            if restart_state.vacate(end.reason.clone(), wants_restart) {
-                self.note_end(&end.reason);
-                if let Some(owner) = self.owner() {
-                    owner.state_has_ended(self, &end.reason);
+        self.note_end(type_name::<A>(), &end.reason);
+        match self.owner() {
+            Some(owner) if owner.may_return() => {
+                owner.drop_state(state);
+                // Before the actor can get another state, which may be linked again.
+                self.tell_linked(links, &end);
+                if !owner.state_has_ended(self, &end.reason) {
+                    self.gone(None, &end, None);
                 }
-                return;
             }
-            return self.gone(None, &end, None);
+            _ => self.gone(state, &end, links),
         }
-        self.gone(state, &end, links);
     }
 
-    fn gone(&self, state: Option<Box<CellState<A>>>, end: &ActorEnd, links: Option<Links<A::System>>) {
-        self.note_end(&end.reason);
+    /// Ends an actor that is without a state, and gets no other one.
+    pub(crate) fn finish_vacant(&self, how: Terminated) {
+        let end = ActorEnd::of(how, None);
+        self.note_end(type_name::<A>(), &end.reason);
+        self.gone(None, &end, None);
+    }
+
+    fn gone(
+        &self,
+        state: Option<Box<CellState<A>>>,
+        end: &ActorEnd,
+        links: Option<Links<IdOf<A>, WeakAnyLocal<A::System>>>,
+    ) {
         self.refuse_waiting();
         self.system.resign_id(&self.id);
         CellState::end(state);
-        // Other tasks may begin to wait for the end at any time. From here on, they find listeners that know it.
-        self.listeners().announce(&self.system, &self.id, end, links);
-    }
-
-    pub(crate) fn listeners(&self) -> &Arc<EndListeners<A::System>> {
-        self.listeners.get_or_init(Arc::default)
+        self.tell_linked(links, end);
+        self.announce(end);
     }
 
     pub(crate) fn me(&self) -> Weak<Self> {
         self.me.clone()
     }
 
-    /// Refuses all jobs when the actor begins to stop in order, unless it can get another state.
-    pub(super) fn begins_to_stop(&self) {
-        if !self.may_return() {
-            self.refuse_waiting();
-        }
-    }
-
-    pub(crate) fn restart_state(&self) -> Option<&RestartState> {
-        self.rare.as_ref()?.restart_state.as_deref()
-    }
-
     /// Gives the actor another state, which begins with `job`, or with what waits in the mailbox.
     pub(crate) fn occupy(&self, state: Box<CellState<A>>, job: Option<Envelope<A>>) {
+        self.mailbox.revive();
         match job {
             Some(job) => self.schedule(state, Some(job)),
             None => self.give_back(state),
         }
     }
 
-    /// Ends the actor forever: it gets no other state. Does nothing the second time.
-    pub(crate) fn end_for_ever(&self, how: Terminated) {
-        match self.restart_state().and_then(|restart_state| restart_state.end()) {
-            Some(true) => self.stop_itself(Stop::Now),
-            Some(false) => self.gone(None, &ActorEnd::of(how, None), None),
-            None => {}
-        }
-    }
-
-    /// Refuses waiting and new jobs, if the actor is without a state.
-    pub(crate) fn refuse_while_vacant(&self) {
-        if self.restart_state().is_some_and(|restart_state| restart_state.is_vacant()) {
-            self.refuse_waiting();
-        }
-    }
-
     /// Refuses the waiting jobs and all further ones.
-    fn refuse_waiting(&self) {
+    pub(crate) fn refuse_waiting(&self) {
         for job in self.mailbox.end() {
             self.refuse(job, SystemError::ActorStopped { outcome: Outcome::NotExecuted });
         }
@@ -287,9 +273,7 @@ impl<A: DistributedActor> ActorCell<A> {
     /// it.
     pub(super) fn finish_elsewhere(&self, state: Box<CellState<A>>, how: Terminated) {
         match self.me.upgrade() {
-            Some(cell) if state.is_work_to_drop() => {
-                self.run_elsewhere(move || cell.finish(Some(state), how));
-            }
+            Some(cell) if state.is_work_to_drop() => self.run_elsewhere(move || cell.finish(Some(state), how)),
             _ => self.finish(Some(state), how),
         }
     }
@@ -309,11 +293,6 @@ impl<A: DistributedActor> ActorCell<A> {
         drop_safely(job);
     }
 
-    pub(crate) fn dead_letter(&self, method: Option<&'static MethodInfo>, error: SystemError) {
-        let method = method.map_or("when_local", MethodInfo::name);
-        report(&self.system, DeadLetter::new(self.id.to_string(), method, error));
-    }
-
     /// Schedules the actor: when its turn comes, it runs `job` and what is in its mailbox.
     #[inline(always)]
     pub(crate) fn schedule(&self, mut state: Box<CellState<A>>, job: Option<Envelope<A>>) {
@@ -324,27 +303,15 @@ impl<A: DistributedActor> ActorCell<A> {
 
     /// Returns the error for jobs that are not accepted: the actor has ended, or is without a state.
     pub(super) fn gone_for_now(&self) -> SystemError {
-        if self.may_return() { SystemError::ActorStopped { outcome: Outcome::NotExecuted } } else { self.unknown() }
+        match self.may_return() {
+            true => SystemError::ActorStopped { outcome: Outcome::NotExecuted },
+            false => SystemError::UnknownActor { actor: self.id.to_string().into() },
+        }
     }
 
     /// Returns `true` if the actor may get another state.
     pub(super) fn may_return(&self) -> bool {
-        self.restart_state().is_some_and(|restart_state| !restart_state.is_over())
-    }
-
-    fn unknown(&self) -> SystemError {
-        SystemError::UnknownActor { actor: self.id.to_string().into() }
-    }
-}
-
-impl<A: DistributedActor> ActorCell<A> {
-    pub(crate) fn stop_itself(&self, stop: Stop) {
-        match self.mailbox.stop(stop) {
-            // The actor has to run once more to stop in order.
-            Some(state) if A::HAS_ON_STOP && stop < Stop::Now => self.schedule(state, None),
-            Some(state) => self.finish_elsewhere(state, Terminated::Stopped),
-            None => {}
-        }
+        self.owner().is_some_and(|owner| owner.may_return())
     }
 
     #[inline]
@@ -405,7 +372,9 @@ impl<A: DistributedActor> ActorCell<A> {
     #[inline]
     pub(super) fn estimates(&self, method: &MethodInfo) -> &Estimates {
         match &self.rare {
-            Some(rare) if rare.dispatcher.is_some() || self.owner().is_some_and(|owner| owner.guards(method)) => {
+            Some(rare)
+                if rare.dispatcher.is_some() || self.owner_of_jobs().is_some_and(|owner| owner.guards(method)) =>
+            {
                 &rare.estimates
             }
             _ => self.mailbox.estimates(),
@@ -435,25 +404,6 @@ impl<A: DistributedActor> ActorCell<A> {
             statistics.count(method, CallSide::Callee);
         }
     }
-
-    /// Records the end of the actor, or of one of its states.
-    fn note_end(&self, reason: &ExitReason) {
-        if let Some(statistics) = self.system.statistics() {
-            statistics.ended(&self.id, std::any::type_name::<A>(), reason);
-        }
-    }
-
-    /// Returns `true` if a method runs, or is about to.
-    pub(crate) fn is_busy(&self) -> bool {
-        match self.mailbox.take_unless_needed() {
-            // A caller that comes at this moment waits for the state, as for a short method.
-            Some(state) => {
-                self.give_back(state);
-                false
-            }
-            None => !self.mailbox.has_ended(),
-        }
-    }
 }
 
 impl<A: DistributedActor> Drop for ActorCell<A> {
@@ -467,17 +417,14 @@ impl<A: DistributedActor> ActorCell<A> {
     /// no work, else soon.
     pub(super) fn end_unreferenced(&mut self, here: bool) {
         let Some(state) = self.mailbox.take_idle_state() else {
-            if self.owner().is_some() {
+            // An actor that may return has not given its id back yet.
+            if self.may_return() {
                 self.system.resign_id(&self.id);
             }
             return;
         };
         self.system.resign_id(&self.id);
-        let ending = self.listeners.take().map(|listeners| EndAnnouncement {
-            listeners,
-            system: self.system.clone(),
-            id: self.id.clone(),
-        });
+        let ending = if self.listeners.get().is_some() { Some(self.core.clone()) } else { None };
         if A::HAS_ON_STOP {
             let mut final_state = FinalState { state: Some(state), ending };
             let stopped = async move {
@@ -502,28 +449,15 @@ impl<A: DistributedActor> ActorCell<A> {
 /// The rest of an actor without references. Dropping it completes the actor's end.
 struct FinalState<A: DistributedActor> {
     state: Option<Box<CellState<A>>>,
-    ending: Option<EndAnnouncement<A>>,
-}
-
-/// The data needed to announce an actor's end.
-struct EndAnnouncement<A: DistributedActor> {
-    listeners: Arc<EndListeners<A::System>>,
-    system: A::System,
-    id: IdOf<A>,
+    /// Set if the end has listeners.
+    ending: Option<CellCore<A::System>>,
 }
 
 impl<A: DistributedActor> Drop for FinalState<A> {
     fn drop(&mut self) {
         CellState::end(self.state.take());
-        if let Some(EndAnnouncement { listeners, system, id }) = self.ending.take() {
-            listeners.announce(&system, &id, &ActorEnd::of(Terminated::Stopped, None), None);
+        if let Some(core) = &self.ending {
+            core.announce(&ActorEnd::of(Terminated::Stopped, None));
         }
-    }
-}
-
-impl<A: DistributedActor> CellState<A> {
-    /// Returns `true` if dropping the state runs user code, or may end other actors.
-    fn is_work_to_drop(&self) -> bool {
-        mem::needs_drop::<A>() || self.context.has_children()
     }
 }

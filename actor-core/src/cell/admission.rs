@@ -20,7 +20,7 @@ use crate::{
     ActorSystem, BoxFuture, CallScope, Context, Dispatcher, DistributedActor, Entry, Measured, MethodInfo, Protocol,
     ProtocolContext, SystemError, Terminated,
     call::{
-        enqueue::{EnqueueMode, Tried, WhenFull},
+        enqueue::{EnqueueMode, Tried, WhenFull, panicked},
         parts::Opened,
         scope::Named,
         spans::{callee_span, note_panic},
@@ -29,7 +29,7 @@ use crate::{
     catch_panic,
     lifecycle::options::{Overflow, Overflowed},
     scheduler::{dispatcher::Entered, estimate::RunMode, yielding::workers},
-    system::{DirectCall, Enqueued, Envelope, Job, LocalActor, MethodKinds, OpenCall, Refused, RunNow, Ticket},
+    system::{DirectCall, Enqueued, Envelope, Job, LocalActor, MethodKinds, OpenCall, RunNow, Ticket},
 };
 
 /// How many full mailboxes may redirect one job. Two of them could otherwise redirect it forever.
@@ -42,7 +42,7 @@ impl<A: DistributedActor> LocalActor<A, Context<A>> for ActorCell<A> {
             return Tried::NotNow;
         }
         match self.mailbox.take(method.place(), self.system.settings().inline_time_max) {
-            Some(taken) if self.owner().is_none_or(|owner| owner.may_read() && !self.mailbox.is_stopping()) => {
+            Some(taken) if self.owner_of_jobs().is_none_or(|owner| owner.may_read() && !self.mailbox.is_stopping()) => {
                 self.run_taken(taken, method, open, run)
             }
             Some((state, _)) => {
@@ -62,11 +62,7 @@ impl<A: DistributedActor> LocalActor<A, Context<A>> for ActorCell<A> {
         }
     }
 
-    fn enqueue(
-        &self,
-        job: Envelope<A>,
-        EnqueueMode { inline, full }: EnqueueMode,
-    ) -> Result<Enqueued<A::System>, Refused<A>> {
+    fn enqueue(&self, job: Envelope<A>, EnqueueMode { inline, full }: EnqueueMode) -> Enqueued<A::System> {
         let excess = self.excess(full);
         let judged = match job.method() {
             Some(method) if inline => Some((method.place(), self.system.settings().inline_time_max)),
@@ -101,7 +97,7 @@ impl<A: DistributedActor> LocalActor<A, Context<A>> for ActorCell<A> {
 
     fn notify(&self, job: Box<Job<A>>) {
         if let Err(refused) = self.pushed(self.mailbox.push(job.into(), usize::MAX, None, descends)) {
-            self.refuse(refused.job, refused.error);
+            refused.fail();
         }
     }
 }
@@ -117,13 +113,8 @@ impl<A: DistributedActor, P: ?Sized + Protocol<A>> LocalActor<P, ProtocolContext
         entry.is_some_and(|entry| self.begin_alone(entry, opened, call))
     }
 
-    fn enqueue(&self, job: Envelope<P>, entry: EnqueueMode) -> Result<Enqueued<A::System>, Refused<P>> {
-        match LocalActor::<A>::enqueue(self, of_actor(job), entry) {
-            Ok(enqueued) => Ok(enqueued),
-            Err(Refused { job, error }) => {
-                Err(Refused { job: Job::without_work(job.method(), job.into_job().call.take()).into(), error })
-            }
-        }
+    fn enqueue(&self, job: Envelope<P>, entry: EnqueueMode) -> Enqueued<A::System> {
+        LocalActor::<A>::enqueue(self, of_actor(job), entry)
     }
 
     fn send(&self, message: Envelope<P>, full: WhenFull) -> Option<Box<SystemError>> {
@@ -180,7 +171,7 @@ impl<A: DistributedActor> ActorCell<A> {
             Err(message) => {
                 state.context.panicked(Some(method), message.as_deref());
                 self.finish_elsewhere(state, Terminated::Panicked);
-                Tried::Panicked(message)
+                Tried::Panicked(panicked(method.name(), message))
             }
         }
     }
@@ -260,7 +251,7 @@ impl<A: DistributedActor> ActorCell<A> {
     /// Begins an `async fn` that has the actor to itself.
     #[inline]
     fn begin_alone(&self, entry: &Entry<A>, opened: &mut Opened, call: &mut dyn DirectCall) -> bool {
-        if A::HAS_CONDITIONS || !entry.info.is_async() || self.owner().is_some() {
+        if A::HAS_CONDITIONS || !entry.info.is_async() || self.owner_of_jobs().is_some() {
             return false;
         }
         let Some(_depth) = InlineDepth::enter() else { return false };
@@ -337,17 +328,17 @@ impl<A: DistributedActor> ActorCell<A> {
 /// Jobs that wait in the mailbox.
 impl<A: DistributedActor> ActorCell<A> {
     /// Applies `policy` to a job that found the mailbox full.
-    fn overflowed(&self, job: Envelope<A>, policy: &Overflow<A>) -> Result<Enqueued<A::System>, Refused<A>> {
+    fn overflowed(&self, job: Envelope<A>, policy: &Overflow<A>) -> Enqueued<A::System> {
         let full = || SystemError::Overloaded { what: format!("the mailbox of actor {} is full", self.id).into() };
         match policy {
             Overflow::Wait => match self.mailbox.push(job, usize::MAX, None, descends) {
-                Pushed::Full(job) => Err(Refused { job, error: full() }),
+                Pushed::Full(job) => Err(job.refused(full())),
                 pushed => self.pushed(pushed),
             },
-            Overflow::Reject => Err(Refused { job, error: full() }),
+            Overflow::Reject => Err(job.refused(full())),
             Overflow::DropNewest => {
                 self.refuse(job, full());
-                Ok(Enqueued::Started)
+                Ok(None)
             }
             Overflow::DropOldest => {
                 if let Some(oldest) = self.mailbox.displace() {
@@ -357,15 +348,10 @@ impl<A: DistributedActor> ActorCell<A> {
             }
             Overflow::Redirect(other) => match (crate::ActorRef::local(other), job.redirected()) {
                 (Some(local), (job, redirects)) if other.id() != &self.id && redirects <= REDIRECTS_MAX => {
-                    Ok(match local.0.enqueue(job, EnqueueMode::QUEUED)? {
-                        Enqueued::Started => Enqueued::Started,
-                        Enqueued::Waiting(ticket) => {
-                            let redirected = ticket.redirected.or_else(|| Some(local.erase()));
-                            Enqueued::Waiting(Ticket { redirected, ..ticket })
-                        }
-                    })
+                    let Some(ticket) = local.0.enqueue(job, EnqueueMode::QUEUED)? else { return Ok(None) };
+                    Ok(Some(Ticket { redirected: ticket.redirected.or_else(|| Some(local.erase())), ..ticket }))
                 }
-                (_, (job, _)) => Err(Refused { job, error: full() }),
+                (_, (job, _)) => Err(job.refused(full())),
             },
             Overflow::Decide(decide) => {
                 let decided = catch_panic(|| decide(job.method())).ok();
@@ -388,32 +374,35 @@ impl<A: DistributedActor> ActorCell<A> {
         job: Envelope<A>,
         decided: Option<Overflow<A>>,
         full: impl FnOnce() -> SystemError,
-    ) -> Result<Enqueued<A::System>, Refused<A>> {
+    ) -> Enqueued<A::System> {
         match decided {
             // Only one decision is allowed: a function that returns functions could go on forever.
-            Some(Overflow::Decide(_) | Overflow::Transform(_)) | None => Err(Refused { job, error: full() }),
+            Some(Overflow::Decide(_) | Overflow::Transform(_)) | None => Err(job.refused(full())),
             Some(decided) => self.overflowed(job, &decided),
         }
     }
 
-    fn pushed(&self, pushed: Pushed<Box<CellState<A>>, Envelope<A>>) -> Result<Enqueued<A::System>, Refused<A>> {
+    fn pushed(&self, pushed: Pushed<Box<CellState<A>>, Envelope<A>>) -> Enqueued<A::System> {
         match pushed {
             Pushed::Start(state, job, mode) => {
                 start(self, state, job, mode);
-                Ok(Enqueued::Started)
+                Ok(None)
             }
             Pushed::Queued { ticket, has_room } => {
-                if let Some(owner) = self.owner() {
+                if let Some(owner) = self.owner_of_jobs() {
                     owner.state_is_needed(self);
                 }
-                Ok(Enqueued::Waiting(Ticket { number: ticket, has_room, redirected: None }))
+                Ok(Some(Ticket { number: ticket, has_room, redirected: None }))
             }
             Pushed::Full(job) => {
                 let policy = self.rare.as_ref().map_or(&Overflow::Reject, |rare| &rare.overflow);
                 self.overflowed(job, policy)
             }
-            Pushed::Deadlock(job) => Err(Refused { error: deadlock(job.parent(), job.method(), self), job }),
-            Pushed::Ended(job) => Err(Refused { job, error: self.gone_for_now() }),
+            Pushed::Deadlock(job) => {
+                let error = deadlock(job.parent(), job.method(), self);
+                Err(job.refused(error))
+            }
+            Pushed::Ended(job) => Err(job.refused(self.gone_for_now())),
         }
     }
 

@@ -3,32 +3,23 @@
 use std::{
     any::{Any, TypeId},
     fmt,
-    sync::{Arc, MutexGuard, OnceLock, Weak},
+    sync::{Arc, MutexGuard},
     task::{Poll, Waker},
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use super::{
     actor_cell::ActorCell,
-    implementation::{Implementation, entry},
+    implementation::{Implementation, entry, with_hash},
     mailbox::LongRun,
 };
 use crate::{
-    ActorState, ActorSystem, AnyLocal, BoxFuture, CallScope, Callable, CancelToken, DecoderOf, DistributedActor,
-    HandlerOf, IdOf, IncomingCall, LinkSignal, Local, MethodInfo, MethodTypes, ResultHandler, SystemError, Terminated,
-    TraceParent, WeakAnyLocal,
-    call::enqueue::Stop,
-    call::{scope::Named, surroundings::OpensScope},
-    lifecycle::ending::Ended,
-    lifecycle::{
-        end_listeners::{EndListeners, LinkState},
-        hooks::unattended,
-        link::LinkKind,
-        links::LinkedCell,
-    },
+    ActorState, ActorSystem, AnyLocal, BoxFuture, Callable, CancelToken, DecoderOf, DistributedActor, HandlerOf, IdOf,
+    IncomingCall, Local, MethodInfo, MethodTypes, ResultHandler, SystemError, Terminated, WeakAnyLocal,
+    call::{enqueue::Stop, scope::Named, surroundings::OpensScope},
+    lifecycle::{end_listeners::LinkState, hooks::unattended},
     statistics::look::look,
-    system::{AnyLocalActor, Owner},
-    system::{Linkable, LocalActor},
+    system::{AnyLocalActor, LocalActor, Owner},
 };
 
 impl<S: ActorSystem> AnyLocal<S> {
@@ -101,12 +92,12 @@ impl<S: ActorSystem> AnyLocal<S> {
 
     /// Asks the actor to stop as soon as its running method has ended.
     pub fn stop(&self) {
-        self.0.stop(Stop::AfterCurrent);
+        self.0.stop();
     }
 
     /// Asks the actor to stop at the next await of its running method, whose call fails with `ActorStopped`.
     pub fn stop_now(&self) {
-        self.0.stop(Stop::Now);
+        self.0.stop_itself(Stop::Now);
     }
 
     /// Returns `true` if the actor has a method under `#[on_stop]`. [`stop_now`](Self::stop_now) skips that method.
@@ -118,13 +109,13 @@ impl<S: ActorSystem> AnyLocal<S> {
     /// Returns `true` if system shutdown skips this actor, because its supervisor stops it in its turn.
     #[must_use]
     pub fn is_supervised(&self) -> bool {
-        self.0.is_supervised()
+        self.0.owner().is_some_and(Owner::is_supervised)
     }
 
     /// Returns `true` if the actor's state is kept in a store.
     #[must_use]
     pub fn is_stored(&self) -> bool {
-        self.0.owner().is_some()
+        self.0.owner().and_then(Owner::presence).is_some()
     }
 
     /// Returns `true` if the actor is closed to other nodes, see
@@ -209,12 +200,8 @@ pub fn execute_distributed_target<S: ActorSystem>(
 }
 
 impl<A: DistributedActor> AnyLocalActor<A::System> for ActorCell<A> {
-    fn id(&self) -> &IdOf<A> {
-        &self.id
-    }
-
-    fn system(&self) -> &A::System {
-        &self.system
+    fn weak(&self) -> WeakAnyLocal<A::System> {
+        WeakAnyLocal(self.me())
     }
 
     fn type_name(&self) -> &'static str {
@@ -222,16 +209,12 @@ impl<A: DistributedActor> AnyLocalActor<A::System> for ActorCell<A> {
     }
 
     fn method(&self, hash: u64) -> Option<(&'static MethodInfo, MethodTypes)> {
-        let mut methods = Implementation::<A>::methods();
-        methods.find(|entry| entry.info.hash() == hash).map(|entry| (entry.info, entry.types))
+        let entry = with_hash(A::METHODS, hash).or_else(|| Implementation::method(hash))?;
+        Some((entry.info, entry.types))
     }
 
     fn methods(&self) -> Vec<(&'static MethodInfo, MethodTypes)> {
-        let mut methods = Vec::new();
-        for entry in Implementation::<A>::methods() {
-            methods.push((entry.info, entry.types));
-        }
-        methods
+        Implementation::<A>::methods()
     }
 
     fn execute(
@@ -264,14 +247,32 @@ impl<A: DistributedActor> AnyLocalActor<A::System> for ActorCell<A> {
         }
     }
 
-    fn stop(&self, stop: Stop) {
-        if stop == Stop::Now || !self.links().waits_for_clients() {
-            ActorCell::stop_itself(self, stop);
+    fn stop_itself(&self, stop: Stop) {
+        match self.mailbox.stop(stop) {
+            // The actor has to run once more to stop in order.
+            Some(state) if A::HAS_ON_STOP && stop < Stop::Now => self.schedule(state, None),
+            Some(state) => self.finish_elsewhere(state, Terminated::Stopped),
+            None => {}
         }
     }
 
-    fn stop_itself(&self) {
-        ActorCell::stop_itself(self, Stop::AfterCurrent);
+    fn stop_present_state(&self, locked: MutexGuard<'_, LinkState<IdOf<A>, WeakAnyLocal<A::System>>>) {
+        let Some(state) = self.mailbox.stop(Stop::AfterCurrent) else { return };
+        drop(locked);
+        // Not on this stack, because linked actors may end each other in a long chain.
+        self.schedule(state, None);
+    }
+
+    fn tell_of_end(&self, life: u64, who: IdOf<A>, how: Terminated) {
+        let listeners = self.listeners().clone();
+        self.notify(unattended(move |actor: &mut A, context| {
+            let is_same_state = listeners.link_state().life == life;
+            Box::pin(async move {
+                if is_same_state {
+                    actor.__on_terminated(context, who, how).await;
+                }
+            })
+        }));
     }
 
     fn is_stopping(&self) -> bool {
@@ -282,16 +283,8 @@ impl<A: DistributedActor> AnyLocalActor<A::System> for ActorCell<A> {
         A::HAS_ON_STOP
     }
 
-    fn is_supervised(&self) -> bool {
-        self.restart_state().is_some_and(|restart_state| restart_state.is_supervised())
-    }
-
     fn is_local_only(&self) -> bool {
         self.rare.as_ref().is_some_and(|rare| rare.is_local_only)
-    }
-
-    fn ended(&self) -> Ended {
-        Ended::new(self.listeners().clone())
     }
 
     fn has_ended(&self) -> bool {
@@ -319,7 +312,14 @@ impl<A: DistributedActor> AnyLocalActor<A::System> for ActorCell<A> {
     }
 
     fn is_busy(&self) -> bool {
-        ActorCell::is_busy(self)
+        match self.mailbox.take_unless_needed() {
+            // A caller that comes at this moment waits for the state, as for a short method.
+            Some(state) => {
+                self.give_back(state);
+                false
+            }
+            None => !self.mailbox.has_ended(),
+        }
     }
 
     fn poll_stop_now(&self, waker: &Waker) -> bool {
@@ -344,20 +344,14 @@ impl<A: DistributedActor> AnyLocalActor<A::System> for ActorCell<A> {
 }
 
 impl<A: DistributedActor> OpensScope for ActorCell<A> {
-    fn open_scope(
-        self: Arc<Self>,
-        method: &'static MethodInfo,
-        deadline: Option<Instant>,
-        trace: Option<TraceParent>,
-        parent: Option<CallScope>,
-    ) -> CallScope {
+    fn open_call(&self, method: &'static MethodInfo) -> u64 {
         let call = self.system.mint_call_id();
         if Self::interleaves(method) {
             self.mailbox.begin_shared(Some(call))
         } else {
             self.mailbox.set_running(call)
         }
-        CallScope::enter_method(call, self, method.name(), deadline, trace, parent)
+        call
     }
 }
 
@@ -370,60 +364,7 @@ impl<A: DistributedActor> Named for ActorCell<A> {
         drop(self.system.execute(rest));
     }
 
-    fn dead_letter(&self, method: &'static MethodInfo, error: SystemError) {
-        ActorCell::dead_letter(self, Some(method), error);
-    }
-}
-
-impl<A: DistributedActor> LinkedCell<A::System> for ActorCell<A> {
-    fn listeners_slot(&self) -> &OnceLock<Arc<EndListeners<A::System>>> {
-        &self.listeners
-    }
-
-    fn weak(&self) -> Weak<dyn LinkedCell<A::System>> {
-        self.me()
-    }
-
-    fn tell_of_end(&self, life: u64, who: IdOf<A>, how: Terminated) {
-        let listeners = self.listeners().clone();
-        self.notify(unattended(move |actor: &mut A, context| {
-            let is_same_state = listeners.link_state().life == life;
-            Box::pin(async move {
-                if is_same_state {
-                    actor.__on_terminated(context, who, how).await;
-                }
-            })
-        }));
-    }
-
-    fn stop_present_state(&self, locked: MutexGuard<'_, LinkState<A::System>>) {
-        let Some(state) = self.mailbox.stop(Stop::AfterCurrent) else { return };
-        drop(locked);
-        // Not on this stack, because linked actors may end each other in a long chain.
-        self.schedule(state, None);
-    }
-}
-
-impl<A: DistributedActor> Linkable<A::System> for ActorCell<A> {
-    fn trap(&self) {
-        self.listeners().link_state().links.traps = true;
-    }
-
-    fn link_to(&self, id: IdOf<A>, local: Option<WeakAnyLocal<A::System>>, kind: LinkKind) {
-        self.links().add_link(id, local, kind);
-    }
-
-    fn unlink_from(&self, id: &IdOf<A>) {
-        self.links().remove_link(id);
-    }
-
-    fn link_signal(&self, from: IdOf<A>, local: Option<WeakAnyLocal<A::System>>, signal: LinkSignal) {
-        self.links().receive(from, local, signal);
-    }
-}
-
-impl<A: DistributedActor> ActorCell<A> {
-    pub(crate) fn links(&self) -> &(dyn LinkedCell<A::System> + 'static) {
-        self
+    fn report_failure(&self, method: &'static MethodInfo, error: SystemError) {
+        self.dead_letter(Some(method), error);
     }
 }

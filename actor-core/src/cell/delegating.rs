@@ -8,12 +8,13 @@ use crate::{
     BoxFuture, CallScope, Callable, CancelToken, Method, MethodInfo, OnceReply, Outcome, Reply, SystemError,
     call::{
         delegated::ReplySource,
+        enqueue::panicked,
         parts::CallParts,
         reply_cell::ReplyReceiver,
         surroundings::{Surroundings, within},
     },
     catch_panic,
-    system::{Change, Work, method::ResultToOf},
+    system::{Change, Work, method::ReceiverOf},
 };
 
 /// The work of a method that delegates its reply.
@@ -24,27 +25,27 @@ pub(super) struct Delegating<M, Args, To> {
 }
 
 impl<M, Args, To> Delegating<M, Args, To> {
-    pub(crate) fn new(args: Args, result_to: To, method: &'static MethodInfo, call: Option<&CallParts>) -> Self {
+    pub(crate) fn new(args: Args, receiver: To, method: &'static MethodInfo, call: Option<&CallParts>) -> Self {
         let answer = call.and_then(|call| call.answer.clone());
         let cancel = call.and_then(|call| call.cancel.clone());
         let once = call.and_then(|call| call.once.clone());
         Self {
-            parts: Some((args, result_to)),
+            parts: Some((args, receiver)),
             waiting: Some(DelegatedCall { method, scope: None, answer, once, cancel, owes_reply: false }),
             method: PhantomData,
         }
     }
 }
 
-impl<M: Method<A>, A: ?Sized + Callable> Work<A> for Delegating<M, M::Args, ResultToOf<M, A>> {
+impl<M: Method<A>, A: ?Sized + Callable> Work<A> for Delegating<M, M::Args, ReceiverOf<M, A>> {
     fn begin<'a>(&mut self, actor: &'a mut A, context: &'a A::Context) -> BoxFuture<'a, ()> {
-        let (Some((args, result_to)), Some(mut waiting)) = (self.parts.take(), self.waiting.take()) else {
+        let (Some((args, receiver)), Some(mut waiting)) = (self.parts.take(), self.waiting.take()) else {
             return Box::pin(std::future::ready(()));
         };
         let is_stored = waiting.once.is_some();
         Box::pin(async move {
             let reply = match M::delegate(actor, context, args).await.0 {
-                ReplySource::Ready(reply) => return result_to.send(M::Reply::split(reply)),
+                ReplySource::Ready(reply) => return receiver.send(M::Reply::split(reply)),
                 ReplySource::Later(reply) => reply,
             };
             waiting.owes_reply = true;
@@ -52,7 +53,7 @@ impl<M: Method<A>, A: ?Sized + Callable> Work<A> for Delegating<M, M::Args, Resu
             // The actor does not wait, so the other actor may call it without a deadlock.
             waiting.scope = if is_stored { scope.clone() } else { scope.as_ref().map(CallScope::beside) };
             let mut rest: BoxFuture<'static, ()> =
-                Box::pin(async move { waiting.finish(reply, |reply| result_to.send(M::Reply::split(reply))).await });
+                Box::pin(async move { waiting.finish(reply, |reply| receiver.send(M::Reply::split(reply))).await });
             if is_stored {
                 return rest.await;
             }
@@ -114,9 +115,8 @@ impl DelegatedCall {
             if self.cancel.as_ref().is_some_and(|cancel| cancel.poll(cx.waker())) {
                 return Poll::Ready(Err(SystemError::Cancelled));
             }
-            within(&mut surroundings, || catch_panic(|| reply.as_mut().poll(cx))).unwrap_or_else(|message| {
-                Poll::Ready(Err(SystemError::Panicked { method: self.method.name().into(), message }))
-            })
+            within(&mut surroundings, || catch_panic(|| reply.as_mut().poll(cx)))
+                .unwrap_or_else(|message| Poll::Ready(Err(panicked(self.method.name(), message))))
         })
         .await
     }

@@ -18,7 +18,7 @@ use crate::{
         result_to::Receiver,
     },
     system::method::types_of,
-    system::{Enqueued, Job, LocalActor, Ticket},
+    system::{Job, LocalActor, Ticket},
 };
 
 impl<A: DistributedActor> Entry<A> {
@@ -143,15 +143,13 @@ pub(crate) fn execute<A: DistributedActor, M: Method<A>>(
     let mut call = Some(call);
     if const { !M::INFO.is_async() } && may_run_now && !has_metadata {
         let open = &mut || call.take().map(IncomingCall::open).ok_or(SystemError::Cancelled);
-        let error = match run_now::<M, A>(actor, &mut args, open, &mut answerer) {
+        match run_now::<M, A>(actor, &mut args, open, &mut answerer) {
             Tried::Ran => return None,
-            Tried::Panicked(message) => Some(SystemError::Panicked { method: M::INFO.name().into(), message }),
-            Tried::Refused(error) => Some(error),
-            Tried::NotNow => None,
-        };
-        if let Some(error) = error {
-            answerer.0?.on_failure(error);
-            return None;
+            Tried::Panicked(error) | Tried::Refused(error) => {
+                answerer.0?.on_failure(error);
+                return None;
+            }
+            Tried::NotNow => {}
         }
     }
     let (mut args, mut opened) = (args?, call?.open());
@@ -194,14 +192,10 @@ fn submit<A: DistributedActor>(actor: &dyn LocalActor<A>, job: Box<Job<A>>, inli
     let cancel = job.call.as_ref()?.cancel.clone();
     let mode = EnqueueMode { inline: inline && cancel.is_some(), ..EnqueueMode::QUEUED };
     match actor.enqueue(job.into(), mode) {
-        Ok(Enqueued::Waiting(Ticket { number, redirected: None, .. })) => {
-            cancel.inspect(|cancel| cancel.set_ticket(number))
-        }
+        Ok(Some(Ticket { number, redirected: None, .. })) => cancel.inspect(|cancel| cancel.set_ticket(number)),
         Ok(_) => cancel,
-        Err(mut refused) => {
-            if let Some(answer) = refused.job.take_answer() {
-                answer.fail(refused.error);
-            }
+        Err(refused) => {
+            refused.fail();
             None
         }
     }

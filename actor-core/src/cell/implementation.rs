@@ -3,14 +3,13 @@
 use std::{
     any::{Any, TypeId},
     collections::BTreeMap,
-    fmt,
     marker::PhantomData,
     sync::{Arc, OnceLock, PoisonError, RwLock},
 };
 
 use super::actor_cell::ActorCell;
 use crate::{
-    DistributedActor, Entry, Local, MethodInfo, Protocol,
+    DistributedActor, Entry, Local, MethodInfo, MethodTypes, Protocol,
     system::{FindProtocols, LocalActor, protocol::ProtocolSlot},
 };
 
@@ -36,12 +35,28 @@ impl<A: DistributedActor> Implementation<A> {
 
     /// Returns the entry of the protocol's method with this hash, if `A` implements that protocol.
     pub(crate) fn method(hash: u64) -> Option<&'static Entry<A>> {
-        Methods { next: &[], ..Self::methods() }.find(|entry| entry.info.hash() == hash)
+        for known in Self::all() {
+            if let Some(entry) = with_hash(known.downcast_ref::<Self>()?.methods, hash) {
+                return Some(entry);
+            }
+        }
+        None
     }
 
-    /// Returns the methods of `A`, and of all protocols that `A` implements.
-    pub(crate) fn methods() -> Methods<A> {
-        Methods { next: A::METHODS, more: Self::all() }
+    /// Returns the methods of `A`, and of all protocols that `A` implements. Written without the adapters of the
+    /// standard library, which take long to compile, because each type of actors has its own copy.
+    pub(crate) fn methods() -> Vec<(&'static MethodInfo, MethodTypes)> {
+        let mut methods = Vec::new();
+        let mut add = |entries: &[Entry<A>]| {
+            for entry in entries {
+                methods.push((entry.info, entry.types));
+            }
+        };
+        add(A::METHODS);
+        for known in Self::all() {
+            add(known.downcast_ref::<Self>().map_or(&[], |known| known.methods));
+        }
+        methods
     }
 
     /// Returns the actor as a boxed `Local` of the protocol with this type, if `A` implements it.
@@ -88,29 +103,6 @@ impl<A: DistributedActor> Implementation<A> {
 #[must_use]
 pub fn implements_protocols<A: DistributedActor>() -> bool {
     !Implementation::<A>::all().is_empty()
-}
-
-/// The methods of an actor. Written without the adapters of the standard library, which take long to compile, because
-/// each type of actors has its own copy.
-pub(crate) struct Methods<A: DistributedActor> {
-    next: &'static [Entry<A>],
-    more: &'static [AnyStatic],
-}
-
-impl<A: DistributedActor> Iterator for Methods<A> {
-    type Item = &'static Entry<A>;
-
-    fn next(&mut self) -> Option<Self::Item> {
-        loop {
-            if let Some((next, rest)) = self.next.split_first() {
-                self.next = rest;
-                return Some(next);
-            }
-            let (implementation, more) = self.more.split_first()?;
-            self.more = more;
-            self.next = implementation.downcast_ref::<Implementation<A>>()?.methods;
-        }
-    }
 }
 
 type AnyStatic = &'static (dyn Any + Send + Sync);
@@ -192,21 +184,10 @@ pub trait EmptySlot: Sized {
 
 impl<A, const NUMBER: usize> EmptySlot for &ImplSlot<A, NUMBER> {}
 
-impl<A: DistributedActor> fmt::Debug for Implementation<A> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("Implementation").field(&self.methods).finish()
-    }
-}
-
 /// An [`Implementation`] in the process-wide registry.
 #[doc(hidden)]
+#[derive(Debug)]
 pub struct RegisteredImplementation(pub &'static (dyn Any + Send + Sync));
-
-impl fmt::Debug for RegisteredImplementation {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("RegisteredImplementation")
-    }
-}
 
 inventory::collect!(RegisteredImplementation);
 
@@ -228,4 +209,8 @@ impl<A: DistributedActor> Local<A> {
 pub(crate) fn entry<A: DistributedActor>(method: &MethodInfo) -> Option<&'static Entry<A>> {
     let own = A::METHODS.get(method.position()).filter(|entry| entry.info.hash() == method.hash());
     own.or_else(|| Implementation::method(method.hash()))
+}
+
+pub(super) fn with_hash<A: DistributedActor>(entries: &[Entry<A>], hash: u64) -> Option<&Entry<A>> {
+    entries.iter().find(|entry| entry.info.hash() == hash)
 }

@@ -2,20 +2,17 @@
 
 use std::{any::Any, marker::PhantomData, sync::Arc, time::Instant};
 
-use actor_wire::now_or_never;
+use actor_wire::{drop_safely, now_or_never};
 
 use super::{delegating::Delegating, mailbox::MailboxItem};
 use crate::{
-    BoxFuture, CallScope, Callable, CancelToken, Context, DistributedActor, Method, MethodInfo, Protocol,
+    BoxFuture, CallScope, Callable, CancelToken, Context, DistributedActor, Method, MethodInfo, Protocol, SystemError,
     call::{
         parts::{CallParts, Purpose},
         reply_cell::ReplyReceiver,
-        result_to::{Receiver, ResultTo},
+        result_to::Receiver,
     },
-    system::{
-        self, Change, Envelope, Job, JobKind, Message, Open, Work,
-        method::{ReceiverOf, ResultToOf},
-    },
+    system::{self, Change, Envelope, Job, JobKind, Message, Open, Refused, Work, method::ReceiverOf},
 };
 
 impl<A: ?Sized + Callable> Envelope<A> {
@@ -70,6 +67,15 @@ impl<A: ?Sized + Callable> Envelope<A> {
         }
     }
 
+    /// Drops a job that did not run, and returns what its sender has to know.
+    #[cold]
+    pub(super) fn refused(mut self, error: SystemError) -> Refused {
+        let answer = self.take_answer();
+        // The arguments are user data.
+        drop_safely(self);
+        Refused { error, answer }
+    }
+
     /// Returns the job, or puts the message into one.
     pub(crate) fn into_job(self) -> Box<Job<A>> {
         match self {
@@ -85,6 +91,15 @@ impl<A: ?Sized + Callable> Envelope<A> {
         call.redirects = call.redirects.saturating_add(1);
         let redirects = call.redirects;
         (Self::Job(job), redirects)
+    }
+}
+
+impl Refused {
+    /// Passes the error to the receiver of the result.
+    pub(super) fn fail(self) {
+        if let Some(answer) = self.answer {
+            answer.fail(self.error);
+        }
     }
 }
 
@@ -112,9 +127,9 @@ impl<A: ?Sized + Callable> Job<A> {
         receiver: ReceiverOf<M, A>,
         call: Option<Box<CallParts>>,
     ) -> Box<Self> {
-        let (method, result_to) = (Some(M::INFO), ResultTo(receiver));
+        let method = Some(M::INFO);
         if M::DELEGATES {
-            let work = Delegating::<M, _, _>::new(args, result_to, M::INFO, call.as_deref());
+            let work = Delegating::<M, _, _>::new(args, receiver, M::INFO, call.as_deref());
             return Job::new(method, JobKind::Async, call, work);
         }
         let kind = match (M::INTERLEAVES, M::INFO.is_async()) {
@@ -122,7 +137,7 @@ impl<A: ?Sized + Callable> Job<A> {
             (false, true) => JobKind::Async,
             (false, false) => JobKind::Now,
         };
-        let work = Invocation::<M, _, _> { parts: Some((args, result_to)), method: PhantomData };
+        let work = Invocation::<M, _, _> { parts: Some((args, receiver)), method: PhantomData };
         Job::new(method, kind, call, work)
     }
 
@@ -150,11 +165,6 @@ impl<A: ?Sized + Callable> Job<A> {
     ) -> Box<Self> {
         let call = Some(CallParts::of_work(answer));
         Job::new(None, JobKind::Async, call, Later(Some(begin)))
-    }
-
-    /// Creates a job with nothing to do, for the rest of one that was refused.
-    pub(super) fn without_work(method: Option<&'static MethodInfo>, call: Option<Box<CallParts>>) -> Box<Self> {
-        Job::new(method, JobKind::Now, call, Nothing)
     }
 }
 
@@ -213,32 +223,32 @@ struct Invocation<M, Args, To> {
     method: PhantomData<fn() -> M>,
 }
 
-impl<M: Method<A>, A: ?Sized + Callable> Work<A> for Invocation<M, M::Args, ResultToOf<M, A>> {
+impl<M: Method<A>, A: ?Sized + Callable> Work<A> for Invocation<M, M::Args, ReceiverOf<M, A>> {
     #[inline]
     fn run(&mut self, actor: &mut A, context: &A::Context) {
         if const { !M::INFO.is_async() }
-            && let Some((args, result_to)) = self.parts.take()
+            && let Some((args, receiver)) = self.parts.take()
             && let Some(result) = now_or_never(M::invoke(actor, context, args))
         {
-            result_to.send(result);
+            receiver.send(result);
         }
     }
 
     fn begin<'a>(&mut self, actor: &'a mut A, context: &'a A::Context) -> BoxFuture<'a, ()> {
         if const { M::INFO.is_async() && !M::INTERLEAVES }
-            && let Some((args, result_to)) = self.parts.take()
+            && let Some((args, receiver)) = self.parts.take()
         {
-            return Box::pin(async move { result_to.send(M::invoke(actor, context, args).await) });
+            return Box::pin(async move { receiver.send(M::invoke(actor, context, args).await) });
         }
         Box::pin(std::future::ready(()))
     }
 
     fn share<'a>(&mut self, actor: &'a A, context: &'a A::Context) -> BoxFuture<'a, ()> {
         if M::INTERLEAVES
-            && let Some((args, result_to)) = self.parts.take()
+            && let Some((args, receiver)) = self.parts.take()
         {
             let method = M::invoke_shared(actor, context, args);
-            return Box::pin(async move { result_to.send(method.await) });
+            return Box::pin(async move { receiver.send(method.await) });
         }
         Box::pin(std::future::ready(()))
     }
@@ -251,10 +261,6 @@ impl<M: Method<A>, A: ?Sized + Callable> Work<A> for Invocation<M, M::Args, Resu
         Some(Box::new(self.parts.take()?.0))
     }
 }
-
-struct Nothing;
-
-impl<A: ?Sized + Callable> Work<A> for Nothing {}
 
 struct Now<F>(Option<F>);
 

@@ -8,8 +8,6 @@ use std::{
 
 use crate::{
     ActorSystem, AnyLocal, Callable, Local, WeakAnyLocal, WeakLocal,
-    call::enqueue::Stop,
-    lifecycle::ending::Ended,
     system::{AnyLocalActor, Ticket},
 };
 
@@ -42,12 +40,8 @@ impl<A: ?Sized + Callable> Local<A> {
         AnyLocal(self.0.clone())
     }
 
-    pub(crate) fn stop(&self) {
-        self.0.stop(Stop::AfterCurrent);
-    }
-
-    pub(crate) fn ended(&self) -> Ended {
-        self.0.ended()
+    pub(crate) fn untyped(&self) -> &dyn AnyLocalActor<A::System> {
+        &*self.0
     }
 }
 

@@ -8,6 +8,7 @@ pub(crate) mod activity;
 pub(crate) mod actor_cell;
 mod admission;
 pub(crate) mod any_local;
+mod cell_core;
 pub(crate) mod delegating;
 pub(crate) mod execute;
 pub(crate) mod held;

@@ -15,22 +15,23 @@ use super::{
     mailbox::LongRun,
 };
 use crate::{
-    ActorSystem, BoxFuture, CallScope, CancelToken, DeadLetter, DistributedActor, ErrorType, Measured, MethodInfo,
-    Outcome, SystemError, TraceParent,
+    ActorSystem, BoxFuture, CallScope, CancelToken, DistributedActor, ErrorType, Measured, MethodInfo, Outcome,
+    SystemError, TraceParent,
     call::{
         deadline::{Expiry, poll_expired},
+        enqueue::panicked,
         parts::CallParts,
         spans::{callee_span, note_failure},
         surroundings::{OpensScope, Surroundings, within},
         trace::spans_are_wanted,
     },
     catch_panic,
-    system::{AnyLocalActor, Job, report},
+    system::{AnyLocalActor, Job, Owner},
 };
 
 /// A job that has begun. It has to be [ended](Self::end).
 #[derive(Default)]
-pub(super) struct RunningJob {
+pub(crate) struct RunningJob {
     /// `None` for work that is not a method call.
     pub(super) method: Option<&'static MethodInfo>,
     /// `None` for a plain message, and while a method runs on its caller's task.
@@ -55,7 +56,7 @@ enum Time {
 }
 
 /// Why a job did not run to its end.
-pub(super) enum Interruption {
+pub(crate) enum Interruption {
     Panicked(Option<Box<str>>),
     GivenUp(SystemError),
     StoppedNow,
@@ -67,12 +68,40 @@ impl Interruption {
     pub(super) fn of(polled: Result<Poll<()>, Option<Box<str>>>) -> Poll<Result<(), Self>> {
         polled.map_or_else(|message| Poll::Ready(Err(Self::Panicked(message))), |polled| polled.map(Ok))
     }
+
+    /// Returns the error for the caller of the method with this name, and what it means for the actor.
+    pub(crate) fn split(self, method: &str) -> (SystemError, JobEnd) {
+        match self {
+            Self::GivenUp(error) => (error, JobEnd::Done),
+            Self::StoppedNow => (SystemError::ActorStopped { outcome: Outcome::Unknown }, JobEnd::StoppedNow),
+            Self::Panicked(message) => (panicked(method, message), JobEnd::Panicked),
+        }
+    }
+
+    /// Returns why the caller of a pending call no longer waits, if it does not. Otherwise the task is woken then.
+    pub(crate) fn of_caller(
+        call: &CallParts,
+        expiry: &mut Expiry,
+        system: &impl ActorSystem,
+        cx: &mut TaskContext<'_>,
+    ) -> Option<Self> {
+        if call.cancel.as_ref().is_some_and(|cancel| cancel.poll(cx.waker())) {
+            return Some(Self::GivenUp(SystemError::Cancelled));
+        }
+        let late = SystemError::Deadline { after: call.timeout, outcome: Outcome::Unknown };
+        poll_expired(expiry, system, call.deadline?, cx).is_ready().then_some(Self::GivenUp(late))
+    }
 }
 
 /// The deadline, trace and parent of a call.
 type Origin = (Option<Instant>, Option<TraceParent>, Option<CallScope>);
 
 impl RunningJob {
+    /// Creates the job of a constructor, which has no cell yet. It needs no [end](Self::end).
+    pub(crate) fn of_constructor(scope: CallScope, span: Option<tracing::Span>) -> Self {
+        Self { surroundings: Some(scope).into(), span: span.map(Box::new), ..Self::default() }
+    }
+
     /// Begins a job from the mailbox. Returns `None` if the call has expired or was cancelled.
     #[inline]
     pub(super) fn begin_queued<A: DistributedActor>(
@@ -114,7 +143,8 @@ impl RunningJob {
             && let Some(me) = cell.me.upgrade()
         {
             self.surroundings = match needs_scope {
-                true => Some(me.open_scope(method, deadline, trace, parent)).into(),
+                true => Some(CallScope::enter_method(me.open_call(method), me, method.name(), deadline, trace, parent))
+                    .into(),
                 false => Surroundings::unopened(me, method, deadline, parent),
             };
         }
@@ -122,7 +152,7 @@ impl RunningJob {
     }
 
     /// Returns the scope of the call, if others can descend from it.
-    pub(super) fn scope(&self) -> Option<&CallScope> {
+    pub(crate) fn scope(&self) -> Option<&CallScope> {
         self.surroundings.scope()
     }
 
@@ -134,7 +164,7 @@ impl RunningJob {
     ) -> Poll<Result<(), Interruption>> {
         let started = self.measured.map(|_| now());
         ErrorType::set_latest(None);
-        let polled = self.surround(cell.system(), run);
+        let polled = self.surround(&cell.system, run);
         if let Some((started, method)) = started.zip(self.method) {
             let elapsed = now().saturating_duration_since(started);
             cell.record_time(method, elapsed);
@@ -148,25 +178,58 @@ impl RunningJob {
         if let Some((method, scope)) = self.method.zip(self.scope()) {
             cell.leave(method, scope.call());
         }
-        let (error, end) = match ran {
-            Ok(()) => {
-                self.took(cell);
-                return JobEnd::Done;
-            }
-            Err(Interruption::GivenUp(error)) => (error, JobEnd::Done),
-            Err(Interruption::StoppedNow) => {
-                (SystemError::ActorStopped { outcome: Outcome::Unknown }, JobEnd::StoppedNow)
-            }
-            Err(Interruption::Panicked(message)) => {
-                (SystemError::Panicked { method: self.name().into(), message }, JobEnd::Panicked)
-            }
+        let Err(interruption) = ran else {
+            self.took(cell);
+            return JobEnd::Done;
         };
+        let (error, end) = interruption.split(self.method.map_or("when_local", MethodInfo::name));
         self.fail(cell, error);
         end
     }
 
-    fn name(&self) -> &'static str {
-        self.method.map_or("when_local", MethodInfo::name)
+    /// Polls the job's future, and drops it when it ends.
+    ///
+    /// `cut` returns why the job has to end early, if it has to. Unless the job `may_be_cut` already, it is called only
+    /// after the poll: most jobs end there, and need not have left their waker anywhere.
+    #[inline(always)]
+    pub(crate) fn poll(
+        &mut self,
+        system: &impl ActorSystem,
+        future: &mut Option<BoxFuture<'_, ()>>,
+        may_be_cut: bool,
+        mut cut: impl FnMut(&Self, &mut TaskContext<'_>) -> Option<Interruption>,
+        cx: &mut TaskContext<'_>,
+    ) -> Poll<Result<(), Interruption>> {
+        let mut interruption = if may_be_cut { cut(self, cx) } else { None };
+        if interruption.is_none() {
+            let Some(pending) = future else { return Poll::Ready(Ok(())) };
+            ErrorType::set_latest(None);
+            match self.surround(system, || pending.as_mut().poll(cx)) {
+                Ok(Poll::Ready(())) => {
+                    // A future that has ended holds nothing of the user's.
+                    *future = None;
+                    return Poll::Ready(Ok(()));
+                }
+                Ok(Poll::Pending) if may_be_cut => {}
+                Ok(Poll::Pending) => interruption = cut(self, cx),
+                Err(message) => interruption = Some(Interruption::Panicked(message)),
+            }
+        }
+        let Some(interruption) = interruption else { return Poll::Pending };
+        Poll::Ready(Err(match (interruption, self.drop_future(system, future)) {
+            (Interruption::GivenUp(_) | Interruption::StoppedNow, Err(message)) => Interruption::Panicked(message),
+            (interruption, _) => interruption,
+        }))
+    }
+
+    /// Drops the job's future. If the method was cancelled half-way, its locals are dropped now, as if it had returned.
+    fn drop_future(
+        &mut self,
+        system: &impl ActorSystem,
+        future: &mut Option<BoxFuture<'_, ()>>,
+    ) -> Result<(), Option<Box<str>>> {
+        let future = future.take();
+        self.surround(system, || drop(future))
     }
 
     /// Runs `run` as a part of the call.
@@ -186,7 +249,7 @@ impl RunningJob {
         self.time = Time::Since(since);
         let run = LongRun { method: self.method, since: Some(since), parent: self.surroundings.parent().cloned() };
         self.long = Some(cell.begin_long(run));
-        self.set_waiting(cell.system(), true);
+        self.set_waiting(&cell.system, true);
     }
 
     fn set_waiting(&self, system: &impl ActorSystem, is_waiting: bool) {
@@ -199,7 +262,7 @@ impl RunningJob {
     fn took<S: ActorSystem>(&mut self, cell: &dyn AnyLocalActor<S>) {
         if let Some(number) = self.long.take() {
             cell.end_long(number);
-            self.set_waiting(cell.system(), false);
+            self.set_waiting(&cell.system, false);
         }
         let (Some(method), Some(measured)) = (self.method, self.measured) else { return };
         let elapsed = match self.time {
@@ -207,7 +270,7 @@ impl RunningJob {
             Time::Since(since) => now().saturating_duration_since(since),
             Time::Took(elapsed) => elapsed,
         };
-        if let Some(statistics) = cell.system().statistics() {
+        if let Some(statistics) = cell.system.statistics() {
             statistics.method_took(method, elapsed, measured);
         }
     }
@@ -222,7 +285,7 @@ impl RunningJob {
         }
         match self.call.take().and_then(|call| call.answer) {
             Some(answer) => answer.fail(error),
-            None => report(cell.system(), DeadLetter::new(cell.name(), self.name(), error)),
+            None => cell.dead_letter(self.method, error),
         }
     }
 }
@@ -248,68 +311,31 @@ impl<S: ActorSystem> PendingJob<S> {
 
     /// Polls the job, and drops its future when it ends. `is_alone` makes it watch for requests to stop the actor.
     pub(super) fn poll(&mut self, is_alone: bool, cx: &mut TaskContext<'_>) -> Poll<Result<(), Interruption>> {
-        // Most jobs end at this poll, and need not have left their waker anywhere.
-        let cancel = self.job.call.as_ref().and_then(|call| call.cancel.as_ref());
-        let may_be_cut =
-            self.expiry.is_some() || self.cell.is_stopping() || cancel.is_some_and(CancelToken::is_cancelled);
-        if may_be_cut && let Some(cut) = self.cut(is_alone, cx) {
-            return Poll::Ready(self.drop_future(Err(cut)));
-        }
-        let Some(future) = &mut self.future else { return Poll::Ready(Ok(())) };
-        ErrorType::set_latest(None);
-        match self.job.surround(self.cell.system(), || future.as_mut().poll(cx)) {
-            Ok(Poll::Pending) => {
-                if !may_be_cut && let Some(cut) = self.cut(is_alone, cx) {
-                    return Poll::Ready(self.drop_future(Err(cut)));
-                }
-                if self.job.long.is_none() {
-                    self.job.takes_long(&*self.cell);
-                }
-                Poll::Pending
+        let Self { cell, job, future, expiry } = self;
+        let cancel = job.call.as_ref().and_then(|call| call.cancel.as_ref());
+        let may_be_cut = expiry.is_some() || cell.is_stopping() || cancel.is_some_and(CancelToken::is_cancelled);
+        let cut = |job: &RunningJob, cx: &mut TaskContext<'_>| {
+            if is_alone && cell.poll_stop_now(cx.waker()) {
+                return Some(Interruption::StoppedNow);
             }
-            Ok(Poll::Ready(())) => {
-                // A future that has ended holds nothing of the user's.
-                self.future = None;
-                Poll::Ready(Ok(()))
-            }
-            Err(message) => Poll::Ready(self.drop_future(Err(Interruption::Panicked(message)))),
+            // Only a call from another node can end early, and only if its method does not always run to completion.
+            let completes = |method: &MethodInfo| {
+                method.completes() || (method.is_exclusive() && cell.owner().is_some_and(Owner::sees_jobs))
+            };
+            let call = job.call.as_ref().filter(|call| call.cancel.is_some() && !job.method.is_some_and(completes))?;
+            Interruption::of_caller(call, expiry, &cell.system, cx)
+        };
+        let polled = job.poll(&cell.system, future, may_be_cut, cut, cx);
+        if polled.is_pending() && job.long.is_none() {
+            job.takes_long(&**cell);
         }
-    }
-
-    /// Drops the job's future. If the method was cancelled half-way, its locals are dropped now, as if it had returned.
-    fn drop_future(&mut self, ran: Result<(), Interruption>) -> Result<(), Interruption> {
-        let future = self.future.take();
-        match (ran, self.job.surround(self.cell.system(), || drop(future))) {
-            (Err(Interruption::GivenUp(_) | Interruption::StoppedNow), Err(message)) => {
-                Err(Interruption::Panicked(message))
-            }
-            (ran, _) => ran,
-        }
-    }
-
-    /// Returns why the job has to end early, if it has to.
-    fn cut(&mut self, is_alone: bool, cx: &mut TaskContext<'_>) -> Option<Interruption> {
-        if is_alone && self.cell.poll_stop_now(cx.waker()) {
-            return Some(Interruption::StoppedNow);
-        }
-        // Only a call from another node can end early, and only if its method does not always run to completion.
-        let call = self.job.call.as_ref()?;
-        let completes =
-            |method: &MethodInfo| method.completes() || (method.is_exclusive() && self.cell.owner().is_some());
-        let cancel = call.cancel.as_ref().filter(|_| !self.job.method.is_some_and(completes))?;
-        if cancel.poll(cx.waker()) {
-            return Some(Interruption::GivenUp(SystemError::Cancelled));
-        }
-        let late = SystemError::Deadline { after: call.timeout, outcome: Outcome::Unknown };
-        poll_expired(&mut self.expiry, self.cell.system(), call.deadline?, cx)
-            .is_ready()
-            .then_some(Interruption::GivenUp(late))
+        polled
     }
 
     /// Ends the job if it is pending. A panic while its locals are dropped is reported, but changes nothing.
     pub(super) fn abandon(&mut self) {
         if self.future.is_some() {
-            drop(self.drop_future(Ok(())));
+            drop(self.job.drop_future(&self.cell.system, &mut self.future));
             self.job.end(&*self.cell, Err(Interruption::StoppedNow));
         }
     }

@@ -268,7 +268,7 @@ async fn call_here<M: Method<A>, A: ?Sized + Callable>(
     opened: Opened,
 ) -> CallResult<M, A> {
     let failed = |error: SystemError| CallError::System(error.into());
-    let (system, deadline, timeout) = (local.0.system(), opened.deadline.unwrap_or_else(now), opened.timeout);
+    let (system, deadline, timeout) = (&local.0.system, opened.deadline.unwrap_or_else(now), opened.timeout);
     let cell = Arc::new(ReplyCell::<Bytes, Never, SystemError>::new());
     let reply_to = cell.clone();
     let once = OnceReply::new(id, move |result| reply_to.fill(result.map_err(CallError::System)));

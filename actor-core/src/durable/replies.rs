@@ -156,7 +156,7 @@ impl<A: DistributedActor> Local<A> {
         result: &StoredValues,
         is_next: impl FnOnce() -> bool + Send + 'static,
     ) -> Result<BoxFuture<'static, Result<(), SystemError>>, SystemError> {
-        let run = ReplyEntry::<A>::prepare(own, result, &DecodeContext::new(self.0.system().clone()))?;
+        let run = ReplyEntry::<A>::prepare(own, result, &DecodeContext::new(self.0.system.clone()))?;
         let key = self.cell().and_then(|cell| Stored::of(&cell)?.storage.key()).unwrap_or_default();
         let cell = Arc::new(ReplyCell::<(), Never, SystemError>::new());
         let reply_to = cell.clone();

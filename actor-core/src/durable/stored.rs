@@ -23,7 +23,7 @@ use super::{
 };
 use crate::{
     ActorSystem, BoxFuture, Context, DecodeContext, DistributedActor, Exit, ExitReason, IdOf, Local, MethodInfo, Never,
-    OnceReply, Outcome, Presence, SystemError, WeakLocal,
+    OnceReply, Outcome, Presence, SpawnOptions, SystemError, WeakLocal,
     call::surroundings::as_unloading,
     call::{
         enqueue::Stop,
@@ -32,8 +32,7 @@ use crate::{
     },
     cell::actor_cell::{ActorCell, CellState, JobEnd, PendingMethod, StateOwner},
     lifecycle::hooks,
-    system::Owner,
-    system::{Envelope, Job, LocalActor, Work},
+    system::{AnyLocalActor, CellCore, Envelope, Job, LocalActor, Owner, Work},
 };
 
 /// Creates an actor whose state is kept in a store. The state is loaded with the first call.
@@ -49,10 +48,11 @@ pub fn spawn_stored<A: DistributedActor>(system: &A::System, id: IdOf<A>, storag
             is_unstarted: AtomicBool::new(false),
             phase: Mutex::new(Phase::Unloaded),
         };
-        ActorCell::vacant(me.clone(), id, system.unguarded(), Box::new(stored))
+        let core = CellCore::new(id, system.unguarded());
+        ActorCell::new(me.clone(), core, None, SpawnOptions::new(), Some(Arc::new(stored)))
     });
     let local = Local(cell as Arc<dyn LocalActor<A>>);
-    local.0.system().actor_ready::<A>(local.0.id(), local.downgrade());
+    local.0.system.actor_ready::<A>(&local.0.id, local.downgrade());
     local
 }
 
@@ -93,8 +93,20 @@ impl<A: DistributedActor> Stored<A> {
 }
 
 impl<A: DistributedActor> Owner for Stored<A> {
-    fn presence(&self) -> &Arc<Presence> {
-        &self.presence
+    fn may_return(&self) -> bool {
+        true
+    }
+
+    fn is_supervised(&self) -> bool {
+        true
+    }
+
+    fn sees_jobs(&self) -> bool {
+        true
+    }
+
+    fn presence(&self) -> Option<&Arc<Presence>> {
+        Some(&self.presence)
     }
 }
 
@@ -146,7 +158,7 @@ impl<A: DistributedActor> StateOwner<A> for Stored<A> {
         as_unloading(|| CellState::end(state));
     }
 
-    fn state_has_ended(&self, cell: &ActorCell<A>, reason: &ExitReason) {
+    fn state_has_ended(&self, cell: &ActorCell<A>, reason: &ExitReason) -> bool {
         // Makes jobs wait, however the state has ended.
         cell.mailbox.stop(Stop::AfterCurrent);
         if !self.presence.is_here() {
@@ -161,6 +173,7 @@ impl<A: DistributedActor> StateOwner<A> for Stored<A> {
             refuse_all(cell, &SystemError::StartFailed { why: reason.to_string().into() });
         }
         self.state_is_needed(cell);
+        true
     }
 }
 
@@ -252,10 +265,6 @@ async fn load<A: DistributedActor>(mut loading: Loading<A>) {
             context.is_unstarted = is_unstarted;
             stored.is_unstarted.store(is_unstarted, Ordering::Relaxed);
             *stored.phase() = Phase::Loaded;
-            if let Some(restart_state) = cell.restart_state() {
-                restart_state.occupy();
-            }
-            cell.mailbox.revive();
             cell.occupy(
                 CellState::new(actor, context),
                 (A::HAS_ON_START && !is_unstarted).then(|| hooks::start().into()),

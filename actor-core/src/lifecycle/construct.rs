@@ -1,22 +1,20 @@
 //! Runs constructors, for callers on this node or another one.
 
-use std::{any::Any, fmt, future::poll_fn, pin::pin, sync::Arc, task::Poll, time::Duration};
+use std::{any::Any, fmt, future::poll_fn, mem, sync::Arc, time::Duration};
 
-use actor_wire::{after, decode_arguments, now, now_or_never};
+use actor_wire::{OnDrop, after, decode_arguments, now, now_or_never};
 
-use super::{context::panicked_in, options::SpawnOptions, spawn::UnstartedActor};
+use super::{context::panicked_in, hooks, options::SpawnOptions, spawn::UnstartedActor};
 use crate::{
     ActorIdentity, ActorRef, ActorSystem, AnyLocal, BoxFuture, CallError, CallScope, CancelToken, Constructor, Context,
     DecoderOf, DistributedActor, ExitReason, FailureOf, HandlerOf, IncomingCall, MethodInfo, MethodTypes, Outcome,
     Reply, ResultHandler, SystemError, Terminated,
     call::{
-        parts::Opened,
+        parts::{CallParts, Opened},
         scope::Named,
         spans::callee_span,
-        surroundings::{Surroundings, within},
     },
-    catch_panic,
-    lifecycle::hooks,
+    cell::running_job::{Interruption, RunningJob},
     scheduler::{
         estimate::{Estimates, RunMode},
         round::free_thread,
@@ -97,13 +95,8 @@ impl<S: ActorSystem> fmt::Debug for ConstructorEntry<S> {
 
 /// A constructor in the process-wide registry: the [`ConstructorEntry`] for its actor's system.
 #[doc(hidden)]
+#[derive(Debug)]
 pub struct RegisteredConstructor(pub &'static (dyn Any + Send + Sync));
-
-impl fmt::Debug for RegisteredConstructor {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("RegisteredConstructor")
-    }
-}
 
 inventory::collect!(RegisteredConstructor);
 
@@ -121,16 +114,10 @@ impl Pace {
     pub fn new() -> Self {
         Self::default()
     }
-
-    fn record(&self, elapsed: Duration) {
-        self.0.record(0, 1, elapsed);
-    }
 }
 
 /// The result of starting an actor.
 pub type Started<A, E> = Result<ActorRef<A>, CallError<E, FailureOf<A>>>;
-
-pub(crate) type Building<A, E> = BoxFuture<'static, Result<(A, Context<A>), CallError<E, FailureOf<A>>>>;
 
 /// Runs `M` for a caller on another node. It gets a task of its own unless it has proved short.
 pub(crate) fn construct<A: DistributedActor, M: Constructor<A>>(
@@ -154,10 +141,11 @@ pub(crate) fn construct<A: DistributedActor, M: Constructor<A>>(
     let limit = system.settings().call_timeout_max;
     opened.deadline.get_or_insert_with(|| after(limit));
     let mode = pace.0.judge(0, system.settings().inline_time_max);
-    let measured = (mode != RunMode::Inline).then(|| pace.clone());
     let cancel = CancelToken::new();
-    let cancelled = cancel.clone();
-    let making = make::<A, M>(system.clone(), args, opened, Some(cancel.clone()), measured);
+    let mut construction = Construction::of::<M>(args, opened);
+    construction.call.parts.cancel = Some(cancel.clone());
+    construction.call.pace = (mode != RunMode::Inline).then(|| pace.clone());
+    let (making, cancelled) = (construction.spawn(system.clone()), cancel.clone());
     let mut task: BoxFuture<'static, ()> = Box::pin(async move {
         let made = making.await.and_then(|made| match made {
             Ok(_) if cancelled.is_cancelled() => Err(SystemError::Cancelled),
@@ -186,190 +174,136 @@ fn keep_made<A: DistributedActor>(actor: &ActorRef<A>, keep: Keep<A::System>) ->
     }
 }
 
-/// Runs `M` for a caller on this node, which polls it.
-pub(crate) fn construct_here<A: DistributedActor, M: Constructor<A>>(
-    system: &A::System,
-    decoder: DecoderOf<A>,
-    opened: Opened,
-) -> BoxFuture<'static, Started<A, M::Error>> {
-    let system = system.clone();
-    Box::pin(async move {
-        let failed = |error: SystemError| CallError::System(error.into());
-        let (args, _) = decode_arguments::<M::Args, _>(M::INFO, decoder).map_err(failed)?;
-        make::<A, M>(system, args, opened, None, None).await.map_err(failed)?.map_err(CallError::Actor)
-    })
+/// The call of a constructor, or of a function that stands for one.
+pub(super) struct Construction<A: DistributedActor, E> {
+    make: Make<A, E>,
+    call: ConstructorCall,
 }
 
-/// Runs `M` for an actor with this context, and returns the context with the actor.
-pub(crate) fn build_here<A: DistributedActor, M: Constructor<A>>(
-    decoder: DecoderOf<A>,
-    opened: Opened,
-    mut context: Context<A>,
-) -> Building<A, M::Error> {
-    Box::pin(async move {
-        let failed = |error: SystemError| CallError::System(error.into());
-        let (args, _) = decode_arguments::<M::Args, _>(M::INFO, decoder).map_err(failed)?;
-        let built = build::<A, M>(&mut context, args, opened, None, None).await.map_err(failed)?;
-        Ok((built.map_err(CallError::Actor)?, context))
-    })
+/// Makes the actor, and leaves the result in its second argument.
+type Make<A, E> = Box<dyn for<'a> FnOnce(&'a Context<A>, &'a mut Option<Result<A, E>>) -> BoxFuture<'a, ()> + Send>;
+
+/// What a constructor has returned, unless it has not run to its end.
+type Made<T, E> = Result<Result<T, E>, SystemError>;
+
+/// Returns the result of a construction as its caller on this node gets it.
+pub(super) fn for_caller<T, E, F: From<SystemError>>(made: Made<T, E>) -> Result<T, CallError<E, F>> {
+    made.map_err(F::from)?.map_err(CallError::Actor)
 }
 
-/// Runs a function instead of a constructor, and returns the context with the actor. Errors show `name` in place of a
-/// constructor's name.
-pub(super) fn build_with<A: DistributedActor, E: Send + 'static>(
-    name: &'static str,
-    make: BoxFuture<'static, Result<A, E>>,
-    opened: Opened,
-    mut context: Context<A>,
-) -> Building<A, E> {
-    Box::pin(async move {
-        let failed = |error: SystemError| CallError::System(error.into());
-        let span = tracing::Span::none();
-        let built = run_constructor(&mut context, name, span, opened, None, None, |_| make).await.map_err(failed)?;
-        Ok((built.map_err(CallError::Actor)?, context))
-    })
-}
-
-/// Runs `M` and spawns the actor that it makes, or returns its error. Ends early if it is cancelled, or at its
-/// deadline. `pace` records the time up to the end of `M` or its first await.
-async fn make<A: DistributedActor, M: Constructor<A>>(
-    system: A::System,
-    args: M::Args,
-    opened: Opened,
-    cancel: Option<CancelToken>,
-    pace: Option<Pace>,
-) -> Result<Result<ActorRef<A>, M::Error>, SystemError> {
-    let (deadline, timeout) = (opened.deadline, opened.timeout);
-    let mut unstarted = UnstartedActor::<A>::new(&system);
-    let actor = match build::<A, M>(&mut unstarted.context, args, opened, cancel.as_ref(), pace).await? {
-        Ok(actor) => unstarted.spawn(actor, SpawnOptions::new()),
-        Err(error) => return Ok(Err(error)),
-    };
-    if A::HAS_ON_START {
-        let late = SystemError::Deadline { after: timeout, outcome: Outcome::Unknown };
-        let expiry = system.sleep_until(deadline.unwrap_or_else(|| after(timeout)));
-        started(&actor, cancel, expiry, late).await?;
+impl<A: DistributedActor, E: Send + 'static> Construction<A, E> {
+    pub(super) fn of<M: Constructor<A, Error = E>>(args: M::Args, opened: Opened) -> Self {
+        let make: Make<A, E> =
+            Box::new(|context, made| Box::pin(async move { *made = Some(M::construct(context, args).await) }));
+        Self { make, call: ConstructorCall::new(M::INFO.name(), Some(M::INFO), opened) }
     }
-    Ok(Ok(actor))
-}
 
-/// Runs `M`, and returns the value that it makes or its own error.
-async fn build<A: DistributedActor, M: Constructor<A>>(
-    context: &mut Context<A>,
-    args: M::Args,
-    opened: Opened,
-    cancel: Option<&CancelToken>,
-    pace: Option<Pace>,
-) -> Result<Result<A, M::Error>, SystemError> {
-    let trace = opened.trace;
-    let span = callee_span(context.system().settings(), M::INFO, context.id(), opened.parent.as_ref(), || trace)
-        .unwrap_or_else(tracing::Span::none);
-    run_constructor(context, M::INFO.name(), span, opened, cancel, pace, |context| {
-        Box::pin(async move { M::construct(context, args).await })
-    })
-    .await
-}
-
-/// Polls what `construct` returns until its deadline, and contains its panics.
-async fn run_constructor<A: DistributedActor, E>(
-    context: &mut Context<A>,
-    name: &'static str,
-    span: tracing::Span,
-    opened: Opened,
-    cancel: Option<&CancelToken>,
-    mut pace: Option<Pace>,
-    construct: impl for<'a> FnOnce(&'a Context<A>) -> BoxFuture<'a, Result<A, E>>,
-) -> Result<Result<A, E>, SystemError> {
-    let Opened { deadline, timeout, parent, trace } = opened;
-    let deadline = deadline.unwrap_or_else(|| after(timeout));
-    if deadline <= now() {
-        return Err(SystemError::Deadline { after: timeout, outcome: Outcome::NotExecuted });
+    /// Creates the call of a function. Errors show `name` in place of a constructor's name.
+    pub(super) fn with(name: &'static str, function: BoxFuture<'static, Result<A, E>>, opened: Opened) -> Self {
+        let make: Make<A, E> = Box::new(|_, made| Box::pin(async move { *made = Some(function.await) }));
+        Self { make, call: ConstructorCall::new(name, None, opened) }
     }
-    let (id, system) = (context.id().clone(), context.system().clone());
-    let call = system.mint_call_id();
-    let scope = Some(CallScope::enter_method(call, Arc::new(FutureActor(id)), name, Some(deadline), trace, parent));
-    context.scope.clone_from(&scope);
-    let mut scope: Surroundings = scope.into();
-    let panicked = |message| SystemError::Panicked { method: name.into(), message };
-    let made = {
-        let mut future = Some(construct(context));
-        let mut expiry = None;
-        let made = poll_fn(|cx| {
-            if cancel.is_some_and(|cancel| cancel.poll(cx.waker())) {
-                return Poll::Ready(Err(SystemError::Cancelled));
-            }
-            let Some(future) = &mut future else { return Poll::Pending };
-            let pace = pace.take().map(|pace| {
+
+    pub(super) fn timeout(&self) -> Duration {
+        self.call.parts.timeout
+    }
+
+    /// Makes the state of an actor with this context. Ends early if it is cancelled, or at its deadline.
+    pub(super) async fn build(mut self, context: &mut Context<A>) -> Made<A, E> {
+        let job = self.call.begin(&context.system, &context.id)?;
+        context.scope = job.scope().cloned();
+        let mut made = None;
+        let ran = self.call.run(&context.system, job, (self.make)(context, &mut made)).await;
+        context.scope = None;
+        ran.and(made.ok_or(SystemError::Cancelled))
+    }
+
+    /// Makes an actor, spawns it, and waits until it has started. Stops it if the caller gives up waiting.
+    pub(super) async fn spawn(self, system: A::System) -> Made<ActorRef<A>, E> {
+        let (mut unstarted, mut call) = (UnstartedActor::<A>::new(&system), self.call.rest());
+        let actor = match self.build(&mut unstarted.context).await? {
+            Ok(actor) => unstarted.spawn(actor, SpawnOptions::new()),
+            Err(error) => return Ok(Err(error)),
+        };
+        if !A::HAS_ON_START {
+            return Ok(Ok(actor));
+        }
+        let (unless_started, mut is_alive) = (OnDrop(|| drop(actor.stop())), false);
+        let started = Box::pin(async { is_alive = actor.when_local(|_| ()).await.is_some() });
+        call.run(&system, RunningJob::default(), started).await?;
+        mem::forget(unless_started);
+        if is_alive {
+            return Ok(Ok(actor));
+        }
+        let why = match actor.terminated().await {
+            // The reference was not handed out yet, so no call can have panicked: it was the start.
+            Terminated::Panicked => panicked_in(hooks::ON_START),
+            how => ExitReason::from(&how),
+        };
+        Err(SystemError::StartFailed { why: why.to_string().into() })
+    }
+}
+
+/// The part of a [`Construction`] that does not depend on the actor's type.
+struct ConstructorCall {
+    name: &'static str,
+    /// `None` for a function, which has no span.
+    info: Option<&'static MethodInfo>,
+    parts: CallParts,
+    /// Records the time up to the constructor's end or its first await.
+    pace: Option<Pace>,
+}
+
+impl ConstructorCall {
+    fn new(name: &'static str, info: Option<&'static MethodInfo>, opened: Opened) -> Self {
+        let Opened { deadline, timeout, parent, trace } = opened;
+        let deadline = deadline.or_else(|| Some(after(timeout)));
+        Self { name, info, parts: CallParts { deadline, timeout, parent, trace, ..CallParts::default() }, pace: None }
+    }
+
+    /// Returns what is left of the call once the constructor has ended.
+    fn rest(&self) -> Self {
+        let CallParts { deadline, timeout, .. } = self.parts;
+        let parts = CallParts { deadline, timeout, cancel: self.parts.cancel.clone(), ..CallParts::default() };
+        Self { parts, pace: None, ..*self }
+    }
+
+    fn begin<S: ActorSystem>(&self, system: &S, id: &S::ActorId) -> Result<RunningJob, SystemError> {
+        let (CallParts { deadline, timeout, trace, .. }, parent) = (&self.parts, self.parts.parent.clone());
+        let span = self.info.and_then(|info| callee_span(system.settings(), info, id, parent.as_ref(), || *trace));
+        if deadline.is_some_and(|deadline| deadline <= now()) {
+            return Err(SystemError::Deadline { after: *timeout, outcome: Outcome::NotExecuted });
+        }
+        let actor = Arc::new(FutureActor(id.clone()));
+        let scope = CallScope::enter_method(system.mint_call_id(), actor, self.name, *deadline, *trace, parent);
+        Ok(RunningJob::of_constructor(scope, span))
+    }
+
+    /// Polls `future` as `job`, until it has ended or its caller gives up.
+    async fn run<S: ActorSystem>(
+        &mut self,
+        system: &S,
+        mut job: RunningJob,
+        future: BoxFuture<'_, ()>,
+    ) -> Result<(), SystemError> {
+        let (Self { name, parts, pace, .. }, mut future, mut expiry) = (self, Some(future), None);
+        let ran = poll_fn(|cx| {
+            let is_cancelled = parts.cancel.as_ref().is_some_and(CancelToken::is_cancelled);
+            let measured = pace.take().filter(|_| !is_cancelled).map(|pace| {
                 if workers() > 1 {
-                    free_thread(&system);
+                    free_thread(system);
                 }
                 (pace, now())
             });
-            let polled = span.in_scope(|| within(&mut scope, || catch_panic(|| future.as_mut().poll(cx))));
-            if let Some((pace, began)) = pace {
-                pace.record(now().saturating_duration_since(began));
+            let cut = |_: &_, cx: &mut std::task::Context<'_>| Interruption::of_caller(parts, &mut expiry, system, cx);
+            let polled = job.poll(system, &mut future, is_cancelled, cut, cx);
+            if let Some((Pace(estimates), began)) = measured {
+                estimates.record(0, 1, now().saturating_duration_since(began));
             }
-            match polled {
-                Ok(Poll::Ready(made)) => return Poll::Ready(Ok(made)),
-                Ok(Poll::Pending) => {}
-                Err(message) => return Poll::Ready(Err(panicked(message))),
-            }
-            let expiry = expiry.get_or_insert_with(|| system.sleep_until(deadline));
-            let late = SystemError::Deadline { after: timeout, outcome: Outcome::Unknown };
-            expiry.as_mut().poll(cx).map(|()| Err(late))
-        })
-        .await;
-        // If the constructor was cancelled half-way, its locals are dropped now, as if it had returned.
-        let dropped = span.in_scope(|| within(&mut scope, || catch_panic(|| future = None)));
-        match dropped {
-            Ok(()) => made,
-            Err(message) => made.and_then(|_| Err(panicked(message))),
-        }
-    };
-    context.scope = None;
-    made
-}
-
-/// Waits until the actor has started. Stops it if the caller gives up waiting.
-async fn started<A: DistributedActor>(
-    actor: &ActorRef<A>,
-    cancel: Option<CancelToken>,
-    mut expiry: BoxFuture<'static, ()>,
-    late: SystemError,
-) -> Result<(), SystemError> {
-    /// Stops the actor on drop, unless it has started.
-    struct StopUnlessStarted<'a, A: DistributedActor>(Option<&'a ActorRef<A>>);
-    impl<A: DistributedActor> Drop for StopUnlessStarted<'_, A> {
-        fn drop(&mut self) {
-            if let Some(actor) = self.0 {
-                drop(actor.stop());
-            }
-        }
+            polled
+        });
+        ran.await.map_err(|interruption| interruption.split(name).0)
     }
-
-    let mut stop = StopUnlessStarted(Some(actor));
-    let mut late = Some(late);
-    let mut started = pin!(actor.when_local(|_| ()));
-    let is_alive = poll_fn(|cx| {
-        if cancel.as_ref().is_some_and(|cancel| cancel.poll(cx.waker())) {
-            return Poll::Ready(Err(SystemError::Cancelled));
-        }
-        if let Poll::Ready(started) = started.as_mut().poll(cx) {
-            return Poll::Ready(Ok(started.is_some()));
-        }
-        expiry.as_mut().poll(cx).map(|()| Err(late.take().unwrap_or(SystemError::Cancelled)))
-    })
-    .await?;
-    stop.0 = None;
-    if is_alive {
-        return Ok(());
-    }
-    let why = match actor.terminated().await {
-        // The reference was not handed out yet, so no call can have panicked: it was the start.
-        Terminated::Panicked if A::HAS_ON_START => panicked_in(hooks::ON_START),
-        how => ExitReason::from(&how),
-    };
-    Err(SystemError::StartFailed { why: why.to_string().into() })
 }
 
 /// Names an actor that is being made.

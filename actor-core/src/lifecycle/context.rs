@@ -11,7 +11,7 @@ use actor_wire::lock;
 
 use crate::{
     ActorRef, ActorSystem, AnyLocal, CallScope, Callable, CancelToken, Context, Exit, ExitReason, IdOf, Local,
-    MethodInfo, NodeId, Peer, Target, Termination, TraceParent, WeakLocal, system::SharedContext,
+    MethodInfo, NodeId, Peer, Target, Termination, TraceParent, WeakLocal, call::enqueue::Stop, system::SharedContext,
 };
 
 impl<A: ?Sized + Callable> Context<A> {
@@ -38,18 +38,14 @@ impl<A: ?Sized + Callable> Context<A> {
     /// Creates the context of one of several interleaved calls, or of the actor's main work. It has its own scope and
     /// shares everything else.
     pub(crate) fn for_call(&self, scope: Option<CallScope>) -> Self {
-        let shared = self.shared.get_or_init(Arc::default).clone();
-        let (system, id, me) = (self.system.clone(), self.id.clone(), self.me.clone());
-        Self {
-            system,
-            id,
-            me,
-            scope,
-            shared: OnceLock::from(shared),
-            is_own: false,
-            can_move: self.can_move,
-            is_unstarted: false,
-        }
+        let mut context = Self::new(self.system.clone(), self.id.clone(), self.me.clone());
+        (context.scope, context.shared) = (scope, OnceLock::from(self.shared().clone()));
+        (context.is_own, context.can_move) = (false, self.can_move);
+        context
+    }
+
+    fn shared(&self) -> &Arc<SharedContext<A::System>> {
+        self.shared.get_or_init(Arc::default)
     }
 
     pub(crate) fn has_children(&self) -> bool {
@@ -58,7 +54,7 @@ impl<A: ?Sized + Callable> Context<A> {
 
     /// Keeps a child actor alive for as long as this one lives.
     pub(crate) fn keep_child(&self, child: AnyLocal<A::System>) {
-        let mut children = lock(&self.shared.get_or_init(Arc::default).children);
+        let mut children = lock(&self.shared().children);
         children.retain(|child| !child.0.has_ended());
         children.push(child);
     }
@@ -73,13 +69,13 @@ impl<A: ?Sized + Callable> Context<A> {
     pub(crate) fn end(&self, reason: ExitReason) {
         self.note_exit(reason);
         if let Some(me) = self.me.upgrade() {
-            me.0.stop_itself();
+            me.0.stop_itself(Stop::AfterCurrent);
         }
     }
 
     /// Records the exit reason, unless there already is one.
     pub(crate) fn note_exit(&self, reason: ExitReason) {
-        lock(&self.shared.get_or_init(Arc::default).exit).get_or_insert(reason);
+        lock(&self.shared().exit).get_or_insert(reason);
     }
 
     /// Returns the last value passed to `want_restart`.
@@ -91,13 +87,13 @@ impl<A: ?Sized + Callable> Context<A> {
     #[cold]
     pub(crate) fn panicked(&self, method: Option<&'static MethodInfo>, text: Option<&str>) {
         let text = if self.system.settings().send_panic_text { text } else { None };
-        self.shared.get_or_init(Arc::default).panicked(method, text);
+        self.shared().panicked(method, text);
     }
 
     /// Records that a hook panics. A hook is not called like a method, so `panicked` has no name to report afterwards.
     #[cold]
     pub(crate) fn panics_in(&self, hook: &'static str) {
-        *lock(&self.shared.get_or_init(Arc::default).exit) = Some(panicked_in(hook));
+        *lock(&self.shared().exit) = Some(panicked_in(hook));
     }
 
     pub(crate) fn me(&self) -> WeakLocal<A> {
@@ -106,7 +102,7 @@ impl<A: ?Sized + Callable> Context<A> {
 
     /// Keeps a token, and cancels it when the actor ends.
     pub(crate) fn keep_token(&self, token: CancelToken) {
-        let mut tokens = lock(&self.shared.get_or_init(Arc::default).tokens);
+        let mut tokens = lock(&self.shared().tokens);
         // The main work has a context of its own, which it may still use while the state ends.
         let Some(tokens) = &mut *tokens else { return token.cancel() };
         tokens.retain(|token| !token.is_cancelled());
@@ -116,11 +112,7 @@ impl<A: ?Sized + Callable> Context<A> {
     /// Returns a mark of the actor's current state. The mailbox survives a restart, so work that a state has queued for
     /// itself has to check that the state is still there.
     pub(crate) fn state_mark(&self) -> StateMark<A::System> {
-        StateMark(Arc::downgrade(self.shared.get_or_init(Arc::default)))
-    }
-
-    pub(crate) fn set_me(&mut self, me: WeakLocal<A>) {
-        self.me = me;
+        StateMark(Arc::downgrade(self.shared()))
     }
 
     /// Returns the actor's id.
@@ -225,7 +217,7 @@ impl<A: ?Sized + Callable> Context<A> {
     #[doc = include_str!("../examples/stop_itself.md")]
     pub fn stop(&self) {
         if let Some(me) = self.me.upgrade() {
-            me.stop();
+            me.untyped().stop();
         }
     }
 
@@ -242,7 +234,7 @@ impl<A: ?Sized + Callable> Context<A> {
     /// This affects only supervisors that leave the decision to the actor. The last value counts. It is forgotten when
     /// the actor's state is dropped.
     pub fn want_restart(&self, wants: bool) {
-        *lock(&self.shared.get_or_init(Arc::default).wants_restart) = Some(wants);
+        *lock(&self.shared().wants_restart) = Some(wants);
     }
 
     /// Stops this actor because of an error, when the running method has ended.

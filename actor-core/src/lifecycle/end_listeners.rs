@@ -1,4 +1,6 @@
 //! The listeners for an actor's end: tasks that wait for it, and linked actors.
+//!
+//! `I` is the type of an actor's id, and `L` that of a weak reference to an actor of this process.
 
 use std::{
     collections::BTreeMap,
@@ -12,25 +14,25 @@ use super::{
     ending::{Ending, HasEnding},
     link::{ActorEnd, LinkKind},
 };
-use crate::{ActorSystem, CancelToken, ExitReason, LinkSignal, Terminated, WeakAnyLocal};
+use crate::{CancelToken, ExitReason, Terminated};
 
 /// The listeners for an actor's end. Created when the first one appears.
-pub(crate) struct EndListeners<S: ActorSystem> {
+pub(crate) struct EndListeners<I, L> {
     pub(crate) ending: Ending,
-    link_state: Mutex<LinkState<S>>,
+    link_state: Mutex<LinkState<I, L>>,
 }
 
-pub(crate) struct LinkState<S: ActorSystem> {
+pub(crate) struct LinkState<I, L> {
     /// Set once the actor has ended forever.
     over: Option<ActorEnd>,
     /// How many states the actor has had before this one.
     pub(crate) life: u64,
-    pub(crate) links: Links<S>,
+    pub(crate) links: Links<I, L>,
 }
 
 /// The links of an actor's current state.
-pub(crate) struct Links<S: ActorSystem> {
-    entries: BTreeMap<S::ActorId, LinkEntry<S>>,
+pub(crate) struct Links<I, L> {
+    pub(super) entries: BTreeMap<I, LinkEntry<L>>,
     /// `true` if the actor is notified when linked actors end, and goes on.
     pub(crate) traps: bool,
     /// The exit reason if something outside the actor stops it, such as the end of a linked actor.
@@ -42,41 +44,22 @@ pub(crate) struct Links<S: ActorSystem> {
 }
 
 /// The link to another actor.
-pub(super) struct LinkEntry<S: ActorSystem> {
-    peer: LinkedActor<S>,
+pub(super) struct LinkEntry<L> {
+    pub(super) peer: LinkedActor<L>,
     pub(crate) kind: LinkKind,
 }
 
 /// Where a linked actor lives.
 #[derive(Clone)]
-pub(super) enum LinkedActor<S: ActorSystem> {
-    Here(WeakAnyLocal<S>),
+pub(super) enum LinkedActor<L> {
+    Here(L),
     /// On another node, with the token of the task that waits for its end.
     Elsewhere(CancelToken),
 }
 
-impl<S: ActorSystem> LinkedActor<S> {
-    pub(crate) fn new(local: Option<WeakAnyLocal<S>>) -> Self {
+impl<L> LinkedActor<L> {
+    pub(crate) fn new(local: Option<L>) -> Self {
         local.map_or_else(|| Self::Elsewhere(CancelToken::new()), Self::Here)
-    }
-
-    /// Sends a signal to this actor, whose id is `to`. `sender` is needed for signals that add a link.
-    pub(crate) fn signal(
-        &self,
-        system: &S,
-        to: &S::ActorId,
-        from: &S::ActorId,
-        sender: Option<WeakAnyLocal<S>>,
-        signal: LinkSignal,
-    ) {
-        match self {
-            Self::Here(local) => {
-                if let Some(local) = local.upgrade() {
-                    local.0.link_signal(from.clone(), sender, signal);
-                }
-            }
-            Self::Elsewhere(_) => system.remote_link(to, from, signal),
-        }
     }
 }
 
@@ -91,11 +74,11 @@ pub(super) enum Added {
 }
 
 /// Returns how a state of an actor has ended, and the links that it had. Its own reason goes before one from outside.
-pub(crate) fn end_of_state<S: ActorSystem>(
-    listeners: Option<&Arc<EndListeners<S>>>,
+pub(crate) fn end_of_state<I: Clone + Ord, L: Clone>(
+    listeners: Option<&Arc<EndListeners<I, L>>>,
     how: Terminated,
     own_reason: Option<ExitReason>,
-) -> (ActorEnd, Option<Links<S>>) {
+) -> (ActorEnd, Option<Links<I, L>>) {
     let links = listeners.map(|listeners| listeners.end(None));
     let reason = own_reason.or_else(|| links.as_ref()?.asked.clone());
     let how = match (how, &reason) {
@@ -105,21 +88,13 @@ pub(crate) fn end_of_state<S: ActorSystem>(
     (ActorEnd::of(how, reason), links)
 }
 
-impl<S: ActorSystem> EndListeners<S> {
-    /// Notifies all listeners that the actor has ended forever. `links` are those that were removed already.
-    pub(crate) fn announce(&self, system: &S, id: &S::ActorId, end: &ActorEnd, links: Option<Links<S>>) {
-        for links in links.into_iter().chain([self.end(Some(end))]) {
-            links.tell(system, id, end);
-        }
-        self.ending.set(end.how.clone());
-    }
-
-    pub(crate) fn link_state(&self) -> MutexGuard<'_, LinkState<S>> {
+impl<I: Clone + Ord, L: Clone> EndListeners<I, L> {
+    pub(crate) fn link_state(&self) -> MutexGuard<'_, LinkState<I, L>> {
         lock(&self.link_state)
     }
 
     /// Removes and returns the links of a state that has ended. `for_ever` is set if it was the last one.
-    pub(crate) fn end(&self, for_ever: Option<&ActorEnd>) -> Links<S> {
+    pub(crate) fn end(&self, for_ever: Option<&ActorEnd>) -> Links<I, L> {
         let mut link_state = self.link_state();
         link_state.life += 1;
         if let Some(end) = for_ever {
@@ -132,13 +107,7 @@ impl<S: ActorSystem> EndListeners<S> {
     }
 
     /// Adds a link that another actor has requested. Fails if this one has ended.
-    pub(super) fn admit(
-        &self,
-        from: S::ActorId,
-        peer: LinkedActor<S>,
-        kind: LinkKind,
-        limit: u32,
-    ) -> Result<Added, ActorEnd> {
+    pub(super) fn admit(&self, from: I, peer: LinkedActor<L>, kind: LinkKind, limit: u32) -> Result<Added, ActorEnd> {
         let mut link_state = self.link_state();
         if let Some(end) = &link_state.over {
             return Err(end.clone());
@@ -148,7 +117,7 @@ impl<S: ActorSystem> EndListeners<S> {
     }
 
     /// Removes the given link kinds on this side. Returns the other actor, if there was a link.
-    pub(super) fn take_back(&self, id: &S::ActorId, kind: LinkKind) -> Option<LinkedActor<S>> {
+    pub(super) fn take_back(&self, id: &I, kind: LinkKind) -> Option<LinkedActor<L>> {
         let mut link_state = self.link_state();
         let peer = link_state.links.entries.get(id)?.peer.clone();
         let parted = link_state.links.part(id, kind);
@@ -175,15 +144,15 @@ impl<S: ActorSystem> EndListeners<S> {
     }
 }
 
-impl<S: ActorSystem> LinkState<S> {
+impl<I: Clone + Ord, L: Clone> LinkState<I, L> {
     /// Returns the ids of linked actors.
-    pub(crate) fn ids(&self) -> Vec<S::ActorId> {
+    pub(crate) fn ids(&self) -> Vec<I> {
         self.links.entries.keys().cloned().collect()
     }
 }
 
-impl<S: ActorSystem> Links<S> {
-    pub(super) fn add(&mut self, id: S::ActorId, peer: LinkedActor<S>, kind: LinkKind, limit: u32) -> Added {
+impl<I: Clone + Ord, L: Clone> Links<I, L> {
+    pub(super) fn add(&mut self, id: I, peer: LinkedActor<L>, kind: LinkKind, limit: u32) -> Added {
         if let Some(known) = self.entries.get_mut(&id) {
             known.kind = known.kind.and(kind);
             return Added::Known;
@@ -203,14 +172,10 @@ impl<S: ActorSystem> Links<S> {
     }
 
     /// Removes kinds from a link. Returns the entry if no kind is left.
-    fn part(&mut self, id: &S::ActorId, kind: LinkKind) -> Option<LinkEntry<S>> {
+    fn part(&mut self, id: &I, kind: LinkKind) -> Option<LinkEntry<L>> {
         let entry = self.entries.get_mut(id)?;
         entry.kind = entry.kind.without(kind);
         if entry.kind == LinkKind::default() { self.entries.remove(id) } else { None }
-    }
-
-    pub(super) fn remove(&mut self, id: &S::ActorId) -> Option<LinkEntry<S>> {
-        self.entries.remove(id)
     }
 
     /// Returns the waker to wake if the last client is gone.
@@ -220,7 +185,7 @@ impl<S: ActorSystem> Links<S> {
 
     /// Returns the clients that have to stop first, or `None` if there are none. The list is empty if they have been
     /// asked before.
-    pub(super) fn clients_to_ask(&mut self) -> Option<Vec<(S::ActorId, LinkedActor<S>)>> {
+    pub(super) fn clients_to_ask(&mut self) -> Option<Vec<(I, LinkedActor<L>)>> {
         let clients = self.entries.iter().filter(|(_, entry)| entry.kind.client);
         let clients: Vec<_> = clients.map(|(id, entry)| (id.clone(), entry.peer.clone())).collect();
         if clients.is_empty() {
@@ -229,17 +194,9 @@ impl<S: ActorSystem> Links<S> {
         let asked = std::mem::replace(&mut self.asked_clients, true);
         Some(if asked { Vec::new() } else { clients })
     }
-
-    /// Notifies all linked actors of this actor's end.
-    pub(crate) fn tell(self, system: &S, from: &S::ActorId, end: &ActorEnd) {
-        for (id, entry) in self.entries {
-            entry.cancel();
-            entry.peer.signal(system, &id, from, None, LinkSignal::Ended(end.reason.clone()));
-        }
-    }
 }
 
-impl<S: ActorSystem> LinkEntry<S> {
+impl<L> LinkEntry<L> {
     /// Stops waiting for the end of an actor on another node. Not to be called under a lock.
     pub(crate) fn cancel(&self) {
         if let LinkedActor::Elsewhere(token) = &self.peer {
@@ -248,22 +205,20 @@ impl<S: ActorSystem> LinkEntry<S> {
     }
 }
 
-impl<S: ActorSystem> HasEnding for EndListeners<S> {
+impl<I: Send, L: Send> HasEnding for EndListeners<I, L> {
     fn ending(&self) -> &Ending {
         &self.ending
     }
 }
 
-impl<S: ActorSystem> Default for EndListeners<S> {
+impl<I, L> Default for EndListeners<I, L> {
     fn default() -> Self {
-        Self {
-            ending: Ending::default(),
-            link_state: Mutex::new(LinkState { over: None, life: 0, links: Links::default() }),
-        }
+        let link_state = Mutex::new(LinkState { over: None, life: 0, links: Links::default() });
+        Self { ending: Ending::default(), link_state }
     }
 }
 
-impl<S: ActorSystem> Default for Links<S> {
+impl<I, L> Default for Links<I, L> {
     fn default() -> Self {
         Self { entries: BTreeMap::new(), traps: false, asked: None, asked_clients: false, drained: None }
     }

@@ -10,16 +10,12 @@ use std::{
     time::Duration,
 };
 
-use actor_wire::after;
+use actor_wire::{OnDrop, after, drop_safely};
 
 use crate::{
-    ActorRef, ActorSystem, BoxFuture, Callable, CancelToken, Context, DistributedActor, Exit, ExitReason, Never,
-    SystemError, WeakLocal,
-    call::{
-        deadline::poll_expired,
-        reply_cell::{ReplyCell, ReplyReceiver},
-        surroundings::as_method,
-    },
+    ActorRef, ActorSystem, BoxFuture, Callable, CancelToken, Context, DistributedActor, Exit, ExitReason, SystemError,
+    WeakLocal,
+    call::{deadline::poll_expired, reply_cell::ReplyReceiver, surroundings::as_method},
     catch_panic,
     system::Job,
 };
@@ -93,39 +89,14 @@ pub(crate) fn start<A: DistributedActor>() -> Box<Job<A>> {
     })
 }
 
-/// Filled when an actor has started.
-pub(super) type StartCell = ReplyCell<(), Never, SystemError>;
-
-/// Returns the job that starts an actor, and fills `told` when the actor has started.
-pub(super) fn start_telling<A: DistributedActor>(told: Arc<StartCell>) -> Box<Job<A>> {
-    let tell = told.clone();
-    Job::begin(
-        move |actor: &mut A, context| {
-            Box::pin(async move {
-                if run_start(actor, context).await {
-                    tell.fill(Ok(()));
-                }
-            })
-        },
-        told,
-    )
-}
-
 /// Runs the start hook. Returns `false` if the actor could not start; it then ends.
 pub(super) async fn run_start<A: DistributedActor>(actor: &mut A, context: &Context<A>) -> bool {
-    let started = within_limit(
-        context.system(),
-        context.system().settings().hook_time_max,
-        named(ON_START, context, actor.__on_start(context)),
-    )
-    .await;
-    let reason = match started {
+    let limit = context.system().settings().hook_time_max;
+    let reason = match within_limit(context.system(), limit, named(ON_START, context, actor.__on_start(context))).await
+    {
         Some(Ok(())) => return true,
         Some(Err(reason)) => reason,
-        None => {
-            let limit = context.system().settings().hook_time_max;
-            ExitReason::new(Exit::StartFailed, format_args!("it did not start within {} ms", limit.as_millis()))
-        }
+        None => ExitReason::new(Exit::StartFailed, format_args!("it did not start within {} ms", limit.as_millis())),
     };
     context.end(reason);
     false
@@ -148,7 +119,7 @@ pub(crate) async fn stop<A: DistributedActor>(actor: &mut A, context: &Context<A
     });
     within_limit(context.system(), context.system().settings().hook_time_max, contained).await;
     // Dropping an unfinished hook may panic, too.
-    let _ = catch_panic(|| drop(hook));
+    drop_safely(hook);
 }
 
 impl<A: DistributedActor> Context<A> {
@@ -198,24 +169,12 @@ pub(crate) async fn named<A: DistributedActor, T>(
 ) -> T {
     let mut run = pin!(run);
     poll_fn(|cx| {
-        let unless_done = Panics { hook, context };
+        let unless_done = OnDrop(|| context.panics_in(hook));
         let polled = run.as_mut().poll(cx);
         std::mem::forget(unless_done);
         polled
     })
     .await
-}
-
-/// Reports a panic of its hook when it is dropped.
-struct Panics<'a, A: DistributedActor> {
-    hook: &'static str,
-    context: &'a Context<A>,
-}
-
-impl<A: DistributedActor> Drop for Panics<'_, A> {
-    fn drop(&mut self) {
-        self.context.panics_in(self.hook);
-    }
 }
 
 /// Creates a job without a waiting caller, which is not reported as a dead letter if it does not run.

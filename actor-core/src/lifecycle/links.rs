@@ -2,21 +2,19 @@
 //!
 //! Linked actors exchange [`LinkSignal`]s, within a node and between nodes.
 
-use std::{
-    future::poll_fn,
-    sync::{Arc, MutexGuard, OnceLock, Weak},
-    task::Poll,
-};
+use std::{future::poll_fn, task::Poll};
 
 use actor_wire::{after, wake};
 
 use super::{
-    end_listeners::{Added, EndListeners, LinkState, LinkedActor},
+    end_listeners::{Added, LinkedActor, Links},
     link::{ActorEnd, LinkKind},
 };
 use crate::{
     ActorRef, ActorSystem, AnyLocal, Callable, Context, DistributedActor, Exit, ExitReason, LinkSignal, Terminated,
-    TerminationHandler, WeakAnyLocal, call::enqueue::Stop, system::AnyLocalActor,
+    TerminationHandler, WeakAnyLocal,
+    call::enqueue::Stop,
+    system::{AnyLocalActor, CellCore},
 };
 
 impl<A: ?Sized + Callable> Context<A> {
@@ -39,7 +37,7 @@ impl<A: ?Sized + Callable> Context<A> {
     /// actor's end, unless the notification is in its queue already.
     pub fn unlink<B: Callable<System = A::System> + ?Sized>(&self, other: &ActorRef<B>) {
         if let Some(me) = self.me().upgrade() {
-            me.0.unlink_from(other.id());
+            me.untyped().remove_link(other.id());
         }
     }
 
@@ -58,7 +56,7 @@ impl<A: ?Sized + Callable> Context<A> {
     fn link_to<B: Callable<System = A::System> + ?Sized>(&self, other: &ActorRef<B>, kind: LinkKind) {
         if let Some(me) = self.me().upgrade() {
             let local = ActorRef::local(other).map(|local| local.erase().downgrade());
-            me.0.link_to(other.id().clone(), local, kind);
+            me.untyped().add_link(other.id().clone(), local, kind);
         }
     }
 }
@@ -70,7 +68,7 @@ impl<A: DistributedActor + TerminationHandler> Context<A> {
     /// Best called where the actor starts.
     pub fn trap(&self) {
         if let Some(me) = self.me().upgrade() {
-            me.0.trap();
+            me.0.listeners().link_state().links.traps = true;
         }
     }
 }
@@ -78,30 +76,57 @@ impl<A: DistributedActor + TerminationHandler> Context<A> {
 impl<S: ActorSystem> AnyLocal<S> {
     /// Delivers a link signal from an actor on another node. For authors of actor systems.
     pub fn link_signal(&self, from: S::ActorId, signal: LinkSignal) {
-        self.0.link_signal(from, None, signal);
+        self.0.receive(from, None, signal);
     }
 }
 
-/// What links need of an actor's cell. The rest does not depend on the actor's type, and is compiled once.
-pub(crate) trait LinkedCell<S: ActorSystem>: AnyLocalActor<S> {
-    fn listeners_slot(&self) -> &OnceLock<Arc<EndListeners<S>>>;
-    fn weak(&self) -> Weak<dyn LinkedCell<S>>;
-    /// Queues a call of the method under `#[on_terminated]`, for the state with the number `life`.
-    fn tell_of_end(&self, life: u64, who: S::ActorId, how: Terminated);
-    /// Stops the actor in order. The lock makes sure that it has not been restarted meanwhile.
-    fn stop_present_state(&self, locked: MutexGuard<'_, LinkState<S>>);
-}
-
-impl<S: ActorSystem> dyn LinkedCell<S> {
-    fn listeners(&self) -> &Arc<EndListeners<S>> {
-        self.listeners_slot().get_or_init(Arc::default)
+impl<S: ActorSystem> CellCore<S> {
+    /// Notifies all listeners that the actor has ended forever.
+    pub(crate) fn announce(&self, end: &ActorEnd) {
+        // Other tasks may begin to wait for the end at any time. From here on, they find listeners that know it.
+        let listeners = self.listeners();
+        self.tell_linked(Some(listeners.end(Some(end))), end);
+        listeners.ending.set(end.how.clone());
     }
 
-    pub(crate) fn add_link(&self, id: S::ActorId, local: Option<WeakAnyLocal<S>>, kind: LinkKind) {
-        if id == *self.id() {
+    /// Notifies the actors that were linked to a state of its end.
+    pub(crate) fn tell_linked(&self, links: Option<Links<S::ActorId, WeakAnyLocal<S>>>, end: &ActorEnd) {
+        let Some(links) = links else { return };
+        for (id, entry) in links.entries {
+            entry.cancel();
+            self.signal(&id, &entry.peer, None, LinkSignal::Ended(end.reason.clone()));
+        }
+    }
+
+    /// Sends a signal to `peer`, whose id is `to`. `me` is needed for signals that add a link.
+    fn signal(&self, to: &S::ActorId, peer: &Linked<S>, me: Option<WeakAnyLocal<S>>, signal: LinkSignal) {
+        match peer {
+            LinkedActor::Here(local) => {
+                if let Some(local) = local.upgrade() {
+                    local.0.receive(self.id.clone(), me, signal);
+                }
+            }
+            LinkedActor::Elsewhere(_) => self.system.remote_link(to, &self.id, signal),
+        }
+    }
+}
+
+type Linked<S> = LinkedActor<WeakAnyLocal<S>>;
+
+impl<S: ActorSystem> dyn AnyLocalActor<S> + '_ {
+    /// Asks the actor to stop when its running method has ended, and its clients have.
+    pub(crate) fn stop(&self) {
+        if !self.waits_for_clients() {
+            self.stop_itself(Stop::AfterCurrent);
+        }
+    }
+
+    /// Adds a link from this actor to another one. `local` is set if that lives on this system.
+    fn add_link(&self, id: S::ActorId, local: Option<WeakAnyLocal<S>>, kind: LinkKind) {
+        if id == self.id {
             return;
         }
-        let (peer, limit) = (LinkedActor::new(local), self.system().settings().links_max);
+        let (peer, limit) = (LinkedActor::new(local), self.system.settings().links_max);
         let added = self.listeners().link_state().links.add(id.clone(), peer.clone(), kind, limit);
         match added {
             Added::Full => return self.has_no_room_for(&id, kind),
@@ -109,16 +134,18 @@ impl<S: ActorSystem> dyn LinkedCell<S> {
             // The signal is sent all the same: the peer may have removed the link meanwhile.
             Added::Known => {}
         }
-        self.signal(&id, &peer, if kind.linked { LinkSignal::Link } else { LinkSignal::Depend });
+        self.signal(&id, &peer, Some(self.weak()), if kind.linked { LinkSignal::Link } else { LinkSignal::Depend });
     }
 
-    pub(crate) fn remove_link(&self, id: &S::ActorId) {
+    /// Removes the links that this actor has requested.
+    fn remove_link(&self, id: &S::ActorId) {
         if let Some(peer) = self.take_back(id, LinkKind::TO_SERVER) {
-            self.signal(id, &peer, LinkSignal::Unlink);
+            self.signal(id, &peer, None, LinkSignal::Unlink);
         }
     }
 
-    pub(crate) fn receive(&self, from: S::ActorId, local: Option<WeakAnyLocal<S>>, signal: LinkSignal) {
+    /// Handles a link signal. `local` is set if its sender lives on this system.
+    fn receive(&self, from: S::ActorId, local: Option<WeakAnyLocal<S>>, signal: LinkSignal) {
         let kind = match signal {
             LinkSignal::Link => LinkKind::LINKED,
             LinkSignal::Depend => LinkKind::TO_CLIENT,
@@ -126,27 +153,23 @@ impl<S: ActorSystem> dyn LinkedCell<S> {
             LinkSignal::Ended(reason) => return self.linked_has_ended(&from, &ActorEnd::from(reason)),
         };
         let peer = LinkedActor::new(local);
-        match self.listeners().admit(from.clone(), peer.clone(), kind, self.system().settings().links_max) {
+        match self.listeners().admit(from.clone(), peer.clone(), kind, self.system.settings().links_max) {
             Ok(Added::First) => self.watch_if_elsewhere(from, peer, true),
             Ok(Added::Known) => {}
-            Ok(Added::Full) => self.signal(&from, &peer, LinkSignal::Ended(self.too_many())),
-            Err(end) => self.signal(&from, &peer, LinkSignal::Ended(end.reason)),
+            Ok(Added::Full) => self.signal(&from, &peer, None, LinkSignal::Ended(self.too_many())),
+            Err(end) => self.signal(&from, &peer, None, LinkSignal::Ended(end.reason)),
         }
     }
 
-    fn signal(&self, to: &S::ActorId, peer: &LinkedActor<S>, signal: LinkSignal) {
-        peer.signal(self.system(), to, self.id(), Some(WeakAnyLocal(self.weak())), signal);
-    }
-
     /// Removes the link to another actor on this side, and the dependency of the given kind.
-    fn take_back(&self, id: &S::ActorId, dependency: LinkKind) -> Option<LinkedActor<S>> {
-        self.listeners_slot().get()?.take_back(id, LinkKind::LINKED.and(dependency))
+    fn take_back(&self, id: &S::ActorId, dependency: LinkKind) -> Option<Linked<S>> {
+        self.listeners.get()?.take_back(id, LinkKind::LINKED.and(dependency))
     }
 
     fn linked_has_ended(&self, from: &S::ActorId, end: &ActorEnd) {
-        let Some(listeners) = self.listeners_slot().get() else { return };
+        let Some(listeners) = self.listeners.get() else { return };
         let mut link_state = listeners.link_state();
-        let Some(entry) = link_state.links.remove(from) else { return };
+        let Some(entry) = link_state.links.entries.remove(from) else { return };
         let drained = link_state.links.drained();
         let (is_linked, traps, life) = (entry.kind.linked, link_state.links.traps, link_state.life);
         if is_linked && !traps && !end.reason.is_normal() {
@@ -165,9 +188,9 @@ impl<S: ActorSystem> dyn LinkedCell<S> {
     }
 
     /// Waits for the end of an actor on another node. `asked_for_it` is `true` if that actor has requested the link.
-    fn watch_if_elsewhere(&self, id: S::ActorId, peer: LinkedActor<S>, asked_for_it: bool) {
+    fn watch_if_elsewhere(&self, id: S::ActorId, peer: Linked<S>, asked_for_it: bool) {
         let LinkedActor::Elsewhere(token) = peer else { return };
-        let (system, me) = (self.system().clone(), self.weak());
+        let (system, me) = (self.system.clone(), self.weak());
         let mut ended = system.remote_terminated(&id);
         let watch = async move {
             let Some(how) = token.or_cancelled(ended.as_mut()).await else { return };
@@ -178,18 +201,18 @@ impl<S: ActorSystem> dyn LinkedCell<S> {
                     return;
                 }
             }
-            if let Some(me) = Weak::upgrade(&me)
+            if let Some(me) = me.upgrade()
                 && !token.is_cancelled()
             {
-                me.linked_has_ended(&id, &ActorEnd::of(how, None));
+                me.0.linked_has_ended(&id, &ActorEnd::of(how, None));
             }
         };
-        drop(self.system().execute(Box::pin(watch)));
+        drop(self.system.execute(Box::pin(watch)));
     }
 
     /// Asks the clients to stop first. Returns `false` if there are none.
-    pub(crate) fn waits_for_clients(&self) -> bool {
-        let Some(listeners) = self.listeners_slot().get() else { return false };
+    fn waits_for_clients(&self) -> bool {
+        let Some(listeners) = self.listeners.get() else { return false };
         let (clients, life) = {
             let mut link_state = listeners.link_state();
             let Some(clients) = link_state.links.clients_to_ask() else { return false };
@@ -201,7 +224,7 @@ impl<S: ActorSystem> dyn LinkedCell<S> {
         }
         let Some(me) = self.weak().upgrade() else { return false };
         let listeners = listeners.clone();
-        let mut expiry = self.system().sleep_until(after(self.system().settings().hook_time_max));
+        let mut expiry = self.system.sleep_until(after(self.system.settings().hook_time_max));
         let stop = async move {
             let drained = poll_fn(|cx| match listeners.poll_drained(life, cx.waker()) {
                 Poll::Pending => expiry.as_mut().poll(cx).map(Some),
@@ -210,21 +233,21 @@ impl<S: ActorSystem> dyn LinkedCell<S> {
             if drained.await.is_some() {
                 let link_state = listeners.link_state();
                 if link_state.life == life {
-                    me.stop_present_state(link_state);
+                    me.0.stop_present_state(link_state);
                 }
             }
         };
-        if self.system().execute(Box::pin(stop)).is_err() {
+        if self.system.execute(Box::pin(stop)).is_err() {
             return false;
         }
         for (id, client) in clients {
             match client {
                 LinkedActor::Here(local) => {
                     if let Some(local) = local.upgrade() {
-                        local.0.stop(Stop::AfterCurrent);
+                        local.stop();
                     }
                 }
-                LinkedActor::Elsewhere(_) => self.system().remote_stop(&id),
+                LinkedActor::Elsewhere(_) => self.system.remote_stop(&id),
             }
         }
         true
@@ -233,7 +256,7 @@ impl<S: ActorSystem> dyn LinkedCell<S> {
     /// Stops in order, with an exit reason that comes from outside the actor.
     pub(super) fn stop_because(&self, reason: ExitReason) {
         self.listeners().link_state().links.asked.get_or_insert(reason);
-        self.stop_itself();
+        self.stop_itself(Stop::AfterCurrent);
     }
 
     fn has_no_room_for(&self, id: &S::ActorId, kind: LinkKind) {
@@ -252,7 +275,7 @@ impl<S: ActorSystem> dyn LinkedCell<S> {
     }
 
     fn too_many(&self) -> ExitReason {
-        let limit = self.system().settings().links_max;
-        ExitReason::new(Exit::Linked, format_args!("actor {} has reached its limit of {limit} links", self.id()))
+        let limit = self.system.settings().links_max;
+        ExitReason::new(Exit::Linked, format_args!("actor {} has reached its limit of {limit} links", self.id))
     }
 }

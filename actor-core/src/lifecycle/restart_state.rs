@@ -1,18 +1,23 @@
-//! Whether an actor has a state, and whether it can get another one.
+//! The owner of an actor that can be restarted.
 
 use std::{
     mem,
-    sync::{Arc, Mutex, MutexGuard},
+    sync::Mutex,
     task::{Poll, Waker},
 };
 
 use actor_wire::{lock, wake};
 
-use crate::{Exit, ExitReason};
+use crate::{
+    DistributedActor, ExitReason,
+    cell::actor_cell::{ActorCell, CellState, StateOwner},
+    system::Owner,
+};
 
-/// Tracks whether a kept actor has a state, and whether it can get another one.
-pub(crate) struct RestartState {
-    inner: Mutex<Vacancy>,
+/// Tracks whether an actor has a state, and whether it can get another one.
+pub(super) struct RestartState {
+    vacancy: Mutex<Vacancy>,
+    is_supervised: bool,
 }
 
 #[derive(Default)]
@@ -23,81 +28,72 @@ struct Vacancy {
     wants_restart: Option<bool>,
     /// `true` if there will be no further state.
     over: bool,
-    is_supervised: bool,
     waiting: Option<Waker>,
 }
 
 impl RestartState {
-    pub(crate) fn new(is_supervised: bool) -> Self {
-        Self { inner: Mutex::new(Vacancy { is_supervised, ..Vacancy::default() }) }
-    }
-
-    /// Creates the record of an actor that has no state yet.
-    pub(crate) fn vacant() -> Arc<Self> {
-        let reason = ExitReason::new(Exit::Stopped, "it was not loaded yet");
-        let inner = Vacancy { vacant: Some(Box::new(reason)), is_supervised: true, ..Vacancy::default() };
-        Arc::new(Self { inner: Mutex::new(inner) })
-    }
-
-    /// Notes that the state has ended, for this reason. Returns `false` if it was the last one.
-    pub(crate) fn vacate(&self, reason: ExitReason, wants_restart: Option<bool>) -> bool {
-        let waiting = {
-            let mut inner = self.lock();
-            if inner.over {
-                return false;
-            }
-            inner.vacant = Some(Box::new(reason));
-            inner.wants_restart = wants_restart;
-            inner.waiting.take()
-        };
-        wake(waiting);
-        true
-    }
-
-    /// Returns `true` if a supervisor stops the actor in its turn, so that system shutdown can skip it.
-    pub(crate) fn is_supervised(&self) -> bool {
-        self.lock().is_supervised
-    }
-
-    pub(crate) fn is_over(&self) -> bool {
-        self.lock().over
+    pub(super) fn new(is_supervised: bool) -> Self {
+        Self { vacancy: Mutex::default(), is_supervised }
     }
 
     /// Returns `true` if there is no state now, but may be one later.
-    pub(crate) fn is_vacant(&self) -> bool {
-        let inner = self.lock();
-        !inner.over && inner.vacant.is_some()
+    pub(super) fn is_vacant(&self) -> bool {
+        let vacancy = lock(&self.vacancy);
+        !vacancy.over && vacancy.vacant.is_some()
     }
 
     /// Returns what the last state has requested with `want_restart`.
-    pub(crate) fn wants_restart(&self) -> Option<bool> {
-        self.lock().wants_restart
+    pub(super) fn wants_restart(&self) -> Option<bool> {
+        lock(&self.vacancy).wants_restart
     }
 
     /// Rules out any further state. Returns `true` if there is a state now, and `None` if this was called before.
-    pub(crate) fn end(&self) -> Option<bool> {
-        let mut inner = self.lock();
-        if mem::replace(&mut inner.over, true) { None } else { Some(inner.vacant.is_none()) }
+    pub(super) fn end(&self) -> Option<bool> {
+        let mut vacancy = lock(&self.vacancy);
+        if mem::replace(&mut vacancy.over, true) { None } else { Some(vacancy.vacant.is_none()) }
     }
 
     /// Notes that the actor has a new state.
-    pub(crate) fn occupy(&self) {
-        self.lock().vacant = None;
+    pub(super) fn occupy(&self) {
+        lock(&self.vacancy).vacant = None;
     }
 
     /// Waits until there is no state. Only the task that polled last is woken.
     pub(super) fn poll_vacant(&self, waker: &Waker) -> Poll<ExitReason> {
-        let mut inner = self.lock();
-        match &inner.vacant {
-            Some(reason) => Poll::Ready((**reason).clone()),
-            None => {
-                inner.waiting = Some(waker.clone());
-                Poll::Pending
-            }
+        let mut vacancy = lock(&self.vacancy);
+        if let Some(reason) = &vacancy.vacant {
+            return Poll::Ready((**reason).clone());
         }
+        vacancy.waiting = Some(waker.clone());
+        Poll::Pending
+    }
+}
+
+impl Owner for RestartState {
+    fn may_return(&self) -> bool {
+        !lock(&self.vacancy).over
     }
 
-    fn lock(&self) -> MutexGuard<'_, Vacancy> {
-        lock(&self.inner)
+    fn is_supervised(&self) -> bool {
+        self.is_supervised
+    }
+}
+
+impl<A: DistributedActor> StateOwner<A> for RestartState {
+    fn drop_state(&self, state: Option<Box<CellState<A>>>) {
+        lock(&self.vacancy).wants_restart = state.as_ref().and_then(|state| state.context.wants_restart());
+        CellState::end(state);
+    }
+
+    fn state_has_ended(&self, _: &ActorCell<A>, reason: &ExitReason) -> bool {
+        let mut vacancy = lock(&self.vacancy);
+        if vacancy.over {
+            return false;
+        }
+        vacancy.vacant = Some(Box::new(reason.clone()));
+        let waiting = vacancy.waiting.take();
+        drop(vacancy);
+        wake(waiting);
+        true
     }
 }

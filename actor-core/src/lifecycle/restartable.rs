@@ -5,16 +5,15 @@ use std::{
     future::poll_fn,
     sync::{Arc, Weak},
     task::{Context as TaskContext, Poll},
-    time::Duration,
 };
 
 use super::{
-    construct::{Building, build_with},
-    hooks::{self, StartCell},
+    construct::{Construction, for_caller},
+    hooks,
     options::SpawnOptions,
     restart_state::RestartState,
     spawn::UnstartedActor,
-    start_gate::{StartGate, StartStage, start_held},
+    start_gate::StartGate,
 };
 use crate::{
     ActorRef, ActorSystem, BoxFuture, CallError, Context, DistributedActor, Exit, ExitReason, FailureOf, Local,
@@ -22,7 +21,7 @@ use crate::{
     call::{CallOptions, enqueue::Stop},
     cell::actor_cell::{ActorCell, CellState},
     scheduler::dispatcher::Dispatcher,
-    system::{AnyLocalActor, LocalActor},
+    system::{AnyLocalActor, Job, LocalActor},
 };
 
 /// An actor that can be restarted with a new state when the old one has ended.
@@ -31,9 +30,8 @@ use crate::{
 /// with `Panicked`. Dropping this handle ends the actor at once.
 pub struct RestartableActor<A: DistributedActor> {
     cell: Arc<ActorCell<A>>,
-    /// Filled when the current state has started.
-    started: Option<Arc<StartCell>>,
-    /// Set while the first state may not start yet, or may not take calls.
+    restart_state: Arc<RestartState>,
+    /// Set while the current state starts, and for one that was held back.
     gate: Option<Arc<StartGate>>,
 }
 
@@ -53,9 +51,7 @@ where
         spawn: &Spawn<A, E>,
         options: SpawnOptions<A>,
     ) -> Result<Self, CallError<E, FailureOf<A>>> {
-        let (context, assigned) = UnstartedActor::<A>::new(system).into_parts();
-        let (actor, context) = construct(system, spawn, context, options.dispatcher.as_ref()).await?;
-        Self::start_made(UnstartedActor::from_parts(context, assigned), actor, options).await
+        Self::start_by(system, spawn.construction(system)?, options).await
     }
 
     /// Starts an actor that `make` creates on this system, and waits until it has started.
@@ -75,22 +71,33 @@ where
         make: BoxFuture<'static, Result<A, E>>,
         options: SpawnOptions<A>,
     ) -> Result<Self, CallError<E, FailureOf<A>>> {
-        let (context, assigned) = UnstartedActor::<A>::new(system).into_parts();
-        let (actor, context) = construct_with(system, name, make, context, options.dispatcher.as_ref()).await?;
-        Self::start_made(UnstartedActor::from_parts(context, assigned), actor, options).await
+        Self::start_by(system, of_function(system, name, make)?, options).await
     }
 
-    async fn start_made<E>(
-        unstarted: UnstartedActor<A>,
-        actor: A,
+    async fn start_by<E: Send + 'static>(
+        system: &A::System,
+        construction: Construction<A, E>,
         options: SpawnOptions<A>,
     ) -> Result<Self, CallError<E, FailureOf<A>>> {
-        let restart_state = Arc::new(RestartState::new(options.is_supervised));
-        let mut this =
-            Self { cell: unstarted.spawn_cell(actor, options, Some(restart_state)), started: None, gate: None };
-        this.start_job(None);
-        this.has_started().await.map_err(|reason| start_failed(&reason))?;
+        let mut this = Self::made_by(system, construction, options).await?.starting();
+        this.until_open().await?;
         Ok(this)
+    }
+
+    async fn made_by<E: Send + 'static>(
+        system: &A::System,
+        construction: Construction<A, E>,
+        options: SpawnOptions<A>,
+    ) -> Result<Self, CallError<E, FailureOf<A>>> {
+        let UnstartedActor { context, assigned } = UnstartedActor::<A>::new(system);
+        let (actor, context) = construct(system, construction, context, options.dispatcher.as_ref()).await?;
+        Ok(Self::new(UnstartedActor { context, assigned }, actor, options))
+    }
+
+    /// Spawns the actor without the job that starts it.
+    fn new(unstarted: UnstartedActor<A>, actor: A, options: SpawnOptions<A>) -> Self {
+        let restart_state = Arc::new(RestartState::new(options.is_supervised));
+        Self { cell: unstarted.spawn_cell(actor, options, Some(restart_state.clone())), restart_state, gate: None }
     }
 
     /// Creates an actor on this system that does not start yet.
@@ -108,9 +115,7 @@ where
         spawn: &Spawn<A, E>,
         options: SpawnOptions<A>,
     ) -> Result<Self, CallError<E, FailureOf<A>>> {
-        let (context, assigned) = UnstartedActor::<A>::new(system).into_parts();
-        let (actor, context) = construct(system, spawn, context, options.dispatcher.as_ref()).await?;
-        Ok(Self::held(UnstartedActor::from_parts(context, assigned), actor, options))
+        Ok(Self::made_by(system, spawn.construction(system)?, options).await?.held())
     }
 
     /// Gives the actor a new state, made by `spawn`, once the old one has ended. Waits until the new state has started.
@@ -121,9 +126,8 @@ where
     /// # Cancel safety
     /// If the future is dropped before it completes, the actor may stay without a state.
     pub async fn restart<E: Send + 'static>(&mut self, spawn: &Spawn<A, E>) -> Result<(), CallError<E, FailureOf<A>>> {
-        let context = self.next_context().await.map_err(|reason| start_failed(&reason))?;
-        let (actor, context) = construct(&self.cell.system, spawn, context, self.cell.dispatcher()).await?;
-        self.restart_made(actor, context).await
+        let context = self.next_context().await?;
+        self.restart_by(spawn.construction(&self.cell.system)?, context).await
     }
 
     /// Gives the actor a new state, made by `make`, once the old one has ended. Waits until the new state has started.
@@ -140,49 +144,39 @@ where
         name: &'static str,
         make: BoxFuture<'static, Result<A, E>>,
     ) -> Result<(), CallError<E, FailureOf<A>>> {
-        let context = self.next_context().await.map_err(|reason| start_failed(&reason))?;
-        let (actor, context) = construct_with(&self.cell.system, name, make, context, self.cell.dispatcher()).await?;
-        self.restart_made(actor, context).await
+        let context = self.next_context().await?;
+        self.restart_by(of_function(&self.cell.system, name, make)?, context).await
     }
 
     /// Waits until the old state has ended, and returns the context of the next one.
-    async fn next_context(&self) -> Result<Context<A>, ExitReason> {
-        self.within_limit(self.vacant()).await?;
+    async fn next_context(&self) -> Result<Context<A>, FailureOf<A>> {
+        self.within_limit(self.vacant()).await.map_err(start_failed)?;
         let me = WeakLocal(Arc::downgrade(&self.cell) as Weak<dyn LocalActor<A>>);
         Ok(Context::new(self.cell.system.clone(), self.cell.id.clone(), me))
     }
 
-    async fn restart_made<E>(&mut self, actor: A, context: Context<A>) -> Result<(), CallError<E, FailureOf<A>>> {
-        if let Some(restart_state) = self.cell.restart_state() {
-            restart_state.occupy();
-        }
-        self.cell.mailbox.revive();
-        self.start_job(Some(CellState::new(actor, context)));
-        self.has_started().await.map_err(|reason| start_failed(&reason))
+    async fn restart_by<E: Send + 'static>(
+        &mut self,
+        construction: Construction<A, E>,
+        context: Context<A>,
+    ) -> Result<(), CallError<E, FailureOf<A>>> {
+        let (actor, context) = construct(&self.cell.system, construction, context, self.cell.dispatcher()).await?;
+        self.restart_state.occupy();
+        let job = self.start_job().map(Into::into);
+        self.cell.occupy(CellState::new(actor, context), job);
+        Ok(self.until_open().await?)
     }
 
     /// Turns the value `actor` into a restartable actor, without a constructor. Does not wait until it has started.
     #[must_use]
     pub fn of(system: &A::System, actor: A, options: SpawnOptions<A>) -> Self {
-        let restart_state = Arc::new(RestartState::new(options.is_supervised));
-        let cell = UnstartedActor::<A>::new(system).spawn_cell(actor, options, Some(restart_state));
-        let mut this = Self { cell, started: None, gate: None };
-        this.start_job(None);
-        this
+        Self::new(UnstartedActor::new(system), actor, options).starting()
     }
 
     /// Turns the value `actor` into a restartable actor that does not start yet, as with [`build`](Self::build).
     #[must_use]
     pub fn build_of(system: &A::System, actor: A, options: SpawnOptions<A>) -> Self {
-        Self::held(UnstartedActor::new(system), actor, options)
-    }
-
-    fn held(unstarted: UnstartedActor<A>, actor: A, options: SpawnOptions<A>) -> Self {
-        let restart_state = Arc::new(RestartState::new(options.is_supervised));
-        let cell = unstarted.spawn_cell(actor, options, Some(restart_state));
-        let (gate, started) = (Arc::new(StartGate::new()), Arc::new(StartCell::new()));
-        LocalActor::<A>::notify(&*cell, start_held(gate.clone(), started.clone()));
-        Self { cell, started: Some(started), gate: Some(gate) }
+        Self::new(UnstartedActor::new(system), actor, options).held()
     }
 
     /// Starts an actor that was built, and waits until it has started. Calls still wait.
@@ -194,15 +188,15 @@ where
     /// If the future is dropped before it completes, the actor continues to start.
     pub async fn begin(&mut self) -> Result<(), ExitReason> {
         if let Some(gate) = &self.gate {
-            gate.go(StartStage::Started);
+            gate.may_start.set();
         }
         self.has_started().await
     }
 
     /// Lets an actor that was built take calls, as soon as it has started.
     pub fn open(&mut self) {
-        if let Some(gate) = self.gate.take() {
-            gate.go(StartStage::Open);
+        if let Some(gate) = &self.gate {
+            gate.open();
         }
     }
 
@@ -217,7 +211,9 @@ where
     /// This affects the calls that wait in its mailbox, and all calls until it has a new state. They fail with
     /// `ActorStopped`, marked as not executed. Does nothing while the actor has a state.
     pub fn refuse_calls(&self) {
-        self.cell.refuse_while_vacant();
+        if self.restart_state.is_vacant() {
+            self.cell.refuse_waiting();
+        }
     }
 
     /// Waits until the actor is without a state, and returns the exit reason. Returns at once if it already is.
@@ -228,70 +224,75 @@ where
     /// Returns what the ended state has requested with `ctx.want_restart(..)`, or `None` if it has requested nothing.
     #[must_use]
     pub fn wants_restart(&self) -> Option<bool> {
-        self.cell.restart_state()?.wants_restart()
+        self.restart_state.wants_restart()
     }
 
     /// Polls for the same event as [`vacant`](Self::vacant). Only the task that polled last is woken.
     pub fn poll_vacant(&self, cx: &mut TaskContext<'_>) -> Poll<ExitReason> {
-        match self.cell.restart_state() {
-            Some(restart_state) => restart_state.poll_vacant(cx.waker()),
-            None => Poll::Pending,
-        }
+        self.restart_state.poll_vacant(cx.waker())
     }
 
     /// Asks the actor to stop in order when its running method has ended.
     ///
     /// An actor that has not begun to start ends at once. An actor that does not take calls yet never will.
     pub fn stop(&self) {
-        let Some(gate) = &self.gate else { return AnyLocalActor::stop(&*self.cell, Stop::AfterCurrent) };
-        if gate.stage() < StartStage::Started {
+        if self.gate.as_ref().is_some_and(|gate| !gate.may_start.is_set()) {
             return self.kill();
         }
-        AnyLocalActor::stop(&*self.cell, Stop::AfterCurrent);
-        gate.go(StartStage::Open);
+        <dyn AnyLocalActor<_>>::stop(&*self.cell);
+        self.gate.iter().for_each(|gate| gate.open());
     }
 
     /// Asks the actor to stop in order, with `reason` as its exit reason. Linked actors receive this reason.
     pub fn stop_because(&self, reason: ExitReason) {
-        self.cell.links().stop_because(reason);
+        <dyn AnyLocalActor<_>>::stop_because(&*self.cell, reason);
     }
 
     /// Cancels the running method at its next await, and drops the state without further calls.
     pub fn kill(&self) {
-        AnyLocalActor::stop(&*self.cell, Stop::Now);
+        self.cell.stop_itself(Stop::Now);
     }
 
     /// Ends the actor forever. Waiting calls fail, and watchers of the actor are notified.
     pub fn end(&self, how: Terminated) {
-        self.cell.end_for_ever(how);
+        self.end_for_ever(how);
     }
 
-    /// Queues the job that starts the actor ahead of all others, or runs it with the new state. An actor without an
-    /// `#[on_start]` method has started at once.
-    fn start_job(&mut self, state: Option<Box<CellState<A>>>) {
-        if !A::HAS_ON_START {
-            return state.into_iter().for_each(|state| self.cell.occupy(state, None));
+    /// Queues the job that starts the first state, and holds it back.
+    fn held(mut self) -> Self {
+        LocalActor::<A>::notify(&*self.cell, self.gate.insert(Arc::default()).clone().job());
+        self
+    }
+
+    /// Queues the job that starts the first state.
+    fn starting(mut self) -> Self {
+        if let Some(job) = self.start_job() {
+            LocalActor::<A>::notify(&*self.cell, job);
         }
-        let cell = Arc::new(StartCell::new());
-        let job = hooks::start_telling(cell.clone());
-        self.started = Some(cell);
-        match state {
-            Some(state) => self.cell.occupy(state, Some(job.into())),
-            None => LocalActor::<A>::notify(&*self.cell, job),
-        }
+        self
+    }
+
+    /// Returns the job that starts a state at once. An actor without an `#[on_start]` method needs none.
+    fn start_job(&mut self) -> Option<Box<Job<A>>> {
+        self.gate = A::HAS_ON_START.then(Arc::default);
+        self.open();
+        self.gate.clone().map(StartGate::job)
+    }
+
+    /// Waits until a state that is not held back takes calls.
+    async fn until_open(&mut self) -> Result<(), FailureOf<A>> {
+        let started = self.has_started().await;
+        self.gate = None;
+        Ok(started.map_err(start_failed)?)
     }
 
     /// Waits until the current state has started, or has ended instead.
-    async fn has_started(&mut self) -> Result<(), ExitReason> {
-        let Some(started) = self.started.take() else { return Ok(()) };
+    async fn has_started(&self) -> Result<(), ExitReason> {
+        let Some(gate) = &self.gate else { return Ok(()) };
         let started = poll_fn(|cx| {
             let vacant = self.poll_vacant(cx);
             // Checked last: the actor may have started and, by a call that had waited for this, ended since.
-            match started.poll(cx.waker()) {
-                Poll::Ready(Ok(())) => Poll::Ready(Ok(())),
-                // After a panic, the exit reason comes from the vacancy.
-                _ => vacant.map(Err),
-            }
+            if gate.has_started.poll(cx.waker()) { Poll::Ready(Ok(())) } else { vacant.map(Err) }
         });
         self.within_limit(started).await.unwrap_or_else(|late| {
             self.kill();
@@ -316,64 +317,48 @@ where
     }
 }
 
-async fn construct<A: DistributedActor, E: Send + 'static>(
-    system: &A::System,
-    spawn: &Spawn<A, E>,
-    context: Context<A>,
-    dispatcher: Option<&Dispatcher>,
-) -> Result<(A, Context<A>), CallError<E, FailureOf<A>>>
-where
-    A::System: SpawnSystem,
-{
-    let call = spawn.open(system).map_err(failed)?;
-    let timeout = call.timeout;
-    let mut encoder = ActorSystem::make_invocation_encoder(system);
-    spawn.record(&mut encoder).map_err(CallError::System)?;
-    let decoder = system.reread(encoder).map_err(CallError::System)?;
-    let building = spawn.build(decoder, call.open(), context);
-    built_in(dispatcher, system, building, timeout).await
-}
-
-async fn construct_with<A: DistributedActor, E: Send + 'static>(
-    system: &A::System,
-    name: &'static str,
-    make: BoxFuture<'static, Result<A, E>>,
-    context: Context<A>,
-    dispatcher: Option<&Dispatcher>,
-) -> Result<(A, Context<A>), CallError<E, FailureOf<A>>> {
-    let opened = CallOptions::default().open(system).map_err(failed)?;
-    let timeout = opened.timeout;
-    built_in(dispatcher, system, build_with(name, make, opened, context), timeout).await
-}
-
-fn failed<E, F: From<SystemError>>(error: SystemError) -> CallError<E, F> {
-    CallError::System(error.into())
-}
-
-/// Waits for the actor that `building` makes, on the dispatcher if there is one. The dispatcher may have no turn for it
-/// before the deadline.
-async fn built_in<A: DistributedActor, E: Send + 'static>(
-    dispatcher: Option<&Dispatcher>,
-    system: &A::System,
-    building: Building<A, E>,
-    timeout: Duration,
-) -> Result<(A, Context<A>), CallError<E, FailureOf<A>>> {
-    match dispatcher {
-        Some(dispatcher) => match hooks::within_limit(system, timeout, dispatcher.run(system, building)).await {
-            Some(built) => built.unwrap_or_else(|error| Err(failed(error))),
-            None => Err(failed(SystemError::Deadline { after: timeout, outcome: Outcome::Unknown })),
-        },
-        None => building.await,
+impl<A: DistributedActor> RestartableActor<A> {
+    /// Ends the actor forever: it gets no other state. Does nothing the second time.
+    fn end_for_ever(&self, how: Terminated) {
+        match self.restart_state.end() {
+            Some(true) => self.cell.stop_itself(Stop::Now),
+            Some(false) => self.cell.finish_vacant(how),
+            None => {}
+        }
     }
 }
 
-fn start_failed<E, F: From<SystemError>>(reason: &ExitReason) -> CallError<E, F> {
-    CallError::System(SystemError::StartFailed { why: reason.to_string().into() }.into())
+fn of_function<A: DistributedActor, E: Send + 'static>(
+    system: &A::System,
+    name: &'static str,
+    make: BoxFuture<'static, Result<A, E>>,
+) -> Result<Construction<A, E>, FailureOf<A>> {
+    Ok(Construction::with(name, make, CallOptions::default().open(system)?))
+}
+
+/// Makes a state, on the dispatcher if there is one. The dispatcher may have no turn for that before the deadline.
+async fn construct<A: DistributedActor, E: Send + 'static>(
+    system: &A::System,
+    construction: Construction<A, E>,
+    mut context: Context<A>,
+    dispatcher: Option<&Dispatcher>,
+) -> Result<(A, Context<A>), CallError<E, FailureOf<A>>> {
+    let timeout = construction.timeout();
+    let building = Box::pin(async move { Ok(construction.build(&mut context).await?.map(|actor| (actor, context))) });
+    let Some(dispatcher) = dispatcher else { return for_caller(building.await) };
+    for_caller(match hooks::within_limit(system, timeout, dispatcher.run(system, building)).await {
+        Some(built) => built.unwrap_or_else(Err),
+        None => Err(SystemError::Deadline { after: timeout, outcome: Outcome::Unknown }),
+    })
+}
+
+fn start_failed(reason: ExitReason) -> SystemError {
+    SystemError::StartFailed { why: reason.to_string().into() }
 }
 
 impl<A: DistributedActor> Drop for RestartableActor<A> {
     fn drop(&mut self) {
-        self.cell.end_for_ever(Terminated::Stopped);
+        self.end_for_ever(Terminated::Stopped);
     }
 }
 

@@ -2,12 +2,12 @@
 
 use std::sync::{Arc, Weak};
 
-use super::{options::SpawnOptions, restart_state::RestartState};
+use super::options::SpawnOptions;
 use crate::{
-    ActorRef, ActorSystem, Callable, Context, DistributedActor, IdOf, Local, Never, WeakLocal,
-    cell::actor_cell::{ActorCell, CellState},
+    ActorRef, ActorSystem, Callable, Context, DistributedActor, Local, Never, WeakLocal,
+    cell::actor_cell::{ActorCell, CellState, StateOwner},
     lifecycle::hooks,
-    system::LocalActor,
+    system::{CellCore, LocalActor},
 };
 
 /// Spawns `actor` on `system`. The actor ends when the last reference to it is dropped.
@@ -26,10 +26,8 @@ pub fn spawn_with<A: DistributedActor>(
     options: SpawnOptions<A>,
     init: impl FnOnce(&Context<A>) -> A,
 ) -> ActorRef<A> {
-    match try_spawn_with(system, options, |context| Ok::<_, Never>(init(context))) {
-        Ok(actor) => actor,
-        Err(never) => match never {},
-    }
+    let Ok(actor) = try_spawn_with(system, options, |context| Ok::<_, Never>(init(context)));
+    actor
 }
 
 /// Spawns the actor that `init` returns, unless `init` fails. If it fails or panics, the actor's id is given back.
@@ -49,13 +47,13 @@ pub fn try_spawn_with<A: DistributedActor, E>(
 /// An actor that is not spawned yet, with its id and its context. If dropped before `spawn`, it gives the id back.
 pub(super) struct UnstartedActor<A: DistributedActor> {
     pub(crate) context: Context<A>,
-    assigned: AssignedId<A>,
+    pub(super) assigned: AssignedId<A::System>,
 }
 
 /// An id that no actor has yet, and its system.
-pub(super) struct AssignedId<A: DistributedActor>(Option<(A::System, IdOf<A>)>);
+pub(super) struct AssignedId<S: ActorSystem>(Option<(S, S::ActorId)>);
 
-impl<A: DistributedActor> Drop for AssignedId<A> {
+impl<S: ActorSystem> Drop for AssignedId<S> {
     fn drop(&mut self) {
         if let Some((system, id)) = self.0.take() {
             system.resign_id(&id);
@@ -76,35 +74,26 @@ impl<A: DistributedActor> UnstartedActor<A> {
         ActorRef::of_local(Local(self.spawn_cell(actor, options, None) as Arc<dyn LocalActor<A>>))
     }
 
-    /// Spawns the actor and returns its cell. With a `restart_state`, its state can be replaced, and its supervisor has to
-    /// start it.
+    /// Spawns the actor and returns its cell. An `owner` can replace its state, and has to start it.
     pub(super) fn spawn_cell(
         self,
         actor: A,
         options: SpawnOptions<A>,
-        restart_state: Option<Arc<RestartState>>,
+        owner: Option<Arc<dyn StateOwner<A>>>,
     ) -> Arc<ActorCell<A>> {
         let Self { mut context, mut assigned } = self;
         let known = || (context.system().clone(), context.id().clone());
         let (system, id) = assigned.0.take().unwrap_or_else(known);
-        let starts_itself = A::HAS_ON_START && restart_state.is_none();
+        let starts_itself = A::HAS_ON_START && owner.is_none();
         let cell = Arc::new_cyclic(|me: &Weak<ActorCell<A>>| {
-            context.set_me(WeakLocal(me.clone()));
-            ActorCell::new(me.clone(), id, system, CellState::new(actor, context), options, restart_state)
+            context.me = WeakLocal(me.clone());
+            ActorCell::new(me.clone(), CellCore::new(id, system), Some(CellState::new(actor, context)), options, owner)
         });
         if starts_itself {
             cell.notify(hooks::start::<A>());
         }
         cell.system.actor_ready::<A>(&cell.id, WeakLocal(cell.me()));
         cell
-    }
-
-    pub(super) fn into_parts(self) -> (Context<A>, AssignedId<A>) {
-        (self.context, self.assigned)
-    }
-
-    pub(super) fn from_parts(context: Context<A>, assigned: AssignedId<A>) -> Self {
-        Self { context, assigned }
     }
 }
 

@@ -8,13 +8,13 @@ use std::{
     time::Duration,
 };
 
-use actor_wire::lock;
+use actor_wire::{decode_arguments, lock};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::construct::{Building, build_here, construct_here};
+use super::construct::{Construction, for_caller};
 use crate::{
-    ActorRef, ActorSystem, Arguments, BoxFuture, CallError, CodecError, Constructor, Context, DecodeContext, DecoderOf,
+    ActorRef, ActorSystem, Arguments, BoxFuture, CallError, CodecError, Constructor, DecodeContext, DecoderOf,
     DistributedActor, FailureOf, IdOf, InvocationEncoder, MethodInfo, MethodTypes, Never, RemoteCall, Reply, Started,
     SystemError,
     call::{CallOptions, parts::Opened},
@@ -153,14 +153,21 @@ impl<A: DistributedActor, E: Send + 'static> Spawn<A, E> {
         decoder: DecoderOf<A>,
         call: RemoteCall,
     ) -> BoxFuture<'static, Started<A, E>> {
-        self.recipe.start(system, decoder, call.open())
+        let (recipe, system) = (self.recipe.clone(), system.clone());
+        Box::pin(async move {
+            let construction = recipe.decode(decoder, call.open()).map_err(FailureOf::<A>::from)?;
+            for_caller(construction.spawn(system).await)
+        })
     }
-}
 
-impl<A: DistributedActor, E: Send + 'static> Spawn<A, E> {
-    /// Runs the constructor, for an actor with this context.
-    pub(crate) fn build(&self, decoder: DecoderOf<A>, opened: Opened, context: Context<A>) -> Building<A, E> {
-        self.recipe.build(decoder, opened, context)
+    /// Returns a call of the constructor on this system, with a copy of the arguments.
+    pub(super) fn construction(&self, system: &A::System) -> Result<Construction<A, E>, FailureOf<A>>
+    where
+        A::System: SpawnSystem,
+    {
+        let (call, mut encoder) = (self.open(system)?, system.make_invocation_encoder());
+        self.record(&mut encoder)?;
+        Ok(self.recipe.decode(system.reread(encoder)?, call.open())?)
     }
 }
 
@@ -188,8 +195,8 @@ trait Recipe<A: DistributedActor, E>: Send + Sync {
     fn record(&self, encoder: &mut <A::System as ActorSystem>::Encoder) -> Result<(), FailureOf<A>>;
     fn decode_id(&self, input: &mut Bytes, context: &DecodeContext) -> Result<IdOf<A>, CodecError>;
     fn decode_error(&self, input: &mut Bytes, context: &DecodeContext) -> Result<E, CodecError>;
-    fn start(&self, system: &A::System, decoder: DecoderOf<A>, opened: Opened) -> BoxFuture<'static, Started<A, E>>;
-    fn build(&self, decoder: DecoderOf<A>, opened: Opened, context: Context<A>) -> Building<A, E>;
+    /// Returns a call of the constructor with the arguments that `decoder` reads.
+    fn decode(&self, decoder: DecoderOf<A>, opened: Opened) -> Result<Construction<A, E>, SystemError>;
 }
 
 struct Recorded<A: DistributedActor, M: Constructor<A>> {
@@ -222,17 +229,8 @@ impl<A: DistributedActor, M: Constructor<A>> Recipe<A, M::Error> for Recorded<A,
         M::Answer::decode_error(input, context)
     }
 
-    fn start(
-        &self,
-        system: &A::System,
-        decoder: DecoderOf<A>,
-        opened: Opened,
-    ) -> BoxFuture<'static, Started<A, M::Error>> {
-        construct_here::<A, M>(system, decoder, opened)
-    }
-
-    fn build(&self, decoder: DecoderOf<A>, opened: Opened, context: Context<A>) -> Building<A, M::Error> {
-        build_here::<A, M>(decoder, opened, context)
+    fn decode(&self, decoder: DecoderOf<A>, opened: Opened) -> Result<Construction<A, M::Error>, SystemError> {
+        Ok(Construction::of::<M>(decode_arguments(M::INFO, decoder)?.0, opened))
     }
 }
 

@@ -58,7 +58,7 @@ impl<A: ?Sized + Callable> Context<A> {
             // The state may have ended during the last poll. The next one must not end with this work.
             let Some(me) = me.filter(|_| !state.has_ended()) else { return };
             match ran {
-                Ok(()) => me.stop(),
+                Ok(()) => me.untyped().stop(),
                 // The panic hook has reported the panic. The actor continues it, and so ends as after any other.
                 Err(text) => {
                     let payload: Box<dyn Any + Send> = match text {

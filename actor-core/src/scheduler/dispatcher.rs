@@ -17,7 +17,7 @@ use std::{
     thread,
 };
 
-use actor_wire::{lock, now, wake};
+use actor_wire::{OnDrop, lock, now, wake};
 use tokio::{
     runtime::Handle,
     task::{AbortHandle, coop::has_budget_remaining},
@@ -131,12 +131,15 @@ impl Dispatcher {
         mut future: BoxFuture<'static, T>,
     ) -> Result<T, SystemError> {
         let (cell, cancel) = (Arc::new(ReplyCell::<T, Never, SystemError>::new()), CancelToken::new());
-        let (result, given_up) = (FailUnlessFilled(cell.clone()), CancelOnDrop(cancel.clone()));
+        let (result, given_up) = (cell.clone(), CancelOnDrop(cancel.clone()));
+        let dropped = cell.clone();
+        let unless_filled = OnDrop(move || dropped.fail(SystemError::ShuttingDown));
         self.execute(
             system,
             Box::pin(async move {
+                let _unless_filled = unless_filled;
                 if let Some(output) = cancel.or_cancelled(future.as_mut()).await {
-                    result.0.fill(Ok(output));
+                    result.fill(Ok(output));
                 }
             }),
         );
@@ -224,15 +227,6 @@ impl fmt::Debug for Dispatcher {
     }
 }
 
-/// Reports on drop that there will be no result, unless there is one.
-struct FailUnlessFilled<T: Send>(Arc<ReplyCell<T, Never, SystemError>>);
-
-impl<T: Send> Drop for FailUnlessFilled<T> {
-    fn drop(&mut self) {
-        self.0.fail(SystemError::ShuttingDown);
-    }
-}
-
 /// Held by handles and actors, but not by the strand.
 struct Held {
     shared: Arc<DispatcherState>,
@@ -270,21 +264,13 @@ impl fmt::Debug for DispatcherHost {
 
 /// Has the dispatcher end with `runtime`. Only a task notices that its runtime has been shut down.
 fn close_with(runtime: &Handle, shared: &Arc<DispatcherState>) -> AbortHandle {
-    let close = Close(shared.clone());
+    let shared = shared.clone();
+    let close = OnDrop(move || shared.change(|inbox| inbox.is_over = true));
     let guard = runtime.spawn(async move {
         let _close = close;
         std::future::pending::<()>().await;
     });
     guard.abort_handle()
-}
-
-/// Closes a dispatcher when its runtime ends.
-struct Close(Arc<DispatcherState>);
-
-impl Drop for Close {
-    fn drop(&mut self) {
-        self.0.change(|inbox| inbox.is_over = true);
-    }
 }
 
 /// While this value exists, this thread runs an actor of a dispatcher, and no other thread does.

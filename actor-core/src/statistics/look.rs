@@ -7,6 +7,7 @@ use crate::{
         mailbox::{LongRun, Seen},
     },
     lifecycle::end_listeners::LinkState,
+    system::AnyLocalActor,
 };
 
 /// Describes an actor, with at most `waiting_max` of the calls that wait for it. Links are listed only if there is room

@@ -7,7 +7,7 @@ use actor_wire::Described;
 use crate::{
     Arguments, CallError, Callable, Context, Delegated, FailureOf, MethodInfo, MethodTypes, Never, Reply,
     RequirementOf,
-    call::result_to::{Receiver, ResultTo},
+    call::result_to::Receiver,
     system::{LendOf, Message, Open, assertions::ReentrantState, lend::Lend},
 };
 
@@ -126,8 +126,6 @@ pub type Returned<M, A> = Result<ValueOf<M, A>, ThrownOf<M, A>>;
 /// The result of a call through a reference.
 pub type CallResult<M, A> = Result<ValueOf<M, A>, CallError<ThrownOf<M, A>, FailureOf<A>>>;
 
-/// Where the result of a method goes.
-pub(crate) type ResultToOf<M, A> = ResultTo<<M as Method<A>>::Reply, <A as Callable>::System>;
 /// Who receives the result of a method.
 pub(crate) type ReceiverOf<M, A> = Receiver<<M as Method<A>>::Reply, <A as Callable>::System>;
 

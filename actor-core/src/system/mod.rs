@@ -17,7 +17,8 @@ pub(crate) mod settings;
 use std::{
     any::{Any, TypeId},
     marker::PhantomData,
-    sync::{Arc, Mutex, OnceLock, Weak},
+    ops::Deref,
+    sync::{Arc, Mutex, MutexGuard, OnceLock, Weak},
     task::{Poll, Waker},
     time::{Duration, Instant},
 };
@@ -29,11 +30,12 @@ use crate::{
     call::{
         enqueue::{EnqueueMode, Stop, Tried, WhenFull},
         parts::{CallParts, Opened},
+        reply_cell::ReplyReceiver,
         scope::Named,
     },
     catch_panic,
     cell::mailbox::LongRun,
-    lifecycle::{ending::Ended, link::LinkKind},
+    lifecycle::end_listeners::{EndListeners, LinkState},
     system::lend::Lend,
 };
 
@@ -499,22 +501,23 @@ pub struct AnyLocal<S: ActorSystem>(pub(crate) Arc<dyn AnyLocalActor<S>>);
 /// A weak reference to an actor of any type on this system. Does not keep the actor alive.
 pub struct WeakAnyLocal<S: ActorSystem>(pub(crate) Weak<dyn AnyLocalActor<S>>);
 
-/// An actor in this process, for the actors that are linked to it.
-pub(crate) trait Linkable<S: ActorSystem>: Named {
-    /// Keeps the actor running when linked actors end.
-    fn trap(&self);
-    /// Adds a link from this actor to another one. `local` is set if that lives on this system.
-    fn link_to(&self, id: S::ActorId, local: Option<WeakAnyLocal<S>>, kind: LinkKind);
-    /// Removes the links that this actor has requested.
-    fn unlink_from(&self, id: &S::ActorId);
-    /// Handles a link signal. `local` is set if its sender lives on this system.
-    fn link_signal(&self, from: S::ActorId, local: Option<WeakAnyLocal<S>>, signal: LinkSignal);
+/// The part of an actor's cell that does not depend on the actor's type.
+#[derive(Clone)]
+pub(crate) struct CellCore<S: ActorSystem> {
+    pub(crate) id: S::ActorId,
+    pub(crate) system: S,
+    /// Created when the first listener for the actor's end appears.
+    pub(crate) listeners: OnceLock<Arc<ListenersOf<S>>>,
 }
 
+pub(crate) type ListenersOf<S> = EndListeners<<S as ActorSystem>::ActorId, WeakAnyLocal<S>>;
+
 /// An actor in this process, for code that does not know its type. `ActorCell` implements it.
-pub(crate) trait AnyLocalActor<S: ActorSystem>: Linkable<S> {
-    fn id(&self) -> &S::ActorId;
-    fn system(&self) -> &S;
+///
+/// These methods are compiled for each type of actor. Whatever can do with the [`CellCore`] and with them is a method of
+/// `dyn AnyLocalActor` instead.
+pub(crate) trait AnyLocalActor<S: ActorSystem>: Named + Deref<Target = CellCore<S>> {
+    fn weak(&self) -> WeakAnyLocal<S>;
     fn type_name(&self) -> &'static str;
     fn method(&self, hash: u64) -> Option<(&'static MethodInfo, MethodTypes)>;
     fn methods(&self) -> Vec<(&'static MethodInfo, MethodTypes)>;
@@ -531,14 +534,15 @@ pub(crate) trait AnyLocalActor<S: ActorSystem>: Linkable<S> {
     fn withdraw(&self, ticket: u64) -> bool;
     /// Removes a call that has not begun, and fails it with `Cancelled`.
     fn refuse_cancelled(&self, ticket: u64);
-    fn stop(&self, stop: Stop);
     /// Asks the actor to stop, without waiting for its clients.
-    fn stop_itself(&self);
+    fn stop_itself(&self, stop: Stop);
+    /// Stops the actor in order. The lock makes sure that it has not been restarted meanwhile.
+    fn stop_present_state(&self, locked: MutexGuard<'_, LinkState<S::ActorId, WeakAnyLocal<S>>>);
+    /// Queues a call of the method under `#[on_terminated]`, for the state with the number `life`.
+    fn tell_of_end(&self, life: u64, who: S::ActorId, how: Terminated);
     fn is_stopping(&self) -> bool;
-    fn ended(&self) -> Ended;
     fn has_ended(&self) -> bool;
     fn has_on_stop(&self) -> bool;
-    fn is_supervised(&self) -> bool;
     fn is_local_only(&self) -> bool;
     /// Returns the owner of an actor whose state comes and goes.
     fn owner(&self) -> Option<&dyn Owner>;
@@ -549,6 +553,7 @@ pub(crate) trait AnyLocalActor<S: ActorSystem>: Linkable<S> {
     fn into_cell(self: Arc<Self>) -> Arc<dyn Any + Send + Sync>;
     fn look(&self, waiting_max: usize) -> ActorState<S::ActorId>;
     fn may_be_stuck(&self) -> bool;
+    /// Returns `true` if a method runs, or is about to.
     fn is_busy(&self) -> bool;
     /// Returns `true` if the running method has to be cancelled. Otherwise `waker` is woken when it has to be.
     fn poll_stop_now(&self, waker: &Waker) -> bool;
@@ -563,8 +568,18 @@ pub(crate) trait AnyLocalActor<S: ActorSystem>: Linkable<S> {
 
 /// The owner of an actor whose state comes and goes, for code that does not know the actor's type.
 pub(crate) trait Owner: Any + Send + Sync {
-    /// Returns what says whether the actor runs on this system now.
-    fn presence(&self) -> &Arc<Presence>;
+    /// Returns `true` if the actor may get another state.
+    fn may_return(&self) -> bool;
+    /// Returns `true` if the owner stops the actor in its turn, so that system shutdown can skip it.
+    fn is_supervised(&self) -> bool;
+    /// Returns `true` if the owner has to see each job, which rules out the fast paths. Never changes.
+    fn sees_jobs(&self) -> bool {
+        false
+    }
+    /// Returns what says whether an actor that can move runs on this system now.
+    fn presence(&self) -> Option<&Arc<Presence>> {
+        None
+    }
 }
 
 /// An actor in this process, for its callers. `A` may be a protocol that the actor implements.
@@ -582,7 +597,7 @@ pub(crate) trait LocalActor<A: ?Sized + Callable, C: ?Sized = <A as Callable>::C
     fn try_begin(&self, method: &'static MethodInfo, opened: &mut Opened, call: &mut dyn DirectCall) -> bool;
 
     /// Queues `job`, or starts it.
-    fn enqueue(&self, job: Envelope<A>, mode: EnqueueMode) -> Result<Enqueued<A::System>, Refused<A>>;
+    fn enqueue(&self, job: Envelope<A>, mode: EnqueueMode) -> Enqueued<A::System>;
 
     /// Queues a one-way message. No method runs before this returns. An error says why the message was not accepted.
     fn send(&self, message: Envelope<A>, full: WhenFull) -> Option<Box<SystemError>>;
@@ -603,13 +618,8 @@ pub(crate) trait DirectCall {
 pub(crate) type OpenCall<'a> = &'a mut dyn FnMut() -> Result<Opened, SystemError>;
 pub(crate) type RunNow<'a, A> = &'a mut dyn FnMut(&mut A, &<A as Callable>::Context);
 
-/// The result of queueing a job.
-pub(crate) enum Enqueued<S: ActorSystem> {
-    /// The job runs, or has run.
-    Started,
-    /// The job waits.
-    Waiting(Ticket<S>),
-}
+/// The result of queueing a job: its ticket if it waits, and `None` if it runs or has run.
+pub(crate) type Enqueued<S> = Result<Option<Ticket<S>>, Refused>;
 
 /// Identifies a waiting job.
 pub(crate) struct Ticket<S: ActorSystem> {
@@ -620,10 +630,10 @@ pub(crate) struct Ticket<S: ActorSystem> {
     pub(crate) redirected: Option<AnyLocal<S>>,
 }
 
-/// A job that was not accepted, and the reason.
-pub(crate) struct Refused<A: ?Sized + Callable> {
-    pub(crate) job: Envelope<A>,
+/// Why a job was not accepted, and the receiver of its result.
+pub(crate) struct Refused {
     pub(crate) error: SystemError,
+    pub(crate) answer: Option<Arc<dyn ReplyReceiver>>,
 }
 
 /// An item in an actor's mailbox.
