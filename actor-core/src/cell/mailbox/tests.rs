@@ -1,4 +1,4 @@
-//! Single-threaded tests of the mailbox. `loom_tests.rs` tests its races.
+//! Single-threaded tests of the mailbox. `loom_tests` tests its races.
 
 use super::{backlog::FIRST_TICKET, *};
 
