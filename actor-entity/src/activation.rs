@@ -200,7 +200,12 @@ impl<S: ActorSystem> Activation<S> {
 
     /// Returns `true` if the ledger has changes that no commit will take, so that the activation has to be queued.
     pub(crate) fn flush(&self) -> bool {
-        self.lock().flush()
+        self.flush_revision(u64::MAX)
+    }
+
+    /// Does what [`flush`](Self::flush) does, but only for the changes up to a revision.
+    pub(crate) fn flush_revision(&self, revision: u64) -> bool {
+        self.lock().flush(revision)
     }
 
     /// Returns `None` if a revision of the ledger is durable. Otherwise returns what learns of it, and `true` if the
@@ -208,11 +213,11 @@ impl<S: ActorSystem> Activation<S> {
     pub(crate) fn wait_for(&self, revision: u64) -> Option<(oneshot::Receiver<()>, bool)> {
         let unsaved = &mut *self.lock();
         let open = unsaved.ledger.as_mut()?;
-        let (saved, is_taken) = open.wait_for(revision)?;
+        let saved = open.wait_for(revision)?;
         if unsaved.is_lost {
             open.was_lost();
         }
-        Some((saved, !is_taken && unsaved.flush()))
+        Some((saved, unsaved.flush(revision)))
     }
 
     /// Takes what the next commit has to write, and the replies that wait for it.
@@ -300,9 +305,9 @@ impl Unsaved {
         !self.is_over && !self.is_lost
     }
 
-    fn flush(&mut self) -> bool {
+    fn flush(&mut self, revision: u64) -> bool {
         let is_needed =
-            !self.is_lost && self.next.is_none() && self.ledger.as_ref().is_some_and(|it| it.has_unwritten());
+            !self.is_lost && self.next.is_none() && self.ledger.as_ref().is_some_and(|it| it.has_unwritten(revision));
         if is_needed {
             self.next = Some(Box::default());
         }

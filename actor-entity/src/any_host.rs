@@ -60,12 +60,12 @@ pub trait AnyHost<S: ActorSystem>: Send + Sync {
         Box::pin(std::future::ready(()))
     }
 
-    /// Runs posts on an entity, unless they have run before. `run` queues each on the actor of [`entity`](Self::entity).
+    /// Runs posts on an entity, unless they have run before.
     fn receive<'a>(
         &'a self,
         key: &'a str,
         delivery: &'a Delivery,
-        run: RunPost<'a>,
+        run: RunPost<'a, S>,
     ) -> BoxFuture<'a, Result<Receipt, SystemError>> {
         let _ = (delivery, run);
         Box::pin(std::future::ready(Err(SystemError::UnknownName { name: key.into() })))

@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use actor_core::{ActorSystem, BoxFuture, HeldReply, NodeId, OneLine, Outcome};
+use actor_core::{ActorSystem, BoxFuture, HeldReply, NodeId, OneLine, Outcome, yield_now};
 use actor_wire::lock;
 use bytes::Bytes;
 use tokio::{
@@ -33,6 +33,9 @@ pub(crate) const BATCH_MAX: usize = 4096;
 /// The least and the greatest number of entities that are loaded at once. The length of their states is not known
 /// before, so the number begins low, and rises while they turn out to be short.
 const CLAIMS: RangeInclusive<usize> = 64..=1024;
+/// After a commit of so many entities, the next one waits for other tasks, at most this often.
+const GATHERED_MIN: usize = 64;
+const YIELDS_MAX: usize = 20;
 
 /// Collects requests while the store is busy with earlier ones. Runs a task only while there is something to do.
 pub(crate) struct Committer<S: ActorSystem> {
@@ -54,10 +57,12 @@ pub(crate) struct Committer<S: ActorSystem> {
 
 struct Queue<S: ActorSystem> {
     changed: VecDeque<Arc<Activation<S>>>,
-    released: Vec<((EntityId, Epoch), oneshot::Sender<()>)>,
+    released: Vec<(EntityId, Epoch)>,
     claims: VecDeque<Claiming>,
     /// Dropped when the changes that were queued before them are saved.
     flushes: Vec<oneshot::Sender<()>>,
+    /// Dropped when the entities in `released` are given up.
+    releasing: Vec<oneshot::Sender<()>>,
     is_running: bool,
     /// The entity that was saved last.
     saved: Weak<Activation<S>>,
@@ -90,6 +95,7 @@ impl<S: ActorSystem> Committer<S> {
             released: Vec::new(),
             claims: VecDeque::new(),
             flushes: Vec::new(),
+            releasing: Vec::new(),
             is_running: false,
             saved: Weak::new(),
         };
@@ -157,11 +163,19 @@ impl<S: ActorSystem> Committer<S> {
         .await
     }
 
-    /// Gives an entity up, after its changes are saved. The result completes when that is done.
-    pub(crate) fn release(self: &Arc<Self>, id: EntityId, epoch: Epoch) -> oneshot::Receiver<()> {
+    /// Gives an entity up, after its changes are saved.
+    pub(crate) fn release(self: &Arc<Self>, id: EntityId, epoch: Epoch) {
+        self.add(|queue| queue.released.push((id, epoch)));
+    }
+
+    /// Gives entities up, and waits until that is done.
+    pub(crate) async fn released(self: &Arc<Self>, held: Vec<(EntityId, Epoch)>) {
         let (sender, receiver) = oneshot::channel();
-        self.add(|queue| queue.released.push(((id, epoch), sender)));
-        receiver
+        self.add(|queue| {
+            queue.released.extend(held);
+            queue.releasing.push(sender);
+        });
+        let _ = receiver.await;
     }
 
     /// Claims an entity, after earlier changes of it are saved.
@@ -187,7 +201,7 @@ impl<S: ActorSystem> Committer<S> {
             }
             // Another node has had the entity, and has given it up.
             Claimed::Won { epoch, .. } => {
-                drop(self.release(activation.id.clone(), *epoch));
+                self.release(activation.id.clone(), *epoch);
                 false
             }
         }
@@ -302,6 +316,17 @@ impl<S: ActorSystem> Committer<S> {
         }
     }
 
+    /// Lets the work that a large commit has released run, so that its changes share the next one. Otherwise that would
+    /// write the rows that have changed meanwhile, and most of them again soon after.
+    async fn gather(&self, saved: usize) {
+        for _ in 0..YIELDS_MAX {
+            if saved < GATHERED_MIN || self.lock().changed.len() >= saved {
+                return;
+            }
+            yield_now().await;
+        }
+    }
+
     async fn save_all(self: &Arc<Self>, changed: Vec<Arc<Activation<S>>>) {
         let mut saving = Vec::with_capacity(changed.len());
         let mut unchanged = Vec::new();
@@ -412,8 +437,7 @@ impl<S: ActorSystem> Committer<S> {
         }
     }
 
-    async fn release_all(&self, released: Vec<((EntityId, Epoch), oneshot::Sender<()>)>) {
-        let (mut released, _senders): (Vec<_>, Vec<_>) = released.into_iter().unzip();
+    async fn release_all(&self, mut released: Vec<(EntityId, Epoch)>) {
         // An entity may be released twice. Only its latest epoch counts.
         released.sort_unstable_by(|left, right| right.cmp(left));
         released.dedup_by(|next, kept| next.0 == kept.0);
@@ -526,29 +550,33 @@ async fn run<S: ActorSystem>(mut running: Running<S>) {
     let committer = running.committer.clone();
     let mut claims_max = *CLAIMS.start();
     loop {
-        let (batches, released, claims, flushes) = {
+        let (batches, released, claims, flushes, releasing) = {
             let mut queue = committer.lock();
-            let Queue { changed, released, claims, flushes, is_running, .. } = &mut *queue;
-            let flushes = mem::take(flushes);
+            let Queue { changed, released, claims, flushes, releasing, is_running, .. } = &mut *queue;
+            let (flushes, releasing) = (mem::take(flushes), mem::take(releasing));
             if changed.is_empty() && released.is_empty() && claims.is_empty() {
                 *is_running = false;
                 running.is_over = true;
                 break;
             }
             let claims = claims.drain(..claims.len().min(claims_max)).collect();
-            (changed.len().div_ceil(BATCH_MAX), mem::take(released), claims, flushes)
+            (changed.len().div_ceil(BATCH_MAX), mem::take(released), claims, flushes, releasing)
         };
         // Releases and claims wait for the changes that were queued before them, but not for later ones.
+        let mut saved = 0;
         for _ in 0..batches {
-            let batch = {
+            let batch: Vec<_> = {
                 let changed = &mut committer.lock().changed;
                 changed.drain(..changed.len().min(BATCH_MAX)).collect()
             };
+            saved += batch.len();
             committer.save_all(batch).await;
         }
         drop(flushes);
         committer.release_all(released).await;
+        drop(releasing);
         claims_max = committer.claim_all(claims).await;
+        committer.gather(saved).await;
     }
     committer.emptied.notify_waiters();
 }
@@ -562,6 +590,7 @@ impl<S: ActorSystem> Drop for Running<S> {
             let mut queue = self.committer.lock();
             queue.is_running = false;
             queue.flushes.clear();
+            queue.releasing.clear();
             (mem::take(&mut queue.changed), mem::take(&mut queue.claims))
         };
         for activation in changed {

@@ -38,11 +38,15 @@ where
     /// host was dropped in between.
     pub(crate) async fn call_reminder(&self, key: &str, tried: &Tried) -> Option<Result<bool, SystemError>> {
         let (entity, actor) = self.with_actor(key)?;
-        let ledger = entity.activation().filter(|activation| activation.is_running());
-        match ledger.and_then(|it| it.with_ledger(|open| (open.is_only_posting(), open.has_expired()))) {
+        let (running, now) = (entity.activation().filter(|activation| activation.is_running()), self.alarm().now());
+        match running.as_ref().and_then(|it| it.with_ledger(|open| (open.is_only_posting(), open.has_expired()))) {
             Some((true, _)) => return Some(Ok(false)),
             // It is deleted when it is loaded again.
             Some((_, true)) => entity.unload(),
+            // A first call also checks the owner. Later ones are only needed for further reminders.
+            None if running.is_some_and(|it| it.with_notes(|notes| notes.reminders.are_done(now, &lock(tried)))) => {
+                return Some(Ok(false));
+            }
             _ => {}
         }
         let (entity, tried) = (Arc::downgrade(&entity), tried.clone());
@@ -95,7 +99,8 @@ where
             let (actor, _) = self.read(&Record::deleted(&[], None), Vec::new())?;
             (actor, Notes::with_results(open.ledger.results.clone()))
         } else if are_outside {
-            self.read(&record, self.committer().read_entries(id, epoch).await.map_err(|error| error.to_string())?)?
+            let entries = Box::pin(self.committer().read_entries(id, epoch)).await;
+            self.read(&record, entries.map_err(|error| error.to_string())?)?
         } else {
             self.read(&record, Vec::new())?
         };
@@ -136,7 +141,7 @@ where
         let opened = host.open(id, epoch, record).await;
         host.committer().meter.was_read(id, opened.as_ref().err().map(|why| &**why));
         let (state, stored) = opened.map_err(|why| {
-            drop(host.committer().release(id.clone(), epoch));
+            host.committer().release(id.clone(), epoch);
             storage_error(id, &why)
         })?;
         let has_ledger = stored.ledger.is_some();
@@ -311,7 +316,7 @@ where
             if activation.flush() {
                 self.host.committer().save(activation.clone());
             }
-            drop(self.host.committer().release(activation.id.clone(), activation.epoch()));
+            self.host.committer().release(activation.id.clone(), activation.epoch());
             self.host.was_unloaded();
             if activation.is_lost() {
                 self.host.watch_store();

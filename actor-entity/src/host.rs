@@ -1,7 +1,7 @@
 //! All entities of one type on one node, and each of them: what connects its actor with the store.
 
 use std::{
-    collections::HashMap,
+    collections::{HashMap, hash_map::Entry},
     fmt,
     future::poll_fn,
     pin::pin,
@@ -36,6 +36,7 @@ use crate::{
     open_ledger::Rules,
     posts::{courier::Courier, receive::receive},
     reminders::Alarm,
+    store::actor_id,
     store_watch::StoreWatch,
     sweep::sweep_regularly,
     watchers::Watch,
@@ -62,19 +63,14 @@ pub struct Host<A: DistributedActor> {
     pub(crate) courier: Arc<Courier<A::System>>,
     committer: Arc<Committer<A::System>>,
     pub(crate) gates: Gates,
-    known: Mutex<Known<A>>,
+    /// The entities to which this node has references, by the first part of their ids. A table by key would have to follow
+    /// a pointer for each entry whenever it grows.
+    known: Mutex<HashMap<NodeId, KnownEntity<A>>>,
     loaded: Mutex<LoadedEntities<Entity<A>>>,
     all_unloaded: Notify,
     store_watch: Arc<StoreWatch<A::System>>,
     is_closed: AtomicBool,
     node: NodeId,
-}
-
-/// The entities to which this node has references, by key.
-struct Known<A: DistributedActor> {
-    entities: HashMap<Arc<str>, KnownEntity<A>>,
-    /// The entities, by the first part of the ids of references.
-    by_id: HashMap<NodeId, Weak<Entity<A>>>,
 }
 
 struct KnownEntity<A: DistributedActor> {
@@ -129,7 +125,7 @@ where
             placement,
             committer,
             gates: Gates::default(),
-            known: Mutex::new(Known { entities: HashMap::new(), by_id: HashMap::new() }),
+            known: Mutex::default(),
             loaded: Mutex::new(LoadedEntities::new()),
             all_unloaded: Notify::new(),
             store_watch,
@@ -139,20 +135,15 @@ where
     }
 
     fn find(&self, key: &str) -> Option<Local<A>> {
+        let actor_id = actor_id(&self.kind, key);
         let mut known = lock(&self.known);
-        if let Some(KnownEntity { actor, .. }) = known.entities.get(key)
-            && let Some(actor) = actor.upgrade()
-        {
+        if let Some(actor) = known.get(&actor_id.node()).and_then(|known| known.actor.upgrade()) {
             return Some(actor);
         }
-        let key: Arc<str> = key.into();
-        let id = EntityId::of(self.kind.clone(), key.clone());
-        let actor_id = id.actor_id();
-        let entity = Entity::new(self.me.upgrade()?, id);
+        let entity = Entity::new(self.me.upgrade()?, EntityId::of(self.kind.clone(), key.into()));
         let weak = Arc::downgrade(&entity);
         let actor = spawn_stored(&self.system, actor_id, entity);
-        known.by_id.insert(actor_id.node(), weak.clone());
-        known.entities.insert(key, KnownEntity { actor: actor.downgrade(), entity: weak });
+        known.insert(actor_id.node(), KnownEntity { actor: actor.downgrade(), entity: weak });
         Some(actor)
     }
 
@@ -169,7 +160,8 @@ where
             let lets_go = owner == self.node || self.placement.lets_go(id, owner).await;
             replaces = (lets_go || Instant::now() >= patience_ends).then_some(epoch);
             if replaces.is_none() {
-                sleep(pauses.take()).await;
+                // Boxed, like all rare waits of a load: above 1 KiB, its future would miss the allocator's caches.
+                Box::pin(sleep(pauses.take())).await;
             }
             if self.is_closed() {
                 return Err(StoreError::new("the node is shutting down"));
@@ -214,8 +206,9 @@ impl<A: DistributedActor> Host<A> {
 
     /// Returns an entity and its actor, if there are references to it.
     fn known(&self, key: &str) -> Option<(Arc<Entity<A>>, Local<A>)> {
+        let node = actor_id(&self.kind, key).node();
         // Upgraded without the lock, because dropping the last reference takes it.
-        let known = lock(&self.known).entities.get(key).map(|known| (known.entity.clone(), known.actor.clone()));
+        let known = lock(&self.known).get(&node).map(|known| (known.entity.clone(), known.actor.clone()));
         known.and_then(|(entity, actor)| entity.upgrade().zip(actor.upgrade()))
     }
 
@@ -224,9 +217,10 @@ impl<A: DistributedActor> Host<A> {
         let node = entity.id.actor_id().node();
         let mut known = lock(&self.known);
         // It may have been referred to again since.
-        if known.entities.get(entity.id.key()).is_some_and(|latest| latest.entity.ptr_eq(&entity.me)) {
-            known.entities.remove(entity.id.key());
-            known.by_id.remove(&node);
+        if let Entry::Occupied(latest) = known.entry(node)
+            && latest.get().entity.ptr_eq(&entity.me)
+        {
+            latest.remove();
         }
     }
 
@@ -262,7 +256,7 @@ impl<A: DistributedActor> Host<A> {
     }
 
     async fn unload_all(&self) {
-        let actors: Vec<_> = lock(&self.known).entities.values().map(|known| known.actor.clone()).collect();
+        let actors: Vec<_> = lock(&self.known).values().map(|known| known.actor.clone()).collect();
         // All marks are queued first, so that calls which keep coming do not add up.
         let mut draining = Vec::new();
         for actor in actors.iter().filter_map(WeakLocal::upgrade) {
@@ -330,7 +324,7 @@ where
     }
 
     fn id_of(&self, node: NodeId) -> Option<EntityId> {
-        let entity = lock(&self.known).by_id.get(&node)?.clone();
+        let entity = lock(&self.known).get(&node)?.entity.clone();
         entity.upgrade().map(|entity| entity.id.clone())
     }
 
@@ -350,7 +344,7 @@ where
 
     fn rebalance(&self) {
         self.alarm().doubt();
-        let entities: Vec<_> = lock(&self.known).entities.values().filter_map(|known| known.entity.upgrade()).collect();
+        let entities: Vec<_> = lock(&self.known).values().filter_map(|known| known.entity.upgrade()).collect();
         for entity in entities {
             entity.rebalance();
         }
@@ -392,11 +386,12 @@ where
         &'a self,
         key: &'a str,
         delivery: &'a Delivery,
-        run: RunPost<'a>,
+        run: RunPost<'a, A::System>,
     ) -> BoxFuture<'a, Result<Receipt, SystemError>> {
         Box::pin(async move {
             let entity = self.with_actor(key).ok_or(SystemError::ShuttingDown)?;
-            receive(&entity, &self.committer, delivery, run).await
+            let actor = entity.1.erase();
+            receive(&entity, &self.committer, delivery, &|attempt| run(&actor, attempt)).await
         })
     }
 

@@ -102,7 +102,7 @@ impl Ledger {
         let Self { outbox, marks, signatures, .. } = self;
         signatures.retain(|structure| outbox.values().chain(marks.values()).any(|it| it.structure == structure));
         let remind_at = self.remind_at(state, lifetime);
-        let mut bytes = Vec::with_capacity(256 + state.map_or(0, |state| state.bytes.len()));
+        let mut bytes = Vec::with_capacity(512 + state.map_or(0, |state| state.bytes.len()));
         bytes.extend(HEAD);
         // It consists of numbers, texts and collections of a known length, so encoding it cannot fail.
         let mut bytes =

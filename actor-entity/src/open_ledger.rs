@@ -217,6 +217,12 @@ impl OpenLedger {
         Some((lane.delivery(sender, count, &self.ledger.signatures), lane.revision))
     }
 
+    /// Returns the name of the method that a lane calls next.
+    pub(crate) fn next_method(&mut self, to: &PostAddress, ran: Option<PostNumber>) -> Option<String> {
+        let call = self.ledger.outbox.lane(to)?.first_after(ran)?.structure;
+        Some(self.ledger.signatures.find(call)?.name().into())
+    }
+
     /// Removes the posts that have run. Returns `true` if the lane has changed.
     pub(crate) fn take_receipt(&mut self, to: &PostAddress, receipt: &Receipt) -> bool {
         let Ledger { outbox, signatures, .. } = &mut self.ledger;
@@ -265,8 +271,9 @@ impl OpenLedger {
         (receipt, marks.open(sender).map_or(0, |mark| mark.revision))
     }
 
-    pub(crate) fn has_unwritten(&self) -> bool {
-        self.revision > self.taken
+    /// Returns `true` if there are changes up to this revision that no commit has taken.
+    pub(crate) fn has_unwritten(&self, revision: u64) -> bool {
+        self.revision.min(revision) > self.taken
     }
 
     /// Returns what has to be written, if anything has changed since the last commit took it.
@@ -280,12 +287,12 @@ impl OpenLedger {
         })
     }
 
-    /// Returns `None` if a revision is durable. Otherwise returns what learns of it, and whether a commit has taken it.
-    pub(crate) fn wait_for(&mut self, revision: u64) -> Option<(oneshot::Receiver<()>, bool)> {
+    /// Returns `None` if a revision is durable. Otherwise returns what learns of it.
+    pub(crate) fn wait_for(&mut self, revision: u64) -> Option<oneshot::Receiver<()>> {
         (revision > self.saved).then(|| {
             let (waiter, saved) = oneshot::channel();
             self.waiters.push((revision, waiter));
-            (saved, revision <= self.taken)
+            saved
         })
     }
 

@@ -140,14 +140,14 @@ impl<A: DistributedActor> ClaimedRow<'_, A> {
     /// Releases the row and waits for that, so that a vacant one is gone when the operation returns.
     async fn release(mut self) {
         self.is_released = true;
-        let _ = self.host.committer().release(self.id.clone(), self.epoch).await;
+        self.host.committer().released(vec![(self.id.clone(), self.epoch)]).await;
     }
 }
 
 impl<A: DistributedActor> Drop for ClaimedRow<'_, A> {
     fn drop(&mut self) {
         if !self.is_released {
-            drop(self.host.committer().release(self.id.clone(), self.epoch));
+            self.host.committer().release(self.id.clone(), self.epoch);
         }
     }
 }

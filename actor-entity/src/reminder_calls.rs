@@ -40,8 +40,8 @@ where
     /// Creates the host of a type on `system`, which is known to the store as `node`.
     pub fn new(system: &A::System, node: NodeId, options: Entities<A>, placement: Arc<dyn Placement>) -> Arc<Self> {
         let host = Self::without_reminders(system, node, options, placement);
-        let calls =
-            ReminderCalls { host: Arc::downgrade(&host), called: Arc::default(), failure_lines: Arc::default() };
+        let (called, failure_lines) = Default::default();
+        let calls = Arc::new(ReminderCalls { host: Arc::downgrade(&host), called, failure_lines });
         drop(host.system().execute(Box::pin(calls.clone().follow_alarm())));
         drop(host.system().execute(Box::pin(calls.look_regularly())));
         host
@@ -52,8 +52,8 @@ where
 struct ReminderCalls<A: DistributedActor> {
     host: Weak<Host<A>>,
     /// The entities whose reminders are being called. `true` if another one has become due meanwhile.
-    called: Arc<Mutex<HashMap<EntityId, bool>>>,
-    failure_lines: Arc<LogLimit>,
+    called: Mutex<HashMap<EntityId, bool>>,
+    failure_lines: LogLimit,
 }
 
 impl<A> ReminderCalls<A>
@@ -61,7 +61,7 @@ where
     A: DistributedActor + Default + Serialize + DeserializeOwned,
     A::System: ActorSystem<ActorId = ActorId>,
 {
-    async fn follow_alarm(self) {
+    async fn follow_alarm(self: Arc<Self>) {
         while let Some(alarm) = self.open().map(|host| host.alarm().clone()) {
             let (ids, awaited) = alarm.rings().await;
             let are_own = awaited.is_none() && !ids.is_empty();
@@ -72,7 +72,7 @@ where
         }
     }
 
-    async fn look_regularly(self) {
+    async fn look_regularly(self: Arc<Self>) {
         let mut probe_at = Instant::now();
         while let Some(alarm) = self.open().map(|host| host.alarm().clone()) {
             let next = Instant::now() + PERIOD;
@@ -97,7 +97,7 @@ where
     }
 
     /// Reads each due entity once, and has its reminders called, unless another member does that.
-    async fn look(&self) -> Option<()> {
+    async fn look(self: &Arc<Self>) -> Option<()> {
         self.open().filter(|host| !host.alarm().is_served() || host.placement().reads_reminders(host.kind()))?;
         let (now, mut after) = (self.open()?.alarm().now(), None);
         loop {
@@ -115,7 +115,7 @@ where
         }
     }
 
-    async fn call_group(&self, ids: &[EntityId]) -> Option<()> {
+    async fn call_group(self: &Arc<Self>, ids: &[EntityId]) -> Option<()> {
         let (awaited, mut ended) = mpsc::channel(1);
         self.begin(ids.to_vec(), Some(awaited.clone()));
         let host = self.open()?;
@@ -132,7 +132,7 @@ where
     }
 
     /// Begins to call the reminders of those entities that this node runs.
-    fn begin(&self, ids: Vec<EntityId>, awaited: Option<Awaited>) {
+    fn begin(self: &Arc<Self>, ids: Vec<EntityId>, awaited: Option<Awaited>) {
         let Some(host) = self.open() else { return };
         for id in ids.into_iter().filter(|id| host.placement().is_here(id)) {
             match lock(&self.called).entry(id.clone()) {
@@ -147,7 +147,7 @@ where
     }
 
     /// Calls the reminders of an entity that are due.
-    async fn call(self, id: EntityId, mut awaited: Option<Awaited>) {
+    async fn call(self: Arc<Self>, id: EntityId, mut awaited: Option<Awaited>) {
         let (tried, mut pauses) = (Tried::default(), AGAIN);
         // When those that have failed are called again. Others are called in time.
         let mut again_at = None;
@@ -189,11 +189,5 @@ where
 
     fn open(&self) -> Option<Arc<Host<A>>> {
         self.host.upgrade().filter(|host| !host.is_closed())
-    }
-}
-
-impl<A: DistributedActor> Clone for ReminderCalls<A> {
-    fn clone(&self) -> Self {
-        Self { host: self.host.clone(), called: self.called.clone(), failure_lines: self.failure_lines.clone() }
     }
 }

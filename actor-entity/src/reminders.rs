@@ -57,13 +57,22 @@ impl Reminders {
         self.0.iter().min_by_key(|(_, at)| **at).map(|(name, at)| (name.clone(), *at))
     }
 
+    /// Returns `true` if some reminders were tried, and no other is due.
+    pub(crate) fn are_done(&self, now: u64, tried: &HashSet<Box<str>>) -> bool {
+        !tried.is_empty() && self.next_due(now, tried).is_none()
+    }
+
     /// Removes the earliest reminder that is due and was not tried yet. Returns its name.
     pub(crate) fn take_due(&mut self, now: u64, tried: &mut HashSet<Box<str>>) -> Option<Box<str>> {
-        let due = self.0.iter().filter(|(name, at)| **at <= now && !tried.contains(*name));
-        let name = due.min_by_key(|(_, at)| **at)?.0.clone();
+        let name: Box<str> = self.next_due(now, tried)?.into();
         self.0.remove(&name);
         tried.insert(name.clone());
         Some(name)
+    }
+
+    fn next_due(&self, now: u64, tried: &HashSet<Box<str>>) -> Option<&str> {
+        let due = self.iter().filter(|(name, at)| *at <= now && !tried.contains(*name));
+        due.min_by_key(|(_, at)| *at).map(|(name, _)| name)
     }
 }
 

@@ -323,16 +323,21 @@ impl EntityId {
     /// It is a hash, so that users who choose keys cannot make two entities look like one.
     #[must_use]
     pub fn actor_id(&self) -> ActorId {
-        let mut hash = Sha256::new();
-        hash.update(self.kind.as_bytes());
-        hash.update([0]);
-        hash.update(self.key.as_bytes());
-        let hash = hash.finalize();
-        let (mut node, mut instance) = ([0; 16], [0; 8]);
-        node.copy_from_slice(&hash[..16]);
-        instance.copy_from_slice(&hash[16..24]);
-        ActorId::of_entity(u128::from_be_bytes(node), u64::from_be_bytes(instance))
+        actor_id(&self.kind, &self.key)
     }
+}
+
+/// Returns the id of references to the entity of this kind and key.
+pub(crate) fn actor_id(kind: &str, key: &str) -> ActorId {
+    let mut hash = Sha256::new();
+    hash.update(kind.as_bytes());
+    hash.update([0]);
+    hash.update(key.as_bytes());
+    let hash = hash.finalize();
+    let (mut node, mut instance) = ([0; 16], [0; 8]);
+    node.copy_from_slice(&hash[..16]);
+    instance.copy_from_slice(&hash[16..24]);
+    ActorId::of_entity(u128::from_be_bytes(node), u64::from_be_bytes(instance))
 }
 
 impl Display for EntityId {

@@ -39,10 +39,7 @@ pub(crate) async fn sweep_regularly<S: ActorSystem>(
                 // A release in an outdated epoch has no effect, and none removes a row that has got a state.
                 let left =
                     page.rows.into_iter().filter(|(.., owner)| !owner.is_some_and(|it| placement.is_running(it)));
-                let releases: Vec<_> = left.map(|(id, epoch, _)| committer.release(id, epoch)).collect();
-                for release in releases {
-                    let _ = release.await;
-                }
+                committer.released(left.map(|(id, epoch, _)| (id, epoch)).collect()).await;
                 (pause, after) = (if page.next.is_some() { PAGE_PAUSE } else { PERIOD }, page.next);
             }
             Err(error) => tracing::debug!(error = %OneLine(error), "cannot look for vacant rows of {kind}"),

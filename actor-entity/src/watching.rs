@@ -57,7 +57,7 @@ where
         drop(entity.host.system().execute(Box::pin(async move {
             match committer.claim(Claim { id: id.clone(), replaces: None }).await {
                 Ok(Claimed::Won { epoch, record }) => {
-                    drop(committer.release(id, epoch));
+                    committer.release(id, epoch);
                     watchers.looked_at(RowMark::of(epoch, record.as_ref()));
                 }
                 _ => watchers.doubt(),

@@ -1,7 +1,7 @@
 //! Sends the posts of one host's entities, and runs their reply methods. Each lane with work has a task for either.
 
 use std::{
-    collections::{HashMap, HashSet},
+    collections::{HashMap, HashSet, VecDeque},
     sync::{Arc, Mutex},
     time::Duration,
 };
@@ -12,24 +12,25 @@ use actor_core::{
 };
 use actor_wire::lock;
 use tokio::{
-    sync::{Semaphore, oneshot},
+    sync::Semaphore,
     time::{Instant, sleep, sleep_until, timeout},
 };
 
 use super::{
     delivery::{Delivery, Receipt, Refusal},
     failures::{Failures, Way},
+    outbox::Step,
 };
 use crate::{EntityId, Placement, activation::Activation, committer::Committer};
 
 /// How long a lane without posts waits for a new one, or for a write that saves it on the side.
-const LINGER: Duration = Duration::from_millis(20);
+const REST_TIME: Duration = Duration::from_millis(50);
 /// How many lanes of one host send posts to one receiver at once. The others wait in turn.
 const SENDING_MAX: usize = 256;
 /// The pauses for a receiver with too many marks, and after how long that counts as a failure.
 const BUSY_PAUSES: Pauses = Pauses::new(Duration::from_millis(5), Duration::from_millis(200));
 const BUSY_TIME_MAX: Duration = Duration::from_secs(10);
-/// How often a task that pauses checks whether its activation has ended.
+/// How often a lane that pauses checks whether its activation has ended.
 const CHECK_PERIOD: Duration = Duration::from_secs(1);
 /// How many unused receivers, and how many entities with late receipts, are remembered.
 const REMEMBERED_MAX: usize = 16 * 1024;
@@ -39,6 +40,8 @@ pub(crate) struct Courier<S: ActorSystem> {
     placement: Arc<dyn Placement>,
     committer: Arc<Committer<S>>,
     call_reply: CallReply<S>,
+    /// In the order in which the rests end. A task waits for that while there are some.
+    resting: Mutex<VecDeque<Rest<S>>>,
     receivers: Mutex<HashMap<PostAddress, Arc<Receiver>>>,
     /// The receipts that have outlived the activation that asked for them. Without them, an entity whose methods keep
     /// failing would never get rid of its posts.
@@ -52,6 +55,14 @@ pub(crate) struct Courier<S: ActorSystem> {
 struct Receiver {
     stamp: Mutex<PostNumber>,
     turns: Semaphore,
+}
+
+/// A lane whose posts have run.
+struct Rest<S: ActorSystem> {
+    ends_at: Instant,
+    activation: Arc<Activation<S>>,
+    to: PostAddress,
+    revision: u64,
 }
 
 /// A post that has run, with the arguments of its reply method and its result.
@@ -68,8 +79,8 @@ impl<S: ActorSystem> Courier<S> {
         let call_reply: CallReply<S> = |actor, (number, own, result), is_next| {
             actor.downcast::<A>().ok_or(SystemError::Cancelled)?.call_reply(*number, own, result, is_next)
         };
-        let (receivers, late, at_services, failures) = Default::default();
-        Arc::new(Self { system, placement, committer, call_reply, receivers, late, at_services, failures })
+        let (resting, receivers, late, at_services, failures) = Default::default();
+        Arc::new(Self { system, placement, committer, call_reply, resting, receivers, late, at_services, failures })
     }
 
     /// Returns the latest stamp that this host has from a receiver.
@@ -83,7 +94,7 @@ impl<S: ActorSystem> Courier<S> {
         activation.with_ledger(|open| {
             for (to, lane) in open.ledger.outbox.lanes() {
                 let way = |is_reply| Way { sender: activation.id.clone(), receiver: to.clone(), is_reply };
-                if (lane.has_posts() || lane.owes_confirmation()) && !std::mem::replace(&mut lane.is_sending, true) {
+                if lane.starts() {
                     ways.push(way(false));
                 }
                 if lane.has_replies() && !std::mem::replace(&mut lane.is_replying, true) {
@@ -92,12 +103,16 @@ impl<S: ActorSystem> Courier<S> {
             }
         });
         for way in ways {
-            let (me, activation) = (self.clone(), activation.clone());
-            drop(self.system.execute(match way.is_reply {
-                true => Box::pin(async move { me.reply(&activation, &way).await.unwrap_or_default() }),
-                false => Box::pin(async move { me.send(&activation, &way).await.unwrap_or_default() }),
-            }));
+            self.begin(activation.clone(), way, false);
         }
+    }
+
+    fn begin(self: &Arc<Self>, activation: Arc<Activation<S>>, way: Way, has_rested: bool) {
+        let me = self.clone();
+        drop(self.system.execute(match way.is_reply {
+            true => Box::pin(async move { me.reply(&activation, &way).await.unwrap_or_default() }),
+            false => Box::pin(async move { me.send(&activation, &way, has_rested).await.unwrap_or_default() }),
+        }));
     }
 
     /// Gives an entity the receipts that its earlier activations have asked for.
@@ -109,12 +124,19 @@ impl<S: ActorSystem> Courier<S> {
     }
 
     /// Sends the posts of a lane until it has none. Returns `None` if the activation ends before.
-    async fn send(self: &Arc<Self>, activation: &Arc<Activation<S>>, way: &Way) -> Option<()> {
+    async fn send(self: &Arc<Self>, activation: &Arc<Activation<S>>, way: &Way, mut has_rested: bool) -> Option<()> {
         let (to, sender) = (&way.receiver, activation.id.actor_id().node().to_bits());
         let (receiver, mut turn, mut busy) = (self.receiver(to), None, None);
         loop {
             self.pause(activation, way).await?;
-            let Some((has_posts, owes_confirmation)) = self.next_work(activation, to).await? else { return Some(()) };
+            let step = activation.with_ledger(|open| open.ledger.outbox.next_step(to, std::mem::take(&mut has_rested)));
+            let (has_posts, owes_confirmation) = match step?? {
+                Step::Send { has_posts, owes_confirmation } => (has_posts, owes_confirmation),
+                Step::Rest(revision) => {
+                    self.rest(activation.clone(), to.clone(), revision);
+                    return Some(());
+                }
+            };
             // A lane with a mark must not wait for a turn: those that have one may wait for room for their marks.
             turn = match turn.take() {
                 _ if !has_posts => None,
@@ -127,7 +149,6 @@ impl<S: ActorSystem> Courier<S> {
             let (delivery, revision) = activation.with_ledger(|open| open.delivery(to, sender, count))??;
             self.committer.saved(activation, revision).await.then_some(())?;
             let (first, done) = (delivery.posts.first().map(|post| post.number), delivery.done);
-            let names: Vec<_> = delivery.posts.iter().map(|post| (post.number, post.call.signature.clone())).collect();
             let mut receipt = self.deliver(to, delivery).await.unwrap_or_else(|error| Receipt {
                 refusal: Some(Refusal::of(&error)),
                 stamp: *lock(&receiver.stamp),
@@ -151,8 +172,8 @@ impl<S: ActorSystem> Courier<S> {
                 turn = None;
             }
             let method = || {
-                let next = names.iter().find(|(number, _)| Some(*number) > receipt.ran);
-                next.map_or("the confirmation of a post".into(), |(_, signature)| signature.name())
+                let next = first.and_then(|_| activation.with_ledger(|open| open.next_method(to, receipt.ran))?);
+                next.unwrap_or_else(|| "the confirmation of a post".into())
             };
             match refusal {
                 None => self.failures.succeeded(way),
@@ -181,31 +202,39 @@ impl<S: ActorSystem> Courier<S> {
         }
     }
 
-    /// Returns whether a lane has posts, and whether it owes a confirmation. Returns `Some(None)` when it has neither,
-    /// and its task has to end.
-    async fn next_work(&self, activation: &Arc<Activation<S>>, to: &PostAddress) -> Option<Option<(bool, bool)>> {
-        let added = activation.with_ledger(|open| {
-            let lane = open.ledger.outbox.lane(to).filter(|lane| !lane.has_posts())?;
-            let (waiter, added) = oneshot::channel();
-            lane.waiter = Some(waiter);
-            Some(added)
-        })?;
-        if let Some(added) = added {
-            let _ = timeout(LINGER, added).await;
-            activation.is_running().then_some(())?;
+    fn rest(self: &Arc<Self>, activation: Arc<Activation<S>>, to: PostAddress, revision: u64) {
+        let mut resting = lock(&self.resting);
+        resting.push_back(Rest { ends_at: Instant::now() + REST_TIME, activation, to, revision });
+        let is_first = resting.len() == 1;
+        drop(resting);
+        if is_first {
+            drop(self.system.execute(Box::pin(self.clone().end_rests())));
         }
-        let (work, revision) = activation.with_ledger(|open| {
-            let lane = open.ledger.outbox.lane(to)?;
-            let (work, revision) = ((lane.has_posts(), lane.owes_confirmation()), lane.revision);
-            lane.is_sending = work != (false, false);
-            let work = lane.is_sending.then_some(work);
-            open.ledger.outbox.tidy(to);
-            Some((work, revision))
-        })??;
-        if work.is_none() {
-            self.committer.saved(activation, revision).await;
+    }
+
+    /// Saves each lane after its rest, unless another write has, and sends its confirmation. Ends with the last rest.
+    async fn end_rests(self: Arc<Self>) {
+        let mut next = lock(&self.resting).front().map(|rest| rest.ends_at);
+        while let Some(ends_at) = next {
+            sleep_until(ends_at).await;
+            let ended: Vec<_> = {
+                let (now, mut resting) = (Instant::now(), lock(&self.resting));
+                let count = resting.partition_point(|rest| rest.ends_at <= now);
+                next = resting.get(count).map(|rest| rest.ends_at);
+                resting.drain(..count).collect()
+            };
+            for Rest { activation, to, revision, .. } in ended {
+                let starts = activation
+                    .change_ledger(|open, _| open.ledger.outbox.lane(&to).is_some_and(|lane| lane.ends_rest(revision)));
+                if activation.flush_revision(revision) {
+                    self.committer.save(activation.clone());
+                }
+                if starts == Some(true) {
+                    let way = Way { sender: activation.id.clone(), receiver: to, is_reply: false };
+                    self.begin(activation, way, true);
+                }
+            }
         }
-        Some(work)
     }
 
     async fn deliver(&self, to: &PostAddress, delivery: Delivery) -> Result<Receipt, SystemError> {
@@ -264,7 +293,7 @@ impl<S: ActorSystem> Courier<S> {
         way: &'a Way,
     ) -> Option<AtService<'a>> {
         while !lock(&self.at_services).insert(way.clone()) {
-            sleep(LINGER).await;
+            sleep(REST_TIME).await;
             activation.is_running().then_some(())?;
         }
         let entered = AtService(&self.at_services, way);

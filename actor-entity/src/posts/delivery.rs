@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use actor_core::{OnceReply, PostNumber, Signature, StoredValues, SystemError};
+use actor_core::{ActorSystem, AnyLocal, OnceReply, PostNumber, Signature, StoredValues, SystemError};
 use serde::{Deserialize, Serialize};
 use tokio::sync::oneshot;
 
@@ -33,8 +33,8 @@ pub struct Attempt<'a> {
     pub reply: Arc<OnceReply>,
 }
 
-/// Queues the method of a post, and returns the receiver's version of it.
-pub type RunPost<'a> = &'a (dyn Fn(Attempt<'_>) -> Result<Signature, SystemError> + Send + Sync);
+/// Queues the method of a post on an actor, and returns the actor's version of it.
+pub type RunPost<'a, S> = &'a (dyn Fn(&AnyLocal<S>, Attempt<'_>) -> Result<Signature, SystemError> + Send + Sync);
 
 /// The answer to a [`Delivery`]. All that it reports is durable. For actor systems.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -86,11 +86,15 @@ impl Delivery {
     ///
     /// # Errors
     /// If the method does not return.
-    pub async fn run_first(&self, run: RunPost<'_>) -> Result<Receipt, SystemError> {
+    pub async fn run_first<S: ActorSystem>(
+        &self,
+        actor: &AnyLocal<S>,
+        run: RunPost<'_, S>,
+    ) -> Result<Receipt, SystemError> {
         let Some(post) = self.posts.first() else { return Ok(Receipt::default()) };
         let (sender, result) = oneshot::channel();
         let reply = OnceReply::of_post(None, post.wants_result, move |result| drop(sender.send(result)));
-        let signature = run(Attempt { sender: self.sender, post, reply })?;
+        let signature = run(actor, Attempt { sender: self.sender, post, reply })?;
         let bytes = result.await.unwrap_or(Err(SystemError::Cancelled))?;
         let results = Vec::from_iter(post.wants_result.then_some((post.number, StoredValues { signature, bytes })));
         Ok(Receipt { ran: Some(post.number), results, ..Receipt::default() })

@@ -25,8 +25,7 @@ const RECENT_TIME: Duration = Duration::from_secs(2);
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Marks {
-    /// By sender.
-    open: BTreeMap<[u8; 16], Mark>,
+    open: BTreeMap<Sender, Mark>,
     /// The count at the latest confirmation.
     confirmed: PostNumber,
     #[serde(skip)]
@@ -43,6 +42,23 @@ pub(crate) struct Mark {
     /// The revision of the ledger that has this mark.
     #[serde(skip)]
     pub(crate) revision: u64,
+}
+
+/// Stored as 16 bytes, and compared as a number.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Clone, Copy, Serialize, Deserialize)]
+#[serde(from = "[u8; 16]", into = "[u8; 16]")]
+struct Sender(u128);
+
+impl From<[u8; 16]> for Sender {
+    fn from(bytes: [u8; 16]) -> Self {
+        Self(u128::from_be_bytes(bytes))
+    }
+}
+
+impl From<Sender> for [u8; 16] {
+    fn from(sender: Sender) -> Self {
+        sender.0.to_be_bytes()
+    }
 }
 
 /// The confirmed marks that are not forgotten yet.
@@ -83,7 +99,7 @@ impl Marks {
     }
 
     pub(crate) fn open(&self, sender: u128) -> Option<&Mark> {
-        self.open.get(&sender.to_be_bytes())
+        self.open.get(&Sender(sender))
     }
 
     /// Returns the last post of a sender that has run, unless that is forgotten.
@@ -112,7 +128,7 @@ impl Marks {
     /// Notes that a sender's posts up to this one have run.
     pub(crate) fn add(&mut self, sender: u128, number: PostNumber, result: Option<Values>, revision: u64) {
         self.result_bytes += result.as_ref().map_or(0, weight);
-        let mark = self.open.entry(sender.to_be_bytes()).or_default();
+        let mark = self.open.entry(Sender(sender)).or_default();
         (mark.last, mark.revision) = (mark.last.max(number), revision);
         mark.results.extend(result.map(|result| (number, result)));
     }
@@ -120,7 +136,7 @@ impl Marks {
     /// Removes what a sender needs no longer, because it has removed its posts up to `done`. Returns `true` if there was
     /// something.
     pub(crate) fn confirm(&mut self, sender: u128, done: PostNumber, epoch: u64) -> bool {
-        let Some(mark) = self.open.get_mut(&sender.to_be_bytes()) else { return false };
+        let Some(mark) = self.open.get_mut(&Sender(sender)) else { return false };
         let taken = mark.results.extract_if(.., |(number, _)| *number <= done);
         let freed: usize = taken.map(|(_, result)| weight(&result)).sum();
         self.result_bytes -= freed;
@@ -128,7 +144,7 @@ impl Marks {
         if last > done {
             return freed > 0;
         }
-        self.open.remove(&sender.to_be_bytes());
+        self.open.remove(&Sender(sender));
         let PostNumber(epoch, count) = self.stamp(epoch);
         self.confirmed = PostNumber(epoch, count + 1);
         self.recent.add(sender, last, self.confirmed);

@@ -3,8 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use actor_core::{PostAddress, PostNumber, StoredValues, SystemError};
-use serde::{Deserialize, Serialize, Serializer};
-use tokio::sync::oneshot;
+use serde::{Deserialize, Serialize, Serializer, ser::SerializeMap};
 
 use super::{
     delivery::{Delivery, Receipt, Refusal, SentPost},
@@ -22,8 +21,9 @@ const DELIVERY_BYTES: usize = 256 * 1024;
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Outbox {
+    /// Boxed, so that a new lane does not move the others.
     #[serde(serialize_with = "without_empty_lanes")]
-    lanes: BTreeMap<PostAddress, Lane>,
+    lanes: BTreeMap<PostAddress, Box<Lane>>,
     /// The posts that wait for their time, in milliseconds since 1970. They have no number yet.
     delayed: Vec<(u64, PostAddress, Unsent)>,
     #[serde(skip)]
@@ -42,12 +42,29 @@ pub(crate) struct Lane {
     #[serde(skip)]
     pub(crate) revision: u64,
     #[serde(skip)]
-    pub(crate) is_sending: bool,
+    sending: Sending,
     #[serde(skip)]
     pub(crate) is_replying: bool,
-    /// Dropped when a post is added.
-    #[serde(skip)]
-    pub(crate) waiter: Option<oneshot::Sender<()>>,
+}
+
+/// Whether a task sends the lane.
+#[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
+enum Sending {
+    #[default]
+    No,
+    Yes,
+    /// Its posts have run by this revision. Its confirmation waits for a new post to go with.
+    Rests(u64),
+}
+
+/// What the task that sends a lane does next.
+pub(crate) enum Step {
+    Send {
+        has_posts: bool,
+        owes_confirmation: bool,
+    },
+    /// It ends, and the lane rests at this revision.
+    Rest(u64),
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -111,10 +128,13 @@ impl Outbox {
     pub(crate) fn add(&mut self, to: PostAddress, post: Unsent, numbering: &Numbering<'_>) {
         let PostNumber(epoch, count) = self.last.max(PostNumber(numbering.epoch, 0));
         self.last = PostNumber(epoch, count + 1);
-        let new = |to: &_| Lane { stamp: (numbering.stamp_of)(to), ..Lane::default() };
+        // Most lanes get one post.
+        let new = |to: &_| {
+            Box::new(Lane { stamp: (numbering.stamp_of)(to), posts: VecDeque::with_capacity(1), ..Lane::default() })
+        };
         let lane = self.lanes.entry(to).or_insert_with_key(new);
         lane.posts.push_back((self.last, post));
-        (lane.revision, lane.waiter) = (numbering.revision, None);
+        lane.revision = numbering.revision;
     }
 
     /// Moves the delayed posts whose time has come into their lanes. Returns `true` if there were some.
@@ -148,16 +168,30 @@ impl Outbox {
     }
 
     pub(crate) fn lane(&mut self, to: &PostAddress) -> Option<&mut Lane> {
-        self.lanes.get_mut(to)
+        self.lanes.get_mut(to).map(Box::as_mut)
     }
 
     pub(crate) fn lanes(&mut self) -> impl Iterator<Item = (&PostAddress, &mut Lane)> {
-        self.lanes.iter_mut()
+        self.lanes.iter_mut().map(|(to, lane)| (to, &mut **lane))
+    }
+
+    /// Returns what the task of a lane does next. A confirmation is sent alone only by a lane that `has_rested`.
+    pub(crate) fn next_step(&mut self, to: &PostAddress, has_rested: bool) -> Option<Step> {
+        let lane = self.lanes.get_mut(to)?;
+        let (has_posts, owes_confirmation, revision) = (lane.has_posts(), lane.owes_confirmation(), lane.revision);
+        if has_posts || (owes_confirmation && has_rested) {
+            return Some(Step::Send { has_posts, owes_confirmation });
+        }
+        lane.sending = Sending::Rests(revision);
+        if !owes_confirmation {
+            self.tidy(to);
+        }
+        Some(Step::Rest(revision))
     }
 
     /// Removes a lane that has neither work nor a task.
     pub(crate) fn tidy(&mut self, to: &PostAddress) {
-        if self.lanes.get(to).is_some_and(|lane| lane.is_empty() && !lane.is_sending && !lane.is_replying) {
+        if self.lanes.get(to).is_some_and(|lane| lane.is_empty() && lane.sending != Sending::Yes && !lane.is_replying) {
             self.lanes.remove(to);
         }
     }
@@ -168,7 +202,29 @@ impl Lane {
         !self.has_posts() && !self.has_replies() && !self.owes_confirmation()
     }
 
-    pub(crate) fn has_posts(&self) -> bool {
+    /// Returns `true` if the lane needs a task that sends it, and notes that it gets one.
+    pub(crate) fn starts(&mut self) -> bool {
+        let starts = match self.sending {
+            Sending::No => self.has_posts() || self.owes_confirmation(),
+            Sending::Yes => false,
+            Sending::Rests(_) => self.has_posts(),
+        };
+        if starts {
+            self.sending = Sending::Yes;
+        }
+        starts
+    }
+
+    /// Ends the rest that began at this revision, unless a post has. Returns `true` if the lane needs a task now.
+    pub(crate) fn ends_rest(&mut self, revision: u64) -> bool {
+        if self.sending != Sending::Rests(revision) {
+            return false;
+        }
+        self.sending = Sending::No;
+        self.starts()
+    }
+
+    fn has_posts(&self) -> bool {
         !self.posts.is_empty()
     }
 
@@ -176,7 +232,7 @@ impl Lane {
         !self.replies.is_empty()
     }
 
-    pub(crate) fn owes_confirmation(&self) -> bool {
+    fn owes_confirmation(&self) -> bool {
         self.done.is_some()
     }
 
@@ -193,7 +249,14 @@ impl Lane {
             let call = signatures.get(call).filter(|_| before < DELIVERY_BYTES)?;
             Some(SentPost { number: *number, call, wants_result: reply.is_some() })
         });
-        Delivery { sender, stamp: self.stamp, done: self.done, posts: posts.collect() }
+        let mut sent = Vec::with_capacity(count.min(self.posts.len()));
+        sent.extend(posts);
+        Delivery { sender, stamp: self.stamp, done: self.done, posts: sent }
+    }
+
+    /// Returns the call of the first post that has not run.
+    pub(crate) fn first_after(&self, ran: Option<PostNumber>) -> Option<&Values> {
+        self.posts.iter().find(|(number, _)| Some(*number) > ran).map(|(_, post)| &post.call)
     }
 
     pub(crate) fn replies(&self, signatures: &Signatures) -> Vec<(PostNumber, StoredValues, StoredValues)> {
@@ -236,6 +299,12 @@ impl Unsent {
     }
 }
 
-fn without_empty_lanes<S: Serializer>(lanes: &BTreeMap<PostAddress, Lane>, serializer: S) -> Result<S::Ok, S::Error> {
-    serializer.collect_map(lanes.iter().filter(|(_, lane)| !lane.is_empty()).collect::<Vec<_>>())
+fn without_empty_lanes<S: Serializer>(
+    lanes: &BTreeMap<PostAddress, Box<Lane>>,
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
+    let mut used = lanes.iter().filter(|(_, lane)| !lane.is_empty());
+    let mut map = serializer.serialize_map(Some(used.clone().count()))?;
+    used.try_for_each(|(to, lane)| map.serialize_entry(to, lane))?;
+    map.end()
 }

@@ -2,14 +2,17 @@
 
 use std::sync::Arc;
 
-use actor_core::{ActorSystem, BoxFuture, OnceReply, Outcome, PostMark, SystemError};
+use actor_core::{ActorSystem, BoxFuture, OnceReply, Outcome, PostMark, Signature, SystemError};
 use tokio::sync::oneshot;
 
 use super::{
-    delivery::{Attempt, Delivery, Receipt, Refusal, RunPost},
+    delivery::{Attempt, Delivery, Receipt, Refusal},
     marks::Verdict,
 };
 use crate::{activation::Activation, committer::Committer};
+
+/// Queues the method of a post on the entity.
+type Run<'a> = &'a (dyn Fn(Attempt<'_>) -> Result<Signature, SystemError> + Send + Sync);
 
 /// An entity, as a delivery sees it.
 pub(crate) trait Receiving<S: ActorSystem>: Sync {
@@ -24,7 +27,7 @@ pub(crate) async fn receive<S: ActorSystem>(
     entity: &dyn Receiving<S>,
     committer: &Arc<Committer<S>>,
     delivery: &Delivery,
-    run: RunPost<'_>,
+    run: Run<'_>,
 ) -> Result<Receipt, SystemError> {
     let ended = || SystemError::ActorStopped { outcome: Outcome::Unknown };
     let (sender, mut activation) = (delivery.sender, entity.active().await?);
@@ -68,7 +71,7 @@ type Running = oneshot::Receiver<Result<(), SystemError>>;
 fn begin<S: ActorSystem>(
     activation: &Activation<S>,
     delivery: &Delivery,
-    run: RunPost<'_>,
+    run: Run<'_>,
 ) -> (Vec<Running>, Option<SystemError>) {
     let mut runs = Vec::new();
     for (post, mark) in delivery.posts.iter().zip(marks(delivery)).take(Delivery::POSTS_MAX) {

@@ -83,13 +83,14 @@ pub(crate) fn encode<A: Serialize + DeserializeOwned>(
         Some(Dialect::Compact) => &[Dialect::Compact],
         Some(Dialect::Readable) => &[Dialect::Readable],
     };
-    let mut last = Fault::new("no dialect fits");
+    let mut last = None;
     for &dialect in dialects {
         match context.scope(|| encode_in(dialect, state, notes, removed)) {
             Ok(bytes) => return Ok(bytes),
-            Err(fault) => last = fault,
+            Err(fault) => last = Some(fault),
         }
     }
+    let mut last = last.unwrap_or_else(|| Fault::new("no dialect fits"));
     if let Some(name) = notes.kept.as_ref().and_then(|kept| kept.name())
         && !last.why().contains(&name)
         && context.scope(|| encode_in(Dialect::Readable, state, &mut Notes::default(), removed)).is_ok()

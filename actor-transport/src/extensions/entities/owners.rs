@@ -65,6 +65,6 @@ impl Placement for Owners {
     }
 
     fn deliver(&self, to: &PostAddress, delivery: Delivery) -> BoxFuture<'static, Result<Receipt, SystemError>> {
-        Box::pin(deliver(self.0.clone(), to.clone(), delivery))
+        deliver(self.0.clone(), to.clone(), delivery)
     }
 }

@@ -3,8 +3,8 @@
 use std::{sync::Arc, time::Duration};
 
 use actor_core::{
-    ActorId, ActorRef, AnyLocal, CallScope, Callable, DistributedActor, EntitySystem, IncomingCall, NameTable,
-    PostAddress, RemoteCall, Signature, SystemError,
+    ActorId, ActorRef, AnyLocal, BoxFuture, CallScope, Callable, DistributedActor, EntitySystem, IncomingCall,
+    NameTable, PostAddress, RemoteCall, Signature, SystemError,
 };
 use actor_entity::{Attempt, Delivery, EntityId, Receipt};
 use bytes::Bytes;
@@ -56,20 +56,30 @@ impl EntitySystem for Node {
     }
 }
 
-/// Sends posts of an entity of this node.
-pub(crate) async fn deliver(inner: Arc<Inner>, to: PostAddress, delivery: Delivery) -> Result<Receipt, SystemError> {
+/// Sends posts of an entity of this node. Each way has a future of its own, because that of a local receiver is small.
+pub(crate) fn deliver(
+    inner: Arc<Inner>,
+    to: PostAddress,
+    delivery: Delivery,
+) -> BoxFuture<'static, Result<Receipt, SystemError>> {
     let Some(kind) = to.kind() else {
-        let service = inner.kept.actor(to.name()).map(|(_, actor)| actor);
-        let service = service.ok_or_else(|| SystemError::UnknownName { name: to.name().into() })?;
-        return delivery.run_first(&|attempt| run(&inner, &service, None, attempt)).await;
+        return Box::pin(async move {
+            let service = inner.kept.actor(to.name()).map(|(_, actor)| actor);
+            let service = service.ok_or_else(|| SystemError::UnknownName { name: to.name().into() })?;
+            delivery.run_first(&service, &|actor, attempt| run(&inner, actor, None, attempt)).await
+        });
     };
     let id = EntityId::new(kind, to.name());
     match owner_of(&inner, &id) {
         Some(owner) if owner != inner.id => {
-            POST.ask_within(&inner.link_by_id(owner)?, &(to, delivery), Delivery::TIME_MAX).await
+            Box::pin(
+                async move { POST.ask_within(&inner.link_by_id(owner)?, &(to, delivery), Delivery::TIME_MAX).await },
+            )
         }
-        _ if Entities::of(&inner).host(kind).is_some() => receive(&inner, &id, None, &delivery).await,
-        _ => {
+        _ if Entities::of(&inner).host(kind).is_some() => {
+            Box::pin(async move { receive(&inner, &id, None, &delivery).await })
+        }
+        _ => Box::pin(async move {
             let (node, entity, request) = (inner.clone(), id.clone(), (to, delivery));
             ask_at_entity(&inner, id, &RemoteCall::new(SEARCH_TIME_MAX), move |place| match place {
                 Destination::Actor(actor) => {
@@ -78,7 +88,7 @@ pub(crate) async fn deliver(inner: Arc<Inner>, to: PostAddress, delivery: Delive
                 Destination::Here => Err(not_hosted(&entity)),
             })
             .await
-        }
+        }),
     }
 }
 
@@ -98,8 +108,7 @@ async fn receive(
     delivery: &Delivery,
 ) -> Result<Receipt, SystemError> {
     let host = Entities::of(inner).host(id.kind()).ok_or_else(|| not_hosted(id))?;
-    let entity = host.entity(id.key()).ok_or(SystemError::ShuttingDown)?;
-    host.receive(id.key(), delivery, &|attempt| run(inner, &entity, link, attempt)).await
+    host.receive(id.key(), delivery, &|entity, attempt| run(inner, entity, link, attempt)).await
 }
 
 /// Queues the method of a post. `link` leads to the sender, if that runs on another node.
