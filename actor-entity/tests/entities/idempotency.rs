@@ -1,6 +1,9 @@
 //! Calls with a key of their caller's choice.
 
-use std::{collections::HashMap, time::Duration};
+use std::{
+    collections::{HashMap, HashSet},
+    time::Duration,
+};
 
 use actor_testkit::Network;
 use distributed_actor::{CallError, Node, Outcome, SystemError, distributed_actor};
@@ -56,6 +59,12 @@ impl Basket {
     }
 
     #[distributed]
+    fn label(&mut self, _labels: Vec<HashSet<String>>, _sizes: HashSet<u8>) -> u32 {
+        self.0 += 1;
+        self.0
+    }
+
+    #[distributed]
     fn wrap(&mut self, length: usize) -> (u32, String) {
         self.0 += 1;
         (self.0, "x".repeat(length))
@@ -72,6 +81,20 @@ async fn the_order_of_a_map_does_not_count_and_that_of_a_list_does() {
     }
     check_refused(basket.fill(items(0), vec![2, 1]).exactly_once().key("k").await, "used before");
     check_refused(basket.fill(items(1), vec![1, 2]).exactly_once().key("k").await, "used before");
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_order_of_a_hash_set_does_not_count() {
+    let node = Node::builder().entities::<Basket>(Tripwire::default()).start().await.unwrap();
+    let basket = node.entity::<Basket>("1");
+    let labels = |counts: [u8; 2]| counts.map(|count| (0..count).map(|label| label.to_string()).collect()).to_vec();
+    let label = |counts, sizes: u8| basket.label(labels(counts), (0..sizes).collect()).exactly_once().key("k");
+    for _ in 0..3 {
+        assert_eq!(label([20, 0], 20).await, Ok(1));
+    }
+    for (counts, sizes) in [([0, 20], 20), ([21, 0], 20), ([20, 0], 19)] {
+        check_refused(label(counts, sizes).await, "used before");
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -151,6 +151,19 @@ impl Writer {
         Ok(())
     }
 
+    /// Sorts the last elements, which begin at these positions, by their bytes.
+    #[cold]
+    fn sort_elements(&mut self, starts: &[usize]) {
+        let Some(&first) = starts.first() else { return };
+        let ends = starts.iter().copied().skip(1).chain([self.bytes.len()]);
+        let mut elements: Vec<_> =
+            starts.iter().zip(ends).filter_map(|(start, end)| self.bytes.get(*start..end)).collect();
+        elements.sort_unstable();
+        let sorted = elements.concat();
+        self.bytes.truncate(first);
+        self.bytes.extend(sorted);
+    }
+
     /// Begins a variant with content: a map of one entry.
     fn open_variant(&mut self, name: &str, variant: &str) -> Result<&mut Self, Unwritable> {
         self.note_type(name);
@@ -178,6 +191,10 @@ impl Writer {
         }
         Ok(())
     }
+}
+
+fn is_hash_set(type_name: &str) -> bool {
+    type_name.split_once('<').is_some_and(|(path, _)| path.ends_with("::HashSet"))
 }
 
 macro_rules! integers {
@@ -292,8 +309,15 @@ impl ser::Serializer for &mut Writer {
 
     fn collect_seq<I: IntoIterator<Item: Serialize>>(self, elements: I) -> Written {
         self.open_collection(type_name::<I::Item>())?;
+        // Equal values must have equal JSON: live values and idempotency keys compare it.
+        let is_sorted = self.dialect == Dialect::Gateway && is_hash_set(type_name::<I>());
+        let mut starts = Vec::new();
         for element in elements {
+            starts.extend(is_sorted.then_some(self.bytes.len()));
             element.serialize(&mut *self)?;
+        }
+        if is_sorted {
+            self.sort_elements(&starts);
         }
         self.close_collection()
     }
