@@ -37,6 +37,7 @@ impl OnceId {
     ///
     /// Such an id reports all other numbers of its caller as over. So a node that knows nothing of keys also refuses a
     /// key that is reused.
+    #[cfg(feature = "keys")]
     pub(crate) fn of_key(key: OnceKey, fingerprint: u64) -> Self {
         Self { caller: key.0, number: fingerprint >> 1, oldest: u64::MAX }
     }

@@ -1,15 +1,13 @@
-//! Encodes and decodes arguments without a message: to store them, to copy them, and to compare them.
+//! Encodes and decodes arguments without a message: to store them, and to copy them.
 
 use std::marker::PhantomData;
 
-use actor_wire::Piece;
 use bytes::Bytes;
-use sha2::{Digest, Sha256};
 
 use super::post::Written;
 use crate::{
     Arguments, Codec, CodecError, DecodeContext, EncodeBuffer, EntityNames, InvocationDecoder, InvocationEncoder,
-    MethodInfo, NameTable, catch_panic,
+    NameTable, catch_panic,
 };
 
 /// Encodes arguments, followed by the names of their entities.
@@ -33,53 +31,6 @@ pub(super) fn decode<Q: 'static, Args: Arguments<Q>>(
     let mut reader = Reader { bytes, written, position: 0, context: context.clone(), requirement: PhantomData };
     catch_panic(|| NameTable::scope(names.as_ref(), || Args::take(&mut reader)))
         .unwrap_or_else(|_| Err(CodecError::new("a `Deserialize` impl panicked")))
-}
-
-/// Returns a hash of a method and its arguments, which is the same on every node. The order of a map does not count.
-pub(super) fn fingerprint<Q: 'static, Args: Arguments<Q>>(
-    method: &MethodInfo,
-    arguments: &Args,
-) -> Result<u64, CodecError> {
-    let bytes = match encode(arguments, true).ok().and_then(|pieces| with_sorted_maps(&pieces)) {
-        Some(sorted) => sorted.into(),
-        None => encode(arguments, false)?,
-    };
-    Ok(hash_of(&[method.actor().as_bytes(), method.method().as_bytes(), &bytes]))
-}
-
-/// Returns 64 bits of a hash that no input can be chosen for.
-pub(super) fn hash_of(parts: &[&[u8]]) -> u64 {
-    let mut hash = Sha256::new();
-    for part in parts {
-        hash.update((part.len() as u64).to_be_bytes());
-        hash.update(part);
-    }
-    hash.finalize().first_chunk().copied().map_or(0, u64::from_be_bytes)
-}
-
-/// Sorts the entries of all maps among these pieces of JSON.
-fn with_sorted_maps(mut pieces: &[u8]) -> Option<Vec<u8>> {
-    // The finished parts of the open list or map, and those of the ones around it.
-    let (mut parts, mut outer) = (Vec::<Vec<u8>>::new(), Vec::new());
-    while !pieces.is_empty() {
-        let before = pieces;
-        let piece = Piece::take(&mut pieces)?;
-        let taken = &before[..before.len() - pieces.len()];
-        match piece {
-            Piece::List | Piece::Object | Piece::Map => outer.push((piece, taken, std::mem::take(&mut parts))),
-            Piece::End => {
-                let (kind, head, around) = outer.pop()?;
-                let mut inner = std::mem::replace(&mut parts, around);
-                if kind != Piece::List {
-                    inner = inner.chunks(2).map(<[_]>::concat).collect();
-                    inner.sort_unstable();
-                }
-                parts.push([head, &inner.concat(), taken].concat());
-            }
-            _ => parts.push(taken.into()),
-        }
-    }
-    outer.is_empty().then(|| parts.concat())
 }
 
 struct Writer<Q> {

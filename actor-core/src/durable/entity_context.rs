@@ -207,9 +207,18 @@ where
     /// Passes the result to a method of this entity, once.
     ///
     /// For `#[on_reply] fn charged(&mut self, cents: u64, result: R)`, write `.then(Self::reply_charged(cents))`.
+    ///
+    /// The running method fails and changes nothing if the result contains a stream, which cannot be stored.
     pub fn then(self, reply: OnReply<A, R>) -> Self {
         let OnReply { method, types, record, .. } = reply;
-        match stored(&self.context.system, method, types, &*record) {
+        let storable = |reply: StoredValues| match reply.signature.returns_stream {
+            true => Err(unencodable(
+                method,
+                "the result of a post cannot contain a stream, which ends with its process".into(),
+            )),
+            false => Ok(reply),
+        };
+        match stored(&self.context.system, method, types, &*record).and_then(storable) {
             Ok(reply) => self.change(|post| post.reply = Some(reply)),
             Err(error) => {
                 self.context.with_effects(|effects| effects.error = effects.error.take().or(Some(error)));
@@ -246,8 +255,9 @@ impl Post {
 
     /// Returns `true` if this posts the same method with equal arguments to the same receiver. For unit tests.
     #[doc(hidden)]
+    #[cfg(feature = "keys")]
     pub fn is<M: Method<B>, B: Callable<System: EntitySystem> + ?Sized>(&self, call: &Call<'_, M, B>) -> bool {
-        let print = |args: &M::Args| arguments::fingerprint(M::INFO, args).ok();
+        let print = |args: &M::Args| super::fingerprint::fingerprint(M::INFO, args).ok();
         let own = self.arguments::<B::System, M::Args>(call.target.system()).as_ref().and_then(print);
         address_of(call.target).as_ref() == Some(&self.to)
             && self.call.signature.hash == M::INFO.hash()

@@ -15,6 +15,8 @@ use actor_wire::now;
 use bytes::Bytes;
 
 use super::arguments;
+#[cfg(feature = "keys")]
+use super::fingerprint::{fingerprint, stable_hash};
 use crate::{
     ActorSystem, Arguments, BoxFuture, Call, CallError, CallResult, Callable, Codec, CodecError, DecodeContext,
     EncodeBuffer, EntityNames, FailureOf, InvocationDecoder, Local, Method, NameTable, Never, OnceId, OnceKey,
@@ -99,14 +101,17 @@ impl<M: Method<A>, A: ?Sized + Callable> ExactlyOnce<'_, M, A> {
     /// `&self` changes nothing, so its key is not kept.
     ///
     /// The call fails with [`SystemError::BadArguments`] if the key is empty, if the actor is not an entity, or if the
-    /// key was used for another method or with other arguments. The order of a map does not count there, but that of a
-    /// set does: use a `BTreeSet`.
+    /// key was used for another method or with other arguments. The order of a map or a `HashSet` does not count there.
+    ///
+    /// Needs the feature `entities`.
+    #[cfg(feature = "keys")]
     pub fn key(mut self, key: impl fmt::Display) -> Self {
         self.key = Some(OnceKey::scoped("", &key.to_string()));
         self
     }
 }
 
+#[cfg(feature = "keys")]
 impl OnceKey {
     /// Stands for an empty key.
     const EMPTY: Self = Self(0);
@@ -114,7 +119,7 @@ impl OnceKey {
     /// Returns the hash of a key within a scope, such as a user. Keys of different scopes are different.
     #[must_use]
     pub fn scoped(scope: &str, key: &str) -> Self {
-        if key.is_empty() { Self::EMPTY } else { Self(arguments::hash_of(&[scope.as_bytes(), key.as_bytes()])) }
+        if key.is_empty() { Self::EMPTY } else { Self(stable_hash(&[scope.as_bytes(), key.as_bytes()])) }
     }
 
     /// Returns the hash as a number.
@@ -219,7 +224,7 @@ async fn repeat<M: Method<A>, A: ?Sized + Callable>(
 fn given_id<M: Method<A>, A: ?Sized + Callable>(
     by: Repeat,
     target: &Target<A>,
-    args: &M::Args,
+    #[cfg_attr(not(feature = "keys"), expect(unused_variables))] args: &M::Args,
 ) -> Result<OnceId, SystemError> {
     let refused = |why: &str| Err(SystemError::BadArguments { method: M::INFO.name().into(), why: why.into() });
     match by {
@@ -228,11 +233,15 @@ fn given_id<M: Method<A>, A: ?Sized + Callable>(
         }
         Repeat::Id(id) if id.oldest > id.number => refused("its number is below that of its caller's oldest call"),
         Repeat::Id(id) => Ok(id),
+        #[cfg(feature = "keys")]
         Repeat::Key(OnceKey::EMPTY) => refused("its idempotency key is empty"),
-        Repeat::Key(key) => match arguments::fingerprint(M::INFO, args) {
+        #[cfg(feature = "keys")]
+        Repeat::Key(key) => match fingerprint(M::INFO, args) {
             Ok(fingerprint) => Ok(OnceId::of_key(key, fingerprint)),
             Err(error) => Err(unencodable(M::INFO.name(), &error)),
         },
+        #[cfg(not(feature = "keys"))]
+        Repeat::Key(_) => refused("idempotency keys need the feature `entities`"),
     }
 }
 

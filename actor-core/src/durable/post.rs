@@ -12,7 +12,7 @@ use std::{
 use bytes::Bytes;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::{DecodeContext, MethodInfo, MethodSchema, MethodTypes, PostMark, PostNumber, Schema, SystemError};
+use crate::{DecodeContext, MethodInfo, MethodSchema, MethodTypes, PostMark, PostNumber, Schema, Shape, SystemError};
 
 /// The receiver of a post, by a name that outlives every process.
 #[derive(Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -72,7 +72,7 @@ impl<'de> Deserialize<'de> for PostAddress {
 }
 
 /// One version of a method. It is stored beside encoded values, so that another version can read them.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Signature {
     /// Identifies the method and this version of its types: see [`MethodTypes::structure`].
     pub structure: u64,
@@ -82,6 +82,9 @@ pub struct Signature {
     pub(super) results: u64,
     name: Bytes,
     schema: Bytes,
+    /// Known only of this program's version.
+    #[serde(skip)]
+    pub(super) returns_stream: bool,
 }
 
 /// The structure in which each argument is written. `None` stands for that of the parameter's type.
@@ -96,10 +99,13 @@ impl Signature {
         if let Some(known) = KNOWN.read().unwrap_or_else(PoisonError::into_inner).get(&structure) {
             return known.clone();
         }
+        let schema = types.schema(context);
+        let mut shapes = schema.value().shapes().iter().chain(schema.error().shapes());
+        let returns_stream = shapes.any(|shape| matches!(shape, Shape::Follows(_)));
         // Kept for good, so that clones count no references.
-        let schema = Bytes::from_static(types.schema(context).to_bytes().leak());
+        let schema = Bytes::from_static(schema.to_bytes().leak());
         let (name, results) = (Bytes::from_static(method.name().as_bytes()), types.structure_of_results(context));
-        let signature = Self { structure, hash: method.hash(), results, name, schema };
+        let signature = Self { structure, hash: method.hash(), results, name, schema, returns_stream };
         KNOWN.write().unwrap_or_else(PoisonError::into_inner).insert(structure, signature.clone());
         signature
     }

@@ -271,8 +271,14 @@ async fn what_cannot_be_stored_is_refused_and_a_panic_posts_nothing() {
     let store = Tripwire::default();
     let node = purses(store.clone()).await;
     let teller = node.spawn(Teller::default());
-    let causes =
-        ["ctx.service(name)", "a reference to an ordinary actor", "a stream", "at most 1024 bytes", "panicked"];
+    let causes = [
+        "ctx.service(name)",
+        "a reference to an ordinary actor",
+        "a stream",
+        "at most 1024 bytes",
+        "the result of a post",
+        "panicked",
+    ];
     for (how, cause) in (0..).zip(causes) {
         let error = purse(&node, "anna").post_badly(how, teller.clone()).await.unwrap_err().to_string();
         assert!(error.contains(cause), "{error}");

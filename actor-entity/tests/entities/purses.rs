@@ -108,9 +108,21 @@ impl Purse {
             1 => ctx.post(me.meet(Some(teller), None, None)),
             2 => ctx.post(me.meet(None, Some(Streaming::new(futures::stream::empty())), None)),
             3 => ctx.post(ctx.entity::<Purse>("k".repeat(1025)).meet(None, None, None)),
+            4 => {
+                ctx.post(me.statement()).then(Self::reply_stated());
+                return;
+            }
             _ => std::panic::resume_unwind(Box::new("expected by the test")),
         };
     }
+
+    #[distributed]
+    fn statement(&self) -> Option<Streaming<u8>> {
+        None
+    }
+
+    #[on_reply]
+    fn stated(&mut self, _lines: Option<Streaming<u8>>) {}
 
     #[distributed]
     pub(crate) fn introduce(&mut self, #[ctx] ctx: &Context<Self>, to: String, third: String) {

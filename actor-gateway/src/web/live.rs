@@ -1,11 +1,8 @@
 //! Live values as server-sent events. Equal subscriptions share each event.
 
-use std::{
-    hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher},
-    sync::Arc,
-};
+use std::sync::Arc;
 
-use actor_core::{ActorId, BoxFuture, CallError, Place};
+use actor_core::{__json::stable_hash, ActorId, BoxFuture, CallError, Place};
 use actor_transport::{
     __private::{LiveRequest, LiveValue},
     Encoded, NamedActor,
@@ -80,7 +77,7 @@ impl Query {
         Ok(match json {
             Ok(json) => {
                 // All gateways compute one id, so a client that reconnects through another gets no value twice.
-                let id = BuildHasherDefault::<DefaultHasher>::default().hash_one(&json);
+                let id = stable_hash(&[json.as_bytes()]);
                 LiveValue { bytes: frame(Some(&format!("{id:016x}")), &json), attached: Box::new(()) }
             }
             Err(failure) => LiveValue { bytes: failure.to_json().into(), attached: Box::new(failure) },
