@@ -37,24 +37,16 @@ impl CreditOut {
     /// Takes `cost`. Returns `false` if there is not enough credit.
     #[inline]
     pub(crate) fn take(&mut self, cost: u64) -> bool {
-        match self.available.checked_sub(cost) {
-            Some(left) => {
-                self.available = left;
-                true
-            }
-            None => false,
-        }
+        let Some(left) = self.available.checked_sub(cost) else { return false };
+        self.available = left;
+        true
     }
 
     /// Adds credit that the receiver gives. Returns `false` if it is more than the receiver may give.
     pub(crate) fn give(&mut self, amount: u64) -> bool {
-        match self.available.checked_add(amount) {
-            Some(available) if available <= self.most => {
-                self.available = available;
-                true
-            }
-            _ => false,
-        }
+        let Some(available) = self.available.checked_add(amount).filter(|sum| *sum <= self.most) else { return false };
+        self.available = available;
+        true
     }
 }
 

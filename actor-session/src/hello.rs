@@ -161,6 +161,12 @@ pub struct Announced {
     pub stream_bytes_max: u64,
 }
 
+impl Default for Announced {
+    fn default() -> Self {
+        Self::of(&Limits::default())
+    }
+}
+
 impl Announced {
     pub(crate) fn of(limits: &Limits) -> Self {
         Self {
@@ -374,26 +380,15 @@ pub(crate) enum Greeting {
 
 impl Greeting {
     pub(crate) fn read(body: &[u8]) -> Result<Self, Malformed> {
-        let mut reader = Reader::new(body);
-        match reader.u8("kind")? {
-            HELLO => read_hello(&mut reader),
-            REJECT => {
-                let reject = Reject::read(&mut reader)?;
-                reader.end()?;
-                Ok(Self::Reject(reject))
-            }
-            CHALLENGE => {
-                let challenge = Self::Challenge { nonce: reader.array("nonce")?, proof: reader.array("proof")? };
-                reader.end()?;
-                Ok(challenge)
-            }
-            PROOF => {
-                let proof = reader.array("proof")?;
-                reader.end()?;
-                Ok(Self::Proof(proof))
-            }
-            _ => Err(Malformed("kind")),
-        }
+        let reader = &mut Reader::new(body);
+        let greeting = match reader.u8("kind")? {
+            HELLO => return read_hello(reader),
+            REJECT => Self::Reject(Reject::read(reader)?),
+            CHALLENGE => Self::Challenge { nonce: reader.array("nonce")?, proof: reader.array("proof")? },
+            PROOF => Self::Proof(reader.array("proof")?),
+            _ => return Err(Malformed("kind")),
+        };
+        reader.end().map(|()| greeting)
     }
 }
 
@@ -480,17 +475,12 @@ pub(crate) fn write_hello(config: &HelloConfig) -> Vec<u8> {
 
 /// Encodes an acceptor's proof, with the random bits for the dialer's proof.
 pub(crate) fn write_challenge(nonce: &[u8; 32], proof: &[u8; PROOF_LENGTH]) -> Vec<u8> {
-    let mut body = vec![CHALLENGE];
-    body.put(nonce);
-    body.put(proof);
-    enclose(&body)
+    enclose(&[&[CHALLENGE][..], nonce, proof].concat())
 }
 
 /// Encodes a dialer's proof.
 pub(crate) fn write_proof(proof: &[u8; PROOF_LENGTH]) -> Vec<u8> {
-    let mut body = vec![PROOF];
-    body.put(proof);
-    enclose(&body)
+    enclose(&[&[PROOF][..], proof].concat())
 }
 
 /// Encodes a rejection, ready to be sent.
@@ -503,9 +493,5 @@ pub(crate) fn write_reject(reject: &Reject) -> Vec<u8> {
 /// Adds the header: magic, length of the body (16 bits) and CRC32 of the body.
 fn enclose(body: &[u8]) -> Vec<u8> {
     let length = u16::try_from(body.len()).unwrap_or(u16::MAX);
-    let mut bytes = MAGIC.to_vec();
-    bytes.put(&length.to_le_bytes());
-    bytes.put(&crc32fast::hash(body).to_le_bytes());
-    bytes.put(body);
-    bytes
+    [&MAGIC[..], &length.to_le_bytes(), &crc32fast::hash(body).to_le_bytes(), body].concat()
 }

@@ -103,20 +103,6 @@ impl Inbound {
         }
     }
 
-    /// Returns the incomplete calls whose deadline has passed, and the next deadline of the others.
-    pub(crate) fn overdue(&self, now: Instant) -> (Vec<CallId>, Option<Instant>) {
-        let mut overdue = Vec::new();
-        let mut next: Option<Instant> = None;
-        for (id, &Partial { head: (_, expires), .. }) in self.incomplete() {
-            if expires <= now {
-                overdue.push(id);
-            } else {
-                next = Some(next.map_or(expires, |next| next.min(expires)));
-            }
-        }
-        (overdue, next)
-    }
-
     /// Returns the incomplete calls.
     pub(crate) fn incomplete(&self) -> impl Iterator<Item = (CallId, &PartialCall)> {
         self.slots.iter().zip(0_u16..=u16::MAX).filter_map(|(slot, index)| match &slot.state {

@@ -8,7 +8,7 @@ const CHECKSUM: usize = 4;
 pub(super) const PREFIX_LENGTH_MAX: usize = LENGTH + CHECKSUM;
 
 /// The format that separates frames in a stream of bytes (`docs/protocol.md`, section 2).
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Framing {
     pub(crate) checksum: bool,
     /// Longest body, in bytes.

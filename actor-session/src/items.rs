@@ -137,15 +137,6 @@ impl Streams {
         }
     }
 
-    /// Makes `check_at` take this time into account. Returns `true` if it is earlier than before.
-    pub(crate) fn check_by(&mut self, at: Instant) -> bool {
-        let is_earlier = self.check_at.is_none_or(|next| at < next);
-        if is_earlier {
-            self.check_at = Some(at);
-        }
-        is_earlier
-    }
-
     /// Returns the number of streams that have not ended.
     pub(crate) fn open(&self) -> usize {
         let sending = self.sending.values().filter(|stream| !stream.is_over()).count();

@@ -4,7 +4,10 @@ use std::time::{Duration, Instant};
 
 use actor_wire::{NodeId, later};
 
-use crate::{close::CloseReason, limits::Limits};
+use crate::{
+    close::{CloseReason, milliseconds},
+    limits::Limits,
+};
 
 /// Number of reads in a row with nothing but pings and pongs, after which a connection may rest.
 const QUIET_READS: u32 = 5;
@@ -183,8 +186,7 @@ impl Keepalive {
         }
         let silence = now.saturating_duration_since(self.heard);
         if silence >= limits.silence_max {
-            let ms = u64::try_from(limits.silence_max.as_millis()).unwrap_or(u64::MAX);
-            return Err(CloseReason::Silent { ms });
+            return Err(CloseReason::Silent { ms: milliseconds(limits.silence_max) });
         }
         if now < self.ping_at(limits) {
             return Ok(false);

@@ -113,11 +113,7 @@ impl Links {
 }
 
 fn allowed(crossings: &mut u32) -> Verdict {
-    match crossings.checked_sub(1) {
-        Some(left) => {
-            *crossings = left;
-            Verdict::Ignore
-        }
-        None => Verdict::Anomaly,
-    }
+    let Some(left) = crossings.checked_sub(1) else { return Verdict::Anomaly };
+    *crossings = left;
+    Verdict::Ignore
 }

@@ -83,24 +83,20 @@ pub(crate) struct CallEntry {
 }
 
 /// All calls of this node that have a caller, and the casts that wait for room.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Calls {
     entries: Vec<CallEntry>,
+    /// The first free entry, or the number of entries if none is free.
     free: u32,
     live: usize,
     /// The generation of the latest call. It is different for each call of the session, until it wraps around.
     generation: u32,
 }
 
-const NONE: u32 = u32::MAX;
 /// A table with more entries than this is freed once it is empty.
 const KEPT: usize = 2048;
 
 impl Calls {
-    pub(crate) fn new() -> Self {
-        Self { entries: Vec::new(), free: NONE, live: 0, generation: 0 }
-    }
-
     #[inline(always)]
     pub(crate) fn insert(
         &mut self,
@@ -122,7 +118,8 @@ impl Calls {
             return CallKey { index, generation };
         }
         // Memory holds far fewer than 2^32 entries.
-        let index = u32::try_from(self.entries.len()).unwrap_or(NONE);
+        let index = self.free;
+        self.free = index.saturating_add(1);
         self.entries.push(CallEntry { generation, deadline, timeout, waker: None, recipient, state });
         CallKey { index, generation }
     }
@@ -131,6 +128,11 @@ impl Calls {
     pub(crate) fn get_mut(&mut self, key: CallKey) -> Option<&mut CallEntry> {
         let entry = self.entries.get_mut(key.index as usize)?;
         (entry.generation == key.generation && !matches!(entry.state, CallState::Free { .. })).then_some(entry)
+    }
+
+    /// Returns a call or a cast that has not begun.
+    pub(crate) fn waiting(&mut self, key: CallKey) -> Option<&mut Pending> {
+        if let CallState::Waiting(pending) = &mut self.get_mut(key)?.state { Some(pending) } else { None }
     }
 
     /// Removes a call if it has a recipient, and returns that.
@@ -152,7 +154,7 @@ impl Calls {
         self.live = self.live.saturating_sub(1);
         if self.live == 0 && self.entries.len() > KEPT {
             self.entries = Vec::new();
-            self.free = NONE;
+            self.free = 0;
         }
         Some(state)
     }

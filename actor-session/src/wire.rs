@@ -21,6 +21,10 @@ impl<'a> Reader<'a> {
         Ok(*first)
     }
 
+    pub(crate) fn bool(&mut self, field: &'static str) -> Result<bool, Malformed> {
+        self.u8(field).and_then(|byte| if byte <= 1 { Ok(byte == 1) } else { Err(Malformed(field)) })
+    }
+
     pub(crate) fn array<const N: usize>(&mut self, field: &'static str) -> Result<[u8; N], Malformed> {
         let (first, rest) = self.0.split_first_chunk::<N>().ok_or(Malformed(field))?;
         self.0 = rest;

@@ -96,7 +96,12 @@ impl<'a> Frame<'a> {
             }
             REPLY | THROW => {
                 let id = CallId::read(reader)?;
-                Self::Reply { id, thrown: kind == THROW, total: read_total(reader)?, payload: reader.rest() }
+                Self::Reply {
+                    id,
+                    thrown: kind == THROW,
+                    total: total_of(reader.u8("flags")?, reader)?,
+                    payload: reader.rest(),
+                }
             }
             ERROR => {
                 Self::Error { id: CallId::read(reader)?, error: at_most(ERROR_LENGTH_MAX, reader.rest(), "error")? }
@@ -135,11 +140,7 @@ impl<'a> Frame<'a> {
             },
             SCHEMA => Self::Schema {
                 structure: reader.u64("structure")?,
-                is_answer: match reader.u8("answer")? {
-                    0 => false,
-                    1 => true,
-                    _ => return Err(Malformed("answer")),
-                },
+                is_answer: reader.bool("answer")?,
                 schema: at_most(SCHEMA_LENGTH_MAX, reader.rest(), "schema")?,
             },
             INTRODUCE => Self::Introduce { node: read_node(reader)?, addresses: read_addresses(reader)? },
@@ -375,13 +376,8 @@ impl Pause {
     }
 
     fn read(reader: &mut Reader<'_>) -> Result<Self, Malformed> {
-        let instance = reader.varint("instance")?;
-        let is_paused = match reader.u8("paused")? {
-            0 => false,
-            1 => true,
-            _ => return Err(Malformed("paused")),
-        };
-        reader.end().map(|()| Self { instance, is_paused })
+        let pause = Self { instance: reader.varint("instance")?, is_paused: reader.bool("paused")? };
+        reader.end().map(|()| pause)
     }
 
     pub(crate) fn put(self, out: &mut impl Put) {
@@ -465,13 +461,7 @@ fn read_flags(reader: &mut Reader<'_>) -> Result<u8, Malformed> {
     if flags & !(FLAG_CHUNKED | FLAG_TRACE | FLAG_CHAIN) == 0 { Ok(flags) } else { Err(Malformed("flags")) }
 }
 
-/// Reads the flags of a reply or of items, and the total length if more chunks follow.
-#[inline]
-fn read_total(reader: &mut Reader<'_>) -> Result<Option<u64>, Malformed> {
-    let flags = reader.u8("flags")?;
-    total_of(flags, reader)
-}
-
+/// Reads the total length of a reply or of items, if their flags say that more chunks follow.
 #[inline]
 fn total_of(flags: u8, reader: &mut Reader<'_>) -> Result<Option<u64>, Malformed> {
     match flags {

@@ -77,8 +77,7 @@ impl Session {
     /// Returns the calls that the owner is processing, each with its actor.
     #[doc(hidden)]
     pub fn running_calls(&mut self) -> Vec<(InboundKey, u64)> {
-        let keys = self.inbound.running();
-        keys.into_iter().filter_map(|key| Some((key, self.callee(key)?))).collect()
+        self.inbound.running().into_iter().filter_map(|key| Some((key, self.callee(key)?))).collect()
     }
 
     /// Returns the actor of a call that the owner is processing.
@@ -132,7 +131,7 @@ impl Session {
     fn answer(&mut self, instance: u64, what: What, body: EncodeBuffer) {
         let length = body.len() as u64;
         self.answers_bytes = self.answers_bytes.saturating_add(length);
-        self.answers.push_back(Answer { instance, what, body, counted: self.unsent.count(length) });
+        self.answers.push_back(Answer { instance, what, body, _counted: self.unsent.count(length) });
         self.pump_answers();
     }
 
@@ -143,27 +142,19 @@ impl Session {
     }
 
     fn begin_answer(&mut self, answer: Answer) {
-        let Answer { instance, what, body, counted } = answer;
+        let Answer { instance, what, body, .. } = answer;
         let lane = LaneKey::From(instance);
-        let total = body.len() as u64;
-        if what.is_cut(total, self.agreed.chunk_length_max) || self.lanes.contains(lane) {
-            let payload = VecDeque::from(body.into_segments());
-            return self.lanes.push(lane, Message { what, payload, total, begun: false, _counted: counted });
+        if what.is_cut(body.len() as u64, self.agreed.chunk_length_max) || self.lanes.contains(lane) {
+            return self.queue(lane, what, body);
         }
-        let pieces = body.into_segments();
-        match what {
-            What::Reply { id, thrown } => {
-                self.wire.main.output.frame_of_pieces(&Frame::Reply { id, thrown, total: None, payload: &[] }, &pieces);
-                self.inbound.release(id, self.wire.main.output.epoch());
-            }
-            What::Error { id } => {
-                self.wire.main.output.frame_of_pieces(&Frame::Error { id, error: &[] }, &pieces);
-                self.inbound.release(id, self.wire.main.output.epoch());
-            }
-            What::Terminated { instance, how } => {
-                self.wire.main.output.unbounded_frame(&Frame::Terminated { instance, how })
-            }
-            What::Call { .. } | What::Cast { .. } | What::Items { .. } | What::ItemsEnd { .. } => {}
-        }
+        let output = &mut self.wire.main.output;
+        let (id, frame) = match what {
+            What::Reply { id, thrown } => (id, Frame::Reply { id, thrown, total: None, payload: &[] }),
+            What::Error { id } => (id, Frame::Error { id, error: &[] }),
+            What::Terminated { instance, how } => return output.unbounded_frame(&Frame::Terminated { instance, how }),
+            What::Call { .. } | What::Cast { .. } | What::Items { .. } | What::ItemsEnd { .. } => return,
+        };
+        output.frame_of_pieces(&frame, &body.into_segments());
+        self.inbound.release(id, output.epoch());
     }
 }

@@ -6,10 +6,10 @@ use std::{
     time::{Duration, Instant},
 };
 
-use actor_wire::{CodecError, EncodeBuffer, FOR_EVER, Postcard, SystemError};
+use actor_wire::{CodecError, EncodeBuffer, FOR_EVER, Postcard, SystemError, store_waker};
 use bytes::Bytes;
 
-use super::Session;
+use super::{Session, keep_earlier};
 use crate::{
     close::clip,
     event::{CallKey, CastKey, OutgoingCall, Recipient, ReplyBody},
@@ -66,7 +66,7 @@ impl Session {
         if remaining > self.limits.call_deadline_max {
             (deadline, remaining) = (self.latest_deadline(now()), self.limits.call_deadline_max);
         }
-        self.note_deadline(deadline);
+        self.timeout_moved |= keep_earlier(&mut self.deadline_next, deadline);
         if let Some(payload) = self.small(call.instance, body)
             && let Some(slot) = self.flights.next_slot()
             && let cost = self.requests_out.cost(cost_length(call, payload))
@@ -96,7 +96,7 @@ impl Session {
     ) -> Result<CallKey, SystemError> {
         self.admit(call, &body)?;
         let deadline = call.deadline.min(self.latest_deadline(now));
-        self.note_deadline(deadline);
+        self.timeout_moved |= keep_earlier(&mut self.deadline_next, deadline);
         let pending = Pending { behind, ..self.pending(false, Some(deadline), call, body) };
         Ok(self.wait(now, pending, call, Some(recipient)))
     }
@@ -120,7 +120,7 @@ impl Session {
             return Ok(CastKey(None));
         }
         if let Some(deadline) = deadline {
-            self.note_deadline(deadline);
+            self.timeout_moved |= keep_earlier(&mut self.deadline_next, deadline);
         }
         let pending = self.pending(true, deadline, call, body);
         Ok(CastKey(Some(self.wait(now, pending, call, None))))
@@ -133,10 +133,7 @@ impl Session {
     pub fn poll_reply(&mut self, key: CallKey, waker: &Waker) -> Poll<Result<ReplyBody, SystemError>> {
         let Some(entry) = self.calls.get_mut(key) else { return Poll::Ready(Err(SystemError::Cancelled)) };
         if !matches!(entry.state, CallState::Answered { .. }) {
-            match &mut entry.waker {
-                Some(kept) => kept.clone_from(waker),
-                kept => *kept = Some(waker.clone()),
-            }
+            store_waker(&mut entry.waker, waker);
             return Poll::Pending;
         }
         match self.calls.remove(key) {
@@ -211,7 +208,7 @@ impl Session {
             return;
         }
         for key in self.waiting.clone() {
-            if let Some(CallState::Waiting(pending)) = self.calls.get_mut(key).map(|entry| &entry.state)
+            if let Some(pending) = self.calls.waiting(key)
                 && let Err(error) = Postcard::check_compact(&pending.body)
             {
                 let (queued, error) = (pending.queued(), unreadable(&pending.method.name, &error));
@@ -224,9 +221,7 @@ impl Session {
     /// Refuses a call early, before it costs anything.
     #[inline]
     fn admit(&self, call: &OutgoingCall<'_>, body: &EncodeBuffer) -> Result<(), SystemError> {
-        if let Some(error) = &self.closed {
-            return Err((**error).clone());
-        }
+        self.check_open()?;
         if let Err(error) = self.check_readable(body) {
             return Err(unreadable(call.method.name, &error));
         }
@@ -331,15 +326,8 @@ fn cost_length(call: &OutgoingCall<'_>, payload: &[u8]) -> u64 {
 
 #[inline]
 fn request_of<'a>(method: u32, remaining_ms: u64, call: &OutgoingCall<'a>, payload: &'a [u8]) -> Request<'a> {
-    Request {
-        instance: call.instance,
-        method,
-        remaining_ms,
-        trace: call.trace,
-        chain: call.chain,
-        total: None,
-        payload,
-    }
+    let &OutgoingCall { instance, trace, chain, .. } = call;
+    Request { instance, method, remaining_ms, trace, chain, total: None, payload }
 }
 
 /// Returns the remaining time in milliseconds, or 0 for a cast without a deadline.

@@ -5,7 +5,7 @@ use std::time::Instant;
 use actor_wire::{NodeId, SystemError, later};
 use bytes::Bytes;
 
-use super::{Control, Session};
+use super::Session;
 use crate::{
     close::{CloseReason, Goodbye},
     frame::{Frame, clip_addresses},
@@ -22,10 +22,7 @@ impl Session {
     pub fn introduce(&mut self, node: NodeId, addresses: &[String]) {
         let is_known = self.peer.as_ref().is_some_and(|peer| peer.node == node);
         if !is_known && self.links.introduce(node, self.is_attached()) {
-            self.say(Control::Introduce {
-                node,
-                addresses: clip_addresses(addresses).into_iter().map(String::from).collect(),
-            });
+            self.say(&Frame::Introduce { node, addresses: clip_addresses(addresses) });
         }
     }
 
@@ -34,11 +31,9 @@ impl Session {
     /// # Errors
     /// `Overloaded` if too many actors are watched, or the error with which the session was closed.
     pub fn watch(&mut self, instance: u64) -> Result<(), SystemError> {
-        if let Some(error) = &self.closed {
-            return Err((**error).clone());
-        }
+        self.check_open()?;
         match self.links.watch(instance, self.limits.watches_max) {
-            Verdict::Tell => self.say(Control::Watch { instance }),
+            Verdict::Tell => self.say(&Frame::Watch { instance }),
             Verdict::TooMany => {
                 return Err(SystemError::Overloaded { what: "too many actors of the node are watched".into() });
             }
@@ -51,7 +46,7 @@ impl Session {
     pub fn unwatch(&mut self, instance: u64) {
         // The watch is removed even if the connection is ending, so that its end is not reported for this actor.
         if self.links.unwatch(instance) {
-            self.say(Control::Unwatch { instance });
+            self.say(&Frame::Unwatch { instance });
         }
     }
 
@@ -61,19 +56,20 @@ impl Session {
     /// `MessageTooLarge` if the message is longer than a chunk, `Overloaded` if too many bytes of such messages wait
     /// for the transport, or the error with which the session was closed.
     pub fn system(&mut self, payload: Bytes) -> Result<(), SystemError> {
-        if let Some(error) = &self.closed {
-            return Err((**error).clone());
-        }
+        self.check_open()?;
         let (length, limit) = (payload.len() as u64, u64::from(self.agreed.chunk_length_max));
         if length > limit {
             return Err(SystemError::MessageTooLarge { length, limit });
         }
-        let early = self.early.iter().map(|control| if let Control::System(bytes) = control { bytes.len() } else { 0 });
+        let early = self
+            .early
+            .iter()
+            .map(|body| if let Ok(Frame::System(bytes)) = Frame::parse(body) { bytes.len() } else { 0 });
         let waiting = early.fold(self.wire.main.output.unbounded_len(), usize::saturating_add);
         if waiting.saturating_add(payload.len()) > SYSTEM_BYTES_MAX || self.early.len() > self.limits.watches_max {
             return Err(SystemError::Overloaded { what: "too many system messages wait for the connection".into() });
         }
-        self.say(Control::System(payload));
+        self.say(&Frame::System(&payload));
         Ok(())
     }
 
@@ -103,35 +99,26 @@ impl Session {
     }
 
     pub(super) fn flush_early(&mut self) {
-        for control in std::mem::take(&mut self.early) {
-            self.say(control);
+        for frame in std::mem::take(&mut self.early).iter().flat_map(|body| Frame::parse(body)) {
+            self.say(&frame);
         }
     }
 
-    fn say(&mut self, control: Control) {
+    fn say(&mut self, frame: &Frame<'_>) {
         if self.failed.is_some() || self.is_closed() {
             return;
         }
-        if !self.is_attached() {
-            // This queue is bounded: `Links` limits introductions and watches, and `system` limits system messages. A
-            // watch that is taken back is removed, so that repeated watches do not add up.
-            if let Control::Unwatch { instance: gone } = control {
-                self.early.retain(|said| !matches!(said, Control::Watch { instance } if *instance == gone));
-            } else {
-                self.early.push(control);
-            }
-            return;
+        if self.is_attached() {
+            return self.wire.main.output.unbounded_frame(frame);
         }
-        match &control {
-            Control::Introduce { node, addresses } => {
-                let addresses = addresses.iter().map(String::as_str).collect();
-                self.wire.main.output.unbounded_frame(&Frame::Introduce { node: *node, addresses });
-            }
-            Control::Watch { instance } => self.wire.main.output.unbounded_frame(&Frame::Watch { instance: *instance }),
-            Control::Unwatch { instance } => {
-                self.wire.main.output.unbounded_frame(&Frame::Unwatch { instance: *instance })
-            }
-            Control::System(payload) => self.wire.main.output.unbounded_frame(&Frame::System(payload)),
+        // This queue is bounded: `Links` limits introductions and watches, and `system` limits system messages. A
+        // watch that is taken back is removed, so that repeated watches do not add up.
+        if let &Frame::Unwatch { instance } = frame {
+            self.early.retain(|body| Frame::parse(body) != Ok(Frame::Watch { instance }));
+        } else {
+            let mut body = Vec::new();
+            frame.encode(&mut body);
+            self.early.push(body);
         }
     }
 }

@@ -8,11 +8,12 @@ use std::{
 use actor_wire::{FOR_EVER, SystemError, later};
 use bytes::Bytes;
 
-use super::{METHODS_LENGTH_MAX, STREAMS_BYTES_MAX, Session};
+use super::{METHODS_LENGTH_MAX, STREAMS_BYTES_MAX, Session, keep_earlier};
 use crate::{
     assembly::Partial,
     byte_stream::ByteStreamId,
     close::CloseReason,
+    credit::CreditIn,
     errors,
     event::{Ancestry, Event, InboundCall, InboundKey, ReplyBody},
     flights::FlightStage,
@@ -44,10 +45,11 @@ impl Session {
             self.refuse(id, &SystemError::MessageTooLarge { length, limit });
             return self.drop_chunk(id, request.payload);
         }
-        let cost = self.requests_in.cost(length.saturating_add(request.chain.len() as u64));
-        if !self.requests_in.begin(cost) {
-            return Err(CloseReason::CreditExceeded { of: "bytes of calls and casts" });
-        }
+        let cost = charge(
+            &mut self.requests_in,
+            length.saturating_add(request.chain.len() as u64),
+            "bytes of calls and casts",
+        )?;
         (slot.instance, slot.cost) = (request.instance, cost);
         let remaining = Duration::from_millis(request.remaining_ms).min(self.limits.call_deadline_max);
         match request.total {
@@ -80,13 +82,12 @@ impl Session {
         let length = request.total.unwrap_or(request.payload.len() as u64);
         self.check_length(length)?;
         self.note_part(request.total, request.payload);
-        let cost = self.requests_in.cost(length.saturating_add(request.chain.len() as u64));
-        if !self.casts_in.begin(1) {
-            return Err(CloseReason::CreditExceeded { of: "casts" });
-        }
-        if !self.requests_in.begin(cost) {
-            return Err(CloseReason::CreditExceeded { of: "bytes of calls and casts" });
-        }
+        charge(&mut self.casts_in, 1, "casts")?;
+        let cost = charge(
+            &mut self.requests_in,
+            length.saturating_add(request.chain.len() as u64),
+            "bytes of calls and casts",
+        )?;
         let remaining = match request.remaining_ms {
             0 => FOR_EVER,
             ms => Duration::from_millis(ms).min(self.limits.call_deadline_max),
@@ -104,9 +105,7 @@ impl Session {
         let partial = Partial::begin(call, cost, now, (request.payload, total), chunk, &self.buffered)?;
         self.note_expiry(later(now, self.limits.message_stall_max));
         let (position, casts) = (usize::from(slot), &mut self.wire.get_mut(on).partial_casts);
-        while casts.len() <= position {
-            casts.push(None);
-        }
+        casts.resize_with(casts.len().max(position.saturating_add(1)), || None);
         *casts.get_mut(position).filter(|place| place.is_none()).ok_or(CloseReason::CallIdReused)? = Some(partial);
         Ok(())
     }
@@ -124,10 +123,7 @@ impl Session {
         let length = total.unwrap_or(payload.len() as u64);
         self.check_length(length)?;
         self.note_part(total, payload);
-        let cost = self.replies_in.cost(length);
-        if !self.replies_in.begin(cost) {
-            return Err(CloseReason::CreditExceeded { of: "bytes of replies" });
-        }
+        let cost = charge(&mut self.replies_in, length, "bytes of replies")?;
         let flight =
             self.flights.known(id).filter(|flight| flight.stage == FlightStage::Sent && flight.reply.is_none());
         let Some(flight) = flight else {
@@ -141,10 +137,7 @@ impl Session {
                 let call = flight.call;
                 self.release_flight(id.slot);
                 match call {
-                    Some(key) => {
-                        let is_own = payload.len() <= COPIED_MAX;
-                        self.finish_with(key, reply_body(thrown, replies.take(payload)), is_own, cost);
-                    }
+                    Some(key) => self.finish(key, Ok(reply_body(thrown, replies.take(payload))), cost),
                     None => {
                         self.replies_in.consume(cost);
                         self.events.push_back(Event::LateReply);
@@ -357,10 +350,7 @@ impl Session {
     }
 
     pub(super) fn note_expiry(&mut self, expiry: Instant) {
-        if self.expiry_next.is_none_or(|next| expiry < next) {
-            self.expiry_next = Some(expiry);
-            self.timeout_moved = true;
-        }
+        self.timeout_moved |= keep_earlier(&mut self.expiry_next, expiry);
     }
 
     /// Notes that the first part of a chunked message has arrived.
@@ -388,9 +378,16 @@ impl Session {
     }
 }
 
+/// Takes the peer's credit for a message that begins to arrive. Returns its cost.
+#[inline]
+fn charge(credit: &mut CreditIn, length: u64, of: &'static str) -> Result<u64, CloseReason> {
+    let cost = credit.cost(length);
+    if credit.begin(cost) { Ok(cost) } else { Err(CloseReason::CreditExceeded { of }) }
+}
+
 /// Checks that a message in one frame is not longer than a chunk.
 #[inline]
-fn check_whole(payload: &[u8], chunk: u32) -> Result<(), CloseReason> {
+pub(super) fn check_whole(payload: &[u8], chunk: u32) -> Result<(), CloseReason> {
     let (length, expected) = (payload.len() as u64, u64::from(chunk));
     if length > expected { Err(CloseReason::ChunkLength { length, expected }) } else { Ok(()) }
 }

@@ -6,9 +6,9 @@ use std::{
     time::Instant,
 };
 
-use actor_wire::{EncodeBuffer, Outcome, SystemError, later};
+use actor_wire::{EncodeBuffer, Outcome, SystemError, later, store_waker};
 
-use super::Session;
+use super::{Session, incoming::check_whole, keep_earlier};
 use crate::{
     assembly::Partial,
     close::CloseReason,
@@ -32,9 +32,7 @@ impl Session {
     /// # Errors
     /// `Overloaded` if too many streams are open, or the error with which the session was closed.
     pub fn open_items(&mut self, now: Instant) -> Result<u64, SystemError> {
-        if let Some(error) = &self.closed {
-            return Err((**error).clone());
-        }
+        self.check_open()?;
         if self.streams.sending.len() >= self.agreed.streams_max as usize {
             return Err(self.too_many_streams());
         }
@@ -60,10 +58,7 @@ impl Session {
         let Some(sending) = self.streams.sending.get_mut(&stream).filter(|sending| !sending.is_over()) else {
             return Poll::Ready(None);
         };
-        match &mut sending.waker {
-            Some(kept) => kept.clone_from(waker),
-            kept => *kept = Some(waker.clone()),
-        }
+        store_waker(&mut sending.waker, waker);
         if !can_send {
             return Poll::Pending;
         }
@@ -83,7 +78,12 @@ impl Session {
         let (room, needs_credit) = (sending.room(&self.agreed), sending.needs_credit(cost, &self.agreed));
         if items.count > 0 || (!is_announced && items.end.is_none()) {
             let count = std::mem::take(&mut items.count);
-            self.queue_items(stream, What::Items { stream, count, needs_credit }, std::mem::take(&mut items.body));
+            self.streams.queued = self.streams.queued.saturating_add(items.body.len() as u64);
+            self.queue(
+                LaneKey::Items(stream),
+                What::Items { stream, count, needs_credit },
+                std::mem::take(&mut items.body),
+            );
         }
         if let Some(end) = items.end.take() {
             self.end_items(stream, end);
@@ -101,7 +101,7 @@ impl Session {
         if let Err(error) = end {
             body.put_slice(&errors::encode(&error));
         }
-        self.queue_items(stream, What::ItemsEnd { stream }, body);
+        self.queue(LaneKey::Items(stream), What::ItemsEnd { stream }, body);
     }
 
     /// Ends a stream to the peer whose call has ended, unless it has a reader there.
@@ -186,10 +186,7 @@ impl Session {
             self.close_items(stream);
             return Poll::Ready(end.err().map(Err));
         }
-        match &mut receiving.waker {
-            Some(kept) => kept.clone_from(waker),
-            kept => *kept = Some(waker.clone()),
-        }
+        store_waker(&mut receiving.waker, waker);
         Poll::Pending
     }
 
@@ -262,9 +259,7 @@ impl Session {
             receiving.partial = Some(partial);
             return Ok(());
         }
-        if payload.len() > chunk as usize {
-            return Err(CloseReason::ChunkLength { length, expected: chunk.into() });
-        }
+        check_whole(payload, chunk)?;
         if receiving.is_open() {
             // Copied, because a reader may take the items late, and must not keep the whole read buffer alive.
             let (body, _counted) = (message_buffer::copy(payload), self.buffered.count(length));
@@ -378,7 +373,7 @@ impl Session {
         let (mut next, mut stopped) = (None::<Instant>, Vec::new());
         let mut is_over = |at: Instant| {
             if at > now {
-                next = Some(next.map_or(at, |next| next.min(at)));
+                keep_earlier(&mut next, at);
             }
             at <= now
         };
@@ -475,24 +470,13 @@ impl Session {
         Ok(())
     }
 
-    fn queue_items(&mut self, stream: u64, what: What, body: EncodeBuffer) {
-        let total = body.len() as u64;
-        if what.is_items() {
-            self.streams.queued = self.streams.queued.saturating_add(total);
-        }
-        let payload = VecDeque::from(body.into_segments());
-        let message = Message { what, payload, total, begun: false, _counted: self.unsent.count(total) };
-        self.lanes.push(LaneKey::Items(stream), message);
-    }
-
     fn check_streams_by(&mut self, at: Instant) {
-        self.timeout_moved |= self.streams.check_by(at);
+        self.timeout_moved |= keep_earlier(&mut self.streams.check_at, at);
     }
 
     fn too_many_streams(&self) -> SystemError {
         let limit = self.agreed.streams_max;
-        SystemError::Overloaded {
-            what: format!("{limit} streams are open on the connection, which is the limit").into(),
-        }
+        let what = format!("{limit} streams are open on the connection, which is the limit").into();
+        SystemError::Overloaded { what }
     }
 }

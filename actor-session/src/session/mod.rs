@@ -76,7 +76,7 @@ const METHODS_LENGTH_MAX: usize = 64 * 1024;
 ///
 /// A session is attached once, with the result of a [`Handshake`](super::Handshake), and closed once. After
 /// [`close`](Self::close) every call fails. `docs/protocol.md` specifies the order of messages.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Session {
     limits: Limits,
     /// The limits in force: this node's own until the session is attached, then those agreed with the peer.
@@ -171,8 +171,8 @@ pub struct Session {
 
     streams: Streams,
     links: Links,
-    /// Control messages that wait for the connection.
-    early: Vec<Control>,
+    /// The bodies of control frames that wait for the connection.
+    early: Vec<Vec<u8>>,
 }
 
 /// A message from an actor of this node that waits for the peer's credit, or behind another one that does.
@@ -181,16 +181,7 @@ struct Answer {
     instance: u64,
     what: What,
     body: EncodeBuffer,
-    counted: Counted,
-}
-
-/// A control message. It can wait for the connection.
-#[derive(Debug)]
-enum Control {
-    Introduce { node: NodeId, addresses: Vec<String> },
-    Watch { instance: u64 },
-    Unwatch { instance: u64 },
-    System(Bytes),
+    _counted: Counted,
 }
 
 /// Statistics of a session, for tests and tools.
@@ -230,66 +221,7 @@ impl Session {
     /// Creates a session without a connection. `limits` are this node's own, which the handshake announces.
     #[must_use]
     pub fn new(limits: Limits) -> Self {
-        Self {
-            agreed: Announced::of(&limits),
-            lacking: 0,
-            peer: None,
-            failed: None,
-            closed: None,
-            framing: Framing { checksum: false, length_max: 0 },
-            has_costly_writes: false,
-            wire: ByteStreams::default(),
-            lanes: Lanes::default(),
-            bytes_out: 0,
-            bytes_in: 0,
-            main_arrived: 0,
-            goodbyes: None,
-            has_peer_answered: false,
-            window_out: WindowOut::default(),
-            window_in: WindowIn::default(),
-            stall_next: None,
-            keepalive: None,
-            hearsay: None,
-            anomalies: 0,
-            events: VecDeque::new(),
-            wakers: Vec::new(),
-            deliveries: Vec::new(),
-            calls: Calls::new(),
-            waiting: VecDeque::new(),
-            waiting_stale: 0,
-            paused: PausedActors::default(),
-            waiting_bytes: 0,
-            method_waiting: None,
-            unsent: ByteCount::default(),
-            flights: Flights::default(),
-            requests_out: CreditOut::default(),
-            casts_out: CreditOut::default(),
-            replies_in: CreditIn::default(),
-            deadline_next: None,
-            answered: 0,
-            answered_bytes: 0,
-            all_taken: false,
-            is_partial: false,
-            timeout_moved: false,
-            turn_planned: None,
-            inbound: Inbound::default(),
-            unused_methods: 0,
-            schemas_due: 0,
-            schema_asked: None,
-            requests_in: CreditIn::default(),
-            casts_in: CreditIn::default(),
-            backlogs: None,
-            buffered: ByteCount::default(),
-            answers: VecDeque::new(),
-            answers_bytes: 0,
-            answers_wait_since: None,
-            replies_out: CreditOut::default(),
-            expiry_next: None,
-            streams: Streams::default(),
-            links: Links::default(),
-            early: Vec::new(),
-            limits,
-        }
+        Self { agreed: Announced::of(&limits), limits, ..Self::default() }
     }
 
     /// Attaches a connection. Waiting calls begin, in order.
@@ -475,19 +407,26 @@ impl Session {
         if self.anomalies > limit { Err(CloseReason::TooManyAnomalies { limit, last }) } else { Ok(()) }
     }
 
-    /// Makes `next_timeout` take this deadline into account.
+    /// Fails with the error with which the session was closed, if it was.
     #[inline]
-    fn note_deadline(&mut self, deadline: Instant) {
-        if self.deadline_next.is_none_or(|next| deadline < next) {
-            self.deadline_next = Some(deadline);
-            self.timeout_moved = true;
-        }
+    fn check_open(&self) -> Result<(), SystemError> {
+        self.closed.as_deref().map_or(Ok(()), |error| Err(error.clone()))
     }
 
     #[inline]
     fn latest_deadline(&self, now: Instant) -> Instant {
         later(now, self.limits.call_deadline_max)
     }
+}
+
+/// Moves a timeout to `at`, unless it is earlier already. Returns `true` if it has moved.
+#[inline]
+fn keep_earlier(timeout: &mut Option<Instant>, at: Instant) -> bool {
+    let is_earlier = timeout.is_none_or(|next| at < next);
+    if is_earlier {
+        *timeout = Some(at);
+    }
+    is_earlier
 }
 
 /// Moves all items to the end of `into`. If that is empty, the vectors are swapped, so nothing is copied and the memory

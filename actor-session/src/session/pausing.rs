@@ -71,7 +71,7 @@ impl Session {
         let (mut after, mut has_begun) = (None, false);
         while let Some(First { instance, key, is_paused }) = self.paused.first_after(after) {
             after = Some(instance);
-            let Some(CallState::Waiting(pending)) = self.calls.get_mut(key).map(|entry| &entry.state) else { continue };
+            let Some(pending) = self.calls.waiting(key) else { continue };
             let (place, length) = (pending.place, pending.length());
             let is_held = is_paused && (pending.is_cast || length > self.agreed.chunk_length_max.into());
             if let Some(place) = place

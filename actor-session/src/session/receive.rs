@@ -158,7 +158,49 @@ impl Session {
                 self.is_partial = true;
                 Ok(())
             }
-            rare => self.receive_rare(now, on, rare, batch),
+            Frame::Behind { .. } => self.anomaly("behind itself"),
+            Frame::ItemsEnd { stream, error } => self.receive_items_end(now, stream, error),
+            Frame::ItemsCredit { stream, count, bytes } => self.receive_items_credit(now, stream, count, bytes),
+            Frame::ItemsClose { stream } => self.receive_items_close(stream),
+            Frame::Ping => {
+                let is_usual =
+                    self.keepalive.as_mut().is_none_or(|keepalive| keepalive.receive_ping(now, &self.limits));
+                if is_usual { Ok(()) } else { self.anomaly("pings too often") }
+            }
+            Frame::Pong => {
+                let is_answer = self.keepalive.as_mut().is_none_or(|keepalive| keepalive.receive_pong(now));
+                if is_answer { Ok(()) } else { self.anomaly("a pong without a ping") }
+            }
+            Frame::DefineMethod { index, hash, name, signature, structure } => {
+                self.receive_method(on, index, MethodKey { hash, name, signature, structure })
+            }
+            Frame::Schema { structure, is_answer, schema } => self.receive_schema(structure, is_answer, schema),
+            Frame::Introduce { node, addresses } => {
+                let addresses = addresses.into_iter().map(String::from).collect();
+                self.receive_hearsay(now, Event::Introduced { node, addresses }, "introductions too often")
+            }
+            Frame::System(payload) if payload.len() > self.agreed.chunk_length_max as usize => {
+                Err(FrameError::Malformed { kind: 19, field: "length" }.into())
+            }
+            Frame::System(payload) => {
+                self.receive_hearsay(now, Event::System(batch.slice_ref(payload)), "system messages too often")
+            }
+            Frame::Watch { instance } => {
+                let verdict = self.links.receive_watch(instance, self.limits.watches_max);
+                self.judge(verdict, Event::Watch { instance }, "a second watch of the same actor")
+            }
+            Frame::Unwatch { instance } => {
+                let verdict = self.links.receive_unwatch(instance);
+                self.judge(verdict, Event::Unwatch { instance }, "the end of a watch that does not exist")
+            }
+            Frame::Terminated { instance, how } => {
+                let verdict = self.links.receive_terminated(instance);
+                self.judge(verdict, Event::Terminated { instance, how }, "the end of an actor that is not watched")
+            }
+            Frame::Goodbye { code, text } => {
+                self.receive_goodbye(code, text);
+                Ok(())
+            }
         }
     }
 
@@ -193,105 +235,32 @@ impl Session {
         if was_sent { Ok(()) } else { Err(CloseReason::CreditOverflow { of: "bytes of chunks" }) }
     }
 
-    fn receive_rare(
-        &mut self,
-        now: Instant,
-        on: ByteStreamId,
-        frame: Frame<'_>,
-        batch: &Bytes,
-    ) -> Result<(), CloseReason> {
-        match frame {
-            Frame::Ping => {
-                if self.keepalive.as_mut().is_some_and(|keepalive| !keepalive.receive_ping(now, &self.limits)) {
-                    return self.anomaly("pings too often");
-                }
-            }
-            Frame::Pong => {
-                if self.keepalive.as_mut().is_some_and(|keepalive| !keepalive.receive_pong(now)) {
-                    return self.anomaly("a pong without a ping");
-                }
-            }
-            Frame::DefineMethod { index, hash, name, signature, structure } => {
-                if !self.wire.get_mut(on).methods_in.define(index, MethodKey { hash, name, signature, structure }) {
-                    return Err(CloseReason::UndefinedMethod { index });
-                }
-                self.unused_methods = self.unused_methods.saturating_add(1);
-                // Each stream has a table of its own.
-                let tables = (self.wire.bulk.len() as u64).saturating_add(1);
-                if u64::from(self.unused_methods) > u64::from(self.agreed.methods_max).saturating_mul(tables) {
-                    return self.anomaly("a method that it never calls");
-                }
-            }
-            Frame::Schema { structure, is_answer, schema } => {
-                let Some(left) = self.schemas_due.checked_sub(1) else {
-                    return self.anomaly("a schema that was not requested");
-                };
-                self.schemas_due = left;
-                if is_answer {
-                    self.schema_asked = None;
-                }
-                self.events.push_back(Event::Schema { structure, is_answer, schema: Bytes::copy_from_slice(schema) });
-            }
-            Frame::Introduce { node, addresses } => {
-                if !self.allows_hearsay(now) {
-                    return self.anomaly("introductions too often");
-                }
-                self.receive_introduction(node, &addresses);
-            }
-            Frame::Watch { instance } => {
-                let verdict = self.links.receive_watch(instance, self.limits.watches_max);
-                return self.judge(verdict, Event::Watch { instance }, "a second watch of the same actor");
-            }
-            Frame::Unwatch { instance } => {
-                let verdict = self.links.receive_unwatch(instance);
-                return self.judge(verdict, Event::Unwatch { instance }, "the end of a watch that does not exist");
-            }
-            Frame::Terminated { instance, how } => {
-                let verdict = self.links.receive_terminated(instance);
-                return self.judge(
-                    verdict,
-                    Event::Terminated { instance, how },
-                    "the end of an actor that is not watched",
-                );
-            }
-            Frame::System(payload) => {
-                if payload.len() > self.agreed.chunk_length_max as usize {
-                    return Err(FrameError::Malformed { kind: 19, field: "length" }.into());
-                }
-                if !self.allows_hearsay(now) {
-                    return self.anomaly("system messages too often");
-                }
-                self.events.push_back(Event::System(batch.slice_ref(payload)));
-            }
-            Frame::ItemsEnd { stream, error } => return self.receive_items_end(now, stream, error),
-            Frame::ItemsCredit { stream, count, bytes } => {
-                return self.receive_items_credit(now, stream, count, bytes);
-            }
-            Frame::ItemsClose { stream } => return self.receive_items_close(stream),
-            Frame::Behind { .. } => return self.anomaly("behind itself"),
-            Frame::Goodbye { code, text } => self.receive_goodbye(code, text),
-            // Handled by the caller.
-            Frame::Call { .. }
-            | Frame::Cast { .. }
-            | Frame::Reply { .. }
-            | Frame::Error { .. }
-            | Frame::Chunk { .. }
-            | Frame::Items { .. }
-            | Frame::Cancel { .. }
-            | Frame::Credit { .. }
-            | Frame::Arrived { .. } => {}
+    fn receive_method(&mut self, on: ByteStreamId, index: u32, method: MethodKey<'_>) -> Result<(), CloseReason> {
+        if !self.wire.get_mut(on).methods_in.define(index, method) {
+            return Err(CloseReason::UndefinedMethod { index });
         }
+        self.unused_methods = self.unused_methods.saturating_add(1);
+        // Each stream has a table of its own.
+        let tables = (self.wire.bulk.len() as u64).saturating_add(1);
+        let is_usual = u64::from(self.unused_methods) <= u64::from(self.agreed.methods_max).saturating_mul(tables);
+        if is_usual { Ok(()) } else { self.anomaly("a method that it never calls") }
+    }
+
+    fn receive_schema(&mut self, structure: u64, is_answer: bool, schema: &[u8]) -> Result<(), CloseReason> {
+        let Some(left) = self.schemas_due.checked_sub(1) else {
+            return self.anomaly("a schema that was not requested");
+        };
+        self.schemas_due = left;
+        if is_answer {
+            self.schema_asked = None;
+        }
+        self.events.push_back(Event::Schema { structure, is_answer, schema: Bytes::copy_from_slice(schema) });
         Ok(())
     }
 
-    fn allows_hearsay(&mut self, now: Instant) -> bool {
-        let max = self.limits.hearsay_per_second_max;
-        self.hearsay.as_mut().is_none_or(|hearsay| hearsay.allows(now, max))
-    }
-
-    fn receive_introduction(&mut self, node: NodeId, addresses: &[&str]) {
-        let addresses = addresses.iter().map(|address| String::from(*address)).collect();
-        self.events.push_back(Event::Introduced { node, addresses });
+    fn receive_hearsay(&mut self, now: Instant, event: Event, odd: &'static str) -> Result<(), CloseReason> {
+        let is_allowed = self.hearsay.as_mut().is_none_or(|rate| rate.allows(now, self.limits.hearsay_per_second_max));
+        self.judge(if is_allowed { Verdict::Tell } else { Verdict::Anomaly }, event, odd)
     }
 
     fn judge(&mut self, verdict: Verdict, event: Event, odd: &'static str) -> Result<(), CloseReason> {

@@ -13,6 +13,7 @@ use crate::{
     frame::{CallId, Frame, Request},
     lanes::{LaneKey, Message, What},
     methods::{Index, MethodKey},
+    reply_bytes::COPIED_MAX,
     request::{CallState, Pending, Queued},
 };
 
@@ -29,8 +30,8 @@ impl Session {
     /// Takes the first request out of the connection's queue. Returns `false` if there is none, or if it has no room.
     fn take_first_waiting(&mut self, now: Instant) -> bool {
         let Some(&key) = self.waiting.front() else { return false };
-        match self.calls.get_mut(key).map(|entry| &mut entry.state) {
-            Some(CallState::Waiting(pending)) => {
+        match self.calls.waiting(key) {
+            Some(pending) => {
                 let (length, whole_length) = (pending.body.len() as u64, pending.length());
                 let limit = self.agreed.message_length_max;
                 // The peer may have a lower limit than this node.
@@ -46,7 +47,7 @@ impl Session {
                 }
             }
             // Cancelled, or past its deadline.
-            _ => self.waiting_stale = self.waiting_stale.saturating_sub(1),
+            None => self.waiting_stale = self.waiting_stale.saturating_sub(1),
         }
         self.waiting.pop_front();
         true
@@ -54,7 +55,7 @@ impl Session {
 
     /// Takes credit for a call or a cast. Returns `false` if there is not enough, or no free slot.
     pub(super) fn take_room(&mut self, key: CallKey) -> bool {
-        let Some(CallState::Waiting(pending)) = self.calls.get_mut(key).map(|entry| &entry.state) else { return false };
+        let Some(pending) = self.calls.waiting(key) else { return false };
         let cost = self.requests_out.cost(pending.length());
         if pending.is_cast {
             self.casts_out.has(1) && self.requests_out.take(cost) && self.casts_out.take(1)
@@ -73,38 +74,28 @@ impl Session {
         self.waiting_bytes = self.waiting_bytes.saturating_sub(length);
         let body = std::mem::take(&mut pending.body);
         let lane = LaneKey::To(pending.instance);
-        let total = body.len() as u64;
-        let whole = total <= self.agreed.chunk_length_max.into() && !self.lanes.contains(lane);
-        if pending.is_cast {
+        let whole = body.len() <= self.agreed.chunk_length_max as usize && !self.lanes.contains(lane);
+        let id = if pending.is_cast {
             self.finish(key, Ok(ReplyBody::Value(Bytes::new())), 0);
-            if whole {
-                self.write_whole(now, None, &pending, body);
-            } else {
-                let what = What::Cast { slot: 0, request: pending };
-                let message = self.message(what, total, body);
-                self.lanes.push(lane, message);
-            }
-            return;
-        }
-        let stage = if whole { FlightStage::Sent } else { FlightStage::Queued };
-        let cost = self.requests_out.cost(length);
-        let Some(id) = self.flights.take(stage, key, pending.instance, cost) else { return };
-        if let Some(entry) = self.calls.get_mut(key) {
-            entry.state = CallState::Begun { slot: id.slot };
-        }
-        if whole {
-            self.write_whole(now, Some(id), &pending, body);
+            None
         } else {
-            let what = What::Call { slot: id.slot, request: pending };
-            let message = self.message(what, total, body);
-            self.lanes.push(lane, message);
+            let stage = if whole { FlightStage::Sent } else { FlightStage::Queued };
+            let cost = self.requests_out.cost(length);
+            let Some(id) = self.flights.take(stage, key, pending.instance, cost) else { return };
+            entry.state = CallState::Begun { slot: id.slot };
+            Some(id)
+        };
+        match id {
+            _ if whole => self.write_whole(now, id, &pending, body),
+            Some(CallId { slot, .. }) => self.queue(lane, What::Call { slot, request: pending }, body),
+            None => self.queue(lane, What::Cast { slot: 0, request: pending }, body),
         }
     }
 
-    #[inline]
-    fn message(&self, what: What, total: u64, body: EncodeBuffer) -> Message {
-        let payload = VecDeque::from(body.into_segments());
-        Message { what, payload, total, begun: false, _counted: self.unsent.count(total) }
+    /// Appends a message to a lane.
+    pub(super) fn queue(&mut self, lane: LaneKey, what: What, body: EncodeBuffer) {
+        let (total, payload) = (body.len() as u64, VecDeque::from(body.into_segments()));
+        self.lanes.push(lane, Message { what, payload, total, begun: false, _counted: self.unsent.count(total) });
     }
 
     fn write_whole(&mut self, now: Instant, id: Option<CallId>, pending: &Pending, body: EncodeBuffer) {
@@ -165,33 +156,30 @@ impl Session {
         stage == FlightStage::Sent
     }
 
-    /// Stores the outcome of a call and wakes its caller.
+    /// Ends a call, and notifies its caller. Every outcome takes this way.
+    ///
+    /// A short reply is a copy, and goes to its recipient at once. It then uses no room here, and none of the peer's
+    /// credit. The session holds any other outcome until the caller takes it.
+    #[inline(always)]
     pub(super) fn finish(&mut self, key: CallKey, result: Result<ReplyBody, SystemError>, cost: u64) {
-        match self.calls.get_mut(key) {
-            Some(entry) => {
-                let recipient = entry.recipient.take();
-                entry.state = CallState::Answered { result, cost };
-                self.answered = self.answered.saturating_add(1);
-                self.answered_bytes = self.answered_bytes.saturating_add(cost);
-                self.wakers.extend(entry.waker.take());
-                self.deliveries.extend(recipient.map(|to| Delivery { to, reply: None }));
-            }
-            None => self.replies_in.consume(cost),
-        }
+        let reply = match result {
+            Ok(reply) => reply,
+            Err(error) => return self.hold(key, Err(error), cost),
+        };
+        let (ReplyBody::Value(body) | ReplyBody::Thrown(body)) = &reply;
+        let recipient = if body.len() <= COPIED_MAX { self.calls.remove_recipient(key) } else { None };
+        let Some(to) = recipient else { return self.hold(key, Ok(reply), cost) };
+        self.replies_in.consume(cost);
+        self.deliveries.push(Delivery { to, reply: Some(reply) });
     }
 
-    /// Ends a call with a reply that has arrived. A short reply, which is a copy, goes to its recipient at once.
-    /// It then uses no room here, and none of the peer's credit, until the caller takes it.
-    #[inline(always)]
-    pub(super) fn finish_with(&mut self, key: CallKey, reply: ReplyBody, is_own: bool, cost: u64) {
-        let recipient = if is_own { self.calls.remove_recipient(key) } else { None };
-        match recipient {
-            Some(to) => {
-                self.replies_in.consume(cost);
-                self.deliveries.push(Delivery { to, reply: Some(reply) });
-            }
-            None => self.finish(key, Ok(reply), cost),
-        }
+    fn hold(&mut self, key: CallKey, result: Result<ReplyBody, SystemError>, cost: u64) {
+        let Some(entry) = self.calls.get_mut(key) else { return self.replies_in.consume(cost) };
+        entry.state = CallState::Answered { result, cost };
+        self.answered = self.answered.saturating_add(1);
+        self.answered_bytes = self.answered_bytes.saturating_add(cost);
+        self.wakers.extend(entry.waker.take());
+        self.deliveries.extend(entry.recipient.take().map(|to| Delivery { to, reply: None }));
     }
 
     /// Notes that a waiting call has ended. Its key stays in the connection's queue for now.
@@ -203,9 +191,7 @@ impl Session {
         self.waiting_stale = self.waiting_stale.saturating_add(1);
         // Clean up, so that calls cancelled while they waited do not accumulate.
         if self.waiting_stale > self.waiting.len() / 2 {
-            let calls = &mut self.calls;
-            self.waiting
-                .retain(|key| calls.get_mut(*key).is_some_and(|entry| matches!(entry.state, CallState::Waiting(_))));
+            self.waiting.retain(|key| self.calls.waiting(*key).is_some());
             self.waiting_stale = 0;
         }
     }

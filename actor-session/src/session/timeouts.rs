@@ -180,12 +180,10 @@ impl Session {
 
     /// Refuses calls of the peer whose chunks have not all arrived by the deadline.
     fn refuse_overdue(&mut self, now: Instant) {
-        let (overdue, next) = self.inbound.overdue(now);
-        self.expiry_next = next;
-        for id in overdue {
-            let Some(slot) = self.inbound.latest(id) else { continue };
-            let InboundState::Receiving(receiving) = &slot.state else { continue };
-            let after = receiving.head.0.remaining;
+        let calls = self.inbound.incomplete().map(|(id, call)| (id, call.head.0.remaining, call.head.1));
+        let (overdue, others): (Vec<_>, Vec<_>) = calls.partition(|(.., expires)| *expires <= now);
+        self.expiry_next = others.iter().map(|(.., expires)| *expires).min();
+        for (id, after, _) in overdue {
             self.refuse_rest(id, &SystemError::Deadline { after, outcome: Outcome::NotExecuted });
         }
     }
