@@ -69,5 +69,9 @@ pub mod __private {
             encoded::{ErrorJudge, ErrorReport},
             json_callee::{GatewayForms, decode_base64},
         },
+        transport::{
+            connection::{Carries, Proven},
+            stream::{Halves, stream_halves},
+        },
     };
 }

@@ -1,12 +1,13 @@
 //! What a transport implements: connections that carry bytes in order.
 
 mod address;
+pub(crate) mod connection;
 mod error;
 pub(crate) mod names;
 mod proof;
 mod refusal;
 pub(crate) mod sockets;
-mod stream;
+pub(crate) mod stream;
 
 use std::{
     collections::VecDeque,
@@ -22,11 +23,11 @@ use bytes::{Bytes, BytesMut};
 pub use self::proof::PeerCertificate;
 pub use self::{
     address::{Address, IntoAddress},
+    connection::stream_connection,
     error::TransportError,
     proof::Proof,
     refusal::Refusal,
     sockets::DialTarget,
-    stream::stream_connection,
 };
 
 /// Opens and accepts connections to addresses of one scheme.

@@ -1,4 +1,4 @@
-//! A connection over any pair of byte streams.
+//! The halves of a connection over any pair of byte streams.
 
 use std::{
     collections::VecDeque,
@@ -19,49 +19,22 @@ const QUIET_LENGTH: usize = 512;
 /// Maximum number of buffers in one vectored write. Linux accepts up to 1,024.
 const PIECES_MAX: usize = 64;
 
-/// Creates a connection that reads from `reader` and writes to `writer`.
-///
-/// `remote` describes the peer. Set `keeps_integrity` to `true` if the streams themselves guarantee that no bit changes
-/// on the way.
-pub fn stream_connection(
+/// The two halves of a connection.
+pub type Halves = (Box<dyn Receiver>, Box<dyn Sender>);
+
+/// Returns halves that read from `reader` and write to `writer`. `explain` converts their errors.
+pub fn stream_halves(
     reader: impl AsyncRead + Send + Unpin + 'static,
     writer: impl AsyncWrite + Send + Unpin + 'static,
-    remote: impl Into<String>,
-    keeps_integrity: bool,
-) -> Box<dyn Connection> {
-    Box::new(StreamConnection { reader, writer, remote: remote.into(), keeps_integrity })
-}
-
-struct StreamConnection<R, W> {
-    reader: R,
-    writer: W,
-    remote: String,
-    keeps_integrity: bool,
-}
-
-impl<R, W> Connection for StreamConnection<R, W>
-where
-    R: AsyncRead + Send + Unpin + 'static,
-    W: AsyncWrite + Send + Unpin + 'static,
-{
-    fn remote(&self) -> String {
-        self.remote.clone()
-    }
-
-    fn keeps_integrity(&self) -> bool {
-        self.keeps_integrity
-    }
-
-    fn split(self: Box<Self>) -> (Box<dyn Receiver>, Box<dyn Sender>) {
-        (
-            Box::new(StreamReceiver { reader: self.reader, is_quiet: false, has_filled: false }),
-            Box::new(StreamSender { writer: self.writer }),
-        )
-    }
+    explain: fn(io::Error) -> TransportError,
+) -> Halves {
+    let receiver = StreamReceiver { reader, explain, is_quiet: false, has_filled: false };
+    (Box::new(receiver), Box::new(StreamSender { writer, explain }))
 }
 
 struct StreamReceiver<R> {
     reader: R,
+    explain: fn(io::Error) -> TransportError,
     /// `true` while the small buffer has room. The node hands in a buffer without memory when the connection is quiet.
     is_quiet: bool,
     /// `true` if the last read has used up the buffer, so that more is likely to wait.
@@ -78,7 +51,7 @@ impl<R: AsyncRead + Send + Unpin + 'static> Receiver for StreamReceiver<R> {
             self.is_quiet = false;
             into.reserve(READ_LENGTH);
         }
-        let read = ready!(pin!(self.reader.read_buf(into)).poll(cx))?;
+        let read = ready!(pin!(self.reader.read_buf(into)).poll(cx)).map_err(self.explain)?;
         self.has_filled = into.capacity() == into.len();
         Poll::Ready(Ok(read))
     }
@@ -86,6 +59,7 @@ impl<R: AsyncRead + Send + Unpin + 'static> Receiver for StreamReceiver<R> {
 
 struct StreamSender<W> {
     writer: W,
+    explain: fn(io::Error) -> TransportError,
 }
 
 impl<W: AsyncWrite + Send + Unpin + 'static> Sender for StreamSender<W> {
@@ -93,27 +67,26 @@ impl<W: AsyncWrite + Send + Unpin + 'static> Sender for StreamSender<W> {
         while !batch.is_empty() {
             let written = if batch.len() == 1 || !self.writer.is_write_vectored() {
                 let first = batch.front().map(Bytes::as_ref).unwrap_or_default();
-                ready!(Pin::new(&mut self.writer).poll_write(cx, first))?
+                ready!(Pin::new(&mut self.writer).poll_write(cx, first))
             } else {
                 let mut pieces = [IoSlice::new(&[]); PIECES_MAX];
                 let count = batch.len().min(PIECES_MAX);
                 for (piece, bytes) in pieces.iter_mut().zip(batch.iter()) {
                     *piece = IoSlice::new(bytes);
                 }
-                ready!(Pin::new(&mut self.writer).poll_write_vectored(cx, pieces.get(..count).unwrap_or_default()))?
+                ready!(Pin::new(&mut self.writer).poll_write_vectored(cx, pieces.get(..count).unwrap_or_default()))
             };
+            let written = written.map_err(self.explain)?;
             if written == 0 && batch.iter().any(|piece| !piece.is_empty()) {
                 return Poll::Ready(Err(io::Error::from(io::ErrorKind::WriteZero).into()));
             }
             advance(batch, written);
         }
-        ready!(Pin::new(&mut self.writer).poll_flush(cx))?;
-        Poll::Ready(Ok(()))
+        Pin::new(&mut self.writer).poll_flush(cx).map_err(self.explain)
     }
 
     fn poll_close(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), TransportError>> {
-        ready!(Pin::new(&mut self.writer).poll_shutdown(cx))?;
-        Poll::Ready(Ok(()))
+        Pin::new(&mut self.writer).poll_shutdown(cx).map_err(self.explain)
     }
 }
 

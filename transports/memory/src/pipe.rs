@@ -6,7 +6,11 @@ use std::{
     task::{Context, Poll, Waker},
 };
 
-use actor_transport::{Connection, Receiver, Sender, TransportError};
+use actor_transport::{
+    __private::{Carries, Halves, Proven},
+    Connection, Receiver, Sender, TransportError,
+};
+use actor_wire::wake;
 use bytes::{Bytes, BytesMut};
 
 /// Bytes in flight before a sender has to wait.
@@ -18,11 +22,8 @@ pub fn memory_pair(name: &str) -> (Box<dyn Connection>, Box<dyn Connection>) {
     let there = Arc::new(Pipe::default());
     let back = Arc::new(Pipe::default());
     let end = |from: &Arc<Pipe>, to: &Arc<Pipe>| {
-        Box::new(End {
-            remote: name.to_owned(),
-            receiver: PipeReceiver { pipe: from.clone() },
-            sender: PipeSender { pipe: to.clone() },
-        })
+        let halves: Halves = (Box::new(PipeReceiver { pipe: from.clone() }), Box::new(PipeSender { pipe: to.clone() }));
+        Carries::INTACT.established(name.to_owned(), halves, Proven::default())
     };
     (end(&back, &there), end(&there, &back))
 }
@@ -53,29 +54,7 @@ impl Pipe {
             state.closed = true;
             [state.receiver.take(), state.sender.take()]
         };
-        for waker in wakers.into_iter().flatten() {
-            waker.wake();
-        }
-    }
-}
-
-struct End {
-    remote: String,
-    receiver: PipeReceiver,
-    sender: PipeSender,
-}
-
-impl Connection for End {
-    fn remote(&self) -> String {
-        self.remote.clone()
-    }
-
-    fn keeps_integrity(&self) -> bool {
-        true
-    }
-
-    fn split(self: Box<Self>) -> (Box<dyn Receiver>, Box<dyn Sender>) {
-        (Box::new(self.receiver), Box::new(self.sender))
+        wakers.into_iter().for_each(wake);
     }
 }
 
@@ -96,9 +75,7 @@ impl Receiver for PipeReceiver {
             }
             (std::mem::take(&mut state.pieces), std::mem::take(&mut state.length), state.sender.take())
         };
-        if let Some(sender) = sender {
-            sender.wake();
-        }
+        wake(sender);
         for piece in pieces {
             match piece.try_into_mut() {
                 Ok(piece) if into.is_empty() => *into = piece,
@@ -142,9 +119,7 @@ impl Sender for PipeSender {
             }
             (if moved { state.receiver.take() } else { None }, batch.is_empty())
         };
-        if let Some(receiver) = receiver {
-            receiver.wake();
-        }
+        wake(receiver);
         if done { Poll::Ready(Ok(())) } else { Poll::Pending }
     }
 

@@ -10,7 +10,7 @@ use tokio::{
 };
 
 use crate::{
-    connection::{NatsConnection, Security, ask},
+    connection::{Security, ask, asked, dial},
     fault::Fault,
     link::{Link, Subscription},
     links::Links,
@@ -127,9 +127,7 @@ impl NatsTransport {
         match &self.security {
             Security::None => Ok(()),
             #[cfg(feature = "tls")]
-            Security::Tls(tls) if tls.server_config(transport_security::Alpn::Node).is_some() => Ok(()),
-            #[cfg(feature = "tls")]
-            Security::Tls(_) => Err(TransportError::Other("a node needs its own certificate to listen".into())),
+            Security::Tls(tls) => tls.listener_config(transport_security::Alpn::Node).map(drop),
         }
     }
 }
@@ -169,8 +167,7 @@ impl Transport for NatsTransport {
     async fn connect(&self, address: &Address) -> Result<Box<dyn Connection>, TransportError> {
         let (server, subject) = parts(address)?;
         let link = self.links.get(&server, &self.access).await?;
-        let remote = address.rest().to_owned();
-        Ok(Box::new(NatsConnection::dial(&link, subject, remote, self.security.clone()).await?))
+        dial(&link, subject, address.rest().to_owned(), &self.security).await
     }
 
     fn is_exposed(&self, address: &Address) -> bool {
@@ -272,7 +269,7 @@ impl Listener for NatsListener {
             };
             if let Some(opening) = listening.openings.recv().await {
                 let link = listening.subscription.link().clone();
-                return Ok(Box::new(NatsConnection::asked(link, opening, self.transport.security.clone())));
+                return Ok(asked(link, opening, self.transport.security.clone()));
             }
             self.listening = None;
         }

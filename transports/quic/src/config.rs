@@ -17,10 +17,7 @@ pub(crate) fn client(tls: &Tls, target: &DialTarget) -> Result<ClientConfig, Tra
 }
 
 pub(crate) fn server(tls: &Tls) -> Result<ServerConfig, TransportError> {
-    let config = tls
-        .server_config(Alpn::Node)
-        .ok_or_else(|| TransportError::Other("a node needs its own certificate to listen".into()))?;
-    let crypto = QuicServerConfig::try_from(config).map_err(unusable)?;
+    let crypto = QuicServerConfig::try_from(tls.listener_config(Alpn::Node)?).map_err(unusable)?;
     let mut config = ServerConfig::with_crypto(Arc::new(crypto));
     config.transport_config(transport());
     Ok(config)

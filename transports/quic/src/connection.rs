@@ -2,8 +2,10 @@
 
 use std::sync::Arc;
 
-use actor_transport::{Connection, Proof, Receiver, Sender, TransportError};
-use async_trait::async_trait;
+use actor_transport::{
+    __private::{Carries, Halves, Proven},
+    Connection,
+};
 use quinn::{Incoming, RecvStream, SendStream, ServerConfig};
 use transport_security::{CHANNEL_BINDING_LABEL, proof, rustls::pki_types::CertificateDer};
 
@@ -13,85 +15,31 @@ use crate::{
     halves::{QuicReceiver, QuicSender},
 };
 
-pub(crate) struct QuicConnection {
-    remote: String,
-    state: State,
+const CARRIES: Carries = Carries { bulk_streams: BULK_STREAMS as usize, ..Carries::INTACT };
+
+/// Returns a connection whose handshake has not started yet.
+pub(crate) fn accepted(incoming: Incoming, config: Arc<ServerConfig>) -> Box<dyn Connection> {
+    let remote = incoming.remote_address().ip().to_string();
+    let handshake = Box::pin(async move {
+        let connection = incoming.accept_with(config).map_err(transport_error)?.await.map_err(transport_error)?;
+        // The stream arrives with its first bytes. The dialer sends first.
+        let streams = connection.accept_bi().await.map_err(transport_error)?;
+        Ok((halves(&connection, streams), proven(&connection)))
+    });
+    CARRIES.accepted(remote, handshake)
 }
 
-enum State {
-    /// The handshake has not started yet.
-    Accepted(Box<Incoming>, Arc<ServerConfig>),
-    Established(quinn::Connection, SendStream, RecvStream),
-    /// The handshake has failed or was abandoned.
-    Failed,
+pub(crate) fn established(connection: &quinn::Connection, streams: (SendStream, RecvStream)) -> Box<dyn Connection> {
+    CARRIES.established(connection.remote_address().ip().to_string(), halves(connection, streams), proven(connection))
 }
 
-impl QuicConnection {
-    pub(crate) fn accepted(incoming: Incoming, config: Arc<ServerConfig>) -> Self {
-        let remote = incoming.remote_address().ip().to_string();
-        Self { remote, state: State::Accepted(Box::new(incoming), config) }
-    }
-
-    pub(crate) fn established(connection: quinn::Connection, sender: SendStream, receiver: RecvStream) -> Self {
-        let remote = connection.remote_address().ip().to_string();
-        Self { remote, state: State::Established(connection, sender, receiver) }
-    }
+fn halves(connection: &quinn::Connection, (sender, receiver): (SendStream, RecvStream)) -> Halves {
+    (Box::new(QuicReceiver::new(receiver, connection.clone())), Box::new(QuicSender::new(sender, connection.clone())))
 }
 
-#[async_trait]
-impl Connection for QuicConnection {
-    fn remote(&self) -> String {
-        self.remote.clone()
-    }
-
-    fn keeps_integrity(&self) -> bool {
-        true
-    }
-
-    async fn establish(&mut self) -> Result<(), TransportError> {
-        self.state = match std::mem::replace(&mut self.state, State::Failed) {
-            State::Accepted(incoming, config) => {
-                let connection = incoming.accept_with(config).map_err(transport_error)?;
-                let connection = connection.await.map_err(transport_error)?;
-                // The stream arrives with its first bytes. The dialer sends first.
-                let (sender, receiver) = connection.accept_bi().await.map_err(transport_error)?;
-                State::Established(connection, sender, receiver)
-            }
-            State::Established(connection, sender, receiver) => State::Established(connection, sender, receiver),
-            State::Failed => return Err(TransportError::Other("the connection was not established".into())),
-        };
-        Ok(())
-    }
-
-    fn proof(&self) -> Proof {
-        match &self.state {
-            State::Established(connection, ..) => {
-                let certificates = connection.peer_identity().and_then(|any| any.downcast().ok());
-                proof(certificates.as_deref().map(|certificates: &Vec<CertificateDer<'static>>| &certificates[..]))
-            }
-            _ => Proof::default(),
-        }
-    }
-
-    fn channel_binding(&self) -> Option<[u8; 32]> {
-        let State::Established(connection, ..) = &self.state else { return None };
-        let mut binding = [0; 32];
-        connection.export_keying_material(&mut binding, CHANNEL_BINDING_LABEL, &[]).ok()?;
-        Some(binding)
-    }
-
-    fn bulk_streams(&self) -> usize {
-        BULK_STREAMS.into()
-    }
-
-    fn split(self: Box<Self>) -> (Box<dyn Receiver>, Box<dyn Sender>) {
-        match self.state {
-            State::Established(connection, sender, receiver) => (
-                Box::new(QuicReceiver::new(receiver, connection.clone())),
-                Box::new(QuicSender::new(sender, connection)),
-            ),
-            // A connection that ends immediately: nothing may be exchanged without encryption.
-            _ => actor_transport::stream_connection(tokio::io::empty(), tokio::io::sink(), "", true).split(),
-        }
-    }
+fn proven(connection: &quinn::Connection) -> Proven {
+    let certificates = connection.peer_identity().and_then(|any| any.downcast::<Vec<CertificateDer<'static>>>().ok());
+    let mut binding = [0; 32];
+    let is_exported = connection.export_keying_material(&mut binding, CHANNEL_BINDING_LABEL, &[]).is_ok();
+    Proven { proof: proof(certificates.as_deref().map(Vec::as_slice)), channel_binding: is_exported.then_some(binding) }
 }

@@ -13,18 +13,15 @@ const ALERTS: std::ops::RangeInclusive<u64> = 0x100..=0x1ff;
 const ENDPOINT_LOST: &str = "endpoint driver";
 
 pub(crate) fn transport_error(error: ConnectionError) -> TransportError {
-    match &error {
-        ConnectionError::TransportError(own) if own.reason.contains(ENDPOINT_LOST) => port_closed(),
-        ConnectionError::TransportError(own) => match refusal(own.code.into()) {
-            Some(refusal) => TransportError::Refused(more_precisely(refusal, &own.reason)),
-            None => TransportError::Io(io::Error::from(error)),
-        },
-        ConnectionError::ConnectionClosed(close) => match refusal(close.error_code.into()) {
-            Some(refusal) => TransportError::RefusedByPeer(refusal),
-            None => TransportError::Io(io::Error::from(error)),
-        },
-        _ => TransportError::Io(io::Error::from(error)),
-    }
+    let refused = match &error {
+        ConnectionError::TransportError(own) if own.reason.contains(ENDPOINT_LOST) => return port_closed(),
+        ConnectionError::TransportError(own) => {
+            refusal(own.code.into()).map(|refusal| TransportError::Refused(more_precisely(refusal, &own.reason)))
+        }
+        ConnectionError::ConnectionClosed(close) => refusal(close.error_code.into()).map(TransportError::RefusedByPeer),
+        _ => None,
+    };
+    refused.unwrap_or_else(|| TransportError::Io(error.into()))
 }
 
 pub(crate) fn port_closed() -> TransportError {

@@ -18,7 +18,7 @@ use transport_security::{Tls, host, server_name};
 use crate::socket::ConnectedSocket;
 use crate::{
     config::{client, server},
-    connection::QuicConnection,
+    connection::{accepted, established},
     error::{port_closed, transport_error},
 };
 
@@ -98,8 +98,7 @@ impl Transport for QuicTransport {
             .map_err(|error| TransportError::Other(error.to_string()))?;
         let connection =
             connecting.await.map_err(|error| if is_refused() { port_closed() } else { transport_error(error) })?;
-        let (sender, receiver) = connection.open_bi().await.map_err(transport_error)?;
-        Ok(Box::new(QuicConnection::established(connection, sender, receiver)))
+        Ok(established(&connection, connection.open_bi().await.map_err(transport_error)?))
     }
 
     fn own_names(&self) -> Vec<String> {
@@ -138,7 +137,7 @@ impl Listener for Accepting {
             }
             // Use the current certificates, not those from when the listener started.
             let config = Arc::new(server(&self.tls)?);
-            return Ok(Box::new(QuicConnection::accepted(incoming, config)));
+            return Ok(accepted(incoming, config));
         }
     }
 }

@@ -1,6 +1,6 @@
 //! The identity of a peer after its TLS handshake.
 
-use actor_transport::{PeerCertificate, Proof};
+use actor_transport::{__private::Proven, PeerCertificate, Proof};
 use tokio_rustls::TlsStream;
 
 use crate::{
@@ -38,6 +38,12 @@ pub fn binding_of<S>(stream: &TlsStream<S>) -> Option<[u8; 32]> {
         TlsStream::Client(stream) => channel_binding(stream.get_ref().1),
         TlsStream::Server(stream) => channel_binding(stream.get_ref().1),
     }
+}
+
+/// Returns all that the handshake of an established stream has proved.
+#[must_use]
+pub fn proven<S>(stream: &TlsStream<S>) -> Proven {
+    Proven { proof: proof_of(stream), channel_binding: binding_of(stream) }
 }
 
 /// The label that RFC 9266 defines for channel bindings.

@@ -8,7 +8,7 @@ use std::{
 
 use actor_transport::{
     __private::{TlsFiles, TlsFilesError},
-    DialTarget,
+    DialTarget, TransportError,
 };
 
 use crate::{
@@ -223,6 +223,13 @@ impl Tls {
     #[must_use]
     pub fn server_config(&self, alpn: Alpn) -> Option<Arc<ServerConfig>> {
         self.current().server.as_ref().map(|server| server.get(alpn))
+    }
+
+    /// Returns the [`server_config`](Self::server_config), or the error for a node that cannot listen.
+    #[doc(hidden)]
+    pub fn listener_config(&self, alpn: Alpn) -> Result<Arc<ServerConfig>, TransportError> {
+        self.server_config(alpn)
+            .ok_or_else(|| TransportError::Other("a node needs its own certificate to listen".into()))
     }
 
     fn change(&self, change: impl FnOnce(&mut State)) -> Result<(), CertificateError> {

@@ -11,7 +11,6 @@ mod crypto;
 mod development;
 mod error;
 mod files;
-mod halves;
 mod host;
 mod refusal;
 mod spiffe;
@@ -23,14 +22,15 @@ pub use tokio_rustls::TlsStream;
 
 #[cfg(feature = "development-ca")]
 pub use self::development::{DevelopmentCa, IssuedCertificate};
+#[doc(hidden)]
+pub use self::{authentication::proven, stream::secured};
 pub use self::{
     authentication::{CHANNEL_BINDING_LABEL, binding_of, proof, proof_of},
     certificates::{Identity, Trust},
     config::{Alpn, Tls},
     crypto::rustls,
     error::CertificateError,
-    halves::split,
     host::{host, server_name},
     refusal::{refusal_of_alert, refusal_of_error, transport_error},
-    stream::{accept, connect},
+    stream::{accept, connect, split},
 };

@@ -10,27 +10,15 @@ use crate::crypto::rustls::{self, AlertDescription, CertificateError};
 #[must_use]
 pub fn transport_error(error: io::Error) -> TransportError {
     let source: Option<&rustls::Error> = error.get_ref().and_then(|source| find(source));
-    match source {
-        Some(rustls::Error::AlertReceived(alert)) => match refusal_of_alert(*alert) {
-            Some(refusal) => TransportError::RefusedByPeer(refusal),
-            None => TransportError::Io(error),
-        },
-        Some(source) => match refusal_of_error(source) {
-            Some(refusal) => TransportError::Refused(refusal),
-            None => TransportError::Io(error),
-        },
-        None => TransportError::Io(error),
-    }
+    let refused = source.and_then(|source| match source {
+        rustls::Error::AlertReceived(alert) => refusal_of_alert(*alert).map(TransportError::RefusedByPeer),
+        source => refusal_of_error(source).map(TransportError::Refused),
+    });
+    refused.unwrap_or(TransportError::Io(error))
 }
 
 fn find<'a>(source: &'a (dyn Error + 'static)) -> Option<&'a rustls::Error> {
-    let mut error = source;
-    loop {
-        if let Some(found) = error.downcast_ref() {
-            return Some(found);
-        }
-        error = error.source()?;
-    }
+    std::iter::successors(Some(source), |&error| error.source()).find_map(|error| error.downcast_ref())
 }
 
 /// Returns why this node refuses its peer, or `None` if the error has another cause.

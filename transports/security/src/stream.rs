@@ -1,8 +1,11 @@
-//! The TLS handshake, for clients and servers.
+//! The TLS handshake, for clients and servers, and the halves of the encrypted stream.
 
 use std::{sync::Arc, time::Duration};
 
-use actor_transport::TransportError;
+use actor_transport::{
+    __private::{Halves, Proven, stream_halves},
+    Receiver, Sender, TransportError,
+};
 use tokio::{
     io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt},
     time::timeout,
@@ -10,6 +13,7 @@ use tokio::{
 use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
 
 use crate::{
+    authentication::proven,
     crypto::rustls::{ClientConfig, ServerConfig, pki_types::ServerName},
     transport_error,
 };
@@ -48,6 +52,18 @@ pub async fn accept<S: AsyncRead + AsyncWrite + Unpin>(
             Err(transport_error(error))
         }
     }
+}
+
+/// Splits an encrypted stream into its receiving and sending halves. Their errors say which side has refused the other.
+pub fn split(stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static) -> (Box<dyn Receiver>, Box<dyn Sender>) {
+    let (reader, writer) = tokio::io::split(stream);
+    stream_halves(reader, writer, transport_error)
+}
+
+/// Returns the halves of an established stream, and what its handshake has proved.
+pub fn secured(stream: TlsStream<impl AsyncRead + AsyncWrite + Send + Unpin + 'static>) -> (Halves, Proven) {
+    let proven = proven(&stream);
+    (split(stream), proven)
 }
 
 /// Shuts the stream down, then reads its remaining input. If a socket is closed with unread input, the data that was

@@ -11,7 +11,6 @@
 //! # }
 //! ```
 
-mod connection;
 mod transport;
 
 pub use transport_security::{Identity, Tls, Trust};

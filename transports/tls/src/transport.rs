@@ -2,12 +2,12 @@
 
 use std::{net::SocketAddr, sync::Arc};
 
-use actor_transport::{Address, Connection, DialTarget, Listener, Transport, TransportError, connect_to_any};
+use actor_transport::{
+    __private::Carries, Address, Connection, DialTarget, Listener, Transport, TransportError, connect_to_any,
+};
 use async_trait::async_trait;
 use tokio::net::{TcpListener, TcpStream, lookup_host};
-use transport_security::{Alpn, Tls, connect, server_name};
-
-use crate::connection::TlsConnection;
+use transport_security::{Alpn, Tls, accept, connect, secured, server_name};
 
 /// A transport over TLS 1.3 and TCP.
 #[derive(Debug, Clone)]
@@ -30,9 +30,7 @@ impl Transport for TlsTransport {
     }
 
     async fn listen(&self, address: &Address) -> Result<Box<dyn Listener>, TransportError> {
-        if self.tls.server_config(Alpn::Node).is_none() {
-            return Err(TransportError::Other("a node needs its own certificate to listen".into()));
-        }
+        self.tls.listener_config(Alpn::Node)?;
         let listener = TcpListener::bind(address.host_and_port()?).await?;
         let address = address.bound_to(listener.local_addr()?)?;
         Ok(Box::new(Accepting { listener, address, tls: self.tls.clone() }))
@@ -53,8 +51,8 @@ impl Transport for TlsTransport {
         let stream = TcpStream::connect(target.socket()).await?;
         stream.set_nodelay(true)?;
         let remote = stream.peer_addr()?.ip().to_string();
-        let stream = connect(self.tls.client_config_for(Alpn::Node, target), name, stream).await?;
-        Ok(Box::new(TlsConnection::established(stream, remote)))
+        let (halves, proven) = secured(connect(self.tls.client_config_for(Alpn::Node, target), name, stream).await?);
+        Ok(Carries::INTACT.established(remote, halves, proven))
     }
 
     fn own_names(&self) -> Vec<String> {
@@ -80,6 +78,11 @@ impl Listener for Accepting {
 
     async fn accept(&mut self) -> Result<Box<dyn Connection>, TransportError> {
         let (stream, remote) = self.listener.accept().await?;
-        Ok(Box::new(TlsConnection::accepted(stream, remote.ip().to_string(), self.tls.clone())))
+        let tls = self.tls.clone();
+        let handshake = Box::pin(async move {
+            stream.set_nodelay(true)?;
+            Ok(secured(accept(tls.listener_config(Alpn::Node)?, stream).await?))
+        });
+        Ok(Carries::INTACT.accepted(remote.ip().to_string(), handshake))
     }
 }

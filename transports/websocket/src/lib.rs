@@ -6,7 +6,6 @@
 //! Browsers let every web page connect to a WebSocket, even on the local machine. Requests from web pages are therefore
 //! refused, unless their origin is [allowed](WebSocketTransport::allow_origin).
 
-mod connection;
 mod halves;
 mod origin;
 mod stream;

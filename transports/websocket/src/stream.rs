@@ -2,7 +2,7 @@
 
 use std::io;
 
-use actor_transport::{DialTarget, Proof, TransportError};
+use actor_transport::{__private::Proven, DialTarget, Proof, TransportError};
 use tokio::{
     io::{AsyncRead, AsyncWrite},
     net::TcpStream,
@@ -36,9 +36,7 @@ impl Security {
         match self {
             Self::None => Ok(()),
             #[cfg(feature = "tls")]
-            Self::Tls(tls) if tls.server_config(transport_security::Alpn::Web).is_some() => Ok(()),
-            #[cfg(feature = "tls")]
-            Self::Tls(_) => Err(TransportError::Other("a node needs its own certificate to listen".into())),
+            Self::Tls(tls) => tls.listener_config(transport_security::Alpn::Web).map(drop),
         }
     }
 
@@ -67,26 +65,16 @@ impl Security {
             Self::None => Ok((Box::new(stream), Proven::default())),
             #[cfg(feature = "tls")]
             Self::Tls(tls) => {
-                self.can_listen()?;
-                let config = tls.server_config(transport_security::Alpn::Web);
-                let config = config.ok_or_else(|| TransportError::Other("there is no certificate".into()))?;
+                let config = tls.listener_config(transport_security::Alpn::Web)?;
                 Ok(proven(transport_security::accept(config, stream).await?))
             }
         }
     }
 }
 
-/// The identity of the peer and the channel binding, as TLS has established them.
-#[derive(Default)]
-pub(crate) struct Proven {
-    pub(crate) proof: Proof,
-    pub(crate) binding: Option<[u8; 32]>,
-}
-
 #[cfg(feature = "tls")]
 fn proven(stream: transport_security::TlsStream<TcpStream>) -> (Box<dyn Stream>, Proven) {
-    let proven =
-        Proven { proof: transport_security::proof_of(&stream), binding: transport_security::binding_of(&stream) };
+    let proven = transport_security::proven(&stream);
     (Box::new(stream), proven)
 }
 
@@ -104,17 +92,10 @@ pub(crate) fn config() -> WebSocketConfig {
 
 pub(crate) fn transport_error(error: tungstenite::Error) -> TransportError {
     match error {
-        tungstenite::Error::Io(error) => io_error(error),
+        #[cfg(feature = "tls")]
+        tungstenite::Error::Io(error) => transport_security::transport_error(error),
+        #[cfg(not(feature = "tls"))]
+        tungstenite::Error::Io(error) => TransportError::Io(error),
         error => TransportError::Other(error.to_string()),
     }
-}
-
-#[cfg(feature = "tls")]
-fn io_error(error: io::Error) -> TransportError {
-    transport_security::transport_error(error)
-}
-
-#[cfg(not(feature = "tls"))]
-fn io_error(error: io::Error) -> TransportError {
-    TransportError::Io(error)
 }

@@ -2,7 +2,9 @@
 
 use std::net::SocketAddr;
 
-use actor_transport::{Address, Connection, DialTarget, Listener, Transport, TransportError, connect_to_any};
+use actor_transport::{
+    __private::Carries, Address, Connection, DialTarget, Listener, Transport, TransportError, connect_to_any,
+};
 use async_trait::async_trait;
 use tokio::net::{TcpListener, TcpStream, lookup_host};
 use tokio_tungstenite::client_async_with_config;
@@ -10,10 +12,13 @@ use tokio_tungstenite::client_async_with_config;
 use transport_security::Tls;
 
 use crate::{
-    connection::WebSocketConnection,
+    halves::split,
     origin::Origins,
     stream::{Security, config, transport_error},
 };
+
+/// Frames have checksums even with TLS: a proxy may terminate TLS, and then the two ends would disagree.
+const CARRIES: Carries = Carries { checksum: true, ..Carries::INTACT };
 
 /// A transport over WebSocket: for the scheme `ws`, or with certificates for `wss`. A node can have both.
 #[derive(Debug, Clone, Default)]
@@ -85,7 +90,7 @@ impl Transport for WebSocketTransport {
         // The WebSocket request is the same with and without TLS.
         let request = format!("ws://{}", address.rest());
         let (stream, _) = client_async_with_config(request, stream, Some(config())).await.map_err(transport_error)?;
-        Ok(Box::new(WebSocketConnection::established(stream, proven, remote)))
+        Ok(CARRIES.established(remote, split(stream), proven))
     }
 
     fn is_exposed(&self, address: &Address) -> bool {
@@ -122,6 +127,11 @@ impl Listener for Accepting {
     async fn accept(&mut self) -> Result<Box<dyn Connection>, TransportError> {
         let (stream, remote) = self.listener.accept().await?;
         let (security, origins) = (self.security.clone(), self.origins.clone());
-        Ok(Box::new(WebSocketConnection::accepted(stream, remote.ip().to_string(), security, origins)))
+        let handshake = Box::pin(async move {
+            stream.set_nodelay(true)?;
+            let (stream, proven) = security.accept(stream).await?;
+            Ok((split(origins.accept(stream).await?), proven))
+        });
+        Ok(CARRIES.accepted(remote.ip().to_string(), handshake))
     }
 }

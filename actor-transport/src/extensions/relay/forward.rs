@@ -11,12 +11,13 @@ use bytes::Bytes;
 
 use super::{
     packet::{Hops, Packet, RELAY, Relayed, TunnelNumber, send_packet},
-    tunnel::Tunnel,
+    tunnel,
     tunnels::Tunnels,
 };
 use crate::{
     Address,
     node::{Inner, Link, calls::operation::Responder, connect::accept::welcome_unlisted, extension::Extension},
+    transport::Connection,
 };
 
 /// Maximum number of nodes between the two ends of a tunnel.
@@ -26,7 +27,7 @@ const RELAYS_MAX: usize = 4;
 ///
 /// # Errors
 /// Fails if there is no connection to `relay`, or if `relay` cannot reach the node or refuses to relay.
-pub(crate) async fn connect(inner: &Arc<Inner>, relay: NodeId, to: NodeId) -> Result<Tunnel, SystemError> {
+pub(crate) async fn connect(inner: &Arc<Inner>, relay: NodeId, to: NodeId) -> Result<Box<dyn Connection>, SystemError> {
     let link = match direct(inner, relay) {
         Some(link) => link,
         None => {
@@ -40,7 +41,7 @@ pub(crate) async fn connect(inner: &Arc<Inner>, relay: NodeId, to: NodeId) -> Re
     if route.len() > RELAYS_MAX + 2 || route.get(..2) != Some(&[inner.id, relay]) || route.last() != Some(&to) {
         return Err(RELAY.bad_arguments(&"the route does not lead there"));
     }
-    Tunnel::new(link, route, TunnelNumber { is_openers: true, number })
+    tunnel::open(link, route, TunnelNumber { is_openers: true, number })
 }
 
 /// Relays a packet, or processes it if this node is the last on its route.
@@ -60,11 +61,8 @@ pub(super) fn relay(link: &Arc<Link>, Relayed(packet, rest): Relayed, reply: Res
             let Some(&node) = position.and_then(|position| route.get(position + 1)) else {
                 return Tunnels::of(&link.inner).receive(&route, tunnel, rest, reply);
             };
-            match RELAY
-                .permission
-                .check(link)
-                .and_then(|()| direct(&link.inner, node).ok_or(SystemError::UnknownNode { node }))
-            {
+            let next = || direct(&link.inner, node).ok_or(SystemError::UnknownNode { node });
+            match RELAY.permission.check(link).and_then(|()| next()) {
                 Ok(next) => pass_on(link, &next, Packet::Data { route, tunnel }, rest, reply),
                 Err(error) => reply.send(Err(error)),
             }
@@ -118,10 +116,10 @@ fn accept_tunnel(link: &Arc<Link>, route: Vec<NodeId>, number: u64, reply: Respo
         return reply.send(Err(SystemError::Unauthorized { why: why.into() }));
     }
     let back = route.iter().rev().copied().collect();
-    match Tunnel::new(link.clone(), back, TunnelNumber { is_openers: false, number }) {
+    match tunnel::open(link.clone(), back, TunnelNumber { is_openers: false, number }) {
         Ok(tunnel) => {
             reply.send(Ok(Hops(Some(route))));
-            link.inner.runtimes.serve(Box::pin(welcome_unlisted(link.inner.clone(), Box::new(tunnel))));
+            link.inner.runtimes.serve(Box::pin(welcome_unlisted(link.inner.clone(), tunnel)));
         }
         Err(error) => reply.send(Err(error)),
     }

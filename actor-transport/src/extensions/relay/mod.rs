@@ -27,7 +27,7 @@ impl Extension for Tunnels {
 
     fn dial(&self, inner: &Arc<Inner>, address: &Address, node: NodeId) -> Option<Dialing> {
         let (inner, relay) = (inner.clone(), address.through()?);
-        Some(Box::pin(async move { Ok(Box::new(forward::connect(&inner, relay, node).await?) as _) }))
+        Some(Box::pin(async move { forward::connect(&inner, relay, node).await }))
     }
 
     /// If none of the addresses can be dialed, adds the peer itself as a relay.

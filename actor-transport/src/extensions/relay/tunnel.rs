@@ -17,17 +17,14 @@ use super::{
 use crate::{
     Proof,
     node::{Link, extension::Extension},
-    transport::{Connection, Receiver, Sender, TransportError},
+    transport::{
+        Connection, Receiver, Sender, TransportError,
+        connection::{Carries, Proven},
+    },
 };
 
 /// Maximum length of a packet, in bytes.
 const PACKET_LENGTH: usize = 32 * 1024;
-
-/// This node's end of a tunnel.
-pub(crate) struct Tunnel {
-    receiver: TunnelReceiver,
-    sender: TunnelSender,
-}
 
 struct TunnelReceiver {
     link: Arc<Link>,
@@ -43,38 +40,24 @@ struct TunnelSender {
     end: Arc<TunnelEnd>,
 }
 
-impl Tunnel {
-    /// Creates this node's end of a tunnel.
-    ///
-    /// # Errors
-    /// [`SystemError::Overloaded`] if there are too many tunnels.
-    pub(crate) fn new(link: Arc<Link>, route: Vec<NodeId>, number: TunnelNumber) -> Result<Self, SystemError> {
-        let to = route.last().copied().unwrap_or(link.inner.id);
-        let end = Arc::new(TunnelEnd::new(to, link.peer(), number));
-        let incoming = Tunnels::of(&link.inner).open(&end, link.inner.limits.connections_per_listener_max)?;
-        let receiver = TunnelReceiver { link: link.clone(), end: end.clone(), incoming };
-        Ok(Self { receiver, sender: TunnelSender { link, route, end } })
-    }
-}
-
-impl Connection for Tunnel {
-    fn remote(&self) -> String {
-        format!("relay {}", self.sender.link.peer())
-    }
-
-    /// Returns `true`, because each connection on the route protects the data, by itself or with checksums.
-    fn keeps_integrity(&self) -> bool {
-        true
-    }
-
-    fn proof(&self) -> Proof {
-        let has_certificates = self.sender.link.identity.get().is_some_and(|relay| *relay.proof() != Proof::None);
-        Proof::Relayed { node: self.sender.end.to, has_certificates }
-    }
-
-    fn split(self: Box<Self>) -> (Box<dyn Receiver>, Box<dyn Sender>) {
-        (Box::new(self.receiver), Box::new(self.sender))
-    }
+/// Creates this node's end of a tunnel.
+///
+/// # Errors
+/// [`SystemError::Overloaded`] if there are too many tunnels.
+pub(super) fn open(
+    link: Arc<Link>,
+    route: Vec<NodeId>,
+    number: TunnelNumber,
+) -> Result<Box<dyn Connection>, SystemError> {
+    let to = route.last().copied().unwrap_or(link.inner.id);
+    let end = Arc::new(TunnelEnd::new(to, link.peer(), number));
+    let incoming = Tunnels::of(&link.inner).open(&end, link.inner.limits.connections_per_listener_max)?;
+    let has_certificates = link.identity.get().is_some_and(|relay| *relay.proof() != Proof::None);
+    let proven = Proven { proof: Proof::Relayed { node: to, has_certificates }, channel_binding: None };
+    let remote = format!("relay {}", link.peer());
+    let receiver = TunnelReceiver { link: link.clone(), end: end.clone(), incoming };
+    // Each connection on the route protects the data, by itself or with checksums.
+    Ok(Carries::INTACT.established(remote, (Box::new(receiver), Box::new(TunnelSender { link, route, end })), proven))
 }
 
 impl Receiver for TunnelReceiver {

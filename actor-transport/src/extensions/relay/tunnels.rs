@@ -10,7 +10,7 @@ use std::{
 };
 
 use actor_core::{NodeId, SystemError};
-use actor_wire::lock;
+use actor_wire::{lock, wake};
 use bytes::Bytes;
 use tokio::sync::mpsc;
 
@@ -134,8 +134,6 @@ impl TunnelEnd {
 
     fn wake_sender(&self) {
         let waker = lock(&self.sender).take();
-        if let Some(waker) = waker {
-            waker.wake();
-        }
+        wake(waker);
     }
 }

@@ -31,11 +31,11 @@ use super::{
 use crate::{
     node::{
         Inner, Link, NodeStage,
-        link::{Carries, reader, writer},
+        link::{reader, writer},
         runtimes::before,
     },
     protocol::{CloseReason, Goodbye, Handshake, HelloConfig, PeerHello, Progress, Reject},
-    transport::{Connection, Listener, Receiver, Sender},
+    transport::{Connection, Listener, Receiver, Sender, connection::Carries},
 };
 
 /// Pauses after a connection could not be accepted, for example for lack of file descriptors.

@@ -17,7 +17,6 @@ use crate::{
     node::{
         Inner, Link,
         link::{
-            Carries,
             guard::{LinkGuard, LinkTask},
             reader, writer,
         },
@@ -28,6 +27,7 @@ use crate::{
     },
     transport::{
         Connection, DialTarget, Receiver, Sender, TransportError,
+        connection::Carries,
         names::covers_host,
         sockets::{HEAD_START, IsExpected, first_success},
     },

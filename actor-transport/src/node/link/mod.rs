@@ -38,33 +38,9 @@ use super::{
 };
 use crate::{
     Proof,
-    protocol::message_buffer::KeepsBuffers,
-    protocol::{Agreed, InboundKey, Session, SessionStats},
-    transport::{Connection, Sender},
+    protocol::{Agreed, InboundKey, Session, SessionStats, message_buffer::KeepsBuffers},
+    transport::{Connection, Sender, connection::Carries},
 };
-
-/// Maximum number of streams for large messages on one connection.
-const BULK_STREAMS_MAX: usize = 64;
-
-/// How a connection carries frames.
-#[derive(Clone, Copy)]
-pub(crate) struct Carries {
-    /// `true` if each frame has a checksum.
-    pub(crate) checksum: bool,
-    /// Number of additional streams for large messages.
-    pub(crate) bulk_streams: usize,
-    pub(crate) has_costly_writes: bool,
-}
-
-impl Carries {
-    pub(crate) fn of(connection: &dyn Connection) -> Self {
-        Self {
-            checksum: !connection.keeps_integrity(),
-            bulk_streams: connection.bulk_streams().min(BULK_STREAMS_MAX),
-            has_costly_writes: connection.has_costly_writes(),
-        }
-    }
-}
 
 impl Link {
     pub(crate) fn new(inner: &Arc<Inner>, peer: NodeId, session_order: SessionOrder) -> Arc<Self> {

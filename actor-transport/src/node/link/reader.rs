@@ -12,7 +12,7 @@ use actor_core::{wake_later, yield_now};
 use actor_wire::now;
 use bytes::BytesMut;
 
-use super::{Carries, reader_state::ReaderState, shared_session::ReaderStage};
+use super::{reader_state::ReaderState, shared_session::ReaderStage};
 use crate::{
     node::{
         Link,
@@ -22,7 +22,7 @@ use crate::{
         },
     },
     protocol::{CloseReason, Session},
-    transport::Receiver,
+    transport::{Receiver, connection::Carries},
 };
 
 /// A reader that has more to read lets other tasks run after this time, whatever it has read. Other connections,

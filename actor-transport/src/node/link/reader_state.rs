@@ -8,7 +8,6 @@ use std::{
 use bytes::BytesMut;
 
 use super::{
-    Carries,
     guard::{LinkGuard, LinkTask},
     shared_session::Notifications,
 };
@@ -18,7 +17,7 @@ use crate::{
         calls::serving::{Budget, Serving},
     },
     protocol::ByteStreamId,
-    transport::{Receiver, TransportError},
+    transport::{Receiver, TransportError, connection::Carries},
 };
 
 pub(crate) struct ReaderState {

@@ -1,0 +1,127 @@
+//! The connection of all built-in transports: two halves, which a handshake may have to produce first.
+
+use actor_core::BoxFuture;
+use async_trait::async_trait;
+use tokio::io::{AsyncRead, AsyncWrite, empty, sink};
+
+use super::{
+    Connection, Proof, TransportError,
+    stream::{Halves, stream_halves},
+};
+
+/// Maximum number of streams for large messages on one connection.
+const BULK_STREAMS_MAX: usize = 64;
+
+/// Creates a connection that reads from `reader` and writes to `writer`.
+///
+/// `remote` describes the peer. Set `keeps_integrity` to `true` if the streams themselves guarantee that no bit changes
+/// on the way.
+pub fn stream_connection(
+    reader: impl AsyncRead + Send + Unpin + 'static,
+    writer: impl AsyncWrite + Send + Unpin + 'static,
+    remote: impl Into<String>,
+    keeps_integrity: bool,
+) -> Box<dyn Connection> {
+    let carries = Carries { checksum: !keeps_integrity, ..Carries::INTACT };
+    carries.established(remote.into(), stream_halves(reader, writer, TransportError::Io), Proven::default())
+}
+
+/// What the handshake of a transport has proved.
+#[derive(Default)]
+pub struct Proven {
+    /// See [`Connection::proof`].
+    pub proof: Proof,
+    /// See [`Connection::channel_binding`].
+    pub channel_binding: Option<[u8; 32]>,
+}
+
+/// How a connection carries frames.
+#[derive(Debug, Clone, Copy)]
+pub struct Carries {
+    /// `true` if each frame has a checksum.
+    pub checksum: bool,
+    /// Number of additional streams for large messages.
+    pub bulk_streams: usize,
+    /// See [`Connection::has_costly_writes`].
+    pub has_costly_writes: bool,
+}
+
+impl Carries {
+    /// One stream, on which no bit can change.
+    pub const INTACT: Self = Self { checksum: false, bulk_streams: 0, has_costly_writes: false };
+
+    pub(crate) fn of(connection: &dyn Connection) -> Self {
+        Self {
+            checksum: !connection.keeps_integrity(),
+            bulk_streams: connection.bulk_streams().min(BULK_STREAMS_MAX),
+            has_costly_writes: connection.has_costly_writes(),
+        }
+    }
+
+    /// Returns a connection that needs no further setup.
+    pub fn established(self, remote: String, halves: Halves, proven: Proven) -> Box<dyn Connection> {
+        Box::new(StagedConnection { remote, carries: self, handshake: None, halves: Some(halves), proven })
+    }
+
+    /// Returns a connection that runs `handshake` when it is [established](Connection::establish).
+    pub fn accepted(self, remote: String, handshake: Handshake) -> Box<dyn Connection> {
+        Box::new(StagedConnection {
+            remote,
+            carries: self,
+            handshake: Some(handshake),
+            halves: None,
+            proven: Proven::default(),
+        })
+    }
+}
+
+type Handshake = BoxFuture<'static, Result<(Halves, Proven), TransportError>>;
+
+/// It has neither a handshake nor halves if the handshake has failed or was abandoned.
+struct StagedConnection {
+    remote: String,
+    carries: Carries,
+    handshake: Option<Handshake>,
+    halves: Option<Halves>,
+    proven: Proven,
+}
+
+#[async_trait]
+impl Connection for StagedConnection {
+    fn remote(&self) -> String {
+        self.remote.clone()
+    }
+
+    fn keeps_integrity(&self) -> bool {
+        !self.carries.checksum
+    }
+
+    async fn establish(&mut self) -> Result<(), TransportError> {
+        if let Some(handshake) = self.handshake.take() {
+            let (halves, proven) = handshake.await?;
+            (self.halves, self.proven) = (Some(halves), proven);
+        }
+        self.halves.as_ref().map(drop).ok_or_else(|| TransportError::Other("the connection was not established".into()))
+    }
+
+    fn proof(&self) -> Proof {
+        self.proven.proof.clone()
+    }
+
+    fn channel_binding(&self) -> Option<[u8; 32]> {
+        self.proven.channel_binding
+    }
+
+    fn bulk_streams(&self) -> usize {
+        self.carries.bulk_streams
+    }
+
+    fn has_costly_writes(&self) -> bool {
+        self.carries.has_costly_writes
+    }
+
+    fn split(self: Box<Self>) -> Halves {
+        // Without its handshake, a connection ends immediately: nothing may be exchanged without encryption.
+        self.halves.unwrap_or_else(|| stream_halves(empty(), sink(), TransportError::Io))
+    }
+}
