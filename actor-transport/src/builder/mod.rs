@@ -29,6 +29,7 @@ use crate::{
 /// Configures and starts a [`Node`].
 ///
 #[cfg_attr(not(doctest), doc = include_str!("../examples/builder.md"))]
+#[derive(Default)]
 pub struct NodeBuilder {
     pub(crate) id: Option<NodeId>,
     pub(crate) name: String,
@@ -60,36 +61,11 @@ impl Node {
     /// Returns a builder for a node.
     #[must_use]
     pub fn builder() -> NodeBuilder {
-        NodeBuilder::new()
+        NodeBuilder::default()
     }
 }
 
 impl NodeBuilder {
-    fn new() -> Self {
-        Self {
-            id: None,
-            name: String::new(),
-            listen: Vec::new(),
-            advertise: Vec::new(),
-            sources: Vec::new(),
-            transports: Vec::new(),
-            limits: Limits::default(),
-            errors: ErrorPolicy::All,
-            on_dead_letter: None,
-            on_refused: None,
-            settings: Settings::default(),
-            send_panic_text: false,
-            plaintext: false,
-            trusted_proxies: Vec::new(),
-            authorize: None,
-            shared_secret: None,
-            cluster_name: None,
-            joining: Joining::default(),
-            #[cfg(feature = "entities")]
-            entity_types: EntityTypes::default(),
-        }
-    }
-
     /// Sets a human-readable name. Only the first 255 bytes are sent to peers.
     ///
     /// If the node shows certificates to its peers, the name must be one of those in the certificates, or match one

@@ -12,8 +12,8 @@ use std::{
 };
 
 use actor_core::{
-    ActorId, AnyLocal, DeadLetter, DecodeContext, DecodeLimits, NodeId, OnceNumbers, Permit, Settings, Statistics,
-    SystemError, catch_panic,
+    ActorId, AnyLocal, BoxFuture, DeadLetter, DecodeContext, DecodeLimits, NodeId, OnceNumbers, Permit, Settings,
+    Statistics, SystemError, catch_panic,
 };
 use tokio::sync::Notify;
 
@@ -174,11 +174,12 @@ impl Inner {
         self: Arc<Self>,
         run: impl FnOnce(Arc<Self>) -> F,
     ) {
-        let task = run(self.clone());
+        self.run_boxed_until_closed(Box::pin(run(self.clone())));
+    }
+
+    fn run_boxed_until_closed(self: &Arc<Self>, task: BoxFuture<'static, ()>) {
         let inner = self.clone();
-        self.runtimes.run(Box::pin(async move {
-            inner.unless_closed(task).await;
-        }));
+        self.runtimes.run(Box::pin(async move { inner.unless_closed(task).await.unwrap_or_default() }));
     }
 
     /// Keeps an actor of this node alive, together with `permit`. Returns `false` if the node has ended.

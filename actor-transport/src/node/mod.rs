@@ -134,10 +134,8 @@ pub(crate) struct Link {
     /// The context for references in the peer's calls. Their arguments count towards the node's memory.
     context_of_arguments: DecodeContext,
     pub(crate) session: SharedSession,
-    /// Notified when the link is attached or closed.
+    /// Notified when the link is attached or closed, and when its writer has ended.
     changed: Notify,
-    /// Notified when the writer has ended.
-    gone: Notify,
     ended: AtomicBool,
     /// `true` once the session is closed. Can be read without the session's lock.
     closed: AtomicBool,

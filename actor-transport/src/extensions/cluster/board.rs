@@ -50,11 +50,6 @@ impl Board {
         lock(&self.missing).dead(now())
     }
 
-    /// Returns why the contact that was tried last has not answered.
-    pub(crate) fn contact_failure(&self) -> Option<SystemError> {
-        self.attempts.latest_failure()
-    }
-
     pub(crate) fn view(&self) -> ClusterView {
         self.views.borrow().clone()
     }

@@ -76,7 +76,8 @@ impl Cluster {
         let has_ended = matches!(met, Some(None));
         met.flatten().ok_or_else(|| {
             let view = self.view();
-            let contact_failure = board(&self.inner).contact_failure().filter(|_| view.others().next().is_none());
+            let contact_failure =
+                board(&self.inner).attempts.latest_failure().filter(|_| view.others().next().is_none());
             WaitError { view, time, has_ended, contact_failure }
         })
     }

@@ -55,11 +55,9 @@ pub(crate) struct Joined {
 
 impl Joining {
     /// Checks the settings. Returns `None` if the node joins no cluster.
-    pub(crate) fn prepare(self, listens: bool) -> Result<Option<Joined>, SystemError> {
-        if self.contacts.is_some() {
-            self.check_labels()?;
-        }
-        let Some(contacts) = self.contacts else { return Ok(None) };
+    pub(crate) fn prepare(mut self, listens: bool) -> Result<Option<Joined>, SystemError> {
+        let Some(contacts) = self.contacts.take() else { return Ok(None) };
+        self.check_labels()?;
         let contacts = contacts.into_iter().collect::<Result<Vec<_>, _>>()?;
         // These errors are not about a particular contact.
         let refused = |why: &str| SystemError::BadAddress { address: "".into(), why: why.into() };

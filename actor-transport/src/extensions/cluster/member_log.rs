@@ -33,7 +33,10 @@ pub(crate) fn start_log(inner: &Arc<Inner>, is_member: bool) {
     tracing::info!(target: TARGET, cluster, "node {} has started", board(inner).own().title());
     if is_member {
         let events = ClusterEvents::new(board(inner).views());
-        inner.clone().run_until_closed(|inner| MemberLog::new(inner).run(events));
+        inner.clone().run_until_closed(|inner| {
+            let (join_lines, unreachable_lines) = Default::default();
+            MemberLog { inner, doubtful: BTreeMap::new(), join_lines, unreachable_lines }.run(events)
+        });
     }
 }
 
@@ -46,15 +49,6 @@ struct MemberLog {
 }
 
 impl MemberLog {
-    fn new(inner: Arc<Inner>) -> Self {
-        Self {
-            inner,
-            doubtful: BTreeMap::new(),
-            join_lines: LogLimit::default(),
-            unreachable_lines: LogLimit::default(),
-        }
-    }
-
     async fn run(mut self, mut events: ClusterEvents) {
         while self.inner.stage() == NodeStage::Running {
             self.log_what_is_due();
@@ -109,18 +103,20 @@ impl MemberLog {
     fn log(&self, member: &Member) {
         let (node, members) = (board(&self.inner).own().short_name(), board(&self.inner).view().members().len());
         let title = member.title();
-        match member.state() {
-            MemberState::Alive => tracing::info!(target: TARGET, %node, members, "member {title} has joined"),
-            MemberState::Left => tracing::info!(target: TARGET, %node, members, "member {title} has left"),
-            MemberState::Dead => tracing::warn!(target: TARGET, %node, members, "member {title} is dead"),
-            MemberState::Replaced => {
-                tracing::warn!(target: TARGET, %node, members, "member {title} is dead, and a new node has its address");
-            }
+        let (news, skipped) = match member.state() {
+            MemberState::Alive => ("has joined", None),
+            MemberState::Left => ("has left", None),
+            MemberState::Dead => ("is dead", None),
+            MemberState::Replaced => ("is dead, and a new node has its address", None),
             MemberState::Unreachable | MemberState::Suspect => {
-                if let Some(line) = self.unreachable_lines.admit(member.id()) {
-                    tracing::warn!(target: TARGET, %node, members, skipped = line.skipped, "member {title} cannot be reached");
-                }
+                let Some(line) = self.unreachable_lines.admit(member.id()) else { return };
+                ("cannot be reached", line.skipped)
             }
+        };
+        if matches!(member.state(), MemberState::Alive | MemberState::Left) {
+            tracing::info!(target: TARGET, %node, members, "member {title} {news}");
+        } else {
+            tracing::warn!(target: TARGET, %node, members, skipped, "member {title} {news}");
         }
     }
 }

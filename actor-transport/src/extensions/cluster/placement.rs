@@ -107,9 +107,9 @@ impl ByKey {
     /// Creates the placement for a key.
     #[must_use]
     pub fn new(key: impl AsRef<[u8]>) -> Self {
-        let mut hasher = Fnv(0xcbf2_9ce4_8422_2325);
-        hasher.write(key.as_ref());
-        Self(hasher.finish())
+        // FNV-1a, which has the same results on all machines and in all versions.
+        let add = |hash: u64, byte: &u8| (hash ^ u64::from(*byte)).wrapping_mul(0x0000_0100_0000_01b3);
+        Self(mix(key.as_ref().iter().fold(0xcbf2_9ce4_8422_2325, add)))
     }
 }
 
@@ -119,19 +119,6 @@ impl Placement for ByKey {
             let bits = id.to_bits();
             mix(self.0 ^ mix(bits as u64 ^ mix((bits >> 64) as u64)))
         })
-    }
-}
-
-/// A hash function with the same results on all machines and in all versions.
-struct Fnv(u64);
-
-impl Hasher for Fnv {
-    fn finish(&self) -> u64 {
-        mix(self.0)
-    }
-
-    fn write(&mut self, bytes: &[u8]) {
-        self.0 = bytes.iter().fold(self.0, |hash, byte| (hash ^ u64::from(*byte)).wrapping_mul(0x0000_0100_0000_01b3));
     }
 }
 

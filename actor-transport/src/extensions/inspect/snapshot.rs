@@ -88,30 +88,19 @@ impl Node {
 }
 
 fn snapshot(inner: &Inner, request: &SnapshotRequest) -> NodeSnapshot {
-    let (clock, names) = watched(inner, request);
-    let mut found = Found::new(inner, request, &names, &clock);
+    let mut found = Found::new(inner, request);
     inner.actors.steps().for_each(|actors| found.look_at(&actors));
     describe(inner, found)
 }
 
 /// Takes a snapshot, and lets other tasks run meanwhile.
 pub(crate) async fn snapshot_in_steps(inner: &Inner, request: &SnapshotRequest) -> NodeSnapshot {
-    let (clock, names) = watched(inner, request);
-    let mut found = Found::new(inner, request, &names, &clock);
+    let mut found = Found::new(inner, request);
     for actors in inner.actors.steps() {
         found.look_at(&actors);
         yield_now().await;
     }
     describe(inner, found)
-}
-
-/// Notes that a tool is watching, if it is. Returns what a snapshot begins with.
-fn watched(inner: &Inner, request: &SnapshotRequest) -> (Clock, Names) {
-    if request.record {
-        inner.statistics.watch();
-        measure_round_trips(inner);
-    }
-    (Clock::new(), inner.kept.names())
 }
 
 fn describe(inner: &Inner, mut found: Found<'_>) -> NodeSnapshot {
@@ -136,8 +125,8 @@ fn describe(inner: &Inner, mut found: Found<'_>) -> NodeSnapshot {
         listed,
         stuck,
         supervisors: inner.statistics.supervisors().describe().into_iter().map(Into::into).collect(),
-        exits: exits(inner, clock),
-        failures: failures(inner, clock, |_| true),
+        exits: exits(inner, &clock),
+        failures: failures(inner, &clock, |_| true),
         flows: flows(inner),
         entities: Vec::new(),
     };
@@ -275,8 +264,8 @@ type Names = HashMap<u64, Vec<String>>;
 struct Found<'a> {
     node: NodeId,
     request: &'a SnapshotRequest,
-    names: &'a Names,
-    clock: &'a Clock,
+    names: Names,
+    clock: Clock,
     /// By type, how many actors run.
     running: BTreeMap<&'static str, u64>,
     /// The type of the last actor, and how many there were of it in a row. Most actors have the type of the one before.
@@ -289,12 +278,17 @@ struct Found<'a> {
 }
 
 impl<'a> Found<'a> {
-    fn new(inner: &Inner, request: &'a SnapshotRequest, names: &'a Names, clock: &'a Clock) -> Self {
+    /// Begins a snapshot. Notes that a tool is watching, if it is.
+    fn new(inner: &Inner, request: &'a SnapshotRequest) -> Self {
+        if request.record {
+            inner.statistics.watch();
+            measure_round_trips(inner);
+        }
         Self {
             node: inner.id,
             request,
-            names,
-            clock,
+            names: inner.kept.names(),
+            clock: Clock::new(),
             running: BTreeMap::new(),
             latest: ("", 0),
             listed: Vec::new(),
@@ -325,7 +319,7 @@ impl<'a> Found<'a> {
             return;
         }
         let state = actor.look(0);
-        let mut summary = summary(id, &actor, &state, self.names, self.clock);
+        let mut summary = summary(id, &actor, &state, &self.names, &self.clock);
         if may_be_stuck {
             summary.problem = self.problem(id, &state, &mut summary);
         }

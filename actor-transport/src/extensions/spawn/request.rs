@@ -55,7 +55,7 @@ impl Node {
         node: NodeId,
         spawn: Spawn<A, E>,
     ) -> Result<ActorRef<A>, CallError<E>> {
-        let call = spawn.open(self).map_err(CallError::System)?;
+        let call = spawn.open(self)?;
         if node == self.inner.id {
             self.spawn_here(&spawn, call).await
         } else {
@@ -105,16 +105,15 @@ impl Node {
             NodeStage::Running | NodeStage::Draining => Ok(()),
         };
         unless_closed()?;
-        let name = spawn.name().map(|name| Reserved::new(&self.inner, name.into()));
-        let name = name.transpose().map_err(CallError::System)?;
-        let NodeEncoder { body, .. } = recorded(spawn, NodeEncoder::default()).map_err(CallError::System)?;
+        let name = spawn.name().map(|name| Reserved::new(&self.inner, name.into())).transpose()?;
+        let NodeEncoder { body, .. } = recorded(spawn, NodeEncoder::default())?;
         let decoder = NodeDecoder::new(body.into_bytes(), self.inner.decode_context());
         let actor = self.inner.runtimes.with_runtime(spawn.start_here(self, decoder, call)).await?;
-        let local = self.inner.local(actor.id()).map_err(CallError::System)?;
+        let local = self.inner.local(actor.id())?;
         if let Some(name) = name {
-            name.register(actor.id(), &local).map_err(CallError::System)?;
+            name.register(actor.id(), &local)?;
         }
-        self.retain(&actor).map_err(CallError::System)?;
+        self.retain(&actor)?;
         unless_closed()?;
         Ok(actor)
     }
@@ -128,20 +127,16 @@ impl Node {
         let constructor = spawn.constructor();
         let mut encoder = NodeEncoder::default();
         let wanted = Wanted { name: spawn.name().map(Into::into), owner: spawn.owner() };
-        encoder.record_argument(&wanted).map_err(CallError::System)?;
-        let NodeEncoder { mut body, references, .. } = recorded(spawn, encoder).map_err(CallError::System)?;
-        let link = self.inner.link_by_id(node).map_err(CallError::System)?;
-        let passed = link.pass(references, &mut body);
-        passed.map_err(|what| CallError::System(SystemError::Overloaded { what }))?;
+        encoder.record_argument(&wanted)?;
+        let NodeEncoder { mut body, references, .. } = recorded(spawn, encoder)?;
+        let link = self.inner.link_by_id(node)?;
+        link.pass(references, &mut body).map_err(|what| SystemError::Overloaded { what })?;
         let chain = encode_chain(&call, false);
         let key = key_of(constructor, call.types.map(|types| (types, &*link)));
         let outgoing = outgoing(NODE_INSTANCE, key, &call, &chain);
         let bad = |why| CallError::System(SystemError::BadReply { method: constructor.name().into(), why });
-        let reply = match begin(link.clone(), None, &outgoing, body) {
-            Ok(reply) => Starting { inner: self.inner.clone(), reply: Some(reply) }.await,
-            Err(error) => Err(error),
-        };
-        let reply = reply.map_err(CallError::System)?;
+        let reply =
+            Starting { inner: self.inner.clone(), reply: Some(begin(link.clone(), None, &outgoing, body)?) }.await?;
         let context = link.context_of(&reply, key.structure);
         match reply {
             ReplyBody::Value(body) => {

@@ -54,23 +54,14 @@ impl Node {
     #[must_use]
     pub fn registered(&self, name: &str) -> Option<NamedActor> {
         let (id, actor) = self.inner.kept.actor(name)?;
-        (!actor.is_local_only()).then(|| NamedActor {
-            inner: self.inner.clone(),
-            wants_names: false,
-            id,
-            way: Way::Local(actor),
-        })
+        (!actor.is_local_only()).then(|| self.local_actor(id, actor))
     }
 
     /// Returns the actor of a reference, which may live on another node.
     #[must_use]
     pub fn referenced(&self, actor: &AnyRef<Self>) -> NamedActor {
-        NamedActor {
-            inner: self.inner.clone(),
-            wants_names: false,
-            id: *actor.id(),
-            way: Way::Reference(actor.clone()),
-        }
+        let (id, way) = (*actor.id(), Way::Reference(actor.clone()));
+        NamedActor { inner: self.inner.clone(), wants_names: false, id, way }
     }
 
     /// Returns an actor of this node. Calls of an entity do not follow it to another node.

@@ -153,7 +153,7 @@ impl Encoded {
     fn departing_as(body: EncodeBuffer, passed: Vec<Passed>, is_json: bool) -> Self {
         let streams = passed.into_iter().filter_map(|passed| match passed {
             Passed::Departing(stream) => {
-                Some(Box::pin(ReturnedItems { source: Some(stream.into_source()), is_json }) as EncodedItems)
+                Some(Box::pin(ReturnedItems { source: Some(stream.source), is_json }) as EncodedItems)
             }
             Passed::Actor { .. } | Passed::Arriving(_) => None,
         });

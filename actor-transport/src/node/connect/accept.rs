@@ -91,8 +91,9 @@ async fn welcome(inner: Arc<Inner>, connection: Box<dyn Connection>, mut turn: T
         return;
     }
     // Boxed, so that the memory of the handshake is not kept for as long as the link.
-    let greeted = Box::pin(unless_lost(&inbound, &mut turn, greet(&inbound, connection, true))).await;
-    if let Some(link) = greeted {
+    let greeted = before(pin!(turn.is_lost()), Box::pin(greet(&inbound, connection, true))).await;
+    let Some(link) = greeted else { return inbound.refused(RefusedReason::Displaced) };
+    if let Some(link) = link {
         drop((turn, inbound));
         link.gone().await;
         drop(slot);
@@ -120,18 +121,6 @@ fn link_for(inner: &Arc<Inner>, hello: &PeerHello) -> Result<Arc<Link>, Reject> 
     Ok(accepted.link)
 }
 
-/// Runs the handshake. Returns `None` if another connection takes its turn.
-async fn unless_lost(
-    inbound: &InboundConnection<'_>,
-    turn: &mut Turn,
-    greet: impl Future<Output = Option<Arc<Link>>>,
-) -> Option<Arc<Link>> {
-    before(pin!(turn.is_lost()), greet).await.unwrap_or_else(|| {
-        inbound.refused(RefusedReason::Displaced);
-        None
-    })
-}
-
 /// Tells the peer that there is no room for its connection.
 async fn turn_away(inner: Arc<Inner>, connection: Box<dyn Connection>, permit: OwnedSemaphorePermit) {
     let inbound = InboundConnection::new(&inner, &*connection);
@@ -143,13 +132,8 @@ async fn turn_away(inner: Arc<Inner>, connection: Box<dyn Connection>, permit: O
 async fn greet(inbound: &InboundConnection<'_>, connection: Box<dyn Connection>, admitted: bool) -> Option<Arc<Link>> {
     let inner = inbound.inner;
     let shake_hands = shake_hands(inbound, connection, admitted);
-    match inner.unless_closed(timeout(inner.limits.handshake_time_max, shake_hands)).await? {
-        Ok(link) => link,
-        Err(_) => {
-            inbound.refused(RefusedReason::TimedOut);
-            None
-        }
-    }
+    let greeted = inner.unless_closed(timeout(inner.limits.handshake_time_max, shake_hands)).await?;
+    greeted.map_err(|_| inbound.refused(RefusedReason::TimedOut)).ok()?
 }
 
 /// An incoming connection during its handshake.
@@ -178,10 +162,7 @@ async fn shake_hands(
     admitted: bool,
 ) -> Option<Arc<Link>> {
     let inner = inbound.inner;
-    if let Err(error) = connection.establish().await {
-        inbound.refused(error.into());
-        return None;
-    }
+    connection.establish().await.map_err(|error| inbound.refused(error.into())).ok()?;
     let (proof, carries) = (connection.proof(), Carries::of(&*connection));
     let secret = inner.connector.secret(&*connection).ok()?;
     let (mut receiver, mut sender) = connection.split();
@@ -203,16 +184,10 @@ async fn shake_hands(
                 return None;
             }
         }
-        match receive(&mut *receiver, &mut input).await {
-            Ok(0) => {
-                inbound.refused(RefusedReason::Broken(CloseReason::EndOfStream.to_string().into()));
-                return None;
-            }
-            Ok(_) => {}
-            Err(error) => {
-                inbound.refused(error.into());
-                return None;
-            }
+        let received = receive(&mut *receiver, &mut input).await.map_err(|error| inbound.refused(error.into())).ok()?;
+        if received == 0 {
+            inbound.refused(RefusedReason::Broken(CloseReason::EndOfStream.to_string().into()));
+            return None;
         }
     };
     retain_meaningful(&mut hello.addresses, &inbound.remote, &proof);

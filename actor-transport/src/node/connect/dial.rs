@@ -11,6 +11,7 @@ use super::{
     announced::retain_meaningful,
     identity::{check, is_id_for},
     peers::Ownership,
+    refused::RefusedReason,
 };
 use crate::{
     Address, Proof,
@@ -237,32 +238,18 @@ impl From<SystemError> for Failure {
     }
 }
 
-impl From<Reject> for Failure {
-    fn from(reject: Reject) -> Self {
-        let why = format!("refused by the peer: {reject}");
-        match reject {
-            Reject::NodeReplaced { actual } => Self::Replaced(actual),
-            Reject::Duplicate => Self::Duplicate,
-            Reject::Unauthorized(_)
-            | Reject::SecretRequired
-            | Reject::SecretDiffers
-            | Reject::NoSecret
-            | Reject::NotItsName
-            | Reject::OtherCluster(_) => Self::Refused(why),
-            _ => Self::Other(why),
-        }
-    }
-}
-
-impl From<HandshakeError> for Failure {
-    fn from(error: HandshakeError) -> Self {
-        match error {
-            HandshakeError::NodeReplaced { actual, .. } => Self::Replaced(actual),
-            HandshakeError::SecretRequired
-            | HandshakeError::SecretDiffers
-            | HandshakeError::NoSecret
-            | HandshakeError::OtherCluster { .. } => Self::Refused(format!("refused the peer: {error}")),
-            error => Self::Other(error.to_string()),
+/// The reasons to refuse an incoming connection also end a dial.
+impl From<RefusedReason> for Failure {
+    fn from(reason: RefusedReason) -> Self {
+        use RefusedReason::{Handshake, RejectedByPeer};
+        match &reason {
+            RejectedByPeer(Reject::NodeReplaced { actual })
+            | Handshake(HandshakeError::NodeReplaced { actual, .. }) => Self::Replaced(*actual),
+            RejectedByPeer(Reject::Duplicate) => Self::Duplicate,
+            RejectedByPeer(Reject::Unauthorized(_)) => Self::Refused(reason.to_string()),
+            _ if !reason.is_about_identity() => Self::Other(reason.to_string()),
+            Handshake(error) => Self::Refused(format!("refused the peer: {error}")),
+            _ => Self::Refused(reason.to_string()),
         }
     }
 }
@@ -425,11 +412,8 @@ async fn connect(
         let attempt = async { shake_hands(inner, dialing.await?, expected, sessions).await };
         return timeout_at(until, attempt).await.map_err(silent)?;
     }
-    let transport = inner
-        .connector
-        .transports
-        .get(address)
-        .ok_or_else(|| Failure::Other(inner.connector.transports.none_fits()))?;
+    let transports = &inner.connector.transports;
+    let transport = transports.get(address).ok_or_else(|| Failure::Other(transports.none_fits()))?;
     let sockets = timeout_at(until, transport.sockets_of(address)).await.map_err(silent)??;
     let is_asking = expected == Some(NO_NODE);
     // The outer error lets the next IP address be tried.
@@ -492,16 +476,16 @@ async fn shake_hands(
             Ok(Some(Progress::Accepted(agreed))) => {
                 if let Err(reject) = check(&proof, agreed.peer()) {
                     part(inner, agreed, carries, &mut *sender, &reject).await;
-                    return Err(Failure::Refused(format!("refused the peer: {reject}")));
+                    return Err(RefusedReason::Rejected(reject).into());
                 }
                 return Ok(Connected { agreed, proof, remote, carries, receiver, sender, rest });
             }
-            Ok(Some(Progress::Rejected(reject))) => return Err(reject.into()),
+            Ok(Some(Progress::Rejected(reject))) => return Err(RefusedReason::RejectedByPeer(reject).into()),
             Ok(Some(Progress::Offered(_)) | None) => {}
             Err(error) => {
                 // Tell the acceptor, if it still reads.
                 let _ = send(&mut handshake, &mut *sender).await;
-                return Err(error.into());
+                return Err(RefusedReason::Handshake(error).into());
             }
         }
     }

@@ -3,6 +3,7 @@
 use std::sync::{Arc, atomic::Ordering};
 
 use actor_core::{OneLine, SystemError, Terminated};
+use actor_session::Session;
 use actor_wire::lock;
 
 use super::shared_session::Outbox;
@@ -49,24 +50,20 @@ impl Link {
 
     /// Closes the link. Calls that were sent fail as lost, and waiting calls fail as not connected.
     pub(crate) fn close(&self, why: &CloseReason) {
-        self.with(|session| {
-            session.close(why, self.peer);
-            self.closed.store(true, Ordering::Release);
-        });
-        self.after_close(why);
+        self.close_with(why, &|session| session.close(why, self.peer));
     }
 
     /// Closes a link that never had a connection: all its calls fail with `error`.
     pub(crate) fn fail(&self, error: SystemError) {
         let why = CloseReason::TransportError(error.to_string().into());
-        self.with(|session| {
-            session.refuse_all(error, self.peer);
-            self.closed.store(true, Ordering::Release);
-        });
-        self.after_close(&why);
+        self.close_with(&why, &|session| session.refuse_all(error.clone(), self.peer));
     }
 
-    fn after_close(&self, why: &CloseReason) {
+    fn close_with(&self, why: &CloseReason, close: &dyn Fn(&mut Session)) {
+        self.with(|session| {
+            close(session);
+            self.closed.store(true, Ordering::Release);
+        });
         let running = std::mem::take(&mut *lock(&self.running));
         for token in running.into_tokens() {
             token.cancel();
@@ -85,17 +82,11 @@ impl Link {
     pub(crate) fn writer_ended(&self) {
         *self.session.outbox() = Outbox::default();
         self.ended.store(true, Ordering::Release);
-        self.gone.notify_waiters();
+        self.changed.notify_waiters();
     }
 
     pub(crate) async fn gone(&self) {
-        loop {
-            let gone = self.gone.notified();
-            if self.ended.load(Ordering::Acquire) {
-                return;
-            }
-            gone.await;
-        }
+        self.until(|link| link.ended.load(Ordering::Acquire)).await;
     }
 
     /// Cuts the connection, even if there is data left to send.

@@ -56,7 +56,6 @@ impl Link {
             context_of_arguments: inner.decode_context().with_memory(inbound.clone()),
             session: SharedSession::new(Session::new(inner.limits.clone()), inbound, inner.outbound.share()),
             changed: Notify::new(),
-            gone: Notify::new(),
             ended: AtomicBool::new(false),
             closed: AtomicBool::new(false),
             arrived: AtomicU64::new(0),
@@ -192,18 +191,18 @@ impl Link {
 
     /// Waits until the link is attached or closed.
     pub(crate) async fn settled(&self) {
-        self.until(|session| session.is_attached() || session.is_closed()).await;
+        self.until(|link| link.session.peek(|session| session.is_attached() || session.is_closed())).await;
     }
 
     /// Waits until the link is closed.
     pub(crate) async fn closed(&self) {
-        self.until(Session::is_closed).await;
+        self.until(Self::is_closed).await;
     }
 
-    async fn until(&self, is_so: impl Fn(&Session) -> bool) {
+    async fn until(&self, is_so: fn(&Self) -> bool) {
         loop {
             let changed = self.changed.notified();
-            if self.session.peek(|session| is_so(session)) {
+            if is_so(self) {
                 return;
             }
             changed.await;

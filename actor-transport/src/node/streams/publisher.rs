@@ -9,7 +9,7 @@ use std::{
 };
 
 use actor_core::{Outcome, PendingChange, SystemError};
-use actor_wire::lock;
+use actor_wire::{lock, wake};
 use futures_core::Stream;
 
 use super::streaming::Streaming;
@@ -147,7 +147,7 @@ impl<T> Publisher<T> {
             }
         }
         queue.items.push_back(item);
-        queue.wake();
+        wake(queue.waker.take());
         true
     }
 }
@@ -159,13 +159,7 @@ fn is_subscribed<T>(queue: &Arc<Mutex<Queue<T>>>) -> bool {
 impl<T> Queue<T> {
     fn end(&mut self, end: End) {
         self.end = Some(end);
-        self.wake();
-    }
-
-    fn wake(&mut self) {
-        if let Some(waker) = self.waker.take() {
-            waker.wake();
-        }
+        wake(self.waker.take());
     }
 }
 

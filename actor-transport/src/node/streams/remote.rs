@@ -50,11 +50,6 @@ impl Departing {
         let stream = Self { source, sent: sent.clone() };
         note_departing(stream).map(|position| (position, Ticket(sent))).map_err(|stream| stream.source)
     }
-
-    /// Returns the items, to read them here.
-    pub(crate) fn into_source(self) -> Box<dyn ItemSource> {
-        self.source
-    }
 }
 
 /// Notes that these streams are arguments of a call, which drops them when it has ended.
