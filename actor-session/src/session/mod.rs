@@ -20,8 +20,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use actor_wire::{EncodeBuffer, NodeId, SystemError, later};
-use bytes::Bytes;
+use actor_wire::{EncodeBuffer, SystemError, later};
 
 use crate::{
     backlogs::{Backlogs, Load},

@@ -2,7 +2,6 @@
 
 use std::time::Instant;
 
-use actor_wire::NodeId;
 use bytes::{Bytes, BytesMut};
 
 use super::Session;

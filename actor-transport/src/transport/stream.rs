@@ -10,7 +10,7 @@ use std::{
 use bytes::{Buf, Bytes, BytesMut};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite};
 
-use super::{Connection, Receiver, Sender, TransportError};
+use super::{Receiver, Sender, TransportError};
 
 /// Bytes requested per read: several hundred small calls, or one large chunk with room to spare.
 const READ_LENGTH: usize = 64 * 1024;

@@ -5,7 +5,7 @@ use std::{
     sync::{Arc, Mutex, OnceLock},
 };
 
-use actor_core::{NodeId, SystemError};
+use actor_core::NodeId;
 use actor_wire::{lock, now};
 use tokio::sync::watch;
 

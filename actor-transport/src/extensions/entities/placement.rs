@@ -153,7 +153,7 @@ pub(crate) async fn check_stores(inner: &Arc<Inner>) -> Result<(), SystemError> 
     if kinds.is_empty() || !ClusterState::of(inner).has_contacts() {
         return Ok(());
     }
-    let is_alone = || board(inner).view().others().next().is_none() && board(inner).contact_failure().is_none();
+    let is_alone = || board(inner).view().others().next().is_none() && board(inner).attempts.latest_failure().is_none();
     let found = async {
         while is_alone() {
             tokio::time::sleep(Duration::from_millis(10)).await;
