@@ -13,6 +13,7 @@ pub mod health;
 mod node;
 
 pub mod snapshot;
+mod sort;
 mod transport;
 
 #[doc(inline)]

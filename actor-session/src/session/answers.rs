@@ -5,7 +5,13 @@ use std::time::Instant;
 use actor_wire::{EncodeBuffer, SystemError, Terminated};
 
 use super::{Answer, Session};
-use crate::{errors, event::{InboundKey, Reply}, frame::{CallId, Frame}, inbound::InboundState, lanes::{LaneKey, What}};
+use crate::{
+    errors,
+    event::{InboundKey, Reply},
+    frame::{CallId, Frame},
+    inbound::InboundState,
+    lanes::{LaneKey, What},
+};
 
 impl Session {
     /// Answers a call from the peer. Returns `false` if the session was closed, or the call was answered before: the reply

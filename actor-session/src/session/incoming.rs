@@ -9,7 +9,20 @@ use actor_wire::{FOR_EVER, SystemError, later};
 use bytes::Bytes;
 
 use super::{METHODS_LENGTH_MAX, STREAMS_BYTES_MAX, Session, keep_earlier};
-use crate::{assembly::Partial, byte_stream::ByteStreamId, close::CloseReason, credit::CreditIn, errors, event::{Ancestry, Event, InboundCall, InboundKey, ReplyBody}, flights::FlightStage, frame::{CallId, ChunkOf, FrameError, Request}, inbound::InboundState, lanes::LaneKey, methods::RemoteMethod, reply_bytes::ReplyBytes};
+use crate::{
+    assembly::Partial,
+    byte_stream::ByteStreamId,
+    close::CloseReason,
+    credit::CreditIn,
+    errors,
+    event::{Ancestry, Event, InboundCall, InboundKey, ReplyBody},
+    flights::FlightStage,
+    frame::{CallId, ChunkOf, FrameError, Request},
+    inbound::InboundState,
+    lanes::LaneKey,
+    methods::RemoteMethod,
+    reply_bytes::ReplyBytes,
+};
 
 impl Session {
     #[inline(always)]

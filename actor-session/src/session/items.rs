@@ -1,11 +1,22 @@
 //! Streams of items: sending, receiving, and their ends.
 
-use std::{task::{Poll, Waker}, time::Instant};
+use std::{
+    task::{Poll, Waker},
+    time::Instant,
+};
 
 use actor_wire::{EncodeBuffer, Outcome, SystemError, later, store_waker};
 
 use super::{Session, incoming::check_whole, keep_earlier};
-use crate::{assembly::Partial, close::CloseReason, errors, frame::{Frame, FrameError, ITEMS_END}, items::{GROWTH_MAX, InboundItems, IncomingStream, ItemsHead, ItemsRoom, OutgoingItems, OutgoingStream, cost}, lanes::{LaneKey, What}, message_buffer};
+use crate::{
+    assembly::Partial,
+    close::CloseReason,
+    errors,
+    frame::{Frame, FrameError, ITEMS_END},
+    items::{GROWTH_MAX, InboundItems, IncomingStream, ItemsHead, ItemsRoom, OutgoingItems, OutgoingStream, cost},
+    lanes::{LaneKey, What},
+    message_buffer,
+};
 
 /// Bytes of items that may wait for the transport, of all streams together. Only a connection that takes nothing makes
 /// streams wait for each other here: what a reader does not take has left before.

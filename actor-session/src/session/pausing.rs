@@ -3,7 +3,13 @@
 use std::time::Instant;
 
 use super::Session;
-use crate::{backlogs::{Backlogs, Load}, close::CloseReason, event::{Event, InboundCall, InboundCastKey}, frame::Pause, paused::First};
+use crate::{
+    backlogs::{Backlogs, Load},
+    close::CloseReason,
+    event::{Event, InboundCall, InboundCastKey},
+    frame::Pause,
+    paused::First,
+};
 
 impl Session {
     /// Reports a cast that has arrived completely.

@@ -5,7 +5,9 @@ use std::time::{Duration, Instant};
 use actor_wire::{Outcome, SystemError, later};
 
 use super::Session;
-use crate::{assembly::Assembly, close::CloseReason, event::CallKey, frame::Frame, keepalive::Keepalive, request::CallState};
+use crate::{
+    assembly::Assembly, close::CloseReason, event::CallKey, frame::Frame, keepalive::Keepalive, request::CallState,
+};
 
 /// If the owner is later than this, it has not been running.
 const LATE: Duration = Duration::from_millis(50);

@@ -4,6 +4,8 @@ use std::{collections::BTreeMap, ffi::OsString, fmt::Display, path::Path};
 
 use actor_core::SystemError;
 
+use crate::sort::sort_by;
+
 /// An environment variable that is missing, misspelt or malformed: see [`from_env`](crate::NodeBuilder::from_env).
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{variable}: {why}")]
@@ -72,16 +74,16 @@ const NAMES: [(Variable, &str); 17] = [
 pub(super) struct Variables {
     /// Ends with an underscore, unless it is empty.
     prefix: String,
-    values: BTreeMap<Variable, String>,
+    values: Vec<(Variable, String)>,
 }
 
 impl Variables {
     pub(super) fn new(prefix: &str, mut all: Vec<(OsString, OsString)>) -> Result<Self, EnvError> {
         let prefix = prefix.trim().trim_end_matches('_');
         let prefix = if prefix.is_empty() { String::new() } else { format!("{prefix}_") };
-        let mut variables = Self { prefix, values: BTreeMap::new() };
+        let mut variables = Self { prefix, values: Vec::new() };
         let mut others = Vec::new();
-        all.sort_by(|one, other| one.0.cmp(&other.0));
+        sort_by(&mut all, |one, other| one.0.cmp(&other.0));
         for (name, value) in &all {
             let name = name.to_string_lossy();
             let Some((variable, _)) = NAMES.into_iter().find(|(variable, _)| variables.name(*variable) == name) else {
@@ -93,7 +95,7 @@ impl Variables {
             if value.is_empty() && variable != Variable::Join {
                 return Err(variables.error(variable, "it is empty; give it a value, or remove it"));
             }
-            variables.values.insert(variable, value.into());
+            variables.values.push((variable, value.into()));
         }
         for (name, value) in others {
             if let Some(meant) = variables.meant_by(&name, value.trim()) {
@@ -115,7 +117,7 @@ impl Variables {
     }
 
     pub(super) fn text(&self, variable: Variable) -> Option<&str> {
-        self.values.get(&variable).map(String::as_str)
+        self.values.iter().rfind(|(known, _)| *known == variable).map(|(_, value)| value.as_str())
     }
 
     pub(super) fn one<T>(

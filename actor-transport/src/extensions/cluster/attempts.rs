@@ -9,6 +9,7 @@ use super::view::ClusterView;
 use crate::{
     Address,
     health::{Problem, ProblemKind},
+    sort::sort_by_key,
 };
 
 /// How long a node may take to join, or its contacts to start, before that is reported.
@@ -80,7 +81,7 @@ impl Attempts {
         let discovered = results.discoveries.values().flatten().flatten().flatten();
         let (own, mut others): (Vec<_>, Vec<_>) =
             contacts.iter().chain(discovered).partition(|address| is_own(address));
-        others.sort_by_key(|address| address.as_str());
+        sort_by_key(&mut others, |address| address.as_str());
         others.dedup();
 
         let is_alone = view.others().next().is_none();

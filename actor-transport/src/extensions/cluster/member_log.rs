@@ -1,7 +1,7 @@
 //! Logs the start of a node, the changes of its cluster, and what keeps it from joining.
 
 use std::{
-    collections::BTreeMap,
+    collections::HashMap,
     sync::Arc,
     time::{Duration, Instant},
 };
@@ -35,7 +35,7 @@ pub(crate) fn start_log(inner: &Arc<Inner>, is_member: bool) {
         let events = ClusterEvents::new(board(inner).views());
         inner.clone().run_until_closed(|inner| {
             let (join_lines, unreachable_lines) = Default::default();
-            MemberLog { inner, doubtful: BTreeMap::new(), join_lines, unreachable_lines }.run(events)
+            MemberLog { inner, doubtful: HashMap::new(), join_lines, unreachable_lines }.run(events)
         });
     }
 }
@@ -43,7 +43,7 @@ pub(crate) fn start_log(inner: &Arc<Inner>, is_member: bool) {
 struct MemberLog {
     inner: Arc<Inner>,
     /// Members that seem to have died or cannot be reached, and when that is logged.
-    doubtful: BTreeMap<NodeId, (Member, Instant)>,
+    doubtful: HashMap<NodeId, (Member, Instant)>,
     join_lines: LogLimit,
     unreachable_lines: LogLimit,
 }

@@ -1,6 +1,9 @@
 //! Placement: the choice of the node on which an actor is started.
 
-use std::{hash::BuildHasher, sync::atomic::{AtomicU64, Ordering}};
+use std::{
+    hash::BuildHasher,
+    sync::atomic::{AtomicU64, Ordering},
+};
 
 use actor_core::NodeId;
 

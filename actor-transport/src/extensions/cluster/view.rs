@@ -5,6 +5,7 @@ use std::{fmt, ops::Deref, sync::Arc};
 use actor_core::NodeId;
 
 use super::member::{Member, MemberState};
+use crate::sort::sort_by_key;
 
 /// The members of a cluster as one node saw them at one time, including itself. Cheap to clone.
 ///
@@ -27,7 +28,7 @@ struct Content {
 
 impl ClusterView {
     pub(crate) fn new(own: NodeId, mut members: Vec<Member>, departed: Vec<Member>) -> Self {
-        members.sort_unstable_by_key(Member::id);
+        sort_by_key(&mut members, Member::id);
         members.dedup_by_key(|member| member.id());
         Self { content: Arc::new(Content { own, members, departed, has_left: false }) }
     }
@@ -83,7 +84,7 @@ impl ClusterView {
     #[must_use]
     pub fn named(&self, name: &str) -> Option<Named<'_>> {
         let mut all: Vec<_> = self.members().iter().filter(|member| member.name() == name).collect();
-        all.sort_by_key(|member| member.state());
+        sort_by_key(&mut all, |member| member.state());
         let first = *all.first()?;
         Some(Named { first, all })
     }

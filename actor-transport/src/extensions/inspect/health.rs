@@ -3,6 +3,7 @@
 use crate::{
     health::{Problem, ProblemKind},
     node::{Inner, Node, NodeStage},
+    sort::sort_by_key,
 };
 
 impl Node {
@@ -51,6 +52,6 @@ pub(super) fn problems(inner: &Inner) -> Vec<Problem> {
     }
     let mut problems = Vec::new();
     inner.extensions.iter().for_each(|extension| extension.problems(inner, &mut problems));
-    problems.sort_by_key(|problem| (!problem.blocks_readiness, problem.kind));
+    sort_by_key(&mut problems, |problem| (!problem.blocks_readiness, problem.kind));
     problems
 }

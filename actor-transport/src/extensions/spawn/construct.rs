@@ -100,7 +100,7 @@ fn construct(
 
 fn prepare(link: &Link, decoder: &mut NodeDecoder, method: &RemoteMethod) -> Result<Admission, SystemError> {
     let bad = |why: String| SystemError::BadArguments { method: method.name.clone(), why: why.into() };
-    let Wanted { name, owner } = decoder.next_argument().map_err(|error| bad(error.to_string()))?;
+    let Wanted { name, owner } = decoder.header().map_err(|error| bad(error.to_string()))?;
     if name.as_ref().is_some_and(|name| name.len() > NAME_LENGTH_MAX) {
         return Err(bad(format!("the name has more than {NAME_LENGTH_MAX} bytes")));
     }

@@ -13,6 +13,8 @@ use actor_core::{ActorId, NodeId};
 use actor_wire::lock;
 use tokio::sync::Notify;
 
+use crate::sort::sort_by_key;
+
 /// Actors, each with a number of references.
 pub(crate) type ReferenceCounts = Vec<(ActorId, u64)>;
 
@@ -63,7 +65,7 @@ impl HeldActors {
         // Filtered without the lock, because dropping the last clone of one of them takes it.
         let mut actors: Vec<_> = lock(&self.table).actors.values().filter_map(Weak::upgrade).collect();
         actors.retain(|held| held.is_from(peer));
-        actors.sort_unstable_by_key(|held| held.id);
+        sort_by_key(&mut actors, |held| held.id);
         actors
     }
 

@@ -12,7 +12,7 @@ use actor_wire::{lock, now};
 use tokio::sync::Notify;
 
 use super::held::{HeldActor, ReferenceCounts};
-use crate::Limits;
+use crate::{Limits, sort::sort_by};
 
 /// After this time, a peer is asked whether it still has a reference. It may have discarded the message, for example
 /// with a cancelled call.
@@ -184,7 +184,7 @@ impl<S: ActorSystem> LentActors<S> {
                 }
             }
             if !of_peer.is_empty() {
-                of_peer.sort_unstable();
+                sort_by(&mut of_peer, Ord::cmp);
                 due.push((*peer, of_peer));
             }
         }

@@ -144,14 +144,12 @@ impl Inner {
 
     /// Asks other nodes to keep their actors alive for this one, because the peer that did so is gone.
     fn hold_at_their_nodes(self: &Arc<Self>, peer: NodeId, held: &[Arc<HeldActor>]) {
-        let mut by_node = BTreeMap::<_, Vec<_>>::new();
-        for held in held {
-            let node = held.id().node();
-            if node != peer && node != self.id && !held.is_from(node) {
-                by_node.entry(node).or_default().push(held.clone());
-            }
-        }
-        for (node, held) in by_node {
+        let is_unheld =
+            |held: &&Arc<HeldActor>| ![peer, self.id].contains(&held.id().node()) && !held.is_from(held.id().node());
+        let unheld: Vec<_> = held.iter().filter(is_unheld).cloned().collect();
+        // The actors are sorted by id, and so by node.
+        for held in unheld.chunk_by(|one, other| one.id().node() == other.id().node()) {
+            let (node, held) = (held[0].id().node(), held.to_vec());
             self.clone().run_until_closed(move |inner| async move {
                 if !inner.comes_back(node).await {
                     return;

@@ -7,6 +7,7 @@ use actor_core::{
     InvocationEncoder, MethodInfo, Permit, Postcard, SystemError,
 };
 use bytes::Bytes;
+use serde::de::DeserializeOwned;
 
 use super::{
     encoded::{EncodedItems, WrittenArguments},
@@ -125,6 +126,13 @@ impl NodeDecoder {
     #[inline]
     pub(crate) fn set_written(&mut self, written: Option<WrittenArguments>) {
         (self.written, self.read) = (written, 0);
+    }
+
+    /// Reads a value of the node's own that precedes the arguments.
+    pub(crate) fn header<T: DeserializeOwned>(&mut self) -> Result<T, CodecError> {
+        let (header, rest) = Postcard::take_own(&self.body)?;
+        self.body = self.body.slice_ref(rest);
+        Ok(header)
     }
 }
 

@@ -19,7 +19,10 @@ use super::{
     encoded_reply::{EncodedReply, EncodedResult},
     json_caller::{call_in_json, takes_json},
 };
-use crate::node::{Inner, Node, NodeStage, system::NodeHandler};
+use crate::{
+    node::{Inner, Node, NodeStage, system::NodeHandler},
+    sort::sort_by,
+};
 
 /// An actor without its type: one of this node that is registered under a name, or one of any node to which there is a
 /// reference. For gateways to other protocols.
@@ -44,7 +47,7 @@ impl Node {
     #[must_use]
     pub fn registered_names(&self) -> Vec<String> {
         let mut names: Vec<_> = self.inner.kept.names().into_values().flatten().collect();
-        names.sort_unstable();
+        sort_by(&mut names, Ord::cmp);
         names
     }
 

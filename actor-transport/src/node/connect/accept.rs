@@ -12,7 +12,7 @@ use std::{
     time::Duration,
 };
 
-use actor_core::Pauses;
+use actor_core::{BoxFuture, Pauses};
 use actor_wire::lock;
 use bytes::BytesMut;
 use tokio::{
@@ -91,7 +91,7 @@ async fn welcome(inner: Arc<Inner>, connection: Box<dyn Connection>, mut turn: T
         return;
     }
     // Boxed, so that the memory of the handshake is not kept for as long as the link.
-    let greeted = before(pin!(turn.is_lost()), Box::pin(greet(&inbound, connection, true))).await;
+    let greeted = Box::pin(async { before(pin!(turn.is_lost()), greet(&inbound, connection, true)).await }).await;
     let Some(link) = greeted else { return inbound.refused(RefusedReason::Displaced) };
     if let Some(link) = link {
         drop((turn, inbound));
@@ -131,7 +131,7 @@ async fn turn_away(inner: Arc<Inner>, connection: Box<dyn Connection>, permit: O
 /// Performs the handshake within its time limit.
 async fn greet(inbound: &InboundConnection<'_>, connection: Box<dyn Connection>, admitted: bool) -> Option<Arc<Link>> {
     let inner = inbound.inner;
-    let shake_hands = shake_hands(inbound, connection, admitted);
+    let shake_hands: BoxFuture<'_, _> = Box::pin(shake_hands(inbound, connection, admitted));
     let greeted = inner.unless_closed(timeout(inner.limits.handshake_time_max, shake_hands)).await?;
     greeted.map_err(|_| inbound.refused(RefusedReason::TimedOut)).ok()?
 }

@@ -398,7 +398,14 @@ impl Inner {
 
 /// Connects and performs the handshake, within the time limit of a dial. `sessions` is the number of earlier sessions
 /// at the time of the decision to dial.
-async fn connect(
+fn connect<'a>(inner: &'a Arc<Inner>, address: &'a Address, expected: Option<NodeId>, sessions: u64) -> Connecting<'a> {
+    Box::pin(try_sockets(inner, address, expected, sessions))
+}
+
+/// Boxed, so that the code that drops a handshake is not compiled into each future that waits for one.
+type Connecting<'a> = BoxFuture<'a, Result<Connected, Failure>>;
+
+async fn try_sockets(
     inner: &Arc<Inner>,
     address: &Address,
     expected: Option<NodeId>,
@@ -409,7 +416,8 @@ async fn connect(
     let silent = |_| Failure::Other(format!("no reply within {} ms", time.as_millis()));
     let node = expected.unwrap_or(NO_NODE);
     if let Some(dialing) = inner.extensions.iter().find_map(|extension| extension.dial(inner, address, node)) {
-        let attempt = async { shake_hands(inner, dialing.await?, expected, sessions).await };
+        let attempt: Connecting<'_> =
+            Box::pin(async move { shake_hands(inner, dialing.await?, expected, sessions).await });
         return timeout_at(until, attempt).await.map_err(silent)?;
     }
     let transports = &inner.connector.transports;
@@ -418,13 +426,13 @@ async fn connect(
     let is_asking = expected == Some(NO_NODE);
     // The outer error lets the next IP address be tried.
     let attempt = |target: Option<DialTarget>| async move {
-        let attempt = async {
+        let attempt: Connecting<'_> = Box::pin(async move {
             let connection = match &target {
                 Some(target) => transport.connect_to(address, target).await?,
                 None => transport.connect(address).await?,
             };
             shake_hands(inner, connection, expected, sessions).await
-        };
+        });
         match timeout_at(until, attempt).await.map_err(silent)? {
             Err(Failure::Replaced(node)) if is_asking && node != inner.id => Ok(Err(Failure::Replaced(node))),
             result => result.map(Ok),

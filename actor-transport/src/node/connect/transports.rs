@@ -6,6 +6,7 @@ use actor_core::SystemError;
 
 use crate::{
     Address, Transport,
+    sort::sort_by,
     transport::names::{covers, covers_host},
 };
 
@@ -44,7 +45,7 @@ impl Transports {
     /// Returns the error text for a scheme that no transport serves.
     pub(crate) fn none_fits(&self) -> String {
         let mut schemes: Vec<_> = self.0.keys().map(String::as_str).collect();
-        schemes.sort_unstable();
+        sort_by(&mut schemes, Ord::cmp);
         format!("no transport of this node has that scheme; it has: {}", schemes.join(", "))
     }
 

@@ -36,7 +36,11 @@ use super::{
     calls::callee_versions::CalleeVersions,
     connect::{identity::PeerIdentity, peers::PeerLink},
 };
-use crate::{Proof, protocol::{Agreed, InboundKey, Session, SessionStats, message_buffer::KeepsBuffers}, transport::{Sender, connection::Carries}};
+use crate::{
+    Proof,
+    protocol::{Agreed, InboundKey, Session, SessionStats, message_buffer::KeepsBuffers},
+    transport::{Sender, connection::Carries},
+};
 
 impl Link {
     pub(crate) fn new(inner: &Arc<Inner>, peer: NodeId, session_order: SessionOrder) -> Arc<Self> {

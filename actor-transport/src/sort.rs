@@ -1,0 +1,42 @@
+//! Sorting for cold code. The standard library's sort takes long to compile, and is compiled again for each closure.
+
+use std::cmp::Ordering;
+
+/// Sorts the items by a key. Equal ones keep their order.
+pub(crate) fn sort_by_key<T, K: Ord>(items: &mut [T], key: impl Fn(&T) -> K) {
+    sort_by(items, |one, other| key(one).cmp(&key(other)));
+}
+
+pub(crate) fn sort_by<T>(items: &mut [T], compare: impl Fn(&T, &T) -> Ordering) {
+    let swaps = swaps(items.len(), &|one, other| compare(&items[one], &items[other]));
+    swaps.into_iter().enumerate().for_each(|(place, other)| items.swap(place, other));
+}
+
+/// Returns for each place the one to swap it with, in this order.
+#[inline(never)]
+fn swaps(length: usize, compare: &dyn Fn(usize, usize) -> Ordering) -> Vec<usize> {
+    let mut from: Vec<_> = (0..length).collect();
+    from.sort_unstable_by(|one, other| compare(*one, *other).then(one.cmp(other)));
+    for place in 0..length {
+        // An item before this place was swapped away.
+        while from[place] < place {
+            from[place] = from[from[place]];
+        }
+    }
+    from
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn any_order_is_sorted_as_by_the_standard_library() {
+        // All lists of six keys below four, each with its place.
+        for seed in 0..4_usize.pow(6) {
+            let mut items: Vec<_> = (0..6).map(|place| (seed >> (2 * place) & 3, place)).collect();
+            let mut expected = items.clone();
+            expected.sort_by_key(|(key, _)| *key);
+            super::sort_by_key(&mut items, |(key, _)| *key);
+            assert_eq!(items, expected);
+        }
+    }
+}
