@@ -17,7 +17,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use actor_core::NodeId;
+use actor_core::{NodeId, Pauses};
 use actor_transport::cluster::MemberState;
 use foca::{
     AccumulatingRuntime, Config, Foca, Member, NoCustomBroadcast, OwnedNotification, PeriodicParams, PostcardCodec,
@@ -69,7 +69,7 @@ pub(crate) struct Swim {
     times: Times,
     packet_length: usize,
     random: SmallRng,
-    compare_pause: Duration,
+    compare_pauses: Pauses,
     runtime: Runtime,
     timers: BTreeMap<(Instant, u64), Event>,
     timers_made: u64,
@@ -119,7 +119,7 @@ impl Swim {
             foca: Foca::new(own, config(&times, 1, 0, packet_length), SmallRng::seed_from_u64(seed), PostcardCodec),
             packet_length,
             random: SmallRng::seed_from_u64(!seed),
-            compare_pause: COMPARE_PERIOD_MIN,
+            compare_pauses: Pauses::new(COMPARE_PERIOD_MIN, times.compare_period),
             runtime: Runtime::new(),
             timers: BTreeMap::new(),
             timers_made: 0,
@@ -292,12 +292,12 @@ impl Swim {
                 }
                 Event::Compare => {
                     // A node that joins at the same time as many others may have missed some of them.
-                    let count = if self.compare_pause < self.times.compare_period { EARLY_COMPARISONS } else { 1 };
+                    let count =
+                        if self.compare_pauses.take() < self.times.compare_period { EARLY_COMPARISONS } else { 1 };
                     for _ in 0..count {
                         self.compare_with_any();
                     }
-                    self.compare_pause = (self.compare_pause * 2).min(self.times.compare_period);
-                    self.schedule(now + self.compare_pause, Event::Compare);
+                    self.schedule(now + self.compare_pauses.peek(), Event::Compare);
                 }
                 Event::Recontact => {
                     self.recontact(now);
