@@ -30,9 +30,7 @@ pub async fn when_both_dial_at_once_one_session_survives_and_no_call_fails(groun
                     .spawn(async move { assert_eq!(remote.echo(pattern(20, seed)).await.unwrap(), pattern(20, seed)) });
             }
         }
-        while let Some(call) = calls.join_next().await {
-            call.unwrap();
-        }
+        calls.join_all().await;
         assert_eq!((sessions(&one), sessions(&other)), (1, 1));
         one.shutdown().await;
         other.shutdown().await;
@@ -207,9 +205,7 @@ pub async fn ten_nodes_connect_to_one_at_once(ground: &Ground) {
             remote.mark(1, pattern(1000, 1)).await.unwrap();
         });
     }
-    while let Some(call) = calls.join_next().await {
-        call.unwrap();
-    }
+    calls.join_all().await;
     assert_eq!((sessions(&server), worker.seen().await.unwrap().len()), (10, 10));
 }
 

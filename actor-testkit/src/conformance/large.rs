@@ -65,9 +65,7 @@ pub async fn messages_of_all_lengths_are_interleaved_and_none_is_torn(ground: &G
             drop(local);
         });
     }
-    while let Some(call) = calls.join_next().await {
-        call.unwrap();
-    }
+    calls.join_all().await;
 }
 
 pub async fn large_messages_go_both_ways_at_once(ground: &Ground) {
@@ -93,9 +91,7 @@ pub async fn more_than_a_connection_may_hold_goes_through_in_turn(ground: &Groun
             drop(local);
         });
     }
-    while let Some(call) = calls.join_next().await {
-        call.unwrap();
-    }
+    calls.join_all().await;
 }
 
 pub async fn a_large_cast_arrives(ground: &Ground) {

@@ -40,12 +40,12 @@ pub struct Faults(Arc<Mutex<FaultState>>);
 impl Faults {
     /// Sets a fault. It hits each connection after exactly `after` bytes in this direction.
     pub fn set(&self, way: Way, after: u64, fault: Fault) {
-        self.change(|state| state.way(way).fault = Some((after, fault)));
+        self.change(|state| state.courses[way as usize].fault = Some((after, fault)));
     }
 
     /// Splits the data in this direction into pieces of at most `length` bytes.
     pub fn fragment(&self, way: Way, length: usize) {
-        self.change(|state| state.way(way).fragment = Some(length.max(1)));
+        self.change(|state| state.courses[way as usize].fragment = Some(length.max(1)));
     }
 
     /// Makes connection attempts wait until [`heal`](Self::heal).
@@ -83,7 +83,7 @@ impl Faults {
     /// Returns the number of bytes in this direction so far, for all connections together.
     #[must_use]
     pub fn passed(&self, way: Way) -> u64 {
-        self.lock().way(way).passed
+        self.lock().courses[way as usize].passed
     }
 
     fn change(&self, change: impl FnOnce(&mut FaultState)) {
@@ -92,9 +92,7 @@ impl Faults {
             change(&mut state);
             state.take_wakers()
         };
-        for waker in wakers {
-            waker.wake();
-        }
+        wakers.into_iter().for_each(Waker::wake);
     }
 
     fn lock(&self) -> MutexGuard<'_, FaultState> {
@@ -126,8 +124,8 @@ impl fmt::Debug for Faults {
 
 #[derive(Default)]
 struct FaultState {
-    out: Course,
-    back: Course,
+    /// One for each [`Way`].
+    courses: [Course; 2],
     connecting_stalls: bool,
     connecting_fails: bool,
     connecting: Vec<Waker>,
@@ -146,9 +144,8 @@ struct Course {
 /// An open connection.
 #[derive(Default)]
 struct OpenConnection {
-    handles: usize,
-    out: Passed,
-    back: Passed,
+    /// One for each [`Way`].
+    halves: [Passed; 2],
     is_broken: bool,
 }
 
@@ -170,16 +167,8 @@ pub(crate) enum Step {
 }
 
 impl FaultState {
-    fn way(&mut self, way: Way) -> &mut Course {
-        match way {
-            Way::Out => &mut self.out,
-            Way::In => &mut self.back,
-        }
-    }
-
     fn heal(&mut self) {
-        for way in [Way::Out, Way::In] {
-            let course = self.way(way);
+        for course in &mut self.courses {
             (course.fault, course.fragment) = (None, None);
         }
         (self.connecting_stalls, self.connecting_fails) = (false, false);
@@ -188,21 +177,12 @@ impl FaultState {
     /// Takes the wakers of all waiting tasks.
     fn take_wakers(&mut self) -> Vec<Waker> {
         let connecting = std::mem::take(&mut self.connecting);
-        let halves = self.connections.values_mut().flat_map(|connection| [&mut connection.out, &mut connection.back]);
+        let halves = self.connections.values_mut().flat_map(|connection| &mut connection.halves);
         halves.filter_map(|half| half.waker.take()).chain(connecting).collect()
     }
 }
 
-impl OpenConnection {
-    fn way(&mut self, way: Way) -> &mut Passed {
-        match way {
-            Way::Out => &mut self.out,
-            Way::In => &mut self.back,
-        }
-    }
-}
-
-/// A handle to one connection. The connection counts as open while it has handles.
+/// A handle to one connection. The connection counts as open until it is dropped.
 pub(crate) struct Handle {
     faults: Faults,
     number: u64,
@@ -210,25 +190,22 @@ pub(crate) struct Handle {
 
 impl Handle {
     pub(crate) fn new(faults: &Faults) -> Self {
-        let number = {
-            let mut state = faults.lock();
-            state.made += 1;
-            let number = state.made;
-            state.connections.insert(number, OpenConnection { handles: 1, ..OpenConnection::default() });
-            number
-        };
+        let mut state = faults.lock();
+        state.made += 1;
+        let number = state.made;
+        state.connections.insert(number, OpenConnection::default());
         Self { faults: faults.clone(), number }
     }
 
     /// Returns the next step in this direction. `cx` is woken when this changes.
     pub(crate) fn step(&self, way: Way, cx: &mut Context<'_>) -> Step {
         let mut state = self.faults.lock();
-        let (fault, fragment) = (state.way(way).fault, state.way(way).fragment);
+        let Course { fault, fragment, .. } = state.courses[way as usize];
         let Some(open) = state.connections.get_mut(&self.number) else { return Step::Do(Fault::Reset) };
         if open.is_broken {
             return Step::Do(Fault::Reset);
         }
-        let half = open.way(way);
+        let half = &mut open.halves[way as usize];
         half.waker = Some(cx.waker().clone());
         let room = match fault {
             Some((after, fault)) if half.bytes >= after => return Step::Do(fault),
@@ -243,9 +220,9 @@ impl Handle {
 
     pub(crate) fn passed(&self, way: Way, bytes: usize) {
         let mut state = self.faults.lock();
-        state.way(way).passed += bytes as u64;
+        state.courses[way as usize].passed += bytes as u64;
         if let Some(open) = state.connections.get_mut(&self.number) {
-            open.way(way).bytes += bytes as u64;
+            open.halves[way as usize].bytes += bytes as u64;
         }
     }
 
@@ -255,31 +232,14 @@ impl Handle {
             let mut state = self.faults.lock();
             let Some(open) = state.connections.get_mut(&self.number) else { return };
             open.is_broken = true;
-            [open.out.waker.take(), open.back.waker.take()]
+            open.halves.each_mut().map(|half| half.waker.take())
         };
-        for waker in wakers.into_iter().flatten() {
-            waker.wake();
-        }
-    }
-}
-
-impl Clone for Handle {
-    fn clone(&self) -> Self {
-        if let Some(open) = self.faults.lock().connections.get_mut(&self.number) {
-            open.handles += 1;
-        }
-        Self { faults: self.faults.clone(), number: self.number }
+        wakers.into_iter().flatten().for_each(Waker::wake);
     }
 }
 
 impl Drop for Handle {
     fn drop(&mut self) {
-        let mut state = self.faults.lock();
-        if let Some(open) = state.connections.get_mut(&self.number) {
-            open.handles -= 1;
-            if open.handles == 0 {
-                state.connections.remove(&self.number);
-            }
-        }
+        self.faults.lock().connections.remove(&self.number);
     }
 }

@@ -3,6 +3,7 @@
 use std::{
     collections::VecDeque,
     io,
+    sync::Arc,
     task::{Context, Poll, ready},
 };
 
@@ -16,12 +17,18 @@ pub(super) struct FaultyReceiver {
     receiver: Option<Box<dyn Receiver>>,
     /// Data of each stream that was read, but not passed on yet.
     held: Vec<BytesMut>,
-    handle: Handle,
+    handle: Arc<Handle>,
 }
 
 impl FaultyReceiver {
-    pub(super) fn new(receiver: Box<dyn Receiver>, streams: usize, handle: Handle) -> Self {
+    pub(super) fn new(receiver: Box<dyn Receiver>, streams: usize, handle: Arc<Handle>) -> Self {
         Self { receiver: Some(receiver), held: vec![BytesMut::new(); streams], handle }
+    }
+
+    fn broken(&mut self, error: TransportError) -> TransportError {
+        self.receiver = None;
+        self.handle.broken();
+        error
     }
 
     fn poll(
@@ -71,7 +78,7 @@ impl FaultyReceiver {
 
 impl Receiver for FaultyReceiver {
     fn poll_receive(&mut self, cx: &mut Context<'_>, into: &mut BytesMut) -> Poll<Result<usize, TransportError>> {
-        self.poll_or_break(cx, into, None)
+        self.poll(cx, into, None).map_err(|error| self.broken(error))
     }
 
     fn poll_receive_bulk(
@@ -80,23 +87,7 @@ impl Receiver for FaultyReceiver {
         stream: usize,
         into: &mut BytesMut,
     ) -> Poll<Result<usize, TransportError>> {
-        self.poll_or_break(cx, into, Some(stream))
-    }
-}
-
-impl FaultyReceiver {
-    fn poll_or_break(
-        &mut self,
-        cx: &mut Context<'_>,
-        into: &mut BytesMut,
-        bulk: Option<usize>,
-    ) -> Poll<Result<usize, TransportError>> {
-        let polled = self.poll(cx, into, bulk);
-        if let Poll::Ready(Err(_)) = polled {
-            self.receiver = None;
-            self.handle.broken();
-        }
-        polled
+        self.poll(cx, into, Some(stream)).map_err(|error| self.broken(error))
     }
 }
 
@@ -107,13 +98,19 @@ pub(super) struct FaultySender {
     held: Vec<VecDeque<Bytes>>,
     held_length: Vec<usize>,
     has_ended: bool,
-    handle: Handle,
+    handle: Arc<Handle>,
 }
 
 impl FaultySender {
-    pub(super) fn new(sender: Box<dyn Sender>, streams: usize, handle: Handle) -> Self {
+    pub(super) fn new(sender: Box<dyn Sender>, streams: usize, handle: Arc<Handle>) -> Self {
         let (held, held_length) = (vec![VecDeque::new(); streams], vec![0; streams]);
         Self { sender: Some(sender), held, held_length, has_ended: false, handle }
+    }
+
+    fn broken(&mut self, error: TransportError) -> TransportError {
+        self.sender = None;
+        self.handle.broken();
+        error
     }
 
     fn poll(
@@ -171,7 +168,7 @@ impl FaultySender {
 
 impl Sender for FaultySender {
     fn poll_send(&mut self, cx: &mut Context<'_>, batch: &mut VecDeque<Bytes>) -> Poll<Result<(), TransportError>> {
-        self.poll_or_break(cx, batch, None)
+        self.poll(cx, batch, None).map_err(|error| self.broken(error))
     }
 
     fn poll_send_bulk(
@@ -180,7 +177,7 @@ impl Sender for FaultySender {
         stream: usize,
         batch: &mut VecDeque<Bytes>,
     ) -> Poll<Result<(), TransportError>> {
-        self.poll_or_break(cx, batch, Some(stream))
+        self.poll(cx, batch, Some(stream)).map_err(|error| self.broken(error))
     }
 
     fn poll_close(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), TransportError>> {
@@ -189,22 +186,6 @@ impl Sender for FaultySender {
             (Step::Do(Fault::Reset), _) | (_, None) => Poll::Ready(Err(reset())),
             (_, Some(sender)) => sender.poll_close(cx),
         }
-    }
-}
-
-impl FaultySender {
-    fn poll_or_break(
-        &mut self,
-        cx: &mut Context<'_>,
-        batch: &mut VecDeque<Bytes>,
-        bulk: Option<usize>,
-    ) -> Poll<Result<(), TransportError>> {
-        let polled = self.poll(cx, batch, bulk);
-        if let Poll::Ready(Err(_)) = polled {
-            self.sender = None;
-            self.handle.broken();
-        }
-        polled
     }
 }
 

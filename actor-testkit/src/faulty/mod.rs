@@ -163,11 +163,9 @@ impl Connection for FaultyConnection {
     fn split(self: Box<Self>) -> (Box<dyn Receiver>, Box<dyn Sender>) {
         let streams = 1 + self.connection.bulk_streams();
         let (receiver, sender) = self.connection.split();
-        let other = self.handle.clone();
-        (
-            Box::new(FaultyReceiver::new(receiver, streams, self.handle)),
-            Box::new(FaultySender::new(sender, streams, other)),
-        )
+        let handle = Arc::new(self.handle);
+        let receiver = FaultyReceiver::new(receiver, streams, handle.clone());
+        (Box::new(receiver), Box::new(FaultySender::new(sender, streams, handle)))
     }
 }
 

@@ -5,23 +5,21 @@ use std::{
     task::Waker,
 };
 
-use actor_transport::Connection;
 use bytes::Bytes;
-use tokio::{sync::mpsc::UnboundedSender, time::Instant};
+use tokio::time::Instant;
 
 use super::{scanner::Scanner, watchers::Notes};
 
 /// Bytes in flight before a sender has to wait.
 const CAPACITY: usize = 1024 * 1024;
 
-/// All cables and listeners of a network.
+/// All cables of a network.
 #[derive(Default)]
 pub(super) struct Cables {
     cables: BTreeMap<u64, Cable>,
     next: u64,
-    listeners: BTreeMap<String, UnboundedSender<Box<dyn Connection>>>,
     /// Tasks that wait to connect.
-    connecting: Vec<Waker>,
+    pub(super) connecting: Vec<Waker>,
 }
 
 #[derive(Default)]
@@ -68,22 +66,6 @@ impl Cables {
         self.cables.insert(number, cable);
     }
 
-    pub(super) fn listen(&mut self, name: &str, listener: UnboundedSender<Box<dyn Connection>>) {
-        self.listeners.insert(name.into(), listener);
-    }
-
-    pub(super) fn stop_listening(&mut self, name: &str) {
-        self.listeners.remove(name);
-    }
-
-    pub(super) fn listener(&self, name: &str) -> Option<UnboundedSender<Box<dyn Connection>>> {
-        self.listeners.get(name).cloned()
-    }
-
-    pub(super) fn wait_for_heal(&mut self, waker: Waker) {
-        self.connecting.push(waker);
-    }
-
     /// Takes the wakers of all waiting tasks.
     pub(super) fn take_wakers(&mut self) -> Vec<Waker> {
         let connecting = std::mem::take(&mut self.connecting);
@@ -108,14 +90,12 @@ impl Cables {
     }
 
     fn break_where(&mut self, is_meant: impl Fn(&Cable) -> bool) -> Vec<Waker> {
-        self.cables
-            .values_mut()
-            .filter(|cable| is_meant(cable))
-            .flat_map(|cable| {
-                cable.broken = true;
-                cable.take_wakers()
-            })
-            .collect()
+        let mut wakers = Vec::new();
+        for cable in self.cables.values_mut().filter(|cable| is_meant(cable)) {
+            cable.broken = true;
+            wakers.extend(cable.take_wakers());
+        }
+        wakers
     }
 }
 

@@ -88,7 +88,7 @@ impl Network {
 
     /// Sets the latency of everything that one node sends to another from now on.
     pub fn latency_between(&self, from: &Node, to: &Node, latency: Duration) {
-        self.lock().lines.entry(&place(from), &place(to)).latency = Some(latency);
+        self.lock().lines.entry((place(from), place(to))).or_default().latency = Some(latency);
     }
 
     /// Adds a random delay of up to this time, which follows from the seed, to everything sent from now on. Order is
@@ -99,7 +99,7 @@ impl Network {
 
     /// Limits the bandwidth from one node to another from now on. `None` removes the limit.
     pub fn bandwidth(&self, from: &Node, to: &Node, bytes_per_second: Option<u64>) {
-        self.lock().lines.entry(&place(from), &place(to)).bytes_per_second = bytes_per_second;
+        self.lock().lines.entry((place(from), place(to))).or_default().bytes_per_second = bytes_per_second;
     }
 
     /// Breaks all connections between two nodes, like a TCP reset.
@@ -188,7 +188,7 @@ impl Network {
             // Transports that the crashed node still holds become invalid.
             *state.started.entry(place.clone()).or_default() += 1;
             state.paused.remove(&place);
-            state.cables.stop_listening(&place);
+            state.listeners.remove(&place);
             state.cables.isolate(&place)
         });
         node.close();
@@ -211,10 +211,8 @@ impl Network {
         self.start(place(node), build).await
     }
 
-    fn change(&self, change: impl FnOnce(&mut NetworkState) -> Vec<Waker>) {
+    pub(super) fn change(&self, change: impl FnOnce(&mut NetworkState) -> Vec<Waker>) {
         let wakers = change(&mut self.lock());
-        for waker in wakers {
-            waker.wake();
-        }
+        wakers.into_iter().for_each(Waker::wake);
     }
 }

@@ -1,6 +1,6 @@
 //! Latency and bandwidth between two nodes.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::time::Duration;
 
 use tokio::time::Instant;
 
@@ -12,20 +12,6 @@ pub(super) struct Line {
     pub(super) bytes_per_second: Option<u64>,
     /// The time at which all earlier data has been sent.
     free_at: Option<Instant>,
-}
-
-/// The lines with settings of their own, by sender and receiver.
-#[derive(Debug, Default)]
-pub(super) struct Lines(BTreeMap<(String, String), Line>);
-
-impl Lines {
-    pub(super) fn entry(&mut self, from: &str, to: &str) -> &mut Line {
-        self.0.entry((from.to_owned(), to.to_owned())).or_default()
-    }
-
-    pub(super) fn get(&mut self, from: &str, to: &str) -> Option<&mut Line> {
-        if self.0.is_empty() { None } else { self.0.get_mut(&(from.to_owned(), to.to_owned())) }
-    }
 }
 
 impl Line {

@@ -17,12 +17,13 @@ use std::{
     time::Duration,
 };
 
-use actor_transport::{Address, Node};
+use actor_transport::{Address, Connection, Node};
+use tokio::sync::mpsc::UnboundedSender;
 
 pub(crate) use self::random::Random;
 use self::{
     cable::{Cable, Cables},
-    line::Lines,
+    line::Line,
     scanner::Seen,
     watchers::{Watchers, What},
 };
@@ -53,12 +54,15 @@ pub struct Network {
     nodes: Arc<Mutex<Vec<Node>>>,
 }
 
+#[derive(Default)]
 struct NetworkState {
     seed: u64,
     random: Random,
     named: usize,
     cables: Cables,
-    lines: Lines,
+    listeners: BTreeMap<String, UnboundedSender<Box<dyn Connection>>>,
+    /// The lines with settings of their own, by sender and receiver.
+    lines: BTreeMap<(String, String), Line>,
     /// The number of times that a node was started at each place.
     started: BTreeMap<String, u64>,
     /// Places of paused nodes.
@@ -72,7 +76,7 @@ struct NetworkState {
 }
 
 /// A record of everything that has arrived: the number of pieces, and a hash of their contents, order and times.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, Default)]
 struct Trace {
     began: Option<tokio::time::Instant>,
     deliveries: u64,
@@ -83,20 +87,8 @@ impl Network {
     /// Creates a network. Its ids and delays follow from `seed`.
     #[must_use]
     pub fn seeded(seed: u64) -> Self {
-        let state = NetworkState {
-            seed,
-            random: Random::new(seed),
-            named: 0,
-            cables: Cables::default(),
-            lines: Lines::default(),
-            started: BTreeMap::new(),
-            paused: BTreeSet::new(),
-            watchers: Watchers::default(),
-            cut: Vec::new(),
-            latency: Duration::ZERO,
-            jitter: Duration::ZERO,
-            trace: Trace { began: None, deliveries: 0, hash: 0xcbf2_9ce4_8422_2325 },
-        };
+        let trace = Trace { hash: 0xcbf2_9ce4_8422_2325, ..Trace::default() };
+        let state = NetworkState { seed, random: Random::new(seed), trace, ..NetworkState::default() };
         Self { state: Arc::new(Mutex::new(state)), nodes: Arc::default() }
     }
 
@@ -151,11 +143,15 @@ impl NetworkState {
         self.started.get(place) == Some(&started)
     }
 
+    fn line(&mut self, from: &str, to: &str) -> Option<&mut Line> {
+        if self.lines.is_empty() { None } else { self.lines.get_mut(&(from.to_owned(), to.to_owned())) }
+    }
+
     /// Returns the delay of the next piece.
     fn delay(&mut self, from: &str, to: &str) -> Duration {
         let jitter = u64::try_from(self.jitter.as_nanos()).unwrap_or(u64::MAX);
-        let extra = if jitter == 0 { 0 } else { self.random.next() % jitter };
-        let latency = self.lines.get(from, to).and_then(|line| line.latency).unwrap_or(self.latency);
+        let extra = if jitter == 0 { 0 } else { self.random.below(jitter) };
+        let latency = self.line(from, to).and_then(|line| line.latency).unwrap_or(self.latency);
         latency + Duration::from_nanos(extra)
     }
 

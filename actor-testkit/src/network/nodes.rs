@@ -102,7 +102,7 @@ impl Network {
         let builder = Node::builder()
             .id(id)
             .name(name.clone())
-            .transport(SimulatedTransport::new(self.without_nodes(), name.clone(), started))
+            .transport(SimulatedTransport { network: self.without_nodes(), name: name.clone(), started })
             .listen(format!("sim://{name}"));
         #[allow(clippy::panic, reason = "a test that cannot set its nodes up has failed")]
         let node = build(builder).start().await.unwrap_or_else(|error| panic!("a node could not start: {error}"));

@@ -1,7 +1,7 @@
 //! Random numbers that follow from a seed.
 
 /// A splitmix64 generator: small, and good enough to spread delays.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct Random(u64);
 
 impl Random {

@@ -15,11 +15,9 @@ const FRAME_HEADER: usize = 8;
 /// Parses the data of one direction, which may arrive in pieces of any length.
 #[derive(Debug, Default)]
 pub(super) struct Scanner {
-    /// The bytes so far of the current greeting or frame.
-    unit: Vec<u8>,
-    /// Bytes left to skip until the next greeting or frame.
-    skip: u64,
-    /// Number of bytes so far.
+    /// The beginning of the next greeting or frame.
+    pending: Vec<u8>,
+    /// Number of bytes before it.
     position: u64,
     /// Method names, by the indices that the sender has defined.
     methods: BTreeMap<u32, String>,
@@ -43,67 +41,23 @@ pub(super) enum Seen {
 }
 
 impl Scanner {
-    pub(super) fn feed(&mut self, mut bytes: &[u8], seen: &mut Vec<Seen>) {
-        while !bytes.is_empty() {
-            if self.skip > 0 {
-                let skipped = bytes.len().min(usize::try_from(self.skip).unwrap_or(usize::MAX));
-                self.skip -= skipped as u64;
-                self.position += skipped as u64;
-                bytes = bytes.get(skipped..).unwrap_or_default();
-                continue;
-            }
-            let needed = self.needed().saturating_sub(self.unit.len()).min(bytes.len());
-            let (next, rest) = bytes.split_at(needed);
-            self.unit.extend_from_slice(next);
-            self.position += needed as u64;
-            bytes = rest;
-            if self.unit.len() >= self.needed() {
-                self.look(seen);
-            }
-        }
-    }
-
-    /// Returns how many bytes of the current greeting or frame are needed to continue.
-    fn needed(&self) -> usize {
-        if self.unit.len() < MAGIC.len() {
-            MAGIC.len()
-        } else if self.unit.starts_with(MAGIC) {
-            GREETING_HEADER
-        } else if self.unit.len() <= FRAME_HEADER || !self.is_read_whole() {
-            FRAME_HEADER + 1
-        } else {
-            self.frame_length()
-        }
-    }
-
-    fn frame_length(&self) -> usize {
-        let length = self.unit.get(..4).and_then(|length| length.try_into().ok()).map_or(0, u32::from_le_bytes);
-        FRAME_HEADER + length.max(1) as usize
-    }
-
-    /// Returns `true` for frames that are parsed as a whole: calls, casts and definitions of methods.
-    fn is_read_whole(&self) -> bool {
-        matches!(self.unit.get(FRAME_HEADER), Some(1 | 2 | 13))
-    }
-
-    fn look(&mut self, seen: &mut Vec<Seen>) {
-        let begin = self.position - self.unit.len() as u64;
-        if self.unit.starts_with(MAGIC) {
-            let length = self.unit.get(4..6).and_then(|length| length.try_into().ok()).map_or(0, u16::from_le_bytes);
-            self.skip = length.into();
-        } else {
-            self.skip = (self.frame_length() - self.unit.len()) as u64;
-            match Frame::parse(self.unit.get(FRAME_HEADER..).unwrap_or_default()) {
-                _ if matches!(self.unit.get(FRAME_HEADER), Some(3..=5)) => seen.push(Seen::Answer { begin }),
-                Ok(Frame::DefineMethod { index, name, .. }) => {
-                    self.methods.insert(index, name.to_owned());
-                }
+    pub(super) fn feed(&mut self, bytes: &[u8], seen: &mut Vec<Seen>) {
+        let input = [&std::mem::take(&mut self.pending), bytes].concat();
+        let mut rest = &input[..];
+        while let Some((unit, after)) = length_of(rest).and_then(|length| rest.split_at_checked(length)) {
+            let begin = self.position;
+            self.position += unit.len() as u64;
+            match Frame::parse(unit.get(FRAME_HEADER..).unwrap_or_default()) {
+                _ if unit.starts_with(MAGIC) => {}
+                Ok(Frame::Reply { .. } | Frame::Error { .. }) => seen.push(Seen::Answer { begin }),
+                Ok(Frame::DefineMethod { index, name, .. }) => drop(self.methods.insert(index, name.to_owned())),
                 Ok(Frame::Call { request, .. }) => seen.push(self.call(begin, &request, false)),
                 Ok(Frame::Cast { request, .. }) => seen.push(self.call(begin, &request, true)),
                 _ => {}
             }
+            rest = after;
         }
-        self.unit.clear();
+        self.pending = rest.to_vec();
     }
 
     fn call(&self, begin: u64, request: &actor_transport::protocol::Request<'_>, is_cast: bool) -> Seen {
@@ -116,6 +70,14 @@ impl Scanner {
             length: request.total.unwrap_or(request.payload.len() as u64),
         }
     }
+}
+
+/// Returns the length of the greeting or frame at the front of `input`, once that is known.
+fn length_of(input: &[u8]) -> Option<usize> {
+    Some(match input.strip_prefix(MAGIC) {
+        Some(greeting) => GREETING_HEADER + usize::from(u16::from_le_bytes(*greeting.first_chunk()?)),
+        None => FRAME_HEADER.saturating_add(u32::from_le_bytes(*input.first_chunk()?) as usize),
+    })
 }
 
 #[cfg(test)]

@@ -4,10 +4,14 @@ use std::{
     collections::VecDeque,
     future::poll_fn,
     pin::Pin,
-    task::{Context, Poll},
+    task::{Context, Poll, Waker},
 };
 
-use actor_transport::{Address, Connection, Listener, Receiver, Sender, Transport, TransportError};
+use actor_transport::{
+    __private::{Carries, Proven},
+    Address, Connection, Listener, Receiver, Sender, Transport, TransportError,
+};
+use actor_wire::wake;
 use async_trait::async_trait;
 use bytes::{Bytes, BytesMut};
 use tokio::{
@@ -19,16 +23,10 @@ use super::{Network, NetworkState, cable::Cable};
 
 /// The transport of one node on the network, for addresses `sim://name`.
 pub(super) struct SimulatedTransport {
-    network: Network,
-    name: String,
+    pub(super) network: Network,
+    pub(super) name: String,
     /// The number of this node among those at its place. A node that has crashed cannot connect any more.
-    started: u64,
-}
-
-impl SimulatedTransport {
-    pub(super) fn new(network: Network, name: String, started: u64) -> Self {
-        Self { network, name, started }
-    }
+    pub(super) started: u64,
 }
 
 #[async_trait]
@@ -39,7 +37,7 @@ impl Transport for SimulatedTransport {
 
     async fn listen(&self, address: &Address) -> Result<Box<dyn Listener>, TransportError> {
         let (sender, incoming) = mpsc::unbounded_channel();
-        self.network.lock().cables.listen(address.rest(), sender);
+        self.network.lock().listeners.insert(address.rest().into(), sender);
         Ok(Box::new(Accepting { incoming, address: address.clone() }))
     }
 
@@ -49,7 +47,7 @@ impl Transport for SimulatedTransport {
         poll_fn(|cx| {
             let mut state = self.network.lock();
             if state.is_cut(&self.name, to) || state.is_cut(to, &self.name) {
-                state.cables.wait_for_heal(cx.waker().clone());
+                state.cables.connecting.push(cx.waker().clone());
                 return Poll::Pending;
             }
             Poll::Ready(())
@@ -64,15 +62,14 @@ impl Transport for SimulatedTransport {
             return Err(TransportError::Other("this node has crashed".into()));
         }
         let refused = || TransportError::Other(format!("nothing listens at {address}"));
-        let listener = state.cables.listener(to).ok_or_else(refused)?;
+        let listener = state.listeners.get(to).cloned().ok_or_else(refused)?;
         let there = state.cables.add(&self.name, to);
         let back = state.cables.add(to, &self.name);
-        let end = |from: &str, remote: &str, receive: u64, send: u64| -> Box<dyn Connection> {
-            Box::new(SimulatedConnection {
-                remote: remote.to_owned(),
-                receiver: Incoming { network: self.network.clone(), cable: receive, sleep: None },
-                sender: Outgoing { network: self.network.clone(), cable: send, from: from.into(), to: remote.into() },
-            })
+        let end = |from: &str, remote: &str, receive: u64, send: u64| {
+            let receiver = Incoming { network: self.network.clone(), cable: receive, sleep: None };
+            let sender = Outgoing { network: self.network.clone(), cable: send, from: from.into(), to: remote.into() };
+            let carries = Carries { checksum: true, ..Carries::INTACT };
+            carries.established(remote.to_owned(), (Box::new(receiver), Box::new(sender)), Proven::default())
         };
         let (mine, theirs) = (end(&self.name, to, back, there), end(to, &self.name, there, back));
         drop(state);
@@ -93,26 +90,7 @@ impl Listener for Accepting {
     }
 
     async fn accept(&mut self) -> Result<Box<dyn Connection>, TransportError> {
-        match self.incoming.recv().await {
-            Some(connection) => Ok(connection),
-            None => Err(TransportError::Other("another node listens at this address".into())),
-        }
-    }
-}
-
-struct SimulatedConnection {
-    remote: String,
-    receiver: Incoming,
-    sender: Outgoing,
-}
-
-impl Connection for SimulatedConnection {
-    fn remote(&self) -> String {
-        self.remote.clone()
-    }
-
-    fn split(self: Box<Self>) -> (Box<dyn Receiver>, Box<dyn Sender>) {
-        (Box::new(self.receiver), Box::new(self.sender))
+        self.incoming.recv().await.ok_or_else(|| TransportError::Other("another node listens at this address".into()))
     }
 }
 
@@ -148,9 +126,7 @@ impl Receiver for Incoming {
                 }
                 state.cables.put(self.cable, cable);
                 drop(state);
-                for waker in wakers {
-                    waker.wake();
-                }
+                wakers.into_iter().for_each(Waker::wake);
                 if polled.is_ready() {
                     return polled;
                 }
@@ -194,9 +170,7 @@ fn poll_cable(state: &mut NetworkState, cable: &mut Cable, into: &mut BytesMut) 
 impl Drop for Incoming {
     fn drop(&mut self) {
         let cable = self.network.lock().cables.take(self.cable);
-        for waker in cable.into_iter().flat_map(|mut cable| cable.take_wakers()) {
-            waker.wake();
-        }
+        cable.into_iter().flat_map(|mut cable| cable.take_wakers()).for_each(Waker::wake);
     }
 }
 
@@ -213,9 +187,7 @@ impl Outgoing {
             cable.ended = true;
             cable.receiver.take()
         });
-        if let Some(waker) = waker {
-            waker.wake();
-        }
+        wake(waker);
     }
 }
 
@@ -243,7 +215,7 @@ impl Sender for Outgoing {
             {
                 if !bytes.is_empty() {
                     wakers.extend(state.look(&mut cable, &bytes, now));
-                    let left = state.lines.get(&self.from, &self.to).map_or(now, |line| line.leave(now, bytes.len()));
+                    let left = state.line(&self.from, &self.to).map_or(now, |line| line.leave(now, bytes.len()));
                     cable.send(left + delay, bytes);
                 }
             }
@@ -257,9 +229,7 @@ impl Sender for Outgoing {
             }
             wakers
         };
-        for waker in wakers {
-            waker.wake();
-        }
+        wakers.into_iter().for_each(Waker::wake);
         if batch.is_empty() { Poll::Ready(Ok(())) } else { Poll::Pending }
     }
 

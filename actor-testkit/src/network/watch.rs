@@ -41,12 +41,12 @@ impl Network {
     /// # }
     /// ```
     pub fn hold_next_reply(&self, from: &Node, to: &Node) -> Held {
-        Held::new(self, place(from), place(to), What::Answer)
+        self.hold(from, to, What::Answer)
     }
 
     /// Holds back the next call or cast that one node sends to another, and everything behind it.
     pub fn hold_next_call(&self, from: &Node, to: &Node) -> Held {
-        Held::new(self, place(from), place(to), What::Call)
+        self.hold(from, to, What::Call)
     }
 
     /// Records the calls that an actor receives from other nodes, from now on. Calls from its own node are not
@@ -58,7 +58,13 @@ impl Network {
         let place = self.started_nodes().iter().find(|node| node.id() == actor.id().node()).map(place);
         #[allow(clippy::expect_used, reason = "a test that watches nothing has failed")]
         let place = place.expect("the actor lives on a node of this network");
-        Probe::new(self, place, actor.id().instance())
+        let key = (place, actor.id().instance());
+        self.lock().watchers.probes.entry(key.clone()).or_default().probes += 1;
+        Probe { network: self.clone(), key, taken: 0 }
+    }
+
+    fn hold(&self, from: &Node, to: &Node, what: What) -> Held {
+        Held { network: self.clone(), number: self.lock().watchers.hold(place(from), place(to), what) }
     }
 }
 
@@ -71,11 +77,6 @@ pub struct Held {
 }
 
 impl Held {
-    pub(super) fn new(network: &Network, from: String, to: String, what: What) -> Self {
-        let number = network.lock().watchers.hold(from, to, what);
-        Self { network: network.clone(), number }
-    }
-
     /// Waits until the message has been sent and is held back.
     ///
     /// # Cancel safety
@@ -100,14 +101,10 @@ impl Held {
 
 impl Drop for Held {
     fn drop(&mut self) {
-        let wakers = {
-            let mut state = self.network.lock();
+        self.network.change(|state| {
             state.watchers.holds.retain(|hold| hold.number != self.number);
             state.cables.take_wakers()
-        };
-        for waker in wakers {
-            waker.wake();
-        }
+        });
     }
 }
 
@@ -120,23 +117,18 @@ impl std::fmt::Debug for Held {
 /// Records the calls that an actor receives from other nodes: see [`Network::probe`].
 pub struct Probe {
     network: Network,
-    place: String,
-    instance: u64,
+    /// The actor's place and instance.
+    key: (String, u64),
     /// Number of calls that `next` has returned.
     taken: usize,
 }
 
 impl Probe {
-    pub(super) fn new(network: &Network, place: String, instance: u64) -> Self {
-        network.lock().watchers.probes.entry((place.clone(), instance)).or_default().probes += 1;
-        Self { network: network.clone(), place, instance, taken: 0 }
-    }
-
     /// Returns all calls that the actor has received since it was probed.
     #[must_use]
     pub fn calls(&self) -> Vec<Received> {
         let state = self.network.lock();
-        let recording = state.watchers.probes.get(&(self.place.clone(), self.instance));
+        let recording = state.watchers.probes.get(&self.key);
         recording.map_or_else(Vec::new, |recording| recording.calls.clone())
     }
 
@@ -147,7 +139,7 @@ impl Probe {
     pub async fn next(&mut self) -> Received {
         let call = poll_fn(|cx| {
             let mut state = self.network.lock();
-            let Some(recording) = state.watchers.probes.get_mut(&(self.place.clone(), self.instance)) else {
+            let Some(recording) = state.watchers.probes.get_mut(&self.key) else {
                 return Poll::Pending;
             };
             match recording.calls.get(self.taken) {
@@ -169,11 +161,10 @@ impl Probe {
 impl Drop for Probe {
     fn drop(&mut self) {
         let mut state = self.network.lock();
-        let key = (self.place.clone(), self.instance);
-        if let Some(recording) = state.watchers.probes.get_mut(&key) {
+        if let Some(recording) = state.watchers.probes.get_mut(&self.key) {
             recording.probes -= 1;
             if recording.probes == 0 {
-                state.watchers.probes.remove(&key);
+                state.watchers.probes.remove(&self.key);
             }
         }
     }
