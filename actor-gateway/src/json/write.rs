@@ -178,16 +178,8 @@ impl<'a> Printer<'a> {
         match number.into() {
             wide if wide.is_finite() => self.put(number),
             wide if self.style.is_marked => {
-                self.out.extend(
-                    if wide.is_nan() {
-                        "0E1"
-                    } else if wide > 0.0 {
-                        "1E999"
-                    } else {
-                        "-1E999"
-                    }
-                    .bytes(),
-                );
+                let infinite = if wide > 0.0 { "1E999" } else { "-1E999" };
+                self.out.extend(if wide.is_nan() { "0E1" } else { infinite }.bytes());
             }
             wide if wide.is_nan() => self.put("NaN"),
             wide => self.put(if wide > 0.0 { "Infinity" } else { "-Infinity" }),

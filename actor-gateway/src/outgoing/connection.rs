@@ -1,13 +1,7 @@
 //! The connection to a gRPC server. It is made when it is needed, and again after it was lost.
 
-use std::{
-    io,
-    sync::OnceLock,
-    task::{Context, Poll},
-    time::Duration,
-};
+use std::{io, sync::OnceLock, time::Duration};
 
-use actor_core::BoxFuture;
 use axum::http::Uri;
 use hyper_util::rt::TokioIo;
 use tokio::{
@@ -18,9 +12,9 @@ use tonic::{
     Status,
     client::Grpc,
     codec::CompressionEncoding::Gzip,
-    codegen::Service,
     transport::{Channel, Endpoint},
 };
+use tower::service_fn;
 
 /// A connection has to be made within this time.
 const CONNECT_TIME_MAX: Duration = Duration::from_secs(10);
@@ -45,7 +39,8 @@ impl Connection {
             // The dialer has the address, and encrypts. With `https` here, tonic might do so, too.
             let endpoint = Endpoint::from_static("http://dialer").origin(address.clone());
             let endpoint = endpoint.http2_keep_alive_interval(self.keep_alive).keep_alive_timeout(SILENCE_MAX);
-            endpoint.connect_with_connector_lazy(self.dialer.clone())
+            let dialer = self.dialer.clone();
+            endpoint.connect_with_connector_lazy(service_fn(move |_| dialer.clone().dial_in_time()))
         });
         let client = Grpc::with_origin(channel.clone(), address.clone());
         let mut client = client.max_decoding_message_size(self.message_max).accept_compressed(Gzip);
@@ -67,6 +62,11 @@ pub(super) trait Socket: AsyncRead + AsyncWrite + Unpin + Send {}
 impl<T: AsyncRead + AsyncWrite + Unpin + Send> Socket for T {}
 
 impl Dialer {
+    async fn dial_in_time(self) -> io::Result<TokioIo<Box<dyn Socket>>> {
+        let dialed = tokio::time::timeout(CONNECT_TIME_MAX, self.dial()).await;
+        dialed.map_err(|_| io::Error::other("there was no answer within 10 s"))?.map(TokioIo::new)
+    }
+
     async fn dial(self) -> io::Result<Box<dyn Socket>> {
         let port = self.address.port_u16().unwrap_or(if self.address.scheme_str() == Some("https") { 443 } else { 80 });
         // The brackets around an IPv6 address belong to the URI alone.
@@ -78,22 +78,5 @@ impl Dialer {
             return Ok(Box::new(tls.connect(host.to_owned().try_into().map_err(io::Error::other)?, stream).await?));
         }
         Ok(Box::new(stream))
-    }
-}
-
-impl Service<Uri> for Dialer {
-    type Response = TokioIo<Box<dyn Socket>>;
-    type Error = io::Error;
-    type Future = BoxFuture<'static, io::Result<Self::Response>>;
-
-    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Poll::Ready(Ok(()))
-    }
-
-    fn call(&mut self, _: Uri) -> Self::Future {
-        let dialing = tokio::time::timeout(CONNECT_TIME_MAX, self.clone().dial());
-        Box::pin(async {
-            dialing.await.map_err(|_| io::Error::other("there was no answer within 10 s"))?.map(TokioIo::new)
-        })
     }
 }

@@ -209,23 +209,13 @@ impl Translation<'_> {
         }
         self.known.push(at);
         let position = self.ty.push(Node::Unit);
-        let integer = |is_signed, bits| {
+        let integer = |(is_signed, bits)| {
             let format = if is_signed { Format::Signed } else { Format::Unsigned };
             Node::Integer(Integer { is_signed, bits }, if bits == 128 { Format::Text } else { format })
         };
         self.ty.nodes[position as usize] = match self.schema.shape(at) {
             Shape::Unit => Node::Unit,
             Shape::Bool => Node::Bool,
-            Shape::U8 => integer(false, 8),
-            Shape::U16 => integer(false, 16),
-            Shape::U32 => integer(false, 32),
-            Shape::U64 => integer(false, 64),
-            Shape::U128 => integer(false, 128),
-            Shape::I8 => integer(true, 8),
-            Shape::I16 => integer(true, 16),
-            Shape::I32 => integer(true, 32),
-            Shape::I64 => integer(true, 64),
-            Shape::I128 => integer(true, 128),
             Shape::F32 => Node::F32,
             Shape::F64 => Node::F64,
             Shape::Char => Node::Char,
@@ -252,7 +242,7 @@ impl Translation<'_> {
             }
             Shape::Opaque(name) => return Err(format!("the structure of `{name}` is not known")),
             Shape::Follows(_) => return Err("it contains a stream inside another value".into()),
-            other => return Err(format!("{other:?} has no counterpart")),
+            other => other.integer().map(integer).ok_or_else(|| format!("{other:?} has no counterpart"))?,
         };
         Ok(position)
     }
