@@ -4,13 +4,12 @@ use std::{future::poll_fn, sync::Arc};
 
 use actor_transport::{
     __private::{Carries, Proven, stream_halves},
-    Connection, Receiver, Sender, TransportError, stream_connection,
+    Connection, TransportError,
 };
-use async_trait::async_trait;
 
 use crate::{
     fault::Fault,
-    halves::{End, Reader, Writer},
+    halves::End,
     link::Link,
     message::{Kind, PROTOCOL},
     pipe::{Pipe, WINDOW_MIN},

@@ -1,8 +1,6 @@
 //! The byte stream below a WebSocket: TCP, with or without TLS.
 
-use std::io;
-
-use actor_transport::{__private::Proven, DialTarget, Proof, TransportError};
+use actor_transport::{__private::Proven, DialTarget, TransportError};
 use tokio::{
     io::{AsyncRead, AsyncWrite},
     net::TcpStream,

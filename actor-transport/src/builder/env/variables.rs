@@ -1,6 +1,6 @@
 //! The names of the environment variables, and their misspellings.
 
-use std::{collections::BTreeMap, ffi::OsString, fmt::Display, path::Path};
+use std::{ffi::OsString, fmt::Display, path::Path};
 
 use actor_core::SystemError;
 

@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, Mutex, OnceLock};
 
-use actor_core::{ActorId, AnyLocal, CancelToken, IncomingCall, InvocationDecoder, NodeId, Orphan, SystemError};
+use actor_core::{ActorId, AnyLocal, CancelToken, IncomingCall, NodeId, Orphan, SystemError};
 use actor_wire::lock;
 use serde::{Deserialize, Serialize};
 

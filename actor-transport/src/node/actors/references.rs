@@ -3,11 +3,7 @@
 //! Both nodes count every reference that one of them sends. `lent.rs` has the actors that this node keeps alive
 //! for others, and `held.rs` those that others keep alive for this one.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-    time::Duration,
-};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use actor_core::{ActorId, EncodeBuffer, NameTable, NodeId, SystemError};
 use actor_wire::now;
