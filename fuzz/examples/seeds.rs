@@ -10,7 +10,9 @@ use actor_core::{ActorId, Codec, EncodeBuffer, LinkSignal, NodeId, Outcome, Post
 use actor_transport::{
     Limits,
     protocol::{CallId, ChunkOf, Frame, Handshake, HelloConfig, Reject, Request},
-    snapshot::{ActorDetails, ChildSnapshot, MethodSnapshot, NodeSnapshot, SnapshotRequest, SupervisorSnapshot},
+    snapshot::{
+        ActorDetails, ChildSnapshot, Diagnosis, MethodSnapshot, NodeSnapshot, SnapshotRequest, SupervisorSnapshot,
+    },
 };
 use bytes::{Bytes, BytesMut};
 use serde::{Serialize, de::DeserializeOwned};
@@ -239,6 +241,9 @@ fn others() -> Result<Seeds, Box<dyn Error>> {
 fn operations() -> Result<Seeds, Box<dyn Error>> {
     let (peer, other) = (NodeId::from_bits(7), NodeId::from_bits(8));
     let actor = ActorId::new(peer, 1);
+    let (kind, key) = (String::from("Account"), String::from("anna"));
+    // The step `Send` of a transfer, with its only part.
+    let transfer = |request: Vec<u8>| encode(&(1_u64, 0_u8, 0_u64, request, true));
     let bodies = [
         encode(&(String::from("idle"), vec![1_u64]))?,
         encode(&1_u64)?,
@@ -250,7 +255,16 @@ fn operations() -> Result<Seeds, Box<dyn Error>> {
         encode(&(0_u8, other, vec![peer], 5_u64))?,
         encode(&SnapshotRequest::new())?,
         encode(&actor)?,
-        encode(&(String::from("Account"), vec![String::from("anna")]))?,
+        encode(&(kind.clone(), vec![key.clone()]))?,
+        encode(&SnapshotRequest::new())?,
+        // A delivery without posts.
+        encode(&(format!("{kind}\0{key}"), 7_u128, (1_u64, 1_u64), false, 0_u8))?,
+        transfer(encode(&(kind.clone(), String::new(), String::from("a"), Some(key.clone()), 10_u32))?)?,
+        transfer(encode(&(kind.clone(), key.clone()))?)?,
+        transfer(encode(&(kind.clone(), key.clone(), String::from("{}")))?)?,
+        transfer(encode(&(kind.clone(), key.clone()))?)?,
+        // The fields before the stream of updates.
+        encode(&(kind, key, vec![1_u64]))?,
     ];
     let named = actor_fuzz::OPERATIONS.into_iter().zip(bodies).zip(0..);
     Ok(named.map(|((name, body), number)| (name, [vec![number], body].concat())).collect())
@@ -267,6 +281,7 @@ fn replies() -> Result<Seeds, Box<dyn Error>> {
     Ok(vec![
         ("snapshot", [vec![0], encode(&snapshot)?].concat()),
         ("inspect", [vec![1], encode(&ActorDetails::default())?].concat()),
+        ("diagnose", [vec![2], encode(&Diagnosis::default())?].concat()),
     ])
 }
 

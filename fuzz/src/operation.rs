@@ -17,8 +17,25 @@ use bytes::BytesMut;
 use transport_memory::MemoryTransport;
 
 /// The operations that are called like methods. The first byte of an input selects one.
-pub const OPERATIONS: [&str; 10] =
-    ["lookup", "stop", "link", "hold", "holds", "release", "relay", "snapshot", "inspect", "remind"];
+pub const OPERATIONS: [&str; 17] = [
+    "lookup",
+    "stop",
+    "link",
+    "hold",
+    "holds",
+    "release",
+    "relay",
+    "snapshot",
+    "inspect",
+    "remind",
+    "diagnose",
+    "post",
+    "entity_keys",
+    "export_entity",
+    "import_entity",
+    "delete_entity",
+    "watch_entity",
+];
 
 const PEER: NodeId = NodeId::from_bits(7);
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -50,13 +67,14 @@ pub fn reply(data: &[u8]) {
         peer.ask("holds", &[0]).await.expect("the node serves the peer");
         let body = body.to_vec();
         tokio::spawn(async move { peer.reply_with(&body).await });
-        let result = match choice % 2 {
+        let result = match choice % 3 {
             0 => node.snapshot_of(PEER, &SnapshotRequest::new()).await.map(|snapshot| {
                 for method in &snapshot.methods {
                     let _ = (method.latency.quantile(0.99), method.latency.mean());
                 }
             }),
-            _ => node.inspect(&ActorId::new(PEER, 1)).await.map(drop),
+            1 => node.inspect(&ActorId::new(PEER, 1)).await.map(drop),
+            _ => node.diagnose(PEER, &SnapshotRequest::new()).await.map(drop),
         };
         assert!(matches!(result, Ok(()) | Err(SystemError::BadReply { .. })), "{result:?}");
     });
