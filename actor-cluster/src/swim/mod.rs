@@ -158,8 +158,7 @@ impl Swim {
                     .map(|(identity, incarnation)| Member::new(identity, incarnation, State::Alive))
                     .partition(|member| self.wanted.remove(&member.id().node).is_some());
                 for (members, is_passed_on) in [(wanted, true), (known, false)] {
-                    let applied = self.foca.apply_many(members.into_iter(), is_passed_on, &mut self.runtime);
-                    self.settle(now, applied);
+                    self.apply(now, members, is_passed_on);
                 }
             }
             Message::Want(nodes) => self.send_members(from, |identity| nodes.contains(&identity.node)),
@@ -203,9 +202,7 @@ impl Swim {
     fn doubted(&mut self, now: Instant, life: u32, incarnation: u16) {
         let own = self.foca.identity().clone();
         if own.life == life {
-            let doubt = std::iter::once(Member::new(own, incarnation, State::Suspect));
-            let objected = self.foca.apply_many(doubt, false, &mut self.runtime);
-            self.settle(now, objected);
+            self.apply(now, [Member::new(own, incarnation, State::Suspect)], false);
         }
     }
 
@@ -231,9 +228,7 @@ impl Swim {
             }
             return;
         };
-        let down = std::iter::once(Member::down(identity));
-        let applied = self.foca.apply_many(down, true, &mut self.runtime);
-        self.settle(now, applied);
+        self.apply(now, [Member::down(identity)], true);
     }
 
     /// Suspects a member that this node cannot connect to. The next probe would do so some seconds later.
@@ -245,9 +240,7 @@ impl Swim {
             return;
         };
         self.suspects.insert(node, Suspicion { incarnation, since: now, told: now, is_own: true });
-        let suspect = std::iter::once(Member::new(identity, incarnation, State::Suspect));
-        let applied = self.foca.apply_many(suspect, true, &mut self.runtime);
-        self.settle(now, applied);
+        self.apply(now, [Member::new(identity, incarnation, State::Suspect)], true);
     }
 
     /// Announces that this node is leaving.
@@ -354,6 +347,11 @@ impl Swim {
     fn schedule(&mut self, at: Instant, event: Event) {
         self.timers_made += 1;
         self.timers.insert((at, self.timers_made), event);
+    }
+
+    fn apply(&mut self, now: Instant, news: impl IntoIterator<Item = Member<Identity>>, is_passed_on: bool) {
+        let applied = self.foca.apply_many(news.into_iter(), is_passed_on, &mut self.runtime);
+        self.settle(now, applied);
     }
 
     /// Handles the results of an operation of `foca`.
@@ -491,8 +489,7 @@ impl Swim {
         }
         self.changed |= !known.is_empty() || !self.suspects.is_empty();
         // The member that suspected them first may have died itself, or may have been away.
-        let applied = self.foca.apply_many(overdue.into_iter(), true, &mut self.runtime);
-        self.settle(now, applied);
+        self.apply(now, overdue, true);
         if self.slowness > 0 && now.saturating_duration_since(self.on_time_since) >= RECOVERY {
             self.slowness -= 1;
             self.on_time_since = now;
