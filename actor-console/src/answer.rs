@@ -28,16 +28,18 @@ impl From<serde_json::Error> for Answer {
     }
 }
 
-pub(crate) fn system_error(failed: &SystemError) -> Answer {
-    let status = match failed {
-        SystemError::UnknownActor { .. } | SystemError::WrongNode { .. } | SystemError::UnknownNode { .. } => {
-            StatusCode::NOT_FOUND
-        }
-        SystemError::Unauthorized { .. } => StatusCode::FORBIDDEN,
-        SystemError::BadArguments { .. } | SystemError::BadAddress { .. } => StatusCode::BAD_REQUEST,
-        _ => StatusCode::BAD_GATEWAY,
-    };
-    error(status, &failed.to_string())
+impl From<SystemError> for Answer {
+    fn from(failed: SystemError) -> Self {
+        let status = match failed {
+            SystemError::UnknownActor { .. } | SystemError::WrongNode { .. } | SystemError::UnknownNode { .. } => {
+                StatusCode::NOT_FOUND
+            }
+            SystemError::Unauthorized { .. } => StatusCode::FORBIDDEN,
+            SystemError::BadArguments { .. } | SystemError::BadAddress { .. } => StatusCode::BAD_REQUEST,
+            _ => StatusCode::BAD_GATEWAY,
+        };
+        error(status, &failed.to_string())
+    }
 }
 
 pub(crate) fn error(status: StatusCode, text: &str) -> Answer {

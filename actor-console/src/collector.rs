@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use actor_core::{ActorId, ActorSystem, NodeId, SystemError};
+use actor_core::{ActorSystem, NodeId, SystemError};
 use actor_transport::{
     Node,
-    snapshot::{ActorDetails, ActorSummary, Diagnosis, EntitySnapshot, Histogram, NodeSnapshot, SnapshotRequest},
+    snapshot::{ActorSummary, Diagnosis, EntitySnapshot, Histogram, NodeSnapshot, SnapshotRequest},
 };
 use serde::Serialize;
 use tokio::{
@@ -27,7 +27,7 @@ const FOUND_PER_NODE_MAX: usize = 100;
 const FOUND_MAX: usize = 300;
 
 pub(crate) struct Collector {
-    node: Node,
+    pub(crate) node: Node,
     /// The latest answer for the page. Requests wait here for the collection under way.
     latest: Mutex<Option<(Instant, String)>>,
     /// Held during a search, so that only one is under way.
@@ -149,23 +149,6 @@ impl Collector {
         let more = entities.len() > FOUND_MAX;
         entities.truncate(FOUND_MAX);
         FoundEntities { entities, more }
-    }
-
-    #[cfg(feature = "entities")]
-    pub(crate) fn node(&self) -> &Node {
-        &self.node
-    }
-
-    pub(crate) fn readiness(&self) -> Result<(), &'static str> {
-        self.node.readiness()
-    }
-
-    pub(crate) async fn inspect(&self, actor: &ActorId) -> Result<ActorDetails, SystemError> {
-        self.node.inspect(actor).await
-    }
-
-    pub(crate) fn stop(&self, actor: &ActorId) {
-        self.node.remote_stop(actor);
     }
 
     /// Returns the figures of this node as text for Prometheus, which asks each node for its own.

@@ -1,6 +1,6 @@
 //! Answers requests.
 
-use actor_core::{ActorId, ParseIdError};
+use actor_core::{ActorId, ActorSystem, ParseIdError};
 use hyper::{
     Method, Request, Response, StatusCode,
     body::Incoming,
@@ -10,7 +10,7 @@ use percent_encoding::percent_decode_str;
 
 use crate::{
     access::{Access, Permissions},
-    answer::{Answer, error, json, json_text, system_error},
+    answer::{Answer, error, json, json_text},
     assets::asset,
     collector::Collector,
     metrics,
@@ -70,7 +70,7 @@ impl Requests {
         let parts: Vec<_> = path.split('/').skip(1).collect();
         match (is_read, parts.as_slice()) {
             (true, ["metrics"]) => {
-                let text = self.collector.metrics().await.map_err(|failed| system_error(&failed))?;
+                let text = self.collector.metrics().await?;
                 Ok(Answer { status: StatusCode::OK, kind: metrics::KIND, text })
             }
             (true, ["api", "cluster"]) => {
@@ -84,16 +84,13 @@ impl Requests {
             }
             #[cfg(feature = "entities")]
             (true, ["api", "entities", "keys"]) => {
-                crate::stored::keys(self.collector.node(), self.permissions, request).await
+                crate::stored::keys(&self.collector.node, self.permissions, request).await
             }
             #[cfg(feature = "entities")]
             (_, ["api", "entities", "state"]) => {
-                crate::stored::state(self.collector.node(), self.permissions, request, body).await
+                crate::stored::state(&self.collector.node, self.permissions, request, body).await
             }
-            (true, ["api", "actors", id]) => match self.collector.inspect(&parse(id)?).await {
-                Ok(actor) => json(StatusCode::OK, &actor),
-                Err(failed) => Err(system_error(&failed)),
-            },
+            (true, ["api", "actors", id]) => json(StatusCode::OK, &self.collector.node.inspect(&parse(id)?).await?),
             (false, ["api", "actors", id, "stop"]) if *request.method() == Method::POST => self.stop(&parse(id)?),
             (_, ["metrics"] | ["api", "cluster" | "actors" | "entities", ..]) => {
                 Err(error(StatusCode::METHOD_NOT_ALLOWED, &format!("{} is not possible here", request.method())))
@@ -106,7 +103,7 @@ impl Requests {
     fn probe(&self, path: &str) -> Option<Answer> {
         let result = match path {
             "/livez" => Ok("alive"),
-            "/readyz" => self.collector.readiness().map(|()| "ready"),
+            "/readyz" => self.collector.node.readiness().map(|()| "ready"),
             _ => return None,
         };
         let status = if result.is_ok() { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
@@ -118,7 +115,7 @@ impl Requests {
             let why = "this console may not stop actors: it was built without `allow_stopping`";
             return Err(error(StatusCode::FORBIDDEN, why));
         }
-        self.collector.stop(id);
+        self.collector.node.remote_stop(id);
         json(StatusCode::ACCEPTED, &serde_json::json!({ "stopping": id.to_string() }))
     }
 }

@@ -11,7 +11,7 @@ use tokio::time::timeout;
 
 use crate::{
     access::Permissions,
-    answer::{Answer, error, json, json_text, system_error},
+    answer::{Answer, error, json, json_text},
 };
 
 /// Maximum number of keys in one answer.
@@ -26,7 +26,7 @@ pub(crate) async fn keys(node: &Node, permissions: Permissions, request: &Reques
     let entities = node.stored_entities(&required(request, "type")?);
     let (prefix, after) = (parameter(request, "prefix")?.unwrap_or_default(), parameter(request, "after")?);
     let (mut all, mut keys) = (entities.keys_after(&prefix, after.as_deref()), Vec::new());
-    while let Some(key) = all.next().await.transpose().map_err(|failed| system_error(&failed))? {
+    while let Some(key) = all.next().await.transpose()? {
         if keys.len() == KEYS_MAX {
             return json(StatusCode::OK, &json!({ "keys": keys, "more": true }));
         }
@@ -56,12 +56,12 @@ pub(crate) async fn state(
             entities.delete(&key).await.map(|had_state| json!({ "deleted": key, "had_state": had_state }))
         }
         _ => {
-            let exported = entities.export(&key).await.map_err(|failed| system_error(&failed))?;
+            let exported = entities.export(&key).await?;
             let exported = exported.ok_or_else(|| error(StatusCode::NOT_FOUND, "the entity has no state"))?;
             return Ok(json_text(StatusCode::OK, exported));
         }
     };
-    json(StatusCode::OK, &done.map_err(|failed| system_error(&failed))?)
+    json(StatusCode::OK, &done?)
 }
 
 fn check(is_allowed: bool, verb: &str) -> Result<(), Answer> {
