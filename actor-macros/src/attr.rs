@@ -3,7 +3,7 @@
 use proc_macro2::{TokenStream, TokenTree};
 use quote::quote;
 use syn::{
-    Attribute, FnArg, Ident, LitStr, Meta, Path, Token,
+    Attribute, FnArg, Ident, LitStr, Meta, Path, Signature, Token,
     ext::IdentExt,
     parse::{ParseStream, Parser},
     punctuated::Punctuated,
@@ -47,8 +47,7 @@ pub(crate) fn actor_options(tokens: TokenStream, errors: &mut Errors) -> ActorOp
         } else if option == NAME {
             once(&mut options.name, option, name(option, input)?, errors);
         } else if option == REENTRANT {
-            flag(option, input)?;
-            once(&mut options.reentrant, option, option.span(), errors);
+            once(&mut options.reentrant, option, flag(option, input)?.span(), errors);
         } else {
             let known = "`system = Type`, `name = \"..\"`, `reentrant` and `crate = path`";
             return Err(unknown(option, DISTRIBUTED_ACTOR, known));
@@ -74,17 +73,14 @@ pub(crate) fn method_options(attribute: &Attribute, errors: &mut Errors) -> Meth
         if option == NAME {
             once(&mut options.name, option, name(option, input)?, errors);
         } else if option == COMPLETE {
-            flag(option, input)?;
-            once(&mut complete, option, option.clone(), errors);
+            once(&mut complete, option, flag(option, input)?, errors);
         } else if option == URGENT {
-            flag(option, input)?;
-            once(&mut urgent, option, option.clone(), errors);
+            once(&mut urgent, option, flag(option, input)?, errors);
         } else if option == WHEN {
             let ready = value(option, "the name of a method of the actor: `when = is_open`", input)?;
             once(&mut options.when, option, ready, errors);
         } else if option == RESULT {
-            flag(option, input)?;
-            once(&mut result, option, option.clone(), errors);
+            once(&mut result, option, flag(option, input)?, errors);
         } else if option == SPAWN {
             // Recorded before its value is checked: even with an error, this is a constructor and not a method.
             once(&mut spawn, option, (), errors);
@@ -123,12 +119,16 @@ pub(crate) fn take(attributes: &mut Vec<Attribute>, name: &str) -> Vec<Attribute
 }
 
 /// Removes the `#[ctx]` attributes from the inputs of a method. Returns one entry for each input.
-pub(crate) fn take_contexts<'a>(inputs: impl Iterator<Item = &'a mut FnArg>) -> Vec<Option<Attribute>> {
-    let context = |input: &mut FnArg| match input {
-        FnArg::Typed(input) => take(&mut input.attrs, CTX).pop(),
-        FnArg::Receiver(input) => take(&mut input.attrs, CTX).pop(),
-    };
-    inputs.map(context).collect()
+pub(crate) fn take_contexts(signature: &mut Signature) -> Vec<Option<Attribute>> {
+    of_inputs(signature).map(|attributes| take(attributes, CTX).pop()).collect()
+}
+
+/// Returns the attributes of each input of a method.
+pub(crate) fn of_inputs(signature: &mut Signature) -> impl Iterator<Item = &mut Vec<Attribute>> {
+    signature.inputs.iter_mut().map(|input| match input {
+        FnArg::Typed(input) => &mut input.attrs,
+        FnArg::Receiver(input) => &mut input.attrs,
+    })
 }
 
 /// Returns the combined predicate of all `#[cfg(..)]`, including those within `#[cfg_attr(..)]`.
@@ -251,11 +251,11 @@ fn name(option: &Ident, input: ParseStream<'_>) -> syn::Result<LitStr> {
     Ok(name)
 }
 
-fn flag(option: &Ident, input: ParseStream<'_>) -> syn::Result<()> {
+fn flag(option: &Ident, input: ParseStream<'_>) -> syn::Result<Ident> {
     if input.peek(Token![=]) || input.peek(syn::token::Paren) {
         return Err(syn::Error::new(option.span(), format!("`{option}` takes no value: write `{option}` alone")));
     }
-    Ok(())
+    Ok(option.clone())
 }
 
 fn once<T>(slot: &mut Option<T>, option: &Ident, value: T, errors: &mut Errors) {

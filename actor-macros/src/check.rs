@@ -10,7 +10,7 @@ use crate::{
     attr,
     diagnostics::Errors,
     model::{ActorOptions, Method, Receiver},
-    tokens::{is_named, mentions, peeled, plain_name},
+    tokens::{is_named, mentions, parameter_names, peeled, plain_name},
 };
 
 mod types;
@@ -173,12 +173,7 @@ pub(crate) fn constructor(signature: &Signature, contexts: &[Option<Attribute>],
 /// Rejects and removes the constructors of a generic impl. Constructors are found by name, and a name does not say what
 /// a generic parameter stands for.
 pub(crate) fn constructors_of(generics: &Generics, constructors: &mut Vec<Method>, errors: &mut Errors) {
-    let parameter = generics.params.iter().find_map(|parameter| match parameter {
-        GenericParam::Lifetime(_) => None,
-        GenericParam::Type(parameter) => Some(&parameter.ident),
-        GenericParam::Const(parameter) => Some(&parameter.ident),
-    });
-    if let Some(parameter) = parameter {
+    if let Some(parameter) = parameter_names(generics).first() {
         for constructor in constructors.drain(..) {
             let message =
                 format!("a constructor cannot be generic over `{parameter}`: put it into the impl of one type");

@@ -5,7 +5,7 @@
 
 use proc_macro2::TokenStream;
 use quote::quote;
-use syn::{Attribute, FnArg, ImplItem, Item, Meta, Signature, TraitItem, parse_quote};
+use syn::{Attribute, ImplItem, Item, Meta, Signature, TraitItem, parse_quote};
 
 use crate::attr;
 
@@ -40,20 +40,13 @@ fn functions(item: &mut Item) -> Vec<(&mut Vec<Attribute>, &mut Signature)> {
     functions
 }
 
-fn of_inputs(signature: &mut Signature) -> impl Iterator<Item = &mut Vec<Attribute>> {
-    signature.inputs.iter_mut().map(|input| match input {
-        FnArg::Typed(input) => &mut input.attrs,
-        FnArg::Receiver(input) => &mut input.attrs,
-    })
-}
-
 /// Returns a predicate that decides what a function is to this macro.
 fn open(attributes: &[Attribute], signature: &mut Signature) -> Option<TokenStream> {
     let first = |attributes: &[Attribute]| {
         let mut conditional = attributes.iter().filter_map(|attribute| attr::conditional(&attribute.meta));
         conditional.find(|(_, inner)| inner.iter().any(is_own)).map(|(predicate, _)| predicate)
     };
-    first(attributes).or_else(|| of_inputs(signature).find_map(|attributes| first(attributes)))
+    first(attributes).or_else(|| attr::of_inputs(signature).find_map(|attributes| first(attributes)))
 }
 
 /// Returns `true` for an attribute of this macro, also within `#[cfg_attr(..)]`.
@@ -89,7 +82,7 @@ impl Decision {
             let is_marked = |attributes: &[Attribute]| attributes.iter().any(|attribute| is_own(&attribute.meta));
             let was_marked = is_marked(attributes);
             self.attributes(attributes);
-            for of_input in of_inputs(signature) {
+            for of_input in attr::of_inputs(signature) {
                 self.attributes(of_input);
                 // The function is an ordinary one in this build, and its context an ordinary parameter.
                 if has_marks && was_marked && !is_marked(attributes) {

@@ -47,7 +47,7 @@ pub(crate) fn take(function: &mut ImplItemFn, errors: &mut Errors) -> Taken {
         let name = when.attribute();
         errors.at(distributed, format!("a method cannot be both `#[distributed]` and `#[{name}]`: remove one of them"));
     }
-    let contexts = attr::take_contexts(function.sig.inputs.iter_mut());
+    let contexts = attr::take_contexts(&mut function.sig);
     let hook = read(function, *when, &contexts, attribute, errors);
     if errors.count() > before { Taken::Wrong } else { hook.map_or(Taken::Wrong, Taken::Hook) }
 }

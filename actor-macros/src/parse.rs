@@ -115,7 +115,7 @@ pub(crate) fn implementation(
 ) -> Option<Implementation> {
     for item in &mut item.items {
         let ImplItem::Fn(function) = item else { continue };
-        attr::take_contexts(function.sig.inputs.iter_mut());
+        attr::take_contexts(&mut function.sig);
         for name in attr::OF_METHODS {
             for attribute in attr::take(&mut function.attrs, name) {
                 let message = match name {
@@ -149,7 +149,7 @@ fn method(
     errors: &mut Errors,
 ) -> Option<Method> {
     let marks = attr::take(attributes, attr::DISTRIBUTED);
-    let contexts = attr::take_contexts(signature.inputs.iter_mut());
+    let contexts = attr::take_contexts(signature);
     if marks.is_empty() && !of_protocol {
         for attribute in contexts.iter().flatten() {
             errors
@@ -202,7 +202,7 @@ fn reply(function: &mut ImplItemFn, errors: &mut Errors) -> Option<Method> {
     for other in attr::OF_METHODS.into_iter().flat_map(|name| attr::take(attrs, name)) {
         errors.at(other, "a method under `#[on_reply]` takes only the results of posts: write another method for this");
     }
-    let contexts = attr::take_contexts(sig.inputs.iter_mut());
+    let contexts = attr::take_contexts(sig);
     check::method(sig, &contexts, errors);
     if let ReturnType::Type(_, ty) = &sig.output {
         errors.at(ty, "a method under `#[on_reply]` returns nothing: remove the return type");

@@ -2,7 +2,9 @@
 
 use proc_macro2::{Delimiter, Group, Ident, Spacing, Span, TokenStream, TokenTree};
 use quote::{ToTokens, quote};
-use syn::{GenericArgument, PathArguments, PathSegment, Type, TypeGroup, TypeParen, ext::IdentExt};
+use syn::{
+    GenericArgument, GenericParam, Generics, PathArguments, PathSegment, Type, TypeGroup, TypeParen, ext::IdentExt,
+};
 
 /// Returns the name without `r#`.
 pub(crate) fn plain_name(ident: &Ident) -> String {
@@ -51,6 +53,16 @@ pub(crate) fn arguments_of<'a>(ty: &'a Type, name: &str) -> Vec<&'a Type> {
         _ => None,
     });
     types.collect()
+}
+
+/// Returns the names of the type and const parameters.
+pub(crate) fn parameter_names(generics: &Generics) -> Vec<Ident> {
+    let name = |parameter: &GenericParam| match parameter {
+        GenericParam::Type(parameter) => Some(parameter.ident.clone()),
+        GenericParam::Const(parameter) => Some(parameter.ident.clone()),
+        GenericParam::Lifetime(_) => None,
+    };
+    generics.params.iter().filter_map(name).collect()
 }
 
 /// Returns `tokens` with every span set to `at`, so that rustc points there.
@@ -140,8 +152,8 @@ impl Text {
                             self.out.push_str(", ");
                         }
                         ';' => self.out.push_str("; "),
-                        '\'' => self.lifetime(),
-                        sign @ ('+' | '=') => self.spaced(sign),
+                        '\'' if self.out.ends_with(char::is_alphanumeric) => self.out.push_str(" '"),
+                        sign @ ('+' | '=') => self.out.extend([' ', sign, ' ']),
                         '-' if punct.spacing() == Spacing::Joint => self.out.push_str(" -"),
                         '>' if self.out.ends_with(" -") => self.out.push_str("> "),
                         ':' if punct.spacing() == Spacing::Alone && !self.out.ends_with(':') => self.out.push_str(": "),
@@ -173,19 +185,6 @@ impl Text {
             self.out.push(' ');
         }
         self.out.push_str(word);
-    }
-
-    fn lifetime(&mut self) {
-        if self.out.ends_with(|c: char| c.is_alphanumeric()) {
-            self.out.push(' ');
-        }
-        self.out.push('\'');
-    }
-
-    fn spaced(&mut self, sign: char) {
-        self.out.push(' ');
-        self.out.push(sign);
-        self.out.push(' ');
     }
 
     fn ends_with_word(&self, word: &str) -> bool {

@@ -1,6 +1,6 @@
 //! What the expansions of all parts of one actor share.
 
-use proc_macro2::TokenStream;
+use proc_macro2::{Span, TokenStream};
 use quote::{ToTokens, quote, quote_spanned};
 use syn::{GenericParam, Generics, Ident, Type, WherePredicate, spanned::Spanned};
 
@@ -57,7 +57,7 @@ impl<'a> Common<'a> {
             proxy: tokens::ident(&format!("{name}Methods"), actor.ident.span()),
             codec: is_generic.then(|| tokens::ident(&format!("{name}Codec"), actor.ident.span())),
             bounded: generics.clone(),
-            parameters: names(&generics),
+            parameters: tokens::parameter_names(&generics),
             generics,
             of_codec,
             support,
@@ -126,6 +126,19 @@ impl Names {
     }
 }
 
+/// Declares the marker of a method. It is no unit struct: its name would be a pattern that matches it.
+pub(crate) fn declare_marker(method: &Method) -> TokenStream {
+    let (Method { visibility, condition, .. }, Names { marker, .. }) = (method, Names::of(method));
+    quote!(#[doc(hidden)] #condition #visibility enum #marker {})
+}
+
+/// Returns the type of the future that runs a function of the user. If that is not `Send`, rustc points at this type:
+/// from `first` to `last`.
+pub(crate) fn future(output: &TokenStream, first: Span, last: Span) -> TokenStream {
+    let bounds = quote_spanned!(first=> impl ::core::future::Future<Output = #output> + ::core::marker::Send +);
+    quote_spanned!(last=> #bounds '__call)
+}
+
 /// Allows the lints that should not apply to generated code.
 pub(crate) fn allow() -> TokenStream {
     quote! {
@@ -164,14 +177,4 @@ fn without_self(generics: &Generics, ty: &TokenStream) -> Generics {
         Ok(replaced)
     };
     parse().unwrap_or_else(|_| generics.clone())
-}
-
-/// Returns the names of the type and const parameters.
-fn names(generics: &Generics) -> Vec<Ident> {
-    let name = |parameter: &GenericParam| match parameter {
-        GenericParam::Type(parameter) => Some(parameter.ident.clone()),
-        GenericParam::Const(parameter) => Some(parameter.ident.clone()),
-        GenericParam::Lifetime(_) => None,
-    };
-    generics.params.iter().filter_map(name).collect()
 }

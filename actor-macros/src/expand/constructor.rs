@@ -2,18 +2,18 @@
 //! function that returns it as a `Spawn`.
 
 use proc_macro2::TokenStream;
-use quote::{quote, quote_spanned};
+use quote::quote;
 
 use super::{
     assertions,
-    common::{Common, Names},
+    common::{Common, Names, declare_marker, future},
     info, method, reply,
 };
 use crate::{model::Method, tokens};
 
 pub(crate) fn expand(common: &Common<'_>, constructor: &Method) -> TokenStream {
     let Common { support, ty, .. } = common;
-    let Method { visibility, condition, .. } = constructor;
+    let (condition, declaration) = (&constructor.condition, declare_marker(constructor));
     let Names { marker, info: info_name, is_result, .. } = Names::of(constructor);
     let info = info::expand(common, &quote!(0), constructor);
     let is_result_constant = assertions::expand(common, constructor);
@@ -24,10 +24,7 @@ pub(crate) fn expand(common: &Common<'_>, constructor: &Method) -> TokenStream {
     let registration = registration(common, constructor);
     let value = value(common, constructor);
     quote! {
-        #[doc(hidden)]
-        #condition
-        #visibility enum #marker {}
-
+        #declaration
         #info
         #is_result_constant
 
@@ -49,16 +46,14 @@ pub(crate) fn expand(common: &Common<'_>, constructor: &Method) -> TokenStream {
 fn construct(common: &Common<'_>, constructor: &Method, made: &TokenStream) -> TokenStream {
     let Common { support, ty, .. } = common;
     let user = constructor.ident.span();
-    let future = quote_spanned! {constructor.asynchronous.unwrap_or(user)=>
-        impl ::core::future::Future<Output = ::core::result::Result<#ty, Self::Error>> + ::core::marker::Send +
-    };
-    let end = quote_spanned!(user=> '__call);
+    let output = quote!(::core::result::Result<#ty, Self::Error>);
+    let future = future(&output, constructor.asynchronous.unwrap_or(user), user);
     let body = method::run(common, constructor, &quote!(#made::split));
     quote! {
         fn construct<'__call>(
             __context: &'__call #support::Context<#ty>,
             __arguments: Self::Args,
-        ) -> #future #end {
+        ) -> #future {
             #body
         }
     }

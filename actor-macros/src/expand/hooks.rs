@@ -1,9 +1,9 @@
 //! Expands hooks into items of the `DistributedActor` impl.
 
 use proc_macro2::TokenStream;
-use quote::{quote, quote_spanned};
+use quote::quote;
 
-use super::common::Common;
+use super::common::{Common, future};
 use crate::{
     model::{Hook, HookArgument, When},
     tokens,
@@ -36,61 +36,30 @@ fn item(common: &Common<'_>, hook: &Hook) -> TokenStream {
     let user = hook.ident.span();
     let call = call(common, hook);
     let call = if hook.asynchronous { quote!(#call.await) } else { call };
-    let context = quote!(__context: &'__call #support::Context<Self>);
-    let future = |output| {
-        quote_spanned! {user=>
-            impl ::core::future::Future<Output = #output> + ::core::marker::Send + '__call
-        }
-    };
-    match hook.when {
-        When::Start => {
-            let future = future(quote!(::core::result::Result<(), #support::ExitReason>));
-            let outcome = tokens::located(quote!(#support::StartOutcome::outcome), user);
-            quote! {
-                const HAS_ON_START: ::core::primitive::bool = true;
-                fn __on_start<'__call>(&'__call mut self, #context) -> #future {
-                    async move { #outcome(#call) }
-                }
-            }
-        }
+    let (name, flag, parameters) = match hook.when {
+        When::Start => (quote!(__on_start), Some(quote!(HAS_ON_START)), quote!()),
         When::Stop => {
-            let future = future(quote!(()));
-            quote! {
-                const HAS_ON_STOP: ::core::primitive::bool = true;
-                fn __on_stop<'__call>(
-                    &'__call mut self,
-                    #context,
-                    __reason: &'__call #support::ExitReason,
-                ) -> #future {
-                    async move { #call }
-                }
-            }
+            (quote!(__on_stop), Some(quote!(HAS_ON_STOP)), quote!(, __reason: &'__call #support::ExitReason,))
         }
         When::Terminated => {
-            let future = future(quote!(()));
-            quote! {
-                fn __on_terminated<'__call>(
-                    &'__call mut self,
-                    #context,
-                    __who: #support::IdOf<Self>,
-                    __how: #support::Terminated,
-                ) -> #future {
-                    async move { #call }
-                }
-            }
+            (quote!(__on_terminated), None, quote!(, __who: #support::IdOf<Self>, __how: #support::Terminated,))
         }
         When::Reminder => {
-            let future = future(quote!(()));
-            quote! {
-                const HAS_ON_REMINDER: ::core::primitive::bool = true;
-                fn __on_reminder<'__call>(
-                    &'__call mut self,
-                    #context,
-                    __name: &'__call ::core::primitive::str,
-                ) -> #future {
-                    async move { #call }
-                }
-            }
+            (quote!(__on_reminder), Some(quote!(HAS_ON_REMINDER)), quote!(, __name: &'__call ::core::primitive::str,))
+        }
+    };
+    let flag = flag.map(|flag| quote!(const #flag: ::core::primitive::bool = true;));
+    let (output, call) = if hook.when == When::Start {
+        let outcome = tokens::located(quote!(#support::StartOutcome::outcome), user);
+        (quote!(::core::result::Result<(), #support::ExitReason>), quote!(#outcome(#call)))
+    } else {
+        (quote!(()), call)
+    };
+    let future = future(&output, user, user);
+    quote! {
+        #flag
+        fn #name<'__call>(&'__call mut self, __context: &'__call #support::Context<Self> #parameters) -> #future {
+            async move { #call }
         }
     }
 }

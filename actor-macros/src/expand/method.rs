@@ -1,31 +1,20 @@
 //! Expands one method: its marker, and the code that runs it.
 
 use proc_macro2::TokenStream;
-use quote::{ToTokens, quote, quote_spanned};
+use quote::{ToTokens, quote};
 
 use super::{
     assertions,
-    common::{Common, Names},
+    common::{Common, Names, declare_marker, future},
     info, message, reply,
 };
 use crate::model::{Argument, Method, Receiver};
 
 pub(crate) fn expand(common: &Common<'_>, index: usize, method: &Method) -> TokenStream {
-    let Method { visibility, condition, .. } = method;
-    let Names { marker, .. } = Names::of(method);
     let info = info::expand(common, &info::position(common, index), method);
-    let is_result_constant = assertions::expand(common, method);
-    let implementation = implementation(common, method);
-    quote! {
-        // no unit struct: its name would be a pattern that matches it
-        #[doc(hidden)]
-        #condition
-        #visibility enum #marker {}
-
-        #info
-        #is_result_constant
-        #implementation
-    }
+    [declare_marker(method), info, assertions::expand(common, method), implementation(common, method)]
+        .into_iter()
+        .collect()
 }
 
 /// Generates the code that runs the method on `common.ty`.
@@ -139,17 +128,13 @@ fn header_of(
 ) -> TokenStream {
     let context = &common.context;
     let user = method.ident.span();
-    // If the future is not `Send`, rustc points at this type: from the user's `async` to the method's name.
-    let future = quote_spanned! {method.asynchronous.unwrap_or(user)=>
-        impl ::core::future::Future<Output = #output> + ::core::marker::Send +
-    };
-    let end = quote_spanned!(user=> '__call);
+    let future = future(output, method.asynchronous.unwrap_or(user), user);
     quote! {
         fn #name<'__call>(
             __actor: #actor,
             __context: &'__call #context,
             __arguments: Self::Args,
-        ) -> #future #end
+        ) -> #future
     }
 }
 

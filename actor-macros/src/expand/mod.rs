@@ -101,7 +101,7 @@ impl Strip {
         for name in attr::OF_METHODS {
             attr::take(attributes, name);
         }
-        attr::take_contexts(signature.inputs.iter_mut());
+        attr::take_contexts(signature);
     }
 }
 

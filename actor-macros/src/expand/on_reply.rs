@@ -5,7 +5,7 @@ use quote::{ToTokens, quote};
 
 use super::{
     assertions,
-    common::{Common, Names},
+    common::{Common, Names, declare_marker},
     info, method, reply,
 };
 use crate::{
@@ -23,11 +23,9 @@ pub(crate) fn expand(common: &Common<'_>, method: &Method) -> TokenStream {
     let types: Vec<_> = method.parameters().map(|parameter| common.spelled_out(&parameter.ty)).collect();
     let (reply, result, body) = (reply::reply(common, method), reply::declared(common, method), body(common, method));
     let function = tokens::ident(&format!("reply_{}", method.name()), method.ident.span());
+    let declaration = declare_marker(method);
     quote! {
-        #[doc(hidden)]
-        #condition
-        #visibility enum #marker {}
-
+        #declaration
         #info
         #checks
 
