@@ -66,24 +66,14 @@ impl<E, F> From<F> for CallError<E, F> {
 /// Lets `?` convert the error of a call to a system error, if the method has no error of its own.
 impl From<CallError> for SystemError {
     fn from(error: CallError) -> Self {
-        match error {
-            CallError::Actor(never) => match never {},
-            CallError::System(error) => error,
-        }
+        let CallError::System(error) = error;
+        error
     }
 }
 
 /// The error of a method that has no error of its own. It has no values.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, thiserror::Error)]
 pub enum Never {}
-
-impl Display for Never {
-    fn fmt(&self, _: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match *self {}
-    }
-}
-
-impl std::error::Error for Never {}
 
 /// Tells whether a failed call ran.
 ///
@@ -454,7 +444,8 @@ fn outcome_in_words(outcome: Outcome) -> &'static str {
 /// The connection to a node was lost while it was in use.
 ///
 #[doc = include_str!("examples/network_error.md")]
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
+#[error("the connection to node {node} was lost: {why}")]
 pub struct NetworkError {
     node: NodeId,
     why: Box<str>,
@@ -473,14 +464,6 @@ impl NetworkError {
         self.node
     }
 }
-
-impl Display for NetworkError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "the connection to node {} was lost: {}", self.node, self.why)
-    }
-}
-
-impl std::error::Error for NetworkError {}
 
 /// An alias of [`NetworkError`].
 pub type ConnectionLost = NetworkError;

@@ -45,12 +45,9 @@ impl FromStr for NodeId {
     type Err = ParseIdError;
 
     fn from_str(text: &str) -> Result<Self, ParseIdError> {
-        if text.len() != 32 || !text.bytes().all(|byte| byte.is_ascii_hexdigit()) {
-            return Err(ParseIdError { text: text.into(), expected: "32 hexadecimal digits" });
-        }
-        u128::from_str_radix(text, 16)
-            .map(Self::from_bits)
-            .map_err(|_| ParseIdError { text: text.into(), expected: "32 hexadecimal digits" })
+        let is_hexadecimal = text.len() == 32 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
+        let bits = u128::from_str_radix(text, 16).ok().filter(|_| is_hexadecimal);
+        bits.map(Self::from_bits).ok_or_else(|| ParseIdError { text: text.into(), expected: "32 hexadecimal digits" })
     }
 }
 

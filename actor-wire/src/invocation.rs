@@ -166,15 +166,10 @@ pub fn decode_arguments<Args: Arguments<D::Requirement>, D: InvocationDecoder>(
 ) -> Result<(Args, Option<Permit>), SystemError> {
     // The user's `Deserialize` runs here, on the system's own task. If it panics, the caller has sent bad arguments.
     let decoded = catch_panic(|| Args::take(&mut decoder).map_err(|error| decoder.failure(method, &error)));
-    match decoded {
-        Ok(Ok(args)) => Ok((args, decoder.into_permit())),
-        Ok(Err(error)) => Err(error),
-        // The panic message stays on this node, as for any panic.
-        Err(_) => {
-            let why = "a `Deserialize` impl panicked".into();
-            Err(SystemError::BadArguments { method: method.name().into(), why })
-        }
-    }
+    // The panic message stays on this node, as for any panic.
+    let why = "a `Deserialize` impl panicked";
+    let args = decoded.map_err(|_| SystemError::BadArguments { method: method.name().into(), why: why.into() })??;
+    Ok((args, decoder.into_permit()))
 }
 
 macro_rules! arguments {

@@ -56,7 +56,7 @@ pub use self::{
     error::system_error,
     future::{now_or_never, store_waker, wake},
     invocation::decode_arguments,
-    lock::lock,
+    lock::{lock, try_lock},
     method_info::{MethodParts, OF_PROTOCOLS, Registered, estimate_place},
     panics::{OnDrop, drop_safely},
     reply::{NotResult, Probe},

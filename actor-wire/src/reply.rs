@@ -79,17 +79,13 @@ impl<Q: Codec<T>, T: Send + 'static> Reply<Q> for As<T, false> {
     }
 
     fn join(result: Result<T, Never>) -> T {
-        match result {
-            Ok(value) => value,
-            Err(never) => match never {},
-        }
+        let Ok(value) = result;
+        value
     }
 
     fn answer<H: ResultHandler<Requirement = Q>>(result: Result<T, Never>, handler: H) {
-        match result {
-            Ok(value) => handler.on_return(&value),
-            Err(never) => match never {},
-        }
+        let Ok(value) = result;
+        handler.on_return(&value);
     }
 
     fn record_types<E: InvocationEncoder<Requirement = Q>>(encoder: &mut E) -> Result<(), E::Error> {

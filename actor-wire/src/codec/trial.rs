@@ -10,6 +10,7 @@ use std::{
 };
 
 use super::DecodeContext;
+use crate::OnDrop;
 
 thread_local! {
     static IS_RUNNING: Cell<bool> = const { Cell::new(false) };
@@ -33,15 +34,12 @@ pub enum Trial {}
 impl Trial {
     /// Runs `check` as a trial.
     pub fn run<R>(check: impl FnOnce() -> R) -> R {
-        /// Ends the trial, even if `check` panics.
-        struct End;
-        impl Drop for End {
-            fn drop(&mut self) {
-                IS_RUNNING.set(false);
-                let _ = MET.try_with(RefCell::take);
-            }
-        }
-        let _end = (!IS_RUNNING.replace(true)).then(|| End);
+        // Ends the trial, even if `check` panics.
+        let end = || {
+            IS_RUNNING.set(false);
+            let _ = MET.try_with(RefCell::take);
+        };
+        let _end = (!IS_RUNNING.replace(true)).then(|| OnDrop(end));
         check()
     }
 

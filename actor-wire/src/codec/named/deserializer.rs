@@ -7,7 +7,7 @@ use serde::de::{
 };
 
 use super::{
-    json_input::{ByteList, JsonInput, Kept, RAW_VALUE, Want},
+    json_input::{ByteList, JsonInput, Kept, RAW_VALUE, Want, integer},
     token::{Dialect, MARK, Token, tag, take_end},
 };
 use crate::codec::{
@@ -145,10 +145,7 @@ impl<'de> NamedReader<'de> {
     /// Reads a key that is a number or a bool. It may be text, as in JSON.
     fn numeric_key(&mut self) -> Result<Token<'de>, Fault> {
         Ok(match Token::read(&mut self.reader)? {
-            Token::Text(text) => (text.parse().map(Token::U64).ok())
-                .or_else(|| text.parse().map(Token::I64).ok())
-                .or_else(|| text.parse().map(Token::U128).ok())
-                .or_else(|| text.parse().map(Token::I128).ok())
+            Token::Text(text) => integer(text)
                 .or_else(|| text.parse().map(Token::F64).ok())
                 .or_else(|| text.parse().map(Token::Bool).ok())
                 .unwrap_or(Token::Text(text)),

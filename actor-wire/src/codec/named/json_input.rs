@@ -133,7 +133,7 @@ fn number(text: &str, want: Want) -> Result<Token<'static>, Fault> {
     token.ok_or_else(|| Fault::custom(format_args!("`{text}` is not a number in the range of its type")))
 }
 
-fn integer(text: &str) -> Option<Token<'static>> {
+pub(super) fn integer(text: &str) -> Option<Token<'static>> {
     (text.parse().map(Token::U64).ok())
         .or_else(|| text.parse().map(Token::I64).ok())
         .or_else(|| text.parse().map(Token::U128).ok())

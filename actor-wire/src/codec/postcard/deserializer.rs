@@ -60,7 +60,7 @@ pub(super) fn deserialize_many<T: DeserializeOwned>(
 
 /// Reads one value, with a budget of its own.
 #[inline(always)]
-fn read<'de, T: DeserializeOwned>(
+pub(super) fn read<'de, T: DeserializeOwned>(
     reader: &mut Reader<'de>,
     limits: &DecodeLimits,
     memory: Option<&'de dyn DecodeMemory>,
@@ -98,39 +98,37 @@ impl<'de> Deserializer<'de> {
     }
 
     #[inline]
-    fn string(&mut self) -> Result<&'de str, Fault> {
+    pub(in crate::codec) fn string(&mut self) -> Result<&'de str, Fault> {
         let string = self.reader.string()?;
         self.budget.charge(string.len())?;
         Ok(string)
     }
 
     #[inline]
-    fn byte_string(&mut self) -> Result<&'de [u8], Fault> {
+    pub(in crate::codec) fn byte_string(&mut self) -> Result<&'de [u8], Fault> {
         let bytes = self.reader.byte_string()?;
         self.budget.charge(bytes.len())?;
         Ok(bytes)
     }
 }
 
-/// Unsigned integers are varints.
-macro_rules! unsigned {
-    ($deserialize:ident, $visit:ident, $varint:ident) => {
+/// Values without parts. Each row has the method, the visitor's method, and how the value is read.
+macro_rules! scalars {
+    ($($deserialize:ident $visit:ident |$input:ident| $read:expr;)*) => {$(
         #[inline]
         fn $deserialize<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Fault> {
-            visitor.$visit(self.reader.$varint()?)
+            let $input = self;
+            visitor.$visit($read)
         }
-    };
+    )*};
 }
 
 /// Signed integers are varints in zigzag order: 0, -1, 1, -2, ...
 macro_rules! signed {
-    ($deserialize:ident, $visit:ident, $varint:ident) => {
-        #[inline]
-        fn $deserialize<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Fault> {
-            let zigzag = self.reader.$varint()?;
-            visitor.$visit((zigzag >> 1).cast_signed() ^ (zigzag & 1).cast_signed().wrapping_neg())
-        }
-    };
+    ($varint:expr) => {{
+        let zigzag = $varint;
+        (zigzag >> 1).cast_signed() ^ (zigzag & 1).cast_signed().wrapping_neg()
+    }};
 }
 
 impl<'de> de::Deserializer<'de> for &mut Deserializer<'de> {
@@ -141,59 +139,25 @@ impl<'de> de::Deserializer<'de> for &mut Deserializer<'de> {
         false
     }
 
-    unsigned!(deserialize_u8, visit_u8, byte);
-    unsigned!(deserialize_u16, visit_u16, varint_u16);
-    unsigned!(deserialize_u32, visit_u32, varint_u32);
-    unsigned!(deserialize_u64, visit_u64, varint_u64);
-    unsigned!(deserialize_u128, visit_u128, varint_u128);
-    signed!(deserialize_i16, visit_i16, varint_u16);
-    signed!(deserialize_i32, visit_i32, varint_u32);
-    signed!(deserialize_i64, visit_i64, varint_u64);
-    signed!(deserialize_i128, visit_i128, varint_u128);
-
-    #[inline]
-    fn deserialize_i8<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Fault> {
-        visitor.visit_i8(self.reader.byte()?.cast_signed())
-    }
-
-    #[inline]
-    fn deserialize_bool<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Fault> {
-        visitor.visit_bool(self.reader.flag(Fault::Bool)?)
-    }
-
-    #[inline]
-    fn deserialize_f32<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Fault> {
-        visitor.visit_f32(f32::from_le_bytes(self.reader.array()?))
-    }
-
-    #[inline]
-    fn deserialize_f64<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Fault> {
-        visitor.visit_f64(f64::from_le_bytes(self.reader.array()?))
-    }
-
-    #[inline]
-    fn deserialize_char<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Fault> {
-        visitor.visit_char(self.reader.character()?)
-    }
-
-    #[inline]
-    fn deserialize_str<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Fault> {
-        visitor.visit_borrowed_str(self.string()?)
-    }
-
-    #[inline]
-    fn deserialize_string<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Fault> {
-        visitor.visit_borrowed_str(self.string()?)
-    }
-
-    #[inline]
-    fn deserialize_bytes<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Fault> {
-        visitor.visit_borrowed_bytes(self.byte_string()?)
-    }
-
-    #[inline]
-    fn deserialize_byte_buf<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Fault> {
-        visitor.visit_borrowed_bytes(self.byte_string()?)
+    scalars! {
+        deserialize_bool visit_bool |input| input.reader.flag(Fault::Bool)?;
+        deserialize_u8 visit_u8 |input| input.reader.byte()?;
+        deserialize_u16 visit_u16 |input| input.reader.varint_u16()?;
+        deserialize_u32 visit_u32 |input| input.reader.varint_u32()?;
+        deserialize_u64 visit_u64 |input| input.reader.varint_u64()?;
+        deserialize_u128 visit_u128 |input| input.reader.varint_u128()?;
+        deserialize_i8 visit_i8 |input| input.reader.byte()?.cast_signed();
+        deserialize_i16 visit_i16 |input| signed!(input.reader.varint_u16()?);
+        deserialize_i32 visit_i32 |input| signed!(input.reader.varint_u32()?);
+        deserialize_i64 visit_i64 |input| signed!(input.reader.varint_u64()?);
+        deserialize_i128 visit_i128 |input| signed!(input.reader.varint_u128()?);
+        deserialize_f32 visit_f32 |input| f32::from_le_bytes(input.reader.array()?);
+        deserialize_f64 visit_f64 |input| f64::from_le_bytes(input.reader.array()?);
+        deserialize_char visit_char |input| input.reader.character()?;
+        deserialize_str visit_borrowed_str |input| input.string()?;
+        deserialize_string visit_borrowed_str |input| input.string()?;
+        deserialize_bytes visit_borrowed_bytes |input| input.byte_string()?;
+        deserialize_byte_buf visit_borrowed_bytes |input| input.byte_string()?;
     }
 
     #[inline]

@@ -2,7 +2,7 @@
 
 use serde::de::DeserializeOwned;
 
-use super::{Budget, DecodeLimits, Deserializer, Postcard, Reader, refusal};
+use super::{DecodeLimits, Postcard, Reader, deserializer::read, refusal};
 use crate::CodecError;
 
 /// A tree of supervisors takes four levels for each of its own.
@@ -25,13 +25,8 @@ impl Postcard {
     #[doc(hidden)]
     pub fn take_own<T: DeserializeOwned>(bytes: &[u8]) -> Result<(T, &[u8]), CodecError> {
         let limits = DecodeLimits { depth_max: DEPTH_MAX, ..DecodeLimits::default() };
-        let budget = Budget::new(&limits, None, bytes.len(), size_of::<T>());
-        let mut deserializer = Deserializer { reader: Reader::new(bytes), budget };
-        let value = T::deserialize(&mut deserializer);
-        let consumed = bytes.len().saturating_sub(deserializer.reader.left());
-        match value {
-            Ok(value) => Ok((value, bytes.get(consumed..).unwrap_or_default())),
-            Err(fault) => Err(refusal(&fault, consumed)),
-        }
+        let mut reader = Reader::new(bytes);
+        let value = read(&mut reader, &limits, None);
+        Ok((value.map_err(|fault| refusal(&fault, bytes.len().saturating_sub(reader.left())))?, reader.rest()))
     }
 }

@@ -143,12 +143,12 @@ impl<'a, const CHECKS: bool> Serializer<'a, CHECKS> {
     }
 }
 
-/// Unsigned integers are varints.
-macro_rules! unsigned {
-    ($($serialize:ident $integer:ident $kind:ident)*) => {$(
+/// Values without parts. Each row has the method, the type, its kind, and how the value is written.
+macro_rules! scalars {
+    ($($serialize:ident($value:ident: $ty:ty) $kind:ident $put:ident($written:expr);)*) => {$(
         #[inline]
-        fn $serialize(self, value: $integer) -> WrittenKind {
-            self.out.put_varint(value.into());
+        fn $serialize(self, $value: $ty) -> WrittenKind {
+            self.out.$put($written);
             Ok(kind::$kind)
         }
     )*};
@@ -175,7 +175,19 @@ impl<'a, const CHECKS: bool> ser::Serializer for Serializer<'a, CHECKS> {
     type SerializeStruct = FieldWriter<'a, CHECKS>;
     type SerializeStructVariant = FieldWriter<'a, CHECKS>;
 
-    unsigned!(serialize_u16 u16 U16 serialize_u32 u32 U32 serialize_u64 u64 U64);
+    scalars! {
+        serialize_bool(value: bool) BOOL put_u8(value.into());
+        serialize_u8(value: u8) U8 put_u8(value);
+        serialize_i8(value: i8) I8 put_u8(value.cast_unsigned());
+        serialize_u16(value: u16) U16 put_varint(value.into());
+        serialize_u32(value: u32) U32 put_varint(value.into());
+        serialize_u64(value: u64) U64 put_varint(value);
+        serialize_f32(value: f32) F32 put_slice(&value.to_le_bytes());
+        serialize_f64(value: f64) F64 put_slice(&value.to_le_bytes());
+        serialize_char(value: char) CHAR put_string(value.encode_utf8(&mut [0; 4]).as_bytes());
+        serialize_str(value: &str) TEXT put_string(value.as_bytes());
+        serialize_bytes(value: &[u8]) BYTES put_string(value);
+    }
     signed!(
         serialize_i16 i16 serialize_u16 I16
         serialize_i32 i32 serialize_u32 I32
@@ -188,24 +200,6 @@ impl<'a, const CHECKS: bool> ser::Serializer for Serializer<'a, CHECKS> {
         false
     }
 
-    #[inline]
-    fn serialize_bool(self, value: bool) -> WrittenKind {
-        self.out.put_u8(value.into());
-        Ok(kind::BOOL)
-    }
-
-    #[inline]
-    fn serialize_u8(self, value: u8) -> WrittenKind {
-        self.out.put_u8(value);
-        Ok(kind::U8)
-    }
-
-    #[inline]
-    fn serialize_i8(self, value: i8) -> WrittenKind {
-        self.out.put_u8(value.cast_unsigned());
-        Ok(kind::I8)
-    }
-
     fn serialize_u128(self, mut value: u128) -> WrittenKind {
         loop {
             match u64::try_from(value) {
@@ -214,36 +208,6 @@ impl<'a, const CHECKS: bool> ser::Serializer for Serializer<'a, CHECKS> {
             }
             value >>= 7;
         }
-    }
-
-    #[inline]
-    fn serialize_f32(self, value: f32) -> WrittenKind {
-        self.out.put_slice(&value.to_le_bytes());
-        Ok(kind::F32)
-    }
-
-    #[inline]
-    fn serialize_f64(self, value: f64) -> WrittenKind {
-        self.out.put_slice(&value.to_le_bytes());
-        Ok(kind::F64)
-    }
-
-    #[inline]
-    fn serialize_char(self, value: char) -> WrittenKind {
-        self.out.put_string(value.encode_utf8(&mut [0; 4]).as_bytes());
-        Ok(kind::CHAR)
-    }
-
-    #[inline]
-    fn serialize_str(self, value: &str) -> WrittenKind {
-        self.out.put_string(value.as_bytes());
-        Ok(kind::TEXT)
-    }
-
-    #[inline]
-    fn serialize_bytes(self, value: &[u8]) -> WrittenKind {
-        self.out.put_string(value);
-        Ok(kind::BYTES)
     }
 
     #[inline]

@@ -27,14 +27,10 @@ pub(in crate::codec) fn read<T: DeserializeOwned>(
     let mut reading = Reading { schema: written, input: Deserializer { reader: Reader::new(input), budget } };
     let value = read_place(&mut reading, 0, |place| T::deserialize(place));
     let consumed = input.len().saturating_sub(reading.input.reader.left());
-    match value {
-        Ok(value) => {
-            reading.input.budget.settle();
-            input.advance(consumed);
-            Ok(value)
-        }
-        Err(fault) => Err(refusal(&fault, consumed)),
-    }
+    let value = value.map_err(|fault| refusal(&fault, consumed))?;
+    reading.input.budget.settle();
+    input.advance(consumed);
+    Ok(value)
 }
 
 struct Reading<'a, 'de> {
@@ -155,20 +151,15 @@ impl<'de> Source<'de> for Reading<'_, 'de> {
         if self.value(at)?.1 != shape {
             return Err(unexpected("the peer sends no text here"));
         }
-        let string = self.input.reader.string()?;
-        self.input.budget.charge(string.len())?;
-        Ok(string)
+        self.input.string()
     }
 
     fn bytes(&mut self, at: u32) -> Result<&'de [u8], Fault> {
         match self.value(at)?.1 {
-            Shape::Bytes => {}
-            Shape::List(element) if *self.schema.shape(*element) == Shape::U8 => {}
-            _ => return Err(unexpected("the peer sends no byte string here")),
+            Shape::Bytes => self.input.byte_string(),
+            Shape::List(element) if *self.schema.shape(*element) == Shape::U8 => self.input.byte_string(),
+            _ => Err(unexpected("the peer sends no byte string here")),
         }
-        let bytes = self.input.reader.byte_string()?;
-        self.input.budget.charge(bytes.len())?;
-        Ok(bytes)
     }
 
     /// A variant that stands for all unknown ones has no content, whatever the peer sends.
