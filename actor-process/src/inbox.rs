@@ -2,11 +2,13 @@
 
 use std::{
     sync::{
-        Mutex, MutexGuard,
+        Mutex,
         atomic::{AtomicUsize, Ordering::Relaxed},
     },
     task::{Poll, Waker},
 };
+
+use actor_wire::{lock, wake};
 
 use crate::letter::Letter;
 
@@ -48,7 +50,7 @@ impl Inbox {
     }
 
     pub(crate) fn deliver(&self, letter: Letter) -> Delivered {
-        let mut arrived = self.lock();
+        let mut arrived = lock(&self.arrived);
         if arrived.is_closed {
             return Delivered::Refused(letter);
         }
@@ -59,9 +61,7 @@ impl Inbox {
         arrived.letters.push(letter);
         let receiver = arrived.receiver.take();
         drop(arrived);
-        if let Some(receiver) = receiver {
-            receiver.wake();
-        }
+        wake(receiver);
         if self.has_room() { Delivered::HasRoom } else { Delivered::Full }
     }
 
@@ -70,7 +70,7 @@ impl Inbox {
     pub(crate) fn collect(&self, letters: &mut Vec<Letter>, receiver: Option<&Waker>) -> bool {
         // Dropped after the lock.
         let _replaced;
-        let mut arrived = self.lock();
+        let mut arrived = lock(&self.arrived);
         if arrived.letters.is_empty() {
             if let Some(receiver) = receiver
                 && !arrived.receiver.as_ref().is_some_and(|known| known.will_wake(receiver))
@@ -89,10 +89,8 @@ impl Inbox {
         let was_full = self.held.fetch_sub(1, Relaxed) >= self.held_max;
         let was_too_long = length > 0 && self.length.fetch_sub(length, Relaxed) >= LENGTH_MAX;
         if was_full || was_too_long {
-            let sender = self.lock().sender.take();
-            if let Some(sender) = sender {
-                sender.wake();
-            }
+            let sender = lock(&self.arrived).sender.take();
+            wake(sender);
         }
     }
 
@@ -100,7 +98,7 @@ impl Inbox {
     pub(crate) fn poll_room(&self, sender: &Waker) -> Poll<()> {
         // Dropped after the lock.
         let _replaced;
-        let mut arrived = self.lock();
+        let mut arrived = lock(&self.arrived);
         // Checked under the lock: a message that is taken later finds the waker.
         if arrived.is_closed || self.has_room() {
             return Poll::Ready(());
@@ -112,22 +110,16 @@ impl Inbox {
     /// Refuses further messages, and returns those that nothing has taken.
     pub(crate) fn close(&self) -> Vec<Letter> {
         let (letters, sender) = {
-            let mut arrived = self.lock();
+            let mut arrived = lock(&self.arrived);
             arrived.is_closed = true;
             (std::mem::take(&mut arrived.letters), arrived.sender.take())
         };
-        if let Some(sender) = sender {
-            sender.wake();
-        }
+        wake(sender);
         letters
     }
 
     pub(crate) fn has_room(&self) -> bool {
         self.held.load(Relaxed) < self.held_max && self.length.load(Relaxed) < LENGTH_MAX
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Arrived> {
-        actor_wire::lock(&self.arrived)
     }
 }
 

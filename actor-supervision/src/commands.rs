@@ -52,7 +52,7 @@ impl<S: SpawnSystem> Engine<S> {
             return Err(ChildError::TooMany { limit: factory.children_max as u64 });
         }
         let spec = factory.spec.clone();
-        let mut driver = factory.make(&self.system, arguments)?;
+        let mut driver = (factory.make)(&self.system, arguments)?;
         if let Some(dispatcher) = &self.dispatcher {
             driver.bind(dispatcher);
         }

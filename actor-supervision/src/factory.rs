@@ -22,12 +22,6 @@ pub(crate) enum Arguments {
     Sent(Bytes),
 }
 
-impl<S: ActorSystem> Factory<S> {
-    pub(crate) fn make(&self, system: &S, arguments: Arguments) -> Result<Box<dyn ChildDriver<S>>, ChildError> {
-        (self.make)(system, arguments)
-    }
-}
-
 impl<S> Clone for Factory<S> {
     fn clone(&self) -> Self {
         Self { make: self.make.clone(), spec: self.spec.clone(), children_max: self.children_max }

@@ -2,10 +2,11 @@
 
 use std::{
     collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard, OnceLock, Weak},
+    sync::{Arc, Mutex, OnceLock, Weak},
 };
 
 use actor_core::{ChildReport, SupervisorReport};
+use actor_wire::lock;
 
 use crate::{child_driver::NestedSupervisor, child_entry::Key};
 
@@ -30,7 +31,7 @@ impl Shown {
 
     /// Updates the report on a child. `below` is set for a supervisor.
     pub(crate) fn update(&self, key: Key, report: impl FnOnce() -> (ChildReport, Option<Arc<dyn NestedSupervisor>>)) {
-        let mut children = self.lock();
+        let mut children = lock(&self.children);
         if children.len() < SHOWN_MAX || children.contains_key(&key) {
             let (report, below) = report();
             children.insert(key, (report, below.as_ref().map(Arc::downgrade)));
@@ -38,20 +39,16 @@ impl Shown {
     }
 
     pub(crate) fn remove(&self, key: Key) {
-        self.lock().remove(&key);
+        lock(&self.children).remove(&key);
     }
 
     pub(crate) fn describe(&self) -> SupervisorReport {
-        let children: Vec<_> = self.lock().values().cloned().collect();
+        let children: Vec<_> = lock(&self.children).values().cloned().collect();
         let (id, strategy) = self.about.get().cloned().unwrap_or_default();
         let children = children.into_iter().map(|(child, below)| {
             let supervisor = below.and_then(|below| below.upgrade()).map(|below| below.describe());
             ChildReport { supervisor, ..child }
         });
         SupervisorReport { id, strategy, children: children.collect() }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Children> {
-        actor_wire::lock(&self.children)
     }
 }

@@ -5,7 +5,7 @@ use std::{
     fmt,
     future::poll_fn,
     pin::Pin,
-    sync::{Arc, Mutex, MutexGuard},
+    sync::{Arc, Mutex},
     task::{Context as TaskContext, Poll},
 };
 
@@ -61,7 +61,7 @@ impl<A: ?Sized + Callable> Group<A> {
         }
         // Dropped after the lock is released: it may hold the last reference to an actor.
         let _living;
-        let mut members = self.lock();
+        let mut members = lock(&self.0);
         if members.actors.len() >= members.search_at.min(MEMBERS_MAX) {
             _living = members.forget_ended();
         }
@@ -81,7 +81,7 @@ impl<A: ?Sized + Callable> Group<A> {
     pub fn leave(&self, actor: &ActorRef<A>) -> bool {
         // Dropped after the lock is released.
         let _left;
-        let mut members = self.lock();
+        let mut members = lock(&self.0);
         match members.actors.get_mut(actor.id()) {
             Some(member) if member.count > 1 => {
                 member.count -= 1;
@@ -117,11 +117,7 @@ impl<A: ?Sized + Callable> Group<A> {
     }
 
     fn each(&self) -> Vec<(ActorRef<A>, usize)> {
-        self.lock().forget_ended()
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Members<A>> {
-        lock(&self.0)
+        lock(&self.0).forget_ended()
     }
 }
 
@@ -163,7 +159,7 @@ impl<A: ?Sized + Callable> Clone for Group<A> {
 
 impl<A: ?Sized + Callable> fmt::Debug for Group<A> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_set().entries(self.lock().actors.keys()).finish()
+        f.debug_set().entries(lock(&self.0).actors.keys()).finish()
     }
 }
 

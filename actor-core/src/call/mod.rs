@@ -221,6 +221,25 @@ impl CallOptions {
         self.open(system)
     }
 
+    /// Opens a call to another node, and its span. Not inlined, so that it is compiled once for all methods.
+    #[inline(never)]
+    fn open_remote<S: ActorSystem>(
+        &mut self,
+        system: &S,
+        actor: &S::ActorId,
+        method: &'static MethodInfo,
+        may_move_here: bool,
+    ) -> Result<(Opened, Option<Span>), SystemError> {
+        self.allow_for_streams(system, method);
+        let span = self.span(system.settings(), method, actor);
+        let opened = self.open(system)?;
+        if may_move_here {
+            // A stream cannot be sent twice.
+            self.extras.get_or_insert_default().retry_until = opened.deadline.filter(|_| !method.takes_stream());
+        }
+        Ok((opened, span))
+    }
+
     /// A method that takes a stream runs for as long as the stream does, so the default timeout is not for it.
     #[inline]
     fn allow_for_streams(&mut self, system: &impl ActorSystem, method: &MethodInfo) {
@@ -439,11 +458,9 @@ impl<'a, M: Method<A>, A: ?Sized + Callable> Call<'a, M, A> {
     }
 
     fn remote(&mut self, cx: &mut TaskContext<'_>) -> Poll<CallResult<M, A>> {
-        self.options.allow_for_streams(self.target.system(), M::INFO);
-        let span = self.options.span(self.target.system().settings(), M::INFO, self.target.id());
-        let system = self.target.system();
+        let (system, id) = (self.target.system(), self.target.id());
         let Some(args) = &self.args else { return Poll::Pending };
-        let opened = match self.options.open(system) {
+        let (opened, span) = match self.options.open_remote(system, id, M::INFO, self.target.may_move_here()) {
             Ok(opened) => opened,
             Err(error) => return failed::<M, A>(self.target, error),
         };
@@ -451,13 +468,7 @@ impl<'a, M: Method<A>, A: ?Sized + Callable> Call<'a, M, A> {
             Ok(encoder) => encoder,
             Err(error) => return Poll::Ready(Err(CallError::System(error))),
         };
-        // A stream cannot be sent twice.
-        if self.target.may_move_here() {
-            self.options.extras.get_or_insert_default().retry_until =
-                opened.deadline.filter(|_| !M::INFO.takes_stream());
-        }
         let call = RemoteCall::of(opened, types_of::<A, M>());
-        let id = self.target.id();
         let replying = system.remote_call::<M::Reply>(id, M::INFO, encoder, call);
         let replying: BoxFuture<'a, _> = if const { M::INFO.is_of_protocol() } {
             Box::pin(async move { replying.await.map_err(|error| of_protocol::<M, A>(id, error)) })

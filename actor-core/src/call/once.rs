@@ -262,7 +262,7 @@ impl OnceReply {
     pub(crate) fn to_posted(&self) -> Option<(Bytes, MethodTypes)> {
         let lost = |error| [&[LOST], failure_in_words(&error).as_bytes()].concat().into();
         let result = self.result().filter(|_| self.wants_result)?.unwrap_or_else(lost);
-        Some((result, self.lock().types?))
+        Some((result, lock(&self.state).types?))
     }
 
     /// Splits the result of a post like [`split`](Self::split), or says why there is none.
@@ -274,7 +274,7 @@ impl OnceReply {
     }
 
     pub(crate) fn set_types(&self, types: MethodTypes) {
-        self.lock().types = Some(types);
+        lock(&self.state).types = Some(types);
     }
 
     /// Records the method's value, or its own error.
@@ -303,7 +303,7 @@ impl OnceReply {
 
     /// Records that the method has returned, but its result is lost. Its changes are saved, so it must not run again.
     pub(crate) fn record_failure(&self, error: SystemError) {
-        let is_stored = self.lock().is_held;
+        let is_stored = lock(&self.state).is_held;
         self.set_result(Err(if is_stored && is_transient(&error) {
             SystemError::Opaque { text: failure_in_words(&error).into() }
         } else {
@@ -316,7 +316,7 @@ impl OnceReply {
     }
 
     fn result(&self) -> Option<Result<Bytes, SystemError>> {
-        self.lock().result.clone()
+        lock(&self.state).result.clone()
     }
 
     /// Returns the result as it is stored: behind a hash of the structure in which it is written.
@@ -350,12 +350,12 @@ impl OnceReply {
     }
 
     fn structure(&self, context: &DecodeContext) -> [u8; 8] {
-        let types = self.lock().types;
+        let types = lock(&self.state).types;
         types.map_or(0, |types| types.structure_of_results(context)).to_le_bytes()
     }
 
     fn set_result(&self, result: Result<Bytes, SystemError>) {
-        let mut state = self.lock();
+        let mut state = lock(&self.state);
         state.result = Some(result);
         if !state.is_held {
             self.deliver(state);
@@ -364,7 +364,7 @@ impl OnceReply {
 
     /// Gives up waiting. A method that has not begun does not run.
     pub(crate) fn abandon(&self) -> Outcome {
-        let mut state = self.lock();
+        let mut state = lock(&self.state);
         drop(state.deliver.take());
         if state.has_begun { Outcome::Unknown } else { Outcome::NotExecuted }
     }
@@ -375,10 +375,6 @@ impl OnceReply {
         if let (Some(result), Some(deliver)) = (result, deliver) {
             deliver(result);
         }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, OnceState> {
-        lock(&self.state)
     }
 }
 
@@ -392,24 +388,24 @@ fn failure_in_words(error: &SystemError) -> String {
 
 impl ReplyReceiver for OnceReply {
     fn begin(&self) -> bool {
-        let mut state = self.lock();
+        let mut state = lock(&self.state);
         state.has_begun = true;
         state.deliver.is_some()
     }
 
     fn fail(&self, error: SystemError) {
-        let deliver = self.lock().deliver.take();
+        let deliver = lock(&self.state).deliver.take();
         if let Some(deliver) = deliver {
             deliver(Err(error));
         }
     }
 
     fn hold(&self) {
-        self.lock().is_held = true;
+        lock(&self.state).is_held = true;
     }
 
     fn release(&self) {
-        self.deliver(self.lock());
+        self.deliver(lock(&self.state));
     }
 }
 

@@ -164,18 +164,7 @@ pub(crate) struct Unsent(pub(crate) Mutex<Option<Box<dyn Any + Send>>>);
 impl CallParts {
     pub(crate) fn of_call(answer: Arc<dyn ReplyReceiver>, opened: Opened) -> Box<Self> {
         let Opened { deadline, timeout, parent, trace } = opened;
-        Box::new(Self {
-            answer: Some(answer),
-            parent,
-            trace,
-            deadline,
-            timeout,
-            cancel: None,
-            once: None,
-            redirects: 0,
-            purpose: Purpose::Work,
-            unsent: None,
-        })
+        Box::new(Self { answer: Some(answer), parent, trace, deadline, timeout, ..Self::default() })
     }
 
     /// Returns the parts of a one-way message, if there are any.

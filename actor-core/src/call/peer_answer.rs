@@ -1,6 +1,6 @@
 //! The answer to a call from another node.
 
-use std::sync::{Mutex, MutexGuard};
+use std::sync::Mutex;
 
 use actor_wire::lock;
 
@@ -22,7 +22,7 @@ impl<H> PeerAnswer<H> {
     }
 
     pub(crate) fn answer(&self, answer: impl FnOnce(H) + Send + 'static) {
-        let mut answering = self.lock();
+        let mut answering = lock(&self.0);
         match answering.take() {
             Some(Answering::Now(handler)) => {
                 drop(answering);
@@ -36,11 +36,7 @@ impl<H> PeerAnswer<H> {
     }
 
     fn take(&self) -> Option<Answering<H>> {
-        self.lock().take()
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Option<Answering<H>>> {
-        lock(&self.0)
+        lock(&self.0).take()
     }
 }
 
@@ -57,7 +53,7 @@ impl<H: ResultHandler> ReplyReceiver for PeerAnswer<H> {
     }
 
     fn is_one_way(&self) -> bool {
-        matches!(&*self.lock(), Some(Answering::Now(handler)) if handler.is_one_way())
+        matches!(&*lock(&self.0), Some(Answering::Now(handler)) if handler.is_one_way())
     }
 
     fn forwarded(&self) {
@@ -67,7 +63,7 @@ impl<H: ResultHandler> ReplyReceiver for PeerAnswer<H> {
     }
 
     fn hold(&self) {
-        let mut answering = self.lock();
+        let mut answering = lock(&self.0);
         *answering = match answering.take() {
             Some(Answering::Now(handler)) => Some(Answering::Later(handler, None)),
             other => other,
@@ -75,7 +71,7 @@ impl<H: ResultHandler> ReplyReceiver for PeerAnswer<H> {
     }
 
     fn release(&self) {
-        let mut answering = self.lock();
+        let mut answering = lock(&self.0);
         match answering.take() {
             Some(Answering::Later(handler, Some(answer))) => {
                 drop(answering);

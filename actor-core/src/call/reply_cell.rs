@@ -6,7 +6,7 @@ use actor_wire::{store_waker, wake};
 
 use crate::{
     CallError, SystemError,
-    cell::sync::{Mutex, MutexGuard, lock},
+    cell::sync::{Mutex, lock},
 };
 
 /// The receiver of a job's result.
@@ -62,7 +62,7 @@ impl<V, E, F> ReplyCell<V, E, F> {
     /// Stores the result. Only the first one counts.
     pub(crate) fn fill(&self, result: Result<V, CallError<E, F>>) {
         let waker = {
-            let mut state = self.lock();
+            let mut state = lock(&self.state);
             match &mut *state {
                 ReplyState::Queued(waker) | ReplyState::Running(waker) => {
                     let waker = waker.take();
@@ -89,7 +89,7 @@ impl<V, E, F> ReplyCell<V, E, F> {
 
     /// Returns the result as soon as it is there.
     pub(crate) fn poll(&self, waker: &Waker) -> Poll<Result<V, CallError<E, F>>> {
-        let mut state = self.lock();
+        let mut state = lock(&self.state);
         match std::mem::replace(&mut *state, ReplyState::Taken) {
             ReplyState::Done(result) => Poll::Ready(result),
             mut waiting => {
@@ -106,7 +106,7 @@ impl<V, E, F> ReplyCell<V, E, F> {
 
     /// Gives up waiting for the result. If it may still come, `late` returns the function that counts it.
     pub(crate) fn abandon(&self, late: &dyn Fn() -> Option<Box<dyn FnOnce() + Send>>) -> Waited<V, E, F> {
-        let mut state = self.lock();
+        let mut state = lock(&self.state);
         match std::mem::replace(&mut *state, ReplyState::Taken) {
             ReplyState::Queued(_) => Waited::NeverBegan,
             ReplyState::Done(result) => Waited::Done(result),
@@ -123,21 +123,17 @@ impl<V, E, F> ReplyCell<V, E, F> {
 
     /// Goes back to the state before `hold`, and returns the result that was kept back.
     fn end_hold(&self) -> Option<Result<V, CallError<E, F>>> {
-        let mut state = self.lock();
+        let mut state = lock(&self.state);
         let ReplyState::Held(waker, held) = &mut *state else { return None };
         let (waker, held) = (waker.take(), held.take());
         *state = ReplyState::Running(waker);
         held
     }
-
-    fn lock(&self) -> MutexGuard<'_, ReplyState<V, E, F>> {
-        lock(&self.state)
-    }
 }
 
 impl<V: Send, E: Send, F: From<SystemError> + Send> ReplyReceiver for ReplyCell<V, E, F> {
     fn begin(&self) -> bool {
-        let mut state = self.lock();
+        let mut state = lock(&self.state);
         match &mut *state {
             ReplyState::Queued(waker) => {
                 *state = ReplyState::Running(waker.take());
@@ -153,7 +149,7 @@ impl<V: Send, E: Send, F: From<SystemError> + Send> ReplyReceiver for ReplyCell<
     }
 
     fn hold(&self) {
-        let mut state = self.lock();
+        let mut state = lock(&self.state);
         if let ReplyState::Running(waker) = &mut *state {
             *state = ReplyState::Held(waker.take(), None);
         }

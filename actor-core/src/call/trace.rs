@@ -1,6 +1,6 @@
 //! The W3C trace context that is sent with each call.
 
-use std::{fmt, str::FromStr, sync::Arc};
+use std::{fmt, str::FromStr};
 
 use tracing::{Span, level_filters::LevelFilter};
 
@@ -174,34 +174,6 @@ pub trait TracePropagator: Send + Sync + 'static {
     fn set_parent_and_state(&self, span: &Span, parent: TraceParent, state: &str) {
         let _ = state;
         self.set_parent(span, parent);
-    }
-}
-
-/// A propagator among the settings of a system.
-#[derive(Clone)]
-pub(crate) struct Propagator(Arc<dyn TracePropagator>);
-
-impl Propagator {
-    pub(crate) fn new(propagator: impl TracePropagator) -> Self {
-        Self(Arc::new(propagator))
-    }
-
-    pub(crate) fn get(&self) -> &dyn TracePropagator {
-        &*self.0
-    }
-}
-
-impl PartialEq for Propagator {
-    fn eq(&self, other: &Self) -> bool {
-        Arc::ptr_eq(&self.0, &other.0)
-    }
-}
-
-impl Eq for Propagator {}
-
-impl fmt::Debug for Propagator {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Propagator")
     }
 }
 

@@ -358,11 +358,9 @@ impl<A: DistributedActor> ActorCell<A> {
                 self.decided(job, decided, full)
             }
             Overflow::Transform(transform) => {
-                let (method, mut decided) = (job.method(), None);
-                let mut job = job.into_job();
-                job.work.with_arguments(&mut |arguments| {
-                    decided = catch_panic(|| transform(&mut Overflowed { method, arguments })).ok();
-                });
+                let (method, mut job) = (job.method(), job.into_job());
+                let decided =
+                    catch_panic(|| transform(&mut Overflowed { method, arguments: job.work.arguments() })).ok();
                 self.decided(job.into(), decided, full)
             }
         }

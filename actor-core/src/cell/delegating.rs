@@ -14,7 +14,7 @@ use crate::{
         surroundings::{Surroundings, within},
     },
     catch_panic,
-    system::{Change, Work, method::ReceiverOf},
+    system::{Work, method::ReceiverOf},
 };
 
 /// The work of a method that delegates its reply.
@@ -65,8 +65,8 @@ impl<M: Method<A>, A: ?Sized + Callable> Work<A> for Delegating<M, M::Args, Rece
         })
     }
 
-    fn with_arguments(&mut self, change: Change<'_>) {
-        change(self.parts.as_mut().map(|(args, _)| args as _));
+    fn arguments(&mut self) -> Option<&mut dyn Any> {
+        self.parts.as_mut().map(|(args, _)| args as _)
     }
 
     fn take_arguments(&mut self) -> Option<Box<dyn Any + Send>> {

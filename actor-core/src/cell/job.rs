@@ -12,7 +12,7 @@ use crate::{
         reply_cell::ReplyReceiver,
         result_to::Receiver,
     },
-    system::{self, Change, Envelope, Job, JobKind, Message, Open, Refused, Work, method::ReceiverOf},
+    system::{self, Envelope, Job, JobKind, Message, Open, Refused, Work, method::ReceiverOf},
 };
 
 impl<A: ?Sized + Callable> Envelope<A> {
@@ -253,8 +253,8 @@ impl<M: Method<A>, A: ?Sized + Callable> Work<A> for Invocation<M, M::Args, Rece
         Box::pin(std::future::ready(()))
     }
 
-    fn with_arguments(&mut self, change: Change<'_>) {
-        change(self.parts.as_mut().filter(|_| !M::INTERLEAVES).map(|(args, _)| args as _));
+    fn arguments(&mut self) -> Option<&mut dyn Any> {
+        self.parts.as_mut().filter(|_| !M::INTERLEAVES).map(|(args, _)| args as _)
     }
 
     fn take_arguments(&mut self) -> Option<Box<dyn Any + Send>> {
@@ -317,8 +317,8 @@ impl<A: DistributedActor, P: ?Sized + Protocol<A>> Work<A> for Through<P> {
         self.0.work.begin(P::of(actor), context)
     }
 
-    fn with_arguments(&mut self, change: Change<'_>) {
-        self.0.work.with_arguments(change);
+    fn arguments(&mut self) -> Option<&mut dyn Any> {
+        self.0.work.arguments()
     }
 
     fn take_arguments(&mut self) -> Option<Box<dyn Any + Send>> {

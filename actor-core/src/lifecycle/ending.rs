@@ -1,7 +1,7 @@
 //! The end of an actor, and the tasks that wait for it.
 
 use std::{
-    sync::{Arc, Mutex, MutexGuard},
+    sync::{Arc, Mutex},
     task::{Context as TaskContext, Poll, Waker},
 };
 
@@ -26,7 +26,7 @@ impl Ending {
     /// Records the end and wakes the waiting tasks. Only the first call counts.
     pub(crate) fn set(&self, how: Terminated) {
         let waiting = {
-            let mut state = self.lock();
+            let mut state = lock(&self.state);
             if state.how.is_some() {
                 return;
             }
@@ -36,10 +36,6 @@ impl Ending {
         for (_, waker) in waiting {
             waker.wake();
         }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, EndingState> {
-        lock(&self.state)
     }
 }
 
@@ -60,7 +56,7 @@ impl Ended {
     }
 
     pub(crate) fn poll(&mut self, cx: &mut TaskContext<'_>) -> Poll<Terminated> {
-        let mut state = self.of.ending().lock();
+        let mut state = lock(&self.of.ending().state);
         if let Some(how) = &state.how {
             return Poll::Ready(how.clone());
         }
@@ -81,7 +77,7 @@ impl Ended {
 impl Drop for Ended {
     fn drop(&mut self) {
         if let Some(waiter) = self.waiter {
-            self.of.ending().lock().waiting.retain(|(known, _)| *known != waiter);
+            lock(&self.of.ending().state).waiting.retain(|(known, _)| *known != waiter);
         }
     }
 }

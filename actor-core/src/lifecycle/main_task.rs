@@ -4,7 +4,7 @@ use std::{
     mem,
     pin::Pin,
     sync::{
-        Arc, Mutex, MutexGuard,
+        Arc, Mutex,
         atomic::{AtomicBool, AtomicU8, Ordering},
     },
     task::{Context, Poll, Wake, Waker},
@@ -72,7 +72,7 @@ impl<S: ActorSystem> MainTask<S> {
             is_short: AtomicBool::new(false),
             work: Mutex::new(work),
         });
-        shared.lock().waker = shared.clone().into();
+        lock(&shared.work).waker = shared.clone().into();
         Self(shared)
     }
 }
@@ -83,7 +83,7 @@ impl<S: ActorSystem> Future for MainTask<S> {
     fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
         let shared = &self.0;
         let _replaced = {
-            let mut work = shared.lock();
+            let mut work = lock(&shared.work);
             if work.future.is_none() {
                 return Poll::Ready(());
             }
@@ -110,7 +110,7 @@ impl<S: ActorSystem> SharedTask<S> {
             return Poll::Pending;
         }
         let polled = {
-            let mut work = self.lock();
+            let mut work = lock(&self.work);
             let MainWork { future, waker, polls, .. } = &mut *work;
             let Some(future) = future else { return Poll::Ready(()) };
             *polls = polls.wrapping_add(1);
@@ -144,20 +144,16 @@ impl<S: ActorSystem> SharedTask<S> {
     }
 
     fn wake_task(&self) {
-        let task = self.lock().task.clone();
+        let task = lock(&self.work).task.clone();
         task.wake();
     }
 
     fn end(&self) {
         let ended = {
-            let mut work = self.lock();
+            let mut work = lock(&self.work);
             (work.future.take(), mem::replace(&mut work.waker, Waker::noop().clone()))
         };
         drop(ended);
-    }
-
-    fn lock(&self) -> MutexGuard<'_, MainWork> {
-        lock(&self.work)
     }
 }
 

@@ -12,12 +12,12 @@ use std::{
     io,
     mem::ManuallyDrop,
     pin::Pin,
-    sync::{Arc, Mutex, MutexGuard, TryLockError},
+    sync::{Arc, Mutex, MutexGuard},
     task::{Context as TaskContext, Poll, Waker},
     thread,
 };
 
-use actor_wire::{OnDrop, lock, now, wake};
+use actor_wire::{OnDrop, lock, now, try_lock, wake};
 use tokio::{
     runtime::Handle,
     task::{AbortHandle, coop::has_budget_remaining},
@@ -96,7 +96,7 @@ impl Dispatcher {
         let shared = Arc::<DispatcherState>::default();
         // Created before the thread runs: dropping the strand has to find this flag set.
         let strand = Strand::new(shared.clone(), false);
-        shared.lock().is_driven = true;
+        lock(&shared.inbox).is_driven = true;
         let driver = runtime.clone();
         thread::Builder::new().name(name).spawn(move || {
             begin();
@@ -163,7 +163,7 @@ impl Dispatcher {
         if !matches!(self.0.host, DispatcherHost::System) {
             return None;
         }
-        let turn = self.0.shared.try_turn()?;
+        let turn = try_lock(&self.0.shared.turn)?;
         Some(Entered { _current: Current::enter(self.0.shared.address()), _turn: turn })
     }
 
@@ -186,7 +186,7 @@ impl Dispatcher {
     fn add<S: ActorSystem>(&self, system: &S, task: Task) {
         let shared = &self.0.shared;
         let (driver, waker) = {
-            let mut inbox = shared.lock();
+            let mut inbox = lock(&shared.inbox);
             inbox.tasks.push_back(task);
             let needs_driver = !inbox.is_driven && !matches!(self.0.host, DispatcherHost::Thread(_));
             inbox.is_driven |= needs_driver;
@@ -201,7 +201,7 @@ impl Dispatcher {
                 let driver = runtime.clone();
                 drop(runtime.spawn_blocking(move || driver.block_on(strand)));
             }
-            (DispatcherHost::Thread(_), _) if !shared.lock().is_driven => shared.abandon(),
+            (DispatcherHost::Thread(_), _) if !lock(&shared.inbox).is_driven => shared.abandon(),
             _ => {}
         }
     }
@@ -310,7 +310,7 @@ struct Inbox {
 impl DispatcherState {
     fn change(&self, change: impl FnOnce(&mut Inbox)) {
         let waker = {
-            let mut inbox = self.lock();
+            let mut inbox = lock(&self.inbox);
             change(&mut inbox);
             inbox.waker.take()
         };
@@ -321,7 +321,7 @@ impl DispatcherState {
     fn abandon(&self) {
         loop {
             // One after the other, without the lock: dropping a task may add another one.
-            let task = self.lock().tasks.pop_front();
+            let task = lock(&self.inbox).tasks.pop_front();
             match task {
                 Some(Task::Ready(ready)) => ready.abandon(),
                 Some(Task::Future(task)) => drop(task),
@@ -330,21 +330,9 @@ impl DispatcherState {
         }
     }
 
-    fn try_turn(&self) -> Option<MutexGuard<'_, ()>> {
-        match self.turn.try_lock() {
-            Ok(turn) => Some(turn),
-            Err(TryLockError::Poisoned(poisoned)) => Some(poisoned.into_inner()),
-            Err(TryLockError::WouldBlock) => None,
-        }
-    }
-
     /// Returns an address that identifies this dispatcher while it exists.
     fn address(&self) -> usize {
         std::ptr::from_ref(self).addr()
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Inbox> {
-        lock(&self.inbox)
     }
 }
 
@@ -368,7 +356,7 @@ impl Strand {
     /// Polls the next activity that has something to do. Returns its estimated nanoseconds, or `None` if there is none.
     fn poll_one(&mut self) -> Option<u32> {
         let woken = if self.woken_first { self.activities.next_woken() } else { None };
-        let task = if woken.is_none() { self.shared.lock().tasks.pop_front() } else { None };
+        let task = if woken.is_none() { lock(&self.shared.inbox).tasks.pop_front() } else { None };
         let (mut task, place, waker) = match task {
             Some(Task::Ready(ready)) => return Some(self.run_chain(ready)),
             Some(Task::Future(task)) => {
@@ -422,7 +410,7 @@ impl Future for Strand {
     fn poll(mut self: Pin<&mut Self>, cx: &mut TaskContext<'_>) -> Poll<()> {
         let this = &mut *self;
         let shared = this.shared.clone();
-        let Some(_turn) = shared.try_turn() else {
+        let Some(_turn) = try_lock(&shared.turn) else {
             // Another thread runs a short method, which is about to end. Do not block on it: it may take longer than
             // expected.
             cx.waker().wake_by_ref();
@@ -430,13 +418,13 @@ impl Future for Strand {
         };
         let _current = Current::enter(shared.address());
         // Messages between its own actors must not wake the strand: it decides below how to go on.
-        let _waker = shared.lock().waker.take();
+        let _waker = lock(&shared.inbox).waker.take();
         as_method(|| this.run());
         let is_woken = this.activities.listen(cx.waker()) > 0;
         let is_given = {
             // Dropped after the lock.
             let _replaced;
-            let mut inbox = this.shared.lock();
+            let mut inbox = lock(&this.shared.inbox);
             let is_empty = inbox.tasks.is_empty();
             if is_empty && this.activities.len() == 0 && (inbox.is_left || this.is_brief) {
                 // From here on, another strand may run.
@@ -463,10 +451,10 @@ impl Drop for Strand {
         }
         // A runtime that has been shut down drops the strand on the thread that tried to spawn it. That thread may hold
         // the turn already.
-        let _turn = (CURRENT.get() != self.shared.address()).then(|| self.shared.turn.lock());
+        let _turn = (CURRENT.get() != self.shared.address()).then(|| lock(&self.shared.turn));
         let _current = Current::enter(self.shared.address());
         self.activities = FutureSet::new();
-        self.shared.lock().is_driven = false;
+        lock(&self.shared.inbox).is_driven = false;
         self.shared.abandon();
     }
 }

@@ -9,14 +9,11 @@ use std::{
     mem,
     sync::{Arc, Mutex, Weak},
     task::{Context, Poll, Wake, Waker},
-    time::Duration,
+    time::{Duration, Instant},
 };
 
-use actor_wire::lock;
-use tokio::{
-    runtime::{Handle, Id, RuntimeFlavor},
-    time::Instant,
-};
+use actor_wire::{lock, now};
+use tokio::runtime::{Handle, Id, RuntimeFlavor};
 
 /// How long a task may go on making calls after it has used up its budget.
 ///
@@ -63,7 +60,7 @@ fn may_exceed_by_clock() -> bool {
     if workers() == 1 {
         return false;
     }
-    let now = Instant::now();
+    let now = now();
     let began = BEGAN.get().unwrap_or(now);
     let may = now.saturating_duration_since(began) < OVERTIME_MAX;
     BEGAN.set(may.then_some(began));
@@ -98,7 +95,7 @@ pub async fn yield_now() {
 /// Wakes tasks when everything that is ready on this thread has run. The last task is woken first.
 pub fn wake_later(tasks: impl IntoIterator<Item = Waker>) {
     YIELDED.with(|(yielded, waker)| {
-        yielded.lock().extend(tasks);
+        lock(&yielded.0).extend(tasks);
         // This wakes the thread's waker, as for any task that yields.
         let _ = std::pin::pin!(tokio::task::yield_now()).poll(&mut Context::from_waker(waker));
     });
@@ -132,19 +129,15 @@ impl Yielded {
     }
 
     fn wake_all(&self) {
-        let mut tasks = mem::take(&mut *self.lock());
+        let mut tasks = mem::take(&mut *lock(&self.0));
         while let Some(task) = tasks.pop() {
             task.wake();
         }
-        let mut yielded = self.lock();
+        let mut yielded = lock(&self.0);
         // Reuse the allocation.
         if yielded.capacity() == 0 {
             *yielded = tasks;
         }
-    }
-
-    fn lock(&self) -> std::sync::MutexGuard<'_, Vec<Waker>> {
-        lock(&self.0)
     }
 }
 

@@ -88,42 +88,32 @@ pub(super) struct ErrorSum {
 
 impl Errors {
     pub(super) fn count(&self, method: &'static MethodInfo, side: CallSide, error: ErrorType) {
-        self.change(method, side, error, |sum| {
-            sum.calls += 1;
-            sum.runs += u64::from(side == CallSide::Callee && error.may_have_run);
-        });
+        let mut sums = lock(&self.0);
+        let sum = ErrorSum::within(&mut sums, (method.name(), side, error.name), error.is_own);
+        sum.calls += 1;
+        sum.runs += u64::from(side == CallSide::Callee && error.may_have_run);
     }
 
     pub(super) fn took(&self, method: &'static MethodInfo, side: CallSide, error: ErrorType, nanos: u64) {
-        self.change(method, side, error, |sum| {
-            sum.measured[bucket_of(nanos)] += 1;
-            sum.nanos = sum.nanos.wrapping_add(nanos);
-        });
+        let mut sums = lock(&self.0);
+        let sum = ErrorSum::within(&mut sums, (method.name(), side, error.name), error.is_own);
+        sum.measured[bucket_of(nanos)] += 1;
+        sum.nanos = sum.nanos.wrapping_add(nanos);
     }
 
     pub(super) fn add_to(&self, sums: &mut ErrorSums) {
         for (key, more) in &*lock(&self.0) {
-            let sum = sums.entry(*key).or_insert_with(|| ErrorSum::new(more.is_own));
+            let sum = ErrorSum::within(sums, *key, more.is_own);
             sum.calls += more.calls;
             sum.runs += more.runs;
             sum.measured.iter_mut().zip(more.measured).for_each(|(sum, more)| *sum += more);
             sum.nanos = sum.nanos.wrapping_add(more.nanos);
         }
     }
-
-    fn change(
-        &self,
-        method: &'static MethodInfo,
-        side: CallSide,
-        error: ErrorType,
-        change: impl FnOnce(&mut ErrorSum),
-    ) {
-        change(lock(&self.0).entry((method.name(), side, error.name)).or_insert_with(|| ErrorSum::new(error.is_own)));
-    }
 }
 
 impl ErrorSum {
-    fn new(is_own: bool) -> Self {
-        Self { is_own, calls: 0, runs: 0, measured: [0; LATENCY_BUCKETS], nanos: 0 }
+    fn within<'a>(sums: &'a mut ErrorSums, key: (&'static str, CallSide, &'static str), is_own: bool) -> &'a mut Self {
+        sums.entry(key).or_insert_with(|| Self { is_own, calls: 0, runs: 0, measured: [0; LATENCY_BUCKETS], nanos: 0 })
     }
 }

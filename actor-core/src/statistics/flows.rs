@@ -1,12 +1,8 @@
 //! Which types of actors call which others.
 
-use std::{
-    cell::Cell,
-    collections::BTreeMap,
-    sync::{Mutex, MutexGuard, TryLockError},
-};
+use std::{cell::Cell, collections::BTreeMap, sync::Mutex};
 
-use actor_wire::lock;
+use actor_wire::{lock, try_lock};
 
 use crate::{MethodInfo, NodeId};
 
@@ -61,15 +57,11 @@ impl FlowTotals {
 impl Flows {
     /// Counts a call, unless a reader holds the lock. Returns whether it is time to check if flows are still wanted.
     pub(super) fn try_count(&self, recording: u64, flow: &FlowTotals) -> Option<bool> {
-        match self.0.try_lock() {
-            Ok(state) => Some(FlowCounts::count(state, recording, flow)),
-            Err(TryLockError::Poisoned(poisoned)) => Some(FlowCounts::count(poisoned.into_inner(), recording, flow)),
-            Err(TryLockError::WouldBlock) => None,
-        }
+        Some(try_lock(&self.0)?.count(recording, flow))
     }
 
     pub(super) fn count(&self, recording: u64, flow: &FlowTotals) -> bool {
-        FlowCounts::count(lock(&self.0), recording, flow)
+        lock(&self.0).count(recording, flow)
     }
 
     /// Adds the counts of a recording to `sums`.
@@ -82,20 +74,20 @@ impl Flows {
 }
 
 impl FlowCounts {
-    fn count(mut state: MutexGuard<'_, Self>, recording: u64, flow: &FlowTotals) -> bool {
-        if state.recording != recording {
-            *state = Self { recording, ..Self::default() };
+    fn count(&mut self, recording: u64, flow: &FlowTotals) -> bool {
+        if self.recording != recording {
+            *self = Self { recording, ..Self::default() };
         }
         let pair = flow.pair();
-        if let Some(known) = state.calls.get_mut(&pair) {
+        if let Some(known) = self.calls.get_mut(&pair) {
             known.calls += 1;
-        } else if state.calls.len() < FLOWS_MAX {
-            state.calls.insert(pair, flow.clone());
+        } else if self.calls.len() < FLOWS_MAX {
+            self.calls.insert(pair, flow.clone());
         }
-        state.unchecked += 1;
-        let is_due = state.unchecked >= CALLS_PER_CHECK;
+        self.unchecked += 1;
+        let is_due = self.unchecked >= CALLS_PER_CHECK;
         if is_due {
-            state.unchecked = 0;
+            self.unchecked = 0;
         }
         is_due
     }

@@ -48,46 +48,25 @@ pub struct FailureEvent {
 }
 
 /// Keeps the latest events. If there are very many, most of them are skipped, so that failing stays cheap.
-pub(super) struct Recent<T>(Mutex<VecDeque<T>>);
+pub(super) struct Recent<T>(Mutex<VecDeque<(Instant, T)>>);
 
-pub(super) trait Dated {
-    fn at(&self) -> Instant;
-}
-
-impl Dated for ExitEvent {
-    fn at(&self) -> Instant {
-        self.at
-    }
-}
-
-impl Dated for FailureEvent {
-    fn at(&self) -> Instant {
-        self.at
-    }
-}
-
-impl<T: Dated> Recent<T> {
+impl<T> Recent<T> {
     pub(super) fn push(&self, now: Instant, make: impl FnOnce(Instant) -> T) {
-        let is_flood = |events: &VecDeque<T>| {
-            events.len() >= EVENTS_MAX
-                && events
-                    .back()
-                    .is_some_and(|oldest| now.saturating_duration_since(oldest.at()) < Duration::from_secs(1))
-        };
-        if is_flood(&lock(&self.0)) {
+        let oldest = lock(&self.0).get(EVENTS_MAX - 1).map(|(at, _)| *at);
+        if oldest.is_some_and(|at| now.saturating_duration_since(at) < Duration::from_secs(1)) {
             return;
         }
         // Made without the lock, because this may run user code.
         let event = make(now);
         let mut events = lock(&self.0);
-        events.push_front(event);
+        events.push_front((now, event));
         let dropped = if events.len() > EVENTS_MAX { events.pop_back() } else { None };
         drop(events);
         drop(dropped);
     }
 
     pub(super) fn for_each(&self, look: impl FnMut(&T)) {
-        lock(&self.0).iter().for_each(look);
+        lock(&self.0).iter().map(|(_, event)| event).for_each(look);
     }
 }
 

@@ -1,9 +1,6 @@
 //! Numbers the threads that make calls, so that each of them has counters of its own.
 
-use std::{
-    cell::Cell,
-    sync::{Mutex, MutexGuard},
-};
+use std::{cell::Cell, sync::Mutex};
 
 use actor_wire::lock;
 
@@ -35,7 +32,7 @@ impl Drop for Lease {
         // Calls that other destructors of this thread make use the shared counters.
         let place = PLACE.replace(NONE);
         if place != NONE {
-            places().free.push(place);
+            lock(&PLACES).free.push(place);
         }
     }
 }
@@ -54,7 +51,7 @@ pub(super) fn take_place() -> usize {
     if known != NONE || LEASE.try_with(|_| ()).is_err() {
         return known;
     }
-    let mut places = places();
+    let mut places = lock(&PLACES);
     let place = places.free.pop().or_else(|| {
         let next = places.next;
         (next < THREADS_MAX).then(|| {
@@ -64,8 +61,4 @@ pub(super) fn take_place() -> usize {
     });
     PLACE.set(place.unwrap_or(NONE));
     PLACE.get()
-}
-
-fn places() -> MutexGuard<'static, Places> {
-    lock(&PLACES)
 }

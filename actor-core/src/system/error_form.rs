@@ -235,10 +235,8 @@ impl<F: SystemFailure> ErrorForm<NESTED_NEVER> for CallError<Never, F> {
     }
 
     fn sent(error: Self) -> F {
-        match error {
-            Self::Actor(never) => match never {},
-            Self::System(error) => error,
-        }
+        let Self::System(error) = error;
+        error
     }
 
     fn received(error: F) -> Self {

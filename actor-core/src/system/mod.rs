@@ -686,9 +686,9 @@ pub(crate) trait Work<A: ?Sized + Callable>: Send {
         Box::pin(std::future::ready(()))
     }
 
-    /// Passes the arguments to `change`, or `None` if they are out of reach.
-    fn with_arguments(&mut self, change: Change<'_>) {
-        change(None);
+    /// Returns the arguments as a tuple, or `None` if they are out of reach.
+    fn arguments(&mut self) -> Option<&mut dyn Any> {
+        None
     }
 
     /// Takes the arguments of a job that will not run here.
@@ -696,6 +696,3 @@ pub(crate) trait Work<A: ?Sized + Callable>: Send {
         None
     }
 }
-
-/// A function that sees the arguments of a call as a tuple, and may change them.
-pub(crate) type Change<'a> = &'a mut dyn FnMut(Option<&mut dyn Any>);

@@ -2,11 +2,7 @@
 
 use std::{any::Any, fmt, sync::Arc, time::Duration};
 
-use crate::{
-    TracePropagator,
-    call::trace::{Propagator, spans_are_wanted},
-    scheduler::pool::Pool,
-};
+use crate::{TracePropagator, call::trace::spans_are_wanted, scheduler::pool::Pool};
 
 /// Limits and timeouts of the local runtime.
 ///
@@ -43,10 +39,10 @@ pub struct Settings {
     /// For methods that have proved short, the limit is eight times as high. An actor also pauses after about 100 us.
     pub activity_length_max: u32,
     /// Set if spans are exported: see [`propagate_traces`](Self::propagate_traces).
-    pub(crate) propagator: Option<Propagator>,
+    propagator: Option<Provided<dyn TracePropagator>>,
     /// Set if all actors of the system run on one runtime: see [`on_one_runtime`](Self::on_one_runtime).
     pub(crate) pool: Option<Arc<Pool>>,
-    provided: Vec<Provided>,
+    provided: Vec<Provided<dyn Any + Send + Sync>>,
 }
 
 impl Settings {
@@ -80,7 +76,7 @@ impl Settings {
     /// Connects the spans of calls with a library that exports them.
     #[must_use]
     pub fn propagate_traces(mut self, propagator: impl TracePropagator) -> Self {
-        self.propagator = Some(Propagator::new(propagator));
+        self.propagator = Some(Provided(Arc::new(propagator)));
         self
     }
 
@@ -100,7 +96,7 @@ impl Settings {
     /// Returns the propagator, if a subscriber may want the spans of calls.
     #[inline]
     pub(crate) fn propagator(&self) -> Option<&dyn TracePropagator> {
-        if spans_are_wanted() { self.propagator.as_ref().map(Propagator::get) } else { None }
+        if spans_are_wanted() { self.propagator.as_ref().map(|Provided(propagator)| &**propagator) } else { None }
     }
 
     /// Lets threads share the work of all actors that have these settings.
@@ -119,19 +115,24 @@ impl Default for Settings {
     }
 }
 
-/// A value for all actors. It equals only its clones.
-#[derive(Clone)]
-struct Provided(Arc<dyn Any + Send + Sync>);
+/// A value from the application. Settings are equal only if they share it.
+struct Provided<T: ?Sized>(Arc<T>);
 
-impl PartialEq for Provided {
+impl<T: ?Sized> Clone for Provided<T> {
+    fn clone(&self) -> Self {
+        Self(self.0.clone())
+    }
+}
+
+impl<T: ?Sized> PartialEq for Provided<T> {
     fn eq(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.0, &other.0)
     }
 }
 
-impl Eq for Provided {}
+impl<T: ?Sized> Eq for Provided<T> {}
 
-impl fmt::Debug for Provided {
+impl<T: ?Sized> fmt::Debug for Provided<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Provided")
     }
