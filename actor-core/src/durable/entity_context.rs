@@ -254,6 +254,8 @@ impl Post {
     }
 
     /// Returns `true` if this posts the same method with equal arguments to the same receiver. For unit tests.
+    ///
+    /// Needs the feature `keys`.
     #[doc(hidden)]
     #[cfg(feature = "keys")]
     pub fn is<M: Method<B>, B: Callable<System: EntitySystem> + ?Sized>(&self, call: &Call<'_, M, B>) -> bool {
