@@ -68,8 +68,7 @@ fn a_loaded_entity_takes_little_memory_and_keeps_its_state_once() {
                 join_all((0..50).map(|key| deposit(format!("{batch}-{key}")))).await;
             });
             let small = small.await / 50 - size_of::<Account>();
-            // Entities that load one at a time lie between the aligned tasks that load them, and glibc leaves gaps there.
-            // They take 400 to 500 bytes, depending on what was allocated before.
+            // Entities that load one at a time lie between the aligned tasks that load them, where glibc may leave gaps.
             let spread =
                 growth(6250, async |key| assert_eq!(deposit(key.to_string()).await, 1)).await - size_of::<Account>();
             // Each of these entries takes 4 bytes in the state, and 5 in the store.
@@ -78,8 +77,8 @@ fn a_loaded_entity_takes_little_memory_and_keeps_its_state_once() {
             });
             let large = large.await.saturating_sub(4 * 4096);
             println!("{small}, {spread} and {large} bytes");
-            assert!(small <= 1280, "{small} bytes");
-            assert!(spread <= 1792, "{spread} bytes");
+            assert!(small <= 1024, "{small} bytes");
+            assert!(spread <= 1280, "{spread} bytes");
             assert!(large < 4 * 4096 / 2, "{large} bytes: the state is kept twice");
         });
     });
