@@ -110,7 +110,7 @@ impl Purse {
             3 => ctx.post(ctx.entity::<Purse>("k".repeat(1025)).meet(None, None, None)),
             4 => {
                 ctx.post(me.statement()).then(Self::reply_stated());
-                return;
+                ctx.post(me.meet(None, None, None))
             }
             _ => std::panic::resume_unwind(Box::new("expected by the test")),
         };
