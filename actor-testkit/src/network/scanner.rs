@@ -42,7 +42,8 @@ pub(super) enum Seen {
 
 impl Scanner {
     pub(super) fn feed(&mut self, bytes: &[u8], seen: &mut Vec<Seen>) {
-        let input = [&std::mem::take(&mut self.pending), bytes].concat();
+        let mut input = std::mem::take(&mut self.pending);
+        input.extend_from_slice(bytes);
         let mut rest = &input[..];
         while let Some((unit, after)) = length_of(rest).and_then(|length| rest.split_at_checked(length)) {
             let begin = self.position;
@@ -57,7 +58,8 @@ impl Scanner {
             }
             rest = after;
         }
-        self.pending = rest.to_vec();
+        input.drain(..input.len() - rest.len());
+        self.pending = input;
     }
 
     fn call(&self, begin: u64, request: &actor_transport::protocol::Request<'_>, is_cast: bool) -> Seen {
