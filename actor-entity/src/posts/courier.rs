@@ -25,6 +25,8 @@ use crate::{EntityId, Placement, activation::Activation, committer::Committer};
 
 /// How long a lane without posts waits for a new one, or for a write that saves it on the side.
 const REST_TIME: Duration = Duration::from_millis(50);
+/// How often a lane looks whether the post of an earlier activation has left its service.
+const SERVICE_PAUSE: Duration = Duration::from_millis(20);
 /// How many lanes of one host send posts to one receiver at once. The others wait in turn.
 const SENDING_MAX: usize = 256;
 /// The pauses for a receiver with too many marks, and after how long that counts as a failure.
@@ -293,7 +295,7 @@ impl<S: ActorSystem> Courier<S> {
         way: &'a Way,
     ) -> Option<AtService<'a>> {
         while !lock(&self.at_services).insert(way.clone()) {
-            sleep(REST_TIME).await;
+            sleep(SERVICE_PAUSE).await;
             activation.is_running().then_some(())?;
         }
         let entered = AtService(&self.at_services, way);
