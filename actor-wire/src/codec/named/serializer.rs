@@ -309,7 +309,7 @@ impl ser::Serializer for &mut Writer {
 
     fn collect_seq<I: IntoIterator<Item: Serialize>>(self, elements: I) -> Written {
         self.open_collection(type_name::<I::Item>())?;
-        // Equal values must have equal JSON: live values and idempotency keys compare it.
+        // Idempotency keys compare this JSON, and only here can a set be told from a list.
         let is_sorted = self.dialect == Dialect::Gateway && is_hash_set(type_name::<I>());
         let mut starts = Vec::new();
         for element in elements {
