@@ -43,7 +43,6 @@ async fn main() {
         longest_call(&actors, snapshots, async || drop(node.snapshot_of(node.id(), &request).await.unwrap())).await;
     println!("a snapshot of {} actors: {}; the longest call meanwhile: {}", actors.len(), show(snapshot), show(call));
     println!("a call while calls between actors are recorded: {:.1} ns", time(&actors[0], calls).await);
-    #[cfg(all(feature = "console", feature = "cluster"))]
     console::measure(if is_real { (20, 10) } else { (2, 1) }).await;
 }
 
@@ -104,7 +103,6 @@ fn show(mut times: Vec<u64>) -> String {
 }
 
 /// The processor time of a cluster while a page of the console is open.
-#[cfg(all(feature = "console", feature = "cluster"))]
 mod console {
     use distributed_actor::console::Console;
     use tokio::{

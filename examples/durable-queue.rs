@@ -79,8 +79,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
         return Ok(());
     }
 
-    let folder = tempfile::tempdir()?;
-    let path = folder.path().join("jobs");
+    let path = std::env::temp_dir().join(format!("durable-queue-{}", std::process::id()));
     let node = Node::builder().start().await?;
     let (mut process, queue) = start(&node, &path).await?;
     for job in 1..=10 {
@@ -92,9 +91,11 @@ async fn main() -> Result<(), Box<dyn Error>> {
     process.kill().await?;
     println!("the next call fails: {}", queue.take().await.is_err());
 
-    let (_process, queue) = start(&node, &path).await?;
+    let (mut process, queue) = start(&node, &path).await?;
     work(&queue, &mut finished, usize::MAX).await?;
     println!("{} jobs are done", finished.len());
+    process.kill().await?;
+    std::fs::remove_file(path)?;
     Ok(())
 }
 

@@ -5,7 +5,7 @@
 use std::future::ready;
 
 use distributed_actor::{ActorRef, Bytes, Node, Publisher, Streaming, SystemError, distributed_actor};
-use futures::TryStreamExt;
+use futures_util::TryStreamExt;
 use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -84,7 +84,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let store: ActorRef<Store> = client.lookup(server.address(), "store").await?;
     for parts in [10, 1_000_000] {
         // Any `Stream` will do. This one makes its parts when the store has room for them.
-        let parts = futures::stream::iter((0..parts).map(|_| Bytes::from(vec![0; 10_000])));
+        let parts = futures_util::stream::iter((0..parts).map(|_| Bytes::from(vec![0; 10_000])));
         match store.upload(Streaming::new(parts)).await {
             Ok(length) => println!("stored {length} bytes"),
             Err(error) => println!("{error}"),

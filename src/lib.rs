@@ -379,9 +379,6 @@ pub mod cluster;
 /// A live page for the whole cluster: see [`Console`].
 #[cfg(feature = "console")]
 pub mod console;
-/// The documents of the repository, whose programs run with the doc tests.
-#[cfg(doctest)]
-mod documents;
 /// Entities: the stores for [`NodeBuilder::entities`], and the trait for your own.
 #[cfg(feature = "entities")]
 pub mod entities;

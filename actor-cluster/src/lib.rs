@@ -2,6 +2,8 @@
 //!
 //! Users depend on the facade crate, `distributed-actor`, with its feature `cluster`.
 
+#![cfg_attr(docsrs, feature(doc_cfg))]
+
 mod contacts;
 mod digest;
 mod dns;

@@ -3,6 +3,8 @@
 //! This crate has no sockets, no network protocol and no cluster code. Applications depend on the facade crate,
 //! `distributed-actor`, which re-exports everything here. To write your own actor system, this crate is all you need.
 
+#![cfg_attr(docsrs, feature(doc_cfg))]
+
 mod call;
 mod cell;
 mod durable;

@@ -3,6 +3,8 @@
 //! Users depend on the facade crate, `distributed-actor`, with its feature `entities`. To write a store, implement
 //! [`StateStore`].
 
+#![cfg_attr(docsrs, feature(doc_cfg))]
+
 mod activation;
 mod any_host;
 mod batches;

@@ -2,6 +2,8 @@
 //!
 //! Users depend on the facade crate, `distributed-actor`, with its feature `gateway`.
 
+#![cfg_attr(docsrs, feature(doc_cfg))]
+
 mod binding;
 mod call;
 mod catalog;

@@ -12,6 +12,7 @@
 //! - No panic can be reached from received bytes.
 //! - Every table, queue and buffer has a limit. Memory is allocated for bytes that have arrived, never for an announced
 //!   length.
+#![cfg_attr(docsrs, feature(doc_cfg))]
 #![deny(clippy::unwrap_used, clippy::expect_used, clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
 mod assembly;

@@ -10,6 +10,8 @@
 //!   stalls and delays connections, [`poll_then_drop`] to cancel a future at each of its steps, a count of the
 //!   [`Heap`], and the [`Invariants`] that must hold after all of this.
 
+#![cfg_attr(docsrs, feature(doc_cfg))]
+
 mod captured_log;
 pub mod conformance;
 pub mod contract;

@@ -4,6 +4,8 @@
 //! Users depend on the facade crate, `distributed-actor`, which re-exports what they need. To write a transport, start
 //! at [`Transport`].
 
+#![cfg_attr(docsrs, feature(doc_cfg))]
+
 mod builder;
 
 mod extensions;

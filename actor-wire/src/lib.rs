@@ -3,6 +3,8 @@
 //! This crate runs no actor and has no I/O. Applications depend on the facade crate, `distributed-actor`, which
 //! re-exports what they need.
 
+#![cfg_attr(docsrs, feature(doc_cfg))]
+
 // Tools that know nothing of actors.
 mod clock;
 mod future;

@@ -1,6 +1,5 @@
 //! What a method can learn about its caller's node.
 
-#![cfg(all(feature = "tls", feature = "development-ca"))]
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test that cannot go on has failed")]
 
 use distributed_actor::{ActorRef, Context, Node, NodeId, TlsTransport, distributed_actor, security::DevelopmentCa};

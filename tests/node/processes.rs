@@ -14,7 +14,6 @@ use crate::support::{self, Worker, system};
 
 const LISTEN: &str = "TEST_LISTEN";
 /// Where the certificates are, if they are needed.
-#[cfg(all(feature = "quic", feature = "development-ca"))]
 const CERTIFICATES: &str = "TEST_CERTIFICATES";
 
 /// The other process: does nothing unless it was started by one of the tests.
@@ -24,7 +23,6 @@ fn the_other_process() {
     let runtime = tokio::runtime::Runtime::new().unwrap();
     runtime.block_on(async {
         let builder = Node::builder();
-        #[cfg(all(feature = "quic", feature = "development-ca"))]
         let builder = match env::var(CERTIFICATES) {
             Ok(directory) => builder.transport(quic::transport_from(directory.as_ref())),
             Err(_) => builder,
@@ -189,7 +187,6 @@ async fn a_process_that_is_frozen_is_given_up_and_comes_back() {
     assert_eq!(support::sessions(&client), 1);
 }
 
-#[cfg(all(feature = "quic", feature = "development-ca"))]
 mod quic {
     use std::path::Path;
 

@@ -1,6 +1,6 @@
 //! Signals that end a process. The process is this test's binary, started again.
 
-#![cfg(all(unix, feature = "signal"))]
+#![cfg(unix)]
 
 use std::{
     env,

@@ -4,9 +4,8 @@ mod blocked_threads;
 mod departed_clients;
 mod other_threads;
 mod part;
-#[cfg(all(target_os = "linux", feature = "cluster"))]
+#[cfg(target_os = "linux")]
 mod paused_processes;
-#[cfg(feature = "supervision")]
 mod restarts;
 mod slow_shutdown;
 mod stuck_actors;

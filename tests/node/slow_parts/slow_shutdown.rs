@@ -45,7 +45,6 @@ async fn a_cast_that_never_ends_costs_only_its_own_actor_the_stop_hook() {
     server.all_actors_ended().await;
 }
 
-#[cfg(feature = "supervision")]
 #[tokio::test]
 async fn supervised_actors_stop_in_order_after_a_slow_call() {
     use distributed_actor::supervision::{Child, Strategy, Supervisor};
@@ -70,7 +69,6 @@ async fn supervised_actors_stop_in_order_after_a_slow_call() {
     assert_eq!(shared.log(), ["stopped"; 2]);
 }
 
-#[cfg(feature = "entities")]
 mod entities {
     use std::sync::Mutex;
 

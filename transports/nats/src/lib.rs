@@ -20,6 +20,8 @@
 //! therefore only uses a server on the same machine, unless it is built with `danger_allow_plaintext()`. With
 //! [`NatsTransport::secure`], nodes prove their identity to each other, and the server only sees encrypted bytes.
 
+#![cfg_attr(docsrs, feature(doc_cfg))]
+
 mod connection;
 mod driver;
 mod fault;

@@ -3,6 +3,8 @@
 //! Only TLS 1.3 is supported, with rustls and *ring*. *ring* needs only a C compiler to build, and builds in half the
 //! time of aws-lc-rs. Sessions are never resumed, so that every connection verifies certificates again.
 
+#![cfg_attr(docsrs, feature(doc_cfg))]
+
 mod authentication;
 mod certificates;
 mod config;

@@ -6,6 +6,8 @@
 //! Browsers let every web page connect to a WebSocket, even on the local machine. Requests from web pages are therefore
 //! refused, unless their origin is [allowed](WebSocketTransport::allow_origin).
 
+#![cfg_attr(docsrs, feature(doc_cfg))]
+
 mod halves;
 mod origin;
 mod stream;

@@ -1,5 +1,4 @@
 //! The conformance suite, over WebSocket and TLS.
-#![cfg(feature = "tls")]
 #![allow(clippy::expect_used, reason = "helpers of tests")]
 
 use std::sync::Arc;

@@ -1,5 +1,4 @@
 //! The socket's file, and when it is removed.
-#![cfg(unix)]
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use std::os::unix::{

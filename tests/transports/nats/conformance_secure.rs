@@ -10,7 +10,7 @@ use actor_transport::Transport;
 use transport_nats::NatsTransport;
 use transport_security::DevelopmentCa;
 
-use crate::server::Server;
+use super::server::Server;
 
 /// Each node has a certificate of its own, with its name, which is also its subject.
 struct Certified {

@@ -1,8 +1,5 @@
 //! Bad certificates, over WebSocket.
 
-#![cfg(feature = "tls")]
-
-#[path = "../../../tls/tests/zoo/mod.rs"]
-mod zoo;
+use crate::zoo;
 
 zoo::zoo!(transport_websocket::WebSocketTransport::secure);

@@ -1,5 +1,4 @@
 //! The conformance suite, over Unix domain sockets.
-#![cfg(unix)]
 #![allow(clippy::expect_used, reason = "helpers of tests")]
 
 use std::sync::{

@@ -1,8 +1,10 @@
-/// Runs the Rust blocks of each page as doc tests, if the features after `needs` are on. `.ci/documents` fails if a page
-/// with a Rust block is missing here.
+//! Runs the programs of the manual as doc tests.
+
+#![cfg(doctest)]
+
+/// Runs the Rust blocks of each page. `.ci/documents` fails if a page with a Rust block is missing here.
 macro_rules! pages {
-    ($($name:ident: $path:literal $(needs $($feature:literal)+)?;)*) => {$(
-        #[cfg(all($($(feature = $feature),+)?))]
+    ($($name:ident: $path:literal;)*) => {$(
         #[doc = include_str!($path)]
         mod $name {}
     )*};
@@ -12,29 +14,29 @@ pages! {
     readme: "../README.md";
     actors: "../docs/actors.md";
     calls: "../docs/calls.md";
-    clusters: "../docs/clusters.md" needs "cluster";
-    deployment: "../docs/deployment.md" needs "cluster";
-    entities: "../docs/entities.md" needs "postgres";
-    gateway: "../docs/gateway.md" needs "cluster" "gateway";
-    grpc: "../docs/grpc.md" needs "cluster" "gateway";
-    observability: "../docs/observability.md" needs "console";
-    processes: "../docs/processes.md" needs "process";
+    clusters: "../docs/clusters.md";
+    deployment: "../docs/deployment.md";
+    entities: "../docs/entities.md";
+    gateway: "../docs/gateway.md";
+    grpc: "../docs/grpc.md";
+    observability: "../docs/observability.md";
+    processes: "../docs/processes.md";
     protocols: "../docs/protocols.md";
-    recipes: "../docs/recipes.md" needs "cluster";
+    recipes: "../docs/recipes.md";
     start: "../docs/start.md";
-    stored_state: "../docs/stored-state.md" needs "entities";
-    stores: "../docs/stores.md" needs "etcd";
+    stored_state: "../docs/stored-state.md";
+    stores: "../docs/stores.md";
     streams: "../docs/streams.md";
-    supervision: "../docs/supervision.md" needs "supervision";
-    testing: "../docs/testing.md" needs "entities";
-    transports: "../docs/transports.md" needs "cluster" "development-ca" "nats" "quic" "tls";
-    web: "../docs/web.md" needs "entities" "gateway";
+    supervision: "../docs/supervision.md";
+    testing: "../docs/testing.md";
+    transports: "../docs/transports.md";
+    web: "../docs/web.md";
     testkit: "../actor-testkit/README.md";
 }
 
-/// Examples of items in crates that this one depends on. They cannot run there.
-#[cfg_attr(feature = "gateway", doc = include_str!("../actor-gateway/src/example.md"))]
-#[cfg_attr(feature = "gateway", doc = include_str!("../actor-gateway/src/outgoing/service.md"))]
+/// Examples of items in crates that the facade depends on. They cannot run there.
+#[doc = include_str!("../actor-gateway/src/example.md")]
+#[doc = include_str!("../actor-gateway/src/outgoing/service.md")]
 #[doc = include_str!("../actor-core/src/examples/group.md")]
 #[doc = include_str!("../actor-core/src/examples/dispatcher.md")]
 #[doc = include_str!("../actor-core/src/examples/tasks.md")]
@@ -82,18 +84,18 @@ pages! {
 #[doc = include_str!("../actor-core/src/examples/metadata.md")]
 #[doc = include_str!("../actor-core/src/examples/remind.md")]
 #[doc = include_str!("../actor-core/src/examples/transform.md")]
-#[cfg_attr(feature = "entities", doc = include_str!("../actor-core/src/examples/exactly_once.md"))]
+#[doc = include_str!("../actor-core/src/examples/exactly_once.md")]
 #[doc = include_str!("../actor-transport/src/examples/register.md")]
 #[doc = include_str!("../actor-transport/src/examples/spawn_with.md")]
 #[doc = include_str!("../actor-transport/src/examples/try_spawn.md")]
 #[doc = include_str!("../actor-transport/src/examples/shutdown.md")]
 #[doc = include_str!("../actor-transport/src/examples/spawn_on.md")]
-#[cfg_attr(feature = "cluster", doc = include_str!("../actor-transport/src/examples/spawn_where.md"))]
-#[cfg_attr(feature = "cluster", doc = include_str!("../actor-transport/src/examples/join.md"))]
-#[cfg_attr(feature = "cluster", doc = include_str!("../actor-transport/src/examples/events.md"))]
+#[doc = include_str!("../actor-transport/src/examples/spawn_where.md")]
+#[doc = include_str!("../actor-transport/src/examples/join.md")]
+#[doc = include_str!("../actor-transport/src/examples/events.md")]
 #[doc = include_str!("../actor-transport/src/examples/address.md")]
-#[cfg_attr(feature = "entities", doc = include_str!("../actor-transport/src/examples/entity.md"))]
-#[cfg_attr(feature = "entities", doc = include_str!("../actor-transport/src/examples/entity_keys.md"))]
-#[cfg_attr(feature = "entities", doc = include_str!("../actor-transport/src/examples/test_context.md"))]
-#[cfg_attr(feature = "gateway", doc = include_str!("../actor-gateway/src/access.md"))]
+#[doc = include_str!("../actor-transport/src/examples/entity.md")]
+#[doc = include_str!("../actor-transport/src/examples/entity_keys.md")]
+#[doc = include_str!("../actor-transport/src/examples/test_context.md")]
+#[doc = include_str!("../actor-gateway/src/access.md")]
 struct Items;

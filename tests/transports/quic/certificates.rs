@@ -1,6 +1,5 @@
 //! Bad certificates, over QUIC.
 
-#[path = "../../../tls/tests/zoo/mod.rs"]
-mod zoo;
+use crate::zoo;
 
 zoo::zoo!(transport_quic::QuicTransport::new);

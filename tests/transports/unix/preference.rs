@@ -1,5 +1,4 @@
 //! The choice between several addresses of a peer.
-#![cfg(unix)]
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests")]
 
 use std::sync::{Arc, Mutex};

@@ -7,7 +7,7 @@ use actor_transport::Node;
 use tokio::time::{Instant, sleep};
 use transport_nats::NatsTransport;
 
-use crate::{
+use super::{
     nodes::{LONG, Store, address, client, serve},
     server::Server,
 };

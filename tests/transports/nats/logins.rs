@@ -11,7 +11,7 @@ use tokio::net::{TcpListener, TcpStream};
 use transport_nats::NatsTransport;
 use transport_security::{Alpn, DevelopmentCa};
 
-use crate::{
+use super::{
     nodes::{Store, serve},
     server::Server,
 };

@@ -1,6 +1,5 @@
 //! Bad certificates, over TLS.
 
-#[path = "../zoo/mod.rs"]
-mod zoo;
+use crate::zoo;
 
 zoo::zoo!(transport_tls::TlsTransport::new);

@@ -13,7 +13,7 @@ use tokio::{
 use transport_nats::NatsTransport;
 use transport_security::DevelopmentCa;
 
-use crate::server::Server;
+use super::server::Server;
 
 /// Longer than any step of these tests takes.
 pub(crate) const LONG: Duration = Duration::from_secs(20);

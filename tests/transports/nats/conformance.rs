@@ -9,7 +9,7 @@ use actor_testkit::TransportUnderTest;
 use actor_transport::Transport;
 use transport_nats::NatsTransport;
 
-use crate::server::Server;
+use super::server::Server;
 
 /// A node may have several listeners, and each needs a subject of its own.
 struct Plain(Server, AtomicUsize);

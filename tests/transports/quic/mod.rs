@@ -1,0 +1,4 @@
+//! QUIC connections.
+
+mod certificates;
+mod conformance;

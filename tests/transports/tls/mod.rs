@@ -1,0 +1,6 @@
+//! TLS connections.
+
+mod certificates;
+mod conformance;
+mod nodes;
+mod strangers;

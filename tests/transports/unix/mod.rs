@@ -1,0 +1,5 @@
+//! Unix domain sockets.
+
+mod conformance;
+mod preference;
+mod sockets;
