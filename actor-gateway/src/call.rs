@@ -18,10 +18,12 @@ use tokio::{
 use tonic::Code;
 
 use crate::{
-    failure::{ErrorForm, Failure, expiry},
-    json::FORMS,
-    options::Options,
-    shared::Shared,
+    catalog::{
+        failure::{ErrorForm, Failure, expiry},
+        options::Options,
+    },
+    http::json::FORMS,
+    server::shared::Shared,
 };
 
 /// Waits for a future, but not longer than `time`. A future that never waits needs no timer, and most calls are one.

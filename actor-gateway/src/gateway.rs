@@ -15,16 +15,14 @@ use tokio::{
 };
 
 use crate::{
-    Client, ErrorStatus, GrpcContract, http, server,
-    settings::Settings,
-    shared::Shared,
-    tls::Tls,
-    typescript,
-    web::{
+    Client, ErrorStatus, GrpcContract,
+    http::{
+        self,
         admission::{Admission, Denied},
         hook::{HookThreads, hook},
-        service::GatewayService,
+        typescript,
     },
+    server::{self, service::GatewayService, settings::Settings, shared::Shared, tls::Tls},
 };
 
 /// Stands for an address that is not known.
@@ -121,7 +119,7 @@ impl Gateway {
         let (name, node) = (name.into(), self.node.clone());
         let any = node.entity::<A>("");
         let mut gateway = self.expose_found(name.clone(), move || Some(any.clone()));
-        let entities = crate::web::entities::Entities {
+        let entities = crate::catalog::entities::Entities {
             by_key: Arc::new(move |key| AnyRef::new(node.entity::<A>(key))),
             by_id: |node, id| AnyRef::new(ActorRef::<A>::remote(node, id)),
         };
@@ -305,7 +303,7 @@ impl Gateway {
         #[cfg(feature = "tls")]
         let tls = match &self.certificate {
             Some((chain, key)) => {
-                Tls::On(crate::tls::Acceptor::new(chain, key).map_err(|why| GatewayError::Certificate { why })?)
+                Tls::On(crate::server::tls::Acceptor::new(chain, key).map_err(|why| GatewayError::Certificate { why })?)
             }
             None => Tls::Off,
         };

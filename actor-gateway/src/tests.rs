@@ -9,8 +9,8 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 
 use crate::{
-    json::{FORMS, JsonParameter, arguments},
-    protobuf::{Part, Type, VALUE},
+    grpc::protobuf::{Part, Type, VALUE},
+    http::json::{FORMS, JsonParameter, arguments},
 };
 
 fn type_of<T: 'static>() -> Part
@@ -167,7 +167,7 @@ fn a_message_that_is_nested_too_deep_is_refused() {
     let ty = type_of::<Chain>();
     let message = (0..200).fold(Vec::new(), |inner, _| {
         let mut outer = Vec::new();
-        crate::protobuf::put_field(VALUE, &inner, &mut outer);
+        crate::grpc::protobuf::put_field(VALUE, &inner, &mut outer);
         outer
     });
     let error = ty.to_value(&message).unwrap_err();

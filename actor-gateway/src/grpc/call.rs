@@ -19,14 +19,12 @@ use tonic::{Code, Response, Status, Streaming, metadata::MetadataMap};
 use super::status::{bad_result, of_envelope, of_method, to_status, unread};
 use crate::{
     call::{Form, call, within},
-    catalog::Target,
-    envelope::{Wrapping, decode_metadata},
-    failure::Failure,
-    method::Method,
-    options::Options,
-    protobuf::{Envelope, Fields, Invalid, Reader},
-    shared::{BODY_TIME_MAX, Shared},
-    web::entities,
+    catalog::{Target, entities, failure::Failure, method::Method, options::Options},
+    grpc::{
+        envelope::{Wrapping, decode_metadata},
+        protobuf::{Envelope, Fields, Invalid, Reader},
+    },
+    server::shared::{BODY_TIME_MAX, Shared},
 };
 
 /// Encoded messages that are sent to the client. A status of `OK` ends them with trailers.

@@ -10,7 +10,7 @@ use tonic::{Response, Status, Streaming};
 use tonic_health::pb::{HealthCheckRequest, HealthCheckResponse, health_check_response::ServingStatus};
 
 use super::call::{Answers, first, once};
-use crate::{Client, shared::Shared};
+use crate::{Client, server::shared::Shared};
 
 /// The time between two looks at a service that a client watches.
 const WATCH_INTERVAL: Duration = Duration::from_millis(500);

@@ -15,7 +15,7 @@ use tonic_reflection::pb::v1::{
 };
 
 use super::call::Answers;
-use crate::{Client, pool::STANDARD, shared::Shared};
+use crate::{Client, grpc::pool::STANDARD, server::shared::Shared};
 
 const BUILT_IN: [&str; 2] = ["grpc.health.v1.Health", "grpc.reflection.v1.ServerReflection"];
 

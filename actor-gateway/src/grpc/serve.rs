@@ -19,12 +19,13 @@ use super::{
 };
 use crate::{
     Client,
-    catalog::Target,
-    failure::Failure,
-    options::{Called, Options},
-    plain::Plain,
-    pool::REFLECTION,
-    shared::Shared,
+    catalog::{
+        Target,
+        failure::Failure,
+        options::{Called, Options},
+    },
+    grpc::{plain::Plain, pool::REFLECTION},
+    server::shared::Shared,
 };
 
 const CHECK: &str = "/grpc.health.v1.Health/Check";

@@ -9,10 +9,11 @@ use tonic::{
 };
 
 use crate::{
-    envelope::decode_status,
-    failure::Failure,
-    method::{Method, STATUS},
-    protobuf::Invalid,
+    catalog::{
+        failure::Failure,
+        method::{Method, STATUS},
+    },
+    grpc::{envelope::decode_status, protobuf::Invalid},
 };
 
 /// The bytes that a status may take in headers. Most clients refuse more than 8 KiB, and then lose all of it.

@@ -21,9 +21,11 @@ use super::{
     status::{CallContext, is_answer, is_unsent},
 };
 use crate::{
-    envelope::{Wrapping, append, encode_metadata, encode_status},
-    method::Method,
-    plain::Plain,
+    catalog::method::Method,
+    grpc::{
+        envelope::{Wrapping, append, encode_metadata, encode_status},
+        plain::Plain,
+    },
 };
 
 /// How often a request is sent that the server refuses unread, because it is closing the connection.

@@ -10,7 +10,7 @@ use tonic_reflection::pb::v1::{
 };
 
 use super::connection::Connection;
-use crate::{plain::Plain, pool::REFLECTION};
+use crate::grpc::{plain::Plain, pool::REFLECTION};
 
 /// Files that a service may consist of.
 const FILES_MAX: usize = 1000;

@@ -13,7 +13,7 @@ use futures_util::{Stream, StreamExt as _, stream};
 use tokio::sync::mpsc;
 use tonic::{CancellationHandle, Request};
 
-use crate::method::Method;
+use crate::catalog::method::Method;
 
 /// What the connection reports while it sends.
 pub(super) enum Progress {

@@ -19,10 +19,8 @@ use super::{
     status::describe,
 };
 use crate::{
-    binding::bind,
-    envelope::append,
-    names::{pascal, plain},
-    pool,
+    catalog::names::{pascal, plain},
+    grpc::{binding::bind, envelope::append, pool},
 };
 
 /// The length that an answer of server reflection may have.

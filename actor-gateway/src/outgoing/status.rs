@@ -10,8 +10,8 @@ use tonic::{Code, ConnectError, Status, TimeoutExpired};
 
 use super::connection::Connection;
 use crate::{
-    envelope::{code_name, encode_status},
-    method::{Method, STATUS},
+    catalog::method::{Method, STATUS},
+    grpc::envelope::{code_name, encode_status},
 };
 
 /// How tonic's statuses begin for an answer that it cannot read. They differ from those of a server in nothing else.

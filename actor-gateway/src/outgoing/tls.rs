@@ -30,7 +30,7 @@ impl ClientTls {
         if roots.is_empty() {
             return Err("there is no certificate to trust: call `trust` or `trust_system`".into());
         }
-        let config = ClientConfig::builder_with_provider(crate::tls::provider());
+        let config = ClientConfig::builder_with_provider(crate::server::tls::provider());
         let config = config.with_safe_default_protocol_versions()?.with_root_certificates(roots);
         let mut config = match &self.identity {
             Some((chain, key)) => {

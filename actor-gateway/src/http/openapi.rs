@@ -6,11 +6,13 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Map, Value, json};
 
 use crate::{
-    endpoint::{Endpoint, Listed},
-    json_schema::{Components, unused},
-    names::pascal,
-    settings::Settings,
-    web::query,
+    catalog::names::pascal,
+    http::{
+        endpoint::{Endpoint, Listed},
+        json_schema::{Components, unused},
+        query,
+    },
+    server::settings::Settings,
 };
 
 /// The characters that a segment of a path cannot have as they are.

@@ -27,10 +27,12 @@ use tokio::{
 
 use crate::{
     Client,
-    handover::{Handover, send_rest},
-    router::Router,
-    shared::Shared,
-    tls::Tls,
+    server::{
+        handover::{Handover, send_rest},
+        router::Router,
+        shared::Shared,
+        tls::Tls,
+    },
 };
 
 /// The time between two checks for idle connections. The headers of a request have at least so long to arrive.

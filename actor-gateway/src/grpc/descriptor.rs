@@ -13,10 +13,14 @@ use prost_types::{
 };
 
 use crate::{
-    method::Method,
-    names::{former_upper, identifier, pascal, plain, upper},
-    pool,
-    protobuf::{Absent, Format, Member, Named, Node, Part, Type, VALUE},
+    catalog::{
+        method::Method,
+        names::{former_upper, identifier, pascal, plain, upper},
+    },
+    grpc::{
+        pool,
+        protobuf::{Absent, Format, Member, Named, Node, Part, Type, VALUE},
+    },
 };
 
 /// Describes the service with this full name, and checks the description.

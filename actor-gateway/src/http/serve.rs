@@ -15,18 +15,18 @@ use tonic::Code;
 use crate::{
     Client,
     call::{Form, call, within},
-    endpoint::{Endpoint, Listed},
-    events::{Events, Frames, frame},
-    failure::Failure,
-    json::{self, Style},
-    openapi,
-    options::{Called, Options},
-    shared::{BODY_TIME_MAX, Shared},
-    typescript,
-    web::{
+    catalog::{
         entities::{self, Entities, KEY_LENGTH_MAX},
-        query,
+        failure::Failure,
+        options::{Called, Options},
     },
+    http::{
+        endpoint::{Endpoint, Listed},
+        events::{Events, Frames, frame},
+        json::{self, Style},
+        openapi, query, typescript,
+    },
+    server::shared::{BODY_TIME_MAX, Shared},
 };
 
 const JSON: &str = "application/json";
@@ -186,7 +186,8 @@ async fn answer(
     #[cfg(feature = "entities")]
     if let (true, Some((entities, _))) = (is_live, &entity) {
         let entity = (*entities, actor.id());
-        let frames = crate::web::live::subscribe(shared, entity, &endpoint, arguments.into(), options, seen.as_deref());
+        let frames =
+            crate::http::live::subscribe(shared, entity, &endpoint, arguments.into(), options, seen.as_deref());
         return Ok(Events::respond(Box::pin(frames).await?, true, Some(permit)));
     }
     let arguments = Encoded::new(arguments.into(), Vec::new());

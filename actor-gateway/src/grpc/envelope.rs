@@ -10,7 +10,7 @@ use tonic::{
     metadata::{KeyAndValueRef, MetadataKey, MetadataMap, MetadataValue},
 };
 
-use crate::protobuf::{Fields, Invalid, put_field};
+use crate::grpc::protobuf::{Fields, Invalid, put_field};
 
 // The members of these types are numbered from 1 in their order. `Wrapping` relies on that.
 

@@ -7,12 +7,16 @@ use prost_reflect::{
 };
 
 use crate::{
-    failure::ErrorForm,
-    json::Layout,
-    method::{Method, STATUS, Signature},
-    names::plain,
-    pool::STANDARD,
-    protobuf::{Absent, Envelope, Format, Integer, Member, Named, Node, Part, Type, VALUE},
+    catalog::{
+        failure::ErrorForm,
+        method::{Method, STATUS, Signature},
+        names::plain,
+    },
+    grpc::{
+        pool::STANDARD,
+        protobuf::{Absent, Envelope, Format, Integer, Member, Named, Node, Part, Type, VALUE},
+    },
+    http::json::Layout,
 };
 
 /// What this program does with a message.

@@ -12,7 +12,7 @@ use tonic_web::GrpcWebLayer;
 use tower::{Layer as _, ServiceExt as _, service_fn};
 use tower_http::cors::{AllowHeaders, AllowOrigin, CorsLayer};
 
-use crate::{Client, failure::Failure, grpc, http, shared::Shared};
+use crate::{Client, catalog::failure::Failure, grpc, http, server::shared::Shared};
 
 /// Answers the requests of one connection.
 #[derive(Clone)]

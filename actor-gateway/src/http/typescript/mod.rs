@@ -5,7 +5,7 @@ mod types;
 use serde_json::{Map, Value, json};
 
 use self::types::{comment, type_of};
-use crate::{
+use crate::http::{
     endpoint::{Endpoint, Listed},
     json::Style,
     json_schema::Components,

@@ -9,8 +9,8 @@ use actor_core::{ActorId, MethodInfo, MethodSchema, MethodTypes, Schema, Shape};
 use actor_transport::{NamedActor, Node};
 
 use crate::{
-    failure::ErrorForm,
-    json::{FORMS, JsonParameter, Layout},
+    catalog::failure::ErrorForm,
+    http::json::{FORMS, JsonParameter, Layout},
 };
 
 /// Actors whose endpoints are kept. If there are more, all are forgotten, and made again when they are needed.

@@ -6,10 +6,11 @@ use actor_core::{MethodInfo, MethodSchema};
 use prost_reflect::ServiceDescriptor;
 
 use crate::{
-    binding::bind,
-    method::Method,
-    names::{pascal, plain},
-    pool,
+    catalog::{
+        method::Method,
+        names::{pascal, plain},
+    },
+    grpc::{binding::bind, pool},
 };
 
 /// A service of an existing `.proto` file, which an actor serves with that file's names and numbers.

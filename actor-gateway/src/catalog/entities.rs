@@ -6,7 +6,7 @@ use actor_core::{ActorId, AnyRef};
 use actor_transport::Node;
 use tonic::Code;
 
-use crate::failure::Failure;
+use crate::catalog::failure::Failure;
 
 /// The longest key that a store takes, in bytes.
 pub(crate) const KEY_LENGTH_MAX: usize = 1024;

@@ -4,7 +4,7 @@ use actor_core::{OnceId, OnceKey, Repeat};
 use axum::http::HeaderMap;
 use tonic::Code;
 
-use crate::failure::Failure;
+use crate::catalog::failure::Failure;
 
 const LENGTH_MAX: usize = 255;
 

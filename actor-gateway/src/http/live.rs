@@ -10,14 +10,15 @@ use actor_transport::{
 use bytes::Bytes;
 use futures_util::{StreamExt as _, stream};
 
-use super::entities::Entities;
 use crate::{
     call::{Form, UntilEnd, try_call},
-    endpoint::Endpoint,
-    events::{Frames, frame},
-    failure::Failure,
-    options::Options,
-    shared::Shared,
+    catalog::entities::Entities,
+    catalog::{failure::Failure, options::Options},
+    http::{
+        endpoint::Endpoint,
+        events::{Frames, frame},
+    },
+    server::shared::Shared,
 };
 
 /// Subscribes to a method. The first event is left out if it is the client's last one, which had the id `seen`.

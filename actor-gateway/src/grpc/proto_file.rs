@@ -4,7 +4,7 @@ use std::{fmt::Write as _, sync::Arc};
 
 use prost_reflect::{FieldDescriptor, Kind, ServiceDescriptor};
 
-use crate::method::Method;
+use crate::catalog::method::Method;
 
 /// Returns the file of a service. `actor` is the name under which its actor is registered.
 pub(crate) fn proto_file(actor: &str, service: &ServiceDescriptor, methods: &[Arc<Method>]) -> String {

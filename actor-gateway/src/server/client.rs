@@ -10,7 +10,7 @@ use actor_core::{CallScope, MethodInfo, NodeId, Peer, catch_panic};
 use axum::http::{HeaderMap, Method as Verb, Request, header};
 use tonic::Code;
 
-use crate::{failure::Failure, web::query};
+use crate::{catalog::failure::Failure, http::query};
 
 /// A client that calls a method through a gateway: see [`Gateway::authorize`](crate::Gateway::authorize).
 #[derive(Clone)]

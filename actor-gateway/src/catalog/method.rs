@@ -6,9 +6,9 @@ use actor_core::{MethodInfo, MethodSchema, Shape};
 use actor_transport::WrittenArguments;
 
 use crate::{
-    failure::ErrorForm,
-    json::Layout,
-    protobuf::{Fields, Invalid, Node, Part, Reader, Type, check_strays, number},
+    catalog::failure::ErrorForm,
+    grpc::protobuf::{Fields, Invalid, Node, Part, Reader, Type, check_strays, number},
+    http::json::Layout,
 };
 
 /// The message in which gRPC reports errors.

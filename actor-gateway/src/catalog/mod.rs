@@ -1,5 +1,13 @@
 //! Finds the actors that callers may reach, and their gRPC services.
 
+pub(crate) mod entities;
+pub(crate) mod error_status;
+pub(crate) mod failure;
+pub(crate) mod method;
+pub(crate) mod names;
+pub(crate) mod options;
+pub(crate) mod relayed;
+
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap, HashSet},
     sync::{Arc, Mutex, OnceLock, PoisonError, RwLock},
@@ -12,14 +20,18 @@ use tonic::Code;
 
 use crate::{
     Client, GrpcContract,
-    descriptor::{describe, message_name},
-    failure::Failure,
-    method::Method,
-    names::{pascal, service},
-    pool,
-    proto_file::proto_file,
-    protobuf::number,
-    settings::Settings,
+    catalog::{
+        failure::Failure,
+        method::Method,
+        names::{pascal, service},
+    },
+    grpc::{
+        descriptor::{describe, message_name},
+        pool,
+        proto_file::proto_file,
+        protobuf::number,
+    },
+    server::settings::Settings,
 };
 
 /// Descriptions that are kept. If there are more, all are forgotten, and made again when they are needed.

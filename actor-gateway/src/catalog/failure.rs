@@ -13,9 +13,8 @@ use tonic::Code;
 
 use crate::{
     ErrorStatus,
-    error_status::Statuses,
-    json::{Layout, Style},
-    web::relayed,
+    catalog::{error_status::Statuses, relayed},
+    http::json::{Layout, Style},
 };
 
 const EXPIRED: &str = "the admission of the request has expired";

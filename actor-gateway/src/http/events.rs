@@ -19,7 +19,7 @@ use tokio::{
     time::{Instant, Sleep, sleep},
 };
 
-use crate::{failure::Failure, handover::Lasting};
+use crate::{catalog::failure::Failure, server::handover::Lasting};
 
 /// A comment is sent after this time, so that proxies and clients know that the stream is alive.
 const COMMENT_INTERVAL: Duration = Duration::from_secs(15);

@@ -8,9 +8,11 @@ use actor_core::{Member, Schema, Shape};
 use serde_json::{Map, Value, json};
 
 use crate::{
-    endpoint::Endpoint,
-    json::{Layout, Style},
-    names::pascal,
+    catalog::names::pascal,
+    http::{
+        endpoint::Endpoint,
+        json::{Layout, Style},
+    },
 };
 
 /// The types that have names.

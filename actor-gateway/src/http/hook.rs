@@ -13,7 +13,7 @@ use tokio::{
 use tonic::Code;
 
 use super::admission::{Admission, Denied};
-use crate::failure::Failure;
+use crate::catalog::failure::Failure;
 
 const THREADS_MAX: usize = 4;
 

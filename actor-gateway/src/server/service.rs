@@ -16,7 +16,7 @@ use axum::{
     http::{Request, Response},
 };
 
-use crate::{client::Client, router::Router, shared::Shared};
+use crate::server::{client::Client, router::Router, shared::Shared};
 
 /// A gateway as a tower service: see [`Gateway::into_service`](crate::Gateway::into_service). Clones share their limits.
 #[derive(Clone)]

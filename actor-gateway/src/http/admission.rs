@@ -9,7 +9,7 @@ use actor_core::MethodInfo;
 use axum::http::{Extensions, HeaderMap, header};
 use tokio::time::Instant;
 
-use crate::{client::Client, error_status::ErrorStatus};
+use crate::{catalog::error_status::ErrorStatus, server::client::Client};
 
 /// A request that waits to be admitted: see [`Gateway::admit`](crate::Gateway::admit).
 pub struct Admission {

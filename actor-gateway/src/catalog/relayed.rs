@@ -6,7 +6,7 @@ use actor_core::{Outcome, Schema, Shape, SystemError};
 use serde::Deserialize as _;
 use serde_json::Value;
 
-use crate::error_status::ErrorStatus;
+use crate::catalog::error_status::ErrorStatus;
 
 /// How the errors begin that say a call may be sent again. A method that has run passes them on as text alone.
 const UNAVAILABLE: [&str; 6] = [

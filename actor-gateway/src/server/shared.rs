@@ -7,7 +7,11 @@ use actor_transport::__private::ErrorJudge;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tonic::Code;
 
-use crate::{catalog::Catalog, endpoint::Endpoints, failure::Failure, settings::Settings, web::hook::HookThreads};
+use crate::{
+    catalog::{Catalog, failure::Failure},
+    http::{endpoint::Endpoints, hook::HookThreads},
+    server::settings::Settings,
+};
 
 /// The rest of a request that is not a stream has to arrive within this time.
 pub(crate) const BODY_TIME_MAX: Duration = Duration::from_secs(30);

@@ -9,11 +9,9 @@ use tokio::time::Instant;
 use tonic::Code;
 
 use crate::{
-    client::Client,
-    failure::Failure,
-    json::Style,
-    shared::Shared,
-    web::{admission::Admission, idempotency::Idempotency},
+    catalog::failure::Failure,
+    http::{admission::Admission, idempotency::Idempotency, json::Style},
+    server::{client::Client, shared::Shared},
 };
 
 /// The metadata that names the user.

@@ -8,7 +8,12 @@ use std::{
 use actor_core::AnyRef;
 use actor_transport::Node;
 
-use crate::{GrpcContract, client::Access, error_status::Statuses, json::Style, web::entities::Entities};
+use crate::{
+    GrpcContract,
+    catalog::{entities::Entities, error_status::Statuses},
+    http::json::Style,
+    server::client::Access,
+};
 
 #[derive(Clone, Default)]
 pub(crate) struct Settings {
@@ -27,7 +32,7 @@ pub(crate) struct Settings {
     pub(crate) statuses: Statuses,
     pub(crate) style: Style,
     pub(crate) access: Access,
-    pub(crate) hook: Option<crate::web::hook::Hook>,
+    pub(crate) hook: Option<crate::http::hook::Hook>,
     /// Headers of requests that methods can read, in lower case.
     pub(crate) passed: Vec<Box<str>>,
 }

@@ -1,0 +1,17 @@
+//! Serves HTTP with JSON, and describes it for clients.
+
+pub(crate) mod admission;
+pub(crate) mod endpoint;
+pub(crate) mod events;
+pub(crate) mod hook;
+pub(crate) mod idempotency;
+pub(crate) mod json;
+pub(crate) mod json_schema;
+#[cfg(feature = "entities")]
+pub(crate) mod live;
+pub(crate) mod openapi;
+pub(crate) mod query;
+mod serve;
+pub(crate) mod typescript;
+
+pub(crate) use self::serve::{list, serve};

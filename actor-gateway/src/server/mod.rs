@@ -1,0 +1,12 @@
+//! Accepts clients, and decides what they may do.
+
+pub(crate) mod client;
+pub(crate) mod handover;
+mod listen;
+pub(crate) mod router;
+pub(crate) mod service;
+pub(crate) mod settings;
+pub(crate) mod shared;
+pub(crate) mod tls;
+
+pub(crate) use self::listen::serve;
