@@ -25,7 +25,7 @@ use super::{
     sections::Sections,
     writer::{Written, write},
 };
-use crate::{reminders::Reminders, results::Results};
+use crate::ledger::{reminders::Reminders, results::Results};
 
 /// Deeper values could not be imported again, because `serde_json` refuses them.
 const DEPTH_MAX: usize = 120;

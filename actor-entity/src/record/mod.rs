@@ -6,9 +6,12 @@
 mod compare;
 mod fault;
 mod format;
+pub(crate) mod former_kinds;
+pub(crate) mod fuzz;
 mod item;
 pub(crate) mod json;
 mod kept;
+pub(crate) mod kind;
 mod patch;
 mod reader;
 mod sections;
@@ -31,7 +34,7 @@ use self::{
     sections::Sections,
     writer::{Written, survey, write},
 };
-use crate::{reminders::Reminders, results::Results};
+use crate::ledger::{reminders::Reminders, results::Results};
 
 /// The deepest state that programs of version 1 read.
 const ORIGINAL_DEPTH_MAX: usize = 1022;

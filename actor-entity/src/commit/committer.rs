@@ -1,0 +1,600 @@
+//! Sends what many entities want of a store in shared batches.
+
+use std::{
+    collections::VecDeque,
+    mem,
+    ops::RangeInclusive,
+    pin::pin,
+    sync::{Arc, Mutex, MutexGuard, Weak},
+    time::Duration,
+};
+
+use actor_core::{ActorSystem, BoxFuture, HeldReply, NodeId, OneLine, Outcome, yield_now};
+use actor_wire::lock;
+use bytes::Bytes;
+use tokio::{
+    sync::{Notify, oneshot},
+    time::{Instant, timeout},
+};
+
+use crate::{
+    Change, Claim, Claimed, DuePage, Edit, EntityId, Epoch, KeyRange, Placement, Record, Saved, StateStore, StoreError,
+    VacantPage,
+    commit::batches::{Batch, Batches, LENGTH_MAX},
+    host::{activation::Activation, report::StoreMeter},
+    ledger::{open_ledger::Write, reminders::Alarm},
+    live::subscribers::Watched,
+};
+
+/// Maximum number of entities in one batch.
+pub(crate) const BATCH_MAX: usize = 4096;
+/// The least and the greatest number of entities that are loaded at once. The length of their states is not known
+/// before, so the number begins low, and rises while they turn out to be short.
+const CLAIMS: RangeInclusive<usize> = 64..=1024;
+/// After a commit of so many entities, the next one waits for other tasks, at most this often.
+const GATHERED_MIN: usize = 64;
+const YIELDS_MAX: usize = 20;
+
+/// Collects requests while the store is busy with earlier ones. Runs a task only while there is something to do.
+pub(crate) struct Committer<S: ActorSystem> {
+    /// `None` once the node has closed, so that the store can be opened again.
+    store: Mutex<Option<Arc<dyn StateStore>>>,
+    owner: NodeId,
+    system: S,
+    placement: Arc<dyn Placement>,
+    pub(crate) meter: StoreMeter,
+    pub(crate) watched: Watched,
+    /// Time limit for each request to the store.
+    timeout: Duration,
+    queue: Mutex<Queue<S>>,
+    /// Set for the reminders that are saved.
+    alarm: Arc<Alarm>,
+    /// Notified when nothing is left to do.
+    emptied: Notify,
+}
+
+struct Queue<S: ActorSystem> {
+    changed: VecDeque<Arc<Activation<S>>>,
+    released: Vec<(EntityId, Epoch)>,
+    claims: VecDeque<Claiming>,
+    /// Dropped when the changes that were queued before them are saved.
+    flushes: Vec<oneshot::Sender<()>>,
+    /// Dropped when the entities in `released` are given up.
+    releasing: Vec<oneshot::Sender<()>>,
+    is_running: bool,
+    /// The entity that was saved last.
+    saved: Weak<Activation<S>>,
+}
+
+type Claiming = (Claim, oneshot::Sender<Result<Claimed, StoreError>>);
+
+/// A change, and the replies that wait for it.
+struct Saving<S: ActorSystem> {
+    change: Change,
+    edits: Vec<Edit>,
+    /// See [`Write`].
+    revision: u64,
+    next_time: Option<u64>,
+    activation: Arc<Activation<S>>,
+    replies: Vec<HeldReply>,
+}
+
+impl<S: ActorSystem> Committer<S> {
+    pub(crate) fn new(
+        store: Option<Arc<dyn StateStore>>,
+        owner: NodeId,
+        system: S,
+        placement: Arc<dyn Placement>,
+        timeout: Duration,
+        alarm: Alarm,
+    ) -> Arc<Self> {
+        let queue = Queue {
+            changed: VecDeque::new(),
+            released: Vec::new(),
+            claims: VecDeque::new(),
+            flushes: Vec::new(),
+            releasing: Vec::new(),
+            is_running: false,
+            saved: Weak::new(),
+        };
+        Arc::new(Self {
+            store: Mutex::new(store),
+            owner,
+            system,
+            placement,
+            meter: StoreMeter::new(),
+            watched: Watched::default(),
+            timeout,
+            queue: Mutex::new(queue),
+            alarm: Arc::new(alarm),
+            emptied: Notify::new(),
+        })
+    }
+
+    /// Queues an activation with changes, or with replies that wait for earlier ones.
+    pub(crate) fn save(self: &Arc<Self>, activation: Arc<Activation<S>>) {
+        self.add(|queue| queue.changed.push_back(activation));
+    }
+
+    /// Waits until a revision of an activation's ledger is durable. Returns `false` if it never will be.
+    pub(crate) async fn saved(self: &Arc<Self>, activation: &Arc<Activation<S>>, revision: u64) -> bool {
+        let Some((saved, has_to_queue)) = activation.wait_for(revision) else { return true };
+        if has_to_queue {
+            self.save(activation.clone());
+        }
+        saved.await.is_ok()
+    }
+
+    /// Returns `true` if the store keeps entries beside its records.
+    pub(crate) fn has_entries(&self) -> bool {
+        lock(&self.store).as_ref().is_some_and(|store| store.entries().is_some())
+    }
+
+    /// Reads all entries of an entity that this node has claimed.
+    pub(crate) async fn read_entries(&self, id: &EntityId, epoch: Epoch) -> Result<Vec<(Bytes, Bytes)>, StoreError> {
+        let mut entries = Vec::<(Bytes, Bytes)>::new();
+        loop {
+            let (id, after) = (id.clone(), entries.last().map(|(key, _)| key.clone()));
+            let page = self.within_limit(|store| match store.entries() {
+                Some(store) => store.read(id, epoch, after),
+                None => Box::pin(std::future::ready(Err(StoreError::new(NO_ENTRIES)))),
+            });
+            let page = page.await?.ok_or_else(|| StoreError::new(TAKEN_OVER))?;
+            if page.is_empty() {
+                return Ok(entries);
+            }
+            entries.extend(page);
+        }
+    }
+
+    /// Writes changes at once, each with its edits.
+    pub(crate) async fn write(&self, changes: Vec<(Change, Vec<Edit>)>) -> Result<Vec<Saved>, StoreError> {
+        if changes.iter().any(|(change, _)| change.record.remind_at.is_some()) {
+            self.alarm.note_used();
+        }
+        let has_edits = changes.iter().any(|(_, edits)| !edits.is_empty());
+        self.within_limit(|store| match store.entries() {
+            _ if !has_edits => store.save(changes.into_iter().map(|(change, _)| change).collect()),
+            Some(store) => store.save_with(changes),
+            None => Box::pin(std::future::ready(Err(StoreError::new(NO_ENTRIES)))),
+        })
+        .await
+    }
+
+    /// Gives an entity up, after its changes are saved.
+    pub(crate) fn release(self: &Arc<Self>, id: EntityId, epoch: Epoch) {
+        self.add(|queue| queue.released.push((id, epoch)));
+    }
+
+    /// Gives entities up, and waits until that is done.
+    pub(crate) async fn released(self: &Arc<Self>, held: Vec<(EntityId, Epoch)>) {
+        let (sender, receiver) = oneshot::channel();
+        self.add(|queue| {
+            queue.released.extend(held);
+            queue.releasing.push(sender);
+        });
+        let _ = receiver.await;
+    }
+
+    /// Claims an entity, after earlier changes of it are saved.
+    pub(crate) async fn claim(self: &Arc<Self>, claim: Claim) -> Result<Claimed, StoreError> {
+        let (sender, receiver) = oneshot::channel();
+        self.add(|queue| queue.claims.push_back((claim, sender)));
+        receiver.await.unwrap_or_else(|_| Err(StoreError::new("the node is shutting down")))
+    }
+
+    /// Claims several entities, without waiting for their earlier changes.
+    pub(crate) async fn claim_now(&self, claims: Vec<Claim>) -> Result<Vec<Claimed>, StoreError> {
+        self.within_limit(|store| store.claim(self.owner, claims)).await
+    }
+
+    /// Returns `true` if the answer to a claim that replaces nothing shows that the activation is still the owner.
+    pub(crate) fn still_owns(self: &Arc<Self>, activation: &Activation<S>, claimed: &Claimed) -> bool {
+        match claimed {
+            Claimed::Held { epoch, owner } => {
+                if *owner != self.owner {
+                    self.placement.was_taken(&activation.id, *owner);
+                }
+                *epoch == activation.epoch()
+            }
+            // Another node has had the entity, and has given it up.
+            Claimed::Won { epoch, .. } => {
+                self.release(activation.id.clone(), *epoch);
+                false
+            }
+        }
+    }
+
+    /// Checks that the store answers. Asks who owns the entity that was saved last, so that another cluster in the same
+    /// store is noticed without calls.
+    pub(crate) async fn check(self: &Arc<Self>, kind: &str) -> Result<(), StoreError> {
+        let saved = self.lock().saved.upgrade();
+        match saved.filter(|activation| !activation.is_lost()) {
+            Some(activation) => self.ask_for_owner(&activation).await,
+            None => self.due(kind, 0, None, 1).await.map(|_| self.meter.has_answered()),
+        }
+    }
+
+    async fn ask_for_owner(self: &Arc<Self>, activation: &Activation<S>) -> Result<(), StoreError> {
+        for claimed in self.claim_now(vec![Claim { id: activation.id.clone(), replaces: None }]).await? {
+            if !self.still_owns(activation, &claimed) {
+                self.lock().saved = Weak::new();
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks that the store can be written, with a row that is no entity's.
+    pub(crate) async fn probe(&self) -> Result<(), StoreError> {
+        let (id, mut replaces) = (EntityId::new("distributed-actor", "probe"), None);
+        for _ in 0..2 {
+            match self.claim_now(vec![Claim { id: id.clone(), replaces }]).await?.pop() {
+                Some(Claimed::Held { epoch, .. }) => replaces = Some(epoch),
+                Some(Claimed::Won { epoch, .. }) => {
+                    let record = Record { bytes: Bytes::from_static(b"probe"), version: 0, remind_at: None };
+                    return self.within_limit(|store| store.save(vec![Change { id, epoch, record }])).await.map(drop);
+                }
+                None => return Err(StoreError::new("the store has not answered for each entity")),
+            }
+        }
+        // Another node probes at the same time.
+        Ok(())
+    }
+
+    pub(crate) fn is_open(&self) -> bool {
+        actor_wire::lock(&self.store).is_some()
+    }
+
+    /// Waits until the changes that are queued now are saved, or have failed.
+    pub(crate) async fn flushed(&self) {
+        let (sender, receiver) = oneshot::channel();
+        {
+            let mut queue = self.lock();
+            if !queue.is_running {
+                return;
+            }
+            queue.flushes.push(sender);
+        }
+        let _ = receiver.await;
+    }
+
+    pub(crate) fn alarm(&self) -> &Arc<Alarm> {
+        &self.alarm
+    }
+
+    /// Returns a page of the entities whose reminders are due.
+    pub(crate) async fn due(
+        &self,
+        kind: &str,
+        now: u64,
+        after: Option<(u64, EntityId)>,
+        limit: usize,
+    ) -> Result<DuePage, StoreError> {
+        let kind = kind.to_owned();
+        // Looks for reminders never pause, and must not put off the check.
+        self.request(|store| Box::pin(async move { store.due_of_kind(&kind, now, after, limit).await })).await
+    }
+
+    pub(crate) async fn keys(&self, range: KeyRange, limit: usize) -> Result<Vec<EntityId>, StoreError> {
+        self.request(|store| store.keys(range, limit)).await
+    }
+
+    pub(crate) async fn vacant(&self, kind: &str, after: Option<String>) -> Result<VacantPage, StoreError> {
+        self.request(|store| store.vacant(kind.into(), after)).await
+    }
+
+    /// Gives the store up. Later requests fail.
+    pub(crate) fn close(&self) {
+        let store = actor_wire::lock(&self.store).take();
+        drop(store);
+    }
+
+    /// Waits until nothing is queued.
+    pub(crate) async fn all_done(&self) {
+        loop {
+            let mut emptied = pin!(self.emptied.notified());
+            emptied.as_mut().enable();
+            if !self.lock().is_running {
+                return;
+            }
+            emptied.await;
+        }
+    }
+
+    fn add(self: &Arc<Self>, add: impl FnOnce(&mut Queue<S>)) {
+        let starts = {
+            let mut queue = self.lock();
+            add(&mut queue);
+            !mem::replace(&mut queue.is_running, true)
+        };
+        if starts {
+            let running = Running { committer: self.clone(), is_over: false };
+            // Without a runtime the task is dropped, which fails all requests.
+            drop(self.system.execute(Box::pin(run(running))));
+        }
+    }
+
+    /// Lets the work that a large commit has released run, so that its changes share the next one. Otherwise that would
+    /// write the rows that have changed meanwhile, and most of them again soon after.
+    async fn gather(&self, saved: usize) {
+        for _ in 0..YIELDS_MAX {
+            if saved < GATHERED_MIN || self.lock().changed.len() >= saved {
+                return;
+            }
+            yield_now().await;
+        }
+    }
+
+    async fn save_all(self: &Arc<Self>, changed: Vec<Arc<Activation<S>>>) {
+        let mut saving = Vec::with_capacity(changed.len());
+        let mut unchanged = Vec::new();
+        for activation in changed {
+            let (write, replies) = activation.take();
+            match write {
+                Some(Write { record, edits, revision, next_time }) => {
+                    let change = Change { id: activation.id.clone(), epoch: activation.epoch(), record };
+                    saving.push(Saving { change, edits, revision, next_time, activation, replies });
+                }
+                None => unchanged.push((activation, replies)),
+            }
+        }
+        // Their earlier changes were part of earlier batches.
+        let unconfirmed: Vec<_> = unchanged
+            .into_iter()
+            .filter_map(|(activation, replies)| {
+                activation.reply_unwritten(replies).map(|replies| (activation, replies))
+            })
+            .collect();
+        if let Some(row) = saving.last() {
+            self.lock().saved = Arc::downgrade(&row.activation);
+        }
+        let mut fenced = None;
+        let mut batches = Batches::new(saving, Saving::length, self.timeout);
+        while let Some((Batch { rows, was_sent }, given_up)) = batches.take() {
+            if let Some(error) = given_up {
+                self.lose_all(rows, &error, if was_sent { Outcome::Unknown } else { Outcome::NotExecuted });
+                continue;
+            }
+            let changes = rows.iter().map(|row| (row.change.clone(), row.edits.clone())).collect();
+            match one_each(self.write(changes).await, rows.len()) {
+                Ok(results) => {
+                    let first = rows.iter().zip(&results).find(|(_, saved)| **saved == Saved::Fenced);
+                    fenced = fenced.or(first.map(|(row, _)| row.activation.clone()));
+                    let written = self.reply(rows, results, was_sent);
+                    if was_sent {
+                        self.renew(written).await;
+                    }
+                    batches.succeeded();
+                }
+                Err(error) => self.lose_all(batches.failed(rows, &error), &error, Outcome::Unknown),
+            }
+        }
+        self.confirm_all(unconfirmed).await;
+        if let Some(activation) = fenced {
+            // Only to report the new owner.
+            let _ = self.ask_for_owner(&activation).await;
+        }
+    }
+
+    /// Sends the replies of methods that could have changed their states and have not, if this node still owns those.
+    async fn confirm_all(self: &Arc<Self>, unchanged: Vec<(Arc<Activation<S>>, Vec<HeldReply>)>) {
+        if unchanged.is_empty() {
+            return;
+        }
+        let claims = unchanged.iter().map(|(activation, _)| Claim { id: activation.id.clone(), replaces: None });
+        let results = one_each(self.claim_now(claims.collect()).await, unchanged.len());
+        for (place, (activation, replies)) in unchanged.into_iter().enumerate() {
+            match results.as_ref().map(|results| results.get(place)) {
+                Ok(Some(claimed)) if self.still_owns(&activation, claimed) => {
+                    replies.into_iter().for_each(HeldReply::finish_confirmed);
+                }
+                Ok(_) => activation.lose(replies, TAKEN_OVER, Outcome::NotExecuted),
+                Err(error) => activation.lose(replies, &error.to_string(), Outcome::NotExecuted),
+            }
+        }
+    }
+
+    /// Sends the replies that have waited for a batch. Returns the rows that were written.
+    fn reply(&self, rows: Vec<Saving<S>>, results: Vec<Saved>, was_sent: bool) -> Vec<Saving<S>> {
+        let mut written = Vec::with_capacity(rows.len());
+        for (row, saved) in rows.into_iter().zip(results) {
+            match saved {
+                Saved::Written => written.push(row),
+                Saved::Fenced => {
+                    let outcome = if was_sent { Outcome::Unknown } else { Outcome::NotExecuted };
+                    row.activation.lose(row.replies, TAKEN_OVER, outcome);
+                }
+            }
+        }
+        self.alarm.set(written.iter().map(|row| (&row.change.id, row.next_time)));
+        for row in &mut written {
+            row.activation.was_saved(row.revision);
+            self.watched.saved(&row.change);
+            mem::take(&mut row.replies).into_iter().for_each(HeldReply::finish_confirmed);
+        }
+        written
+    }
+
+    /// Gives new epochs to entities whose change was sent twice. The failed request may still arrive at the store, and
+    /// must not overwrite a later change.
+    async fn renew(&self, written: Vec<Saving<S>>) {
+        if written.is_empty() {
+            return;
+        }
+        let claim = |Saving { change, .. }: &Saving<S>| Claim { id: change.id.clone(), replaces: Some(change.epoch) };
+        let results = match one_each(self.claim_now(written.iter().map(claim).collect()).await, written.len()) {
+            Ok(results) => results,
+            Err(error) => return self.lose_all(written, &error, Outcome::NotExecuted),
+        };
+        for (Saving { change, activation, replies, .. }, claimed) in written.into_iter().zip(results) {
+            match claimed {
+                // Another node may have had the entity in between, and then the state may be another.
+                Claimed::Won { epoch, record } if record.as_ref() == Some(&change.record) => activation.renew(epoch),
+                _ => activation.lose(replies, TAKEN_OVER, Outcome::NotExecuted),
+            }
+        }
+    }
+
+    async fn release_all(&self, mut released: Vec<(EntityId, Epoch)>) {
+        // An entity may be released twice. Only its latest epoch counts.
+        released.sort_unstable_by(|left, right| right.cmp(left));
+        released.dedup_by(|next, kept| next.0 == kept.0);
+        for some in released.chunks(BATCH_MAX) {
+            // If this fails, the next owner takes the entities over.
+            if let Err(error) = self.within_limit(|store| store.release(some.to_vec())).await {
+                return tracing::debug!(error = %OneLine(error), "entities could not be released");
+            }
+        }
+    }
+
+    /// Returns how many entities may be claimed next.
+    async fn claim_all(&self, claims: Vec<Claiming>) -> usize {
+        let (count, mut length) = (claims.len(), 0);
+        let mut batches = Batches::new(claims, |_| 0, self.timeout);
+        while let Some((Batch { rows, .. }, given_up)) = batches.take() {
+            let (failed, error) = match given_up {
+                Some(error) => (rows, error),
+                None => {
+                    let claims = rows.iter().map(|(claim, _)| claim.clone()).collect();
+                    match one_each(self.claim_now(claims).await, rows.len()) {
+                        Ok(results) => {
+                            batches.succeeded();
+                            for ((_, sender), claimed) in rows.into_iter().zip(results) {
+                                if let Claimed::Won { record: Some(record), .. } = &claimed {
+                                    length += record.bytes.len();
+                                }
+                                // The entity may have given up.
+                                let _ = sender.send(Ok(claimed));
+                            }
+                            continue;
+                        }
+                        Err(error) => (batches.failed(rows, &error), error),
+                    }
+                }
+            };
+            for (claim, sender) in failed {
+                if self.is_open() {
+                    self.meter.not_loaded(&claim.id, &error);
+                }
+                let _ = sender.send(Err(error.clone()));
+            }
+        }
+        (LENGTH_MAX / length.div_ceil(count.max(1)).max(1)).min(count * 4).clamp(*CLAIMS.start(), *CLAIMS.end())
+    }
+
+    async fn within_limit<T>(
+        &self,
+        request: impl for<'a> FnOnce(&'a dyn StateStore) -> BoxFuture<'a, Result<T, StoreError>>,
+    ) -> Result<T, StoreError> {
+        self.request(request).await.inspect(|_| self.meter.has_answered())
+    }
+
+    async fn request<T>(
+        &self,
+        request: impl for<'a> FnOnce(&'a dyn StateStore) -> BoxFuture<'a, Result<T, StoreError>>,
+    ) -> Result<T, StoreError> {
+        let store = actor_wire::lock(&self.store).clone();
+        let store = store.ok_or_else(|| StoreError::new("the node is shutting down"))?;
+        let late =
+            || StoreError::new(format_args!("the store has not answered within {} ms", self.timeout.as_millis()));
+        let begun = Instant::now();
+        let result = timeout(self.timeout, request(&*store)).await.unwrap_or_else(|_| Err(late()));
+        self.meter.count(begun, result.as_ref().err());
+        result
+    }
+
+    fn lose_all(&self, rows: Vec<Saving<S>>, error: &StoreError, outcome: Outcome) {
+        if rows.is_empty() {
+            return;
+        }
+        let why = error.to_string();
+        self.meter.not_saved(rows.len(), &why);
+        for Saving { activation, replies, .. } in rows {
+            activation.lose(replies, &why, outcome);
+            // The store may have written the change.
+            self.watched.doubt(activation.id.key());
+        }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Queue<S>> {
+        actor_wire::lock(&self.queue)
+    }
+}
+
+const TAKEN_OVER: &str = "another node has taken the entity over";
+const NO_ENTRIES: &str = "its tables are stored as entries, but this store has none: a wrapper of a store has to pass \
+                          `StateStore::entries` on";
+
+impl<S: ActorSystem> Saving<S> {
+    fn length(&self) -> usize {
+        self.change.record.bytes.len() + self.edits.iter().map(Edit::length).sum::<usize>()
+    }
+}
+
+fn one_each<T>(results: Result<Vec<T>, StoreError>, count: usize) -> Result<Vec<T>, StoreError> {
+    match results? {
+        results if results.len() == count => Ok(results),
+        _ => Err(StoreError::new("the store has not answered for each entity")),
+    }
+}
+
+/// Stands for the committer's task. If that is dropped before its end, all requests fail.
+struct Running<S: ActorSystem> {
+    committer: Arc<Committer<S>>,
+    is_over: bool,
+}
+
+async fn run<S: ActorSystem>(mut running: Running<S>) {
+    let committer = running.committer.clone();
+    let mut claims_max = *CLAIMS.start();
+    loop {
+        let (batches, released, claims, flushes, releasing) = {
+            let mut queue = committer.lock();
+            let Queue { changed, released, claims, flushes, releasing, is_running, .. } = &mut *queue;
+            let (flushes, releasing) = (mem::take(flushes), mem::take(releasing));
+            if changed.is_empty() && released.is_empty() && claims.is_empty() {
+                *is_running = false;
+                running.is_over = true;
+                break;
+            }
+            let claims = claims.drain(..claims.len().min(claims_max)).collect();
+            (changed.len().div_ceil(BATCH_MAX), mem::take(released), claims, flushes, releasing)
+        };
+        // Releases and claims wait for the changes that were queued before them, but not for later ones.
+        let mut saved = 0;
+        for _ in 0..batches {
+            let batch: Vec<_> = {
+                let changed = &mut committer.lock().changed;
+                changed.drain(..changed.len().min(BATCH_MAX)).collect()
+            };
+            saved += batch.len();
+            committer.save_all(batch).await;
+        }
+        drop(flushes);
+        committer.release_all(released).await;
+        drop(releasing);
+        claims_max = committer.claim_all(claims).await;
+        committer.gather(saved).await;
+    }
+    committer.emptied.notify_waiters();
+}
+
+impl<S: ActorSystem> Drop for Running<S> {
+    fn drop(&mut self) {
+        if self.is_over {
+            return;
+        }
+        let (changed, _claims) = {
+            let mut queue = self.committer.lock();
+            queue.is_running = false;
+            queue.flushes.clear();
+            queue.releasing.clear();
+            (mem::take(&mut queue.changed), mem::take(&mut queue.claims))
+        };
+        for activation in changed {
+            let (_, replies) = activation.take();
+            activation.lose(replies, "the node is shutting down", Outcome::NotExecuted);
+        }
+        self.committer.emptied.notify_waiters();
+    }
+}

@@ -1,0 +1,6 @@
+//! The requests of a host to its store.
+
+pub(crate) mod batches;
+pub(crate) mod committer;
+pub(crate) mod probe;
+pub(crate) mod sweep;

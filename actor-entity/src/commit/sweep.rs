@@ -1,0 +1,48 @@
+//! Removes the vacant rows that their owners have not released, such as those of unknown keys that a crashed node had read.
+
+use std::{
+    sync::{Arc, Weak},
+    time::Duration,
+};
+
+use actor_core::{ActorSystem, OneLine};
+use tokio::time::sleep;
+
+use crate::{EntityId, Placement, commit::committer::Committer};
+
+/// The first sweep comes when a node knows its cluster, and early enough for programs that run briefly.
+const FIRST_PAUSE: Duration = Duration::from_secs(60);
+const PERIOD: Duration = Duration::from_secs(3600);
+/// A sweep looks at every row of its kind, and must not keep the store busy.
+const PAGE_PAUSE: Duration = Duration::from_millis(100);
+
+/// Sweeps a kind regularly, while this node is the one that would run its empty key. Ends with the committer.
+pub(crate) async fn sweep_regularly<S: ActorSystem>(
+    committer: Weak<Committer<S>>,
+    placement: Weak<dyn Placement>,
+    kind: Arc<str>,
+) {
+    let (mut pause, mut after) = (FIRST_PAUSE, None);
+    loop {
+        sleep(pause).await;
+        let Some((committer, placement)) = committer.upgrade().filter(|it| it.is_open()).zip(placement.upgrade())
+        else {
+            return;
+        };
+        // This node may get the job at any time, and then because another one has ended.
+        pause = FIRST_PAUSE;
+        if !placement.is_here(&EntityId::new(&kind, "")) {
+            continue;
+        }
+        match committer.vacant(&kind, after.clone()).await {
+            Ok(page) => {
+                // A release in an outdated epoch has no effect, and none removes a row that has got a state.
+                let left =
+                    page.rows.into_iter().filter(|(.., owner)| !owner.is_some_and(|it| placement.is_running(it)));
+                committer.released(left.map(|(id, epoch, _)| (id, epoch)).collect()).await;
+                (pause, after) = (if page.next.is_some() { PAGE_PAUSE } else { PERIOD }, page.next);
+            }
+            Err(error) => tracing::debug!(error = %OneLine(error), "cannot look for vacant rows of {kind}"),
+        }
+    }
+}

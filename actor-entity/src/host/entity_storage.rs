@@ -1,0 +1,366 @@
+//! Loads and saves the state of one entity, and does what is due for it.
+
+use std::{
+    sync::{Arc, atomic::Ordering},
+    time::SystemTime,
+};
+
+use actor_core::{
+    ActorId, ActorSystem, BoxFuture, DistributedActor, HeldReply, Local, OnceId, Outcome, PostMark, Presence, Storage,
+    SystemError, catch_panic,
+};
+use actor_wire::lock;
+use bytes::Bytes;
+use serde::{Serialize, de::DeserializeOwned};
+use tokio::time::Instant;
+
+use crate::{
+    Claim, EntityId, Epoch, Record, StoreError,
+    host::{
+        Entity, Host, Loaded,
+        activation::{Activation, Stored},
+    },
+    ledger::{
+        Ledger,
+        open_ledger::{OpenLedger, Update},
+        posts::{marks::Verdict, receive::Receiving},
+        reminders::{Tried, milliseconds},
+    },
+    live::subscribers::RowMark,
+    record::{self, Notes},
+};
+
+/// Maximum length of a key. Databases limit what an index can contain, and one bad key would fail a whole batch.
+const KEY_LENGTH_MAX: usize = 1024;
+
+impl<A> Host<A>
+where
+    A: DistributedActor + Default + Serialize + DeserializeOwned,
+    A::System: ActorSystem<ActorId = ActorId>,
+{
+    /// Does what is due for an entity, and calls its next reminder. Returns `Ok(false)` if there is none, and `None` if the
+    /// host was dropped in between.
+    pub(crate) async fn call_reminder(&self, key: &str, tried: &Tried) -> Option<Result<bool, SystemError>> {
+        let (entity, actor) = self.with_actor(key)?;
+        let (running, now) = (entity.activation().filter(|activation| activation.is_running()), self.alarm().now());
+        match running.as_ref().and_then(|it| it.with_ledger(|open| (open.is_only_posting(), open.has_expired()))) {
+            Some((true, _)) => return Some(Ok(false)),
+            // It is deleted when it is loaded again.
+            Some((_, true)) => entity.unload(),
+            // A first call also checks the owner. Later ones are only needed for further reminders.
+            None if running.is_some_and(|it| it.with_notes(|notes| notes.reminders.are_done(now, &lock(tried)))) => {
+                return Some(Ok(false));
+            }
+            _ => {}
+        }
+        let (entity, tried) = (Arc::downgrade(&entity), tried.clone());
+        Some(actor.call_reminder(move || entity.upgrade()?.take_due(&tried)).await)
+    }
+
+    /// Claims an entity, if this node may run it.
+    pub(crate) async fn claim_here(&self, id: &EntityId) -> Result<(Epoch, Option<Record>), SystemError> {
+        let has_moved =
+            || SystemError::WrongNode { actor: id.to_string().into(), why: "it has moved to another node".into() };
+        if !self.placement().is_here(id) {
+            return Err(has_moved());
+        }
+        if self.is_closed() {
+            return Err(SystemError::ShuttingDown);
+        }
+        check_key(id.key())?;
+        if let Some(why) = self.placement().refusal(id) {
+            return Err(storage_error(id, &why));
+        }
+        let failed = |error: StoreError| storage_error(id, &error.to_string());
+        self.claim(id).await.map_err(|error| if self.placement().is_here(id) { failed(error) } else { has_moved() })
+    }
+
+    /// Reads the state of a row. `entries` are those that the store has for it.
+    pub(crate) fn read(&self, record: &Record, entries: Vec<(Bytes, Bytes)>) -> Result<(A, Notes), Box<str>> {
+        let (ledger, state) = Ledger::split(record.clone())?;
+        let Ledger { tables, results, .. } = ledger.unwrap_or_default();
+        let entries = tables.inside.map_or(entries, |inside| inside.into_iter().collect());
+        // This runs the user's `Default` and `Deserialize`.
+        let read = catch_panic(|| match &state {
+            Some(state) => self.options.read(state, &tables.numbers, entries, &self.context),
+            None => Ok((A::default(), Notes::with_results(results))),
+        });
+        read.unwrap_or_else(|_| Err("reading its state panicked".into()))
+    }
+
+    /// Reads a row that this node has claimed. Deletes its state if that has expired.
+    async fn open(&self, id: &EntityId, epoch: Epoch, record: Option<Record>) -> Result<(A, Stored), Box<str>> {
+        let is_stored = record.is_some();
+        if record.as_ref().is_some_and(|record| record.remind_at.is_some()) {
+            self.alarm().note_used();
+        }
+        let record = record.unwrap_or_else(|| Record::deleted(&[], None));
+        let (ledger, mut state) = Ledger::split(record.clone())?;
+        let are_outside = ledger.as_ref().is_some_and(|ledger| ledger.tables.are_outside());
+        let mut ledger = ledger.map(|ledger| OpenLedger::new(ledger, state.clone(), self.rules));
+        let (actor, notes) = if let Some(open) = ledger.as_mut().filter(|open| open.has_expired()) {
+            open.delete(id, state.take().map(|state| record::results_in(&state.bytes)).unwrap_or_default());
+            let (actor, _) = self.read(&Record::deleted(&[], None), Vec::new())?;
+            (actor, Notes::with_results(open.ledger.results.clone()))
+        } else if are_outside {
+            let entries = Box::pin(self.committer().read_entries(id, epoch)).await;
+            self.read(&record, entries.map_err(|error| error.to_string())?)?
+        } else {
+            self.read(&record, Vec::new())?
+        };
+        ledger.iter_mut().for_each(|open| open.check_time(record.remind_at));
+        let has_state = state.is_some();
+        // Hooks run on such an entity without a call that creates it, and its default may differ each time.
+        if !has_state && (is_stored || A::HAS_ON_START) {
+            state = self.plain(&actor);
+        }
+        Ok((actor, Stored { state, has_state, notes, ledger }))
+    }
+
+    /// Returns the record of a state without notes, and with its collections in it.
+    fn plain(&self, state: &A) -> Option<Record> {
+        let bytes = catch_panic(|| record::encode(state, &mut Notes::default(), &[], &self.context)).ok()?.ok()?;
+        Some(Record { bytes, version: 0, remind_at: None })
+    }
+}
+
+impl<A> Entity<A>
+where
+    A: DistributedActor + Default + Serialize + DeserializeOwned,
+    A::System: ActorSystem<ActorId = ActorId>,
+{
+    async fn activate(self: Arc<Self>, actor: Local<A>) -> Result<A, SystemError> {
+        let (host, id) = (&self.host, &self.id);
+        // Set first: an operator either sees this load and waits for it, or has added the gate before.
+        self.is_loading.store(true, Ordering::SeqCst);
+        let mut _turn = None;
+        if let Some(gate) = host.gates.find(id.key()) {
+            self.is_loading.store(false, Ordering::SeqCst);
+            _turn = Some(gate.lock_owned().await);
+            self.is_loading.store(true, Ordering::SeqCst);
+        }
+        let asked_at = Instant::now();
+        let (epoch, record) = host.claim_here(id).await?;
+        let row = RowMark::of(epoch, record.as_ref());
+        let opened = host.open(id, epoch, record).await;
+        host.committer().meter.was_read(id, opened.as_ref().err().map(|why| &**why));
+        let (state, stored) = opened.map_err(|why| {
+            host.committer().release(id.clone(), epoch);
+            storage_error(id, &why)
+        })?;
+        let has_ledger = stored.ledger.is_some();
+        let activation = Activation::new(id.clone(), epoch, actor.erase().downgrade(), stored);
+        self.presence.confirm(asked_at.into_std());
+        self.presence.note_call();
+        self.unused_checks.store(0, Ordering::Relaxed);
+        *self.lock() = Some(Loaded { activation: activation.clone(), actor });
+        if has_ledger {
+            host.courier.take_late_receipts(&activation);
+            self.tend(&activation);
+        }
+        host.was_loaded(&self);
+        host.committer().watched.get(id.key()).inspect(|watchers| watchers.loaded(row));
+        self.is_loading.store(false, Ordering::SeqCst);
+        self.rebalance();
+        Ok(state)
+    }
+
+    /// Sends the posts that are due, and saves what has changed in the ledger.
+    fn tend(&self, activation: &Arc<Activation<A::System>>) {
+        let courier = &self.host.courier;
+        activation.change_ledger(|open, epoch| open.tend(epoch, &|to| courier.stamp_of(to)));
+        if activation.flush() {
+            self.host.committer().save(activation.clone());
+        }
+        courier.start(activation);
+    }
+
+    /// Does what is due. Removes the next reminder that is due and was not tried yet, and returns its name.
+    fn take_due(&self, tried: &Tried) -> Option<Box<str>> {
+        let activation = self.activation()?;
+        self.tend(&activation);
+        // Without a method for them, reminders wait for a version of the program that has one.
+        let now = A::HAS_ON_REMINDER.then(|| self.host.alarm().now())?;
+        activation.with_notes(|notes| notes.reminders.take_due(now, &mut lock(tried)))
+    }
+
+    /// Returns all that a method has changed.
+    fn update(
+        &self,
+        activation: &Activation<A::System>,
+        state: &A,
+        reply: &mut HeldReply,
+    ) -> Result<Update, SystemError> {
+        let (host, mut effects) = (&self.host, reply.take_effects());
+        if let Some(effects) = &mut effects {
+            effects.error.take().map_or(Ok(()), Err)?;
+            let mut entities = effects.posts.iter().filter(|post| post.to.kind().is_some());
+            entities.try_for_each(|post| check_key(post.to.name()))?;
+        }
+        let renews = reply.is_mutating() || effects.as_ref().is_some_and(|effects| effects.replied.is_some());
+        let is_initial = || {
+            let Some(plain) = host.plain(state) else { return false };
+            activation.is_initial(&plain) || host.plain(&A::default()) == Some(plain)
+        };
+        let stays_new = !reply.is_mutating()
+            && !activation.has_state()
+            && activation.with_notes(|notes| notes.reminders.is_empty())
+            && is_initial();
+        let mut update = Update { state: Err(Default::default()), effects, tables: None, renews };
+        activation.with_notes(|notes| {
+            if stays_new || update.deletes() {
+                notes.results.remove_old();
+                update.state = Err(notes.results.clone());
+                return Ok(update);
+            }
+            let (record, tables) = host.options.write(state, notes, &host.context).map_err(|why| {
+                host.committer().meter.bad_state(&self.id, &why, "written");
+                storage_error(&self.id, &format!("its state cannot be written: {why}"))
+            })?;
+            Ok(Update { state: Ok(record), tables, ..update })
+        })
+    }
+}
+
+impl<A> Storage<A> for Entity<A>
+where
+    A: DistributedActor + Default + Serialize + DeserializeOwned,
+    A::System: ActorSystem<ActorId = ActorId>,
+{
+    fn presence(&self) -> &Arc<Presence> {
+        &self.presence
+    }
+
+    fn load(&self, actor: Local<A>) -> BoxFuture<'static, Result<A, SystemError>> {
+        match self.me.upgrade() {
+            Some(me) => Box::pin(me.activate(actor)),
+            None => Box::pin(std::future::ready(Err(SystemError::ShuttingDown))),
+        }
+    }
+
+    fn confirm(&self) -> BoxFuture<'static, Result<bool, SystemError>> {
+        let (host, activation) = (self.host.clone(), self.activation());
+        Box::pin(async move {
+            let Some(activation) = activation else { return Ok(false) };
+            match host.committer().claim(Claim { id: activation.id.clone(), replaces: None }).await {
+                Ok(claimed) => Ok(host.committer().still_owns(&activation, &claimed)),
+                Err(error) => {
+                    host.watch_store();
+                    Err(storage_error(&activation.id, &error.to_string()))
+                }
+            }
+        })
+    }
+
+    fn save(&self, state: Option<&A>, mut reply: HeldReply) {
+        let Some(activation) = self.activation() else { return };
+        let update = match state.map(|state| self.update(&activation, state, &mut reply)).transpose() {
+            Ok(update) => update,
+            Err(error) => return activation.refuse(reply, error),
+        };
+        let effects = update.as_ref().and_then(|update| update.effects.as_ref());
+        let (posts, deletes) = effects.map_or((false, false), |effects| (!effects.posts.is_empty(), effects.deletes));
+        let courier = &self.host.courier;
+        if activation.add(update, reply, self.host.rules, &|to| courier.stamp_of(to)) {
+            self.host.committer().save(activation.clone());
+        }
+        if posts {
+            courier.start(&activation);
+        }
+        if deletes {
+            self.unload();
+        }
+    }
+
+    fn result_of(&self, call: OnceId) -> Option<Bytes> {
+        self.activation()?.with_notes(|notes| notes.results.get(call))
+    }
+
+    fn keep_result(&self, call: OnceId, result: Bytes) {
+        if let Some(loaded) = &*self.lock() {
+            loaded.activation.with_notes(|notes| notes.results.add(call, result));
+        }
+    }
+
+    fn set_reminder(&self, name: &str, at: Option<SystemTime>) {
+        let at = at.map(|at| milliseconds(at.checked_add(self.host.options.clock_ahead).unwrap_or(at)));
+        if let Some(loaded) = &*self.lock() {
+            loaded.activation.with_notes(|notes| notes.reminders.set(name, at));
+        }
+    }
+
+    fn key(&self) -> Option<Arc<str>> {
+        Some(self.id.key().into())
+    }
+
+    fn is_new(&self) -> bool {
+        self.activation().is_none_or(|activation| !activation.has_state())
+    }
+
+    fn present(&self) -> Vec<String> {
+        self.host.committer().watched.get(self.id.key()).map(|watchers| watchers.present()).unwrap_or_default()
+    }
+
+    fn is_deleted(&self) -> bool {
+        self.activation().is_some_and(|activation| !activation.has_state() && activation.with_ledger(|_| ()).is_some())
+    }
+
+    fn admits(&self, post: &PostMark) -> bool {
+        self.activation().is_some_and(|it| it.is_running() && it.verdict(post) == Verdict::Runs)
+    }
+
+    fn unloaded(&self) {
+        let loaded = self.lock().take();
+        if let Some(Loaded { activation, actor }) = loaded {
+            activation.end();
+            if let Some(watchers) = self.host.committer().watched.get(self.id.key()) {
+                let row = RowMark { epoch: activation.epoch(), has_state: activation.has_state() };
+                watchers.unloaded(row, activation.is_lost());
+            }
+            if activation.flush() {
+                self.host.committer().save(activation.clone());
+            }
+            self.host.committer().release(activation.id.clone(), activation.epoch());
+            self.host.was_unloaded();
+            if activation.is_lost() {
+                self.host.watch_store();
+            }
+            drop(actor);
+        } else if let Some(me) = self.me.upgrade() {
+            self.is_loading.store(false, Ordering::SeqCst);
+            me.rebalance();
+        }
+    }
+}
+
+impl<A: DistributedActor> Receiving<A::System> for (Arc<Entity<A>>, Local<A>) {
+    fn active(&self) -> BoxFuture<'_, Result<Arc<Activation<A::System>>, SystemError>> {
+        let (entity, actor) = self;
+        Box::pin(async move {
+            if let Some(activation) = entity.activation().filter(|activation| activation.is_running()) {
+                return Ok(activation);
+            }
+            // The posts are checked at their turn, even if this activation has ended by then.
+            let (sender, loaded) = tokio::sync::oneshot::channel();
+            let entity = entity.clone();
+            actor.when_loaded(move || drop(sender.send(entity.activation()))).await?;
+            loaded.await.ok().flatten().ok_or(SystemError::ActorStopped { outcome: Outcome::NotExecuted })
+        })
+    }
+
+    fn check_owned(&self) -> BoxFuture<'_, Result<(), SystemError>> {
+        Box::pin(async move { self.1.call_reminder(|| None).await.map(drop) })
+    }
+}
+
+pub(crate) fn check_key(key: &str) -> Result<(), SystemError> {
+    if key.len() <= KEY_LENGTH_MAX && !key.contains('\0') {
+        return Ok(());
+    }
+    let why = format!("the key of an entity must have at most {KEY_LENGTH_MAX} bytes, and no zero byte");
+    Err(SystemError::BadAddress { address: "".into(), why: why.into() })
+}
+
+pub(crate) fn storage_error(id: &EntityId, why: &str) -> SystemError {
+    SystemError::Storage { actor: id.to_string().into(), why: why.into(), outcome: Outcome::NotExecuted }
+}

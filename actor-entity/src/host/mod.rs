@@ -1,0 +1,569 @@
+//! All entities of one type on one node, and each of them: what connects its actor with the store.
+
+pub(crate) mod activation;
+pub(crate) mod any_host;
+pub(crate) mod entity_storage;
+pub(crate) mod gates;
+pub(crate) mod loaded;
+pub(crate) mod options;
+pub(crate) mod placement;
+pub(crate) mod report;
+
+use std::{
+    collections::{HashMap, hash_map::Entry},
+    fmt,
+    future::poll_fn,
+    pin::pin,
+    sync::{
+        Arc, Mutex, MutexGuard, Weak,
+        atomic::{AtomicBool, AtomicU8, Ordering},
+    },
+    task::Poll,
+    time::Duration,
+};
+
+use actor_core::{
+    ActorId, ActorSystem, AnyLocal, BoxFuture, DecodeContext, DistributedActor, Local, NodeId, Pauses, Presence,
+    SystemError, WeakLocal, spawn_stored,
+};
+use actor_wire::lock;
+use serde::{Serialize, de::DeserializeOwned};
+use tokio::{
+    sync::Notify,
+    time::{Instant, sleep, timeout},
+};
+
+use crate::{
+    Claim, Claimed, Delivery, Entities, EntityId, EntityReport, Epoch, KeyRange, Placement, Receipt, Record, RunPost,
+    StoreError, StoreReport,
+    commit::{committer::Committer, probe::StoreProbe, sweep::sweep_regularly},
+    host::{
+        activation::Activation,
+        any_host::AnyHost,
+        gates::Gates,
+        loaded::{Listed, LoadedEntities},
+    },
+    kind_of,
+    ledger::{
+        open_ledger::Rules,
+        posts::{courier::Courier, receive::receive},
+        reminders::Alarm,
+    },
+    live::subscribers::Watch,
+    store::actor_id,
+};
+
+/// How long a former owner may insist that it runs an entity. Then the entity is taken over.
+const LET_GO_TIME_MAX: Duration = Duration::from_secs(5);
+/// An entity is unloaded when this many checks in a row have found it unused.
+const UNUSED_CHECKS: u8 = 2;
+/// How often a node that shuts down asks its entities to unload.
+const UNLOAD_PAUSE: Duration = Duration::from_millis(100);
+/// The pauses between questions to a former owner.
+const PAUSES: Pauses = Pauses::new(Duration::from_millis(5), Duration::from_millis(200));
+
+/// Keeps the entities of type `A` on one node. For actor systems.
+pub struct Host<A: DistributedActor> {
+    me: Weak<Self>,
+    kind: Arc<str>,
+    system: A::System,
+    pub(crate) options: Entities<A>,
+    pub(crate) rules: Rules,
+    placement: Arc<dyn Placement>,
+    pub(crate) context: DecodeContext,
+    pub(crate) courier: Arc<Courier<A::System>>,
+    committer: Arc<Committer<A::System>>,
+    pub(crate) gates: Gates,
+    /// The entities to which this node has references, by the first part of their ids. A table by key would have to follow
+    /// a pointer for each entry whenever it grows.
+    known: Mutex<HashMap<NodeId, KnownEntity<A>>>,
+    loaded: Mutex<LoadedEntities<Entity<A>>>,
+    all_unloaded: Notify,
+    store_watch: Arc<StoreProbe<A::System>>,
+    is_closed: AtomicBool,
+    node: NodeId,
+}
+
+struct KnownEntity<A: DistributedActor> {
+    actor: WeakLocal<A>,
+    entity: Weak<Entity<A>>,
+}
+
+impl<A> Host<A>
+where
+    A: DistributedActor + Default + Serialize + DeserializeOwned,
+    A::System: ActorSystem<ActorId = ActorId>,
+{
+    /// Creates the host of a type on `system`, which is known to the store as `node`. Its reminders are not called yet.
+    pub(crate) fn without_reminders(
+        system: &A::System,
+        node: NodeId,
+        mut options: Entities<A>,
+        placement: Arc<dyn Placement>,
+    ) -> Arc<Self> {
+        let system = system.unguarded();
+        let is_shared = options.is_shared();
+        if !is_shared {
+            options.stale_max = Duration::MAX;
+        }
+        let committer = Committer::new(
+            options.store.take(),
+            node,
+            system.clone(),
+            placement.clone(),
+            options.store_timeout,
+            Alarm::new(options.clock_ahead),
+        );
+        let milliseconds = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
+        let (lifetime, clock_ahead) = (options.expire_after.map(milliseconds), milliseconds(options.clock_ahead));
+        let rules = Rules { lifetime, has_entry_store: committer.has_entries(), clock_ahead };
+        let store_watch = StoreProbe::new(&committer, placement.clone(), kind_of::<A>().into());
+        // A store of this process alone does not go away by itself.
+        if is_shared {
+            let checking = StoreProbe::check_regularly(Arc::downgrade(&store_watch));
+            drop(system.execute(Box::pin(async move { checking.await.unwrap_or_default() })));
+        }
+        let sweeping = sweep_regularly(Arc::downgrade(&committer), Arc::downgrade(&placement), kind_of::<A>().into());
+        drop(system.execute(Box::pin(sweeping)));
+        Arc::new_cyclic(|me| Self {
+            me: me.clone(),
+            kind: kind_of::<A>().into(),
+            context: DecodeContext::new(system.clone()),
+            courier: Courier::new::<A>(system.clone(), placement.clone(), committer.clone()),
+            system,
+            options,
+            rules,
+            placement,
+            committer,
+            gates: Gates::default(),
+            known: Mutex::default(),
+            loaded: Mutex::new(LoadedEntities::new()),
+            all_unloaded: Notify::new(),
+            store_watch,
+            is_closed: AtomicBool::new(false),
+            node,
+        })
+    }
+
+    fn find(&self, key: &str) -> Option<Local<A>> {
+        let actor_id = actor_id(&self.kind, key);
+        let mut known = lock(&self.known);
+        if let Some(actor) = known.get(&actor_id.node()).and_then(|known| known.actor.upgrade()) {
+            return Some(actor);
+        }
+        let entity = Entity::new(self.me.upgrade()?, EntityId::of(self.kind.clone(), key.into()));
+        let weak = Arc::downgrade(&entity);
+        let actor = spawn_stored(&self.system, actor_id, entity);
+        known.insert(actor_id.node(), KnownEntity { actor: actor.downgrade(), entity: weak });
+        Some(actor)
+    }
+
+    /// Makes this node the owner of an entity, and reads its state.
+    pub(crate) async fn claim(&self, id: &EntityId) -> Result<(Epoch, Option<Record>), StoreError> {
+        let (mut replaces, mut pauses) = (None, PAUSES);
+        let patience_ends = Instant::now() + LET_GO_TIME_MAX;
+        loop {
+            let claimed = self.committer.claim(Claim { id: id.clone(), replaces }).await;
+            let (epoch, owner) = match claimed.inspect_err(|_| self.watch_store())? {
+                Claimed::Won { epoch, record } => return Ok((epoch, record)),
+                Claimed::Held { epoch, owner } => (epoch, owner),
+            };
+            let lets_go = owner == self.node || self.placement.lets_go(id, owner).await;
+            replaces = (lets_go || Instant::now() >= patience_ends).then_some(epoch);
+            if replaces.is_none() {
+                // Boxed, like all rare waits of a load: above 1 KiB, its future would miss the allocator's caches.
+                Box::pin(sleep(pauses.take())).await;
+            }
+            if self.is_closed() {
+                return Err(StoreError::new("the node is shutting down"));
+            }
+            // This node may have learned meanwhile that the former owner is the right one.
+            if !self.placement.is_here(id) {
+                return Err(StoreError::new("it has moved to another node"));
+            }
+        }
+    }
+
+    /// Returns an entity and its actor. Returns `None` only while the host is dropped.
+    pub(crate) fn with_actor(&self, key: &str) -> Option<(Arc<Entity<A>>, Local<A>)> {
+        self.known(key).or_else(|| self.find(key).and_then(|_kept| self.known(key)))
+    }
+}
+
+impl<A: DistributedActor> Host<A> {
+    pub(crate) fn kind(&self) -> &str {
+        &self.kind
+    }
+
+    pub(crate) fn alarm(&self) -> &Arc<Alarm> {
+        self.committer.alarm()
+    }
+
+    pub(crate) fn system(&self) -> &A::System {
+        &self.system
+    }
+
+    pub(crate) fn placement(&self) -> &dyn Placement {
+        &*self.placement
+    }
+
+    pub(crate) fn committer(&self) -> &Arc<Committer<A::System>> {
+        &self.committer
+    }
+
+    pub(crate) fn is_closed(&self) -> bool {
+        self.is_closed.load(Ordering::Acquire)
+    }
+
+    /// Returns an entity and its actor, if there are references to it.
+    fn known(&self, key: &str) -> Option<(Arc<Entity<A>>, Local<A>)> {
+        let node = actor_id(&self.kind, key).node();
+        // Upgraded without the lock, because dropping the last reference takes it.
+        let known = lock(&self.known).get(&node).map(|known| (known.entity.clone(), known.actor.clone()));
+        known.and_then(|(entity, actor)| entity.upgrade().zip(actor.upgrade()))
+    }
+
+    /// Removes an entity without references.
+    fn forget(&self, entity: &Entity<A>) {
+        let node = entity.id.actor_id().node();
+        let mut known = lock(&self.known);
+        // It may have been referred to again since.
+        if let Entry::Occupied(latest) = known.entry(node)
+            && latest.get().entity.ptr_eq(&entity.me)
+        {
+            latest.remove();
+        }
+    }
+
+    /// Notes that an entity was loaded. Unloads another one if there are too many.
+    pub(crate) fn was_loaded(&self, entity: &Arc<Entity<A>>) {
+        let (victim, begins) = {
+            let mut loaded = lock(&self.loaded);
+            loaded.add(entity);
+            let victim = if loaded.count > self.options.loaded_max { loaded.next_victim() } else { None };
+            (victim, !std::mem::replace(&mut loaded.is_checking, true))
+        };
+        if let Some(victim) = victim {
+            victim.unload();
+        }
+        if begins {
+            drop(self.system.execute(Box::pin(check_regularly(self.me.clone(), self.options.idle))));
+        }
+    }
+
+    pub(crate) fn was_unloaded(&self) {
+        let mut loaded = lock(&self.loaded);
+        loaded.count -= 1;
+        if loaded.count == 0 {
+            self.all_unloaded.notify_waiters();
+        }
+    }
+
+    /// Called after an error of the store. If this node has lost it, others run its entities.
+    pub(crate) fn watch_store(&self) {
+        if !self.is_closed() && self.store_watch.begins() {
+            drop(self.system.execute(Box::pin(self.store_watch.clone().probe())));
+        }
+    }
+
+    async fn unload_all(&self) {
+        let actors: Vec<_> = lock(&self.known).values().map(|known| known.actor.clone()).collect();
+        // All marks are queued first, so that calls which keep coming do not add up.
+        let mut draining = Vec::new();
+        for actor in actors.iter().filter_map(WeakLocal::upgrade) {
+            let mut drained = Box::pin(async move { actor.drained().await });
+            if poll_fn(|cx| Poll::Ready(drained.as_mut().poll(cx).is_pending())).await {
+                draining.push(drained);
+            }
+        }
+        for drained in draining {
+            drained.await;
+        }
+        self.unload_loaded().await;
+    }
+
+    async fn unload_loaded(&self) {
+        self.is_closed.store(true, Ordering::Release);
+        loop {
+            let mut all_unloaded = pin!(self.all_unloaded.notified());
+            all_unloaded.as_mut().enable();
+            let entities = lock(&self.loaded).all();
+            entities.iter().for_each(|entity| entity.unload());
+            if lock(&self.loaded).count == 0 {
+                break;
+            }
+            // An entity that was being loaded has not seen the request.
+            let _ = timeout(UNLOAD_PAUSE, all_unloaded).await;
+        }
+        self.committer.all_done().await;
+    }
+}
+
+/// Unloads idle entities. Ends when none is loaded.
+async fn check_regularly<A: DistributedActor>(host: Weak<Host<A>>, idle: Duration) {
+    loop {
+        sleep(idle / UNUSED_CHECKS.into()).await;
+        let Some(host) = host.upgrade() else { return };
+        let entities = {
+            let mut loaded = lock(&host.loaded);
+            loaded.is_checking = loaded.count > 0;
+            let entities = loaded.all();
+            if !loaded.is_checking {
+                return;
+            }
+            entities
+        };
+        entities.iter().for_each(|entity| entity.unload_if_idle());
+    }
+}
+
+impl<A> AnyHost<A::System> for Host<A>
+where
+    A: DistributedActor + Default + Serialize + DeserializeOwned,
+    A::System: ActorSystem<ActorId = ActorId>,
+{
+    fn kind(&self) -> &str {
+        &self.kind
+    }
+
+    fn entity(&self, key: &str) -> Option<AnyLocal<A::System>> {
+        self.find(key).map(|entity| entity.erase())
+    }
+
+    fn watch(&self, key: &str) -> Option<(AnyLocal<A::System>, Watch)> {
+        self.begin_watch(key)
+    }
+
+    fn id_of(&self, node: NodeId) -> Option<EntityId> {
+        let entity = lock(&self.known).get(&node)?.entity.clone();
+        entity.upgrade().map(|entity| entity.id.clone())
+    }
+
+    fn loaded(&self) -> usize {
+        lock(&self.loaded).count
+    }
+
+    fn store_report(&self) -> StoreReport {
+        StoreReport { failing_posts: self.courier.failures.report(), ..self.committer.meter.report() }
+    }
+
+    fn search(&self, text: &str, limit: usize) -> Vec<EntityReport> {
+        let (exact, loaded) = (self.known(text).map(|(entity, _)| entity), lock(&self.loaded).all());
+        let others = loaded.into_iter().filter(|entity| entity.id.key() != text && entity.id.key().contains(text));
+        exact.into_iter().chain(others).filter_map(|entity| Some(entity.activation()?.report())).take(limit).collect()
+    }
+
+    fn rebalance(&self) {
+        self.alarm().doubt();
+        let entities: Vec<_> = lock(&self.known).values().filter_map(|known| known.entity.upgrade()).collect();
+        for entity in entities {
+            entity.rebalance();
+        }
+    }
+
+    fn arrive(&self, key: &str) -> bool {
+        let is_here = |(entity, _): &(Arc<Entity<A>>, _)| self.placement.is_here(&entity.id);
+        self.known(key).filter(is_here).map(|(entity, _)| entity.presence.set_here(true)).is_some()
+    }
+
+    fn check_owned(&self) {
+        let entities = lock(&self.loaded).all();
+        entities.iter().for_each(|entity| entity.presence.doubt());
+    }
+
+    fn let_go(&self, key: &str) -> BoxFuture<'static, ()> {
+        let (known, committer) = (self.known(key), self.committer.clone());
+        // Without the store nothing can be saved, and waiting for that takes long.
+        let waits = !self.store_watch.is_lost();
+        Box::pin(async move {
+            if let Some((entity, actor)) = known {
+                entity.rebalance();
+                if waits {
+                    entity.let_go(actor).await;
+                }
+            }
+            // Even an entity that is gone may have changes on their way.
+            if waits {
+                committer.flushed().await;
+            }
+        })
+    }
+
+    fn call_reminders(&self, ids: Vec<EntityId>, reads_for_all: bool) -> BoxFuture<'static, ()> {
+        self.alarm().pass(ids, reads_for_all)
+    }
+
+    fn receive<'a>(
+        &'a self,
+        key: &'a str,
+        delivery: &'a Delivery,
+        run: RunPost<'a, A::System>,
+    ) -> BoxFuture<'a, Result<Receipt, SystemError>> {
+        Box::pin(async move {
+            let entity = self.with_actor(key).ok_or(SystemError::ShuttingDown)?;
+            let actor = entity.1.erase();
+            receive(&entity, &self.committer, delivery, &|attempt| run(&actor, attempt)).await
+        })
+    }
+
+    fn keys(&self, range: KeyRange, limit: usize) -> BoxFuture<'_, Result<Vec<EntityId>, SystemError>> {
+        Box::pin(self.list_keys(range, limit))
+    }
+
+    fn export<'a>(&'a self, key: &'a str) -> BoxFuture<'a, Result<Option<String>, SystemError>> {
+        Box::pin(self.export_state(key))
+    }
+
+    fn import<'a>(&'a self, key: &'a str, json: &'a str) -> BoxFuture<'a, Result<(), SystemError>> {
+        Box::pin(self.import_state(key, json))
+    }
+
+    fn delete<'a>(&'a self, key: &'a str) -> BoxFuture<'a, Result<bool, SystemError>> {
+        Box::pin(self.delete_state(key))
+    }
+
+    fn save_all(&self) -> BoxFuture<'_, ()> {
+        Box::pin(self.unload_all())
+    }
+
+    fn stop_all(&self) -> BoxFuture<'_, ()> {
+        Box::pin(self.unload_loaded())
+    }
+
+    fn close(&self) {
+        self.is_closed.store(true, Ordering::Release);
+        let entities = lock(&self.loaded).take_all();
+        for entity in entities {
+            entity.end();
+        }
+        self.committer.watched.end_all();
+        self.committer.close();
+    }
+}
+
+impl<A: DistributedActor> fmt::Debug for Host<A> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Host").field("kind", &self.kind).field("options", &self.options).finish_non_exhaustive()
+    }
+}
+
+/// An entity that this node has a reference to, or has loaded.
+pub(crate) struct Entity<A: DistributedActor> {
+    pub(crate) me: Weak<Self>,
+    pub(crate) host: Arc<Host<A>>,
+    pub(crate) id: EntityId,
+    loaded: Mutex<Option<Loaded<A>>>,
+    pub(crate) presence: Arc<Presence>,
+    /// How many checks in a row have found it unused.
+    pub(crate) unused_checks: AtomicU8,
+    /// `true` while it is in the host's list of loaded entities.
+    is_listed: AtomicBool,
+    pub(crate) is_loading: AtomicBool,
+}
+
+pub(crate) struct Loaded<A: DistributedActor> {
+    pub(crate) activation: Arc<Activation<A::System>>,
+    /// Keeps the state loaded.
+    pub(crate) actor: Local<A>,
+}
+
+impl<A: DistributedActor> Entity<A> {
+    fn new(host: Arc<Host<A>>, id: EntityId) -> Arc<Self> {
+        let is_here = host.placement.is_here(&id) && host.placement.is_settled(&id);
+        Arc::new_cyclic(|me| Self {
+            me: me.clone(),
+            presence: Arc::new(Presence::new(is_here).stale_max(host.options.stale_max)),
+            host,
+            id,
+            loaded: Mutex::new(None),
+            unused_checks: AtomicU8::new(0),
+            is_listed: AtomicBool::new(false),
+            is_loading: AtomicBool::new(false),
+        })
+    }
+
+    pub(crate) fn activation(&self) -> Option<Arc<Activation<A::System>>> {
+        Some(self.lock().as_ref()?.activation.clone())
+    }
+
+    /// Called by the regular check. Unloads the entity when several ones in a row have found it unused.
+    fn unload_if_idle(&self) {
+        let is_posting = || self.activation().and_then(|it| it.with_ledger(|open| open.ledger.outbox.has_work()));
+        if self.presence.take_called() || is_posting() == Some(true) {
+            self.unused_checks.store(0, Ordering::Relaxed);
+        } else if self.unused_checks.load(Ordering::Relaxed) + 1 >= UNUSED_CHECKS {
+            self.unload();
+        } else {
+            self.unused_checks.fetch_add(1, Ordering::Relaxed);
+        }
+    }
+
+    /// Unloads the entity when its running method has ended. It is loaded again if calls wait.
+    pub(crate) fn unload(&self) {
+        let actor = self.lock().as_ref().map(|loaded| loaded.actor.erase());
+        if let Some(actor) = actor {
+            actor.stop();
+        }
+    }
+
+    /// Checks again whether the entity runs here. If it does no longer, unloads it once the waiting calls have run.
+    pub(crate) fn rebalance(self: &Arc<Self>) {
+        let placement = self.host.placement();
+        if placement.is_here(&self.id) {
+            if !self.presence.is_here() && placement.is_settled(&self.id) {
+                self.presence.set_here(true);
+            }
+            return;
+        }
+        self.host.committer.watched.end(self.id.key());
+        // While it is loading, later messages line up behind those that wait for it. This is called again after that.
+        if !self.is_loading.load(Ordering::SeqCst) {
+            self.presence.set_here(false);
+            let actor =
+                self.lock().as_ref().and_then(|loaded| loaded.activation.leaves().then(|| loaded.actor.clone()));
+            if let Some(actor) = actor {
+                let entity = self.clone();
+                drop(self.host.system().execute(Box::pin(async move { entity.let_go(actor).await })));
+            }
+        }
+    }
+
+    /// Runs the waiting calls and unloads the entity. Those that have come since follow it to its new node.
+    async fn let_go(&self, actor: Local<A>) {
+        actor.drained().await;
+        self.unload();
+        actor.drained().await;
+    }
+
+    /// Drops the state at once.
+    pub(crate) fn end(&self) {
+        let actor = self.lock().as_ref().map(|loaded| loaded.actor.erase());
+        if let Some(actor) = actor {
+            actor.stop_now();
+        }
+    }
+
+    pub(crate) fn lock(&self) -> MutexGuard<'_, Option<Loaded<A>>> {
+        lock(&self.loaded)
+    }
+}
+
+impl<A: DistributedActor> Listed for Entity<A> {
+    fn is_loaded(&self) -> bool {
+        self.lock().is_some()
+    }
+
+    fn take_called(&self) -> bool {
+        self.presence.take_called()
+    }
+
+    fn set_listed(&self, is_listed: bool) -> bool {
+        self.is_listed.swap(is_listed, Ordering::AcqRel)
+    }
+}
+
+impl<A: DistributedActor> Drop for Entity<A> {
+    fn drop(&mut self) {
+        self.host.forget(self);
+    }
+}

@@ -1,0 +1,347 @@
+//! Sends the posts of one host's entities, and runs their reply methods. Each lane with work has a task for either.
+
+use std::{
+    collections::{HashMap, HashSet, VecDeque},
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+
+use actor_core::{
+    ActorSystem, AnyLocal, BoxFuture, DistributedActor, Outcome, Pauses, PostAddress, PostNumber, StoredValues,
+    SystemError,
+};
+use actor_wire::lock;
+use tokio::{
+    sync::Semaphore,
+    time::{Instant, sleep, sleep_until, timeout},
+};
+
+use super::{
+    delivery::{Delivery, Receipt, Refusal},
+    failures::{Failures, Way},
+    outbox::Step,
+};
+use crate::{EntityId, Placement, commit::committer::Committer, host::activation::Activation};
+
+/// How long a lane without posts waits for a new one, or for a write that saves it on the side.
+const REST_TIME: Duration = Duration::from_millis(50);
+/// How often a lane looks whether the post of an earlier activation has left its service.
+const SERVICE_PAUSE: Duration = Duration::from_millis(20);
+/// How many lanes of one host send posts to one receiver at once. The others wait in turn.
+const SENDING_MAX: usize = 256;
+/// The pauses for a receiver with too many marks, and after how long that counts as a failure.
+const BUSY_PAUSES: Pauses = Pauses::new(Duration::from_millis(5), Duration::from_millis(200));
+const BUSY_TIME_MAX: Duration = Duration::from_secs(10);
+/// How often a lane that pauses checks whether its activation has ended.
+const CHECK_PERIOD: Duration = Duration::from_secs(1);
+/// How many unused receivers, and how many entities with late receipts, are remembered.
+const REMEMBERED_MAX: usize = 16 * 1024;
+
+pub(crate) struct Courier<S: ActorSystem> {
+    system: S,
+    placement: Arc<dyn Placement>,
+    committer: Arc<Committer<S>>,
+    call_reply: CallReply<S>,
+    /// In the order in which the rests end. A task waits for that while there are some.
+    resting: Mutex<VecDeque<Rest<S>>>,
+    receivers: Mutex<HashMap<PostAddress, Arc<Receiver>>>,
+    /// The receipts that have outlived the activation that asked for them. Without them, an entity whose methods keep
+    /// failing would never get rid of its posts.
+    late: Mutex<HashMap<EntityId, Vec<(PostAddress, Receipt)>>>,
+    /// The posts that services run now. The next activation of their senders waits for them.
+    at_services: Mutex<HashSet<Way>>,
+    pub(crate) failures: Failures,
+}
+
+/// What a host knows of a receiver.
+struct Receiver {
+    stamp: Mutex<PostNumber>,
+    turns: Semaphore,
+}
+
+/// A lane whose posts have run.
+struct Rest<S: ActorSystem> {
+    ends_at: Instant,
+    activation: Arc<Activation<S>>,
+    to: PostAddress,
+    revision: u64,
+}
+
+/// A post that has run, with the arguments of its reply method and its result.
+type Answered = (PostNumber, StoredValues, StoredValues);
+type Replying = Result<BoxFuture<'static, Result<(), SystemError>>, SystemError>;
+type CallReply<S> = fn(&AnyLocal<S>, &Answered, Box<dyn FnOnce() -> bool + Send>) -> Replying;
+
+impl<S: ActorSystem> Courier<S> {
+    pub(crate) fn new<A: DistributedActor<System = S>>(
+        system: S,
+        placement: Arc<dyn Placement>,
+        committer: Arc<Committer<S>>,
+    ) -> Arc<Self> {
+        let call_reply: CallReply<S> = |actor, (number, own, result), is_next| {
+            actor.downcast::<A>().ok_or(SystemError::Cancelled)?.call_reply(*number, own, result, is_next)
+        };
+        let (resting, receivers, late, at_services, failures) = Default::default();
+        Arc::new(Self { system, placement, committer, call_reply, resting, receivers, late, at_services, failures })
+    }
+
+    /// Returns the latest stamp that this host has from a receiver.
+    pub(crate) fn stamp_of(&self, to: &PostAddress) -> PostNumber {
+        lock(&self.receivers).get(to).map(|receiver| *lock(&receiver.stamp)).unwrap_or_default()
+    }
+
+    /// Starts the tasks that an entity's lanes lack.
+    pub(crate) fn start(self: &Arc<Self>, activation: &Arc<Activation<S>>) {
+        let mut ways = Vec::new();
+        activation.with_ledger(|open| {
+            for (to, lane) in open.ledger.outbox.lanes() {
+                let way = |is_reply| Way { sender: activation.id.clone(), receiver: to.clone(), is_reply };
+                if lane.starts() {
+                    ways.push(way(false));
+                }
+                if lane.has_replies() && !std::mem::replace(&mut lane.is_replying, true) {
+                    ways.push(way(true));
+                }
+            }
+        });
+        for way in ways {
+            self.begin(activation.clone(), way, false);
+        }
+    }
+
+    fn begin(self: &Arc<Self>, activation: Arc<Activation<S>>, way: Way, has_rested: bool) {
+        let me = self.clone();
+        drop(self.system.execute(match way.is_reply {
+            true => Box::pin(async move { me.reply(&activation, &way).await.unwrap_or_default() }),
+            false => Box::pin(async move { me.send(&activation, &way, has_rested).await.unwrap_or_default() }),
+        }));
+    }
+
+    /// Gives an entity the receipts that its earlier activations have asked for.
+    pub(crate) fn take_late_receipts(&self, activation: &Activation<S>) {
+        let late = lock(&self.late).remove(&activation.id);
+        for (to, receipt) in late.into_iter().flatten() {
+            activation.change_ledger(|open, _| open.take_receipt(&to, &receipt));
+        }
+    }
+
+    /// Sends the posts of a lane until it has none. Returns `None` if the activation ends before.
+    async fn send(self: &Arc<Self>, activation: &Arc<Activation<S>>, way: &Way, mut has_rested: bool) -> Option<()> {
+        let (to, sender) = (&way.receiver, activation.id.actor_id().node().to_bits());
+        let (receiver, mut turn, mut busy) = (self.receiver(to), None, None);
+        loop {
+            self.pause(activation, way).await?;
+            let step = activation.with_ledger(|open| open.ledger.outbox.next_step(to, std::mem::take(&mut has_rested)));
+            let (has_posts, owes_confirmation) = match step?? {
+                Step::Send { has_posts, owes_confirmation } => (has_posts, owes_confirmation),
+                Step::Rest(revision) => {
+                    self.rest(activation.clone(), to.clone(), revision);
+                    return Some(());
+                }
+            };
+            // A lane with a mark must not wait for a turn: those that have one may wait for room for their marks.
+            turn = match turn.take() {
+                _ if !has_posts => None,
+                Some(kept) => Some(kept),
+                None if owes_confirmation => receiver.turns.try_acquire().ok(),
+                None => receiver.turns.acquire().await.ok(),
+            };
+            let count = turn.as_ref().map_or(0, |_| if to.kind().is_some() { Delivery::POSTS_MAX } else { 1 });
+            let _at_service = if to.kind().is_none() { Some(self.enter_service(activation, way).await?) } else { None };
+            let (delivery, revision) = activation.with_ledger(|open| open.delivery(to, sender, count))??;
+            self.committer.saved(activation, revision).await.then_some(())?;
+            let (first, done) = (delivery.posts.first().map(|post| post.number), delivery.done);
+            let mut receipt = self.deliver(to, delivery).await.unwrap_or_else(|error| Receipt {
+                refusal: Some(Refusal::of(&error)),
+                stamp: *lock(&receiver.stamp),
+                ..Receipt::default()
+            });
+            *lock(&receiver.stamp) = receipt.stamp;
+            let confirmed = done.filter(|_| first.is_none() && receipt.refusal.is_none());
+            let taken = activation.change_ledger(|open, _| match confirmed {
+                Some(done) => open.confirmed(to, done),
+                None => open.take_receipt(to, &receipt),
+            });
+            if first.is_some() && receipt.refusal.is_none() && taken == Some(false) {
+                // Only a former owner gets a receipt without a result. It finds that out when it saves.
+                activation.change_ledger(|open, _| open.touch(to));
+            }
+            if first.is_some() && receipt.ran >= first {
+                self.failures.succeeded(way);
+            }
+            let refusal = receipt.refusal.clone();
+            if !matches!(refusal, Some(Refusal::Stale)) {
+                turn = None;
+            }
+            let method = || {
+                let next = first.and_then(|_| activation.with_ledger(|open| open.next_method(to, receipt.ran))?);
+                next.unwrap_or_else(|| "the confirmation of a post".into())
+            };
+            match refusal {
+                None => self.failures.succeeded(way),
+                Some(Refusal::Stale) => {}
+                Some(Refusal::Failed { why, is_passing }) => self.failures.failed(way, &method(), &why, is_passing),
+                Some(Refusal::Busy) if receipt.ran >= first => {}
+                Some(Refusal::Busy) => {
+                    let (since, pauses) = busy.get_or_insert((Instant::now(), BUSY_PAUSES));
+                    if since.elapsed() > BUSY_TIME_MAX {
+                        self.failures.failed(way, &method(), "too many other senders have posts in flight", true);
+                    }
+                    sleep(pauses.take()).await;
+                    activation.is_running().then_some(())?;
+                    continue;
+                }
+            }
+            busy = None;
+            if taken.is_none() {
+                receipt.refusal = None;
+                self.keep_late(way, receipt);
+                return None;
+            }
+            if !receipt.results.is_empty() {
+                self.start(activation);
+            }
+        }
+    }
+
+    fn rest(self: &Arc<Self>, activation: Arc<Activation<S>>, to: PostAddress, revision: u64) {
+        let mut resting = lock(&self.resting);
+        resting.push_back(Rest { ends_at: Instant::now() + REST_TIME, activation, to, revision });
+        let is_first = resting.len() == 1;
+        drop(resting);
+        if is_first {
+            drop(self.system.execute(Box::pin(self.clone().end_rests())));
+        }
+    }
+
+    /// Saves each lane after its rest, unless another write has, and sends its confirmation. Ends with the last rest.
+    async fn end_rests(self: Arc<Self>) {
+        let mut next = lock(&self.resting).front().map(|rest| rest.ends_at);
+        while let Some(ends_at) = next {
+            sleep_until(ends_at).await;
+            let ended: Vec<_> = {
+                let (now, mut resting) = (Instant::now(), lock(&self.resting));
+                let count = resting.partition_point(|rest| rest.ends_at <= now);
+                next = resting.get(count).map(|rest| rest.ends_at);
+                resting.drain(..count).collect()
+            };
+            for Rest { activation, to, revision, .. } in ended {
+                let starts = activation
+                    .change_ledger(|open, _| open.ledger.outbox.lane(&to).is_some_and(|lane| lane.ends_rest(revision)));
+                if activation.flush_revision(revision) {
+                    self.committer.save(activation.clone());
+                }
+                if starts == Some(true) {
+                    let way = Way { sender: activation.id.clone(), receiver: to, is_reply: false };
+                    self.begin(activation, way, true);
+                }
+            }
+        }
+    }
+
+    async fn deliver(&self, to: &PostAddress, delivery: Delivery) -> Result<Receipt, SystemError> {
+        let after = Delivery::TIME_MAX;
+        let late = SystemError::Deadline { after, outcome: Outcome::Unknown };
+        timeout(after, self.placement.deliver(to, delivery)).await.unwrap_or(Err(late))
+    }
+
+    /// Runs the reply methods of a lane until it has none. Returns `None` if the activation ends before.
+    async fn reply(&self, activation: &Arc<Activation<S>>, way: &Way) -> Option<()> {
+        loop {
+            self.pause(activation, way).await?;
+            let replies = activation.with_ledger(|open| open.take_up_replies(&way.receiver))?;
+            if replies.is_empty() {
+                return Some(());
+            }
+            let (actor, mut calls) = (activation.actor().filter(|_| activation.is_running())?, Vec::new());
+            for answered in &replies {
+                let (activation, to, number) = (activation.clone(), way.receiver.clone(), answered.0);
+                let is_next = move || {
+                    activation.is_running()
+                        && activation.with_ledger(|open| open.is_next_reply(&to, number)) == Some(true)
+                };
+                calls.push((self.call_reply)(&actor, answered, Box::new(is_next)));
+                if calls.last().is_some_and(Result::is_err) {
+                    break;
+                }
+            }
+            drop(actor);
+            for (call, (_, own, _)) in calls.into_iter().zip(&replies) {
+                match async { call?.await }.await.map_err(|error| Refusal::of(&error)) {
+                    Err(Refusal::Failed { why, is_passing }) => {
+                        self.failures.failed(way, &own.signature.name(), &why, is_passing);
+                        break;
+                    }
+                    _ if activation.is_running() => self.failures.succeeded(way),
+                    _ => {}
+                }
+            }
+        }
+    }
+
+    /// Waits until a lane that has failed may try again. Returns `None` if the activation ends meanwhile.
+    async fn pause(&self, activation: &Activation<S>, way: &Way) -> Option<()> {
+        while let Some(again_at) = self.failures.again_at(way).filter(|at| *at > Instant::now()) {
+            sleep_until(again_at.min(Instant::now() + CHECK_PERIOD)).await;
+            activation.is_running().then_some(())?;
+        }
+        Some(())
+    }
+
+    /// Waits until no earlier activation has a post of this lane at its service.
+    async fn enter_service<'a>(
+        self: &'a Arc<Self>,
+        activation: &Arc<Activation<S>>,
+        way: &'a Way,
+    ) -> Option<AtService<'a>> {
+        while !lock(&self.at_services).insert(way.clone()) {
+            sleep(SERVICE_PAUSE).await;
+            activation.is_running().then_some(())?;
+        }
+        let entered = AtService(&self.at_services, way);
+        if activation.is_running() {
+            self.take_late_receipts(activation);
+            self.start(activation);
+        }
+        Some(entered)
+    }
+
+    fn keep_late(&self, way: &Way, receipt: Receipt) {
+        if receipt.ran.is_none() {
+            return;
+        }
+        let mut late = lock(&self.late);
+        if late.len() >= REMEMBERED_MAX {
+            late.clear();
+        }
+        let of_sender = late.entry(way.sender.clone()).or_default();
+        of_sender.retain(|(to, _)| *to != way.receiver);
+        of_sender.push((way.receiver.clone(), receipt));
+        drop(late);
+        self.committer.alarm().set_again(way.sender.clone());
+    }
+
+    fn receiver(&self, to: &PostAddress) -> Arc<Receiver> {
+        let mut receivers = lock(&self.receivers);
+        if let Some(known) = receivers.get(to) {
+            return known.clone();
+        }
+        if receivers.len() >= REMEMBERED_MAX && receivers.len() == receivers.capacity() {
+            receivers.retain(|_, receiver| Arc::strong_count(receiver) > 1);
+            let used = receivers.len();
+            receivers.reserve(used);
+        }
+        let new = Arc::new(Receiver { stamp: Mutex::default(), turns: Semaphore::new(SENDING_MAX) });
+        receivers.insert(to.clone(), new.clone());
+        new
+    }
+}
+
+/// Stands for a post that a service runs.
+struct AtService<'a>(&'a Mutex<HashSet<Way>>, &'a Way);
+
+impl Drop for AtService<'_> {
+    fn drop(&mut self) {
+        lock(self.0).remove(self.1);
+    }
+}

@@ -1,0 +1,104 @@
+//! Runs a delivery of posts on the entity that receives it.
+
+use std::sync::Arc;
+
+use actor_core::{ActorSystem, BoxFuture, OnceReply, Outcome, PostMark, Signature, SystemError};
+use tokio::sync::oneshot;
+
+use super::{
+    delivery::{Attempt, Delivery, Receipt, Refusal},
+    marks::Verdict,
+};
+use crate::{commit::committer::Committer, host::activation::Activation};
+
+/// Queues the method of a post on the entity.
+type Run<'a> = &'a (dyn Fn(Attempt<'_>) -> Result<Signature, SystemError> + Send + Sync);
+
+/// An entity, as a delivery sees it.
+pub(crate) trait Receiving<S: ActorSystem>: Sync {
+    /// Returns the entity's activation, and loads it if necessary.
+    fn active(&self) -> BoxFuture<'_, Result<Arc<Activation<S>>, SystemError>>;
+
+    /// Checks with the store that this node still owns the entity.
+    fn check_owned(&self) -> BoxFuture<'_, Result<(), SystemError>>;
+}
+
+pub(crate) async fn receive<S: ActorSystem>(
+    entity: &dyn Receiving<S>,
+    committer: &Arc<Committer<S>>,
+    delivery: &Delivery,
+    run: Run<'_>,
+) -> Result<Receipt, SystemError> {
+    let ended = || SystemError::ActorStopped { outcome: Outcome::Unknown };
+    let (sender, mut activation) = (delivery.sender, entity.active().await?);
+    let confirmed =
+        delivery.done.and_then(|done| activation.change_ledger(|open, epoch| open.confirm(sender, done, epoch))?);
+    let (runs, mut error) = begin(&activation, delivery, run);
+    for ran in runs.into_iter().rev() {
+        // The posts behind one that has failed are cancelled.
+        let failed = ran.await.unwrap_or(Err(SystemError::Cancelled)).err();
+        error = failed.filter(|error| *error != SystemError::Cancelled).or(error);
+    }
+    match confirmed {
+        Some(revision) if !committer.saved(&activation, revision).await => return Err(error.unwrap_or_else(ended)),
+        // A former owner may not know the mark.
+        None if delivery.posts.is_empty() => {
+            entity.check_owned().await?;
+            activation.is_running().then_some(()).ok_or_else(ended)?;
+        }
+        _ => {}
+    }
+    if !activation.is_running() && !delivery.posts.is_empty() {
+        activation = entity.active().await.map_err(|of_load| error.clone().unwrap_or(of_load))?;
+    }
+    let (mut receipt, revision) = activation.receipt(sender);
+    if !committer.saved(&activation, revision).await {
+        return Err(error.unwrap_or_else(ended));
+    }
+    let Some(next) = marks(delivery).find(|mark| Some(mark.number) > receipt.ran) else { return Ok(receipt) };
+    receipt.refusal = Some(match (error, activation.verdict(&next)) {
+        (Some(error), _) => Refusal::of(&error),
+        (None, Verdict::Stale) => Refusal::Stale,
+        (None, _) if activation.is_confirmed() => Refusal::Busy,
+        (None, _) => entity.check_owned().await.map(|()| Refusal::Busy)?,
+    });
+    Ok(receipt)
+}
+
+type Running = oneshot::Receiver<Result<(), SystemError>>;
+
+/// Queues the posts that have not run. Each is checked again at its turn.
+fn begin<S: ActorSystem>(
+    activation: &Activation<S>,
+    delivery: &Delivery,
+    run: Run<'_>,
+) -> (Vec<Running>, Option<SystemError>) {
+    let mut runs = Vec::new();
+    for (post, mark) in delivery.posts.iter().zip(marks(delivery)).take(Delivery::POSTS_MAX) {
+        if runs.is_empty() {
+            match activation.verdict(&mark) {
+                Verdict::HasRun => continue,
+                Verdict::Stale | Verdict::Busy => break,
+                Verdict::Runs | Verdict::Early => {}
+            }
+        }
+        let (sender, ran) = oneshot::channel();
+        let reply =
+            OnceReply::of_post(Some(mark), post.wants_result, move |result| drop(sender.send(result.map(drop))));
+        if let Err(error) = run(Attempt { sender: delivery.sender, post, reply }) {
+            return (runs, Some(error));
+        }
+        runs.push(ran);
+    }
+    (runs, None)
+}
+
+fn marks(delivery: &Delivery) -> impl Iterator<Item = PostMark> {
+    let (sender, stamp, mut previous) = (delivery.sender, delivery.stamp, None);
+    delivery.posts.iter().map(move |post| PostMark {
+        sender,
+        number: post.number,
+        previous: previous.replace(post.number),
+        stamp,
+    })
+}

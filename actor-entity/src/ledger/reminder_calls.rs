@@ -1,0 +1,193 @@
+//! Wakes entities that are due: for a reminder, for their posts, or because they expire.
+//!
+//! One member of a cluster reads the due entities of a kind from the store, and passes each to the member that runs it.
+//! A member that does not hear from the reader takes its place.
+
+use std::{
+    collections::{HashMap, hash_map::Entry},
+    sync::{Arc, Mutex, Weak},
+    time::Duration,
+};
+
+use actor_core::{ActorId, ActorSystem, DistributedActor, LogLimit, NodeId, OneLine, Pauses, SystemError};
+use actor_wire::lock;
+use serde::{Serialize, de::DeserializeOwned};
+use tokio::{
+    sync::mpsc,
+    time::{Instant, sleep, sleep_until, timeout},
+};
+
+use crate::{
+    Entities, EntityId, Placement,
+    host::Host,
+    ledger::reminders::{Awaited, PAUSE, PERIOD, Tried},
+};
+
+/// How many due entities are read at once.
+const PAGE: usize = 8192;
+/// How many entities are called at once. The next ones wait for them, but only for `PERIOD`.
+const GROUP: usize = 1024;
+/// How often the store is asked about a type of which no entity is known to be ever due.
+const PROBE_PERIOD: Duration = Duration::from_secs(60);
+/// The first and the longest pause before a reminder is called again that has failed.
+const AGAIN: Pauses = Pauses::new(Duration::from_secs(1), Duration::from_secs(60));
+
+impl<A> Host<A>
+where
+    A: DistributedActor + Default + Serialize + DeserializeOwned,
+    A::System: ActorSystem<ActorId = ActorId>,
+{
+    /// Creates the host of a type on `system`, which is known to the store as `node`.
+    pub fn new(system: &A::System, node: NodeId, options: Entities<A>, placement: Arc<dyn Placement>) -> Arc<Self> {
+        let host = Self::without_reminders(system, node, options, placement);
+        let (called, failure_lines) = Default::default();
+        let calls = Arc::new(ReminderCalls { host: Arc::downgrade(&host), called, failure_lines });
+        drop(host.system().execute(Box::pin(calls.clone().follow_alarm())));
+        drop(host.system().execute(Box::pin(calls.look_regularly())));
+        host
+    }
+}
+
+/// Calls the reminders of one type. Its tasks end when the host is closed.
+struct ReminderCalls<A: DistributedActor> {
+    host: Weak<Host<A>>,
+    /// The entities whose reminders are being called. `true` if another one has become due meanwhile.
+    called: Mutex<HashMap<EntityId, bool>>,
+    failure_lines: LogLimit,
+}
+
+impl<A> ReminderCalls<A>
+where
+    A: DistributedActor + Default + Serialize + DeserializeOwned,
+    A::System: ActorSystem<ActorId = ActorId>,
+{
+    async fn follow_alarm(self: Arc<Self>) {
+        while let Some(alarm) = self.open().map(|host| host.alarm().clone()) {
+            let (ids, awaited) = alarm.rings().await;
+            let are_own = awaited.is_none() && !ids.is_empty();
+            self.begin(ids, awaited);
+            if are_own {
+                sleep(PAUSE).await;
+            }
+        }
+    }
+
+    async fn look_regularly(self: Arc<Self>) {
+        let mut probe_at = Instant::now();
+        while let Some(alarm) = self.open().map(|host| host.alarm().clone()) {
+            let next = Instant::now() + PERIOD;
+            if !A::HAS_ON_REMINDER && !alarm.is_used() && (alarm.take_doubt() || Instant::now() >= probe_at) {
+                probe_at = Instant::now() + self.probe().await.map_or(PERIOD, |()| PROBE_PERIOD);
+            }
+            if A::HAS_ON_REMINDER || alarm.is_used() {
+                self.look().await;
+            }
+            sleep_until(next.max(Instant::now() + PAUSE)).await;
+        }
+    }
+
+    /// Finds out whether any entity of the type will ever be due. Most types have none, and need no regular looks.
+    async fn probe(&self) -> Option<()> {
+        let host = self.open()?;
+        let page = host.committer().due(host.kind(), i64::MAX as u64, None, 1).await.ok()?;
+        if page.ids.iter().any(|id| id.kind() == host.kind()) {
+            host.alarm().note_used();
+        }
+        Some(())
+    }
+
+    /// Reads each due entity once, and has its reminders called, unless another member does that.
+    async fn look(self: &Arc<Self>) -> Option<()> {
+        self.open().filter(|host| !host.alarm().is_served() || host.placement().reads_reminders(host.kind()))?;
+        let (now, mut after) = (self.open()?.alarm().now(), None);
+        loop {
+            let host = self.open()?;
+            let page = host.committer().due(host.kind(), now, after, PAGE).await;
+            let mut page =
+                page.inspect_err(|error| tracing::debug!(error = %OneLine(error), "cannot look for reminders")).ok()?;
+            page.ids.retain(|id| id.kind() == host.kind());
+            drop(host);
+            // An empty group tells the other members that this one reads.
+            for group in page.ids.chunks(GROUP).chain(page.ids.is_empty().then_some(&[][..])) {
+                self.call_group(group).await?;
+            }
+            after = Some(page.next?);
+        }
+    }
+
+    async fn call_group(self: &Arc<Self>, ids: &[EntityId]) -> Option<()> {
+        let (awaited, mut ended) = mpsc::channel(1);
+        self.begin(ids.to_vec(), Some(awaited.clone()));
+        let host = self.open()?;
+        for passing in host.placement().pass_reminders(host.kind(), ids) {
+            let awaited = awaited.clone();
+            drop(host.system().execute(Box::pin(async move {
+                passing.await;
+                drop(awaited);
+            })));
+        }
+        drop((host, awaited));
+        let _ = timeout(PERIOD, ended.recv()).await;
+        Some(())
+    }
+
+    /// Begins to call the reminders of those entities that this node runs.
+    fn begin(self: &Arc<Self>, ids: Vec<EntityId>, awaited: Option<Awaited>) {
+        let Some(host) = self.open() else { return };
+        for id in ids.into_iter().filter(|id| host.placement().is_here(id)) {
+            match lock(&self.called).entry(id.clone()) {
+                Entry::Vacant(entry) => entry.insert(false),
+                Entry::Occupied(mut entry) => {
+                    *entry.get_mut() |= awaited.is_none();
+                    continue;
+                }
+            };
+            drop(host.system().execute(Box::pin(self.clone().call(id, awaited.clone()))));
+        }
+    }
+
+    /// Calls the reminders of an entity that are due.
+    async fn call(self: Arc<Self>, id: EntityId, mut awaited: Option<Awaited>) {
+        let (tried, mut pauses) = (Tried::default(), AGAIN);
+        // When those that have failed are called again. Others are called in time.
+        let mut again_at = None;
+        while let Some(host) = self.open().filter(|host| host.placement().is_here(&id)) {
+            let count = lock(&tried).len();
+            let Some(result) = host.call_reminder(id.key(), &tried).await else { break };
+            drop((host, awaited.take()));
+            let has_tried_another = lock(&tried).len() > count;
+            if let Err(error) = &result {
+                self.log_failure(&id, error);
+                again_at.get_or_insert_with(|| Instant::now() + pauses.take());
+            }
+            if has_tried_another {
+                continue;
+            }
+            let Some(again) = again_at else { break };
+            // An error means that the entity cannot be loaded.
+            sleep_until(if result.is_err() { again } else { again.min(Instant::now() + PERIOD) }).await;
+            if Instant::now() >= again {
+                lock(&tried).clear();
+                again_at = None;
+            }
+        }
+        let has_more = lock(&self.called).remove(&id) == Some(true);
+        if has_more && let Some(host) = self.open() {
+            host.alarm().set_again(id);
+        }
+    }
+
+    fn log_failure(&self, id: &EntityId, error: &SystemError) {
+        // The next node calls the reminder of an entity that moves.
+        let moves = matches!(error, SystemError::WrongNode { .. } | SystemError::ShuttingDown)
+            || self.open().is_none_or(|host| !host.placement().is_here(id));
+        if !moves && let Some(line) = self.failure_lines.admit(id) {
+            let (id, error) = (OneLine(id), OneLine(error));
+            tracing::warn!(%error, skipped = line.skipped, "a reminder of {id} has failed, and will be called again");
+        }
+    }
+
+    fn open(&self) -> Option<Arc<Host<A>>> {
+        self.host.upgrade().filter(|host| !host.is_closed())
+    }
+}

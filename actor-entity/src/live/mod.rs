@@ -1,0 +1,4 @@
+//! What the subscribers of live values need of an entity's node.
+
+pub(crate) mod subscribers;
+mod subscription;

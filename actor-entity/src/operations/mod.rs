@@ -1,0 +1,161 @@
+//! Exports, imports and deletes an entity for an operator.
+//!
+//! Each operation unloads the entity, and claims its row as a load would. That fences every former owner, and works
+//! without reading the state. Calls wait at the entity's gate meanwhile, and then load the new state.
+
+pub(crate) mod export;
+
+use std::{sync::atomic::Ordering, time::Duration};
+
+use actor_core::{ActorId, ActorSystem, DistributedActor, Outcome, Pauses, SystemError};
+use bytes::Bytes;
+use serde::{Serialize, de::DeserializeOwned};
+use tokio::time::{Instant, sleep};
+
+use crate::{
+    Change, Edit, EntityId, Epoch, KeyRange, Record, Saved,
+    host::{
+        Host,
+        entity_storage::{check_key, storage_error},
+    },
+    ledger::Ledger,
+    operations::export::{deleted, from_json, to_json},
+};
+
+/// How long a running method may go on.
+const METHOD_TIME_MAX: Duration = Duration::from_secs(5);
+const PAUSES: Pauses = Pauses::new(Duration::from_millis(1), Duration::from_millis(100));
+
+/// A row that this node has claimed. It is released when this is dropped.
+struct ClaimedRow<'a, A: DistributedActor> {
+    host: &'a Host<A>,
+    id: EntityId,
+    epoch: Epoch,
+    record: Option<Record>,
+    is_released: bool,
+    _turn: tokio::sync::OwnedMutexGuard<()>,
+}
+
+/// What happens to a method that runs for too long.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum SlowMethod {
+    GoesOn,
+    Ends,
+}
+
+impl<A> Host<A>
+where
+    A: DistributedActor + Default + Serialize + DeserializeOwned,
+    A::System: ActorSystem<ActorId = ActorId>,
+{
+    pub(crate) async fn list_keys(&self, range: KeyRange, limit: usize) -> Result<Vec<EntityId>, SystemError> {
+        let listed = EntityId::new(&range.kind, &range.prefix);
+        self.committer().keys(range, limit).await.map_err(|error| storage_error(&listed, &error.to_string()))
+    }
+
+    pub(crate) async fn export_state(&self, key: &str) -> Result<Option<String>, SystemError> {
+        let row = self.take_row(key, SlowMethod::GoesOn).await?;
+        let failed = |why: &str| storage_error(&row.id, &format!("its state cannot be exported: {why}"));
+        let mut json = None;
+        if let Some(record) = row.state() {
+            let (ledger, _) = Ledger::split(record.clone()).map_err(|why| failed(&why))?;
+            let mut entries = Vec::new();
+            if ledger.is_some_and(|ledger| ledger.tables.are_outside()) {
+                let read = self.committer().read_entries(&row.id, row.epoch).await;
+                entries = read.map_err(|error| failed(&error.to_string()))?;
+            }
+            json = Some(to_json(record, &entries).map_err(|why| failed(&why))?);
+        }
+        row.release().await;
+        Ok(json)
+    }
+
+    pub(crate) async fn import_state(&self, key: &str, json: &str) -> Result<(), SystemError> {
+        let bad = |why| SystemError::BadArguments { method: "import_entity".into(), why };
+        let convert = |current| from_json(json, current, self.rules.has_entry_store).map_err(bad);
+        // Checked first, so that a bad import does not disturb the entity.
+        let (record, edits) = convert(None)?;
+        drop(self.read(&record, edits.into_iter().filter_map(entry_of).collect()).map_err(bad)?);
+        let row = self.take_row(key, SlowMethod::Ends).await?;
+        let replacement = convert(row.record.as_ref())?;
+        row.replace(replacement).await
+    }
+
+    /// Returns `false` if the entity had no state.
+    pub(crate) async fn delete_state(&self, key: &str) -> Result<bool, SystemError> {
+        let row = self.take_row(key, SlowMethod::Ends).await?;
+        if row.state().is_none() {
+            row.release().await;
+            return Ok(false);
+        }
+        let replacement = deleted(&row.id, row.record.as_ref(), self.rules.has_entry_store);
+        row.replace(replacement).await.map(|()| true)
+    }
+
+    /// Unloads an entity and claims its row. The entity is not loaded until the result is dropped.
+    async fn take_row(&self, key: &str, slow: SlowMethod) -> Result<ClaimedRow<'_, A>, SystemError> {
+        check_key(key)?;
+        let id = EntityId::new(self.kind(), key);
+        let turn = self.gates.find_or_add(key).lock_owned().await;
+        let (entity, _actor) = self.with_actor(key).ok_or(SystemError::ShuttingDown)?;
+        let (begun, mut pauses) = (Instant::now(), PAUSES);
+        // In this order: a load sets the activation before it ends.
+        while entity.is_loading.load(Ordering::SeqCst) || entity.activation().is_some() {
+            if begun.elapsed() < METHOD_TIME_MAX {
+                entity.unload();
+            } else if slow == SlowMethod::Ends && begun.elapsed() < 2 * METHOD_TIME_MAX {
+                entity.end();
+            } else {
+                let why =
+                    format!("its running method or its load has not ended within {} s", begun.elapsed().as_secs());
+                return Err(storage_error(&id, &why));
+            }
+            sleep(pauses.take()).await;
+        }
+        let (epoch, record) = self.claim_here(&id).await?;
+        Ok(ClaimedRow { host: self, id, epoch, record, is_released: false, _turn: turn })
+    }
+}
+
+impl<A: DistributedActor> ClaimedRow<'_, A> {
+    /// Returns the record, if it has a state.
+    fn state(&self) -> Option<&Record> {
+        self.record.as_ref().filter(|record| record.as_deleted().is_none())
+    }
+
+    async fn replace(self, (record, edits): (Record, Vec<Edit>)) -> Result<(), SystemError> {
+        let (committer, actor) = (self.host.committer(), self.id.to_string().into());
+        let (remind_at, change) = (record.remind_at, Change { id: self.id.clone(), epoch: self.epoch, record });
+        let written = committer.write(vec![(change, edits)]).await;
+        committer.watched.doubt(self.id.key());
+        match written.map(|results| results.first().copied()) {
+            Ok(Some(Saved::Written)) => {}
+            Ok(_) => return Err(SystemError::WrongNode { actor, why: "another node has taken it over".into() }),
+            Err(error) => {
+                return Err(SystemError::Storage { actor, why: error.to_string().into(), outcome: Outcome::Unknown });
+            }
+        }
+        committer.alarm().set([(&self.id, remind_at)].into_iter());
+        committer.meter.was_read(&self.id, None);
+        self.release().await;
+        Ok(())
+    }
+
+    /// Releases the row and waits for that, so that a vacant one is gone when the operation returns.
+    async fn release(mut self) {
+        self.is_released = true;
+        self.host.committer().released(vec![(self.id.clone(), self.epoch)]).await;
+    }
+}
+
+impl<A: DistributedActor> Drop for ClaimedRow<'_, A> {
+    fn drop(&mut self) {
+        if !self.is_released {
+            self.host.committer().release(self.id.clone(), self.epoch);
+        }
+    }
+}
+
+fn entry_of(edit: Edit) -> Option<(Bytes, Bytes)> {
+    if let Edit::Put { key, value } = edit { Some((key, value)) } else { None }
+}

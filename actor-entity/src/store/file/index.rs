@@ -1,0 +1,234 @@
+//! Where in the log each entity's row is. Kept in memory, and built from the log.
+
+use std::{
+    collections::{BTreeMap, BTreeSet, HashMap},
+    hash::BuildHasher,
+    ops::Bound,
+};
+
+use indexmap::{IndexMap, map::RawEntryApiV1};
+
+use super::entry::{Action, Holder, LogEntry, RecordKind};
+use crate::{
+    DuePage, EntityId, Epoch, KeyRange, VacantPage,
+    store::{edit::remove_range, encoded::NEVER, key_range::least},
+};
+
+#[derive(Default)]
+pub(super) struct Index {
+    kinds: BTreeMap<Box<[u8]>, KindIndex>,
+    /// The length of all entries that are still needed.
+    live_length: u64,
+    removed: Option<Epoch>,
+    deleted_until: u64,
+}
+
+/// The entities of one type.
+#[derive(Default)]
+struct KindIndex {
+    /// A search in a tree gets slower with each level, and a `HashMap` spreads its rows over up to twice the memory.
+    rows: IndexMap<Key, Slot>,
+    due: BTreeSet<(u64, Key)>,
+    entries: HashMap<Key, Entries>,
+}
+
+/// The entries of one row, by their keys.
+pub(super) type Entries = BTreeMap<Box<[u8]>, Place>;
+
+/// The latest entry that has replaced a row, and the row's holder since then.
+#[derive(Clone, Copy)]
+pub(super) struct Slot {
+    pub(super) holder: Holder,
+    pub(super) place: Place,
+    pub(super) content: RecordKind,
+    /// [`NEVER`] for none, which takes less memory than an `Option`.
+    remind_at: u64,
+}
+
+/// Where an entry of the log is.
+#[derive(Clone, Copy)]
+pub(super) struct Place {
+    pub(super) position: u64,
+    pub(super) length: u32,
+    pub(super) checksum: u32,
+}
+
+impl Index {
+    /// Returns the slot of each id.
+    pub(super) fn find<'a>(&self, ids: impl Iterator<Item = &'a [u8]>) -> Vec<Option<Slot>> {
+        // All hashes come first, so that the processor overlaps the cache misses of the searches in a large index.
+        let hashed = ids.map(|id| {
+            let (kind, key) = split(id);
+            self.kinds.get(kind).map(|kind| (&kind.rows, kind.rows.hasher().hash_one(&key), key))
+        });
+        let search = |(rows, hash, key): &(&IndexMap<Key, Slot>, u64, Key)| {
+            rows.raw_entry_v1().from_key_hashed_nocheck(*hash, key).map(|(_, slot)| *slot)
+        };
+        hashed.collect::<Vec<_>>().iter().map(|hashed| search(hashed.as_ref()?)).collect()
+    }
+
+    pub(super) fn live_length(&self) -> u64 {
+        self.live_length
+    }
+
+    /// Returns the highest epoch of all rows that were removed.
+    pub(super) fn removed(&self) -> Option<Epoch> {
+        self.removed
+    }
+
+    /// Returns the position behind the latest deletion. The log may have deleted data before that, and none behind.
+    pub(super) fn deleted_until(&self) -> u64 {
+        self.deleted_until
+    }
+
+    /// Returns where the entries of a row are.
+    pub(super) fn entries(&self, id: &[u8]) -> Option<&Entries> {
+        let (kind, key) = split(id);
+        self.kinds.get(kind)?.entries.get(&key)
+    }
+
+    /// Applies a frame of the log. Returns `None` if it cannot be read.
+    pub(super) fn apply(&mut self, position: u64, frame: &[u8]) -> Option<()> {
+        LogEntry::each(position, frame, |entry, position, bytes| {
+            if matches!(entry.action, Action::Remove | Action::Floor) {
+                self.removed = self.removed.max(entry.holder.row().epoch);
+            }
+            let (name, key) = split(entry.id);
+            let kind = match self.kinds.get_mut(name) {
+                Some(kind) => kind,
+                None => self.kinds.entry(name.into()).or_default(),
+            };
+            let place = || Place { position, length: bytes.len() as u32, checksum: crc32fast::hash(bytes) };
+            let (freed, deletes) = kind.apply(entry, key, place);
+            let is_live = matches!(entry.action, Action::Replace | Action::Put);
+            self.live_length = self.live_length + if is_live { bytes.len() as u64 } else { 0 } - freed;
+            if deletes {
+                self.deleted_until = position + bytes.len() as u64;
+            }
+        })
+    }
+
+    /// Returns the first entities in a range that have a state.
+    pub(super) fn keys(&self, range: &KeyRange, limit: usize) -> Vec<EntityId> {
+        // The keys with a prefix are next to each other, so only the last page has to drop others.
+        let keys = self.rows_from(range).filter(|(_, slot)| slot.content == RecordKind::State).map(|(key, _)| key);
+        let keys = least(keys, limit).into_iter().map(Key::text).take_while(|key| range.contains(key));
+        keys.map(|key| EntityId::new(&range.kind, &key)).collect()
+    }
+
+    /// Returns the first rows from the start of a range that have nothing to keep.
+    pub(super) fn vacant(&self, range: &KeyRange) -> VacantPage {
+        VacantPage::of(self.rows_from(range).filter(|(_, slot)| slot.content.is_vacant()).filter_map(|(key, slot)| {
+            let row = slot.holder.row();
+            Some((EntityId::new(&range.kind, &key.text()), row.epoch?, row.owner))
+        }))
+    }
+
+    fn rows_from(&self, range: &KeyRange) -> impl Iterator<Item = (&Key, &Slot)> {
+        let prefix = Key::new(range.prefix.as_bytes());
+        let after = range.after.as_ref().map(|after| Key::new(after.as_bytes()));
+        let rows = self.kinds.get(range.kind.as_bytes()).into_iter().flat_map(|kind| &kind.rows);
+        rows.filter(move |(key, _)| **key >= prefix && Some(*key) > after.as_ref())
+    }
+
+    /// Returns the entities whose reminder is due, the earliest first.
+    pub(super) fn due(&self, now: u64, limit: usize) -> Vec<EntityId> {
+        let mut due = Vec::new();
+        for (name, kind) in &self.kinds {
+            due.extend(kind.due.iter().take_while(|(at, _)| *at <= now).take(limit).map(|(at, key)| (at, name, key)));
+        }
+        due.sort_unstable();
+        let id = |name, key: &Key| EntityId::new(&String::from_utf8_lossy(name), &key.text());
+        due.into_iter().take(limit).map(|(_, name, key)| id(name, key)).collect()
+    }
+
+    /// Returns a page of the entities of one type whose reminder is due.
+    pub(super) fn due_of_kind(&self, name: &str, now: u64, after: Option<(u64, EntityId)>, limit: usize) -> DuePage {
+        let Some(kind) = self.kinds.get(name.as_bytes()) else { return DuePage::default() };
+        let start = after.map_or(Bound::Unbounded, |(at, id)| Bound::Excluded((at, Key::new(id.key().as_bytes()))));
+        let due = kind.due.range((start, Bound::Unbounded)).take_while(|(at, _)| *at <= now).take(limit);
+        let due: Vec<_> = due.map(|(at, key)| (*at, EntityId::new(name, &key.text()))).collect();
+        let next = due.last().filter(|_| due.len() == limit).cloned();
+        DuePage { ids: due.into_iter().map(|(_, id)| id).collect(), next }
+    }
+}
+
+impl KindIndex {
+    /// Returns the length of what the entry has outdated, and whether it has deleted data.
+    fn apply(&mut self, entry: LogEntry<'_>, key: Key, place: impl FnOnce() -> Place) -> (u64, bool) {
+        let (first, second) = entry.parts().unwrap_or_default();
+        match entry.action {
+            Action::Replace => {
+                let (content, remind_at) = (entry.content(), entry.remind_at().unwrap_or(NEVER));
+                let old = self.rows.insert(key, Slot { holder: entry.holder, place: place(), content, remind_at });
+                self.move_reminder(entry.id, old.map_or(NEVER, |old| old.remind_at), remind_at);
+                let deletes = content != RecordKind::State && old.is_some_and(|old| old.content == RecordKind::State);
+                (length_of(old.map(|old| old.place)), deletes)
+            }
+            Action::Hand => {
+                // A row that is missing was copied from a removed segment, with this holder, and follows.
+                self.rows.entry(key).and_modify(|slot| slot.holder = entry.holder);
+                (0, false)
+            }
+            Action::Remove => {
+                let (old, entries) = (self.rows.swap_remove(&key), self.entries.remove(&key).unwrap_or_default());
+                self.move_reminder(entry.id, old.map_or(NEVER, |old| old.remind_at), NEVER);
+                // The key of an entity that was only read is not worth a compaction.
+                let deletes = !entries.is_empty() || old.is_none_or(|old| old.content != RecordKind::Nothing);
+                (length_of(entries.into_values().chain(old.map(|old| old.place))), deletes)
+            }
+            Action::Floor => (0, false),
+            Action::Put => (length_of(self.entries.entry(key).or_default().insert(first.into(), place())), false),
+            Action::Erase => {
+                let Some(entries) = self.entries.get_mut(&key) else { return (0, false) };
+                let freed = length_of(remove_range(entries, first, second));
+                if entries.is_empty() {
+                    self.entries.remove(&key);
+                }
+                (freed, freed > 0)
+            }
+        }
+    }
+
+    fn move_reminder(&mut self, id: &[u8], from: u64, to: u64) {
+        if from != to {
+            self.due.remove(&(from, split(id).1));
+            self.due.extend((to != NEVER).then(|| (to, split(id).1)));
+        }
+    }
+}
+
+fn length_of(places: impl IntoIterator<Item = Place>) -> u64 {
+    places.into_iter().map(|place| u64::from(place.length)).sum()
+}
+
+fn split(id: &[u8]) -> (&[u8], Key) {
+    let mut parts = id.splitn(2, |byte| *byte == 0);
+    (parts.next().unwrap_or_default(), Key::new(parts.next().unwrap_or_default()))
+}
+
+/// An entity's key, in the order of its bytes. Its start is inline, so most searches follow no pointer.
+#[derive(PartialEq, Eq, PartialOrd, Ord, Hash)]
+struct Key {
+    /// The first bytes, padded with zeros, and then their number.
+    start: [u64; 3],
+    rest: Box<[u8]>,
+}
+
+const INLINE_LENGTH: usize = 23;
+
+impl Key {
+    fn new(key: &[u8]) -> Self {
+        let (first, rest) = key.split_at(key.len().min(INLINE_LENGTH));
+        let mut start = [[0; 8]; 3];
+        start.as_flattened_mut()[..first.len()].copy_from_slice(first);
+        start.as_flattened_mut()[INLINE_LENGTH] = first.len() as u8;
+        Self { start: start.map(u64::from_be_bytes), rest: rest.into() }
+    }
+
+    fn text(&self) -> String {
+        let start = self.start.map(u64::to_be_bytes);
+        let start = start.as_flattened();
+        String::from_utf8_lossy(&[&start[..start[INLINE_LENGTH].into()], &self.rest].concat()).into_owned()
+    }
+}

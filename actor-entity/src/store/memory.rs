@@ -1,0 +1,239 @@
+//! A store for tests.
+
+use std::{
+    collections::{BTreeMap, BTreeSet, HashMap},
+    fmt,
+    ops::Bound,
+    sync::{Arc, Mutex, MutexGuard},
+};
+
+use actor_core::{BoxFuture, NodeId};
+use bytes::Bytes;
+
+use crate::{
+    Change, Claim, Claimed, DuePage, Edit, EntityId, EntryPage, EntryStore, Epoch, KeyRange, Record, Saved, StateStore,
+    StoreError, VacantPage,
+    store::{
+        check_edits,
+        edit::{page, remove_range},
+        key_range::least,
+        row::Row,
+    },
+};
+
+/// Keeps entities in memory, for tests.
+///
+/// Clones share their content. So nodes of one process can share a store, and a test can start a node again with the
+/// state of the last one.
+///
+/// # Examples
+/// ```
+/// use distributed_actor::{MemoryStore, Node, distributed_actor};
+/// use serde::{Deserialize, Serialize};
+///
+/// #[derive(Default, Serialize, Deserialize)]
+/// struct Account {
+///     cents: u64,
+/// }
+///
+/// #[distributed_actor]
+/// impl Account {
+///     #[distributed]
+///     fn deposit(&mut self, cents: u64) -> u64 {
+///         self.cents += cents;
+///         self.cents
+///     }
+/// }
+///
+/// # #[tokio::main]
+/// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// let store = MemoryStore::new();
+/// let node = Node::builder().entities::<Account>(store.clone()).start().await?;
+/// node.entity::<Account>("anna").deposit(500).await?;
+/// node.shutdown().await;
+///
+/// let node = Node::builder().entities::<Account>(store).start().await?;
+/// assert_eq!(node.entity::<Account>("anna").deposit(1).await?, 501);
+/// # Ok(())
+/// # }
+/// ```
+#[derive(Clone, Default)]
+pub struct MemoryStore {
+    content: Arc<Mutex<Content>>,
+}
+
+#[derive(Default)]
+struct Content {
+    rows: HashMap<EntityId, Row>,
+    entries: HashMap<EntityId, BTreeMap<Bytes, Bytes>>,
+    /// The highest epoch of all rows that were removed.
+    removed: Option<Epoch>,
+    /// The times of the next reminders, by kind.
+    reminders: HashMap<Box<str>, BTreeSet<(u64, EntityId)>>,
+}
+
+impl MemoryStore {
+    /// Creates an empty store.
+    #[must_use]
+    pub fn new() -> Self {
+        Self::default()
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Content> {
+        actor_wire::lock(&self.content)
+    }
+}
+
+impl StateStore for MemoryStore {
+    fn claim(&self, owner: NodeId, claims: Vec<Claim>) -> BoxFuture<'_, Result<Vec<Claimed>, StoreError>> {
+        Box::pin(async move {
+            let Content { rows, removed, .. } = &mut *self.lock();
+            let claim = |Claim { id, replaces }| rows.entry(id).or_default().claim(owner, replaces, *removed);
+            Ok(claims.into_iter().map(claim).collect())
+        })
+    }
+
+    fn save(&self, changes: Vec<Change>) -> BoxFuture<'_, Result<Vec<Saved>, StoreError>> {
+        Box::pin(async move {
+            let mut content = self.lock();
+            Ok(changes.into_iter().map(|change| content.save(change)).collect())
+        })
+    }
+
+    fn release(&self, held: Vec<(EntityId, Epoch)>) -> BoxFuture<'_, Result<(), StoreError>> {
+        Box::pin(async move {
+            let mut content = self.lock();
+            held.iter().for_each(|(id, epoch)| content.release(id, *epoch));
+            Ok(())
+        })
+    }
+
+    fn due(&self, now: u64, limit: usize) -> BoxFuture<'_, Result<Vec<EntityId>, StoreError>> {
+        Box::pin(async move {
+            let content = self.lock();
+            let of_kinds = content.reminders.values();
+            let mut due: Vec<_> =
+                of_kinds.flat_map(|times| times.iter().take_while(|(at, _)| *at <= now).take(limit)).collect();
+            due.sort();
+            Ok(due.into_iter().take(limit).map(|(_, id)| id.clone()).collect())
+        })
+    }
+
+    fn due_of_kind<'a>(
+        &'a self,
+        kind: &'a str,
+        now: u64,
+        after: Option<(u64, EntityId)>,
+        limit: usize,
+    ) -> BoxFuture<'a, Result<DuePage, StoreError>> {
+        Box::pin(async move {
+            let content = self.lock();
+            let Some(times) = content.reminders.get(kind) else { return Ok(DuePage::default()) };
+            let later = times.range((after.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded));
+            let due: Vec<_> = later.take_while(|(at, _)| *at <= now).take(limit).collect();
+            let next = due.last().filter(|_| due.len() == limit).map(|last| (*last).clone());
+            Ok(DuePage { ids: due.into_iter().map(|(_, id)| id.clone()).collect(), next })
+        })
+    }
+
+    fn keys(&self, range: KeyRange, limit: usize) -> BoxFuture<'_, Result<Vec<EntityId>, StoreError>> {
+        Box::pin(async move {
+            let content = self.lock();
+            let has_state = |row: &Row| row.record.as_ref().is_some_and(|record| record.as_deleted().is_none());
+            let ids = content.rows_in(&range).filter(|(_, row)| has_state(row)).map(|(id, _)| id);
+            Ok(least(ids, limit).into_iter().cloned().collect())
+        })
+    }
+
+    fn vacant(&self, kind: String, after: Option<String>) -> BoxFuture<'_, Result<VacantPage, StoreError>> {
+        Box::pin(async move {
+            let (content, range) = (self.lock(), KeyRange { kind, prefix: String::new(), after });
+            let rows = content.rows_in(&range).filter(|(_, row)| is_vacant(row));
+            Ok(VacantPage::of(rows.filter_map(|(id, row)| Some((id.clone(), row.epoch?, row.owner)))))
+        })
+    }
+
+    fn entries(&self) -> Option<&dyn EntryStore> {
+        Some(self)
+    }
+}
+
+impl EntryStore for MemoryStore {
+    fn save_with(&self, changes: Vec<(Change, Vec<Edit>)>) -> BoxFuture<'_, Result<Vec<Saved>, StoreError>> {
+        Box::pin(async move {
+            check_edits(&changes)?;
+            let mut content = self.lock();
+            Ok(changes.into_iter().map(|(change, edits)| content.save_with(change, edits)).collect())
+        })
+    }
+
+    fn read(
+        &self,
+        id: EntityId,
+        epoch: Epoch,
+        after: Option<Bytes>,
+    ) -> BoxFuture<'_, Result<Option<EntryPage>, StoreError>> {
+        Box::pin(async move {
+            let content = self.lock();
+            let is_owner = content.rows.get(&id).is_some_and(|row| row.epoch == Some(epoch));
+            let entries = content.entries.get(&id).into_iter().flat_map(|all| page(all, after.as_deref(), Bytes::len));
+            Ok(is_owner.then(|| entries.map(|(key, value)| (key.clone(), value.clone())).collect()))
+        })
+    }
+}
+
+fn is_vacant(row: &Row) -> bool {
+    row.record.as_ref().is_none_or(Record::is_vacant)
+}
+
+impl Content {
+    fn rows_in(&self, range: &KeyRange) -> impl Iterator<Item = (&EntityId, &Row)> {
+        self.rows.iter().filter(|(id, _)| id.kind() == range.kind && range.contains(id.key()))
+    }
+
+    fn release(&mut self, id: &EntityId, epoch: Epoch) {
+        let Some(row) = self.rows.get_mut(id).filter(|row| row.epoch == Some(epoch)) else { return };
+        row.release(epoch);
+        if is_vacant(row) {
+            self.rows.remove(id);
+            self.entries.remove(id);
+            self.removed = self.removed.max(Some(epoch));
+        }
+    }
+
+    fn save_with(&mut self, change: Change, edits: Vec<Edit>) -> Saved {
+        let id = change.id.clone();
+        let saved = self.save(change);
+        if saved == Saved::Written && !edits.is_empty() {
+            let entries = self.entries.entry(id).or_default();
+            for edit in edits {
+                if let Some((from, to)) = edit.removed() {
+                    remove_range(entries, from, to);
+                } else if let Edit::Put { key, value } = edit {
+                    entries.insert(key, value);
+                }
+            }
+        }
+        saved
+    }
+
+    fn save(&mut self, Change { id, epoch, record }: Change) -> Saved {
+        let Some(row) = self.rows.get_mut(&id) else { return Saved::Fenced };
+        let before = row.remind_at();
+        let saved = row.save(epoch, record);
+        if row.remind_at() != before {
+            let times = self.reminders.entry(id.kind().into()).or_default();
+            if let Some(at) = before {
+                times.remove(&(at, id.clone()));
+            }
+            times.extend(row.remind_at().map(|at| (at, id)));
+        }
+        saved
+    }
+}
+
+impl fmt::Debug for MemoryStore {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("MemoryStore").field("entities", &self.lock().rows.len()).finish()
+    }
+}

@@ -1,0 +1,164 @@
+//! What the address of a database means.
+
+use std::{fmt::Write, net::IpAddr, path::PathBuf, time::Duration};
+
+use tokio_postgres::Config;
+
+use super::parameters::{bad, parameters_of};
+use crate::{
+    StoreError,
+    store::tls::{Pem, TlsOptions, Verify},
+};
+
+/// The servers of a database, and how to connect to them.
+pub(super) struct Address {
+    pub(super) hosts: Vec<PostgresHost>,
+    /// The settings that all hosts share. It names no host.
+    pub(super) config: Config,
+    pub(super) encryption: Encryption,
+    pub(super) tls: TlsOptions,
+    /// Time limit for each new connection.
+    pub(super) connect_timeout: Duration,
+}
+
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct PostgresHost {
+    /// A host name, an IP address, or the folder of a Unix socket.
+    pub(super) name: String,
+    /// Used in place of the name's addresses.
+    pub(super) ip: Option<IpAddr>,
+    pub(super) port: u16,
+    /// How errors name the host.
+    pub(super) label: String,
+}
+
+/// Whether a connection uses TLS.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Encryption {
+    Never,
+    /// If the server refuses a connection without it.
+    Allowed,
+    /// Unless that fails.
+    Preferred,
+    Always,
+}
+
+const PORT: u16 = 5432;
+const CONNECT_TIME_MAX: Duration = Duration::from_secs(8);
+
+impl Address {
+    pub(super) fn parse(address: &str) -> Result<Self, StoreError> {
+        let (mut names, mut ips, mut ports) = (Vec::new(), Vec::new(), Vec::new());
+        let (mut ssl, mut password, mut others) = (Ssl::default(), None, String::new());
+        let mut may_show_hosts = true;
+        for (name, value) in parameters_of(address)? {
+            if name == "password" {
+                password = Some(value);
+                continue;
+            }
+            let invalid = |expected: &str| bad(format_args!("`{name}` must be {expected}"));
+            let value = String::from_utf8(value).map_err(|_| invalid("UTF-8"))?;
+            // If a password has `@` and `/`, a part of it is taken for the host.
+            may_show_hosts &= name != "dbname" || !value.contains('@');
+            let file = || Some(PathBuf::from(&value)).filter(|_| !value.is_empty());
+            match (&*name, &*value) {
+                ("host", _) => names.extend(value.split(',').map(str::to_owned)),
+                ("hostaddr", _) => {
+                    for ip in value.split(',') {
+                        ips.push(ip.parse().map_err(|_| invalid("an IP address"))?);
+                    }
+                }
+                ("port", _) => {
+                    for port in value.split(',') {
+                        let port = if port.is_empty() { Ok(PORT) } else { port.parse() };
+                        ports.push(port.map_err(|_| invalid("a number below 65536"))?);
+                    }
+                }
+                ("sslmode", _) => ssl.mode = Some(value),
+                ("ssl", "true") => ssl.mode = Some("require".into()),
+                ("sslrootcert", _) => ssl.roots = file(),
+                ("sslcert", _) => ssl.certificate = file(),
+                ("sslkey", _) => ssl.key = file(),
+                ("gssencmode", "disable" | "prefer") | ("target_session_attrs", "any" | "read-write" | "primary") => {}
+                ("target_session_attrs", _) => return Err(invalid("`read-write`, because the store writes")),
+                _ => {
+                    let _ = write!(others, "{name}='{}' ", value.replace('\\', r"\\").replace('\'', r"\'"));
+                    others.parse::<Config>().map_err(|_| bad(format_args!("the value of `{name}` is not valid")))?;
+                }
+            }
+        }
+        let mut config = others.parse::<Config>().map_err(bad)?;
+        if let Some(password) = password {
+            config.password(password);
+        }
+        let (encryption, tls) = ssl.meaning()?;
+        let connect_timeout = config.get_connect_timeout().copied().unwrap_or(CONNECT_TIME_MAX);
+        Ok(Self { hosts: hosts(&names, &ips, &ports, may_show_hosts)?, config, encryption, tls, connect_timeout })
+    }
+
+    /// Returns `true` if the address names certificates, or has them checked.
+    pub(super) fn has_certificates(&self) -> bool {
+        self.tls.verify != Verify::Nothing || self.tls.identity.is_some()
+    }
+}
+
+impl PostgresHost {
+    pub(super) fn is_socket(&self) -> bool {
+        cfg!(unix) && self.ip.is_none() && self.name.starts_with('/')
+    }
+}
+
+fn hosts(names: &[String], ips: &[IpAddr], ports: &[u16], may_show: bool) -> Result<Vec<PostgresHost>, StoreError> {
+    let count = names.len().max(ips.len());
+    if !names.is_empty() && !ips.is_empty() && names.len() != ips.len() {
+        return Err(bad("`hostaddr` must have one address for each host"));
+    }
+    if ports.len() > 1 && ports.len() != count {
+        return Err(bad("`port` must be one number, or one for each host"));
+    }
+    let host = |number: usize| {
+        let (ip, port) = (ips.get(number).copied(), ports.get(number).or(ports.first()).copied().unwrap_or(PORT));
+        let name = names.get(number).filter(|name| !name.is_empty()).cloned().or(ip.map(|ip| ip.to_string()));
+        let name = name.ok_or_else(|| bad("`host` is missing"))?;
+        let label = if may_show { format!("{name} port {port}") } else { format!("host {}", number + 1) };
+        Ok(PostgresHost { name, ip, port, label })
+    };
+    (0..count.max(1)).map(host).collect()
+}
+
+/// The parameters for TLS.
+#[derive(Default)]
+struct Ssl {
+    mode: Option<String>,
+    roots: Option<PathBuf>,
+    certificate: Option<PathBuf>,
+    key: Option<PathBuf>,
+}
+
+impl Ssl {
+    fn meaning(self) -> Result<(Encryption, TlsOptions), StoreError> {
+        let is_system = self.roots.as_ref().is_some_and(|roots| roots.as_os_str() == "system");
+        let mode = self.mode.as_deref().unwrap_or(if is_system { "verify-full" } else { "prefer" });
+        let roots = self.roots.filter(|_| !is_system).map(Pem::File);
+        let with_roots = if roots.is_some() { Verify::Chain } else { Verify::Nothing };
+        let (encryption, verify) = match mode {
+            "disable" => (Encryption::Never, Verify::Nothing),
+            "allow" => (Encryption::Allowed, with_roots),
+            "prefer" => (Encryption::Preferred, with_roots),
+            "require" => (Encryption::Always, with_roots),
+            "verify-ca" if roots.is_some() => (Encryption::Always, Verify::Chain),
+            // Anyone can get a certificate that the system's roots have signed, so only its name proves something.
+            "verify-ca" | "verify-full" => (Encryption::Always, Verify::Name),
+            _ => return Err(bad("`sslmode` must be disable, allow, prefer, require, verify-ca or verify-full")),
+        };
+        if is_system && mode != "verify-full" {
+            return Err(bad("`sslmode` must be verify-full if `sslrootcert` is `system`"));
+        }
+        let identity = match (self.certificate, self.key) {
+            (Some(certificate), Some(key)) => Some((Pem::File(certificate), Pem::File(key))),
+            (None, None) => None,
+            _ => return Err(bad("`sslcert` and `sslkey` must be given together")),
+        };
+        Ok((encryption, TlsOptions { roots, identity, verify }))
+    }
+}

@@ -1,0 +1,101 @@
+//! Creates the tables, and finds out which of them the store's role can use.
+
+use actor_core::OneLine;
+use tokio_postgres::error::SqlState;
+
+use super::connection::{Connection, failed};
+use crate::StoreError;
+
+/// Times are in milliseconds since 1970. A row without an owner can be claimed by any node. Keys are in the order of their
+/// bytes. Part of each page stays free: then a change writes no index.
+const TABLE: &str = "
+    CREATE TABLE IF NOT EXISTS distributed_actor_entities (
+        kind text NOT NULL,
+        key text COLLATE \"C\" NOT NULL,
+        epoch bigint NOT NULL,
+        owner bytea,
+        state bytea,
+        version bigint,
+        remind_at bigint,
+        PRIMARY KEY (kind, key)
+    ) WITH (fillfactor = 60);
+    CREATE INDEX IF NOT EXISTS distributed_actor_entities_due ON distributed_actor_entities (remind_at)
+        WHERE remind_at IS NOT NULL;
+    CREATE INDEX IF NOT EXISTS distributed_actor_entities_due_of_kind ON distributed_actor_entities (kind, remind_at, key)
+        WHERE remind_at IS NOT NULL;";
+
+/// Two blocks, each of which ends with [`BLOCK_END`].
+// Administrators run this file, so it stays at the path that the manual of each release names.
+const ADDITIONS: &str = include_str!("../../postgres_store/additions.sql");
+const BLOCK_END: &str = "END $block$;";
+
+/// A table counts only in the schema of the entities, because another one on the search path is another cluster's.
+const HAS_ENTRIES: &str = "
+    SELECT bool_and(has_table_privilege(n.oid, privilege))
+    FROM pg_class n, pg_class e, unnest(ARRAY['SELECT', 'INSERT', 'UPDATE', 'DELETE']) privilege
+    WHERE n.oid = to_regclass('distributed_actor_entries') AND e.oid = to_regclass('distributed_actor_entities')
+        AND n.relnamespace = e.relnamespace";
+
+const REMOVES: &str = "
+    SELECT has_table_privilege(r.oid, 'SELECT') AND has_table_privilege(r.oid, 'UPDATE') AND has_table_privilege(e.oid, 'DELETE')
+    FROM pg_class r, pg_class e, pg_trigger t
+    WHERE r.oid = to_regclass('distributed_actor_removed') AND e.oid = to_regclass('distributed_actor_entities')
+        AND r.relnamespace = e.relnamespace
+        AND t.tgrelid = e.oid AND t.tgname = 'distributed_actor_first_epoch' AND t.tgenabled IN ('O', 'A')";
+
+/// What the store can do beyond keeping rows.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Schema {
+    pub(super) has_entries: bool,
+    pub(super) removes_rows: bool,
+}
+
+impl Schema {
+    /// Creates what is missing. Only the table of the entities is required.
+    pub(super) async fn prepare(connection: &Connection) -> Result<Self, StoreError> {
+        create_table(connection).await?;
+        let mut blocks = ADDITIONS.split_inclusive(BLOCK_END);
+        let without = "each change writes a whole `Table` or `Log`, and deleted entities keep an empty row";
+        let has_entries = add(connection, HAS_ENTRIES, blocks.next(), without).await?;
+        let without = "deleted entities keep an empty row";
+        let removes_rows = has_entries && add(connection, REMOVES, blocks.next(), without).await?;
+        Ok(Self { has_entries, removes_rows })
+    }
+}
+
+/// Creates the table if there is none. `CREATE IF NOT EXISTS` alone needs a right that the table's users need not have.
+async fn create_table(connection: &Connection) -> Result<(), StoreError> {
+    const CHECK: &str =
+        "SELECT kind, key, epoch, owner, state, version, remind_at FROM distributed_actor_entities LIMIT 0";
+    let cannot = |what: &str, error| {
+        StoreError::new(format_args!("cannot {what} the table `distributed_actor_entities`: {}", failed(&error)))
+    };
+    match connection.ask(CHECK).await {
+        Err(error) if error.code() == Some(&SqlState::UNDEFINED_TABLE) => {}
+        checked => return checked.map(drop).map_err(|error| cannot("use", error)),
+    }
+    let Err(error) = connection.ask(TABLE).await else { return Ok(()) };
+    // Another node may have created it at the same time.
+    connection.ask(CHECK).await.map(drop).map_err(|_| cannot("create", error))
+}
+
+/// Runs a block of the additions unless `check` finds its result. Returns `true` if that can be used.
+async fn add(connection: &Connection, check: &str, block: Option<&str>, without: &str) -> Result<bool, StoreError> {
+    let is_usable = async || match connection.ask(check).await {
+        Ok(answer) => Ok(answer.as_deref() == Some("t")),
+        // A database that only resembles PostgreSQL may lack these functions.
+        Err(error) if error.code().is_some_and(|code| ["42", "0A"].contains(&&code.code()[..2])) => Ok(false),
+        Err(error) => Err(failed(&error)),
+    };
+    if is_usable().await? {
+        return Ok(true);
+    }
+    let created = connection.ask(block.unwrap_or_default()).await;
+    // Another node may have created it at the same time.
+    if is_usable().await? {
+        return Ok(true);
+    }
+    let error = created.map_or_else(|error| failed(&error), |_| StoreError::new("the role lacks a privilege"));
+    tracing::warn!(error = %OneLine(error), "{without}, until an administrator runs `additions.sql` of `PostgresStore`");
+    Ok(false)
+}
