@@ -18,6 +18,8 @@ pub use actor_macros::{distributed, distributed_actor};
 pub use bytes::Bytes;
 
 #[doc(hidden)]
+pub use self::call::any_result::{AnyResult, Awaited, AwaitedResult, typed as typed_result};
+#[doc(hidden)]
 pub use self::scheduler::{
     round::run_ready_actors,
     woken_queue::{KeyWaker, WokenQueue},

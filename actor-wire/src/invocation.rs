@@ -162,14 +162,33 @@ pub trait Arguments<Q>: Send + Sized + 'static {
 /// Decodes the arguments of `method`. The returned permit has to live as long as the arguments.
 pub fn decode_arguments<Args: Arguments<D::Requirement>, D: InvocationDecoder>(
     method: &'static MethodInfo,
-    mut decoder: D,
+    decoder: D,
 ) -> Result<(Args, Option<Permit>), SystemError> {
+    let mut args = None;
+    let decoded = decode_with(method, decoder, &mut |decoder| {
+        args = Some(Args::take(decoder)?);
+        Ok(())
+    });
+    match (decoded, args) {
+        (Ok(permit), Some(args)) => Ok((args, permit)),
+        (Ok(_), None) => Err(SystemError::Cancelled),
+        (Err(error), _) => Err(error),
+    }
+}
+
+/// Has `take` decode the arguments of `method`. The returned permit has to live as long as the arguments.
+#[inline]
+pub fn decode_with<D: InvocationDecoder>(
+    method: &'static MethodInfo,
+    mut decoder: D,
+    take: &mut dyn FnMut(&mut D) -> Result<(), D::Error>,
+) -> Result<Option<Permit>, SystemError> {
     // The user's `Deserialize` runs here, on the system's own task. If it panics, the caller has sent bad arguments.
-    let decoded = catch_panic(|| Args::take(&mut decoder).map_err(|error| decoder.failure(method, &error)));
+    let decoded = catch_panic(|| take(&mut decoder).map_err(|error| decoder.failure(method, &error)));
     // The panic message stays on this node, as for any panic.
     let why = "a `Deserialize` impl panicked";
-    let args = decoded.map_err(|_| SystemError::BadArguments { method: method.name().into(), why: why.into() })??;
-    Ok((args, decoder.into_permit()))
+    decoded.map_err(|_| SystemError::BadArguments { method: method.name().into(), why: why.into() })??;
+    Ok(decoder.into_permit())
 }
 
 macro_rules! arguments {
@@ -192,9 +211,15 @@ macro_rules! arguments {
             fn take<Decoder: InvocationDecoder<Requirement = Q>>(
                 decoder: &mut Decoder,
             ) -> Result<Self, Decoder::Error> {
-                let arguments = ($(decoder.next_argument::<$argument>()?,)*);
-                decoder.done()?;
-                Ok(arguments)
+                // Without `?`, which would be compiled for each type.
+                let arguments = ($(match decoder.next_argument::<$argument>() {
+                    Ok(argument) => argument,
+                    Err(error) => return Err(error),
+                },)*);
+                match decoder.done() {
+                    Ok(()) => Ok(arguments),
+                    Err(error) => Err(error),
+                }
             }
 
             #[allow(unused_variables)]

@@ -12,8 +12,9 @@ use actor_wire::{FOR_EVER, now_or_never, system_error};
 use tracing::Span;
 
 use super::{
+    any_result::ResultSlot,
     deadline::{Expiry, poll_expired},
-    direct::run_now,
+    direct::{InPlace, run_now},
     enqueue::{EnqueueMode, Tried, WhenFull},
     parts::CallParts,
     result_to::Receiver,
@@ -168,7 +169,7 @@ fn start<'a, M: Method<A>, A: ?Sized + Callable>(
     let mut args = Some(args);
     if const { !M::INFO.is_async() } && !options.has_metadata() {
         let open = &mut || options.open_one_way(target.system());
-        match run_now::<M, A>(&*local.0, &mut args, open, &mut None) {
+        match run_now::<M, A>(&*local.0, &mut args, &mut ResultSlot(None), open, &mut InPlace) {
             Tried::NotNow => {}
             Tried::Refused(error) => return over(Err(error.into())),
             Tried::Panicked(error) => {

@@ -5,28 +5,33 @@ use std::{any::Any, task::Poll};
 use actor_wire::now_or_never;
 
 use super::{
+    any_result::{AnyResult, ResultSlot},
     enqueue::Tried,
     parts::{CallParts, Opened},
-    result_to::note_result,
-    spans::note_returned,
+    result_to::{BegunMethod, Receiver, note_result},
+    spans::note_thrown,
 };
 use crate::{
-    BoxFuture, Callable, Method, Returned,
-    system::{DirectCall, LocalActor, OpenCall, method::ReceiverOf},
+    ActorSystem, BoxFuture, Callable, Method, Reply,
+    system::{DirectCall, LocalActor, OpenCall},
 };
 
-/// Who takes the result of such a call.
-pub(crate) trait Recipient<T> {
+/// The caller of such a method.
+pub(crate) trait Recipient<S: ActorSystem> {
     /// Called just before the method begins.
     fn begin(&mut self) {}
-    /// Takes the result, while the method still counts as running.
-    fn receive(&mut self, result: T);
+    /// Sees the result, while the method still counts as running. It may leave the result where it is.
+    fn receive(&mut self, _: &mut dyn AnyResult<S>) {}
+    /// Prepares to wait for a method that has not returned at once. Returns where its result goes.
+    fn wait(&mut self, opened: Opened) -> (Receiver<S>, Box<CallParts>);
 }
 
-impl<T> Recipient<T> for Option<T> {
-    #[inline(always)]
-    fn receive(&mut self, result: T) {
-        *self = Some(result);
+/// The caller of a `fn`, who finds the result in its place.
+pub(crate) struct InPlace;
+
+impl<S: ActorSystem> Recipient<S> for InPlace {
+    fn wait(&mut self, _: Opened) -> (Receiver<S>, Box<CallParts>) {
+        (Receiver::OneWay, Box::default())
     }
 }
 
@@ -35,69 +40,61 @@ impl<T> Recipient<T> for Option<T> {
 pub(crate) fn run_now<M: Method<A>, A: ?Sized + Callable>(
     actor: &dyn LocalActor<A>,
     args: &mut Option<M::Args>,
+    result: &mut ResultSlot<M::Reply, A::System>,
     open: OpenCall<'_>,
-    recipient: &mut impl Recipient<Returned<M, A>>,
+    recipient: &mut (impl Recipient<A::System> + ?Sized),
 ) -> Tried {
     actor.try_run(M::INFO, open, &mut |actor, context| {
         let Some(args) = args.take() else { return };
         recipient.begin();
-        if let Some(result) = now_or_never(M::invoke(actor, context, args)) {
-            note_returned(&result);
-            recipient.receive(result);
-        }
+        result.0 = now_or_never(M::invoke(actor, context, args));
+        note_thrown(result.thrown());
+        recipient.receive(result);
     })
 }
 
 /// What a caller and the first poll of a method pass to each other.
-pub(crate) struct Exchange<Args, T> {
+pub(crate) struct Exchange<Args, R: Reply<S::Requirement>, S: ActorSystem> {
     pub(crate) args: Option<Args>,
-    pub(crate) result: Option<T>,
-    pub(crate) pending: Option<BoxFuture<'static, T>>,
+    pub(crate) result: ResultSlot<R, S>,
+    pub(crate) pending: Option<BegunMethod<S>>,
 }
 
-/// Returns `true` for the methods that [`begin_now`] is for.
+/// Returns `true` for the methods that an [`Attempt`] is for.
 pub(crate) const fn may_begin_now<M: Method<A>, A: ?Sized + Callable>() -> bool {
     (M::INFO.is_async() || M::INTERLEAVES) && !M::DELEGATES
 }
 
-/// Begins an `async fn` or a method that interleaves, if the actor is free for it and the method has proved short. Returns
-/// the arguments if it does not begin.
-///
-/// If the method does not return at once, `wait` makes the parts of a call that waits.
-#[inline(always)]
-pub(crate) fn begin_now<M: Method<A>, A: ?Sized + Callable, R: Recipient<Returned<M, A>>>(
-    actor: &dyn LocalActor<A>,
-    args: M::Args,
-    opened: &mut Opened,
-    recipient: &mut R,
-    wait: Wait<'_, M, A, R>,
-) -> Option<M::Args> {
-    let exchange = Exchange { args: Some(args), result: None, pending: None };
-    let mut call = Attempt::<M, A, R> { exchange, recipient, wait };
-    if actor.try_begin(M::INFO, opened, &mut call) { None } else { call.exchange.args }
+/// An attempt to begin an `async fn`, or a method that interleaves.
+pub(crate) struct Attempt<'a, Args, R: Reply<S::Requirement>, S: ActorSystem> {
+    pub(crate) exchange: &'a mut Exchange<Args, R, S>,
+    pub(crate) recipient: &'a mut dyn Recipient<S>,
+    /// `Pending` if the recipient has to wait.
+    pub(crate) polled: Poll<()>,
 }
 
-type Wait<'a, M, A, R> = &'a mut dyn FnMut(&mut R, Opened) -> (ReceiverOf<M, A>, Box<CallParts>);
-
-struct Attempt<'a, 'b, M: Method<A>, A: ?Sized + Callable, R> {
-    exchange: Exchange<M::Args, Returned<M, A>>,
-    recipient: &'a mut R,
-    wait: Wait<'b, M, A, R>,
-}
-
-impl<M: Method<A>, A: ?Sized + Callable, R: Recipient<Returned<M, A>>> DirectCall for Attempt<'_, '_, M, A, R> {
+impl<Args: 'static, R: Reply<S::Requirement>, S: ActorSystem> DirectCall for Attempt<'_, Args, R, S> {
     fn poll_first(&mut self, poll: &mut dyn FnMut(&mut dyn Any)) -> Poll<()> {
         self.recipient.begin();
-        poll(&mut self.exchange);
-        let Some(result) = self.exchange.result.take() else { return Poll::Pending };
-        note_result(&result, true);
+        poll(self.exchange);
+        let result @ ResultSlot(Some(_)) = &mut self.exchange.result else { return Poll::Pending };
+        note_result(result.thrown(), true);
         self.recipient.receive(result);
         Poll::Ready(())
     }
 
     #[cold]
     fn wait(&mut self, opened: &Opened) -> (Option<BoxFuture<'static, ()>>, Box<CallParts>) {
-        let (receiver, parts) = (self.wait)(self.recipient, opened.clone());
-        (self.exchange.pending.take().map(|method| receiver.send_later(method)), parts)
+        self.polled = Poll::Pending;
+        wait(self.recipient, self.exchange.pending.take(), opened)
     }
+}
+
+fn wait<S: ActorSystem>(
+    recipient: &mut dyn Recipient<S>,
+    method: Option<BegunMethod<S>>,
+    opened: &Opened,
+) -> (Option<BoxFuture<'static, ()>>, Box<CallParts>) {
+    let (receiver, parts) = recipient.wait(opened.clone());
+    (method.map(|method| receiver.send_later(method)), parts)
 }

@@ -225,13 +225,9 @@ pub struct AnyError {
 
 fn decode_error<A: ?Sized + Callable + 'static, M: Method<A>>(mut body: Bytes, context: &DecodeContext) -> AnyError {
     fn erase<E: Send + 'static>(error: Option<E>) -> AnyError {
-        let result = error.map_or(Ok(()), Err);
-        spans::note_returned(&result);
-        AnyError {
-            ty: TypeId::of::<E>(),
-            class: ErrorType::own::<E>(),
-            value: result.err().map(|error| Box::new(error) as _),
-        }
+        let class = ErrorType::own::<E>();
+        spans::note_thrown(error.is_some().then_some(class));
+        AnyError { ty: TypeId::of::<E>(), class, value: error.map(|error| Box::new(error) as _) }
     }
     erase(catch_panic(|| M::Reply::decode_error(&mut body, context)).ok().and_then(Result::ok))
 }

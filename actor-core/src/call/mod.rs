@@ -1,5 +1,7 @@
 //! Calls: futures that send nothing until they are awaited.
 
+pub(crate) mod any_call;
+pub(crate) mod any_result;
 pub(crate) mod cancel;
 pub(crate) mod cast;
 pub(crate) mod deadline;
@@ -13,6 +15,7 @@ pub(crate) mod once;
 pub(crate) mod parts;
 pub(crate) mod peer;
 pub(crate) mod peer_answer;
+pub(crate) mod progress;
 pub(crate) mod queued;
 pub(crate) mod reference;
 pub(crate) mod reply_cell;
@@ -29,7 +32,7 @@ use std::{
     fmt,
     pin::Pin,
     sync::Arc,
-    task::{Context as TaskContext, Poll, ready},
+    task::{Context as TaskContext, Poll},
     time::{Duration, Instant},
 };
 
@@ -38,29 +41,26 @@ use tokio::task::coop;
 use tracing::Span;
 
 use crate::{
-    ActorSystem, Arguments, BoxFuture, CallError, CallResult, CallScope, CallSide, Callable, Delegated, ErrorType,
-    FailureOf, IdOf, InvocationEncoder, Local, Method, MethodInfo, Outcome, RemoteCall, Reply, RequirementOf, Settings,
-    SystemError, SystemFailure, Target, ThrownOf, TraceParent,
+    ActorSystem, Arguments, BoxFuture, CallError, CallResult, CallScope, Callable, Delegated, ErrorType, FailureOf,
+    InvocationEncoder, Method, MethodInfo, Outcome, Reply, RequirementOf, Settings, SystemError, Target, ThrownOf,
+    TraceParent,
     call::{
+        any_call::TypedCall,
+        any_result::{Awaited, ResultSlot, untyped},
         delegated::ReplySource,
-        enqueue::{EnqueueMode, Tried},
+        direct::{InPlace, run_now},
+        enqueue::Tried,
         metadata::Metadata,
         parts::{Opened, Unsent},
-        queued::QueuedCall,
-        result_to::Receiver,
-        spans::{caller_span, in_span, note_reply},
+        progress::{Progress, Step, count_thrown, counted},
+        spans::caller_span,
         surroundings::{
             current_metadata, current_trace, has_metadata, has_own_budget, has_trace_or_metadata, may_go_on,
         },
         trace::{TRACE_STATE, checked_trace_state, spans_are_wanted, trace_state_in},
     },
-    call::{
-        direct::{begin_now, may_begin_now, run_now},
-        reply_cell::ReplyReceiver,
-    },
     scheduler::yielding::may_exceed_budget,
-    system::method::types_of,
-    system::{Job, method::Unopened},
+    system::method::Unopened,
 };
 
 /// A call of an actor's method: a future that sends nothing until it is first polled.
@@ -82,7 +82,7 @@ pub struct Call<'a, M: Method<A>, A: ?Sized + Callable> {
     pub(crate) options: CallOptions,
     stage: CallStage,
     /// Set while the call waits. Boxed, because most calls never wait, and calls are moved.
-    reply: Option<BoxFuture<'a, CallResult<M, A>>>,
+    reply: Option<Awaited<'a, A::System>>,
 }
 
 /// The options that the caller has set.
@@ -100,6 +100,8 @@ struct Extras {
     /// The deadline of a call that starts again if its actor moves to this system, or away from it.
     retry_until: Option<Instant>,
     unsent: Option<Arc<Unsent>>,
+    /// The span of a call to another node, until that has ended.
+    span: Option<Span>,
 }
 
 impl<'a, M: Method<A>, A: ?Sized + Callable> Call<'a, M, A> {
@@ -221,15 +223,14 @@ impl CallOptions {
         self.open(system)
     }
 
-    /// Opens a call to another node, and its span. Not inlined, so that it is compiled once for all methods.
-    #[inline(never)]
+    /// Opens a call to another node, and its span.
     fn open_remote<S: ActorSystem>(
         &mut self,
         system: &S,
         actor: &S::ActorId,
         method: &'static MethodInfo,
         may_move_here: bool,
-    ) -> Result<(Opened, Option<Span>), SystemError> {
+    ) -> Result<Opened, SystemError> {
         self.allow_for_streams(system, method);
         let span = self.span(system.settings(), method, actor);
         let opened = self.open(system)?;
@@ -237,7 +238,20 @@ impl CallOptions {
             // A stream cannot be sent twice.
             self.extras.get_or_insert_default().retry_until = opened.deadline.filter(|_| !method.takes_stream());
         }
-        Ok((opened, span))
+        if span.is_some() {
+            self.extras.get_or_insert_default().span = span;
+        }
+        Ok(opened)
+    }
+
+    #[inline]
+    fn remote_span(&self) -> Option<&Span> {
+        self.extras.as_ref()?.span.as_ref()
+    }
+
+    #[inline]
+    fn take_span(&mut self) -> Option<Span> {
+        self.extras.as_mut()?.span.take()
     }
 
     /// A method that takes a stream runs for as long as the stream does, so the default timeout is not for it.
@@ -367,157 +381,63 @@ impl<M: Method<A>, A: ?Sized + Callable> Future for Call<'_, M, A> {
     #[inline]
     fn poll(mut self: Pin<&mut Self>, cx: &mut TaskContext<'_>) -> Poll<Self::Output> {
         if self.stage != CallStage::New {
-            return self.poll_waiting(cx);
+            return self.advance(Step::Wait, cx);
         }
         self.stage = CallStage::Begun;
-        if has_budget(cx) { self.start(cx) } else { self.start_and_yield(cx) }
+        let has_budget = has_budget(cx);
+        let Self { target, args, options, reply, .. } = &mut *self;
+        let target = *target;
+        if const { M::FOLLOWS }
+            && let Some(following) = M::follow(Unopened { target, args, open: &|| options.open(target.system()) })
+        {
+            *reply = Some(untyped::<M::Reply, _>(following));
+        } else if const { !M::INFO.is_async() }
+            && has_budget
+            && let Some(local) = target.as_local()
+            && !options.has_metadata()
+        {
+            // The result of a short `fn` is written where the caller wants it, because moving it is expensive: see `args`.
+            let mut result = ResultSlot(None);
+            let open = &mut || options.open(target.system());
+            return Poll::Ready(match run_now::<M, A>(&*local.0, args, &mut result, open, &mut InPlace) {
+                Tried::Ran => match result.0 {
+                    Some(Ok(value)) => Ok(value),
+                    Some(Err(error)) => {
+                        count_thrown(target.callee(), M::INFO, ErrorType::own::<ThrownOf<M, A>>());
+                        Err(CallError::Actor(error))
+                    }
+                    None => Err(CallError::System(failed(target, M::INFO, SystemError::Cancelled))),
+                },
+                Tried::NotNow => return self.advance(Step::Queue, cx),
+                Tried::Refused(error) | Tried::Panicked(error) => {
+                    Err(CallError::System(failed(target, M::INFO, error)))
+                }
+            });
+        }
+        self.advance(if has_budget { Step::Start } else { Step::StartAndYield }, cx)
     }
 }
 
-impl<'a, M: Method<A>, A: ?Sized + Callable> Call<'a, M, A> {
-    /// Handles the first poll. The result of a short `fn` is written directly to where the caller wants it, because
-    /// moving it is expensive: see `args`.
-    #[inline]
-    fn start(&mut self, cx: &mut TaskContext<'_>) -> Poll<CallResult<M, A>> {
-        let target = self.target;
-        if const { M::FOLLOWS } {
-            let Self { args, options, reply, .. } = self;
-            if let Some(following) = M::follow(Unopened { target, args, open: &|| options.open(target.system()) }) {
-                *reply = Some(following);
-                return self.poll_waiting(cx);
-            }
-        }
-        let Some(local) = target.as_local() else { return self.remote(cx) };
-        // A method with metadata needs a scope, from which its own calls and messages inherit.
-        if const { !M::INFO.is_async() } && !self.options.has_metadata() {
-            let Self { args, options, .. } = self;
-            let mut result = None;
-            let open = &mut || options.open(target.system());
-            match run_now::<M, A>(&*local.0, args, open, &mut result) {
-                Tried::Ran => match result {
-                    Some(Ok(value)) => return Poll::Ready(Ok(value)),
-                    Some(Err(error)) => return has_failed::<M, A>(target, CallError::Actor(error)),
-                    None => return failed::<M, A>(target, SystemError::Cancelled),
-                },
-                Tried::NotNow => {}
-                Tried::Refused(error) | Tried::Panicked(error) => return failed::<M, A>(target, error),
-            }
-        }
-        self.queue(local, cx)
-    }
-
-    /// Handles the first poll of a task that has to yield. The next poll returns the result.
-    #[cold]
-    fn start_and_yield(&mut self, cx: &mut TaskContext<'_>) -> Poll<CallResult<M, A>> {
-        let result = ready!(self.start(cx));
-        self.stage = CallStage::Over;
-        self.reply = Some(Box::pin(std::future::ready(result)));
-        Poll::Pending
-    }
-
-    fn queue(&mut self, local: &'a Local<A>, cx: &mut TaskContext<'_>) -> Poll<CallResult<M, A>> {
-        let Some(mut args) = self.args.take() else { return Poll::Pending };
-        let mut opened = match self.options.open_queued(self.target.system(), M::INFO) {
-            Ok(opened) => opened,
-            Err(error) => return failed::<M, A>(self.target, error),
-        };
-        if const { may_begin_now::<M, A>() } {
-            let (mut result, reply) = (None, &mut self.reply);
-            let wait = &mut |_: &mut _, opened| {
-                let (queued, parts) = QueuedCall::new(&*local.0, opened, false);
-                let cell = queued.cell.clone();
-                cell.begin();
-                *reply = Some(queued.pinned());
-                (Receiver::Caller(cell), parts)
-            };
-            args = match (begin_now::<M, A, _>(&*local.0, args, &mut opened, &mut result, wait), result) {
-                (Some(args), _) => args,
-                (None, Some(Ok(value))) => return Poll::Ready(Ok(value)),
-                (None, Some(Err(error))) => return has_failed::<M, A>(self.target, CallError::Actor(error)),
-                (None, None) => return self.poll_waiting(cx),
-            };
-        }
-        let (mut queued, mut call) = QueuedCall::new(&*local.0, opened, M::DELEGATES);
-        if self.target.may_move_here() {
-            call.unsent = Some(self.options.expect_move(call.deadline));
-        }
-        let job = Job::invoke::<M>(args, Receiver::Caller(queued.cell.clone()), Some(call));
-        match local.0.enqueue(job.into(), EnqueueMode::INLINE) {
-            Ok(ticket) => queued.ticket = ticket,
-            Err(refused) => return failed::<M, A>(self.target, refused.error),
-        }
-        // A short method of an idle actor has ended by now, and its call needs no box.
-        match Pin::new(&mut queued).poll(cx) {
-            Poll::Ready(Ok(value)) => Poll::Ready(Ok(value)),
-            Poll::Ready(Err(error)) => self.follow_or_fail(error, cx),
+impl<M: Method<A>, A: ?Sized + Callable> Call<'_, M, A> {
+    /// Leaves the poll to code that is compiled once for all methods.
+    #[inline(never)]
+    fn advance(&mut self, step: Step, cx: &mut TaskContext<'_>) -> Poll<CallResult<M, A>> {
+        let Self { target, args, options, stage, reply } = self;
+        let (actor, callee) = target.actor_and_callee();
+        let (mut call, method) = (TypedCall::<M, A>::new(actor, args.take()), TypedCall::<M, A>::FACTS);
+        match (Progress { call: &mut call, method, callee, options, stage, reply }).advance(step, cx) {
+            Poll::Ready(ended) => Poll::Ready(call.into_result(ended)),
             Poll::Pending => {
-                self.reply = Some(queued.pinned());
+                *args = call.exchange.args;
                 Poll::Pending
             }
         }
     }
+}
 
-    fn remote(&mut self, cx: &mut TaskContext<'_>) -> Poll<CallResult<M, A>> {
-        let (system, id) = (self.target.system(), self.target.id());
-        let Some(args) = &self.args else { return Poll::Pending };
-        let (opened, span) = match self.options.open_remote(system, id, M::INFO, self.target.may_move_here()) {
-            Ok(opened) => opened,
-            Err(error) => return failed::<M, A>(self.target, error),
-        };
-        let encoder = match record::<M, A>(self.target, args) {
-            Ok(encoder) => encoder,
-            Err(error) => return Poll::Ready(Err(CallError::System(error))),
-        };
-        let call = RemoteCall::of(opened, types_of::<A, M>());
-        let replying = system.remote_call::<M::Reply>(id, M::INFO, encoder, call);
-        let replying: BoxFuture<'a, _> = if const { M::INFO.is_of_protocol() } {
-            Box::pin(async move { replying.await.map_err(|error| of_protocol::<M, A>(id, error)) })
-        } else {
-            Box::pin(replying)
-        };
-        self.reply = Some(match span {
-            Some(span) => in_span(replying, span, note_reply),
-            None => replying,
-        });
-        self.poll_waiting(cx)
-    }
-
-    /// Polls a call that has begun.
-    fn poll_waiting(&mut self, cx: &mut TaskContext<'_>) -> Poll<CallResult<M, A>> {
-        #[allow(clippy::panic, reason = "what every future does that is polled after its end")]
-        let Some(reply) = &mut self.reply else { panic!("a call was polled after it had ended") };
-        let result = ready!(reply.as_mut().poll(cx));
-        self.reply = None;
-        match result {
-            Err(error) if self.stage != CallStage::Over => self.follow_or_fail(error, cx),
-            result => {
-                self.args = None;
-                Poll::Ready(result)
-            }
-        }
-    }
-
-    /// Starts the call again if it has not run because its actor has moved to this system, or away from it.
-    #[cold]
-    fn follow_or_fail(
-        &mut self,
-        error: CallError<ThrownOf<M, A>, FailureOf<A>>,
-        cx: &mut TaskContext<'_>,
-    ) -> Poll<CallResult<M, A>> {
-        let has_arrived = self.args.is_some() && self.target.as_local().is_some();
-        let unsent = self.options.take_unsent().and_then(|args| args.downcast::<M::Args>().ok());
-        if (has_arrived || unsent.is_some())
-            && matches!(&error, CallError::System(error) if error.outcome() == Outcome::NotExecuted)
-            && let Some(left) = self.options.time_to_retry()
-        {
-            self.options.timeout = Some(left);
-            let Some(args) = unsent else { return self.start(cx) };
-            self.args = Some(*args);
-            return self.remote(cx);
-        }
-        self.args = None;
-        has_failed::<M, A>(self.target, error)
-    }
+#[cold]
+fn failed<A: ?Sized + Callable>(target: &Target<A>, method: &'static MethodInfo, error: SystemError) -> FailureOf<A> {
+    counted(target.callee(), method, error.into())
 }
 
 /// Counts a call or message to an actor of this system, if a tool records the calls between actors.
@@ -526,49 +446,6 @@ pub(crate) fn note_flow(system: &impl ActorSystem, method: &'static MethodInfo) 
     if let Some(statistics) = system.statistics() {
         statistics.flow(method, None);
     }
-}
-
-/// Returns `WrongType` in place of `UnknownMethod`: the actor does not implement the protocol.
-fn of_protocol<M: Method<A>, A: ?Sized + Callable>(
-    actor: &IdOf<A>,
-    error: CallError<ThrownOf<M, A>, FailureOf<A>>,
-) -> CallError<ThrownOf<M, A>, FailureOf<A>> {
-    match error {
-        CallError::System(error) if matches!(system_error(&error), SystemError::UnknownMethod { .. }) => {
-            let (actor, expected) = (actor.to_string().into(), std::any::type_name::<A>().into());
-            CallError::System(SystemError::WrongType { actor, expected }.into())
-        }
-        error => error,
-    }
-}
-
-fn failed<M: Method<A>, A: ?Sized + Callable>(target: &Target<A>, error: SystemError) -> Poll<CallResult<M, A>> {
-    has_failed::<M, A>(target, CallError::System(error.into()))
-}
-
-/// Returns the error of a call, after it was counted.
-#[inline(never)]
-fn has_failed<M: Method<A>, A: ?Sized + Callable>(
-    target: &Target<A>,
-    error: CallError<ThrownOf<M, A>, FailureOf<A>>,
-) -> Poll<CallResult<M, A>> {
-    count_failure(target.system(), target.id(), M::INFO, target.as_local().is_some(), &error);
-    Poll::Ready(Err(error))
-}
-
-fn count_failure<S: ActorSystem, E>(
-    system: &S,
-    actor: &S::ActorId,
-    method: &'static MethodInfo,
-    is_local: bool,
-    error: &CallError<E, S::Error>,
-) {
-    let Some(statistics) = system.statistics() else { return };
-    let side = if is_local { CallSide::Callee } else { CallSide::Caller };
-    statistics.failed_with(method, side, actor, ErrorType::of_call(error), &|| match error {
-        CallError::Actor(_) => format!("an error of type {}", std::any::type_name::<E>()),
-        CallError::System(error) => error.to_string(),
-    });
 }
 
 /// Returns `true` if this task may continue without yielding. A loop of calls that never wait must let other tasks of

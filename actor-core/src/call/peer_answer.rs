@@ -4,45 +4,45 @@ use std::sync::Mutex;
 
 use actor_wire::lock;
 
-use super::reply_cell::ReplyReceiver;
-use crate::{ResultHandler, SystemError};
+use super::{any_result::AnyResult, reply_cell::ReplyReceiver};
+use crate::{ActorSystem, ResultHandler, SystemError};
 
 /// The result handler of a call from another node. `None` once it was used.
-pub(crate) struct PeerAnswer<H>(Mutex<Option<Answering<H>>>);
+pub(crate) struct PeerAnswer<S: ActorSystem>(Mutex<Option<Answering<S>>>);
 
-enum Answering<H> {
-    Now(H),
+enum Answering<S: ActorSystem> {
+    Now(S::ResultHandler),
     /// The answer is kept back, and may be there already.
-    Later(H, Option<Box<dyn FnOnce(H) + Send>>),
+    Later(S::ResultHandler, Option<Box<dyn AnyResult<S>>>),
 }
 
-impl<H> PeerAnswer<H> {
-    pub(crate) fn new(handler: Option<H>) -> Self {
+impl<S: ActorSystem> PeerAnswer<S> {
+    pub(crate) fn new(handler: Option<S::ResultHandler>) -> Self {
         Self(Mutex::new(handler.map(Answering::Now)))
     }
 
-    pub(crate) fn answer(&self, answer: impl FnOnce(H) + Send + 'static) {
+    pub(crate) fn answer(&self, result: &mut dyn AnyResult<S>) {
         let mut answering = lock(&self.0);
         match answering.take() {
             Some(Answering::Now(handler)) => {
                 drop(answering);
-                answer(handler);
+                result.answer(handler);
             }
             Some(Answering::Later(handler, _)) => {
-                *answering = Some(Answering::Later(handler, Some(Box::new(answer))));
+                *answering = Some(Answering::Later(handler, Some(result.boxed())));
             }
             None => {}
         }
     }
 
-    fn take(&self) -> Option<Answering<H>> {
+    fn take(&self) -> Option<Answering<S>> {
         lock(&self.0).take()
     }
 }
 
-impl<H: ResultHandler> ReplyReceiver for PeerAnswer<H> {
+impl<S: ActorSystem> ReplyReceiver for PeerAnswer<S> {
     fn begin(&self) -> bool {
-        H::on_begin();
+        S::ResultHandler::on_begin();
         true
     }
 
@@ -73,9 +73,9 @@ impl<H: ResultHandler> ReplyReceiver for PeerAnswer<H> {
     fn release(&self) {
         let mut answering = lock(&self.0);
         match answering.take() {
-            Some(Answering::Later(handler, Some(answer))) => {
+            Some(Answering::Later(handler, Some(mut result))) => {
                 drop(answering);
-                answer(handler);
+                result.answer(handler);
             }
             // The method has delegated its reply, which is not there yet.
             Some(Answering::Later(handler, None) | Answering::Now(handler)) => {

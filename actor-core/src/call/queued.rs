@@ -8,18 +8,20 @@ use std::{
 };
 
 use super::{
+    any_result::{AnyResult, AwaitedResult},
     deadline::{Expiry, poll_expired},
     parts::{CallParts, Opened},
     reply_cell::{ReplyCell, Waited},
+    result_to::ResultCell,
 };
 use crate::{
-    ActorSystem, BoxFuture, CallError, CancelToken, Outcome, SystemError,
+    ActorSystem, CallError, CancelToken, Never, Outcome, SystemError,
     system::{AnyLocalActor, Ticket},
 };
 
-/// Depends only on the types of the result, so that methods share its code.
-pub(crate) struct QueuedCall<'a, V, E, S: ActorSystem> {
-    pub(crate) cell: Arc<ReplyCell<V, E, S::Error>>,
+/// The caller's side of a call in a mailbox.
+pub(crate) struct QueuedCall<'a, S: ActorSystem> {
+    pub(crate) cell: Arc<ResultCell<S>>,
     actor: &'a dyn AnyLocalActor<S>,
     /// `None` once the method runs.
     pub(crate) ticket: Option<Ticket<S>>,
@@ -32,7 +34,7 @@ pub(crate) struct QueuedCall<'a, V, E, S: ActorSystem> {
     is_over: bool,
 }
 
-impl<'a, V: Send + 'static, E: Send + 'static, S: ActorSystem> QueuedCall<'a, V, E, S> {
+impl<'a, S: ActorSystem> QueuedCall<'a, S> {
     /// Returns the caller's side of a call, and the side that goes into the mailbox.
     #[inline]
     pub(crate) fn new(actor: &'a dyn AnyLocalActor<S>, opened: Opened, delegates: bool) -> (Self, Box<CallParts>) {
@@ -43,14 +45,8 @@ impl<'a, V: Send + 'static, E: Send + 'static, S: ActorSystem> QueuedCall<'a, V,
         (Self { cell, actor, ticket: None, deadline, timeout, expiry: None, cancel, is_over: false }, parts)
     }
 
-    pub(crate) fn pinned(self) -> BoxFuture<'a, Result<V, CallError<E, S::Error>>> {
-        Box::pin(self)
-    }
-}
-
-impl<V, E, S: ActorSystem> QueuedCall<'_, V, E, S> {
     /// Gives up waiting. A call that has not begun is removed from the mailbox, and its arguments are dropped.
-    fn abandon(&mut self) -> Waited<V, E, S::Error> {
+    fn abandon(&mut self) -> Waited<Box<dyn AnyResult<S>>, Never, SystemError> {
         let waited = self.cell.abandon(&|| late_reply(&self.actor.system));
         if let Some(cancel) = self.cancel.take() {
             cancel.cancel();
@@ -62,27 +58,34 @@ impl<V, E, S: ActorSystem> QueuedCall<'_, V, E, S> {
     }
 }
 
-impl<V, E, S: ActorSystem> Future for QueuedCall<'_, V, E, S> {
-    type Output = Result<V, CallError<E, S::Error>>;
-
-    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
-        if let Poll::Ready(result) = self.cell.poll(cx.waker()) {
+impl<S: ActorSystem> AwaitedResult<S> for QueuedCall<'_, S> {
+    fn poll_result(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        result: &mut dyn AnyResult<S>,
+    ) -> Poll<Result<(), S::Error>> {
+        let ended = if let Poll::Ready(ended) = self.cell.poll(cx.waker()) {
             self.is_over = true;
-            return Poll::Ready(result);
-        }
-        let Some(deadline) = self.deadline else { return Poll::Pending };
-        let system = &self.actor.system;
-        ready!(poll_expired(&mut self.expiry, system, deadline, cx));
-        let outcome = match self.abandon() {
-            Waited::NeverBegan => Outcome::NotExecuted,
-            Waited::Running => Outcome::Unknown,
-            Waited::Done(result) => return Poll::Ready(result),
+            ended
+        } else {
+            let Some(deadline) = self.deadline else { return Poll::Pending };
+            let system = &self.actor.system;
+            ready!(poll_expired(&mut self.expiry, system, deadline, cx));
+            let after = self.timeout;
+            match self.abandon() {
+                Waited::NeverBegan => {
+                    Err(CallError::System(SystemError::Deadline { after, outcome: Outcome::NotExecuted }))
+                }
+                Waited::Running => Err(CallError::System(SystemError::Deadline { after, outcome: Outcome::Unknown })),
+                Waited::Done(ended) => ended,
+            }
         };
-        Poll::Ready(Err(CallError::System(SystemError::Deadline { after: self.timeout, outcome }.into())))
+        let ended = ended.map_err(|error| SystemError::from(error).into());
+        Poll::Ready(ended.map(|mut returned| result.take_from(&mut *returned)))
     }
 }
 
-impl<V, E, S: ActorSystem> Drop for QueuedCall<'_, V, E, S> {
+impl<S: ActorSystem> Drop for QueuedCall<'_, S> {
     fn drop(&mut self) {
         if !self.is_over {
             self.abandon();

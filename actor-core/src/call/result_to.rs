@@ -1,48 +1,101 @@
 //! Where the result of a method goes.
 
-use std::sync::Arc;
+use std::{
+    any::Any,
+    mem,
+    pin::Pin,
+    sync::Arc,
+    task::{Context, Poll, ready},
+};
 
-use super::{peer_answer::PeerAnswer, reply_cell::ReplyCell, spans::note_returned};
-use crate::{ActorSystem, BoxFuture, CallError, ErrorType, Permit, Reply};
+use super::{any_result::AnyResult, peer_answer::PeerAnswer, reply_cell::ReplyCell, spans::note_thrown};
+use crate::{ActorSystem, BoxFuture, ErrorType, Never, Permit, SystemError, cell::spare};
 
-/// Who receives the result of a method.
-///
-/// This is one type and not a closure for each case. Otherwise, all code that handles the closures would be compiled for
-/// each method several times.
-pub(crate) enum Receiver<R: Reply<S::Requirement>, S: ActorSystem> {
+/// The receiver of a method's result.
+pub(crate) enum Receiver<S: ActorSystem> {
     /// The method was called one way, and its result is dropped.
     OneWay,
     /// A call of this process.
-    Caller(Arc<ReplyCell<R::Value, R::Error, S::Error>>),
+    Caller(Arc<ResultCell<S>>),
     /// A call of another node. The permit lasts until the method has ended.
-    Peer(Arc<PeerAnswer<S::ResultHandler>>, Option<Permit>),
-    Other(Receive<R::Value, R::Error>),
+    Peer(Arc<PeerAnswer<S>>, Option<Permit>),
+    Other(Receive<S>),
 }
 
-type Receive<V, E> = Box<dyn FnOnce(Result<V, E>) + Send>;
+/// Where a caller in this process waits.
+pub(crate) type ResultCell<S> = ReplyCell<Box<dyn AnyResult<S>>, Never, SystemError>;
 
-impl<R: Reply<S::Requirement>, S: ActorSystem> Receiver<R, S> {
+type Receive<S> = Box<dyn FnOnce(&mut dyn AnyResult<S>) + Send>;
+
+impl<S: ActorSystem> Receiver<S> {
+    /// Moves the receiver out.
+    pub(crate) fn take(&mut self) -> Self {
+        mem::replace(self, Self::OneWay)
+    }
+
     /// Delivers the result.
-    #[inline]
-    pub(crate) fn send(self, returned: Result<R::Value, R::Error>) {
-        note_result(&returned, !matches!(self, Self::OneWay));
+    pub(crate) fn send(self, result: &mut dyn AnyResult<S>) {
+        note_result(result.thrown(), !matches!(self, Self::OneWay));
         match self {
             Self::OneWay => {}
-            Self::Caller(cell) => cell.fill(returned.map_err(CallError::Actor)),
-            Self::Peer(answer, _permit) => answer.answer(move |handler| R::answer(returned, handler)),
-            Self::Other(receive) => receive(returned),
+            Self::Caller(cell) => cell.fill(Ok(result.boxed())),
+            Self::Peer(answer, _permit) => answer.answer(result),
+            Self::Other(receive) => receive(result),
         }
     }
 
     /// Returns a future that delivers the result of `method`.
-    pub(crate) fn send_later(self, method: BoxFuture<'static, Result<R::Value, R::Error>>) -> BoxFuture<'static, ()> {
-        Box::pin(async move { self.send(method.await) })
+    pub(crate) fn send_later(self, method: BegunMethod<S>) -> BoxFuture<'static, ()> {
+        Box::pin(Delivering { method: Some(method), receiver: self })
+    }
+}
+
+/// A method that was pending at its first poll.
+pub(crate) struct BegunMethod<S: ActorSystem> {
+    pub(crate) future: Box<dyn MethodFuture<S>>,
+    /// The key under which the future's memory is kept when it has ended. `None` if it is too large.
+    pub(crate) key: Option<u64>,
+}
+
+/// The future of a method, whatever its result is.
+pub(crate) trait MethodFuture<S: ActorSystem>: Any + Send {
+    /// Polls the method, and passes its result to `receiver`.
+    fn poll_method(&mut self, cx: &mut Context<'_>, receiver: &mut Receiver<S>) -> Poll<()>;
+}
+
+impl<S: ActorSystem, F: Future<Output: AnyResult<S>> + Send + 'static> MethodFuture<S> for Pin<Box<F>> {
+    fn poll_method(&mut self, cx: &mut Context<'_>, receiver: &mut Receiver<S>) -> Poll<()> {
+        let Poll::Ready(mut result) = self.as_mut().poll(cx) else { return Poll::Pending };
+        receiver.take().send(&mut result);
+        Poll::Ready(())
+    }
+}
+
+/// The rest of a method, and the delivery of its result.
+struct Delivering<S: ActorSystem> {
+    /// `None` once the method has ended.
+    method: Option<BegunMethod<S>>,
+    receiver: Receiver<S>,
+}
+
+impl<S: ActorSystem> Future for Delivering<S> {
+    type Output = ();
+
+    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
+        let Self { method, receiver } = &mut *self;
+        if let Some(method) = method {
+            ready!(method.future.poll_method(cx, receiver));
+        }
+        if let Some(BegunMethod { future, key: Some(key) }) = method.take() {
+            spare::keep_future(key, future);
+        }
+        Poll::Ready(())
     }
 }
 
 /// Notes how the running method ends, for its span and the statistics. An error counts only if there is a caller.
 #[inline]
-pub(crate) fn note_result<V, E>(returned: &Result<V, E>, has_caller: bool) {
-    note_returned(returned);
-    ErrorType::set_latest((returned.is_err() && has_caller).then(ErrorType::own::<E>));
+pub(crate) fn note_result(thrown: Option<ErrorType>, has_caller: bool) {
+    note_thrown(thrown);
+    ErrorType::set_latest(if has_caller { thrown } else { None });
 }

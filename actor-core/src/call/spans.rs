@@ -1,14 +1,12 @@
 //! The `tracing` spans of calls. Their fields follow OpenTelemetry's conventions for RPC.
 
-use std::{any::type_name, fmt};
+use std::fmt;
 
 use actor_wire::system_error;
 use tracing::{Instrument, Span, field::Empty};
 
 use super::trace::{TracePropagator, spans_are_wanted, trace_state_in};
-use crate::{
-    BoxFuture, CallError, CallScope, ErrorType, MethodInfo, OneLine, Settings, SystemError, SystemFailure, TraceParent,
-};
+use crate::{BoxFuture, CallScope, ErrorType, MethodInfo, OneLine, Settings, SystemError, SystemFailure, TraceParent};
 
 /// Returns the span of a method that runs, or `None` if no subscriber can want it. `trace` is called only if one does.
 ///
@@ -128,9 +126,11 @@ pub(crate) fn in_span<'a, T: 'a, E: 'a>(
 
 /// Marks the current span as failed if a method has returned an error.
 #[inline]
-pub(crate) fn note_returned<T, E>(returned: &Result<T, E>) {
-    if returned.is_err() && spans_are_wanted() {
-        note_error(type_name::<E>(), None);
+pub(crate) fn note_thrown(thrown: Option<ErrorType>) {
+    if let Some(thrown) = thrown
+        && spans_are_wanted()
+    {
+        note_error(thrown.name(), None);
     }
 }
 
@@ -139,14 +139,6 @@ pub(crate) fn note_returned<T, E>(returned: &Result<T, E>) {
 pub(crate) fn note_panic(method: &'static MethodInfo) {
     if spans_are_wanted() {
         note_failure(&SystemError::Panicked { method: method.name().into(), message: None });
-    }
-}
-
-/// Marks the current span as failed with the error of a call to another node.
-pub(crate) fn note_reply<E, F: SystemFailure>(error: &CallError<E, F>) {
-    match error {
-        CallError::Actor(_) => note_error(type_name::<E>(), None),
-        CallError::System(error) => note_failure(error),
     }
 }
 

@@ -3,8 +3,8 @@
 use std::{fmt, sync::Arc};
 
 use crate::{
-    ActorSystem, Callable, DistributedActor, IdOf, Local, Protocol, Target,
-    system::{Owner, RemoteTarget, TargetPlace},
+    ActorSystem, Callable, DistributedActor, IdOf, Local, Presence, Protocol, Target,
+    system::{AnyLocalActor, LocalActor, Owner, RemoteTarget, TargetPlace},
 };
 
 impl<A: ?Sized + Callable> Target<A> {
@@ -46,11 +46,6 @@ impl<A: ?Sized + Callable> Target<A> {
         }
     }
 
-    /// Returns `true` for an entity that this system may have to run one day.
-    pub(crate) fn may_move_here(&self) -> bool {
-        matches!(&self.0, TargetPlace::Remote(remote) if remote.home.is_some())
-    }
-
     #[inline]
     pub(crate) fn as_local(&self) -> Option<&Local<A>> {
         match &self.0 {
@@ -61,7 +56,60 @@ impl<A: ?Sized + Callable> Target<A> {
             }
         }
     }
+
+    pub(crate) fn callee(&self) -> Callee<'_, A::System> {
+        self.actor_and_callee().1
+    }
+
+    /// Returns the actor's cell, even if the actor runs elsewhere at the moment, and the target without its type.
+    #[inline]
+    pub(crate) fn actor_and_callee(&self) -> (Option<&dyn LocalActor<A>>, Callee<'_, A::System>) {
+        match &self.0 {
+            TargetPlace::Local(local) => {
+                let core = &**local.0;
+                let cell = Some(local.untyped());
+                (Some(&*local.0), Callee { system: &core.system, id: &core.id, cell, presence: None })
+            }
+            TargetPlace::Remote(remote) => {
+                let RemoteTarget { id, system, home, .. } = &**remote;
+                let Some((local, presence)) = home else {
+                    return (None, Callee { system, id, cell: None, presence: None });
+                };
+                (Some(&*local.0), Callee { system, id, cell: Some(local.untyped()), presence: Some(presence) })
+            }
+        }
+    }
 }
+
+/// A target, for code that does not know the actor's type.
+pub(crate) struct Callee<'a, S: ActorSystem> {
+    pub(crate) system: &'a S,
+    pub(crate) id: &'a S::ActorId,
+    cell: Option<&'a dyn AnyLocalActor<S>>,
+    /// Set for an actor that can move.
+    presence: Option<&'a Presence>,
+}
+
+impl<'a, S: ActorSystem> Callee<'a, S> {
+    /// Returns the actor, if it runs in this process now.
+    #[inline]
+    pub(crate) fn local(self) -> Option<&'a dyn AnyLocalActor<S>> {
+        self.cell.filter(|_| self.presence.is_none_or(Presence::is_here))
+    }
+
+    /// Returns `true` for an entity that this system may have to run one day.
+    pub(crate) fn may_move_here(self) -> bool {
+        self.presence.is_some()
+    }
+}
+
+impl<S: ActorSystem> Clone for Callee<'_, S> {
+    fn clone(&self) -> Self {
+        *self
+    }
+}
+
+impl<S: ActorSystem> Copy for Callee<'_, S> {}
 
 impl<A: DistributedActor> Target<A> {
     /// Returns the same actor as the target of a protocol that it implements. Sends nothing.

@@ -5,7 +5,7 @@ use std::{
     ops::ControlFlow::{self, Break, Continue},
     pin::Pin,
     sync::Arc,
-    task::{Context as TaskContext, Poll},
+    task::{Context as TaskContext, Poll, Waker},
 };
 
 use actor_wire::{now, now_or_never};
@@ -483,21 +483,44 @@ impl<A: DistributedActor> Open<A> for Begin<'_, A> {
             state
         });
         let mut surroundings = Surroundings::unopened(cell.clone(), M::INFO, None, None);
-        let (polled, state, pending) = match within(&mut surroundings, || catch_panic(|| future.poll())) {
+        match poll_message(&mut surroundings, future.as_dyn()) {
             Ok(Poll::Ready(held)) => {
                 future.keep();
-                match held.into_state() {
-                    Some(state) if surroundings.scope().is_none() => return Ok((state, JobEnd::Done)),
-                    state => (Ok(Poll::Ready(())), state, None),
-                }
+                cell.end_message(M::INFO, surroundings, held)
             }
-            Ok(Poll::Pending) => (Ok(Poll::Pending), None, Some(without_output(future.into_pending()))),
-            Err(message) => (Err(message), take_dropped(), None),
-        };
-        cell.settle_message(M::INFO, surroundings, polled, state, pending)
+            Ok(Poll::Pending) => cell.suspend_message(M::INFO, surroundings, future.into_pending()),
+            Err(message) => cell.settle_message(M::INFO, surroundings, Err(message), take_dropped(), None),
+        }
     }
 }
 
-fn without_output<T: 'static>(future: BoxFuture<'static, T>) -> BoxFuture<'static, ()> {
-    Box::pin(async move { drop(future.await) })
+/// Polls the `async fn` of a message for the first time.
+#[inline(always)]
+fn poll_message<A: DistributedActor>(
+    surroundings: &mut Surroundings,
+    method: Pin<&mut dyn Future<Output = Held<A>>>,
+) -> Result<Poll<Held<A>>, Option<Box<str>>> {
+    within(surroundings, || catch_panic(|| method.poll(&mut TaskContext::from_waker(Waker::noop()))))
+}
+
+impl<A: DistributedActor> ActorCell<A> {
+    /// Ends a message whose `async fn` has returned at its first poll.
+    #[inline(always)]
+    fn end_message(&self, method: &'static MethodInfo, surroundings: Surroundings, held: Held<A>) -> Ran<A> {
+        match held.into_state() {
+            Some(state) if surroundings.scope().is_none() => Ok((state, JobEnd::Done)),
+            state => self.settle_message(method, surroundings, Ok(Poll::Ready(())), state, None),
+        }
+    }
+
+    /// Goes on with a message whose `async fn` is pending.
+    fn suspend_message(
+        &self,
+        method: &'static MethodInfo,
+        surroundings: Surroundings,
+        future: BoxFuture<'static, Held<A>>,
+    ) -> Ran<A> {
+        let rest = Box::pin(async move { drop(future.await) });
+        self.settle_message(method, surroundings, Ok(Poll::Pending), None, Some(rest))
+    }
 }

@@ -7,14 +7,16 @@ use actor_wire::drop_safely;
 use crate::{
     BoxFuture, CallScope, Callable, CancelToken, Method, MethodInfo, OnceReply, Outcome, Reply, SystemError,
     call::{
+        any_result::ResultSlot,
         delegated::ReplySource,
         enqueue::panicked,
         parts::CallParts,
         reply_cell::ReplyReceiver,
+        result_to::Receiver,
         surroundings::{Surroundings, within},
     },
     catch_panic,
-    system::{Work, method::ReceiverOf},
+    system::Work,
 };
 
 /// The work of a method that delegates its reply.
@@ -37,23 +39,23 @@ impl<M, Args, To> Delegating<M, Args, To> {
     }
 }
 
-impl<M: Method<A>, A: ?Sized + Callable> Work<A> for Delegating<M, M::Args, ReceiverOf<M, A>> {
+impl<M: Method<A>, A: ?Sized + Callable> Work<A> for Delegating<M, M::Args, Receiver<A::System>> {
     fn begin<'a>(&mut self, actor: &'a mut A, context: &'a A::Context) -> BoxFuture<'a, ()> {
         let (Some((args, receiver)), Some(mut waiting)) = (self.parts.take(), self.waiting.take()) else {
             return Box::pin(std::future::ready(()));
         };
         let is_stored = waiting.once.is_some();
         Box::pin(async move {
+            let send = move |reply| receiver.send(&mut ResultSlot::<M::Reply, _>(Some(M::Reply::split(reply))));
             let reply = match M::delegate(actor, context, args).await.0 {
-                ReplySource::Ready(reply) => return receiver.send(M::Reply::split(reply)),
+                ReplySource::Ready(reply) => return send(reply),
                 ReplySource::Later(reply) => reply,
             };
             waiting.owes_reply = true;
             let scope = CallScope::current();
             // The actor does not wait, so the other actor may call it without a deadlock.
             waiting.scope = if is_stored { scope.clone() } else { scope.as_ref().map(CallScope::beside) };
-            let mut rest: BoxFuture<'static, ()> =
-                Box::pin(async move { waiting.finish(reply, |reply| receiver.send(M::Reply::split(reply))).await });
+            let mut rest: BoxFuture<'static, ()> = Box::pin(async move { waiting.finish(reply, send).await });
             if is_stored {
                 return rest.await;
             }
@@ -70,7 +72,7 @@ impl<M: Method<A>, A: ?Sized + Callable> Work<A> for Delegating<M, M::Args, Rece
     }
 
     fn take_arguments(&mut self) -> Option<Box<dyn Any + Send>> {
-        Some(Box::new(self.parts.take()?.0))
+        Some(Box::new(Some(self.parts.take()?.0)))
     }
 }
 

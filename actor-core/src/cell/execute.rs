@@ -1,24 +1,25 @@
 //! Executes calls from other nodes: decodes the arguments, runs the method, and replies.
 
-use std::{any::Any, fmt, marker::PhantomData, sync::Arc, task::Poll};
+use std::{any::Any, fmt, sync::Arc, task::Poll};
 
-use actor_wire::decode_arguments;
+use actor_wire::decode_with;
 
-use super::{held::Access, spare};
+use super::{held::Access, spare::Reused};
 use crate::{
     ActorSystem, Arguments, Callable, CancelToken, DecoderOf, DistributedActor, Entry, FailureOf, HandlerOf,
-    IncomingCall, InvocationEncoder, Method, MethodInfo, MethodTypes, OnceReply, Reply, ResultHandler, Returned,
+    IncomingCall, InvocationEncoder, Method, MethodInfo, MethodTypes, OnceReply, Permit, Reply, ResultHandler,
     SystemError,
-    call::direct::{Exchange, Recipient, begin_now, may_begin_now, run_now},
     call::{
+        any_call::{AnyCall, MethodFacts, TypedCall},
+        any_result::{AnyResult, ResultSlot},
+        direct::{Exchange, Recipient, may_begin_now},
         enqueue::{EnqueueMode, Tried},
         parts::{CallParts, Opened},
         peer_answer::PeerAnswer,
         reply_cell::ReplyReceiver,
         result_to::Receiver,
     },
-    system::method::types_of,
-    system::{Job, LocalActor, Ticket},
+    system::{LocalActor, Ticket, method::types_of},
 };
 
 impl<A: DistributedActor> Entry<A> {
@@ -63,10 +64,10 @@ impl<A: Callable> fmt::Debug for Entry<A> {
 }
 
 fn record<A: DistributedActor, M: Method<A>>(
-    args: &dyn Any,
+    args: &mut dyn Any,
     encoder: &mut <A::System as ActorSystem>::Encoder,
 ) -> Result<(), FailureOf<A>> {
-    let Some(args) = args.downcast_ref::<M::Args>() else { return Err(SystemError::Cancelled.into()) };
+    let Some(Some(args)) = args.downcast_mut::<Option<M::Args>>() else { return Err(SystemError::Cancelled.into()) };
     args.record(encoder)?;
     M::Reply::record_types(encoder)?;
     encoder.done()
@@ -75,128 +76,146 @@ fn record<A: DistributedActor, M: Method<A>>(
 /// Polls `M` for the first time, for a caller that runs it on its own task.
 fn poll_first<A: DistributedActor, M: Method<A>>(access: &mut dyn Any, exchange: &mut dyn Any) {
     if const { may_begin_now::<M, A>() }
-        && let Some(access) = access.downcast_mut::<Option<Access<A>>>().and_then(Option::take)
-        && let Some(Exchange { args, result, pending }) = exchange.downcast_mut::<Exchange<M::Args, Returned<M, A>>>()
-        && let Some(args) = args.take()
+        && let Some(access) = Access::<A>::take(access)
+        && let Some(exchange) = exchange.downcast_mut::<Exchange<M::Args, M::Reply, A::System>>()
+        && let Some(args) = exchange.args.take()
     {
         let key = M::INFO.hash().rotate_left(32);
-        let polled = match access {
-            Access::Alone(mut state) if const { !M::INTERLEAVES } => {
-                let begin = move || async move {
+        if const { M::INTERLEAVES } {
+            let Access::Shared(state) = access else { return };
+            let begin = move || async move {
+                let method = {
                     let (actor, context) = state.get();
-                    M::invoke(actor, context, args).await
+                    M::invoke_shared(actor, context, args)
                 };
-                spare::poll_once(key, begin, pending)
-            }
-            Access::Shared(state) if const { M::INTERLEAVES } => {
-                let begin = move || async move {
-                    let method = {
-                        let (actor, context) = state.get();
-                        M::invoke_shared(actor, context, args)
-                    };
-                    method.await
-                };
-                spare::poll_once(key, begin, pending)
-            }
-            _ => return,
-        };
-        if let Poll::Ready(returned) = polled {
-            *result = Some(returned);
+                ResultSlot(Some(method.await))
+            };
+            poll_once(Reused::new(key, begin), exchange);
+        } else if let Access::Alone(mut state) = access {
+            let begin = move || async move {
+                let (actor, context) = state.get();
+                ResultSlot(Some(M::invoke(actor, context, args).await))
+            };
+            poll_once(Reused::new(key, begin), exchange);
         }
     }
 }
 
-/// The handler of a call from another node. It stays here until the method has returned, so that a panic can be reported.
-struct Answerer<R, H>(Option<H>, PhantomData<R>);
-
-impl<R: Reply<H::Requirement>, H: ResultHandler> Recipient<Result<R::Value, R::Error>> for Answerer<R, H> {
-    #[inline(always)]
-    fn begin(&mut self) {
-        H::on_begin();
-    }
-
-    #[inline(always)]
-    fn receive(&mut self, result: Result<R::Value, R::Error>) {
-        if let Some(handler) = self.0.take() {
-            R::answer(result, handler);
+#[inline(always)]
+fn poll_once<Args, R: Reply<S::Requirement>, S: ActorSystem>(
+    mut method: Reused<impl Future<Output = ResultSlot<R, S>> + Send + 'static>,
+    exchange: &mut Exchange<Args, R, S>,
+) {
+    match method.poll() {
+        Poll::Ready(result) => {
+            exchange.result = result;
+            method.keep();
         }
+        Poll::Pending => exchange.pending = Some(method.into_begun()),
     }
 }
 
-pub(crate) fn execute<A: DistributedActor, M: Method<A>>(
+fn execute<A: DistributedActor, M: Method<A>>(
     actor: &dyn LocalActor<A>,
     decoder: DecoderOf<A>,
     handler: HandlerOf<A>,
-    call: IncomingCall,
+    incoming: IncomingCall,
 ) -> Option<CancelToken> {
-    let (args, mut permit) = match decode_arguments::<M::Args, _>(M::INFO, decoder) {
-        Ok(taken) => taken,
+    serve(&mut TypedCall::<M, A>::new(Some(actor), None), TypedCall::<M, A>::FACTS, decoder, handler, incoming)
+}
+
+/// Decodes the arguments of a call, and runs or queues its method.
+#[inline(never)]
+fn serve<S: ActorSystem>(
+    call: &mut dyn AnyCall<S>,
+    method: &MethodFacts,
+    decoder: S::Decoder,
+    handler: S::ResultHandler,
+    incoming: IncomingCall,
+) -> Option<CancelToken> {
+    let permit = match decode_with(method.info, decoder, &mut |decoder| call.decode(decoder)) {
+        Ok(permit) => permit,
         Err(error) => {
             handler.on_failure(error);
             return None;
         }
     };
-    let IncomingCall { inline, ref once, ref parent, .. } = call;
+    let IncomingCall { inline, ref once, ref parent, .. } = incoming;
     let (once, has_metadata) = (once.clone(), parent.as_ref().is_some_and(|parent| parent.metadata().is_some()));
     let may_run_now = inline && once.is_none();
-    let (mut args, mut answerer) = (Some(args), Answerer::<M::Reply, _>(Some(handler), PhantomData));
-    let mut call = Some(call);
-    if const { !M::INFO.is_async() } && may_run_now && !has_metadata {
-        let open = &mut || call.take().map(IncomingCall::open).ok_or(SystemError::Cancelled);
-        match run_now::<M, A>(actor, &mut args, open, &mut answerer) {
+    let mut caller = RemoteCaller::<S> { handler: Some(handler), permit, cancel: None };
+    let mut incoming = Some(incoming);
+    if !method.info.is_async() && may_run_now && !has_metadata {
+        let open = &mut || incoming.take().map(IncomingCall::open).ok_or(SystemError::Cancelled);
+        match call.try_run(open, &mut caller) {
             Tried::Ran => return None,
             Tried::Panicked(error) | Tried::Refused(error) => {
-                answerer.0?.on_failure(error);
+                caller.handler?.on_failure(error);
                 return None;
             }
             Tried::NotNow => {}
         }
     }
-    let (mut args, mut opened) = (args?, call?.open());
-    if const { may_begin_now::<M, A>() } && may_run_now && !opened.timeout.is_zero() {
-        let mut cancel = None;
-        let wait = &mut |answerer: &mut Answerer<_, _>, opened| {
-            let (answer, parts) = parts_of(answerer.0.take(), opened, None);
-            cancel.clone_from(&parts.cancel);
-            (Receiver::Peer(answer, permit.take()), parts)
-        };
-        let Some(unused) = begin_now::<M, A, _>(actor, args, &mut opened, &mut answerer, wait) else { return cancel };
-        args = unused;
+    let mut opened = incoming?.open();
+    if method.may_begin_now
+        && may_run_now
+        && !opened.timeout.is_zero()
+        && call.try_begin(&mut opened, &mut caller).is_some()
+    {
+        return caller.cancel;
     }
     if let Some(once) = &once {
-        once.set_types(types_of::<A, M>());
+        once.set_types(method.types);
     }
-    let (answer, parts) = parts_of(answerer.0, opened, once);
-    submit(actor, Job::invoke::<M>(args, Receiver::Peer(answer, permit), Some(parts)), inline)
-}
-
-/// Returns the answer and the parts of a call that waits.
-fn parts_of<H: ResultHandler>(
-    handler: Option<H>,
-    opened: Opened,
-    once: Option<Arc<OnceReply>>,
-) -> (Arc<PeerAnswer<H>>, Box<CallParts>) {
-    let answer = Arc::new(PeerAnswer::new(handler));
-    let receiver: Arc<dyn ReplyReceiver> = match &once {
-        Some(once) => once.clone(),
-        None => answer.clone(),
-    };
-    let mut parts = CallParts::of_call(receiver, opened);
-    // A caller may come back for the result of a call that takes effect once, so that call is not cancelled.
-    parts.cancel = if once.is_none() { Some(CancelToken::new()) } else { None };
-    parts.once = once;
-    (answer, parts)
-}
-
-fn submit<A: DistributedActor>(actor: &dyn LocalActor<A>, job: Box<Job<A>>, inline: bool) -> Option<CancelToken> {
-    let cancel = job.call.as_ref()?.cancel.clone();
-    let mode = EnqueueMode { inline: inline && cancel.is_some(), ..EnqueueMode::QUEUED };
-    match actor.enqueue(job.into(), mode) {
-        Ok(Some(Ticket { number, redirected: None, .. })) => cancel.inspect(|cancel| cancel.set_ticket(number)),
-        Ok(_) => cancel,
+    let (receiver, parts) = caller.wait_for(opened, once);
+    let mode = EnqueueMode { inline: inline && caller.cancel.is_some(), ..EnqueueMode::QUEUED };
+    match call.enqueue(receiver, parts, mode) {
+        Ok(Some(Ticket { number, redirected: None, .. })) => caller.cancel.inspect(|cancel| cancel.set_ticket(number)),
+        Ok(_) => caller.cancel,
         Err(refused) => {
             refused.fail();
             None
         }
+    }
+}
+
+/// A caller on another node. Its handler stays here until the method has returned, so that a panic can be reported.
+struct RemoteCaller<S: ActorSystem> {
+    handler: Option<S::ResultHandler>,
+    permit: Option<Permit>,
+    /// Set once the call waits.
+    cancel: Option<CancelToken>,
+}
+
+impl<S: ActorSystem> RemoteCaller<S> {
+    /// Returns the receiver and the parts of a call that waits.
+    fn wait_for(&mut self, opened: Opened, once: Option<Arc<OnceReply>>) -> (Receiver<S>, Box<CallParts>) {
+        let answer = Arc::new(PeerAnswer::new(self.handler.take()));
+        let receiver: Arc<dyn ReplyReceiver> = match &once {
+            Some(once) => once.clone(),
+            None => answer.clone(),
+        };
+        let mut parts = CallParts::of_call(receiver, opened);
+        // A caller may come back for the result of a call that takes effect once, so that call is not cancelled.
+        parts.cancel = if once.is_none() { Some(CancelToken::new()) } else { None };
+        parts.once = once;
+        self.cancel.clone_from(&parts.cancel);
+        (Receiver::Peer(answer, self.permit.take()), parts)
+    }
+}
+
+impl<S: ActorSystem> Recipient<S> for RemoteCaller<S> {
+    fn begin(&mut self) {
+        S::ResultHandler::on_begin();
+    }
+
+    fn receive(&mut self, result: &mut dyn AnyResult<S>) {
+        if let Some(handler) = self.handler.take() {
+            result.answer(handler);
+        }
+    }
+
+    fn wait(&mut self, opened: Opened) -> (Receiver<S>, Box<CallParts>) {
+        self.wait_for(opened, None)
     }
 }

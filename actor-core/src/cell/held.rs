@@ -16,6 +16,14 @@ pub(super) enum Access<A: DistributedActor> {
     Shared(Borrowed<A>),
 }
 
+impl<A: DistributedActor> Access<A> {
+    /// Takes the access out of an `Option`.
+    #[inline]
+    pub(super) fn take(access: &mut dyn Any) -> Option<Self> {
+        access.downcast_mut::<Option<Self>>()?.take()
+    }
+}
+
 /// The state, for a method that has the actor to itself.
 ///
 /// The method's future owns this, and so can be moved to another task. However the future ends, by returning, by

@@ -6,13 +6,15 @@ use actor_wire::{drop_safely, now_or_never};
 
 use super::{delegating::Delegating, mailbox::MailboxItem};
 use crate::{
-    BoxFuture, CallScope, Callable, CancelToken, Context, DistributedActor, Method, MethodInfo, Protocol, SystemError,
+    ActorSystem, BoxFuture, CallScope, Callable, CancelToken, Context, DistributedActor, Method, MethodInfo, Protocol,
+    SystemError,
     call::{
+        any_result::ResultSlot,
         parts::{CallParts, Purpose},
         reply_cell::ReplyReceiver,
         result_to::Receiver,
     },
-    system::{self, Envelope, Job, JobKind, Message, Open, Refused, Work, method::ReceiverOf},
+    system::{self, Envelope, Job, JobKind, Message, Open, Refused, Work},
 };
 
 impl<A: ?Sized + Callable> Envelope<A> {
@@ -124,11 +126,11 @@ impl<A: ?Sized + Callable> Job<A> {
     #[inline]
     pub(crate) fn invoke<M: Method<A>>(
         args: M::Args,
-        receiver: ReceiverOf<M, A>,
+        receiver: Receiver<A::System>,
         call: Option<Box<CallParts>>,
     ) -> Box<Self> {
         let method = Some(M::INFO);
-        if M::DELEGATES {
+        if const { M::DELEGATES } {
             let work = Delegating::<M, _, _>::new(args, receiver, M::INFO, call.as_deref());
             return Job::new(method, JobKind::Async, call, work);
         }
@@ -137,7 +139,7 @@ impl<A: ?Sized + Callable> Job<A> {
             (false, true) => JobKind::Async,
             (false, false) => JobKind::Now,
         };
-        let work = Invocation::<M, _, _> { parts: Some((args, receiver)), method: PhantomData };
+        let work = Invocation::<M, _, _> { args: Some(args), receiver, method: PhantomData };
         Job::new(method, kind, call, work)
     }
 
@@ -218,47 +220,56 @@ impl<M: Method<A>, A: ?Sized + Callable> system::OneWay<A> for M {
     }
 }
 
-struct Invocation<M, Args, To> {
-    parts: Option<(Args, To)>,
+struct Invocation<M, Args, S: ActorSystem> {
+    args: Option<Args>,
+    receiver: Receiver<S>,
     method: PhantomData<fn() -> M>,
 }
 
-impl<M: Method<A>, A: ?Sized + Callable> Work<A> for Invocation<M, M::Args, ReceiverOf<M, A>> {
+impl<M: Method<A>, A: ?Sized + Callable> Work<A> for Invocation<M, M::Args, A::System> {
     #[inline]
     fn run(&mut self, actor: &mut A, context: &A::Context) {
         if const { !M::INFO.is_async() }
-            && let Some((args, receiver)) = self.parts.take()
-            && let Some(result) = now_or_never(M::invoke(actor, context, args))
+            && let Some(args) = self.args.take()
         {
-            receiver.send(result);
+            let result = now_or_never(M::invoke(actor, context, args));
+            self.receiver.take().send(&mut ResultSlot::<M::Reply, _>(result));
         }
     }
 
     fn begin<'a>(&mut self, actor: &'a mut A, context: &'a A::Context) -> BoxFuture<'a, ()> {
         if const { M::INFO.is_async() && !M::INTERLEAVES }
-            && let Some((args, receiver)) = self.parts.take()
+            && let Some(args) = self.args.take()
         {
-            return Box::pin(async move { receiver.send(M::invoke(actor, context, args).await) });
+            let receiver = self.receiver.take();
+            return Box::pin(async move {
+                let result = M::invoke(actor, context, args).await;
+                receiver.send(&mut ResultSlot::<M::Reply, _>(Some(result)));
+            });
         }
         Box::pin(std::future::ready(()))
     }
 
     fn share<'a>(&mut self, actor: &'a A, context: &'a A::Context) -> BoxFuture<'a, ()> {
-        if M::INTERLEAVES
-            && let Some((args, receiver)) = self.parts.take()
+        if const { M::INTERLEAVES }
+            && let Some(args) = self.args.take()
         {
-            let method = M::invoke_shared(actor, context, args);
-            return Box::pin(async move { receiver.send(method.await) });
+            let (method, receiver) = (M::invoke_shared(actor, context, args), self.receiver.take());
+            return Box::pin(async move {
+                let result = method.await;
+                receiver.send(&mut ResultSlot::<M::Reply, _>(Some(result)));
+            });
         }
         Box::pin(std::future::ready(()))
     }
 
     fn arguments(&mut self) -> Option<&mut dyn Any> {
-        self.parts.as_mut().filter(|_| !M::INTERLEAVES).map(|(args, _)| args as _)
+        if let (Some(args), false) = (&mut self.args, M::INTERLEAVES) { Some(args) } else { None }
     }
 
     fn take_arguments(&mut self) -> Option<Box<dyn Any + Send>> {
-        Some(Box::new(self.parts.take()?.0))
+        let args @ Some(_) = self.args.take() else { return None };
+        Some(Box::new(args))
     }
 }
 

@@ -17,7 +17,10 @@ use std::{
 
 use actor_wire::lock;
 
-use crate::{BoxFuture, DistributedActor};
+use crate::{
+    ActorSystem, BoxFuture, DistributedActor,
+    call::{any_result::AnyResult, result_to::BegunMethod},
+};
 
 type Spare = Vec<Box<dyn Any + Send>>;
 type Ended = ManuallyDrop<Option<Box<dyn Any>>>;
@@ -95,17 +98,14 @@ pub(super) struct Reused<F> {
 impl<F: Future + Send + 'static> Reused<F> {
     #[inline(always)]
     pub(super) fn new(key: u64, make: impl FnOnce() -> F) -> Self {
-        let future = match exchange(key, None).map(<Box<dyn Any>>::downcast::<Pin<Box<F>>>) {
-            Some(Ok(mut ended)) => {
-                ended.set(make());
-                ended
-            }
-            _ => {
-                // A thread that is ending may have lost it.
-                let _ = FREES_ENDED.try_with(|_| ());
-                Box::new(Box::pin(make()))
-            }
-        };
+        if let Some(ended) = exchange(key, None)
+            && let Ok(mut future) = ended.downcast::<Pin<Box<F>>>()
+        {
+            future.set(make());
+            return Self { key, future };
+        }
+        free_at_thread_end();
+        let future = Box::new(Box::pin(make()));
         Self { key, future }
     }
 
@@ -113,6 +113,11 @@ impl<F: Future + Send + 'static> Reused<F> {
     #[inline(always)]
     pub(super) fn poll(&mut self) -> Poll<F::Output> {
         Pin::as_mut(&mut *self.future).poll(&mut Context::from_waker(Waker::noop()))
+    }
+
+    #[inline(always)]
+    pub(super) fn as_dyn(&mut self) -> Pin<&mut dyn Future<Output = F::Output>> {
+        Pin::as_mut(&mut *self.future)
     }
 
     /// Keeps the box of a future that has ended.
@@ -123,12 +128,37 @@ impl<F: Future + Send + 'static> Reused<F> {
         }
     }
 
+    /// Returns a method that is pending. It can leave its box to the next one, too.
+    pub(super) fn into_begun<S: ActorSystem>(self) -> BegunMethod<S>
+    where
+        F::Output: AnyResult<S>,
+    {
+        BegunMethod {
+            future: self.future,
+            key: if size_of::<F>() <= FUTURE_LENGTH_MAX { Some(self.key) } else { None },
+        }
+    }
+
     pub(super) fn into_pending(self) -> BoxFuture<'static, F::Output> {
         *self.future
     }
 }
 
-#[inline(always)]
+/// Keeps the box of a future that has ended, perhaps on another thread than it began.
+pub(crate) fn keep_future(key: u64, future: Box<dyn Any>) {
+    // A thread that is ending could not free it.
+    if FREES_ENDED.try_with(|_| ()).is_ok() {
+        exchange(key, Some(future));
+    }
+}
+
+#[cold]
+fn free_at_thread_end() {
+    // A thread that is ending may have lost it.
+    let _ = FREES_ENDED.try_with(|_| ());
+}
+
+#[inline]
 fn exchange(key: u64, future: Option<Box<dyn Any>>) -> Option<Box<dyn Any>> {
     ManuallyDrop::into_inner(ENDED.with(|ended| ended[key as usize % FUTURES].replace(ManuallyDrop::new(future))))
 }

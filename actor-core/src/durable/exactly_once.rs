@@ -19,19 +19,21 @@ use super::arguments;
 use super::fingerprint::{fingerprint, stable_hash};
 use crate::{
     ActorSystem, Arguments, BoxFuture, Call, CallError, CallResult, Callable, Codec, CodecError, DecodeContext,
-    EncodeBuffer, EntityNames, FailureOf, InvocationDecoder, Local, Method, NameTable, Never, OnceId, OnceKey,
-    OnceReply, Outcome, Pauses, RemoteCall, Repeat, Reply, RequirementOf, ResultHandler, Returned, SpawnSystem,
-    SystemError, SystemFailure, Target,
+    EncodeBuffer, EntityNames, FailureOf, InvocationDecoder, Method, NameTable, Never, OnceId, OnceKey, OnceReply,
+    Outcome, Pauses, RemoteCall, Repeat, Reply, RequirementOf, ResultHandler, SpawnSystem, SystemError, SystemFailure,
+    Target,
     call::{
+        self, CallOptions,
+        any_call::{AnyCall, MethodFacts, TypedCall},
+        any_result::{AnyResult, ResultSlot},
         enqueue::EnqueueMode,
         once::{self, OnceTicket},
         parts::{CallParts, Opened},
-        record,
+        progress::record,
         reply_cell::ReplyCell,
         result_to::Receiver,
+        target::Callee,
     },
-    system::Job,
-    system::method::types_of,
 };
 
 /// A call that takes effect once, however often it has to be sent: see [`Call::exactly_once`].
@@ -164,32 +166,83 @@ async fn repeat<M: Method<A>, A: ?Sized + Callable>(
     copy: Copying<M, A>,
 ) -> CallResult<M, A> {
     let Call { target, args, options, .. } = call;
-    let system = target.system();
-    let failed = |error: SystemError| CallError::System(error.into());
-    let Some(args) = args else { return Err(failed(SystemError::Cancelled)) };
-    let opened = options.open(system).map_err(failed)?;
+    let (actor, callee) = target.actor_and_callee();
+    let mut repeated = Repeated { call: TypedCall::<M, A>::new(actor, args), target, copy };
+    let ended = repeat_untyped(&mut repeated, TypedCall::<M, A>::FACTS, callee, options, by).await;
+    repeated.call.into_result(ended)
+}
+
+/// A call that keeps its arguments, for code that does not know their types.
+trait Repeatable<S: ActorSystem>: Send {
+    fn call(&mut self) -> &mut dyn AnyCall<S>;
+    /// Returns a hash of the method and the arguments.
+    #[cfg(feature = "keys")]
+    fn fingerprint(&self) -> Result<u64, CodecError>;
+    /// Queues the method with a copy of the arguments. Its result is recorded in `once`.
+    fn enqueue_copy(&self, once: Arc<OnceReply>, parts: Box<CallParts>) -> Result<(), S::Error>;
+}
+
+struct Repeated<'a, M: Method<A>, A: ?Sized + Callable> {
+    call: TypedCall<'a, M, A>,
+    target: &'a Target<A>,
+    copy: Copying<M, A>,
+}
+
+impl<M: Method<A>, A: ?Sized + Callable> Repeatable<A::System> for Repeated<'_, M, A> {
+    fn call(&mut self) -> &mut dyn AnyCall<A::System> {
+        &mut self.call
+    }
+
+    #[cfg(feature = "keys")]
+    fn fingerprint(&self) -> Result<u64, CodecError> {
+        let Some(args) = &self.call.exchange.args else { return Err(CodecError::new("the call has ended")) };
+        fingerprint(M::INFO, args)
+    }
+
+    fn enqueue_copy(&self, once: Arc<OnceReply>, parts: Box<CallParts>) -> Result<(), FailureOf<A>> {
+        let Some(args) = &self.call.exchange.args else { return Err(SystemError::Cancelled.into()) };
+        let mut copy = TypedCall::<M, A>::new(self.target.actor_and_callee().0, Some((self.copy)(self.target, args)?));
+        let receive = move |returned: &mut dyn AnyResult<A::System>| {
+            let mut result = ResultSlot::<M::Reply, A::System>(None);
+            result.take_from(returned);
+            if let Some(result) = result.0 {
+                M::Reply::answer(result, Recorder::<RequirementOf<A>> { once, requirement: PhantomData });
+            }
+        };
+        match copy.enqueue(Receiver::Other(Box::new(receive)), parts, EnqueueMode::QUEUED) {
+            Ok(_) => Ok(()),
+            Err(refused) => Err(refused.error.into()),
+        }
+    }
+}
+
+/// Repeats a call until its method has returned. The result is then in the call.
+async fn repeat_untyped<S: ActorSystem>(
+    repeated: &mut dyn Repeatable<S>,
+    method: &'static MethodFacts,
+    callee: Callee<'_, S>,
+    options: CallOptions,
+    by: Option<Repeat>,
+) -> Result<(), S::Error> {
+    let Callee { system, id, .. } = callee;
+    let opened = options.open(system)?;
     let mut deadline = opened.deadline.unwrap_or_else(now);
-    let given = by.map(|by| given_id::<M, A>(by, target, &args)).transpose().map_err(failed)?;
-    let (pending, mut pauses) = (UnansweredCall::new(system, target.id(), given), Pauses::OF_CALLS);
+    let given = by.map(|by| given_id(by, callee, method.info.name(), repeated)).transpose()?;
+    let (pending, mut pauses) = (UnansweredCall::new(system, id, given), Pauses::OF_CALLS);
     let (mut may_have_run, mut of_store) = (false, None);
     loop {
         let begun = now();
-        let result = match target.as_local() {
-            Some(local) => {
-                let copied = copy(target, &args).map_err(CallError::System)?;
-                call_here::<M, A>(local, copied, pending.id(), opened.clone()).await
-            }
-            None => {
-                let encoder = record::<M, A>(target, &args).map_err(CallError::System)?;
-                let mut call = RemoteCall::of(opened.clone(), types_of::<A, M>());
-                call.once = Some(pending.id());
-                system.remote_call::<M::Reply>(target.id(), M::INFO, encoder, call).await
-            }
+        let ended = if callee.local().is_some() {
+            call_here(repeated, method, system, pending.id(), opened.clone()).await
+        } else {
+            let call = repeated.call();
+            let encoder = record(call, system, id, method.info)?;
+            let once = Some(pending.id());
+            let mut reply =
+                call.send(system, id, encoder, RemoteCall { once, ..RemoteCall::of(opened.clone(), method.types) });
+            poll_fn(|cx| reply.as_mut().poll_result(cx, call.result())).await
         };
-        let error = match result {
-            Err(CallError::System(error)) => error,
-            result => return result,
-        };
+        let Err(error) = ended else { return Ok(()) };
         may_have_run |= error.outcome() != Outcome::NotExecuted;
         if may_have_run {
             deadline = deadline.min(begun + REPEAT_TIME_MAX);
@@ -198,22 +251,22 @@ async fn repeat<M: Method<A>, A: ?Sized + Callable>(
         if let Some(SystemError::Storage { actor, why, .. }) = known {
             of_store = Some((actor.clone(), why.clone()));
         }
-        let is_harmless = !may_have_run || system.stores_results(target.id());
+        let is_harmless = !may_have_run || system.stores_results(id);
         let is_late = now() + pauses.peek() >= deadline;
         let is_out_of_time = (is_late && is_transient(&error)) || matches!(known, Some(SystemError::Deadline { .. }));
         if is_out_of_time && let Some((actor, why)) = of_store.take() {
             let outcome = if may_have_run { Outcome::Unknown } else { Outcome::NotExecuted };
-            return Err(failed(SystemError::Storage { actor, why, outcome }));
+            return Err(SystemError::Storage { actor, why, outcome }.into());
         }
         if !is_harmless || !is_transient(&error) || is_late {
             return Err(if !may_have_run || error.outcome() != Outcome::NotExecuted {
-                CallError::System(error)
+                error
             } else if is_late {
-                failed(SystemError::Deadline { after: opened.timeout, outcome: Outcome::Unknown })
+                SystemError::Deadline { after: opened.timeout, outcome: Outcome::Unknown }.into()
             } else {
                 let why = format!("an earlier attempt may have run, and the last one has failed: {error}");
-                let actor = target.id().to_string().into();
-                failed(SystemError::Storage { actor, why: why.into(), outcome: Outcome::Unknown })
+                let actor = id.to_string().into();
+                SystemError::Storage { actor, why: why.into(), outcome: Outcome::Unknown }.into()
             });
         }
         system.sleep_until(now() + pauses.take()).await;
@@ -221,14 +274,15 @@ async fn repeat<M: Method<A>, A: ?Sized + Callable>(
 }
 
 /// Returns the id of a call that its caller identifies itself.
-fn given_id<M: Method<A>, A: ?Sized + Callable>(
+fn given_id<S: ActorSystem>(
     by: Repeat,
-    target: &Target<A>,
-    #[cfg_attr(not(feature = "keys"), expect(unused_variables))] args: &M::Args,
+    callee: Callee<'_, S>,
+    method: &str,
+    #[cfg_attr(not(feature = "keys"), expect(unused_variables))] call: &dyn Repeatable<S>,
 ) -> Result<OnceId, SystemError> {
-    let refused = |why: &str| Err(SystemError::BadArguments { method: M::INFO.name().into(), why: why.into() });
+    let refused = |why: &str| Err(SystemError::BadArguments { method: method.into(), why: why.into() });
     match by {
-        _ if !target.system().stores_results(target.id()) => {
+        _ if !callee.system.stores_results(callee.id) => {
             refused("it has an idempotency key, but only entities keep those")
         }
         Repeat::Id(id) if id.oldest > id.number => refused("its number is below that of its caller's oldest call"),
@@ -236,9 +290,9 @@ fn given_id<M: Method<A>, A: ?Sized + Callable>(
         #[cfg(feature = "keys")]
         Repeat::Key(OnceKey::EMPTY) => refused("its idempotency key is empty"),
         #[cfg(feature = "keys")]
-        Repeat::Key(key) => match fingerprint(M::INFO, args) {
+        Repeat::Key(key) => match call.fingerprint() {
             Ok(fingerprint) => Ok(OnceId::of_key(key, fingerprint)),
-            Err(error) => Err(unencodable(M::INFO.name(), &error)),
+            Err(error) => Err(unencodable(method, &error)),
         },
         #[cfg(not(feature = "keys"))]
         Repeat::Key(_) => refused("idempotency keys need the feature `entities`"),
@@ -257,7 +311,7 @@ pub(super) fn copied<M: Method<A>, A: ?Sized + Callable>(
 where
     A::System: SpawnSystem,
 {
-    let mut decoder = target.system().reread(record::<M, A>(target, args)?)?;
+    let mut decoder = target.system().reread(call::record::<M, A>(target, args)?)?;
     M::Args::take(&mut decoder).map_err(|error| decoder.failure(M::INFO, &error).into())
 }
 
@@ -270,25 +324,21 @@ fn is_transient<F: SystemFailure>(error: &F) -> bool {
 }
 
 /// Calls an actor of this system. The result is encoded, so that the actor can store it.
-async fn call_here<M: Method<A>, A: ?Sized + Callable>(
-    local: &Local<A>,
-    args: M::Args,
+async fn call_here<S: ActorSystem>(
+    repeated: &mut dyn Repeatable<S>,
+    method: &MethodFacts,
+    system: &S,
     id: OnceId,
     opened: Opened,
-) -> CallResult<M, A> {
-    let failed = |error: SystemError| CallError::System(error.into());
-    let (system, deadline, timeout) = (&local.0.system, opened.deadline.unwrap_or_else(now), opened.timeout);
+) -> Result<(), S::Error> {
+    let (deadline, timeout) = (opened.deadline.unwrap_or_else(now), opened.timeout);
     let cell = Arc::new(ReplyCell::<Bytes, Never, SystemError>::new());
     let reply_to = cell.clone();
     let once = OnceReply::new(id, move |result| reply_to.fill(result.map_err(CallError::System)));
-    once.set_types(types_of::<A, M>());
-    let (recorder, mut parts) = (once.clone(), CallParts::of_call(once.clone(), opened));
+    once.set_types(method.types);
+    let mut parts = CallParts::of_call(once.clone(), opened);
     parts.once = Some(once.clone());
-    let receive = move |result: Returned<M, A>| {
-        M::Reply::answer(result, Recorder::<RequirementOf<A>> { once: recorder, requirement: PhantomData });
-    };
-    let job = Job::invoke::<M>(args, Receiver::Other(Box::new(receive)), Some(parts));
-    local.0.enqueue(job.into(), EnqueueMode::QUEUED).map_err(|refused| failed(refused.error))?;
+    repeated.enqueue_copy(once.clone(), parts)?;
     let mut expiry = system.sleep_until(deadline);
     let result = poll_fn(|cx| match cell.poll(cx.waker()) {
         Poll::Ready(result) => Poll::Ready(result),
@@ -297,21 +347,10 @@ async fn call_here<M: Method<A>, A: ?Sized + Callable>(
             .poll(cx)
             .map(|()| Err(CallError::System(SystemError::Deadline { after: timeout, outcome: once.abandon() }))),
     });
-    let result = match result.await {
-        Ok(result) => result,
-        Err(CallError::System(error)) => return Err(failed(error)),
-        Err(CallError::Actor(never)) => match never {},
-    };
-    let context = DecodeContext::new(system.clone());
-    let (is_value, mut result) = OnceReply::split(result);
-    let decoded = NameTable::scope(NameTable::at_end_of(&result).as_ref(), || match is_value {
-        true => M::Reply::decode_value(&mut result, &context).map(Ok),
-        false => M::Reply::decode_error(&mut result, &context).map(Err),
-    });
-    match decoded {
-        Ok(result) => result.map_err(CallError::Actor),
-        Err(error) => Err(failed(bad_reply(M::INFO.name(), &error))),
-    }
+    let (is_value, mut result) = OnceReply::split(result.await.map_err(SystemError::from)?);
+    let (names, context) = (NameTable::at_end_of(&result), DecodeContext::new(system.clone()));
+    NameTable::scope(names.as_ref(), || repeated.call().result().decode(is_value, &mut result, &context))
+        .map_err(|error| bad_reply(method.info.name(), &error).into())
 }
 
 fn bad_reply(method: &str, error: &CodecError) -> SystemError {
@@ -356,14 +395,11 @@ struct Recorder<Q> {
     requirement: PhantomData<fn() -> Q>,
 }
 
-impl<Q: 'static> Recorder<Q> {
-    fn record<T>(&self, is_value: bool, result: &T)
-    where
-        Q: Codec<T>,
-    {
+impl<Q> Recorder<Q> {
+    fn record(&self, is_value: bool, encode: &dyn Fn(&mut EncodeBuffer) -> Result<(), CodecError>) {
         let mut buffer = EncodeBuffer::new();
         // The result is dropped before it is decoded, and with it what knows the names of its entities.
-        let (encoded, names) = EntityNames::collect(|| Q::encode(result, &mut buffer));
+        let (encoded, names) = EntityNames::collect(|| encode(&mut buffer));
         if let Some(table) = names.to_table() {
             buffer.put_slice(table.bytes());
         }
@@ -381,14 +417,14 @@ impl<Q: 'static> ResultHandler for Recorder<Q> {
     where
         Q: Codec<T>,
     {
-        self.record(true, value);
+        self.record(true, &|out| Q::encode(value, out));
     }
 
     fn on_throw<E: 'static>(self, error: &E)
     where
         Q: Codec<E>,
     {
-        self.record(false, error);
+        self.record(false, &|out| Q::encode(error, out));
     }
 
     fn on_failure(self, error: SystemError) {

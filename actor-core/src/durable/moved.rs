@@ -30,7 +30,7 @@ pub(super) fn pass_on<A: DistributedActor>(cell: &ActorCell<A>, mail: Envelope<A
 fn forward<A: DistributedActor>(
     cell: &ActorCell<A>,
     method: &'static MethodInfo,
-    args: Box<dyn Any + Send>,
+    mut args: Box<dyn Any + Send>,
     parts: Option<Box<CallParts>>,
 ) {
     let CallParts { answer, parent, trace, deadline, timeout, .. } = parts.map(|parts| *parts).unwrap_or_default();
@@ -41,7 +41,7 @@ fn forward<A: DistributedActor>(
             Some(entry) => {
                 let call = RemoteCall::of(Opened { deadline, timeout, parent, trace }, entry.types);
                 let mut encoder = system.make_invocation_encoder_for(&id, method);
-                match (entry.record)(&*args, &mut encoder) {
+                match (entry.record)(&mut *args, &mut encoder) {
                     Ok(()) => system.remote_call_void(&id, method, encoder, call).await,
                     Err(error) => Err(error),
                 }

@@ -7,7 +7,6 @@ use actor_wire::Described;
 use crate::{
     Arguments, CallError, Callable, Context, Delegated, FailureOf, MethodInfo, MethodTypes, Never, Reply,
     RequirementOf,
-    call::result_to::Receiver,
     system::{LendOf, Message, Open, assertions::ReentrantState, lend::Lend},
 };
 
@@ -125,9 +124,6 @@ pub type DeclaredOf<M, A> = <<M as Method<A>>::Reply as Reply<RequirementOf<A>>>
 pub type Returned<M, A> = Result<ValueOf<M, A>, ThrownOf<M, A>>;
 /// The result of a call through a reference.
 pub type CallResult<M, A> = Result<ValueOf<M, A>, CallError<ThrownOf<M, A>, FailureOf<A>>>;
-
-/// Who receives the result of a method.
-pub(crate) type ReceiverOf<M, A> = Receiver<<M as Method<A>>::Reply, <A as Callable>::System>;
 
 pub(crate) const fn types_of<A: ?Sized + Callable, M: Method<A>>() -> MethodTypes {
     MethodTypes::of::<RequirementOf<A>, MethodOf<A, M>>()

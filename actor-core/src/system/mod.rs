@@ -28,6 +28,7 @@ use crate::{
     InvocationDecoder, InvocationEncoder, LinkSignal, MethodInfo, MethodTypes, OnceNumbers, Presence, RemoteCall,
     Reply, ResultHandler, Settings, Statistics, SystemError, SystemFailure, Terminated,
     call::{
+        any_result::{Awaited, untyped},
         enqueue::{EnqueueMode, Stop, Tried, WhenFull},
         parts::{CallParts, Opened},
         reply_cell::ReplyReceiver,
@@ -108,6 +109,19 @@ pub trait ActorSystem: Clone + Send + Sync + 'static {
         invocation: Self::Encoder,
         call: RemoteCall,
     ) -> impl Future<Output = Result<R::Value, CallError<R::Error, Self::Error>>> + Send;
+
+    /// Sends a call like [`remote_call`](Self::remote_call). A system that overrides this is compiled once for all types
+    /// of results.
+    #[doc(hidden)]
+    fn untyped_remote_call<'a, R: Reply<Self::Requirement>>(
+        &'a self,
+        target: &'a Self::ActorId,
+        method: &'static MethodInfo,
+        invocation: Self::Encoder,
+        call: RemoteCall,
+    ) -> Awaited<'a, Self> {
+        untyped::<R, Self>(self.remote_call::<R>(target, method, invocation, call))
+    }
 
     /// Sends a recorded invocation one way. Completes when the message is handed over.
     fn remote_call_void(
@@ -403,7 +417,7 @@ pub type LendOf<A> = Lend<A, <A as Callable>::Context>;
 
 /// Records arguments that were [taken](Work::take_arguments) out of a job.
 pub(crate) type RecordArguments<A> =
-    fn(&dyn Any, &mut <<A as Callable>::System as ActorSystem>::Encoder) -> Result<(), FailureOf<A>>;
+    fn(&mut dyn Any, &mut <<A as Callable>::System as ActorSystem>::Encoder) -> Result<(), FailureOf<A>>;
 
 pub(crate) type Execute<A> = fn(&dyn LocalActor<A>, DecoderOf<A>, HandlerOf<A>, IncomingCall) -> Option<CancelToken>;
 
@@ -694,7 +708,7 @@ pub(crate) trait Work<A: ?Sized + Callable>: Send {
         None
     }
 
-    /// Takes the arguments of a job that will not run here.
+    /// Takes the arguments of a job that will not run here. They are in an `Option`.
     fn take_arguments(&mut self) -> Option<Box<dyn Any + Send>> {
         None
     }

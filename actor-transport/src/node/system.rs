@@ -6,21 +6,21 @@ use std::{
 };
 
 use actor_core::{
-    ActorId, ActorSystem, BoxFuture, CallError, Callable, Codec, DeadLetter, DistributedActor, Hold, LinkSignal, Local,
-    MethodInfo, OnceNumbers, Postcard, RemoteCall, Reply, ResultHandler, Settings, Statistics, SystemError, Terminated,
-    WeakLocal,
+    ActorId, ActorSystem, Awaited, BoxFuture, CallError, Callable, Codec, DeadLetter, DistributedActor, Hold,
+    LinkSignal, Local, MethodInfo, OnceNumbers, Postcard, RemoteCall, Reply, ResultHandler, Settings, Statistics,
+    SystemError, Terminated, WeakLocal, typed_result,
 };
 
 use super::{
     Node,
     actors::signals::{LINK, STOP},
     calls::{
+        any_value::{Encodable, Thrown},
         arguments::{NodeDecoder, NodeEncoder},
         encoded_reply::EncodedReply,
         passing::{is_noting, note},
         recorded_reply::RecordedReply,
         reply::NodeReply,
-        send::Calling,
     },
     link::takeover,
 };
@@ -75,7 +75,18 @@ impl ActorSystem for Node {
         invocation: NodeEncoder,
         call: RemoteCall,
     ) -> impl Future<Output = Result<R::Value, CallError<R::Error>>> + Send {
-        Calling::<R>::new(self, *target, method, invocation, call)
+        typed_result::<R, Self>(self.begin_call(*target, method, invocation, call))
+    }
+
+    #[inline(always)]
+    fn untyped_remote_call<'a, R: Reply<Postcard>>(
+        &'a self,
+        target: &'a ActorId,
+        method: &'static MethodInfo,
+        invocation: NodeEncoder,
+        call: RemoteCall,
+    ) -> Awaited<'a, Self> {
+        self.begin_call(*target, method, invocation, call)
     }
 
     fn remote_call_void(
@@ -177,6 +188,24 @@ pub enum NodeHandler {
     Recorded(RecordedReply),
 }
 
+impl NodeHandler {
+    fn returned(self, value: &dyn Encodable) {
+        match self {
+            Self::Peer(reply) => reply.returned(value),
+            Self::Encoded(reply) => reply.returned(value),
+            Self::Recorded(reply) => reply.record(true, value),
+        }
+    }
+
+    fn threw(self, thrown: Thrown<'_>) {
+        match self {
+            Self::Peer(reply) => reply.threw(thrown),
+            Self::Encoded(reply) => reply.threw(thrown),
+            Self::Recorded(reply) => reply.record(false, thrown.encodable),
+        }
+    }
+}
+
 impl From<NodeReply> for NodeHandler {
     fn from(reply: NodeReply) -> Self {
         Self::Peer(reply)
@@ -196,22 +225,14 @@ impl ResultHandler for NodeHandler {
     where
         Postcard: Codec<T>,
     {
-        match self {
-            Self::Peer(reply) => reply.on_return(value),
-            Self::Encoded(reply) => reply.on_return(value),
-            Self::Recorded(reply) => reply.record(true, value),
-        }
+        self.returned(value);
     }
 
     fn on_throw<E: 'static>(self, error: &E)
     where
         Postcard: Codec<E>,
     {
-        match self {
-            Self::Peer(reply) => reply.on_throw(error),
-            Self::Encoded(reply) => reply.on_throw(error),
-            Self::Recorded(reply) => reply.record(false, error),
-        }
+        self.threw(Thrown::of(error));
     }
 
     fn on_failure(self, error: SystemError) {

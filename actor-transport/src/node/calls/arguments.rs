@@ -10,6 +10,7 @@ use bytes::Bytes;
 use serde::de::DeserializeOwned;
 
 use super::{
+    any_value::{Decodable, Encodable},
     encoded::{EncodedItems, WrittenArguments},
     passing::{Passed, noting, noting_into},
 };
@@ -36,6 +37,12 @@ impl NodeEncoder {
             None => Ok(()),
         }
     }
+
+    fn record(&mut self, value: &dyn Encodable) {
+        if let Err(error) = noting_into(&mut self.references, || value.encode(&mut self.body)) {
+            self.failed.get_or_insert_with(|| error.to_string().into());
+        }
+    }
 }
 
 impl InvocationEncoder for NodeEncoder {
@@ -46,10 +53,7 @@ impl InvocationEncoder for NodeEncoder {
     where
         Postcard: Codec<T>,
     {
-        let encoded = noting_into(&mut self.references, || Postcard::encode(value, &mut self.body));
-        if let Err(error) = encoded {
-            self.failed.get_or_insert_with(|| error.to_string().into());
-        }
+        self.record(value);
         Ok(())
     }
 
@@ -134,6 +138,36 @@ impl NodeDecoder {
         self.body = self.body.slice_ref(rest);
         Ok(header)
     }
+
+    fn decode_next(&mut self, value: &mut dyn Decodable) -> Result<(), CodecError> {
+        /// Records how much memory was taken, even if a `Deserialize` impl panics.
+        struct Note<'a>(&'a mut u64);
+        impl Drop for Note<'_> {
+            #[inline]
+            fn drop(&mut self) {
+                *self.0 += TAKEN.take();
+            }
+        }
+        REFUSED.set(false);
+        let _note = Note(&mut self.held);
+        let position = self.read;
+        self.read += 1;
+        let mut decode = |body: &mut Bytes, context: &DecodeContext| match &self.written {
+            None => value.decode(body, context),
+            Some(written) => {
+                let written = written.get(position).cloned().flatten();
+                value.decode(body, &context.clone().with_written(written))
+            }
+        };
+        match &mut self.source {
+            ArgumentSource::Here(here) => {
+                let (context, streams) = &mut **here;
+                decode_here(streams, context, || decode(&mut self.body, context))
+            }
+            ArgumentSource::Peer(link) => link.decode(&mut self.body, |body| decode(body, &link.context_of_arguments)),
+            ArgumentSource::Json(json) => decode(&mut self.body, &json.1),
+        }
+    }
 }
 
 impl DecodeMemory for Share {
@@ -161,32 +195,11 @@ impl InvocationDecoder for NodeDecoder {
     where
         Postcard: Codec<T>,
     {
-        /// Records how much memory was taken, even if a `Deserialize` impl panics.
-        struct Note<'a>(&'a mut u64);
-        impl Drop for Note<'_> {
-            #[inline]
-            fn drop(&mut self) {
-                *self.0 += TAKEN.take();
-            }
-        }
-        REFUSED.set(false);
-        let _note = Note(&mut self.held);
-        let position = self.read;
-        self.read += 1;
-        let decode = |body: &mut Bytes, context: &DecodeContext| match &self.written {
-            None => Postcard::decode(body, context),
-            Some(written) => {
-                let written = written.get(position).cloned().flatten();
-                Postcard::decode(body, &context.clone().with_written(written))
-            }
-        };
-        match &mut self.source {
-            ArgumentSource::Here(here) => {
-                let (context, streams) = &mut **here;
-                decode_here(streams, context, || decode(&mut self.body, context))
-            }
-            ArgumentSource::Peer(link) => link.decode(&mut self.body, |body| decode(body, &link.context_of_arguments)),
-            ArgumentSource::Json(json) => decode(&mut self.body, &json.1),
+        let mut value = None;
+        match (self.decode_next(&mut value), value) {
+            (Ok(()), Some(value)) => Ok(value),
+            (Ok(()), None) => Err(CodecError::new("an argument is missing")),
+            (Err(error), _) => Err(error),
         }
     }
 

@@ -1,24 +1,21 @@
 //! Keeps the result of a call encoded, for a caller that does not know its type.
 
 use std::{
-    any::Any,
     pin::Pin,
     sync::Arc,
     task::{Context, Poll},
 };
 
-use actor_core::{
-    ActorId, CallError, Codec, CodecError, DeadLetter, EncodeBuffer, ErrorType, MethodInfo, Outcome, Postcard,
-    SystemError,
-};
+use actor_core::{ActorId, CallError, CodecError, DeadLetter, EncodeBuffer, MethodInfo, Outcome, SystemError};
 use actor_wire::now;
 use bytes::Bytes;
 use futures_core::Stream;
 use tokio::sync::oneshot;
 
 use super::{
+    any_value::{Encodable, Thrown},
     encoded::{Encoded, EncodedItems, ErrorJudge, ErrorReport},
-    error_policy::opaque_text,
+    error_policy::opaque_text_of,
     passing::{ItemBatch, ItemSource, Passed, noting},
 };
 use crate::{
@@ -43,8 +40,6 @@ pub struct EncodedReply {
     pub(super) to_peer: Option<Box<dyn FnOnce(EncodedResult) + Send>>,
 }
 
-type Encode<'a> = &'a dyn Fn(&mut EncodeBuffer) -> Result<(), CodecError>;
-
 const NO_JSON: &str = "it contains a reference to an actor or a stream, which JSON cannot carry";
 
 impl EncodedReply {
@@ -62,11 +57,11 @@ impl EncodedReply {
         }
     }
 
-    fn encode(&self, encode: Encode<'_>, is_json: bool) -> Result<Encoded, SystemError> {
+    fn encode(&self, value: &dyn Encodable, is_json: bool) -> Result<Encoded, SystemError> {
         let mut buffer = EncodeBuffer::new();
         buffer.set_json(is_json);
         buffer.want_names(self.wants_names);
-        let (mut encoded, passed) = noting(|| encode(&mut buffer));
+        let (mut encoded, passed) = noting(|| value.encode(&mut buffer));
         if is_json && passed.iter().any(|passed| matches!(passed, Passed::Actor { .. })) {
             encoded = Err(CodecError::new(NO_JSON));
         }
@@ -78,16 +73,16 @@ impl EncodedReply {
     }
 
     /// Encodes the method's own error. Gateways show its JSON in every protocol.
-    fn encode_error(&self, error: &dyn Any, class: ErrorType, encode: Encode<'_>) -> Result<Encoded, SystemError> {
-        let mut encoded = self.encode(encode, self.is_json)?;
+    fn encode_error(&self, Thrown { encodable, error, class }: Thrown<'_>) -> Result<Encoded, SystemError> {
+        let mut encoded = self.encode(encodable, self.is_json)?;
         if self.sender.is_some() {
             let json =
-                if self.is_json { encoded.body.clone() } else { self.encode(encode, true).unwrap_or_default().body };
+                if self.is_json { encoded.body.clone() } else { self.encode(encodable, true).unwrap_or_default().body };
             let verdict = self.judge.as_ref().and_then(|judge| judge(error));
             encoded.report = Some(Box::new(ErrorReport { json, verdict, class }));
         } else if self.to_peer.is_some() {
             // The gateway chooses the status by the error itself, which its JSON may not give back.
-            let json = std::mem::replace(&mut encoded.body, self.encode(encode, false).unwrap_or_default().body);
+            let json = std::mem::replace(&mut encoded.body, self.encode(encodable, false).unwrap_or_default().body);
             encoded.report = Some(Box::new(ErrorReport { json, verdict: None, class }));
         }
         Ok(encoded)
@@ -102,23 +97,16 @@ impl EncodedReply {
         }
     }
 
-    pub(crate) fn on_return<T: 'static>(mut self, value: &T)
-    where
-        Postcard: Codec<T>,
-    {
-        let result = self.encode(&|out| Postcard::encode(value, out), self.is_json).map_err(CallError::System);
+    pub(crate) fn returned(mut self, value: &dyn Encodable) {
+        let result = self.encode(value, self.is_json).map_err(CallError::System);
         self.send(result);
     }
 
-    pub(crate) fn on_throw<E: 'static>(mut self, error: &E)
-    where
-        Postcard: Codec<E>,
-    {
-        let error = if self.inner.errors.allows::<E>() {
-            self.encode_error(error, ErrorType::own::<E>(), &|out| Postcard::encode(error, out))
-                .map_or_else(CallError::System, CallError::Actor)
+    pub(crate) fn threw(mut self, thrown: Thrown<'_>) {
+        let error = if self.inner.errors.allows_type(thrown.error.type_id()) {
+            self.encode_error(thrown).map_or_else(CallError::System, CallError::Actor)
         } else {
-            CallError::System(SystemError::Opaque { text: opaque_text(error) })
+            CallError::System(SystemError::Opaque { text: opaque_text_of(thrown.error, thrown.class.name()) })
         };
         self.send(Err(error));
     }

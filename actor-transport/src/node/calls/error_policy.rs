@@ -37,10 +37,6 @@ impl ErrorPolicy {
         self
     }
 
-    pub(crate) fn allows<E: 'static>(&self) -> bool {
-        self.allows_type(TypeId::of::<E>())
-    }
-
     pub(crate) fn allows_type(&self, ty: TypeId) -> bool {
         match self {
             Self::All => true,
@@ -51,10 +47,6 @@ impl ErrorPolicy {
 }
 
 /// Describes an error whose type is not sent: the text of a string, or else the name of the error's type.
-pub(crate) fn opaque_text<E: 'static>(error: &E) -> Box<str> {
-    opaque_text_of(error, std::any::type_name::<E>())
-}
-
 pub(crate) fn opaque_text_of(error: &dyn Any, type_name: &str) -> Box<str> {
     match error.downcast_ref::<String>() {
         Some(text) => text.as_str().into(),

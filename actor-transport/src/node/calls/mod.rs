@@ -1,5 +1,6 @@
 //! Sends and serves calls and operations.
 
+pub(crate) mod any_value;
 pub(crate) mod arguments;
 pub(crate) mod callee_versions;
 pub(crate) mod dynamic;

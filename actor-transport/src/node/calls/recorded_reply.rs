@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
-use actor_core::{Codec, EncodeBuffer, EntityNames, MethodInfo, OnceReply, Postcard, SystemError};
+use actor_core::{EncodeBuffer, EntityNames, MethodInfo, OnceReply, SystemError};
+
+use super::any_value::Encodable;
 
 /// Encodes the result of a call into a [`OnceReply`].
 pub struct RecordedReply {
@@ -12,19 +14,12 @@ pub struct RecordedReply {
 
 impl RecordedReply {
     /// Records the method's value, or its own error.
-    pub(crate) fn record<T>(self, is_value: bool, result: &T)
-    where
-        Postcard: Codec<T>,
-    {
-        self.record_with(is_value, &|out| Postcard::encode(result, out));
-    }
-
-    fn record_with(self, is_value: bool, encode: &dyn Fn(&mut EncodeBuffer) -> Result<(), actor_core::CodecError>) {
+    pub(crate) fn record(self, is_value: bool, result: &dyn Encodable) {
         if !self.once.wants_result() {
             return self.once.record(is_value, &[]);
         }
         let mut buffer = EncodeBuffer::new();
-        let (encoded, names) = EntityNames::collect(|| encode(&mut buffer));
+        let (encoded, names) = EntityNames::collect(|| result.encode(&mut buffer));
         names.to_table().inspect(|table| buffer.put_slice(table.bytes()));
         match encoded {
             Ok(()) => self.once.record(is_value, &buffer.into_bytes()),

@@ -9,7 +9,8 @@ use actor_core::{
 use bytes::Bytes;
 
 use super::{
-    error_policy::opaque_text,
+    any_value::{Encodable, Thrown},
+    error_policy::opaque_text_of,
     passing::{Passed, noting},
 };
 use crate::{
@@ -91,6 +92,24 @@ impl NodeReply {
         let mut buffer = EncodeBuffer::new();
         buffer.put_bytes(result);
         self.send(!is_value, &mut buffer);
+    }
+
+    /// Answers with the method's value.
+    #[inline]
+    pub(crate) fn returned(mut self, value: &dyn Encodable) {
+        self.answer(false, |body| value.encode(body));
+    }
+
+    /// Answers with the method's own error.
+    pub(crate) fn threw(mut self, Thrown { encodable, error, class }: Thrown<'_>) {
+        self.count_failure(class, &|| format!("an error of type {}", class.name()));
+        // The call is counted once, even if its error cannot be sent.
+        self.info = None;
+        if self.link.inner.errors.allows_type(error.type_id()) {
+            self.answer(true, |body| encodable.encode(body));
+        } else {
+            self.failed(SystemError::Opaque { text: opaque_text_of(error, class.name()) });
+        }
     }
 
     /// Answers with the value that `encode` writes: the result, or the method's own error if `thrown` is set.
@@ -180,26 +199,18 @@ impl ResultHandler for NodeReply {
     type Requirement = Postcard;
 
     #[inline]
-    fn on_return<T: 'static>(mut self, value: &T)
+    fn on_return<T: 'static>(self, value: &T)
     where
         Postcard: Codec<T>,
     {
-        self.answer(false, |body| Postcard::encode(value, body));
+        self.returned(value);
     }
 
-    fn on_throw<E: 'static>(mut self, error: &E)
+    fn on_throw<E: 'static>(self, error: &E)
     where
         Postcard: Codec<E>,
     {
-        self.count_failure(ErrorType::own::<E>(), &|| format!("an error of type {}", std::any::type_name::<E>()));
-        // The call is counted once, even if its error cannot be sent.
-        self.info = None;
-        if self.link.inner.errors.allows::<E>() {
-            self.answer(true, |body| Postcard::encode(error, body));
-        } else {
-            let text = opaque_text(error);
-            self.failed(SystemError::Opaque { text });
-        }
+        self.threw(Thrown::of(error));
     }
 
     fn on_failure(mut self, error: SystemError) {

@@ -2,7 +2,6 @@
 
 use std::{
     future::poll_fn,
-    marker::PhantomData,
     ops::Deref,
     pin::Pin,
     sync::Arc,
@@ -11,8 +10,8 @@ use std::{
 };
 
 use actor_core::{
-    ActorId, BoxFuture, CallError, CallScope, CallSide, ChainLink, EncodeBuffer, ErrorType, MethodInfo, MethodTypes,
-    NodeId, OnceId, Outcome, Postcard, RemoteCall, Reply, SystemError, catch_panic,
+    ActorId, AnyResult, Awaited, AwaitedResult, BoxFuture, CallScope, CallSide, ChainLink, EncodeBuffer, ErrorType,
+    MethodInfo, MethodTypes, NodeId, OnceId, Outcome, RemoteCall, SystemError, catch_panic,
 };
 use actor_wire::now;
 use bytes::Bytes;
@@ -116,7 +115,7 @@ pub(crate) fn name_method(error: SystemError, method: &'static MethodInfo) -> Sy
 }
 
 /// A call, from its start to its decoded reply. An `async fn` would hold the arguments and the link several times over.
-pub(crate) struct Calling<'a, R: Reply<Postcard>> {
+struct Calling<'a> {
     node: &'a Node,
     target: ActorId,
     method: &'static MethodInfo,
@@ -128,110 +127,73 @@ pub(crate) struct Calling<'a, R: Reply<Postcard>> {
     structure: u64,
     /// Set for a call that takes a route.
     routed: Option<BoxFuture<'static, Result<RoutedReply, SystemError>>>,
-    value: PhantomData<fn() -> R>,
 }
 
-impl<R: Reply<Postcard>> Future for Calling<'_, R> {
-    type Output = Result<R::Value, CallError<R::Error>>;
-
-    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
+impl AwaitedResult<Node> for Calling<'_> {
+    fn poll_result(mut self: Pin<&mut Self>, cx: &mut Context<'_>, result: &mut dyn AnyResult<Node>) -> Poll<Ended> {
         let Self { node, method, call, reply, structure, .. } = &mut *self;
-        let Some(pending) = reply else { return self.poll_unsent(cx) };
-        let reply = match ready!(pending.poll(cx)) {
-            Ok(reply) => reply,
-            Err(error) => return Poll::Ready(Err(CallError::System(node.call_failed(method, call, error)))),
-        };
+        let Some(pending) = reply else { return self.poll_unsent(cx, result) };
+        let reply = ready!(pending.poll(cx)).map_err(|error| node.call_failed(method, call, error))?;
         // Computed, because reading the clock takes longer.
         let elapsed = pending.link.time_since_start(call);
         node.inner.statistics.count_and_time(method, CallSide::Caller, elapsed);
-        Poll::Ready(decode_reply::<R>(reply, method, *structure, &pending.link, elapsed))
+        let decoded = decode_reply(reply, *structure, &pending.link, result);
+        Poll::Ready(conclude(decoded, result, &node.inner, method, elapsed))
     }
 }
 
-impl<'a, R: Reply<Postcard>> Calling<'a, R> {
-    pub(crate) fn new(
-        node: &'a Node,
-        target: ActorId,
-        method: &'static MethodInfo,
-        invocation: NodeEncoder,
-        call: RemoteCall,
-    ) -> Self {
-        Self {
-            node,
-            target,
-            method,
-            invocation: Some(invocation),
-            call,
-            reply: None,
-            structure: 0,
-            routed: None,
-            value: PhantomData,
-        }
-    }
-
+impl Calling<'_> {
     #[inline]
-    fn poll_unsent(&mut self, cx: &mut Context<'_>) -> Poll<ResultOf<R>> {
+    fn poll_unsent(&mut self, cx: &mut Context<'_>, result: &mut dyn AnyResult<Node>) -> Poll<Ended> {
         let Self { node, target, method, invocation, call, reply, structure, .. } = self;
         let is_plain = node.known_link(target.node()).is_some() || node.is_plain_and_remote(target);
-        let Some(arguments) = invocation.as_mut().filter(|_| is_plain) else { return self.poll_routed(cx) };
+        let Some(arguments) = invocation.as_mut().filter(|_| is_plain) else { return self.poll_routed(cx, result) };
         let sent = node.send_call(target, method, arguments, call, structure, cx.waker());
         *invocation = None;
-        match sent {
-            Ok(pending) => *reply = Some(pending),
-            Err(error) => return Poll::Ready(Err(CallError::System(node.call_failed(method, call, error)))),
-        }
+        *reply = Some(sent.map_err(|error| node.call_failed(method, call, error))?);
         Poll::Pending
     }
 
     #[inline(never)]
-    fn poll_routed(&mut self, cx: &mut Context<'_>) -> Poll<ResultOf<R>> {
+    fn poll_routed(&mut self, cx: &mut Context<'_>, result: &mut dyn AnyResult<Node>) -> Poll<Ended> {
         let Self { node, target, method, invocation, call, routed, .. } = self;
         if let Some(arguments) = invocation.take() {
             *routed =
                 Some(node.call_by_route(RoutedCall { target: *target, method, arguments, options: call.clone() }));
         }
         let answer = ready!(routed.as_mut().ok_or(SystemError::Cancelled)?.as_mut().poll(cx))?;
-        Poll::Ready(answer.decode::<R>(&node.inner, method))
+        let (decoded, elapsed) = answer.decode(&node.inner, result);
+        Poll::Ready(conclude(decoded, result, &node.inner, method, elapsed))
     }
 }
 
-type ResultOf<R> = Result<<R as Reply<Postcard>>::Value, CallError<<R as Reply<Postcard>>::Error>>;
+/// `Ok` if the method has returned a value or its own error.
+type Ended = Result<(), SystemError>;
+
+/// The error says why a reply could not be decoded.
+type Decoded = Result<(), Box<str>>;
 
 #[inline]
-fn decode_reply<R: Reply<Postcard>>(
-    reply: ReplyBody,
-    method: &'static MethodInfo,
-    structure: u64,
-    link: &Link,
-    elapsed: Duration,
-) -> ResultOf<R> {
-    let context = link.context_of(&reply, structure);
-    let decoded = match reply {
-        ReplyBody::Value(body) => {
-            decode(body, |body| link.decode(body, |body| R::decode_value(body, &context))).map(Ok)
-        }
-        ReplyBody::Thrown(body) => {
-            decode(body, |body| link.decode(body, |body| R::decode_error(body, &context))).map(Err)
-        }
-    };
-    conclude(decoded, &link.inner, method, elapsed)
+fn decode_reply(reply: ReplyBody, structure: u64, link: &Link, result: &mut dyn AnyResult<Node>) -> Decoded {
+    let (context, is_value) = (link.context_of(&reply, structure), matches!(reply, ReplyBody::Value(_)));
+    let (ReplyBody::Value(body) | ReplyBody::Thrown(body)) = reply;
+    decode(body, |body| link.decode(body, |body| result.decode(is_value, body, &context)))
 }
 
-/// Returns the result of a call, and counts it if it has failed.
+/// Ends a call that has a reply, and counts it if it has failed.
 #[inline]
-fn conclude<T, E: 'static>(
-    decoded: Result<Result<T, E>, Box<str>>,
+fn conclude(
+    decoded: Decoded,
+    result: &dyn AnyResult<Node>,
     inner: &Inner,
     method: &'static MethodInfo,
     elapsed: Duration,
-) -> Result<T, CallError<E>> {
-    let error = match decoded {
-        Ok(Ok(value)) => return Ok(value),
-        Ok(Err(error)) => CallError::Actor(error),
-        Err(why) => CallError::System(SystemError::BadReply { method: method.name().into(), why }),
-    };
-    inner.statistics.failed_after(method, CallSide::Caller, ErrorType::of_call(&error), elapsed);
-    Err(error)
+) -> Ended {
+    let ended = decoded.map_err(|why| SystemError::BadReply { method: method.name().into(), why });
+    if let Some(class) = ended.as_ref().map_or_else(|error| Some(ErrorType::of(error)), |()| result.thrown()) {
+        inner.statistics.failed_after(method, CallSide::Caller, class, elapsed);
+    }
+    ended
 }
 
 /// A call or a message with its arguments, for a route.
@@ -251,24 +213,36 @@ pub(crate) enum RoutedReply {
 }
 
 impl RoutedReply {
-    fn decode<R: Reply<Postcard>>(self, inner: &Arc<Inner>, method: &'static MethodInfo) -> ResultOf<R> {
-        let (result, elapsed) = match self {
+    /// Decodes the reply into `result`. Also returns the time that the call has taken.
+    fn decode(self, inner: &Arc<Inner>, result: &mut dyn AnyResult<Node>) -> (Decoded, Duration) {
+        let (encoded, elapsed) = match self {
             Self::OfPeer { link, reply, structure, elapsed } => {
-                return decode_reply::<R>(reply, method, structure, &link, elapsed);
+                return (decode_reply(reply, structure, &link, result), elapsed);
             }
             Self::OfThisNode { result, elapsed } => (result, elapsed),
         };
-        let (is_value, context) = (result.is_ok(), inner.decode_context());
-        let (Ok(Encoded { body, streams, .. }) | Err(Encoded { body, streams, .. })) = result;
-        let read = |body: &mut Bytes| {
-            if is_value { R::decode_value(body, &context).map(Ok) } else { R::decode_error(body, &context).map(Err) }
-        };
+        let (is_value, context) = (encoded.is_ok(), inner.decode_context());
+        let (Ok(Encoded { body, streams, .. }) | Err(Encoded { body, streams, .. })) = encoded;
         let mut streams: Vec<_> = streams.into_iter().map(Some).collect();
-        conclude(decode_here(&mut streams, &context, || decode(body, read)), inner, method, elapsed)
+        let read = || decode(body, |body| result.decode(is_value, body, &context));
+        (decode_here(&mut streams, &context, read), elapsed)
     }
 }
 
 impl Node {
+    /// Returns a call that its first poll sends.
+    #[inline]
+    pub(crate) fn begin_call(
+        &self,
+        target: ActorId,
+        method: &'static MethodInfo,
+        invocation: NodeEncoder,
+        call: RemoteCall,
+    ) -> Awaited<'_, Self> {
+        let invocation = Some(invocation);
+        Box::pin(Calling { node: self, target, method, invocation, call, reply: None, structure: 0, routed: None })
+    }
+
     /// Calls a plain actor of another node, and leaves the reply encoded. The first poll sends the call.
     pub(crate) async fn call_encoded(self, call: RoutedCall) -> Result<RoutedReply, SystemError> {
         let RoutedCall { target, method, mut arguments, options } = call;

@@ -1,0 +1,138 @@
+//! The result of a method, for code that does not know its type.
+
+use std::{
+    any::Any,
+    pin::Pin,
+    task::{Context, Poll},
+};
+
+use bytes::Bytes;
+
+use crate::{ActorSystem, CallError, CodecError, DecodeContext, ErrorType, Reply};
+
+/// A place for the value or the own error of a method. These few functions are all that is compiled for each type of
+/// result.
+#[doc(hidden)]
+pub trait AnyResult<S: ActorSystem>: Any + Send {
+    /// Returns the class of the method's own error, if that is the result.
+    fn thrown(&self) -> Option<ErrorType>;
+    /// Moves the result to `handler`.
+    fn answer(&mut self, handler: S::ResultHandler);
+    /// Decodes the value, or else the method's own error.
+    fn decode(&mut self, is_value: bool, input: &mut Bytes, context: &DecodeContext) -> Result<(), CodecError>;
+    /// Moves the result into a box.
+    fn boxed(&mut self) -> Box<dyn AnyResult<S>>;
+    /// Moves the result out of another place of the same type.
+    fn take_from(&mut self, other: &mut dyn Any);
+}
+
+/// The one implementation of [`AnyResult`].
+pub(crate) struct ResultSlot<R: Reply<S::Requirement>, S: ActorSystem>(pub(crate) Option<Result<R::Value, R::Error>>);
+
+impl<R: Reply<S::Requirement>, S: ActorSystem> ResultSlot<R, S> {
+    /// Returns the result of a call that has ended this way.
+    #[inline]
+    pub(crate) fn into_result(self, ended: Result<(), S::Error>) -> Result<R::Value, CallError<R::Error, S::Error>> {
+        match (ended, self.0) {
+            (Ok(()), Some(Ok(value))) => Ok(value),
+            (Ok(()), Some(Err(error))) => Err(CallError::Actor(error)),
+            (Ok(()), None) => Err(CallError::System(crate::SystemError::Cancelled.into())),
+            (Err(error), _) => Err(CallError::System(error)),
+        }
+    }
+}
+
+impl<R: Reply<S::Requirement>, S: ActorSystem> AnyResult<S> for ResultSlot<R, S> {
+    #[inline]
+    fn thrown(&self) -> Option<ErrorType> {
+        if let Some(Err(_)) = self.0 { Some(ErrorType::own::<R::Error>()) } else { None }
+    }
+
+    #[inline]
+    fn answer(&mut self, handler: S::ResultHandler) {
+        if let Some(result) = self.0.take() {
+            R::answer(result, handler);
+        }
+    }
+
+    fn decode(&mut self, is_value: bool, input: &mut Bytes, context: &DecodeContext) -> Result<(), CodecError> {
+        // Without `?` and `map`, which would be compiled for each type.
+        self.0 = Some(match is_value {
+            true => match R::decode_value(input, context) {
+                Ok(value) => Ok(value),
+                Err(error) => return Err(error),
+            },
+            false => match R::decode_error(input, context) {
+                Ok(thrown) => Err(thrown),
+                Err(error) => return Err(error),
+            },
+        });
+        Ok(())
+    }
+
+    fn boxed(&mut self) -> Box<dyn AnyResult<S>> {
+        Box::new(Self(self.0.take()))
+    }
+
+    fn take_from(&mut self, other: &mut dyn Any) {
+        if let Some(Self(other)) = other.downcast_mut() {
+            self.0 = other.take();
+        }
+    }
+}
+
+/// A call that waits for its result.
+#[doc(hidden)]
+pub trait AwaitedResult<S: ActorSystem>: Send {
+    /// Polls the call. If the method has returned, its value or its own error is in `result`.
+    fn poll_result(
+        self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        result: &mut dyn AnyResult<S>,
+    ) -> Poll<Result<(), S::Error>>;
+}
+
+/// An [`AwaitedResult`] in a box.
+#[doc(hidden)]
+pub type Awaited<'a, S> = Pin<Box<dyn AwaitedResult<S> + 'a>>;
+
+impl<S: ActorSystem, T: AnyResult<S>, F: Future<Output = Result<T, S::Error>> + Send> AwaitedResult<S> for F {
+    fn poll_result(
+        self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        result: &mut dyn AnyResult<S>,
+    ) -> Poll<Result<(), S::Error>> {
+        match self.poll(cx) {
+            Poll::Ready(Ok(mut returned)) => {
+                result.take_from(&mut returned);
+                Poll::Ready(Ok(()))
+            }
+            Poll::Ready(Err(error)) => Poll::Ready(Err(error)),
+            Poll::Pending => Poll::Pending,
+        }
+    }
+}
+
+/// Hides the type of a call's result.
+pub(crate) fn untyped<'a, R: Reply<S::Requirement>, S: ActorSystem>(
+    call: impl Future<Output = Result<R::Value, CallError<R::Error, S::Error>>> + Send + 'a,
+) -> Awaited<'a, S> {
+    Box::pin(async move {
+        match call.await {
+            Ok(value) => Ok(ResultSlot::<R, S>(Some(Ok(value)))),
+            Err(CallError::Actor(error)) => Ok(ResultSlot(Some(Err(error)))),
+            Err(CallError::System(error)) => Err(error),
+        }
+    })
+}
+
+/// Returns the result of a call with its type.
+#[doc(hidden)]
+pub fn typed<R: Reply<S::Requirement>, S: ActorSystem>(
+    mut call: Awaited<'_, S>,
+) -> impl Future<Output = Result<R::Value, CallError<R::Error, S::Error>>> + Send {
+    std::future::poll_fn(move |cx| {
+        let mut result = ResultSlot::<R, S>(None);
+        call.as_mut().poll_result(cx, &mut result).map(|ended| result.into_result(ended))
+    })
+}

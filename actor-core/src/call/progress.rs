@@ -1,0 +1,273 @@
+//! The steps of a call, from its first poll to its result. None of them knows the method's types.
+
+use std::{
+    pin::Pin,
+    sync::Arc,
+    task::{Context, Poll, ready},
+};
+
+use actor_wire::system_error;
+use tracing::Span;
+
+use super::{
+    CallOptions, CallStage,
+    any_call::{AnyCall, MethodFacts},
+    any_result::{AnyResult, Awaited, AwaitedResult},
+    direct::{InPlace, Recipient},
+    enqueue::{EnqueueMode, Tried},
+    parts::{CallParts, Opened},
+    queued::QueuedCall,
+    reply_cell::ReplyReceiver,
+    result_to::Receiver,
+    spans::{note_failure, note_thrown},
+    target::Callee,
+};
+use crate::{
+    ActorSystem, CallSide, ErrorType, InvocationEncoder, MethodInfo, Outcome, RemoteCall, SystemError, SystemFailure,
+    system::AnyLocalActor,
+};
+
+/// What a poll has to do.
+#[derive(Clone, Copy)]
+pub(super) enum Step {
+    /// Begin the call.
+    Start,
+    /// Begin the call. Its task has to yield, so the next poll returns the result.
+    StartAndYield,
+    /// Queue the call of a `fn` that could not run at once.
+    Queue,
+    /// Look for the result.
+    Wait,
+}
+
+/// A call during one poll.
+pub(super) struct Progress<'a, 'poll, S: ActorSystem> {
+    pub(super) call: &'poll mut dyn AnyCall<S>,
+    pub(super) method: &'static MethodFacts,
+    pub(super) callee: Callee<'a, S>,
+    pub(super) options: &'poll mut CallOptions,
+    pub(super) stage: &'poll mut CallStage,
+    pub(super) reply: &'poll mut Option<Awaited<'a, S>>,
+}
+
+/// `Ok` means that the method's value, or its own error, is in the place for the result.
+type Ended<S> = Poll<Result<(), <S as ActorSystem>::Error>>;
+
+impl<'a, S: ActorSystem> Progress<'a, '_, S> {
+    #[inline]
+    pub(super) fn advance(&mut self, step: Step, cx: &mut Context<'_>) -> Ended<S> {
+        match step {
+            Step::Start => self.start(true, cx),
+            Step::StartAndYield => self.start_and_yield(cx),
+            Step::Queue => self.start(false, cx),
+            Step::Wait => self.poll_waiting(cx),
+        }
+    }
+
+    fn start(&mut self, may_run_now: bool, cx: &mut Context<'_>) -> Ended<S> {
+        if self.reply.is_some() {
+            return self.poll_waiting(cx);
+        }
+        let Some(actor) = self.callee.local() else { return self.remote(cx) };
+        // A method with metadata needs a scope, from which its own calls and messages inherit.
+        if may_run_now && !self.method.info.is_async() && !self.options.has_metadata() {
+            let Self { call, callee, options, .. } = self;
+            match call.try_run(&mut || options.open(callee.system), &mut InPlace) {
+                Tried::Ran => return self.returned(),
+                Tried::Refused(error) | Tried::Panicked(error) => return self.failed(error.into()),
+                Tried::NotNow => {}
+            }
+        }
+        self.queue(actor, cx)
+    }
+
+    #[cold]
+    fn start_and_yield(&mut self, cx: &mut Context<'_>) -> Ended<S> {
+        let ended = ready!(self.start(true, cx));
+        *self.stage = CallStage::Over;
+        *self.reply = Some(Box::pin(KnownResult(Some(ended.map(|()| self.call.result().boxed())))));
+        Poll::Pending
+    }
+
+    #[inline]
+    fn queue(&mut self, actor: &'a dyn AnyLocalActor<S>, cx: &mut Context<'_>) -> Ended<S> {
+        let mut opened = match self.options.open_queued(self.callee.system, self.method.info) {
+            Ok(opened) => opened,
+            Err(error) => return self.failed(error.into()),
+        };
+        if self.method.may_begin_now {
+            match self.call.try_begin(&mut opened, &mut LocalCaller { actor, reply: self.reply }) {
+                Some(Poll::Ready(())) => return self.returned(),
+                Some(Poll::Pending) => return self.poll_waiting(cx),
+                None => {}
+            }
+        }
+        self.enqueue(actor, opened, cx)
+    }
+
+    #[inline(never)]
+    fn enqueue(&mut self, actor: &'a dyn AnyLocalActor<S>, opened: Opened, cx: &mut Context<'_>) -> Ended<S> {
+        let (mut queued, mut parts) = QueuedCall::new(actor, opened, self.method.delegates);
+        if self.callee.may_move_here() {
+            parts.unsent = Some(self.options.expect_move(parts.deadline));
+        }
+        match self.call.enqueue(Receiver::Caller(Arc::clone(&queued.cell)), parts, EnqueueMode::INLINE) {
+            Ok(ticket) => queued.ticket = ticket,
+            Err(refused) => return self.failed(refused.error.into()),
+        }
+        // A short method of an idle actor has ended by now, and its call needs no box.
+        match Pin::new(&mut queued).poll_result(cx, self.call.result()) {
+            Poll::Ready(Ok(())) => self.returned(),
+            Poll::Ready(Err(error)) => self.follow_or_fail(error, cx),
+            Poll::Pending => {
+                *self.reply = Some(Box::pin(queued));
+                Poll::Pending
+            }
+        }
+    }
+
+    #[inline(never)]
+    fn remote(&mut self, cx: &mut Context<'_>) -> Ended<S> {
+        let (Callee { system, id, .. }, MethodFacts { info, types, .. }) = (self.callee, self.method);
+        let opened = match self.options.open_remote(system, id, info, self.callee.may_move_here()) {
+            Ok(opened) => opened,
+            Err(error) => return self.failed(error.into()),
+        };
+        let encoder = record(self.call, system, id, info).inspect_err(|_| drop(self.options.take_span()))?;
+        *self.reply = Some(self.call.send(system, id, encoder, RemoteCall::of(opened, *types)));
+        self.poll_waiting(cx)
+    }
+
+    /// Polls a call that has begun.
+    fn poll_waiting(&mut self, cx: &mut Context<'_>) -> Ended<S> {
+        #[allow(clippy::panic, reason = "what every future does that is polled after its end")]
+        let Some(reply) = &mut self.reply else { panic!("a call was polled after it had ended") };
+        let entered = self.options.remote_span().map(Span::enter);
+        let ended = ready!(reply.as_mut().poll_result(cx, self.call.result()));
+        *self.reply = None;
+        if *self.stage == CallStage::Over {
+            return Poll::Ready(ended);
+        }
+        let ended = ended.map_err(|error| self.of_protocol(error));
+        if entered.is_some() {
+            ended.as_ref().map_or_else(note_failure, |()| note_thrown(self.call.result().thrown()));
+        }
+        drop(entered);
+        self.options.take_span();
+        match ended {
+            Ok(()) => self.returned(),
+            Err(error) => self.follow_or_fail(error, cx),
+        }
+    }
+
+    /// Returns `WrongType` in place of a peer's `UnknownMethod`: the actor does not implement the protocol.
+    #[cold]
+    fn of_protocol(&self, error: S::Error) -> S::Error {
+        let is_remote = self.call.has_arguments();
+        if is_remote
+            && self.method.info.is_of_protocol()
+            && matches!(system_error(&error), SystemError::UnknownMethod { .. })
+        {
+            let (actor, expected) = (self.callee.id.to_string().into(), (self.method.actor)().into());
+            return SystemError::WrongType { actor, expected }.into();
+        }
+        error
+    }
+
+    /// Starts the call again if it has not run because its actor has moved to this system, or away from it.
+    #[cold]
+    fn follow_or_fail(&mut self, error: S::Error, cx: &mut Context<'_>) -> Ended<S> {
+        let has_arrived = self.call.has_arguments() && self.callee.local().is_some();
+        let unsent = self.options.take_unsent();
+        if (has_arrived || unsent.is_some())
+            && error.outcome() == Outcome::NotExecuted
+            && let Some(left) = self.options.time_to_retry()
+        {
+            self.options.timeout = Some(left);
+            let Some(mut arguments) = unsent else { return self.start(true, cx) };
+            self.call.restore(&mut *arguments);
+            return self.remote(cx);
+        }
+        self.failed(error)
+    }
+
+    /// Ends a call whose method has returned.
+    #[inline]
+    fn returned(&mut self) -> Ended<S> {
+        if let Some(thrown) = self.call.result().thrown() {
+            count_thrown(self.callee, self.method.info, thrown);
+        }
+        Poll::Ready(Ok(()))
+    }
+
+    fn failed(&self, error: S::Error) -> Ended<S> {
+        Poll::Ready(Err(counted(self.callee, self.method.info, error)))
+    }
+}
+
+/// Records an invocation in the order that [`InvocationEncoder`] specifies.
+pub(crate) fn record<S: ActorSystem>(
+    call: &dyn AnyCall<S>,
+    system: &S,
+    id: &S::ActorId,
+    method: &'static MethodInfo,
+) -> Result<S::Encoder, S::Error> {
+    let mut encoder = system.make_invocation_encoder_for(id, method);
+    call.record(&mut encoder)?;
+    encoder.done()?;
+    Ok(encoder)
+}
+
+/// Counts a method's own error.
+#[inline(never)]
+pub(super) fn count_thrown<S: ActorSystem>(callee: Callee<'_, S>, method: &'static MethodInfo, thrown: ErrorType) {
+    count(callee, method, thrown, &|| format!("an error of type {}", thrown.name()));
+}
+
+/// Counts an error of the system, and returns it.
+#[inline(never)]
+pub(super) fn counted<S: ActorSystem>(callee: Callee<'_, S>, method: &'static MethodInfo, error: S::Error) -> S::Error {
+    count(callee, method, ErrorType::of(&system_error(&error)), &|| error.to_string());
+    error
+}
+
+fn count<S: ActorSystem>(
+    callee: Callee<'_, S>,
+    method: &'static MethodInfo,
+    class: ErrorType,
+    text: &dyn Fn() -> String,
+) {
+    if let Some(statistics) = callee.system.statistics() {
+        let side = if callee.local().is_some() { CallSide::Callee } else { CallSide::Caller };
+        statistics.failed_with(method, side, callee.id, class, text);
+    }
+}
+
+/// The caller of a method that begins on its task.
+struct LocalCaller<'a, 'poll, S: ActorSystem> {
+    actor: &'a dyn AnyLocalActor<S>,
+    reply: &'poll mut Option<Awaited<'a, S>>,
+}
+
+impl<S: ActorSystem> Recipient<S> for LocalCaller<'_, '_, S> {
+    fn wait(&mut self, opened: Opened) -> (Receiver<S>, Box<CallParts>) {
+        let (queued, parts) = QueuedCall::new(self.actor, opened, false);
+        let cell = queued.cell.clone();
+        cell.begin();
+        *self.reply = Some(Box::pin(queued));
+        (Receiver::Caller(cell), parts)
+    }
+}
+
+/// The end of a call whose task yields before it returns it.
+struct KnownResult<S: ActorSystem>(Option<Result<Box<dyn AnyResult<S>>, S::Error>>);
+
+/// Nothing in it is structurally pinned.
+impl<S: ActorSystem> Unpin for KnownResult<S> {}
+
+impl<S: ActorSystem> AwaitedResult<S> for KnownResult<S> {
+    fn poll_result(mut self: Pin<&mut Self>, _: &mut Context<'_>, result: &mut dyn AnyResult<S>) -> Ended<S> {
+        let Some(ended) = self.0.take() else { return Poll::Pending };
+        Poll::Ready(ended.map(|mut returned| result.take_from(&mut *returned)))
+    }
+}

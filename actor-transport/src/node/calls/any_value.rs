@@ -1,0 +1,57 @@
+//! Values of users, for code that does not know their types and so is compiled once.
+
+use std::any::Any;
+
+use actor_core::{Codec, CodecError, DecodeContext, EncodeBuffer, ErrorType, Postcard};
+use bytes::Bytes;
+
+/// A value that can be encoded.
+pub(crate) trait Encodable {
+    fn encode(&self, out: &mut EncodeBuffer) -> Result<(), CodecError>;
+}
+
+impl<T> Encodable for T
+where
+    Postcard: Codec<T>,
+{
+    fn encode(&self, out: &mut EncodeBuffer) -> Result<(), CodecError> {
+        Postcard::encode(self, out)
+    }
+}
+
+/// A place for a value that is decoded.
+pub(crate) trait Decodable {
+    fn decode(&mut self, input: &mut Bytes, context: &DecodeContext) -> Result<(), CodecError>;
+}
+
+impl<T> Decodable for Option<T>
+where
+    Postcard: Codec<T>,
+{
+    fn decode(&mut self, input: &mut Bytes, context: &DecodeContext) -> Result<(), CodecError> {
+        // Without `?`, which would be compiled for each type.
+        match Postcard::decode(input, context) {
+            Ok(value) => *self = Some(value),
+            Err(error) => return Err(error),
+        }
+        Ok(())
+    }
+}
+
+/// A method's own error.
+#[derive(Clone, Copy)]
+pub(crate) struct Thrown<'a> {
+    pub(crate) encodable: &'a dyn Encodable,
+    pub(crate) error: &'a dyn Any,
+    pub(crate) class: ErrorType,
+}
+
+impl<'a> Thrown<'a> {
+    #[inline(always)]
+    pub(crate) fn of<E: 'static>(error: &'a E) -> Self
+    where
+        Postcard: Codec<E>,
+    {
+        Self { encodable: error, error, class: ErrorType::own::<E>() }
+    }
+}
