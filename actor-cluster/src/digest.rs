@@ -1,6 +1,7 @@
 //! Hashes that show two nodes where their knowledge differs, without sending all of it.
 
 use actor_core::NodeId;
+use actor_wire::split_mix;
 
 /// How many parts are compared separately.
 pub(crate) const PARTS: usize = 32;
@@ -21,32 +22,25 @@ pub(crate) fn hashes(known: impl Iterator<Item = (NodeId, u64)>) -> Hashes {
 
 /// Combines the hashes of all parts.
 pub(crate) fn whole(hashes: &Hashes) -> u64 {
-    hashes.iter().fold(0, |whole, hash| mix(whole ^ hash))
+    hashes.iter().fold(0, |whole, hash| split_mix(whole ^ hash))
 }
 
 /// Hashes a node and what is known of it.
 pub(crate) fn of_node(node: NodeId, what: u64) -> u64 {
-    mix(mix(bits(node)) ^ what)
+    split_mix(split_mix(bits(node)) ^ what)
 }
 
 /// Hashes bytes. The result is the same on all machines.
 pub(crate) fn of_bytes(bytes: &[u8]) -> u64 {
-    bytes.iter().fold(mix(bytes.len() as u64), |hash, byte| mix(hash ^ u64::from(*byte)))
+    bytes.iter().fold(split_mix(bytes.len() as u64), |hash, byte| split_mix(hash ^ u64::from(*byte)))
 }
 
 /// Returns the part that a node belongs to.
 pub(crate) fn part(node: NodeId) -> usize {
-    mix(bits(node)) as usize % PARTS
+    split_mix(bits(node)) as usize % PARTS
 }
 
 fn bits(node: NodeId) -> u64 {
     let bits = node.to_bits();
     bits as u64 ^ (bits >> 64) as u64
-}
-
-fn mix(bits: u64) -> u64 {
-    let bits = bits.wrapping_add(0x9e37_79b9_7f4a_7c15);
-    let bits = (bits ^ (bits >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-    let bits = (bits ^ (bits >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-    bits ^ (bits >> 31)
 }

@@ -57,6 +57,7 @@ pub use self::{
     entity_names::{EntityNames, NameTable},
     error::system_error,
     future::{now_or_never, store_waker, wake},
+    hash::{SPLIT_MIX_STEP, hash_bytes, hash_more, mix_bits, split_mix},
     invocation::{decode_arguments, decode_with},
     lock::{lock, try_lock},
     method_info::{MethodParts, OF_PROTOCOLS, Registered, estimate_place},

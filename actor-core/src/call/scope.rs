@@ -289,14 +289,7 @@ pub(crate) fn random_call_id() -> u64 {
     thread_local! {
         static NEXT: Cell<u64> = Cell::new(RandomState::new().hash_one(0_u64));
     }
-    NEXT.with(|next| {
-        let seed = next.get().wrapping_add(0x9e37_79b9_7f4a_7c15);
-        next.set(seed);
-        // splitmix64: consecutive numbers of one thread share no pattern with another's.
-        let mixed = (seed ^ (seed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        mixed ^ (mixed >> 31)
-    })
+    actor_wire::split_mix(NEXT.replace(NEXT.get().wrapping_add(actor_wire::SPLIT_MIX_STEP)))
 }
 
 #[cfg(test)]

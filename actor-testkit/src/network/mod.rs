@@ -87,7 +87,7 @@ impl Network {
     /// Creates a network. Its ids and delays follow from `seed`.
     #[must_use]
     pub fn seeded(seed: u64) -> Self {
-        let trace = Trace { hash: 0xcbf2_9ce4_8422_2325, ..Trace::default() };
+        let trace = Trace { hash: actor_wire::hash_bytes(&[]), ..Trace::default() };
         let state = NetworkState { seed, random: Random::new(seed), trace, ..NetworkState::default() };
         Self { state: Arc::new(Mutex::new(state)), nodes: Arc::default() }
     }
@@ -196,10 +196,8 @@ impl NetworkState {
         let began = *self.trace.began.get_or_insert(now);
         let at = u64::try_from(now.duration_since(began).as_nanos()).unwrap_or(u64::MAX);
         self.trace.deliveries += 1;
-        let head = cable.from.bytes().chain(cable.to.bytes()).chain(at.to_le_bytes());
-        self.trace.hash = head
-            .chain(bytes.iter().copied())
-            .fold(self.trace.hash, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(0x0000_0100_0000_01b3));
+        let parts = [cable.from.as_bytes(), cable.to.as_bytes(), &at.to_le_bytes(), bytes];
+        self.trace.hash = parts.into_iter().fold(self.trace.hash, actor_wire::hash_more);
     }
 }
 

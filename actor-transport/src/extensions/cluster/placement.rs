@@ -6,6 +6,7 @@ use std::{
 };
 
 use actor_core::NodeId;
+use actor_wire::{SPLIT_MIX_STEP, hash_bytes, mix_bits};
 
 use super::member::Member;
 
@@ -90,8 +91,8 @@ impl Clone for RandomMember {
 
 impl Placement for RandomMember {
     fn choose(&self, candidates: &[Member]) -> Option<NodeId> {
-        let step = self.0.fetch_add(0x9e37_79b9_7f4a_7c15, Ordering::Relaxed);
-        let position = mix(step) % u64::try_from(candidates.len()).ok().filter(|count| *count > 0)?;
+        let step = self.0.fetch_add(SPLIT_MIX_STEP, Ordering::Relaxed);
+        let position = mix_bits(step) % u64::try_from(candidates.len()).ok().filter(|count| *count > 0)?;
         candidates.get(position as usize).map(Member::id)
     }
 }
@@ -107,9 +108,7 @@ impl ByKey {
     /// Creates the placement for a key.
     #[must_use]
     pub fn new(key: impl AsRef<[u8]>) -> Self {
-        // FNV-1a, which has the same results on all machines and in all versions.
-        let add = |hash: u64, byte: &u8| (hash ^ u64::from(*byte)).wrapping_mul(0x0000_0100_0000_01b3);
-        Self(mix(key.as_ref().iter().fold(0xcbf2_9ce4_8422_2325, add)))
+        Self(mix_bits(hash_bytes(key.as_ref())))
     }
 }
 
@@ -117,16 +116,9 @@ impl Placement for ByKey {
     fn choose(&self, candidates: &[Member]) -> Option<NodeId> {
         candidates.iter().map(Member::id).max_by_key(|id| {
             let bits = id.to_bits();
-            mix(self.0 ^ mix(bits as u64 ^ mix((bits >> 64) as u64)))
+            mix_bits(self.0 ^ mix_bits(bits as u64 ^ mix_bits((bits >> 64) as u64)))
         })
     }
-}
-
-/// Mixes the bits as splitmix64 does.
-fn mix(bits: u64) -> u64 {
-    let mixed = (bits ^ (bits >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-    let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-    mixed ^ (mixed >> 31)
 }
 
 #[cfg(test)]
@@ -140,7 +132,7 @@ mod tests {
         (0..count)
             .map(|number| {
                 let labels = Labels::from([("zone".into(), format!("zone{}", number % 2))]);
-                let id = NodeId::from_bits(u128::from(mix(number + 1)) << 64 | u128::from(mix(number + 100)));
+                let id = NodeId::from_bits(u128::from(mix_bits(number + 1)) << 64 | u128::from(mix_bits(number + 100)));
                 Member::new(id, format!("node{number}"), Vec::new(), labels, MemberState::Alive)
             })
             .collect()

@@ -8,7 +8,7 @@
 //! - The id of a reference comes from the SHA-256 hash of the kind, a zero byte, and the key. `node` is its first 16
 //!   bytes. The lower 48 bits of `instance` are the next 6, and the upper 16 are `e471`.
 //! - The host is chosen among the members with the label `entities/<kind>`. It is the one with the highest
-//!   `mixed(member ^ node)`, of the lower 64 bits of both, and then with the highest id.
+//!   `split_mix(member ^ node)`, of the lower 64 bits of both, and then with the highest id.
 
 use std::{sync::Arc, time::Duration};
 
@@ -53,7 +53,7 @@ fn owner_among<'a>(members: impl Iterator<Item = &'a Member>, id: &EntityId) -> 
     members.peek()?;
     let (label, entity) = (label(id.kind()), id.actor_id().node().to_bits() as u64);
     let hosts = members.filter(|member| member.labels().contains_key(&label)).map(Member::id);
-    hosts.max_by_key(|host| (mixed(host.to_bits() as u64 ^ entity), *host))
+    hosts.max_by_key(|host| (actor_wire::split_mix(host.to_bits() as u64 ^ entity), *host))
 }
 
 /// Returns an error text if several members host the kind, but cannot share a store.
@@ -78,14 +78,6 @@ pub(crate) fn conflict(view: &ClusterView, kind: &str) -> Option<String> {
          that all of them can reach, such as `PostgresStore`",
         names.join(", ")
     ))
-}
-
-/// Mixes all bits of a number (splitmix64).
-fn mixed(number: u64) -> u64 {
-    let mixed = number.wrapping_add(0x9e37_79b9_7f4a_7c15);
-    let mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-    let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-    mixed ^ (mixed >> 31)
 }
 
 /// Returns the member that runs an entity, or that stands in for it. Returns `None` if no member hosts its type.
