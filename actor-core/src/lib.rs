@@ -18,7 +18,10 @@ pub use actor_macros::{distributed, distributed_actor};
 pub use bytes::Bytes;
 
 #[doc(hidden)]
-pub use self::call::any_result::{AnyResult, Awaited, AwaitedResult, typed as typed_result};
+pub use self::call::{
+    any_result::{AnyResult, Awaited, AwaitedResult, typed as typed_result},
+    wire_form::{ChainContent, Refusal, StoreNews},
+};
 #[doc(hidden)]
 pub use self::scheduler::{
     round::run_ready_actors,
@@ -34,13 +37,13 @@ pub use self::{
         forward::{AnyRef, Forward, MethodList},
         group::{Group, broadcast},
         has_budget,
-        metadata::ChainLink,
         once::{OnceId, OnceKey, OnceNumbers, OnceReply, PostMark, PostNumber, Repeat},
         parts::{IncomingCall, RemoteCall},
         peer::Peer,
         reference::{ActorRef, Termination, WeakRef},
         scope::CallScope,
         trace::{ParseTraceParentError, TraceParent, TracePropagator},
+        wire_form::ChainLink,
     },
     cell::any_local::execute_distributed_target,
     durable::{

@@ -35,11 +35,11 @@ pub use self::{
     extensions::{
         cluster,
         foreign::table::{Foreign, ForeignCall},
+        gateway::named_actor::{EncodedCall, NamedActor},
     },
     node::{
         Node,
         calls::{
-            dynamic::{EncodedCall, NamedActor},
             encoded::{Encoded, EncodedItems, WrittenArguments},
             error_policy::ErrorPolicy,
         },
@@ -68,10 +68,8 @@ pub mod __private {
     pub use crate::extensions::entities::live::shared::{LiveRequest, LiveSubscription, LiveValue};
     pub use crate::{
         builder::env::{DiscoveryFromEnv, TlsFiles, TlsFilesError, TransportFromEnv},
-        node::calls::{
-            encoded::{ErrorJudge, ErrorReport},
-            json_callee::{GatewayForms, decode_base64},
-        },
+        extensions::gateway::json_callee::{GatewayForms, decode_base64},
+        node::calls::encoded::{ErrorJudge, ErrorReport},
         transport::{
             connection::{Carries, Proven},
             stream::{Halves, stream_halves},

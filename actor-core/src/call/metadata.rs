@@ -1,37 +1,11 @@
-//! What is sent with a call beside its arguments: the calls that led to it, and what their callers have added.
+//! Keys and values that callers add to a call.
 
 use std::sync::Arc;
-
-use serde::{Deserialize, Serialize};
 
 use crate::SystemError;
 
 /// The longest metadata of one call, in bytes: all keys and values together.
 const BYTES_MAX: usize = 4096;
-
-/// Marks the links of a chain that are metadata.
-const MARK: &str = "metadata ";
-
-/// One call of a chain, in the form that is sent to other nodes.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct ChainLink {
-    /// The call's unique number.
-    pub call: u64,
-    /// The actor's id, as printed.
-    pub actor: String,
-    /// The method's mangled name.
-    pub method: String,
-}
-
-impl ChainLink {
-    /// Returns a link that stands for no call, and tells the callee's system something about the call that it ends.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn mark(name: &str) -> Self {
-        Self { call: 0, actor: String::new(), method: name.into() }
-    }
-}
 
 /// Keys and values that travel with a call, and with all calls made for it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -46,8 +20,13 @@ impl Metadata {
     pub(crate) fn set(&mut self, key: &str, value: &str) {
         match self.0.iter_mut().find(|(known, _)| **known == *key) {
             Some((_, old)) => *old = value.into(),
-            None => self.0.push((key.into(), value.into())),
+            None => self.push(key, value),
         }
+    }
+
+    /// Adds a value without looking for its key, which would take quadratic time for a peer's long list.
+    pub(super) fn push(&mut self, key: &str, value: &str) {
+        self.0.push((key.into(), value.into()));
     }
 
     pub(crate) fn remove(&mut self, key: &str) {
@@ -74,24 +53,6 @@ impl Metadata {
             return Err(SystemError::Unencodable { method: "the metadata of a call".into(), why });
         }
         Ok(all)
-    }
-
-    /// Returns the links of a call's chain that carry this to other nodes.
-    pub(crate) fn to_links(&self) -> impl Iterator<Item = ChainLink> {
-        self.iter().map(|(key, value)| ChainLink { call: 0, actor: value.into(), method: format!("{MARK}{key}") })
-    }
-
-    /// Removes the metadata from the links of a chain.
-    pub(crate) fn take_from(links: &mut Vec<ChainLink>) -> Option<Self> {
-        let mut metadata = Self::default();
-        links.retain(|link| match link.method.strip_prefix(MARK) {
-            Some(key) => {
-                metadata.0.push((key.into(), link.actor.as_str().into()));
-                false
-            }
-            None => true,
-        });
-        (!metadata.0.is_empty()).then_some(metadata)
     }
 }
 

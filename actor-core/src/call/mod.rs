@@ -26,6 +26,7 @@ pub(crate) mod surroundings;
 pub(crate) mod target;
 pub(crate) mod trace;
 pub(crate) mod when_local;
+pub(crate) mod wire_form;
 
 use std::{
     borrow::Cow,

@@ -11,8 +11,8 @@ use actor_wire::lock;
 use bytes::{Buf, Bytes};
 use serde::{Deserialize, Serialize};
 
-use super::reply_cell::ReplyReceiver;
-use crate::{ChainLink, DecodeContext, MethodTypes, Outcome, SystemError};
+use super::{reply_cell::ReplyReceiver, wire_form::Refusal};
+use crate::{DecodeContext, MethodTypes, Outcome, SystemError};
 
 /// Identifies a call that is to take effect once.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -25,12 +25,8 @@ pub struct OnceId {
     pub oldest: u64,
 }
 
-/// The method in the last link of a chain that stands for an id.
-const MARK: &str = "exactly once";
-
 /// What a store returns for a key that another call has used.
 const REUSED: &[u8] = b"\xffreused!";
-const REUSED_IN_WORDS: &str = "its idempotency key was used before, with other arguments or for another method";
 
 impl OnceId {
     /// Returns the id of a call with a key of its caller's choice. `fingerprint` stands for its method and arguments.
@@ -52,25 +48,6 @@ impl OnceId {
     #[must_use]
     pub fn reused_key() -> Bytes {
         Bytes::from_static(REUSED)
-    }
-
-    /// Returns `true` if a call has failed because another call has used its key.
-    #[must_use]
-    pub fn is_reused_key(error: &SystemError) -> bool {
-        matches!(error, SystemError::BadArguments { why, .. } if &**why == REUSED_IN_WORDS)
-    }
-
-    /// Returns the id as a link at the end of a call's chain, for systems that send the chain.
-    #[must_use]
-    pub fn to_link(self) -> ChainLink {
-        ChainLink { call: self.caller, actor: format!("{} {}", self.number, self.oldest), method: MARK.into() }
-    }
-
-    /// Removes the id from the end of a call's chain.
-    pub fn take_from(links: &mut Vec<ChainLink>) -> Option<Self> {
-        let link = links.pop_if(|link| link.method == MARK)?;
-        let (number, oldest) = link.actor.split_once(' ')?;
-        Some(Self { caller: link.call, number: number.parse().ok()?, oldest: oldest.parse().ok()? })
     }
 }
 
@@ -338,7 +315,7 @@ impl OnceReply {
             self.set_result(Err(SystemError::Opaque { text: String::from_utf8_lossy(text).into() }));
         } else if stored == REUSED {
             // The call that has used the key may not be saved yet.
-            self.set_result(Err(SystemError::BadArguments { method: method.into(), why: REUSED_IN_WORDS.into() }));
+            self.set_result(Err(Refusal::ReusedKey.error(method)));
         } else if stored.is_empty() {
             let why = "the call is over, and its result is no longer stored";
             self.fail(SystemError::BadReply { method: method.into(), why: why.into() });
@@ -421,7 +398,7 @@ mod tests {
 
     #[test]
     fn an_id_travels_at_the_end_of_a_chain() {
-        let caller = ChainLink { call: 7, actor: "a".into(), method: "m".into() };
+        let caller = crate::ChainLink { call: 7, actor: "a".into(), method: "m".into() };
         let id = OnceId { caller: 1, number: 2, oldest: 1 };
         let mut links = vec![caller.clone(), id.to_link()];
         assert_eq!(OnceId::take_from(&mut links), Some(id));

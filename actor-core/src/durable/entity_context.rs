@@ -18,9 +18,8 @@ use super::{
     storage::{Storage, Stored},
 };
 use crate::{
-    ActorRef, ActorSystem, Arguments, Call, CallScope, Callable, ChainLink, Context, DeclaredOf, DecodeContext,
-    DistributedActor, EntityNames, IdOf, Method, MethodInfo, MethodTypes, Peer, Presence, ReminderTime, SystemError,
-    Target, WeakLocal,
+    ActorRef, ActorSystem, Arguments, Call, Callable, Context, DeclaredOf, DecodeContext, DistributedActor,
+    EntityNames, IdOf, Method, MethodInfo, MethodTypes, Presence, ReminderTime, SystemError, Target, WeakLocal,
     cell::actor_cell::ActorCell,
     system::{LocalActor, RemoteTarget, TargetPlace, method::types_of},
 };
@@ -43,9 +42,6 @@ pub trait EntitySystem: ActorSystem {
     /// If they could not be encoded, or contain what does not outlive the process.
     fn stored_arguments(&self, arguments: Self::Encoder) -> Result<Bytes, Box<str>>;
 }
-
-/// The method of the link in a chain of calls that stands for a post.
-const POSTED: &str = "posted call";
 
 impl<A: DistributedActor> Context<A> {
     /// Returns the key of this entity.
@@ -122,7 +118,7 @@ impl<A: DistributedActor> Context<A> {
     ///
     /// The id is the same in each attempt, and no other post has it. Pass it to other systems as an idempotency key.
     pub fn post_id(&self) -> Option<String> {
-        self.scope.as_ref()?.parent().filter(|parent| parent.method() == POSTED).map(CallScope::actor)
+        self.scope.as_ref()?.parent()?.post_id()
     }
 
     /// Deletes this entity when the running method has returned: its state, its reminders and its stored results.
@@ -175,14 +171,6 @@ impl<A: DistributedActor> Context<A> {
 
     pub(super) fn storage(&self) -> Option<Arc<dyn Storage<A>>> {
         Some(Stored::of(&*self.me.upgrade()?.cell()?)?.storage.clone())
-    }
-}
-
-impl CallScope {
-    /// Creates the scope for a call that is an attempt of the post with this id. For actor systems.
-    #[must_use]
-    pub fn of_post(id: String, call: u64, peer: Option<Peer>) -> Option<Self> {
-        Self::from_links(vec![ChainLink { call, actor: id, method: POSTED.into() }], peer)
     }
 }
 

@@ -10,6 +10,7 @@ use crate::{
     extensions::{
         cluster::{join::Joined, state::ClusterState},
         foreign::table::ForeignActors,
+        gateway::json_callee::JsonCalls,
         inspect::snapshot::Inspection,
         relay::tunnels::Tunnels,
         spawn::construct::Spawning,
@@ -135,6 +136,7 @@ impl NodeBuilder {
             #[cfg(feature = "entities")]
             Arc::new(crate::extensions::entities::live::shared::Queries::default()),
             Arc::new(ForeignActors::default()),
+            Arc::new(JsonCalls),
             Arc::new(Spawning::default()),
             Arc::new(Tunnels::default()),
             Arc::new(Inspection::new()),

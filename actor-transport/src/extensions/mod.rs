@@ -4,6 +4,7 @@ pub mod cluster;
 #[cfg(feature = "entities")]
 pub(crate) mod entities;
 pub(crate) mod foreign;
+pub(crate) mod gateway;
 pub(crate) mod inspect;
 pub(crate) mod relay;
 pub(crate) mod spawn;

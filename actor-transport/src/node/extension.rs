@@ -30,6 +30,9 @@ use crate::{
     transport::Connection,
 };
 
+/// Returns the decoder for the arguments of a call in JSON, and the handler that answers it in JSON.
+pub(crate) type OpenJsonCall = fn(&'static MethodInfo, Bytes, NodeReply) -> (NodeDecoder, super::system::NodeHandler);
+
 /// A feature of a node: its state, and the hooks that the node calls.
 ///
 /// Extensions are called in the order of the builder's list. Hooks run on the node's own tasks, and must not block.
@@ -102,6 +105,11 @@ pub(crate) trait Extension: Any + Send + Sync {
         instance: u64,
         method: &RemoteMethod,
     ) -> Option<Result<Service, SystemError>> {
+        None
+    }
+
+    /// Returns the function that prepares a peer's calls in JSON, if the extension serves those.
+    fn json_calls(&self) -> Option<OpenJsonCall> {
         None
     }
 

@@ -79,7 +79,7 @@ pub(crate) struct Inner {
     pub(crate) addresses: Vec<Address>,
     pub(crate) limits: Limits,
     pub(crate) settings: Settings,
-    errors: ErrorPolicy,
+    pub(crate) errors: ErrorPolicy,
     authorize: Option<Authorize>,
     pub(crate) runtimes: Runtimes,
     pub(crate) connector: Connector,
@@ -130,7 +130,7 @@ pub(crate) struct Link {
     /// The caller scope of calls that come from outside any actor of the peer.
     caller: OnceLock<CallScope>,
     /// The context for references in the peer's replies.
-    context: DecodeContext,
+    pub(crate) context: DecodeContext,
     /// The context for references in the peer's calls. Their arguments count towards the node's memory.
     context_of_arguments: DecodeContext,
     pub(crate) session: SharedSession,

@@ -2,11 +2,11 @@
 
 use std::{sync::Arc, time::Duration};
 
-use actor_core::{ActorId, AnyLocal, NodeId, SystemError};
+use actor_core::{ActorId, AnyLocal, NodeId, StoreNews, SystemError};
 use actor_entity::EntityId;
 
 use super::{
-    names::{entity_named, not_hosted, read_store_news},
+    names::{entity_named, not_hosted},
     placement::owner_of,
     route::deliver_messages,
     search::ASK_THERE,
@@ -33,8 +33,8 @@ pub(crate) fn hear_of_entity(link: &Link, node: NodeId, addresses: &[String]) ->
 
 /// Answers a peer that looks for an entity.
 pub(crate) fn look_up_entity(link: &Arc<Link>, name: &str, reply: Responder<ActorId>) {
-    if let Some((kind, has_store)) = read_store_news(name) {
-        return reply.of_type().send(hear_of_store(&link.inner, link.peer(), kind, has_store));
+    if let Some(news) = StoreNews::from_name(name) {
+        return reply.of_type().send(hear_of_store(&link.inner, link.peer(), news));
     }
     let Some(id) = entity_named(name) else {
         return reply.send(Err(SystemError::UnknownName { name: name.into() }));

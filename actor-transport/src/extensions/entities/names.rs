@@ -22,20 +22,6 @@ pub(crate) fn can_stand_in(member: &Member, kind: &str) -> bool {
     member.labels().get(&label(kind)).is_some_and(|store| store == POOLED)
 }
 
-/// Returns the name by which a member reports whether it reaches the store of a kind.
-pub(crate) fn store_news(kind: &str, has_store: bool) -> String {
-    format!("{SCHEME}://?{}={kind}", if has_store { "with-store" } else { "without-store" })
-}
-
-/// Returns the kind in such a name, and `true` if the member reaches its store.
-pub(crate) fn read_store_news(name: &str) -> Option<(&str, bool)> {
-    match name.strip_prefix("entity://?")?.split_once('=')? {
-        ("with-store", kind) => Some((kind, true)),
-        ("without-store", kind) => Some((kind, false)),
-        _ => None,
-    }
-}
-
 /// Returns the error for an entity on whose place the nodes do not agree yet.
 pub(crate) fn moving(id: &EntityId) -> SystemError {
     SystemError::WrongNode { actor: id.to_string().into(), why: "it is moving to another node".into() }

@@ -5,7 +5,7 @@ use std::{
     task::{Context, Poll, Waker},
 };
 
-use actor_core::{ActorId, BoxFuture, IncomingCall, NodeId, Outcome, RemoteCall, SystemError};
+use actor_core::{ActorId, AnyLocal, BoxFuture, IncomingCall, MethodInfo, NodeId, Outcome, RemoteCall, SystemError};
 use actor_entity::EntityId;
 use actor_wire::{lock, now};
 use bytes::Bytes;
@@ -24,14 +24,15 @@ use crate::{
         Inner, Node,
         actors::lent::KeepAlive,
         calls::{
-            arguments::NodeEncoder,
-            dynamic::send_here,
+            arguments::{NodeDecoder, NodeEncoder},
             encoded::Encoded,
+            encoded_reply::EncodedReply,
             passing::Passed,
             send::{RoutedCall, RoutedReply},
         },
         extension::Extension,
         runtimes::before,
+        system::NodeHandler,
     },
 };
 
@@ -365,4 +366,19 @@ pub(crate) async fn deliver_messages(inner: &Arc<Inner>, id: &EntityId) {
         })
     });
     let _ = EntityRequest { inner: inner.clone(), route, is_one_way: false, bytes: 0, send }.reach(&call).await;
+}
+
+/// Queues an encoded one-way message for an actor of this node.
+fn send_here(
+    inner: &Arc<Inner>,
+    (id, actor): (ActorId, &AnyLocal<Node>),
+    method: &'static MethodInfo,
+    arguments: Encoded,
+    call: IncomingCall,
+) {
+    let mut handler = EncodedReply::new(inner, method);
+    handler.message_to = Some(id);
+    let mut decoder = NodeDecoder::new(arguments.body, inner.decode_context());
+    decoder.set_streams(arguments.streams);
+    actor.execute(method, decoder, NodeHandler::Encoded(handler), call);
 }

@@ -5,14 +5,11 @@
 
 use std::{sync::Arc, time::Duration};
 
-use actor_core::{NodeId, SystemError};
+use actor_core::{NodeId, StoreNews, SystemError};
 use actor_wire::now;
 use tokio::time::sleep;
 
-use super::{
-    names::{can_stand_in, store_news},
-    table::Entities,
-};
+use super::{names::can_stand_in, table::Entities};
 use crate::{
     extensions::cluster::state::board,
     node::{
@@ -51,7 +48,7 @@ pub(crate) fn set_has_store(inner: &Arc<Inner>, kind: &str, has_store: bool) {
 
 fn tell_of_store(inner: &Arc<Inner>, kind: &str, has_store: bool) {
     for link in stand_ins(inner, kind).into_iter().filter_map(|node| inner.link_by_id(node).ok()) {
-        let news = store_news(kind, has_store);
+        let news = StoreNews { kind, has_store }.to_name();
         inner.runtimes.run(Box::pin(async move {
             // News that is lost is repeated, or runs out.
             let _ = LOOK_UP.ask_within(&link, &Sought(news, None), REPEAT_PERIOD).await;
@@ -60,7 +57,8 @@ fn tell_of_store(inner: &Arc<Inner>, kind: &str, has_store: bool) {
 }
 
 /// Handles what a peer reports about its own store.
-pub(crate) fn hear_of_store(inner: &Arc<Inner>, peer: NodeId, kind: &str, has_store: bool) -> Result<(), SystemError> {
+pub(crate) fn hear_of_store(inner: &Arc<Inner>, peer: NodeId, news: StoreNews<'_>) -> Result<(), SystemError> {
+    let StoreNews { kind, has_store } = news;
     if !stand_ins(inner, kind).contains(&peer) {
         return Err(SystemError::UnknownNode { node: peer });
     }

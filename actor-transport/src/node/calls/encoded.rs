@@ -53,17 +53,3 @@ impl fmt::Debug for Encoded {
 
 /// How the arguments of a call are written, by their positions. `None` stands for the structure of the parameter's type.
 pub type WrittenArguments = Arc<[Option<Arc<Schema>>]>;
-
-/// Marks a call whose arguments are the pieces of JSON, as the method of the last link in its chain.
-pub(crate) const JSON_MARK: &str = "json";
-
-/// The reason with which a call in JSON is refused if it has to be sent again with its types.
-pub(crate) const NEEDS_TYPES: &str = "this node does not take the call in JSON";
-
-pub(crate) fn needs_types(method: &str) -> SystemError {
-    SystemError::BadArguments { method: method.into(), why: NEEDS_TYPES.into() }
-}
-
-pub(crate) fn is_needs_types(error: &SystemError) -> bool {
-    matches!(error, SystemError::BadArguments { why, .. } if why.contains(NEEDS_TYPES))
-}

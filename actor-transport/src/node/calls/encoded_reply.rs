@@ -23,21 +23,21 @@ use crate::{
     protocol::{ItemsRoom, OutgoingItems},
 };
 
-pub(super) type EncodedResult = Result<Encoded, CallError<Encoded>>;
+pub(crate) type EncodedResult = Result<Encoded, CallError<Encoded>>;
 
 /// Encodes the result of a call. If it is dropped without one, the call fails.
 pub struct EncodedReply {
-    pub(super) inner: Arc<Inner>,
-    pub(super) method: &'static MethodInfo,
-    pub(super) sender: Option<oneshot::Sender<EncodedResult>>,
+    pub(crate) inner: Arc<Inner>,
+    pub(crate) method: &'static MethodInfo,
+    pub(crate) sender: Option<oneshot::Sender<EncodedResult>>,
     /// The actor of a one-way message, which has no sender.
     pub(crate) message_to: Option<ActorId>,
-    pub(super) is_json: bool,
-    pub(super) wants_names: bool,
+    pub(crate) is_json: bool,
+    pub(crate) wants_names: bool,
     /// Boxed, so that the handler of a peer's call is cheap to move.
-    pub(super) judge: Option<Box<ErrorJudge>>,
+    pub(crate) judge: Option<Box<ErrorJudge>>,
     /// Takes the result in place of `sender`, for a gateway on another node.
-    pub(super) to_peer: Option<Box<dyn FnOnce(EncodedResult) + Send>>,
+    pub(crate) to_peer: Option<Box<dyn FnOnce(EncodedResult) + Send>>,
 }
 
 const NO_JSON: &str = "it contains a reference to an actor or a stream, which JSON cannot carry";
@@ -88,7 +88,7 @@ impl EncodedReply {
         Ok(encoded)
     }
 
-    pub(super) fn send(&mut self, result: EncodedResult) {
+    pub(crate) fn send(&mut self, result: EncodedResult) {
         if let Some(sender) = self.sender.take() {
             // The caller may have given up.
             let _ = sender.send(result);

@@ -3,12 +3,9 @@
 pub(crate) mod any_value;
 pub(crate) mod arguments;
 pub(crate) mod callee_versions;
-pub(crate) mod dynamic;
 pub(crate) mod encoded;
 pub(crate) mod encoded_reply;
 pub(crate) mod error_policy;
-pub(crate) mod json_callee;
-pub(crate) mod json_caller;
 pub(crate) mod operation;
 pub(crate) mod passing;
 pub(crate) mod recorded_reply;

@@ -28,7 +28,7 @@ pub(crate) enum Origin {
 
 /// Answers one call of a peer, exactly once. If it is dropped without an answer, the call fails.
 pub struct NodeReply {
-    pub(super) link: Arc<Link>,
+    pub(crate) link: Arc<Link>,
     origin: Origin,
     instance: u64,
     method: Arc<RemoteMethod>,
@@ -52,7 +52,7 @@ impl NodeReply {
     }
 
     /// Counts a call of an actor's method that has failed.
-    pub(super) fn count_failure(&self, error_type: ErrorType, error: &dyn Fn() -> String) {
+    pub(crate) fn count_failure(&self, error_type: ErrorType, error: &dyn Fn() -> String) {
         if let Some(info) = self.info {
             let inner = &self.link.inner;
             let actor = ActorId::new(inner.id, self.instance);
@@ -113,7 +113,7 @@ impl NodeReply {
     }
 
     /// Answers with the value that `encode` writes: the result, or the method's own error if `thrown` is set.
-    pub(super) fn answer(&mut self, thrown: bool, encode: impl FnOnce(&mut EncodeBuffer) -> Result<(), CodecError>) {
+    pub(crate) fn answer(&mut self, thrown: bool, encode: impl FnOnce(&mut EncodeBuffer) -> Result<(), CodecError>) {
         if matches!(self.origin, Origin::Cast(_)) {
             return self.done();
         }

@@ -10,8 +10,8 @@ use std::{
 };
 
 use actor_core::{
-    ActorId, AnyResult, Awaited, AwaitedResult, BoxFuture, CallScope, CallSide, ChainLink, EncodeBuffer, ErrorType,
-    MethodInfo, MethodTypes, NodeId, OnceId, Outcome, RemoteCall, SystemError, catch_panic,
+    ActorId, AnyResult, Awaited, AwaitedResult, BoxFuture, CallSide, ChainContent, EncodeBuffer, ErrorType, MethodInfo,
+    MethodTypes, NodeId, Outcome, Refusal, RemoteCall, SystemError, catch_panic,
 };
 use actor_wire::now;
 use bytes::Bytes;
@@ -19,7 +19,7 @@ use tracing::{Span, level_filters::LevelFilter};
 
 use super::{
     arguments::{NodeEncoder, decode_here},
-    encoded::{Encoded, JSON_MARK, is_needs_types, needs_types},
+    encoded::Encoded,
     reply_cell::{CellContent, ReplyCell},
 };
 use crate::{
@@ -99,9 +99,7 @@ pub(crate) fn encode_chain(call: &RemoteCall, is_json: bool) -> Vec<u8> {
 }
 
 fn encode_links(call: &RemoteCall, is_json: bool) -> Vec<u8> {
-    let mut links = call.parent.as_ref().map(CallScope::to_links).unwrap_or_default();
-    links.extend(call.once.map(OnceId::to_link));
-    links.extend(is_json.then(|| ChainLink::mark(JSON_MARK)));
+    let links = ChainContent { parent: call.parent.clone(), once: call.once, is_json }.to_links();
     // A chain consists of strings and numbers, so encoding it cannot fail.
     postcard::to_allocvec(&links).unwrap_or_default()
 }
@@ -267,7 +265,7 @@ impl Node {
         }
         match link.features() {
             Some(features) if features & feature::JSON != 0 => Ok(()),
-            Some(_) => Err(needs_types(method.name())),
+            Some(_) => Err(Refusal::NeedsTypes.error(method.name())),
             None => Err(link.failure().unwrap_or(SystemError::Cancelled)),
         }
     }
@@ -347,7 +345,7 @@ impl Node {
     #[cold]
     fn call_failed(&self, method: &'static MethodInfo, call: &RemoteCall, error: SystemError) -> SystemError {
         // The call is about to be sent again, and is counted then.
-        if is_needs_types(&error) {
+        if Refusal::of(&error) == Some(Refusal::NeedsTypes) {
             return error;
         }
         let begun = call.deadline.checked_sub(call.timeout).unwrap_or(call.deadline);

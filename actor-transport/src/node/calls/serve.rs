@@ -6,7 +6,7 @@ use std::{
 };
 
 use actor_core::{
-    ActorId, AnyLocal, CallScope, CancelToken, ChainLink, DeadLetter, IncomingCall, MethodInfo, OnceId, Postcard,
+    ActorId, AnyLocal, CallScope, CancelToken, ChainContent, DeadLetter, IncomingCall, MethodInfo, Postcard, Refusal,
     SystemError, TraceParent,
 };
 use actor_wire::now;
@@ -15,8 +15,7 @@ use tokio::task::block_in_place;
 
 use super::{
     arguments::NodeDecoder,
-    encoded::{JSON_MARK, WrittenArguments, needs_types},
-    json_callee::{json_forms, json_reply},
+    encoded::WrittenArguments,
     operation::NODE_INSTANCE,
     reply::{NodeReply, Origin},
     serving::{Arrived, LONG_ARGUMENTS, Serving},
@@ -27,7 +26,6 @@ use crate::{
         actors::watch::serve_watch,
         extension::{BeginService, Service},
         link::{reader_state::ReaderState, takeover},
-        system::NodeHandler,
     },
     protocol::{CloseReason, Event, InboundCall, InboundKey, RemoteMethod},
 };
@@ -145,11 +143,11 @@ impl ReaderTurn<'_> {
         match ancestry {
             None => incoming.parent = self.link.caller().cloned(),
             Some(ancestry) => {
-                let (once, is_json);
-                (incoming.parent, once, is_json) = match chain(&ancestry.chain, self.link) {
+                let ChainContent { parent, once, is_json } = match chain(&ancestry.chain, self.link) {
                     Ok(chain) => chain,
                     Err(error) => return reply.fail(error),
                 };
+                incoming.parent = parent.or_else(|| self.link.caller().cloned());
                 incoming.trace = ancestry.trace.as_ref().and_then(TraceParent::from_bytes);
                 if let Some(id) = once.filter(|_| instance != NODE_INSTANCE) {
                     let (reply, once) = reply.recorded(id);
@@ -267,13 +265,15 @@ fn execute_json(link: &Arc<Link>, reader: &mut Option<Box<ReaderState>>, callee:
         return reply.fail(error);
     }
     // Other versions of a method, services and stored results all need values with their types.
-    let (Runner::Actor(actor), None, key @ Some(_)) = (&callee.runner, &callee.written, reply.key()) else {
-        return reply.fail(needs_types(info.name()));
+    let open = link.inner.extensions.iter().find_map(|extension| extension.json_calls());
+    let (Runner::Actor(actor), None, key @ Some(_), Some(open)) = (&callee.runner, &callee.written, reply.key(), open)
+    else {
+        return reply.fail(Refusal::NeedsTypes.error(info.name()));
     };
     let _calling = note_call(link, info);
     reply.found(info);
-    let (length, decoder) = (body.len(), NodeDecoder::of_json(body, link.clone(), json_forms()));
-    let handler = NodeHandler::Encoded(json_reply(reply, info));
+    let length = body.len();
+    let (decoder, handler) = open(info, body, reply);
     run_users_code(link, reader, info, key, length, || actor.execute(info, decoder, handler, incoming));
 }
 
@@ -339,17 +339,14 @@ fn after_takeover(link: &Link, method: &MethodInfo, arrived: Instant, call: Opti
     }
 }
 
-/// Decodes the chain of calls that came with a call. Also returns `true` if the call is in JSON.
-fn chain(encoded: &[u8], link: &Link) -> Result<(Option<CallScope>, Option<OnceId>, bool), SystemError> {
+/// Decodes the chain of calls that came with a call.
+fn chain(encoded: &[u8], link: &Link) -> Result<ChainContent, SystemError> {
     if encoded.is_empty() {
-        return Ok((link.caller().cloned(), None, false));
+        return Ok(ChainContent::default());
     }
-    let mut links: Vec<ChainLink> = Postcard::read_own(encoded).map_err(|error| SystemError::BadArguments {
+    let links = Postcard::read_own(encoded).map_err(|error| SystemError::BadArguments {
         method: "the chain of calls".into(),
         why: error.to_string().into(),
     })?;
-    let is_json = links.pop_if(|link| link.method == JSON_MARK).is_some();
-    let once = OnceId::take_from(&mut links);
-    let parent = CallScope::from_links(links, link.caller().and_then(CallScope::peer).cloned());
-    Ok((parent.or_else(|| link.caller().cloned()), once, is_json))
+    Ok(ChainContent::from_links(links, link.caller().and_then(CallScope::peer).cloned()))
 }

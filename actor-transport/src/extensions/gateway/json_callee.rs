@@ -2,18 +2,33 @@
 
 use std::task::{Context, Poll, ready};
 
-use actor_core::{__json::JsonForms, CallError, MethodInfo};
+use actor_core::{__json::JsonForms, CallError, MethodInfo, Refusal};
 use base64::{
     Engine as _, alphabet,
     engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig, general_purpose::STANDARD},
 };
+use bytes::Bytes;
 
-use super::{
-    encoded::{Encoded, EncodedItems, NEEDS_TYPES},
-    encoded_reply::{EncodedReply, EncodedResult},
-    passing::{Departing, ItemBatch, ItemSource},
-    reply::NodeReply,
+use crate::node::{
+    calls::{
+        arguments::NodeDecoder,
+        encoded::{Encoded, EncodedItems},
+        encoded_reply::{EncodedReply, EncodedResult},
+        passing::{Departing, ItemBatch, ItemSource},
+        reply::NodeReply,
+    },
+    extension::{Extension, OpenJsonCall},
+    system::NodeHandler,
 };
+
+/// The extension that serves calls in JSON.
+pub(crate) struct JsonCalls;
+
+impl Extension for JsonCalls {
+    fn json_calls(&self) -> Option<OpenJsonCall> {
+        Some(open)
+    }
+}
 
 /// The forms of JSON in a program that has a gateway, which submits them.
 #[derive(Debug)]
@@ -22,9 +37,10 @@ pub struct GatewayForms(pub &'static JsonForms);
 inventory::collect!(GatewayForms);
 
 /// Returns the forms in which this node reads JSON.
-pub(super) fn json_forms() -> &'static JsonForms {
+fn json_forms() -> &'static JsonForms {
     /// Only a gateway can print JSON, which an argument needs if it keeps its raw text.
-    static WITHOUT_GATEWAY: JsonForms = JsonForms { bytes: decode_base64, text: |_| Err(NEEDS_TYPES.into()) };
+    static WITHOUT_GATEWAY: JsonForms =
+        JsonForms { bytes: decode_base64, text: |_| Err(Refusal::NeedsTypes.reason().into()) };
     inventory::iter::<GatewayForms>.into_iter().next().map_or(&WITHOUT_GATEWAY, |forms| forms.0)
 }
 
@@ -45,12 +61,12 @@ pub fn decode_base64(text: &str, is_strict: bool) -> Result<Vec<u8>, String> {
     bytes.map_err(|error| error.to_string())
 }
 
-/// Returns the handler that answers a call with the pieces of JSON.
-pub(super) fn json_reply(reply: NodeReply, method: &'static MethodInfo) -> EncodedReply {
+fn open(method: &'static MethodInfo, body: Bytes, reply: NodeReply) -> (NodeDecoder, NodeHandler) {
+    let decoder = NodeDecoder::of_json(body, reply.link.clone(), json_forms());
     let mut handler = EncodedReply::new(&reply.link.inner, method);
     handler.is_json = true;
     handler.to_peer = Some(Box::new(move |result| send(reply, result)));
-    handler
+    (decoder, NodeHandler::Encoded(handler))
 }
 
 fn send(mut reply: NodeReply, result: EncodedResult) {

@@ -13,14 +13,17 @@ use actor_core::{
 };
 use tokio::sync::oneshot;
 
-use super::{
-    arguments::NodeDecoder,
-    encoded::{Encoded, ErrorJudge, WrittenArguments},
-    encoded_reply::{EncodedReply, EncodedResult},
-    json_caller::{call_in_json, takes_json},
-};
+use super::json_caller::{call_in_json, takes_json};
 use crate::{
-    node::{Inner, Node, NodeStage, system::NodeHandler},
+    node::{
+        Inner, Node, NodeStage,
+        calls::{
+            arguments::NodeDecoder,
+            encoded::{Encoded, ErrorJudge, WrittenArguments},
+            encoded_reply::{EncodedReply, EncodedResult},
+        },
+        system::NodeHandler,
+    },
     sort::sort_by,
 };
 
@@ -214,19 +217,4 @@ impl Drop for EncodedCall {
             running.cancel();
         }
     }
-}
-
-/// Queues an encoded one-way message for an actor of this node.
-pub(crate) fn send_here(
-    inner: &Arc<Inner>,
-    (id, actor): (ActorId, &AnyLocal<Node>),
-    method: &'static MethodInfo,
-    arguments: Encoded,
-    call: IncomingCall,
-) {
-    let mut handler = EncodedReply::new(inner, method);
-    handler.message_to = Some(id);
-    let mut decoder = NodeDecoder::new(arguments.body, inner.decode_context());
-    decoder.set_streams(arguments.streams);
-    actor.execute(method, decoder, NodeHandler::Encoded(handler), call);
 }

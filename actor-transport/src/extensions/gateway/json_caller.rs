@@ -8,21 +8,21 @@ use std::{any::Any, time::Duration};
 use actor_core::{
     __json::{AnyError, JsonForms, Piece},
     ActorId, AnyRef, BoxFuture, CallError, CallSide, CodecError, DecodeContext, IncomingCall, MethodInfo, Outcome,
-    SystemError,
+    Refusal, SystemError,
 };
 use actor_wire::now;
 use bytes::Bytes;
 
-use super::{
-    arguments::{NodeDecoder, NodeEncoder},
-    encoded::{Encoded, EncodedItems, ErrorJudge, ErrorReport, is_needs_types},
-    encoded_reply::{EncodedReply, EncodedResult},
-    error_policy::opaque_text_of,
-    send::{RoutedCall, RoutedReply},
-};
 use crate::{
     node::{
         Inner, Link, Node,
+        calls::{
+            arguments::{NodeDecoder, NodeEncoder},
+            encoded::{Encoded, EncodedItems, ErrorJudge, ErrorReport},
+            encoded_reply::{EncodedReply, EncodedResult},
+            error_policy::opaque_text_of,
+            send::{RoutedCall, RoutedReply},
+        },
         streams::{
             remote::{Reading, list_length},
             streaming::Streaming,
@@ -108,7 +108,9 @@ fn is_worth_types(error: &SystemError, may_have_come_here: bool) -> bool {
     // JSON has names and base64, so it is longer. A typed call through a protocol reports a missing method as a wrong type.
     let is_about_form = matches!(error, SystemError::MessageTooLarge { .. } | SystemError::UnknownMethod { .. });
     error.outcome() == Outcome::NotExecuted
-        && (is_needs_types(error) || is_about_form || (error.may_have_moved() && may_have_come_here))
+        && (Refusal::of(error) == Some(Refusal::NeedsTypes)
+            || is_about_form
+            || (error.may_have_moved() && may_have_come_here))
 }
 
 fn not_json(method: &MethodInfo) -> SystemError {
