@@ -120,7 +120,7 @@
 //! impl Account {
 //!     #[distributed]
 //!     fn withdraw(&mut self, cents: u64) -> Result<u64, Refused> {
-//!         self.cents = self.cents.checked_sub(cents).ok_or(Refused { missing: cents - self.cents })?;
+//!         self.cents = self.cents.checked_sub(cents).ok_or_else(|| Refused { missing: cents - self.cents })?;
 //!         Ok(self.cents)
 //!     }
 //! }
