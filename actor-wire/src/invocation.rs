@@ -26,7 +26,8 @@ pub trait InvocationEncoder: Send + 'static {
     /// Records the next argument.
     ///
     /// # Errors
-    /// When it cannot be encoded.
+    /// When it cannot be encoded, return [`SystemError::Unencodable`]. The runtime fills in its `method`, unless the
+    /// system has an error type of its own. Such a system learns the method in `make_invocation_encoder_for`.
     fn record_argument<T: 'static>(&mut self, value: &T) -> Result<(), Self::Error>
     where
         Self::Requirement: Codec<T>;
@@ -106,7 +107,8 @@ pub type Permit = Box<dyn Send>;
 
 /// Receives the result of one invocation.
 ///
-/// Exactly one of its methods is called, unless the system shuts down and drops the handler.
+/// Exactly one of its methods is called, unless the system shuts down and drops the handler. The caller must get a reply
+/// in each case, also if the result cannot be encoded, or panics while it is. `encode_result` returns the error for both.
 pub trait ResultHandler: Send + 'static {
     /// The serialization requirement that results meet.
     type Requirement;

@@ -3,7 +3,7 @@
 use std::{
     borrow::Borrow,
     fmt, mem,
-    pin::Pin,
+    pin::{Pin, pin},
     task::{Context as TaskContext, Poll, ready},
     time::{Duration, Instant},
 };
@@ -16,6 +16,7 @@ use super::{
     deadline::{Expiry, poll_expired},
     direct::{InPlace, run_now},
     enqueue::{EnqueueMode, Tried, WhenFull},
+    overdue::limit_message,
     parts::CallParts,
     result_to::Receiver,
     spans::{in_span, note_failure},
@@ -303,8 +304,8 @@ impl<S: ActorSystem> RemoteMessage<S> {
     fn cast<'a>(self, system: impl Borrow<S> + Send + 'a, id: &S::ActorId) -> BoxFuture<'a, Result<(), S::Error>> {
         let (Self { method, encoder, call, span, args }, id) = (self, id.clone());
         let sending = Box::pin(async move {
-            let _args = args;
-            system.borrow().remote_call_void(&id, method, encoder, call).await
+            let (_args, system, timeout) = (args, system.borrow(), call.timeout);
+            limit_message(system, timeout, pin!(system.remote_call_void(&id, method, encoder, call))).await
         });
         if let Some(span) = span { in_span(sending, span, note_failure) } else { sending }
     }

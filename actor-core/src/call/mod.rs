@@ -10,8 +10,10 @@ pub(crate) mod direct;
 pub(crate) mod enqueue;
 pub(crate) mod forward;
 pub(crate) mod group;
+pub(crate) mod header;
 pub(crate) mod metadata;
 pub(crate) mod once;
+pub(crate) mod overdue;
 pub(crate) mod parts;
 pub(crate) mod peer;
 pub(crate) mod peer_answer;
@@ -61,7 +63,7 @@ use crate::{
         trace::{TRACE_STATE, checked_trace_state, spans_are_wanted, trace_state_in},
     },
     scheduler::yielding::may_exceed_budget,
-    system::method::Unopened,
+    system::{encoding::name_method, method::Unopened},
 };
 
 /// A call of an actor's method: a future that sends nothing until it is first polled.
@@ -486,10 +488,14 @@ pub(crate) fn record<M: Method<A>, A: ?Sized + Callable>(
     args: &M::Args,
 ) -> Result<<A::System as ActorSystem>::Encoder, FailureOf<A>> {
     let mut encoder = target.system().make_invocation_encoder_for(target.id(), M::INFO);
-    args.record(&mut encoder)?;
+    if let Err(error) = args.record(&mut encoder) {
+        return Err(name_method(error, M::INFO));
+    }
     M::Reply::record_types(&mut encoder)?;
-    encoder.done()?;
-    Ok(encoder)
+    match encoder.done() {
+        Ok(()) => Ok(encoder),
+        Err(error) => Err(name_method(error, M::INFO)),
+    }
 }
 
 impl<T: Send + 'static> Delegated<T> {

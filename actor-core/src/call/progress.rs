@@ -15,6 +15,7 @@ use super::{
     any_result::{AnyResult, Awaited, AwaitedResult},
     direct::{InPlace, Recipient},
     enqueue::{EnqueueMode, Tried},
+    overdue::limit_call,
     parts::{CallParts, Opened},
     queued::QueuedCall,
     reply_cell::ReplyReceiver,
@@ -24,7 +25,7 @@ use super::{
 };
 use crate::{
     ActorSystem, CallSide, ErrorType, InvocationEncoder, MethodInfo, Outcome, RemoteCall, SystemError, SystemFailure,
-    system::AnyLocalActor,
+    system::{AnyLocalActor, encoding::name_method},
 };
 
 /// What a poll has to do.
@@ -134,7 +135,9 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
             Err(error) => return self.failed(error.into()),
         };
         let encoder = record(self.call, system, id, info).inspect_err(|_| drop(self.options.take_span()))?;
-        *self.reply = Some(self.call.send(system, id, encoder, RemoteCall::of(opened, *types)));
+        let timeout = opened.timeout;
+        *self.reply =
+            Some(limit_call(system, timeout, self.call.send(system, id, encoder, RemoteCall::of(opened, *types))));
         self.poll_waiting(cx)
     }
 
@@ -213,9 +216,10 @@ pub(crate) fn record<S: ActorSystem>(
     method: &'static MethodInfo,
 ) -> Result<S::Encoder, S::Error> {
     let mut encoder = system.make_invocation_encoder_for(id, method);
-    call.record(&mut encoder)?;
-    encoder.done()?;
-    Ok(encoder)
+    match call.record(&mut encoder).and_then(|()| encoder.done()) {
+        Ok(()) => Ok(encoder),
+        Err(error) => Err(name_method(error, method)),
+    }
 }
 
 /// Counts a method's own error.

@@ -3,7 +3,7 @@
 use std::sync::{Arc, OnceLock};
 
 use crate::{
-    ActorSystem, DeadLetter, ExitReason, MethodInfo, SystemError,
+    ActorSystem, DeadLetter, ExitReason, MethodInfo, Outcome, SystemError,
     lifecycle::ending::Ended,
     system::{CellCore, ListenersOf, report},
 };
@@ -19,6 +19,20 @@ impl<S: ActorSystem> CellCore<S> {
 
     pub(crate) fn ended(&self) -> Ended {
         Ended::new(self.listeners().clone())
+    }
+
+    /// Returns the error of a job that did not run. If the actor has ended because its node was dropped, it says so.
+    #[cold]
+    pub(super) fn explained(&self, error: SystemError) -> SystemError {
+        match error {
+            SystemError::UnknownActor { .. } | SystemError::ActorStopped { outcome: Outcome::NotExecuted }
+                if self.system.was_dropped() =>
+            {
+                let actor = format!("{} (its node was dropped; keep the `Node` while you use its actors)", self.id);
+                SystemError::UnknownActor { actor: actor.into() }
+            }
+            error => error,
+        }
     }
 
     /// Reports a failed job that has no caller.

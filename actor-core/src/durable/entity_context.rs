@@ -19,7 +19,8 @@ use super::{
 };
 use crate::{
     ActorRef, ActorSystem, Arguments, Call, Callable, Context, DeclaredOf, DecodeContext, DistributedActor,
-    EntityNames, IdOf, Method, MethodInfo, MethodTypes, Presence, ReminderTime, SystemError, Target, WeakLocal,
+    EntityNames, ExitReason, IdOf, Method, MethodInfo, MethodTypes, Presence, ReminderTime, SystemError, Target,
+    WeakLocal,
     cell::actor_cell::ActorCell,
     system::{LocalActor, RemoteTarget, TargetPlace, method::types_of},
 };
@@ -145,9 +146,24 @@ impl<A: DistributedActor> Context<A> {
     /// Creates the context of an entity that does not run, for unit tests.
     #[doc(hidden)]
     pub fn detached(system: A::System, id: IdOf<A>, key: &str, is_new: bool) -> Self {
-        let context = Self::of_entity(system, id, WeakLocal(Weak::<ActorCell<A>>::new() as Weak<dyn LocalActor<A>>));
+        let mut context = Self::detached_actor(system, id);
+        context.can_move = true;
         EntityPart::add_to(&context, key.into(), Some(is_new));
         context
+    }
+
+    /// Creates the context of an ordinary actor that does not run, for unit tests.
+    #[doc(hidden)]
+    pub fn detached_actor(system: A::System, id: IdOf<A>) -> Self {
+        let mut context = Self::new(system, id, WeakLocal(Weak::<ActorCell<A>>::new() as Weak<dyn LocalActor<A>>));
+        context.is_detached = true;
+        context
+    }
+
+    /// Returns why the actor of a [`detached`](Self::detached) context would end.
+    #[doc(hidden)]
+    pub fn detached_exit(&self) -> Option<ExitReason> {
+        self.exit_reason()
     }
 
     /// Reads or changes what the running method has done beside changing its state.

@@ -28,6 +28,7 @@ use crate::{
         any_result::{AnyResult, ResultSlot},
         enqueue::EnqueueMode,
         once::{self, OnceTicket},
+        overdue::limit_call,
         parts::{CallParts, Opened},
         progress::record,
         reply_cell::ReplyCell,
@@ -238,8 +239,9 @@ async fn repeat_untyped<S: ActorSystem>(
             let call = repeated.call();
             let encoder = record(call, system, id, method.info)?;
             let once = Some(pending.id());
-            let mut reply =
+            let reply =
                 call.send(system, id, encoder, RemoteCall { once, ..RemoteCall::of(opened.clone(), method.types) });
+            let mut reply = limit_call(system, opened.timeout, reply);
             poll_fn(|cx| reply.as_mut().poll_result(cx, call.result())).await
         };
         let Err(error) = ended else { return Ok(()) };

@@ -25,6 +25,7 @@ impl<A: ?Sized + Callable> Context<A> {
             is_own: true,
             can_move: false,
             is_unstarted: false,
+            is_detached: false,
         }
     }
 
@@ -218,6 +219,8 @@ impl<A: ?Sized + Callable> Context<A> {
     pub fn stop(&self) {
         if let Some(me) = self.me.upgrade() {
             me.untyped().stop();
+        } else if self.is_detached {
+            self.note_exit(ExitReason::new(Exit::Stopped, "it was stopped"));
         }
     }
 
@@ -226,6 +229,9 @@ impl<A: ?Sized + Callable> Context<A> {
     /// When this changes, a pending `async fn` with `&mut self` is polled again.
     #[must_use]
     pub fn is_stopping(&self) -> bool {
+        if self.is_detached {
+            return self.exit_reason().is_some();
+        }
         self.me.upgrade().is_none_or(|me| me.0.is_stopping())
     }
 

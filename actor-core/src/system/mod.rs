@@ -7,6 +7,7 @@
 pub(crate) mod assertions;
 pub(crate) mod bare;
 pub(crate) mod constructor;
+pub(crate) mod encoding;
 pub(crate) mod error_form;
 pub(crate) mod lend;
 pub(crate) mod method;
@@ -55,7 +56,7 @@ pub type Hold = Arc<dyn Any + Send + Sync>;
 ///   dropped. A system may keep actors alive for other nodes that refer to them: see [`hold`](Self::hold).
 /// - [`resolve`](Self::resolve) never blocks.
 ///
-/// `actor_testkit::system_contract` is a test suite for this contract.
+/// The other duties stand at the methods, and at [`ResultHandler`]. `actor_testkit::system_contract!` tests all of them.
 pub trait ActorSystem: Clone + Send + Sync + 'static {
     /// Identifies an actor across all nodes.
     type ActorId: ActorIdentity;
@@ -69,6 +70,12 @@ pub trait ActorSystem: Clone + Send + Sync + 'static {
     type ResultHandler: ResultHandler<Requirement = Self::Requirement>;
     /// The error type for the system's own failures.
     type Error: SystemFailure;
+
+    /// `true` if the futures of [`remote_call`](Self::remote_call) and [`remote_call_void`](Self::remote_call_void) end
+    /// at the call's deadline by themselves, which saves a timer for each call.
+    ///
+    /// Otherwise the runtime drops them 5 ms after the deadline, and the call fails with [`SystemError::Deadline`].
+    const ENFORCES_DEADLINES: bool = false;
 
     /// Returns a new id that was never used before.
     fn assign_id<A: DistributedActor<System = Self>>(&self) -> Self::ActorId;
@@ -84,7 +91,8 @@ pub trait ActorSystem: Clone + Send + Sync + 'static {
     /// References to a local actor have the id and the system that it was spawned with.
     ///
     /// # Errors
-    /// If the id is known to be unusable: its node is unknown, it belongs to another type, or the actor has ended.
+    /// If the id is known to be unusable. Return [`SystemError::UnknownActor`] for a local actor that has ended,
+    /// [`SystemError::WrongType`] for one that is not an `A`, and any error that is not executed for an unknown node.
     fn resolve<A: Callable<System = Self> + ?Sized + 'static>(
         &self,
         id: &Self::ActorId,
@@ -101,7 +109,14 @@ pub trait ActorSystem: Clone + Send + Sync + 'static {
         self.make_invocation_encoder()
     }
 
-    /// Sends a recorded invocation and waits for its result. Dropping the future cancels the call.
+    /// Sends a recorded invocation and waits for its result.
+    ///
+    /// - Send [`call.header()`](RemoteCall::header) with the method's name and the arguments. The receiving system passes
+    ///   all of them to [`execute_distributed_target`](crate::execute_distributed_target), or replies `UnknownActor`.
+    /// - Calls and one-way messages to one node must arrive in the order of their first polls.
+    /// - If the future is dropped, the receiving system must cancel the [`CancelToken`] of the call.
+    /// - Decode the reply with [`Reply::decode_value`] or [`Reply::decode_error`]. If that fails, return
+    ///   [`SystemError::BadReply`].
     fn remote_call<R: Reply<Self::Requirement>>(
         &self,
         target: &Self::ActorId,
@@ -124,6 +139,9 @@ pub trait ActorSystem: Clone + Send + Sync + 'static {
     }
 
     /// Sends a recorded invocation one way. Completes when the message is handed over.
+    /// Sends a recorded invocation one way. Completes when the message is handed over, without waiting for the method.
+    ///
+    /// The message travels like a [call](Self::remote_call), but is never cancelled, and has no reply.
     fn remote_call_void(
         &self,
         target: &Self::ActorId,
@@ -214,6 +232,12 @@ pub trait ActorSystem: Clone + Send + Sync + 'static {
     /// is dropped.
     fn unguarded(&self) -> Self {
         self.clone()
+    }
+
+    /// Returns `true` if the system has stopped its actors because its last handle was dropped. Errors then say so.
+    #[doc(hidden)]
+    fn was_dropped(&self) -> bool {
+        false
     }
 
     /// Called when a reference to `id` is encoded on this thread, into an invocation or a reply of this system.
@@ -472,6 +496,8 @@ pub struct Context<A: ?Sized + Callable> {
     pub(crate) can_move: bool,
     /// `true` while the method under `#[on_start]` is put off.
     pub(crate) is_unstarted: bool,
+    /// `true` in a unit test, where no actor runs.
+    pub(crate) is_detached: bool,
 }
 
 pub(crate) struct SharedContext<S: ActorSystem> {

@@ -8,7 +8,6 @@ use std::{
     },
 };
 
-use distributed_actor::{ActorSystem, Outcome, RemoteCall, SystemError};
 use tokio::sync::oneshot;
 
 use crate::{
@@ -47,14 +46,9 @@ impl Asked {
 }
 
 impl JsonSystem {
-    /// Asks an actor's node, and waits for the answer until the deadline, if there is one. Dropped, it takes the
+    /// Asks an actor's node, and waits for the answer. Dropped, for example at the call's deadline, it takes the
     /// question back.
-    pub(crate) async fn ask(
-        &self,
-        actor: &SampleId,
-        question: Question,
-        call: Option<&RemoteCall>,
-    ) -> Result<Answer, SampleError> {
+    pub(crate) async fn ask(&self, actor: &SampleId, question: Question) -> Result<Answer, SampleError> {
         /// Takes the question back where its answer has not come.
         struct TakeBack<'a>(&'a JsonSystem, u64);
         impl Drop for TakeBack<'_> {
@@ -72,24 +66,9 @@ impl JsonSystem {
         self.asked().lock().insert(number, Waiting { node: actor.node.clone(), answer: sender });
         let _take_back = TakeBack(self, number);
         self.send(Some(number), actor, question)?;
-        let expired = async {
-            match call {
-                Some(call) => self.sleep_until(call.deadline).await,
-                None => std::future::pending().await,
-            }
-        };
-        let answer = tokio::select! {
-            biased;
-            answer = answer => answer.map_err(|_| SampleError::ProcessTerminated(actor.node.clone()))?,
-            () = expired => Answer::Failed(SystemError::Deadline { after: Default::default(), outcome: Outcome::Unknown }.into()),
-        };
-        match (answer, call) {
-            // How long the caller has waited, this side knows best.
-            (Answer::Failed(SampleError::Runtime(SystemError::Deadline { outcome, .. })), Some(call)) => {
-                Err(call.deadline_passed(outcome).into())
-            }
-            (Answer::Failed(error), _) => Err(error),
-            (answer, _) => Ok(answer),
+        match answer.await.map_err(|_| SampleError::ProcessTerminated(actor.node.clone()))? {
+            Answer::Failed(error) => Err(error),
+            answer => Ok(answer),
         }
     }
 

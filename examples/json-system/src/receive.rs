@@ -1,6 +1,6 @@
 //! What a node does with what it is sent.
 
-use distributed_actor::{AnyLocal, CallScope, DecodeContext, IncomingCall, Terminated, execute_distributed_target};
+use distributed_actor::{AnyLocal, DecodeContext, IncomingCall, Terminated, execute_distributed_target};
 
 use crate::{
     JsonDecoder, JsonReply, JsonSystem, SampleId,
@@ -37,10 +37,8 @@ impl JsonSystem {
     }
 
     fn call(&self, local: &AnyLocal<Self>, asker: Option<Asker>, actor: SampleId, invocation: Invocation) {
-        let Invocation { method, arguments, timeout, chain, trace } = invocation;
-        let mut incoming = IncomingCall::new(timeout);
-        incoming.parent = CallScope::from_links(chain, None);
-        incoming.trace = trace.and_then(|trace| trace.parse().ok());
+        let Invocation { method, arguments, header } = invocation;
+        let incoming = IncomingCall::from(header);
         let decoder = JsonDecoder { arguments: arguments.into_iter(), context: DecodeContext::new(self.clone()) };
         let reply = JsonReply::new(self.clone(), actor, method.clone(), asker.clone());
         match asker {

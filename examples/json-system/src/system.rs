@@ -9,8 +9,8 @@ use std::{
 };
 
 use distributed_actor::{
-    ActorSystem, AnyLocal, BoxFuture, CallError, CallScope, Callable, CodecError, DeadLetter, DecodeContext,
-    DistributedActor, Local, MethodInfo, RemoteCall, Reply, SystemError, Terminated, WeakAnyLocal, WeakLocal,
+    ActorSystem, AnyLocal, BoxFuture, CallError, Callable, CodecError, DeadLetter, DecodeContext, DistributedActor,
+    Local, MethodInfo, RemoteCall, Reply, SystemError, Terminated, WeakAnyLocal, WeakLocal,
 };
 
 use crate::{
@@ -147,7 +147,7 @@ impl ActorSystem for JsonSystem {
         call: RemoteCall,
     ) -> Result<R::Value, CallError<R::Error, SampleError>> {
         let question = question(method, invocation, &call).map_err(CallError::System)?;
-        let answer = self.ask(target, question, Some(&call)).await.map_err(CallError::System)?;
+        let answer = self.ask(target, question).await.map_err(CallError::System)?;
         let context = DecodeContext::new(self.clone());
         let read = match answer {
             Answer::Value(json) => R::decode_value(&mut to_bytes(json), &context).map(Ok),
@@ -182,7 +182,7 @@ impl ActorSystem for JsonSystem {
     fn remote_terminated(&self, target: &SampleId) -> BoxFuture<'static, Terminated> {
         let (system, target) = (self.clone(), target.clone());
         Box::pin(async move {
-            match system.ask(&target, Question::Watch, None).await {
+            match system.ask(&target, Question::Watch).await {
                 Ok(Answer::Ended(how)) => how,
                 _ => Terminated::NoSuchActor,
             }
@@ -201,9 +201,7 @@ fn question(method: &'static MethodInfo, invocation: JsonEncoder, call: &RemoteC
     Ok(Question::Call(Invocation {
         method: method.name().into(),
         arguments: invocation.arguments,
-        timeout: call.timeout,
-        chain: call.parent.as_ref().map(CallScope::to_links).unwrap_or_default(),
-        trace: call.trace.map(|trace| trace.to_string()),
+        header: call.header(),
     }))
 }
 

@@ -3,10 +3,9 @@
 use std::{
     collections::HashMap,
     sync::{Arc, Mutex},
-    time::Duration,
 };
 
-use distributed_actor::{ChainLink, Terminated};
+use distributed_actor::{Terminated, system::CallHeader};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
@@ -58,9 +57,7 @@ pub(crate) enum Question {
 pub(crate) struct Invocation {
     pub(crate) method: String,
     pub(crate) arguments: Vec<Box<RawValue>>,
-    pub(crate) timeout: Duration,
-    pub(crate) chain: Vec<ChainLink>,
-    pub(crate) trace: Option<String>,
+    pub(crate) header: CallHeader,
 }
 
 #[derive(Serialize, Deserialize)]

@@ -1,0 +1,39 @@
+//! Turns failures to encode into the errors that callers expect of every actor system.
+
+use std::any::Any;
+
+use bytes::Bytes;
+
+use crate::{Codec, CodecError, EncodeBuffer, MethodInfo, SystemError, SystemFailure, catch_panic};
+
+/// Encodes the result of `method`, or its own error, under the requirement `Q`. For a
+/// [`ResultHandler`](crate::ResultHandler).
+///
+/// # Errors
+/// [`SystemError::BadReply`] if the encoding fails or panics. Send that error to the caller in place of the result.
+pub fn encode_result<Q: Codec<T>, T>(method: &str, result: &T) -> Result<Bytes, SystemError> {
+    encode_with(method, &mut |buffer| Q::encode(result, buffer))
+}
+
+fn encode_with(
+    method: &str,
+    encode: &mut dyn FnMut(&mut EncodeBuffer) -> Result<(), CodecError>,
+) -> Result<Bytes, SystemError> {
+    let mut buffer = EncodeBuffer::new();
+    let why = match catch_panic(|| encode(&mut buffer)) {
+        Ok(Ok(())) => return Ok(buffer.into_bytes()),
+        Ok(Err(error)) => format!("it could not be encoded: {error}"),
+        // The panic message stays on this node, as for any panic.
+        Err(_) => "its encoding panicked".into(),
+    };
+    Err(SystemError::BadReply { method: method.into(), why: why.into() })
+}
+
+/// Fills in the method of an encoder's `Unencodable`, because encoders need not know it.
+#[cold]
+pub(crate) fn name_method<F: SystemFailure>(mut error: F, called: &MethodInfo) -> F {
+    if let Some(SystemError::Unencodable { method, .. }) = (&mut error as &mut dyn Any).downcast_mut() {
+        *method = called.name().into();
+    }
+    error
+}
