@@ -372,7 +372,7 @@ pub use actor_entity::{Cursor, FileStore, Log, MemoryStore, Table};
 pub use actor_gateway::{Gateway, GrpcService};
 #[cfg(feature = "entities")]
 pub use actor_transport::Live;
-pub use actor_transport::{Address, Limits, Node, NodeBuilder, Publisher, SlowSubscriber, Streaming};
+pub use actor_transport::{Address, Limits, Node, NodeBuilder, Publisher, SlowSubscriber, Streaming, TestContext};
 
 /// Clusters: the types behind [`Node::cluster`], names, singletons, and the traits for custom discovery and membership.
 pub mod cluster;

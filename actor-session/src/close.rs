@@ -202,8 +202,8 @@ impl From<FrameError> for CloseReason {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Goodbye {
-    /// Nothing is left to do on this connection.
-    #[error("done")]
+    /// Nothing is left to do on this connection. A node sends it when it is dropped or closed.
+    #[error("done, because the node was dropped or closed")]
     Done,
     /// The node is shutting down.
     #[error("the node is shutting down")]

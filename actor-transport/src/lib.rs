@@ -25,13 +25,13 @@ pub use actor_session::{
 };
 
 #[cfg(feature = "entities")]
-pub use self::builder::test_context::{TestContext, TestPost};
+pub use self::builder::test_post::TestPost;
 #[cfg(feature = "entities")]
 pub use self::extensions::entities::{live::values::Live, stored::StoredEntities};
 #[cfg(feature = "proofs")]
 pub use self::transport::PeerCertificate;
 pub use self::{
-    builder::{NodeBuilder, env::EnvError},
+    builder::{NodeBuilder, env::EnvError, test_context::TestContext},
     extensions::{
         cluster,
         foreign::table::{Foreign, ForeignCall},
@@ -55,8 +55,8 @@ pub use self::{
         },
     },
     transport::{
-        Address, Connection, DialTarget, IntoAddress, Listener, Proof, Receiver, Refusal, Sender, Transport,
-        TransportError, connect_to_any, stream_connection,
+        Address, Connection, DialTarget, IntoAddress, Listener, MessageConnection, Proof, Receiver, Refusal, Sender,
+        Transport, TransportError, connect_to_any, handshake_connection, message_connection, stream_connection,
     },
 };
 
@@ -72,6 +72,7 @@ pub mod __private {
         node::calls::encoded::{ErrorJudge, ErrorReport},
         transport::{
             connection::{Carries, Proven},
+            messages::next_message,
             stream::{Halves, stream_halves},
         },
     };

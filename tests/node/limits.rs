@@ -327,7 +327,12 @@ async fn an_address_that_cannot_be_used_says_why() {
     let error = Node::builder().listen(taken.address()).start().await.unwrap_err().to_string();
     assert_eq!(
         error,
-        format!("`{}` is not an address this node can use: another node listens there already", taken.address())
+        format!(
+            "`{}` is not an address this node can use: another node listens there already; tests run in one process and \
+             share these names, so listen at `mem://?` for a free name, or give the nodes of each test their own \
+             `MemoryTransport::new()`",
+            taken.address()
+        )
     );
     let mut limits = Limits::default();
     limits.calls_in_flight_max = 0;

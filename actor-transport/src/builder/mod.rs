@@ -4,12 +4,13 @@
 pub(crate) mod entities;
 pub(crate) mod env;
 pub(crate) mod start;
-#[cfg(feature = "entities")]
 pub(crate) mod test_context;
+#[cfg(feature = "entities")]
+pub(crate) mod test_post;
 
 use std::{fmt, net::IpAddr, sync::Arc, time::Duration};
 
-use actor_core::{DeadLetter, MethodInfo, NodeId, Settings, SystemError, TracePropagator};
+use actor_core::{BoxFuture, DeadLetter, MethodInfo, NodeId, Settings, SystemError, TracePropagator};
 
 #[cfg(feature = "entities")]
 use crate::extensions::entities::types::EntityTypes;
@@ -23,6 +24,7 @@ use crate::{
             identity::{Authorize, PeerIdentity},
             refused::{OnRefused, RefusedConnection},
         },
+        runtimes::WrapTask,
     },
 };
 
@@ -50,6 +52,7 @@ pub struct NodeBuilder {
     pub(crate) shared_secret: Option<[u8; 32]>,
     pub(crate) cluster_name: Option<String>,
     pub(crate) joining: Joining,
+    pub(crate) wrap_task: Option<WrapTask>,
     #[cfg(feature = "entities")]
     pub(crate) entity_types: EntityTypes,
 }
@@ -105,6 +108,17 @@ impl NodeBuilder {
     #[must_use]
     pub fn transport(mut self, transport: impl Transport) -> Self {
         self.transports.push(Arc::new(transport));
+        self
+    }
+
+    /// Passes each task of the node and its actors through `wrap` before it is spawned. For the testkit.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn wrap_tasks(
+        mut self,
+        wrap: impl Fn(BoxFuture<'static, ()>) -> BoxFuture<'static, ()> + Send + Sync + 'static,
+    ) -> Self {
+        self.wrap_task = Some(Box::new(wrap));
         self
     }
 

@@ -82,7 +82,7 @@ impl NodeBuilder {
             }
             let wrong = |why: String| SystemError::BadAddress { address: address.to_string().into(), why: why.into() };
             let transport = transports.serving(address)?;
-            if transport.is_exposed(address) && !self.plaintext {
+            if !self.plaintext && transport.is_exposed(address) {
                 return Err(wrong(
                     "it is not encrypted, and other machines can reach it; use a transport with encryption, or build the node with `danger_allow_plaintext()`"
                         .into(),
@@ -152,9 +152,11 @@ impl NodeBuilder {
         settings.links_max = self.limits.links_per_actor_max;
         settings.hook_time_max = self.limits.hook_time_max;
         settings.send_panic_text = self.send_panic_text;
+        let mut runtimes = Runtimes::new(own_runtime);
+        runtimes.wrap_task = self.wrap_task;
         let Self { name, limits, errors, authorize, on_dead_letter, .. } = self;
         let parts = NodeParts { id, name, addresses, limits, settings, errors, authorize, on_dead_letter };
-        Inner::new(parts, Runtimes::new(own_runtime), connector, extensions)
+        Inner::new(parts, runtimes, connector, extensions)
     }
 }
 

@@ -1,28 +1,25 @@
-//! The context of an entity for unit tests, which call its methods directly.
+//! The context of an actor for unit tests, which call its methods directly.
 
-use std::{
-    fmt,
-    ops::Deref,
-    sync::OnceLock,
-    time::{Duration, SystemTime},
-};
+use std::{fmt, ops::Deref, sync::OnceLock, time::SystemTime};
 
-use actor_core::{
-    ActorRef, Arguments, Call, Callable, Context, DistributedActor, Method, Post, Postcard, Settings, calendar_time,
-};
+use actor_core::{ActorRef, ActorSystem, Context, DistributedActor, ExitReason, Settings};
 use actor_wire::now_or_never;
 use tokio::runtime::{Builder, Runtime};
 
+#[cfg(feature = "entities")]
+use super::test_post::TestPost;
 use crate::node::Node;
 
-/// The context of an entity in a unit test. It needs no node, no store and no async runtime.
+/// The context of an actor in a unit test. It needs no node, no store and no async runtime.
 ///
-/// Pass it to a method in place of its `&Context<Self>`, and check what the method has done. Nothing is sent, and calls
-/// that the method awaits never end.
+/// Pass it to a method in place of its `&Context<Self>`, and check what the method has done. Use `default()` for an
+/// ordinary actor, and [`new`](Self::new) for an entity. Nothing is sent through the context, timers never fire, and calls
+/// of actors that the context has returned may never end.
 ///
 #[cfg_attr(not(doctest), doc = include_str!("../examples/test_context.md"))]
 pub struct TestContext<A: DistributedActor<System = Node>> {
-    key: String,
+    /// `None` for an ordinary actor.
+    key: Option<String>,
     is_new: bool,
     settings: Settings,
     /// Made at the first use, when all values are provided.
@@ -32,7 +29,7 @@ pub struct TestContext<A: DistributedActor<System = Node>> {
 struct Made<A: DistributedActor<System = Node>> {
     context: Context<A>,
     /// Keeps the entity's name known.
-    _own: ActorRef<A>,
+    _own: Option<ActorRef<A>>,
     _node: Node,
     _runtime: Idle,
 }
@@ -40,18 +37,11 @@ struct Made<A: DistributedActor<System = Node>> {
 /// A runtime that never runs. References need a node, and a node needs a runtime.
 struct Idle(Option<Runtime>);
 
-/// A call that a method has posted in a [`TestContext`].
-#[derive(Debug, Clone)]
-pub struct TestPost {
-    post: Post,
-    node: Node,
-}
-
 impl<A: DistributedActor<System = Node>> TestContext<A> {
     /// Creates the context of a new entity with this key.
     #[must_use]
     pub fn new(key: impl Into<String>) -> Self {
-        Self { key: key.into(), is_new: true, settings: Settings::new(), made: OnceLock::new() }
+        Self { key: Some(key.into()), ..Self::default() }
     }
 
     /// Offers a value to `ctx.get`, like [`NodeBuilder::provide`](crate::NodeBuilder::provide). Forgets earlier posts.
@@ -66,12 +56,23 @@ impl<A: DistributedActor<System = Node>> TestContext<A> {
         Self { is_new: false, made: OnceLock::new(), ..self }
     }
 
+    /// Returns the reason why the actor would end, if a method has called `ctx.stop()` or `ctx.fail(..)`.
+    pub fn exit_reason(&self) -> Option<ExitReason> {
+        self.detached_exit()
+    }
+
     /// Returns the calls that were posted so far, in order.
+    ///
+    /// Needs the feature `entities`.
     ///
     /// # Panics
     /// If a call could not be posted. On a node, its method would have failed.
+    #[cfg(feature = "entities")]
     #[track_caller]
     pub fn posts(&self) -> Vec<TestPost> {
+        if self.key.is_none() {
+            return Vec::new();
+        }
         let (posts, error) = self.with_effects(|effects| (effects.posts.clone(), effects.error.clone()));
         assert!(error.is_none(), "a post was refused: {}", error.map(|error| error.to_string()).unwrap_or_default());
         posts.into_iter().map(|post| TestPost { post, node: self.system().clone() }).collect()
@@ -79,12 +80,12 @@ impl<A: DistributedActor<System = Node>> TestContext<A> {
 
     /// Returns `true` if a method has called `ctx.delete()`.
     pub fn is_deleted(&self) -> bool {
-        self.with_effects(|effects| effects.deletes)
+        self.key.is_some() && self.with_effects(|effects| effects.deletes)
     }
 
     /// Returns the time that a method has set with `ctx.expire_after(..)`.
     pub fn expires_at(&self) -> Option<SystemTime> {
-        self.with_effects(|effects| effects.expires_at)
+        self.key.as_ref().and_then(|_| self.with_effects(|effects| effects.expires_at))
     }
 
     #[allow(clippy::expect_used, reason = "neither does any I/O, and a test could not go on")]
@@ -97,9 +98,23 @@ impl<A: DistributedActor<System = Node>> TestContext<A> {
             now_or_never(builder.start())
         };
         let node = started.and_then(Result::ok).expect("a node that does not listen starts at once");
-        let own = node.entity::<A>(&self.key);
-        let context = Context::detached(node.clone(), *own.id(), &self.key, self.is_new);
+        #[cfg(feature = "entities")]
+        let own = self.key.as_ref().map(|key| node.entity::<A>(key));
+        #[cfg(not(feature = "entities"))]
+        let own = None::<ActorRef<A>>;
+        let id = own.as_ref().map_or_else(|| node.assign_id::<A>(), |own| *own.id());
+        let context = match &self.key {
+            Some(key) => Context::detached(node.clone(), id, key, self.is_new),
+            None => Context::detached_actor(node.clone(), id),
+        };
         Made { context, _own: own, _node: node, _runtime: Idle(Some(runtime)) }
+    }
+}
+
+/// Creates the context of an ordinary actor.
+impl<A: DistributedActor<System = Node>> Default for TestContext<A> {
+    fn default() -> Self {
+        Self { key: None, is_new: true, settings: Settings::new(), made: OnceLock::new() }
     }
 }
 
@@ -124,45 +139,4 @@ impl Drop for Idle {
             runtime.shutdown_background();
         }
     }
-}
-
-impl TestPost {
-    /// Returns `true` if this is the same method with equal arguments, for the same receiver.
-    pub fn is<M: Method<B>, B: Callable<System = Node> + ?Sized>(&self, call: Call<'_, M, B>) -> bool {
-        self.post.is(&call)
-    }
-
-    /// Returns the receiver: `Kind/key` for an entity, and the name of a service.
-    #[must_use]
-    pub fn receiver(&self) -> String {
-        self.post.to.to_string()
-    }
-
-    /// Returns the name of the receiver's method.
-    #[must_use]
-    pub fn method(&self) -> String {
-        last_part(&self.post.call.signature.name())
-    }
-
-    /// Returns the arguments as a tuple, such as `(String, u64)`, or `None` if they have other types.
-    #[must_use]
-    pub fn arguments<Args: Arguments<Postcard>>(&self) -> Option<Args> {
-        self.post.arguments(&self.node)
-    }
-
-    /// Returns the name of the method under `#[on_reply]` that takes the result, if there is one.
-    #[must_use]
-    pub fn reply(&self) -> Option<String> {
-        self.post.reply.as_ref().map(|reply| last_part(&reply.signature.name()))
-    }
-
-    /// Returns how long from now the post waits, if it is delayed.
-    #[must_use]
-    pub fn delay(&self) -> Option<Duration> {
-        self.post.at.map(|at| at.duration_since(calendar_time()).unwrap_or_default())
-    }
-}
-
-fn last_part(name: &str) -> String {
-    name.rsplit("::").next().unwrap_or(name).into()
 }

@@ -2,7 +2,7 @@
 
 use std::{
     fmt,
-    sync::{Arc, OnceLock},
+    sync::{Arc, OnceLock, atomic::Ordering},
     time::Duration,
 };
 
@@ -15,6 +15,7 @@ use crate::{Address, IntoAddress};
 
 impl Drop for Guard {
     fn drop(&mut self) {
+        self.inner.was_dropped.store(self.inner.stage() != NodeStage::Closed, Ordering::Relaxed);
         self.inner.close();
     }
 }

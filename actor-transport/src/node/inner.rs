@@ -6,7 +6,7 @@ use std::{
     pin::pin,
     sync::{
         Arc,
-        atomic::{AtomicU8, AtomicU64, Ordering},
+        atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering},
     },
     task::Poll,
 };
@@ -65,6 +65,7 @@ impl Inner {
             held: Arc::default(),
             state: AtomicU8::new(NodeStage::Running as u8),
             closed: Notify::new(),
+            was_dropped: AtomicBool::new(false),
             // Call numbers have 64 bits and count up from a start that comes from the node's random id.
             next_call: AtomicU64::new((id.to_bits() as u64) | 1),
             once_numbers: OnceNumbers::default(),

@@ -98,6 +98,8 @@ pub(crate) struct Inner {
     /// The [`NodeStage`].
     state: AtomicU8,
     closed: Notify,
+    /// `true` if the node has closed because its last handle was dropped.
+    was_dropped: AtomicBool,
     next_call: AtomicU64,
     once_numbers: OnceNumbers,
     pub(crate) statistics: Statistics,

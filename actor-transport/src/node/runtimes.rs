@@ -17,6 +17,9 @@ use tokio::{
 
 use super::{own_runtime::OwnRuntime, stalls::Stalls};
 
+/// Wraps each task of a node, so that a simulation can suspend them.
+pub(crate) type WrapTask = Box<dyn Fn(BoxFuture<'static, ()>) -> BoxFuture<'static, ()> + Send + Sync>;
+
 /// Where a node's tasks run.
 pub(crate) struct Runtimes {
     /// The user's runtime, on which actors run.
@@ -28,6 +31,7 @@ pub(crate) struct Runtimes {
     /// `true` if the runtime that serves connections has several threads.
     pub(super) has_workers: bool,
     pub(super) stalls: Arc<Stalls>,
+    pub(crate) wrap_task: Option<WrapTask>,
 }
 
 impl Runtimes {
@@ -36,7 +40,7 @@ impl Runtimes {
         let actors = Handle::current();
         let io = own.as_ref().map_or(&actors, OwnRuntime::handle).clone();
         let has_workers = io.runtime_flavor() == RuntimeFlavor::MultiThread && io.metrics().num_workers() > 1;
-        Self { actors, io, own, has_workers, stalls: Arc::default() }
+        Self { actors, io, own, has_workers, stalls: Arc::default(), wrap_task: None }
     }
 
     /// Runs a task that serves connections or the membership.
@@ -44,12 +48,19 @@ impl Runtimes {
     /// The future is boxed, like all futures that can be and are not generic. Otherwise every program that awaits them
     /// would compile them again, along with a copy of the runtime's code for each.
     pub(crate) fn serve(&self, task: BoxFuture<'static, ()>) -> JoinHandle<()> {
-        self.io.spawn(task)
+        self.io.spawn(self.wrapped(task))
     }
 
     /// Runs a task on the runtime of the actors.
     pub(crate) fn run(&self, task: BoxFuture<'static, ()>) -> JoinHandle<()> {
-        self.actors.spawn(task)
+        self.actors.spawn(self.wrapped(task))
+    }
+
+    fn wrapped(&self, task: BoxFuture<'static, ()>) -> BoxFuture<'static, ()> {
+        match &self.wrap_task {
+            Some(wrap) => wrap(task),
+            None => task,
+        }
     }
 
     /// Enters the user's runtime, if the node has its own. While the guard is held, tasks that user code spawns on the

@@ -2,6 +2,7 @@
 
 use std::{
     any::{TypeId, type_name},
+    sync::atomic::Ordering,
     time::Instant,
 };
 
@@ -32,6 +33,8 @@ impl ActorSystem for Node {
     type Decoder = NodeDecoder;
     type ResultHandler = NodeHandler;
     type Error = SystemError;
+
+    const ENFORCES_DEADLINES: bool = true;
 
     fn assign_id<A: DistributedActor<System = Self>>(&self) -> ActorId {
         ActorId::new(self.inner.id, self.inner.actors.mint())
@@ -159,6 +162,10 @@ impl ActorSystem for Node {
     #[inline]
     fn unguarded(&self) -> Self {
         Self::without_guard(self.inner.clone())
+    }
+
+    fn was_dropped(&self) -> bool {
+        self.inner.was_dropped.load(Ordering::Relaxed)
     }
 
     fn reference_encoded(&self, id: &ActorId) {

@@ -2,11 +2,11 @@
 
 use actor_core::BoxFuture;
 use async_trait::async_trait;
-use tokio::io::{AsyncRead, AsyncWrite, empty, sink};
+use tokio::io::{AsyncRead, AsyncWrite};
 
 use super::{
     Connection, Proof, TransportError,
-    stream::{Halves, stream_halves},
+    stream::{Halves, no_halves, stream_halves},
 };
 
 /// Maximum number of streams for large messages on one connection.
@@ -15,7 +15,7 @@ const BULK_STREAMS_MAX: usize = 64;
 /// Creates a connection that reads from `reader` and writes to `writer`.
 ///
 /// `remote` describes the peer. Set `keeps_integrity` to `true` if the streams themselves guarantee that no bit changes
-/// on the way.
+/// on the way. If the two ends have to talk first, see [`handshake_connection`](crate::handshake_connection).
 pub fn stream_connection(
     reader: impl AsyncRead + Send + Unpin + 'static,
     writer: impl AsyncWrite + Send + Unpin + 'static,
@@ -121,7 +121,6 @@ impl Connection for StagedConnection {
     }
 
     fn split(self: Box<Self>) -> Halves {
-        // Without its handshake, a connection ends immediately: nothing may be exchanged without encryption.
-        self.halves.unwrap_or_else(|| stream_halves(empty(), sink(), TransportError::Io))
+        self.halves.unwrap_or_else(no_halves)
     }
 }

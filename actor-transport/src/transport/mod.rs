@@ -3,6 +3,8 @@
 mod address;
 pub(crate) mod connection;
 mod error;
+mod handshake;
+pub(crate) mod messages;
 pub(crate) mod names;
 mod proof;
 mod refusal;
@@ -25,6 +27,8 @@ pub use self::{
     address::{Address, IntoAddress},
     connection::stream_connection,
     error::TransportError,
+    handshake::handshake_connection,
+    messages::{MessageConnection, message_connection},
     proof::Proof,
     refusal::Refusal,
     sockets::DialTarget,
@@ -33,7 +37,8 @@ pub use self::{
 /// Opens and accepts connections to addresses of one scheme.
 ///
 /// The session above the transport handles framing, batching, the handshake and limits. A transport over any
-/// `AsyncRead + AsyncWrite` pair returns [`stream_connection`](crate::stream_connection)s.
+/// `AsyncRead + AsyncWrite` pair returns [`stream_connection`]s, and one over a `Stream` and a `Sink` of messages
+/// returns [`message_connection`]s.
 #[async_trait]
 pub trait Transport: Send + Sync + 'static {
     /// Returns the scheme of this transport's addresses: the part before `://`.
@@ -74,9 +79,16 @@ pub trait Transport: Send + Sync + 'static {
 
     /// Returns `true` if traffic on this address is unencrypted and can leave the machine.
     ///
-    /// A node listens on such an address only if the user has explicitly allowed it.
+    /// A node listens on such an address only if the user has explicitly allowed it. Implement this in every
+    /// transport: the default returns `false`, and logs a warning unless the transport [is local](Self::is_local) or the
+    /// address is a loopback address.
     fn is_exposed(&self, address: &Address) -> bool {
-        let _ = address;
+        if !self.is_local() && !address.is_loopback() {
+            tracing::warn!(
+                %address,
+                "other machines may reach this address, and its transport does not say whether it encrypts; implement `Transport::is_exposed`"
+            );
+        }
         false
     }
 
@@ -199,6 +211,8 @@ pub trait Connection: Send + 'static {
 pub trait Receiver: Send + 'static {
     /// Appends received bytes to `into` and returns their number, or 0 at the end of the connection.
     ///
+    /// While nothing has arrived, return `Pending`, and wake the task of the latest poll when bytes or the end arrive.
+    ///
     /// # Errors
     /// Fails if the connection is broken.
     fn poll_receive(&mut self, cx: &mut Context<'_>, into: &mut BytesMut) -> Poll<Result<usize, TransportError>>;
@@ -224,8 +238,9 @@ pub trait Receiver: Send + 'static {
 pub trait Sender: Send + 'static {
     /// Sends the content of `batch`, from the front.
     ///
-    /// Returns `Ready` when `batch` is empty and no bytes are held back. While it is pending, the caller may add to
-    /// `batch`.
+    /// Send and remove everything in the batch, flush, and only then return `Ready`. Pieces may be empty. While the peer
+    /// does not read, return `Pending`, and wake the task of the latest poll when there is room again. Meanwhile, the
+    /// caller may add to `batch`.
     ///
     /// # Errors
     /// Fails if the connection is broken.
@@ -246,6 +261,8 @@ pub trait Sender: Send + 'static {
     }
 
     /// Notifies the peer that nothing more will be sent, on any stream.
+    ///
+    /// The peer must read all that was sent, and then 0 bytes.
     ///
     /// # Errors
     /// Fails if the connection is broken.

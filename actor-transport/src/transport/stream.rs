@@ -8,7 +8,7 @@ use std::{
 };
 
 use bytes::{Buf, Bytes, BytesMut};
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, empty, sink};
 
 use super::{Receiver, Sender, TransportError};
 
@@ -30,6 +30,11 @@ pub fn stream_halves(
 ) -> Halves {
     let receiver = StreamReceiver { reader, explain, is_quiet: false, has_filled: false };
     (Box::new(receiver), Box::new(StreamSender { writer, explain }))
+}
+
+/// Returns the halves of a connection without its handshake. They end at once: nothing may be exchanged without encryption.
+pub(super) fn no_halves() -> Halves {
+    stream_halves(empty(), sink(), TransportError::Io)
 }
 
 struct StreamReceiver<R> {
@@ -64,6 +69,8 @@ struct StreamSender<W> {
 
 impl<W: AsyncWrite + Send + Unpin + 'static> Sender for StreamSender<W> {
     fn poll_send(&mut self, cx: &mut Context<'_>, batch: &mut VecDeque<Bytes>) -> Poll<Result<(), TransportError>> {
+        // A writer may take only the first piece, and 0 bytes mean that it is closed. So that piece is never empty.
+        advance(batch, 0);
         while !batch.is_empty() {
             let written = if batch.len() == 1 || !self.writer.is_write_vectored() {
                 let first = batch.front().map(Bytes::as_ref).unwrap_or_default();
@@ -77,7 +84,7 @@ impl<W: AsyncWrite + Send + Unpin + 'static> Sender for StreamSender<W> {
                 ready!(Pin::new(&mut self.writer).poll_write_vectored(cx, pieces.get(..count).unwrap_or_default()))
             };
             let written = written.map_err(self.explain)?;
-            if written == 0 && batch.iter().any(|piece| !piece.is_empty()) {
+            if written == 0 {
                 return Poll::Ready(Err(io::Error::from(io::ErrorKind::WriteZero).into()));
             }
             advance(batch, written);

@@ -68,6 +68,10 @@ impl Transport for PipeTransport {
         Ok(stream_connection(my_reader, Writer::new(my_writer), address.rest(), true))
     }
 
+    fn is_exposed(&self, _: &Address) -> bool {
+        false
+    }
+
     fn is_local(&self) -> bool {
         true
     }

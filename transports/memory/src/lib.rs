@@ -20,6 +20,9 @@ pub use self::pipe::memory_pair;
 /// Pending connections per listener that have not been accepted yet.
 const BACKLOG: usize = 128;
 
+const NAME_TAKEN: &str = "another node listens there already; tests run in one process and share these names, so listen at \
+    `mem://?` for a free name, or give the nodes of each test their own `MemoryTransport::new()`";
+
 /// A transport between nodes of one process. Clones share their listeners.
 #[derive(Clone, Default)]
 pub struct MemoryTransport {
@@ -31,6 +34,22 @@ struct Listening {
     listeners: HashMap<String, mpsc::Sender<Box<dyn Connection>>>,
     next: u64,
     connections: u64,
+}
+
+impl Listening {
+    fn is_taken(&self, name: &str) -> bool {
+        self.listeners.get(name).is_some_and(|known| !known.is_closed())
+    }
+
+    fn free_name(&mut self) -> String {
+        loop {
+            self.next += 1;
+            let name = format!("node-{}", self.next);
+            if !self.is_taken(&name) {
+                return name;
+            }
+        }
+    }
 }
 
 impl MemoryTransport {
@@ -68,14 +87,9 @@ impl Transport for MemoryTransport {
     async fn listen(&self, address: &Address) -> Result<Box<dyn Listener>, TransportError> {
         let (sender, receiver) = mpsc::channel(BACKLOG);
         let mut listening = self.lock();
-        let name = if address.rest() == "?" {
-            listening.next += 1;
-            format!("node-{}", listening.next)
-        } else {
-            address.rest().to_owned()
-        };
-        if listening.listeners.get(&name).is_some_and(|known| !known.is_closed()) {
-            return Err(io::Error::new(io::ErrorKind::AddrInUse, "another node listens there already").into());
+        let name = if address.rest() == "?" { listening.free_name() } else { address.rest().to_owned() };
+        if listening.is_taken(&name) {
+            return Err(io::Error::new(io::ErrorKind::AddrInUse, NAME_TAKEN).into());
         }
         let address = format!("mem://{name}").parse().map_err(|error| TransportError::Other(format!("{error}")))?;
         listening.listeners.insert(name, sender);
@@ -83,16 +97,16 @@ impl Transport for MemoryTransport {
     }
 
     async fn connect(&self, address: &Address) -> Result<Box<dyn Connection>, TransportError> {
-        let refused = || TransportError::Other(format!("nothing listens at {address}"));
+        let refused = |why: &str| TransportError::Other(format!("nothing listens at {address}{why}"));
         let (sender, number) = {
             let mut listening = self.lock();
             listening.connections += 1;
-            (listening.listeners.get(address.rest()).cloned().ok_or_else(refused)?, listening.connections)
+            (listening.listeners.get(address.rest()).cloned().ok_or_else(|| refused(""))?, listening.connections)
         };
         // Each connection has a number in its remote address. Otherwise the limit of connections per address, which is
         // meant for strangers, would count all connections within the process together.
         let (here, there) = memory_pair(&format!("{}, connection {number}", address.rest()));
-        sender.send(there).await.map_err(|_| refused())?;
+        sender.send(there).await.map_err(|_| refused(": its node was dropped or shut down"))?;
         Ok(here)
     }
 

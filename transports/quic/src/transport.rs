@@ -101,6 +101,10 @@ impl Transport for QuicTransport {
         Ok(established(&connection, connection.open_bi().await.map_err(transport_error)?))
     }
 
+    fn is_exposed(&self, _: &Address) -> bool {
+        false
+    }
+
     fn own_names(&self) -> Vec<String> {
         self.tls.names()
     }

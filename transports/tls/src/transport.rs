@@ -55,6 +55,10 @@ impl Transport for TlsTransport {
         Ok(Carries::INTACT.established(remote, halves, proven))
     }
 
+    fn is_exposed(&self, _: &Address) -> bool {
+        false
+    }
+
     fn own_names(&self) -> Vec<String> {
         self.tls.names()
     }

@@ -8,7 +8,7 @@ use std::{
     task::{Context, Poll, ready},
 };
 
-use actor_transport::{Receiver, Sender, TransportError};
+use actor_transport::{__private::next_message, Receiver, Sender, TransportError};
 use actor_wire::lock;
 use bytes::{Bytes, BytesMut};
 use futures_util::{Sink, Stream as _};
@@ -83,7 +83,7 @@ impl Sender for WebSocketSender {
         let mut stream = lock(&self.0);
         loop {
             ready!(Pin::new(&mut *stream).poll_ready(cx)).map_err(transport_error)?;
-            let Some(message) = next_message(batch) else { break };
+            let Some(message) = next_message(batch, MESSAGE_LENGTH) else { break };
             Pin::new(&mut *stream).start_send(Message::Binary(message)).map_err(transport_error)?;
         }
         Pin::new(&mut *stream).poll_flush(cx).map_err(transport_error)
@@ -94,57 +94,5 @@ impl Sender for WebSocketSender {
             Ok(()) | Err(Error::ConnectionClosed | Error::AlreadyClosed) => Poll::Ready(Ok(())),
             Err(error) => Poll::Ready(Err(transport_error(error))),
         }
-    }
-}
-
-/// Returns the next message to send: the start of a long piece, or several short pieces joined.
-fn next_message(batch: &mut VecDeque<Bytes>) -> Option<Bytes> {
-    let first = take(batch, MESSAGE_LENGTH)?;
-    let fits = |batch: &VecDeque<Bytes>, length: usize| {
-        batch.front().is_some_and(|next| length + next.len() <= MESSAGE_LENGTH)
-    };
-    if !fits(batch, first.len()) {
-        return Some(first);
-    }
-    let mut joined = BytesMut::from(first);
-    while fits(batch, joined.len())
-        && let Some(next) = batch.pop_front()
-    {
-        joined.extend_from_slice(&next);
-    }
-    Some(joined.freeze())
-}
-
-/// Takes up to `length_max` bytes of the first piece that is not empty.
-fn take(batch: &mut VecDeque<Bytes>, length_max: usize) -> Option<Bytes> {
-    loop {
-        let first = batch.front_mut()?;
-        if first.len() > length_max {
-            return Some(first.split_to(length_max));
-        }
-        let first = batch.pop_front()?;
-        if !first.is_empty() {
-            return Some(first);
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn short_pieces_are_joined_and_long_ones_cut() {
-        let piece = |length: usize| Bytes::from(vec![7; length]);
-        let mut batch = VecDeque::from([
-            piece(0),
-            piece(10),
-            piece(20),
-            piece(2 * MESSAGE_LENGTH + 5),
-            piece(MESSAGE_LENGTH - 5),
-            piece(1),
-        ]);
-        let lengths: Vec<_> = std::iter::from_fn(|| next_message(&mut batch)).map(|message| message.len()).collect();
-        assert_eq!(lengths, [30, MESSAGE_LENGTH, MESSAGE_LENGTH, MESSAGE_LENGTH, 1]);
     }
 }
