@@ -31,6 +31,8 @@ pages! {
     testing: "../docs/testing.md";
     transports: "../docs/transports.md";
     web: "../docs/web.md";
+    writing_a_transport: "../docs/writing-a-transport.md";
+    writing_an_actor_system: "../docs/writing-an-actor-system.md";
     testkit: "../actor-testkit/README.md";
 }
 

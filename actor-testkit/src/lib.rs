@@ -1,6 +1,7 @@
 //! Tools for testing distributed actors, actor systems and transports.
 //!
-//! - To test actors without sockets: a [`Network`] of nodes in one process, in virtual time, repeatable from a seed.
+//! - To test an actor in memory, with its calls encoded as between machines: [`remote`].
+//! - To test faults without sockets: a [`Network`] of nodes in one process, in virtual time, repeatable from a seed.
 //! - To test an actor system: the [`contract`] suite, which every system must pass.
 //! - To test a transport: the [`conformance!`] suite, which every transport must pass, and [`Faulty`], which breaks the
 //!   connections of any transport at any byte.
@@ -15,15 +16,18 @@
 mod captured_log;
 pub mod conformance;
 pub mod contract;
+mod failure_text;
 mod faulty;
 mod heap;
 mod invariants;
 pub mod loopback;
 mod network;
 mod own_process;
+mod patience;
 mod poll_then_drop;
 mod proxy;
 mod raw_peer;
+mod remote;
 mod scenario;
 mod seeds;
 #[cfg(feature = "stores")]
@@ -52,6 +56,7 @@ pub use self::{
     poll_then_drop::{at_every_poll, poll_then_drop},
     proxy::{Direction, TcpProxy},
     raw_peer::{RawFrame, RawPeer, RawPeerError},
+    remote::{remote, remote_with},
     scenario::{BrokenScenario, Scenario, ScenarioReport},
     seeds::seeds,
 };

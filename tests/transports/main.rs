@@ -2,7 +2,10 @@
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a test that cannot go on has failed")]
 
+mod connections;
+mod guide;
 mod nats;
+mod planted;
 mod quic;
 mod tcp;
 mod tls;

@@ -3,7 +3,10 @@
 use std::{
     future::poll_fn,
     pin::{Pin, pin},
-    sync::{Arc, Mutex},
+    sync::{
+        Arc, Mutex,
+        atomic::{AtomicBool, Ordering},
+    },
     time::Duration,
 };
 
@@ -15,11 +18,13 @@ use tokio::{
 };
 
 use super::{TransportUnderTest, Worker};
-use crate::{Faults, Faulty, Ledger};
+use crate::{Faults, Faulty, Ledger, patience::Patience};
 
-/// Time after which a test counts as hanging. Tests normally take milliseconds.
-const HUNG_AFTER: Duration = Duration::from_secs(60);
-/// Time that connections and tasks have to end. A transport may have to wait until its last data is delivered.
+/// A test counts as hanging after this many times the subject's patience. Tests normally take milliseconds.
+const HUNG_AFTER: u32 = 30;
+/// After a test that may have abandoned a handshake, tasks have this many times the subject's patience to end.
+const LINGERS_FOR: u32 = 10;
+/// Time that nodes have to reach a state that a test waits for.
 const PATIENCE: Duration = Duration::from_secs(20);
 /// Time that a test keeps trying to listen at an address that was in use a moment ago.
 const FREE_AFTER: Duration = Duration::from_secs(10);
@@ -30,6 +35,9 @@ pub struct Ground {
     subject: Box<dyn TransportUnderTest>,
     faults: Mutex<Vec<Faults>>,
     ledger: Ledger,
+    patience: Patience,
+    /// `true` if the test may have abandoned a handshake, which a transport may give up only after a timeout.
+    may_linger: AtomicBool,
 }
 
 /// The configuration of a node that has not been started yet.
@@ -48,6 +56,15 @@ impl Ground {
 
     pub(super) fn address(&self, node: &str) -> Address {
         self.subject.address(node).parse().unwrap()
+    }
+
+    pub(super) fn patience(&self) -> &Patience {
+        &self.patience
+    }
+
+    /// Gives the transport's tasks more time to end after the test.
+    pub(super) fn allow_lingering(&self) {
+        self.may_linger.store(true, Ordering::Relaxed);
     }
 
     pub(super) fn ledger(&self) -> &Ledger {
@@ -119,6 +136,7 @@ impl Plan<'_> {
             None => (false, self.ground.address(self.name)),
         };
         let began = Instant::now();
+        self.ground.allow_lingering();
         loop {
             let faulty = Faulty::over(self.ground.transport(self.name));
             let faults = faulty.faults();
@@ -180,37 +198,55 @@ async fn watch_timers(late: Arc<Mutex<Duration>>) {
 
 /// Runs a test on its own runtime. Afterwards, checks that no connection and no task is left, and that callers were
 /// told the truth.
-pub fn run(subject: impl TransportUnderTest, test: fn(&Ground) -> Case<'_>) {
-    run_case(Box::new(subject), test);
+pub fn run(subject: impl TransportUnderTest, test: Test) {
+    run_case(Box::new(subject), test, false);
 }
 
 /// A running test.
 pub type Case<'a> = Pin<Box<dyn Future<Output = ()> + 'a>>;
 
-fn run_case(subject: Box<dyn TransportUnderTest>, test: fn(&Ground) -> Case<'_>) {
+/// A test of the suite.
+pub type Test = fn(&Ground) -> Case<'_>;
+
+/// Runs a test. If the transport `is_faulty`, a test that hangs is given up early.
+pub(super) fn run_case(subject: Box<dyn TransportUnderTest>, test: Test, is_faulty: bool) {
     let runtime = Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
     runtime.block_on(async {
-        let ground = Ground { subject, faults: Mutex::default(), ledger: Ledger::new() };
+        let patience = Patience::new(subject.patience());
+        let hung_after = subject.patience().saturating_mul(if is_faulty { 2 } else { HUNG_AFTER });
+        let ground = Ground { subject, faults: Mutex::default(), ledger: Ledger::new(), patience, may_linger: AtomicBool::new(false) };
         let late = Arc::new(Mutex::new(Duration::ZERO));
         // Measure on two tasks: the test can be delayed by its own work, and its calls by the work of others.
         let watching = tokio::spawn(watch_timers(late.clone()));
         {
-            let (mut test, mut here) = (pin!(timeout(HUNG_AFTER, test(&ground))), pin!(watch_timers(late.clone())));
+            let (mut test, mut here) = (pin!(timeout(hung_after, test(&ground))), pin!(watch_timers(late.clone())));
             let tested = poll_fn(|cx| {
                 let polled = test.as_mut().poll(cx);
                 let _ = here.as_mut().poll(cx);
                 polled
             });
-            assert!(tested.await.is_ok(), "the test hangs");
+            assert!(tested.await.is_ok(), "the test did not end within {hung_after:?}");
         }
         watching.abort();
         let tasks = || Handle::current().metrics().num_alive_tasks();
-        let at_rest = timeout(PATIENCE, async {
+        // A transport may have to wait until its last data is delivered.
+        let patience = match ground.may_linger.load(Ordering::Relaxed) && !is_faulty {
+            true => Patience::new(ground.subject.patience().saturating_mul(LINGERS_FOR)),
+            false => ground.patience.long(),
+        };
+        let at_rest = patience.limit(async {
             while ground.open() > 0 || tasks() > 0 {
                 sleep(Duration::from_millis(1)).await;
             }
         });
-        assert!(at_rest.await.is_ok(), "{} connections and {} tasks are left", ground.open(), tasks());
+        assert!(
+            at_rest.await.is_some(),
+            "{} connections and {} tasks were left {patience} after the test had dropped everything.\n\
+             Each task that `Transport::listen` or `Transport::connect` has spawned must end when its `Listener`, or the \
+             `Sender` and the `Receiver` of its connection, are dropped.",
+            ground.open(),
+            tasks()
+        );
         let late = *late.lock().unwrap();
         if let Err(violations) = ground.ledger.check_with_timers_late_by(late) {
             panic!("{violations:#?}");

@@ -1,7 +1,8 @@
 //! A test suite that every transport must pass: see [`conformance!`](crate::conformance!).
 //!
-//! The tests of `streams` use the transport directly. Start with these when you write a transport. All others run nodes
-//! over it, each behind a [`Faulty`](crate::Faulty) transport that breaks connections on request.
+//! The tests of `streams` use the transport directly. Each failure names the method, what it did, and what it must do.
+//! All others run nodes over it, each behind a [`Faulty`](crate::Faulty) transport that breaks connections on request. If
+//! one of those fails, it repeats the first failure of `streams`.
 
 #![allow(
     clippy::unwrap_used,
@@ -26,6 +27,7 @@ pub mod dropping;
 pub mod cases {
     crate::__conformance_cases!(__conformance_functions);
 }
+mod ends;
 mod ground;
 #[doc(hidden)]
 pub mod large;
@@ -45,12 +47,14 @@ mod subject;
 mod suite;
 #[cfg(test)]
 mod tests;
+mod verdicts;
 mod worker;
 
 pub use self::subject::TransportUnderTest;
 #[doc(hidden)]
 pub use self::{
-    ground::{Case, Ground, run},
+    ground::{Case, Ground, Test, run},
     subject::Plain,
+    verdicts::Verdicts,
     worker::{Team, Worker, WorkerMethods},
 };

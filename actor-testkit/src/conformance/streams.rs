@@ -2,186 +2,70 @@
 
 use std::{
     collections::VecDeque,
-    future::poll_fn,
-    sync::Arc,
+    panic::resume_unwind,
     task::{Context, Poll, Waker},
     time::Duration,
 };
 
 use actor_core::Bytes;
-use actor_transport::{Address, Connection, Listener, Receiver, Sender, Transport, TransportError};
-use bytes::BytesMut;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::{
+    task::JoinSet,
+    time::{sleep, timeout},
+};
 
-use super::{ground::Ground, worker::pattern};
+use super::{
+    ends::{ConnectionEnd, FIRST, Incoming, Outgoing, Place, fail},
+    ground::Ground,
+    worker::pattern,
+};
 
-/// Longer than any step of these tests takes.
-const LONG: Duration = Duration::from_secs(20);
 /// Time after which an operation counts as blocked.
 const SHORT: Duration = Duration::from_millis(50);
-
-/// One end of a connection.
-struct ConnectionEnd {
-    receiver: Box<dyn Receiver>,
-    sender: Box<dyn Sender>,
-}
-
-impl ConnectionEnd {
-    fn new(connection: Box<dyn Connection>) -> Self {
-        let (receiver, sender) = connection.split();
-        Self { receiver, sender }
-    }
-
-    async fn send(&mut self, pieces: impl IntoIterator<Item = Bytes>) -> Result<(), TransportError> {
-        send(&mut *self.sender, pieces).await
-    }
-
-    async fn receive(&mut self, into: &mut BytesMut) -> Result<usize, TransportError> {
-        receive(&mut *self.receiver, into).await
-    }
-
-    /// Receives exactly this many bytes.
-    async fn take(&mut self, length: usize) -> Bytes {
-        take(&mut *self.receiver, length).await
-    }
-
-    async fn close(&mut self) {
-        // Closing can fail if the other end is gone.
-        let _ = poll_fn(|cx| self.sender.poll_close(cx)).await;
-    }
-}
-
-async fn send(sender: &mut dyn Sender, pieces: impl IntoIterator<Item = Bytes>) -> Result<(), TransportError> {
-    let mut batch: VecDeque<_> = pieces.into_iter().collect();
-    poll_fn(|cx| sender.poll_send(cx, &mut batch)).await?;
-    assert!(batch.is_empty(), "a sender that is ready has sent all");
-    Ok(())
-}
-
-async fn receive(receiver: &mut dyn Receiver, into: &mut BytesMut) -> Result<usize, TransportError> {
-    let before = into.len();
-    let read = poll_fn(|cx| receiver.poll_receive(cx, into)).await?;
-    assert_eq!(into.len() - before, read, "as many bytes are appended as is said");
-    Ok(read)
-}
-
-async fn take(receiver: &mut dyn Receiver, length: usize) -> Bytes {
-    let mut bytes = BytesMut::new();
-    while bytes.len() < length {
-        let read = timeout(LONG, receive(receiver, &mut bytes)).await.expect("what was sent arrives");
-        assert!(read.unwrap() > 0, "the stream has ended after {} of {length} bytes", bytes.len());
-    }
-    assert_eq!(bytes.len(), length, "nothing arrives that was not sent");
-    bytes.freeze()
-}
-
-struct Place {
-    transport: Arc<dyn Transport>,
-    listener: Box<dyn Listener>,
-    address: Address,
-}
-
-impl Place {
-    async fn new(ground: &Ground) -> Self {
-        let listener = ground.transport("server").listen(&ground.address("server")).await.unwrap();
-        Self { transport: ground.transport("client"), address: listener.address(), listener }
-    }
-
-    /// Establishes a connection. Returns the dialer's end first.
-    async fn connection(&mut self) -> (Box<dyn Connection>, Box<dyn Connection>) {
-        let dial = async {
-            let mut dialed = self.transport.connect(&self.address).await.unwrap();
-            dialed.establish().await.unwrap();
-            let mut dialed = Speaking::new(dialed);
-            dialed.speak().await;
-            dialed
-        };
-        let accept = async {
-            let mut accepted = self.listener.accept().await.unwrap();
-            accepted.establish().await.unwrap();
-            accepted
-        };
-        let both = async { tokio::join!(dial, accept) };
-        let (dialed, accepted) = timeout(LONG, both).await.expect("a connection is made");
-        (Box::new(dialed), accepted)
-    }
-
-    async fn ends(&mut self) -> (ConnectionEnd, ConnectionEnd) {
-        let (dialed, accepted) = self.connection().await;
-        let (dialed, mut accepted) = (ConnectionEnd::new(dialed), ConnectionEnd::new(accepted));
-        assert_eq!(accepted.take(1).await, FIRST);
-        (dialed, accepted)
-    }
-}
-
-/// The first data of the dialer. As in a session, it sends first: some transports report a stream only then.
-const FIRST: &[u8] = b"!";
-
-/// The dialer's end of a connection, which can send its first data before the connection is split.
-struct Speaking {
-    remote: String,
-    keeps_integrity: bool,
-    binding: Option<[u8; 32]>,
-    receiver: Box<dyn Receiver>,
-    sender: Box<dyn Sender>,
-}
-
-impl Speaking {
-    fn new(connection: Box<dyn Connection>) -> Self {
-        let (remote, keeps_integrity) = (connection.remote(), connection.keeps_integrity());
-        let binding = connection.channel_binding();
-        let (receiver, sender) = connection.split();
-        Self { remote, keeps_integrity, binding, receiver, sender }
-    }
-
-    async fn speak(&mut self) {
-        send(&mut *self.sender, [Bytes::from_static(FIRST)]).await.unwrap();
-    }
-}
-
-impl Connection for Speaking {
-    fn remote(&self) -> String {
-        self.remote.clone()
-    }
-
-    fn keeps_integrity(&self) -> bool {
-        self.keeps_integrity
-    }
-
-    fn channel_binding(&self) -> Option<[u8; 32]> {
-        self.binding
-    }
-
-    fn split(self: Box<Self>) -> (Box<dyn Receiver>, Box<dyn Sender>) {
-        (self.receiver, self.sender)
-    }
-}
+/// The most that a sender may take while its peer does not read.
+const UNREAD_MAX: usize = 256 << 20;
 
 pub async fn an_address_can_be_listened_on_and_connected_to(ground: &Ground) {
     let mut place = Place::new(ground).await;
-    assert_eq!(place.address.scheme(), ground.transport("server").scheme());
-    assert_eq!(place.transport.scheme(), place.address.scheme());
-    let (dialed, accepted) = place.connection().await;
-    assert!(!dialed.remote().is_empty() && !accepted.remote().is_empty(), "an end says who is at the other one");
+    let address = place.dialer.address.clone();
+    for scheme in [ground.transport("server").scheme(), place.dialer.transport.scheme()] {
+        if address.scheme() != scheme {
+            let did = format!("`Listener::address` returned {address}, but `Transport::scheme` returned `{scheme}`.");
+            fail(did, "The address of a listener must have the scheme of its transport.");
+        }
+    }
+    let (dialed, accepted) = place.ends().await;
+    if dialed.remote.is_empty() || accepted.remote.is_empty() {
+        fail("`Connection::remote` returned an empty text.", "It must describe the peer, at both ends.");
+    }
 }
 
-/// Otherwise one side would expect checksums that the other does not send.
 pub async fn both_ends_say_alike_what_the_connection_proves(ground: &Ground) {
     let mut place = Place::new(ground).await;
-    let (dialed, accepted) = place.connection().await;
-    assert_eq!(dialed.keeps_integrity(), accepted.keeps_integrity());
-    assert_eq!(dialed.channel_binding(), accepted.channel_binding());
-    let (another, _) = place.connection().await;
-    if let Some(binding) = dialed.channel_binding() {
-        assert_ne!(another.channel_binding(), Some(binding), "a binding is that of one connection alone");
+    let (dialed, accepted) = place.ends().await;
+    let differs = |method: &str, why: &str| {
+        let did = format!("`Connection::{method}` returned different values at the two ends of a connection.");
+        fail(did, &format!("Both ends must return the same value, because {why}."));
+    };
+    if dialed.keeps_integrity != accepted.keeps_integrity {
+        differs("keeps_integrity", "it decides whether frames have checksums");
+    }
+    if dialed.channel_binding != accepted.channel_binding {
+        differs("channel_binding", "nodes prove their shared secret with it");
+    }
+    if dialed.bulk_streams != accepted.bulk_streams {
+        differs("bulk_streams", "each end reads the streams that the other one writes");
+    }
+    let (another, _) = place.ends().await;
+    if dialed.channel_binding.is_some() && another.channel_binding == dialed.channel_binding {
+        let did = "`Connection::channel_binding` returned the same value for two connections.";
+        fail(did, "It must differ for every connection, or be `None`.");
     }
 }
 
 pub async fn bytes_arrive_in_order_both_ways_at_once(ground: &Ground) {
-    const LENGTH: usize = 1 << 20;
-    let (one, other) = Place::new(ground).await.ends().await;
-    let flow = async |mut sender: Box<dyn Sender>, mut receiver: Box<dyn Receiver>, seed: usize| {
-        let all = pattern(LENGTH, seed);
+    let (mut one, mut other) = Place::new(ground).await.ends().await;
+    let flow = async |outgoing: &mut Outgoing, incoming: &mut Incoming, seed: usize| {
+        let all = pattern(1 << 20, seed);
         let sending = async {
             let (mut rest, mut length) = (all.clone(), seed);
             while !rest.is_empty() {
@@ -190,17 +74,12 @@ pub async fn bytes_arrive_in_order_both_ways_at_once(ground: &Ground) {
                     length = (length * 7919 + 13) % 6007;
                     rest.split_to(length.min(rest.len()))
                 });
-                let batch: Vec<_> = batch.collect();
-                send(&mut *sender, batch).await.unwrap();
+                outgoing.send(batch.collect::<Vec<_>>()).await;
             }
-            sender
         };
-        let (arrived, sender) = tokio::join!(take(&mut *receiver, LENGTH), sending);
-        assert!(arrived == all, "bytes were changed or moved");
-        // Dropping one half may end both, so keep them.
-        (sender, receiver)
+        tokio::join!(incoming.expect_only(&all), sending);
     };
-    let _kept = tokio::join!(flow(one.sender, other.receiver, 1), flow(other.sender, one.receiver, 2));
+    tokio::join!(flow(&mut one.outgoing, &mut other.incoming, 1), flow(&mut other.outgoing, &mut one.incoming, 2));
 }
 
 pub async fn thousands_of_small_pieces_arrive_as_one_stream(ground: &Ground) {
@@ -209,9 +88,7 @@ pub async fn thousands_of_small_pieces_arrive_as_one_stream(ground: &Ground) {
     let mut rest = all.clone();
     let pieces: Vec<_> = (0..).map_while(|at| cut(&mut rest, 1 + at % 7)).collect();
     assert!(pieces.len() > 4000);
-    let (sent, arrived) = tokio::join!(one.send(pieces), other.take(all.len()));
-    sent.unwrap();
-    assert_eq!(arrived, all);
+    tokio::join!(one.outgoing.send(pieces), other.incoming.expect_only(&all));
 }
 
 fn cut(rest: &mut Bytes, length: usize) -> Option<Bytes> {
@@ -222,177 +99,166 @@ fn cut(rest: &mut Bytes, length: usize) -> Option<Bytes> {
 pub async fn a_piece_of_megabytes_arrives_whole(ground: &Ground) {
     let (mut one, mut other) = Place::new(ground).await.ends().await;
     let all = pattern(5 << 20, 9);
-    let (sent, arrived) = tokio::join!(one.send([all.clone()]), other.take(all.len()));
-    sent.unwrap();
-    assert!(arrived == all, "bytes were changed or moved");
+    tokio::join!(one.outgoing.send([all.clone()]), other.incoming.expect_only(&all));
 }
 
 pub async fn pieces_of_nothing_are_passed_over(ground: &Ground) {
     let (mut one, mut other) = Place::new(ground).await.ends().await;
-    one.send([]).await.unwrap();
-    one.send([Bytes::new(), Bytes::new()]).await.unwrap();
-    one.send([Bytes::new(), Bytes::from_static(b"a"), Bytes::new(), Bytes::from_static(b"b")]).await.unwrap();
-    // An empty read would mean the end of the stream.
-    assert_eq!(other.take(2).await, "ab");
+    one.outgoing.send([]).await;
+    one.outgoing.send([Bytes::new(), Bytes::new()]).await;
+    one.outgoing.send([Bytes::new(), Bytes::from_static(b"a"), Bytes::new(), Bytes::from_static(b"b")]).await;
+    other.incoming.expect_only(b"ab").await;
 }
 
-/// A queue without a limit could use up all memory.
 pub async fn a_receiver_that_does_not_read_holds_its_sender_up(ground: &Ground) {
-    const MOST: usize = 256 << 20;
     let (mut one, mut other) = Place::new(ground).await.ends().await;
     let piece = pattern(64 << 10, 3);
-    let mut sent = 0;
     // It takes a moment until all buffers on the way are full.
-    while sent < MOST && timeout(SHORT * 4, one.send([piece.clone()])).await.is_ok() {
-        sent += piece.len();
+    for _ in 0..fill(&mut one.outgoing, &piece, SHORT * 4).await {
+        other.incoming.expect(&piece).await;
     }
-    assert!(sent < MOST, "{sent} bytes were taken without a reader");
-    // The last piece may have been sent in part or as a whole.
-    let mut arrived = BytesMut::new();
-    while arrived.len() < sent {
-        assert!(timeout(LONG, other.receive(&mut arrived)).await.expect("it goes on").unwrap() > 0);
+}
+
+/// Sends `piece` to a peer that does not read, until that has waited for `time`. Returns how often it was sent whole.
+async fn fill(outgoing: &mut Outgoing, piece: &Bytes, time: Duration) -> usize {
+    let must = "While the peer does not read, it must return `Pending` once its buffers are full. A queue without a \
+                limit could use up all memory.";
+    for sent in 0..UNREAD_MAX / piece.len() {
+        match timeout(time, outgoing.try_send(piece.clone())).await {
+            Ok(Ok(())) => {}
+            Ok(Err(error)) => fail(format!("`Sender::poll_send` failed with \"{error}\" after {sent} pieces."), must),
+            Err(_) => return sent,
+        }
     }
-    assert!(arrived.chunks(piece.len()).all(|chunk| piece.starts_with(chunk)), "bytes were changed or moved");
+    fail(format!("`Sender::poll_send` took {UNREAD_MAX} bytes, although the peer read none."), must)
 }
 
 pub async fn data_added_while_a_send_is_blocked_is_sent_after_it(ground: &Ground) {
-    const PIECE: usize = 256 << 10;
     let (mut one, mut other) = Place::new(ground).await.ends().await;
-    let piece = |number: usize| pattern(PIECE, number * 17);
+    let piece = |number: usize| pattern(256 << 10, number * 17);
     let (mut batch, mut added) = (VecDeque::new(), 0);
     while added < 1000 {
         batch.push_back(piece(added));
         added += 1;
         // Poll without a waker, as the writers of nodes do.
-        let polled = one.sender.poll_send(&mut Context::from_waker(Waker::noop()), &mut batch);
-        if polled.is_pending() && added > 8 {
-            break;
+        match one.outgoing.poll_send(&mut Context::from_waker(Waker::noop()), &mut batch) {
+            Poll::Pending if added > 8 => break,
+            Poll::Ready(Err(error)) => fail(
+                format!("`Sender::poll_send` failed with \"{error}\" while the peer did not read."),
+                "It must return `Pending` then, and accept more pieces in the batch at the next poll.",
+            ),
+            _ => tokio::task::yield_now().await,
         }
-        assert!(!matches!(polled, Poll::Ready(Err(_))), "{polled:?}");
-        tokio::task::yield_now().await;
     }
-    let sending = poll_fn(|cx| one.sender.poll_send(cx, &mut batch));
     let reading = async {
         for number in 0..added {
-            assert!(other_piece(&mut other, PIECE).await == piece(number), "piece {number} of {added}");
+            other.incoming.expect(&piece(number)).await;
         }
     };
-    let (sent, ()) = timeout(LONG, async { tokio::join!(sending, reading) }).await.expect("it goes on");
-    sent.unwrap();
-}
-
-/// Receives exactly this many bytes, even if more have arrived.
-async fn other_piece(end: &mut ConnectionEnd, length: usize) -> Bytes {
-    /// Replaces the receiver and first returns the bytes that were read beyond the piece.
-    struct Rest {
-        receiver: Box<dyn Receiver>,
-        bytes: BytesMut,
-    }
-    impl Receiver for Rest {
-        fn poll_receive(&mut self, cx: &mut Context<'_>, into: &mut BytesMut) -> Poll<Result<usize, TransportError>> {
-            if self.bytes.is_empty() {
-                return self.receiver.poll_receive(cx, into);
-            }
-            let length = self.bytes.len();
-            into.unsplit(self.bytes.split());
-            Poll::Ready(Ok(length))
-        }
-    }
-    let mut bytes = BytesMut::new();
-    while bytes.len() < length {
-        assert!(end.receive(&mut bytes).await.unwrap() > 0, "the stream has ended");
-    }
-    let piece = bytes.split_to(length);
-    if !bytes.is_empty() {
-        let nobody = actor_transport::stream_connection(tokio::io::empty(), tokio::io::sink(), "", true).split().0;
-        let receiver = std::mem::replace(&mut end.receiver, nobody);
-        end.receiver = Box::new(Rest { receiver, bytes });
-    }
-    piece.freeze()
+    tokio::join!(one.outgoing.send(batch), reading);
 }
 
 pub async fn an_end_is_seen_behind_all_that_was_sent(ground: &Ground) {
     let mut place = Place::new(ground).await;
     for speaker_dialed in [true, false] {
-        let (dialed, accepted) = place.ends().await;
-        let (mut speaker, mut other) = if speaker_dialed { (dialed, accepted) } else { (accepted, dialed) };
+        let (mut speaker, mut other) = ordered(place.ends().await, speaker_dialed);
         let all = pattern(100_000, 8);
-        let (_, arrived) = tokio::join!(
-            async {
-                speaker.send([all.clone()]).await.unwrap();
-                speaker.close().await;
-            },
-            other.take(all.len())
-        );
-        assert!(arrived == all);
-        let end = timeout(LONG, other.receive(&mut BytesMut::new())).await.expect("the end is told");
-        assert_eq!(end.unwrap(), 0);
+        let speaking = async {
+            speaker.outgoing.send([all.clone()]).await;
+            speaker.outgoing.close().await;
+        };
+        tokio::join!(speaking, other.incoming.expect_only(&all));
+        other.incoming.expect_close().await;
     }
+}
+
+/// Returns the end that speaks first.
+fn ordered((dialed, accepted): (ConnectionEnd, ConnectionEnd), speaker_dialed: bool) -> (ConnectionEnd, ConnectionEnd) {
+    if speaker_dialed { (dialed, accepted) } else { (accepted, dialed) }
 }
 
 /// A dropped node has no running tasks, but the data that it sent last must still arrive.
 pub async fn an_end_that_is_dropped_is_noticed_by_a_reader(ground: &Ground) {
     let mut place = Place::new(ground).await;
     for speaker_dialed in [true, false] {
-        let (dialed, accepted) = place.ends().await;
-        let (mut speaker, mut other) = if speaker_dialed { (dialed, accepted) } else { (accepted, dialed) };
+        let (mut speaker, mut other) = ordered(place.ends().await, speaker_dialed);
         let last = pattern(1000, 4);
-        speaker.send([last.clone()]).await.unwrap();
+        speaker.outgoing.send([last.clone()]).await;
         drop(speaker);
-        assert_eq!(other.take(last.len()).await, last);
-        let end = timeout(LONG, other.receive(&mut BytesMut::new())).await.expect("the end is noticed");
-        assert!(matches!(end, Ok(0) | Err(_)), "{end:?}");
+        other.incoming.expect_only(&last).await;
+        other.incoming.expect_end().await;
     }
+}
+
+pub async fn a_receiver_that_waits_is_woken_by_the_end(ground: &Ground) {
+    let mut place = Place::new(ground).await;
+    let (mut speaker, mut other) = place.ends().await;
+    tokio::join!(other.incoming.expect_close(), speaker.outgoing.close());
+    let (speaker, mut other) = place.ends().await;
+    tokio::join!(other.incoming.expect_end(), async { drop(speaker) });
 }
 
 pub async fn an_end_that_is_dropped_is_noticed_by_a_writer(ground: &Ground) {
     let (mut one, other) = Place::new(ground).await.ends().await;
     drop(other);
-    let noticed = timeout(LONG, async {
+    let noticing = async {
         // Data that is sent before the disconnection is noticed is lost.
-        while one.send([pattern(10_000, 1)]).await.is_ok() {
+        while one.outgoing.try_send(pattern(10_000, 1)).await.is_ok() {
             sleep(Duration::from_millis(1)).await;
         }
-    });
-    noticed.await.expect("it is noticed");
+    };
+    let patience = ground.patience().long();
+    if patience.limit(noticing).await.is_none() {
+        let did = format!("The peer's end was dropped, but `Sender::poll_send` did not fail within {patience}.");
+        fail(did, "It must return an error once the peer is gone.");
+    }
 }
 
 pub async fn connecting_to_an_address_without_a_listener_fails(ground: &Ground) {
-    let place = Place::new(ground).await;
-    let Place { transport, listener, address } = place;
+    ground.allow_lingering();
+    let Place { dialer, listener } = Place::new(ground).await;
     drop(listener);
-    let attempt = async {
-        let mut connection = transport.connect(&address).await?;
-        connection.establish().await?;
-        let mut end = ConnectionEnd::new(connection);
-        end.send([Bytes::from_static(FIRST)]).await?;
-        end.receive(&mut BytesMut::new()).await
-    };
     // Some transports fail only when the connection is used, or after a timeout.
-    let answer = timeout(LONG, attempt).await.expect("it does not take forever");
-    assert!(answer.is_err(), "{answer:?}");
+    let attempt = async { dialer.try_dial().await?.incoming.try_receive().await };
+    let patience = ground.patience().long();
+    let did = match patience.limit(attempt).await {
+        Some(Err(_)) => return,
+        Some(Ok(_)) => "returned a connection that did not fail".into(),
+        None => format!("or the first use of its connection did not fail within {patience}"),
+    };
+    fail(
+        format!("The `Listener` was dropped, but `Transport::connect` {did}."),
+        "Dropping a listener must stop it, and a connection to its address must fail then.",
+    );
 }
 
 pub async fn an_address_can_be_reused_after_its_listener_was_dropped(ground: &Ground) {
     let mut place = Place::new(ground).await;
     let ends = place.ends().await;
-    let address = place.address.clone();
+    let address = place.dialer.address.clone();
     drop((place, ends));
-    let began = Instant::now();
-    let transport = ground.transport("server");
-    loop {
-        match transport.listen(&address).await {
-            Ok(listener) => {
-                assert_eq!(listener.address(), address);
-                let mut place = Place { transport: ground.transport("client"), address, listener };
-                place.ends().await;
-                return;
+    let (transport, mut why) = (ground.transport("server"), String::from("it did not return"));
+    let listening = async {
+        loop {
+            match transport.listen(&address).await {
+                Ok(listener) => return listener,
+                // The transport may still be waiting for the last packets.
+                Err(error) => why = error.to_string(),
             }
-            // The transport may still be waiting for the last packets.
-            Err(error) => assert!(began.elapsed() < LONG, "{error}"),
+            sleep(Duration::from_millis(10)).await;
         }
-        sleep(Duration::from_millis(10)).await;
+    };
+    let patience = ground.patience().long();
+    let Some(listener) = patience.limit(listening).await else {
+        let did =
+            format!("`Transport::listen` failed at {address} for {patience} after its listener was dropped: {why}.");
+        fail(did, "Dropping a listener must free its address.");
+    };
+    if listener.address() != address {
+        let did = format!("`Listener::address` returned {} for a listener at {address}.", listener.address());
+        fail(did, "A listener at the address of an earlier one must return that address.");
     }
+    Place::of(ground, listener).ends().await;
 }
 
 pub async fn connections_do_not_hold_one_another_up(ground: &Ground) {
@@ -400,129 +266,130 @@ pub async fn connections_do_not_hold_one_another_up(ground: &Ground) {
     let (mut full, _unread) = place.ends().await;
     let (mut one, mut other) = place.ends().await;
     let piece = pattern(64 << 10, 3);
-    while timeout(SHORT, full.send([piece.clone()])).await.is_ok() {}
+    fill(&mut full.outgoing, &piece, SHORT).await;
     for _ in 0..20 {
-        one.send([piece.clone()]).await.unwrap();
-        assert!(other.take(piece.len()).await == piece);
+        let patience = ground.patience();
+        match patience.limit(one.outgoing.try_send(piece.clone())).await {
+            Some(Ok(())) => other.incoming.expect_only(&piece).await,
+            sent => fail(
+                format!(
+                    "While another connection was full, `Sender::poll_send` {}.",
+                    sent.and_then(Result::err)
+                        .map_or(format!("did not take 64 KiB within {patience}"), |error| format!(
+                            "failed with \"{error}\""
+                        ))
+                ),
+                "Each connection needs buffers of its own, which take 64 KiB even before the peer reads.",
+            ),
+        }
     }
 }
 
 /// Clients connect faster than the listener accepts.
 pub async fn many_connect_at_once(ground: &Ground) {
-    const CONNECTIONS: usize = 40;
-    let Place { transport, mut listener, address } = Place::new(ground).await;
-    let dialers: Vec<_> = (0..CONNECTIONS)
-        .map(|number| {
-            let (transport, address) = (transport.clone(), address.clone());
-            tokio::spawn(async move {
-                let mut connection = transport.connect(&address).await.unwrap();
-                connection.establish().await.unwrap();
-                let mut end = ConnectionEnd::new(connection);
-                end.send([Bytes::from(vec![number as u8; 100])]).await.unwrap();
-                assert_eq!(end.take(100).await, vec![number as u8; 100]);
-            })
-        })
-        .collect();
+    const CONNECTIONS: u8 = 40;
+    let (mut place, mut tasks) = (Place::new(ground).await, JoinSet::new());
+    for number in 0..CONNECTIONS {
+        let dialer = place.dialer.clone();
+        tasks.spawn(async move { dialer.dial(&[number; 100]).await.incoming.expect_only(&[number; 100]).await });
+    }
     for _ in 0..CONNECTIONS {
-        let mut connection = timeout(LONG, listener.accept()).await.expect("they are accepted").unwrap();
-        tokio::spawn(async move {
-            connection.establish().await.unwrap();
-            let mut end = ConnectionEnd::new(connection);
-            let said = end.take(100).await;
-            end.send([said]).await.unwrap();
-            end.close().await;
+        let (connection, patience) = (place.accept().await, ground.patience().clone());
+        tasks.spawn(async move {
+            let mut end = ConnectionEnd::established(connection, &patience).await;
+            let said = end.incoming.take(100).await;
+            end.outgoing.send([said]).await;
+            end.outgoing.close().await;
         });
     }
-    for dialer in dialers {
-        dialer.await.unwrap();
+    join_all(tasks).await;
+}
+
+/// Waits for the tasks, and passes on the first failure with its text.
+async fn join_all(mut tasks: JoinSet<()>) {
+    while let Some(ended) = tasks.join_next().await {
+        ended.unwrap_or_else(|error| resume_unwind(error.into_panic()));
     }
 }
 
-/// Steps that take several round trips belong in `Connection::establish`.
 pub async fn accepting_a_connection_does_not_wait_for_earlier_handshakes(ground: &Ground) {
-    let Place { transport, mut listener, address } = Place::new(ground).await;
-    let dial = || {
-        let (transport, address) = (transport.clone(), address.clone());
-        tokio::spawn(async move {
-            let mut connection = transport.connect(&address).await?;
-            connection.establish().await?;
-            let mut end = ConnectionEnd::new(connection);
-            end.send([Bytes::from_static(FIRST)]).await?;
-            Ok::<_, TransportError>(end)
-        })
-    };
-    let slow = dial();
+    ground.allow_lingering();
+    let mut place = Place::new(ground).await;
+    let dialer = place.dialer.clone();
+    let slow = tokio::spawn(async move { dialer.try_dial().await });
     // Accept the connection, but do not establish it.
-    let standing = timeout(LONG, listener.accept()).await.expect("it is accepted").unwrap();
-    let quick = dial();
-    let mut accepted = timeout(LONG, listener.accept()).await.expect("the next one is, too").unwrap();
-    timeout(LONG, accepted.establish()).await.expect("it is established").unwrap();
-    assert_eq!(ConnectionEnd::new(accepted).take(1).await, FIRST);
-    quick.await.unwrap().unwrap();
-    drop((standing, listener));
+    let standing = place.accept().await;
+    place.ends().await;
+    drop((standing, place));
     slow.abort();
     let _ = slow.await;
 }
 
 pub async fn an_accept_that_is_dropped_loses_no_connection(ground: &Ground) {
-    let Place { transport, mut listener, address } = Place::new(ground).await;
+    let Place { dialer, mut listener } = Place::new(ground).await;
     for _ in 0..6 {
-        let (dialing, to) = (transport.clone(), address.clone());
-        let dialer = tokio::spawn(async move {
-            let mut connection = dialing.connect(&to).await.unwrap();
-            connection.establish().await.unwrap();
-            let mut end = ConnectionEnd::new(connection);
-            end.send([Bytes::from_static(FIRST)]).await.unwrap();
-            let _ = end.receive(&mut BytesMut::new()).await;
-        });
         // Poll each accept once and drop it, until one succeeds.
-        let accepted = loop {
-            if let Some(accepted) = crate::poll_then_drop(1, listener.accept()).await {
-                break accepted;
+        let accepting = async {
+            loop {
+                if let Some(accepted) = crate::poll_then_drop(1, listener.accept()).await {
+                    return accepted;
+                }
+                sleep(Duration::from_millis(1)).await;
             }
-            sleep(Duration::from_millis(1)).await;
         };
-        let mut accepted = accepted.unwrap();
-        timeout(LONG, accepted.establish()).await.expect("it is established").unwrap();
-        let mut end = ConnectionEnd::new(accepted);
-        assert_eq!(end.take(1).await, FIRST);
-        end.close().await;
-        drop(end);
-        dialer.await.unwrap();
+        let accept = async {
+            let did = match ground.patience().limit(accepting).await {
+                Some(Ok(accepted)) => return ConnectionEnd::established(accepted, ground.patience()).await,
+                Some(Err(error)) => format!("failed with \"{error}\""),
+                None => format!("did not return the connection within {}", ground.patience()),
+            };
+            fail(
+                format!("Its future was dropped and made again while a peer connected, and `Listener::accept` {did}."),
+                "It must not await anything after it has taken a connection. A handshake belongs in `Connection::establish`.",
+            )
+        };
+        let (mut accepted, dialed) = tokio::join!(accept, dialer.try_dial());
+        let mut dialed = dialed.unwrap_or_else(|error| {
+            let did = format!("While futures of `Listener::accept` were dropped, a peer failed with \"{error}\".");
+            fail(did, "No connection may be lost when that future is dropped.")
+        });
+        accepted.incoming.expect_only(FIRST).await;
+        accepted.outgoing.close().await;
+        drop(accepted);
+        dialed.incoming.expect_end().await;
     }
 }
 
 /// Dropped attempts are cleaned up, and the next attempt works normally.
 pub async fn a_connect_that_is_dropped_leaves_nothing(ground: &Ground) {
-    let place = Place::new(ground).await;
-    let Place { transport, mut listener, address } = place;
+    ground.allow_lingering();
+    let Place { dialer, mut listener } = Place::new(ground).await;
+    let patience = ground.patience().clone();
     let accepting = tokio::spawn(async move {
         while let Ok(mut connection) = listener.accept().await {
+            let patience = patience.clone();
             tokio::spawn(async move {
                 // Establishing fails if the dialer is gone.
-                if let Ok(Ok(())) = timeout(LONG, connection.establish()).await {
-                    let mut end = ConnectionEnd::new(connection);
-                    let _ = timeout(LONG, end.receive(&mut BytesMut::new())).await;
-                    end.close().await;
+                if let Some(Ok(())) = patience.limit(connection.establish()).await {
+                    let mut end = ConnectionEnd::new(connection, &patience);
+                    patience.limit(end.incoming.try_receive()).await;
+                    end.outgoing.close().await;
                 }
             });
         }
     });
+    let must = "A dropped attempt must leave the transport and its listener as they were. `Listener::accept` must skip \
+                a connection that has failed.";
     for polls in 0..8 {
         let attempt = async {
-            let mut connection = transport.connect(&address).await.unwrap();
-            connection.establish().await.unwrap();
-            let mut end = ConnectionEnd::new(connection);
-            end.send([Bytes::from_static(FIRST)]).await.unwrap();
-            end.receive(&mut BytesMut::new()).await
+            let mut end = dialer.try_dial().await.unwrap_or_else(|error| {
+                fail(format!("After a dropped attempt, `Transport::connect` failed with \"{error}\"."), must)
+            });
+            end.incoming.try_receive().await
         };
-        crate::poll_then_drop(polls, attempt).await;
+        ground.patience().limit(crate::poll_then_drop(polls, attempt)).await;
     }
-    let mut connection = transport.connect(&address).await.unwrap();
-    connection.establish().await.unwrap();
-    let mut end = ConnectionEnd::new(connection);
-    end.send([Bytes::from_static(FIRST)]).await.unwrap();
-    assert!(matches!(timeout(LONG, end.receive(&mut BytesMut::new())).await.expect("an end"), Ok(0) | Err(_)));
+    dialer.dial(FIRST).await.incoming.expect_end().await;
     accepting.abort();
     let _ = accepting.await;
 }

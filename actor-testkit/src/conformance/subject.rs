@@ -4,6 +4,7 @@ use std::{
         Arc,
         atomic::{AtomicUsize, Ordering},
     },
+    time::Duration,
 };
 
 use actor_transport::Transport;
@@ -43,6 +44,14 @@ pub trait TransportUnderTest: Send + Sync + 'static {
     /// Returns an address at which the node with this name can listen. Each name is used for one listener at a time.
     /// All nodes can share an address with port 0.
     fn address(&self, node: &str) -> String;
+
+    /// Returns how long a step of the tests named `streams` may make no progress. The default is 2 s.
+    ///
+    /// Noticing that a peer or a listener is gone may take two and a half times as long. On a busy machine, the suite waits
+    /// longer by itself.
+    fn patience(&self) -> Duration {
+        Duration::from_secs(2)
+    }
 }
 
 /// A transport under test whose value is shared by all nodes of a test.

@@ -27,6 +27,9 @@
 /// Attributes come first, and apply to each test:
 /// `conformance!(#[ignore = "needs a server"] fixture = Server::start())`.
 ///
+/// Each failure of the tests named `streams` says within seconds which method did what, and what it must do. Mend those
+/// first. If the transport needs more than 2 s for a step, raise [`patience`](crate::TransportUnderTest::patience).
+///
 /// Each test has a runtime with two threads and takes some milliseconds, a few up to two seconds. After each test, no
 /// connection and no task may be left, and callers must have been told the truth (see [`Ledger`](crate::Ledger)).
 #[macro_export]
@@ -60,6 +63,7 @@ macro_rules! __conformance_cases {
                 data_added_while_a_send_is_blocked_is_sent_after_it
                 an_end_is_seen_behind_all_that_was_sent
                 an_end_that_is_dropped_is_noticed_by_a_reader
+                a_receiver_that_waits_is_woken_by_the_end
                 an_end_that_is_dropped_is_noticed_by_a_writer
                 connecting_to_an_address_without_a_listener_fails
                 an_address_can_be_reused_after_its_listener_was_dropped
@@ -171,6 +175,7 @@ macro_rules! __conformance_functions {
     (; $($theme:ident { $($case:ident)* })*) => {
         $(
             pub mod $theme {
+                pub const ALL: &[(&str, $crate::conformance::Test)] = &[$((stringify!($case), $case)),*];
                 $(
                     pub fn $case(ground: &$crate::conformance::Ground) -> $crate::conformance::Case<'_> {
                         Box::pin($crate::conformance::$theme::$case(ground))
@@ -187,6 +192,8 @@ macro_rules! __conformance_functions {
 macro_rules! __conformance_tests {
     ($attributes:tt { $subject:expr }; $($theme:ident { $($case:ident)* })*) => {
         mod conforms {
+            static VERDICTS: $crate::conformance::Verdicts =
+                $crate::conformance::Verdicts::new($crate::conformance::cases::streams::ALL);
             $(
                 mod $theme {
                     #[allow(unused_imports, reason = "for the subject's path")]
@@ -206,7 +213,8 @@ macro_rules! __conformance_test {
         #[test]
         $(#[$attribute])*
         fn $case() {
-            $crate::conformance::run($subject, $crate::conformance::cases::$theme::$case);
+            let test = $crate::conformance::cases::$theme::$case;
+            super::VERDICTS.test(&|| ::std::boxed::Box::new($subject), stringify!($case), test);
         }
     };
 }

@@ -34,7 +34,8 @@
 //! ```
 //!
 //! The actors of the suite are generic over their system. The macro generates two tests for each case: one on a single
-//! thread in virtual time, where a run can be repeated, and one on several threads. A case that hangs fails.
+//! thread in virtual time, where a run can be repeated, and one on several threads. A case that hangs fails. Each
+//! failure states the duty of the system that the case tests.
 
 #![allow(
     clippy::unwrap_used,
@@ -51,6 +52,7 @@ pub mod calling;
 mod carried;
 #[doc(hidden)]
 pub mod deadlines;
+mod duties;
 mod expect;
 #[doc(hidden)]
 pub mod failing;
@@ -76,5 +78,5 @@ pub use self::{
     probe::{
         Bystander, BystanderCodec, BystanderMethods, Pack, ProbeActor, ProbeActorCodec, ProbeActorMethods, ProbeControl,
     },
-    run::{case, in_virtual_time, on_threads},
+    run::{case, explained, in_virtual_time, on_threads},
 };

@@ -104,7 +104,8 @@ macro_rules! __contract_tests {
             $($(
                 #[test]
                 fn $case() {
-                    $crate::contract::in_virtual_time($crate::contract::case($crate::contract::$theme::$case::<$subject>));
+                    let case = $crate::contract::case($crate::contract::$theme::$case::<$subject>);
+                    $crate::contract::explained(stringify!($case), case, $crate::contract::in_virtual_time);
                 }
             )*)*
         }
@@ -115,7 +116,8 @@ macro_rules! __contract_tests {
             $($(
                 #[test]
                 fn $case() {
-                    $crate::contract::on_threads($crate::contract::case($crate::contract::$theme::$case::<$subject>));
+                    let case = $crate::contract::case($crate::contract::$theme::$case::<$subject>);
+                    $crate::contract::explained(stringify!($case), case, $crate::contract::on_threads);
                 }
             )*)*
         }

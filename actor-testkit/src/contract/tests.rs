@@ -15,4 +15,7 @@ fn every_case_is_in_the_list() {
     let cases: BTreeSet<_> = themes.iter().flat_map(|theme| theme.lines()).filter_map(name).collect();
     let listed = include_str!("suite.rs").lines().map(str::trim).filter(|line| cases.contains(*line)).count();
     assert_eq!(listed, cases.len(), "cases: {cases:#?}");
+    for case in cases {
+        assert!(super::duties::duty(&case).is_some(), "{case} states no duty");
+    }
 }

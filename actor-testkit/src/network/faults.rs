@@ -4,7 +4,7 @@ use std::{task::Waker, time::Duration};
 
 use actor_transport::{Node, NodeBuilder};
 
-use super::{Network, NetworkState, place};
+use super::{Network, NetworkState, freezer::Freezer, place};
 
 impl Network {
     /// Cuts the network between two nodes, in both directions. Data in flight is held back until [`heal`](Self::heal),
@@ -116,8 +116,8 @@ impl Network {
     }
 
     /// Pauses a node: nothing arrives at it, and nothing that it sends arrives anywhere, until it is
-    /// [resumed](Self::resume). To its peers, it looks like a stopped process. Its own timers continue, but only the
-    /// node itself could notice that.
+    /// [resumed](Self::resume). To its peers, it looks like a stopped process. But its actors and timers go on, and it
+    /// notices that its peers are silent. To stop those too, [`freeze`](Self::freeze) it.
     ///
     /// # Examples
     /// ```
@@ -146,11 +146,42 @@ impl Network {
         self.lock().paused.insert(place(node));
     }
 
-    /// Resumes a paused node.
+    /// Freezes a node, like a suspended process or virtual machine, until it is [resumed](Self::resume).
+    ///
+    /// The node is [paused](Self::pause), and none of its tasks runs: no method goes on, no timer fires, and no lease is
+    /// renewed or given up. The clock goes on. So the node wakes with what it knew before, and with all its timers overdue.
+    ///
+    /// Only the node's own tasks are frozen. Tasks of `tokio::spawn` and dispatchers with their own threads go on. If the
+    /// test calls an actor of the node through a local reference, the method may run on the test's task.
+    ///
+    /// # Examples
+    /// ```
+    /// # use std::time::Duration;
+    /// # use actor_testkit::Network;
+    /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+    /// # async fn main() {
+    /// let network = Network::seeded(7);
+    /// let [a, _b, _c] = network.cluster(|node| node).await;
+    /// network.freeze(&a);
+    /// tokio::time::sleep(Duration::from_secs(60)).await;
+    /// assert_eq!(a.cluster().view().alive(), 3); // it has noticed nothing
+    /// network.resume(&a);
+    /// # }
+    /// ```
+    pub fn freeze(&self, node: &Node) {
+        self.pause(node);
+        if let Some(freezer) = self.lock().freezers.get(&place(node)) {
+            freezer.freeze();
+        }
+    }
+
+    /// Resumes a paused or frozen node.
     pub fn resume(&self, node: &Node) {
         self.change(|state| {
             state.paused.remove(&place(node));
-            state.cables.take_wakers()
+            let mut wakers = state.freezers.get(&place(node)).map(Freezer::thaw).unwrap_or_default();
+            wakers.extend(state.cables.take_wakers());
+            wakers
         });
     }
 
@@ -192,6 +223,8 @@ impl Network {
             state.cables.isolate(&place)
         });
         node.close();
+        // Frozen tasks have to run in order to end.
+        self.change(|state| state.freezers.get(&place).map(Freezer::thaw).unwrap_or_default());
     }
 
     /// Replaces a node that has crashed or shut down. The new node has the same name and address, but another id.

@@ -2,6 +2,7 @@
 
 mod cable;
 mod faults;
+mod freezer;
 mod line;
 mod nodes;
 mod random;
@@ -23,6 +24,7 @@ use tokio::sync::mpsc::UnboundedSender;
 pub(crate) use self::random::Random;
 use self::{
     cable::{Cable, Cables},
+    freezer::Freezer,
     line::Line,
     scanner::Seen,
     watchers::{Watchers, What},
@@ -67,6 +69,8 @@ struct NetworkState {
     started: BTreeMap<String, u64>,
     /// Places of paused nodes.
     paused: BTreeSet<String>,
+    /// What suspends the tasks of the latest node at each place.
+    freezers: BTreeMap<String, Freezer>,
     watchers: Watchers,
     /// Pairs of places, from and to, between which nothing arrives.
     cut: Vec<(String, String)>,

@@ -5,7 +5,7 @@ use std::time::Duration;
 use actor_core::{ActorSystem, NodeId};
 use actor_transport::{Node, NodeBuilder};
 
-use super::{Network, transport::SimulatedTransport};
+use super::{Network, freezer::Freezer, transport::SimulatedTransport};
 
 impl Network {
     /// Starts `N` nodes that know each other.
@@ -92,8 +92,10 @@ impl Network {
 
     /// Starts a node at this place.
     pub(super) async fn start(&self, name: String, build: impl FnOnce(NodeBuilder) -> NodeBuilder) -> Node {
+        let freezer = Freezer::default();
         let (id, started) = {
             let mut state = self.lock();
+            state.freezers.insert(name.clone(), freezer.clone());
             let id = NodeId::from_bits(u128::from(state.random.next()) << 64 | u128::from(state.random.next()));
             let started = state.started.entry(name.clone()).or_default();
             *started += 1;
@@ -102,6 +104,7 @@ impl Network {
         let builder = Node::builder()
             .id(id)
             .name(name.clone())
+            .wrap_tasks(move |task| freezer.wrap(task))
             .transport(SimulatedTransport { network: self.without_nodes(), name: name.clone(), started })
             .listen(format!("sim://{name}"));
         #[allow(clippy::panic, reason = "a test that cannot set its nodes up has failed")]

@@ -76,6 +76,10 @@ impl Transport for SimulatedTransport {
         listener.send(theirs).map_err(|_| refused())?;
         Ok(mine)
     }
+
+    fn is_exposed(&self, _: &Address) -> bool {
+        false
+    }
 }
 
 struct Accepting {

@@ -1,5 +1,4 @@
-//! The transport keeps its contract, reaches a child process, and is the one in the guide.
+//! The transport keeps its contract, and reaches a child process.
 
 mod child;
 mod conformance;
-mod guide;

@@ -1,0 +1,132 @@
+//! The system of `docs/writing-an-actor-system.md`: it passes the contract, which explains the bugs that are planted in it.
+//!
+//! The system has no timer, and its encoder does not know the method. So it also shows what the runtime does for it.
+
+use std::{cell::Cell, panic::catch_unwind, time::Duration};
+
+use actor_testkit::{
+    conformance::Case,
+    contract::{calling, case, deadlines, explained, failing, in_virtual_time},
+};
+use distributed_actor::IncomingCall;
+use tokio::time::{Instant, sleep};
+
+include!("program.rs");
+
+#[derive(Clone, Copy, PartialEq)]
+enum Bug {
+    None,
+    SendsOnlyTheTimeout,
+    NeverCancels,
+    EncodesUnguarded,
+    /// Not a bug of the system: nothing arrives.
+    SilentNetwork,
+    /// Not a bug either: nothing arrives, and the system has a timer of its own, which it sets late.
+    OwnTimer,
+}
+
+thread_local!(static BUG: Cell<Bug> = const { Cell::new(Bug::None) });
+
+fn plant_in_request(request: Request, call: &RemoteCall) -> Request {
+    match BUG.get() {
+        Bug::SendsOnlyTheTimeout => Request { header: RemoteCall::new(call.timeout).header(), ..request },
+        _ => request,
+    }
+}
+
+fn plant_in_cancel(cancel: &mut Option<CancelToken>) {
+    cancel.take_if(|_| BUG.get() == Bug::NeverCancels);
+}
+
+fn plant_in_result<T>(value: &T)
+where
+    Postcard: Codec<T>,
+{
+    if BUG.get() == Bug::EncodesUnguarded {
+        let _ = Postcard::encode(value, &mut EncodeBuffer::new());
+    }
+}
+
+async fn plant_in_network(call: &RemoteCall) -> Result<(), SystemError> {
+    match BUG.get() {
+        Bug::SilentNetwork => std::future::pending().await,
+        Bug::OwnTimer => {
+            sleep(call.timeout + Duration::from_millis(1)).await;
+            Err(call.deadline_passed(Outcome::NotExecuted))
+        }
+        _ => Ok(()),
+    }
+}
+
+#[test]
+fn the_page_shows_this_program_and_it_runs() {
+    let lines = include_str!("program.rs").lines().filter(|line| !line.ends_with("// planted"));
+    let program: String = lines.flat_map(|line| [line, "\n"]).collect();
+    let page = include_str!("../../../../docs/writing-an-actor-system.md");
+    assert!(page.contains(&format!("```rust\n{program}```\n")));
+    main().unwrap();
+}
+
+#[test]
+fn each_failure_of_the_contract_states_the_duty() {
+    fn failure(bug: Bug, name: &str, case: fn() -> Case<'static>) -> String {
+        BUG.set(bug);
+        *catch_unwind(|| explained(name, case(), in_virtual_time)).expect_err(name).downcast().unwrap()
+    }
+    macro_rules! explains {
+        ($($bug:ident, $theme:ident::$case:ident, $cure:literal;)*) => {$(
+            let text = failure(Bug::$bug, stringify!($case), || case($theme::$case::<Stations>));
+            assert!(text.lines().next().unwrap().contains($cure), "{text}");
+        )*};
+    }
+    explains! {
+        SendsOnlyTheTimeout, calling::the_trace_travels_with_a_call, "must send `call.header()`";
+        SendsOnlyTheTimeout, calling::the_chain_of_calls_travels_with_a_call, "must send `call.header()`";
+        SendsOnlyTheTimeout, failing::a_cycle_of_calls_is_answered, "must send `call.header()`";
+        NeverCancels, deadlines::a_dropped_remote_call_is_cancelled, "must cancel the `CancelToken`";
+        EncodesUnguarded, failing::a_result_that_panics_when_it_is_written_is_answered, "`encode_result`";
+        SilentNetwork, calling::a_one_way_call_arrives, "`ActorSystem::remote_call_void` must return";
+    }
+}
+
+/// Returns the errors of a call, a one-way message, and a call without a timeout, none of which gets an answer.
+async fn unanswered(bug: Bug) -> [SystemError; 3] {
+    BUG.set(bug);
+    let hub = Arc::default();
+    let greeter = spawn(&Station::join(&hub), Greeter);
+    let remote = ActorRef::<Greeter>::resolve(&Station::join(&hub), *greeter.id()).unwrap();
+    let hello = || remote.hello(String::new()).timeout(SECOND);
+    let began = Instant::now();
+    let (call, cast, default) = tokio::join!(hello(), hello().cast(), remote.hello(String::new()));
+    assert!((10 * SECOND..10 * SECOND + Duration::from_millis(10)).contains(&began.elapsed()), "{:?}", began.elapsed());
+    [call.unwrap_err().into(), cast.unwrap_err(), default.unwrap_err().into()]
+}
+
+const SECOND: Duration = Duration::from_secs(1);
+
+#[tokio::test(start_paused = true)]
+async fn the_runtime_ends_calls_that_the_system_does_not() {
+    let expected =
+        [1, 1, 10].map(|seconds| SystemError::Deadline { after: seconds * SECOND, outcome: Outcome::Unknown });
+    assert_eq!(unanswered(Bug::SilentNetwork).await, expected);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_system_that_ends_calls_itself_keeps_its_own_error() {
+    let own = |seconds: u32| SystemError::Deadline { after: seconds * SECOND, outcome: Outcome::NotExecuted };
+    assert_eq!(unanswered(Bug::OwnTimer).await, [1, 1, 10].map(own));
+}
+
+#[test]
+fn a_header_survives_its_encoding() {
+    let mut call = RemoteCall::new(SECOND);
+    call.trace = distributed_actor::TraceParent::new(7, 8, 1);
+    let scope = distributed_actor::system::CallScope::of_post("post".into(), 9, None).unwrap();
+    call.parent = Some(scope.and_metadata("tenant", "a").unwrap());
+    let mut bytes = encode_result::<Postcard, _>("", &call.header()).unwrap();
+    let header: CallHeader = Postcard::decode(&mut bytes, &DecodeContext::new(Station::join(&Arc::default()))).unwrap();
+    let incoming = IncomingCall::from(header);
+    assert_eq!((incoming.timeout, incoming.trace), (SECOND, call.trace));
+    let parent = incoming.parent.unwrap();
+    assert_eq!((parent.call(), parent.metadata_value("tenant")), (9, Some("a")));
+}

@@ -1,0 +1,226 @@
+//! The connections that authors of transports build on: over streams, over messages, and after a handshake.
+
+use std::{
+    collections::VecDeque,
+    future::poll_fn,
+    io,
+    pin::Pin,
+    sync::{Arc, Mutex},
+    task::{Context, Poll},
+};
+
+use actor_testkit::{CapturedLog, in_own_process, poll_then_drop};
+use async_trait::async_trait;
+use bytes::{Bytes, BytesMut};
+use distributed_actor::{
+    Node,
+    transport::{
+        Address, Connection, Listener, MemoryTransport, Proof, Sender, Transport, TransportError, handshake_connection,
+        message_connection, stream_connection,
+    },
+};
+use futures::{StreamExt, channel::mpsc, sink, stream};
+use tokio::io::{AsyncWrite, empty};
+
+async fn send(sender: &mut dyn Sender, pieces: &[&'static str]) -> Result<(), TransportError> {
+    let mut batch: VecDeque<Bytes> = pieces.iter().map(|piece| Bytes::from(*piece)).collect();
+    poll_fn(|cx| sender.poll_send(cx, &mut batch)).await?;
+    assert!(batch.is_empty());
+    Ok(())
+}
+
+/// Takes one byte at a time, from the first buffer only, and at most `room`.
+struct Narrow {
+    written: Arc<Mutex<Vec<u8>>>,
+    room: usize,
+    is_vectored: bool,
+}
+
+impl AsyncWrite for Narrow {
+    fn poll_write(self: Pin<&mut Self>, _: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+        let mut written = self.written.lock().unwrap();
+        let length = bytes.len().min(1).min(self.room - written.len());
+        written.extend(&bytes[..length]);
+        Poll::Ready(Ok(length))
+    }
+
+    fn is_write_vectored(&self) -> bool {
+        self.is_vectored
+    }
+
+    fn poll_flush(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn poll_shutdown(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Poll::Ready(Ok(()))
+    }
+}
+
+#[tokio::test]
+async fn a_stream_connection_skips_empty_pieces_and_notices_a_full_writer() {
+    for is_vectored in [false, true] {
+        let written = Arc::<Mutex<Vec<u8>>>::default();
+        let writer = Narrow { written: written.clone(), room: 5, is_vectored };
+        let (_, mut sender) = stream_connection(empty(), writer, "peer", true).split();
+        // More empty pieces than one vectored write takes.
+        let many = [&[""; 100][..], &["d"], &[""; 100], &["e", ""]].concat();
+        for pieces in [&["", "a"][..], &[""], &["bc", "", ""], &many] {
+            send(&mut *sender, pieces).await.unwrap();
+        }
+        assert_eq!(*written.lock().unwrap(), b"abcde");
+        let full = send(&mut *sender, &["", "f"]).await;
+        assert!(
+            matches!(&full, Err(TransportError::Io(error)) if error.kind() == io::ErrorKind::WriteZero),
+            "{full:?}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn messages_are_never_empty_or_too_long() {
+    for (length_max, expected) in
+        [(1, &["a", "b", "c", "d", "e"][..]), (3, &["a", "bcd", "e"]), (usize::MAX, &["abcde"])]
+    {
+        let (sink, messages) = mpsc::unbounded();
+        let connection = message_connection(stream::empty(), sink, "peer").message_length_max(length_max);
+        let (_, mut sender) = Box::<dyn Connection>::from(connection).split();
+        send(&mut *sender, &["", ""]).await.unwrap();
+        send(&mut *sender, &["", "a", "", "bcde", ""]).await.unwrap();
+        drop(sender);
+        assert_eq!(messages.collect::<Vec<_>>().await, expected);
+    }
+}
+
+#[test]
+#[should_panic = "`message_length_max` is 0"]
+fn a_message_needs_room_for_a_byte() {
+    let _ = message_connection(stream::empty(), sink::drain(), "peer").message_length_max(0);
+}
+
+#[tokio::test]
+async fn empty_messages_neither_end_a_connection_nor_keep_its_task() {
+    let empties = || stream::repeat_with(|| Ok(Bytes::new()));
+    // This stream panics if it is polled after its end.
+    let last = stream::unfold(true, async |is_first| is_first.then(|| (Ok("ab".into()), false)));
+    let connection = message_connection(empties().take(1000).chain(last), sink::drain(), "peer");
+    let (mut receiver, _) = Box::<dyn Connection>::from(connection).split();
+    let mut into = BytesMut::from("x");
+    for expected in [2, 0, 0] {
+        assert_eq!(poll_fn(|cx| receiver.poll_receive(cx, &mut into)).await.unwrap(), expected);
+    }
+    assert_eq!(into, "xab");
+
+    let (mut receiver, _) = Box::<dyn Connection>::from(message_connection(empties(), sink::drain(), "peer")).split();
+    assert!(poll_then_drop(3, poll_fn(|cx| receiver.poll_receive(cx, &mut into))).await.is_none());
+}
+
+#[tokio::test]
+async fn a_sink_that_only_flushes_is_dropped_by_a_close_and_a_failed_one_is_not_used_again() {
+    let over_channel = || {
+        let (channel, messages) = tokio::sync::mpsc::unbounded_channel();
+        let sink = sink::unfold(channel, async |channel, message: Bytes| {
+            channel.send(message).map(|()| channel).map_err(|_| io::Error::from(io::ErrorKind::ConnectionReset))
+        });
+        (Box::<dyn Connection>::from(message_connection(stream::empty(), sink, "peer")).split().1, messages)
+    };
+    let (mut sender, mut messages) = over_channel();
+    send(&mut *sender, &["a"]).await.unwrap();
+    for _ in 0..2 {
+        poll_fn(|cx| sender.poll_close(cx)).await.unwrap();
+    }
+    assert_eq!((messages.recv().await, messages.recv().await), (Some("a".into()), None));
+    assert!(send(&mut *sender, &["b"]).await.is_err());
+
+    let (mut sender, _) = over_channel();
+    for kind in [io::ErrorKind::ConnectionReset, io::ErrorKind::BrokenPipe] {
+        let sent = send(&mut *sender, &["a"]).await;
+        assert!(matches!(&sent, Err(TransportError::Io(error)) if error.kind() == kind), "{sent:?}");
+    }
+}
+
+#[tokio::test]
+async fn a_handshake_runs_when_its_connection_is_established_and_gives_it_all_its_properties() {
+    let (sink, messages) = mpsc::unbounded();
+    let (proceed, may_proceed) = tokio::sync::oneshot::channel::<()>();
+    let proof = || Proof::Anonymous;
+    let mut connection = handshake_connection("a stranger", async move {
+        may_proceed.await.unwrap();
+        let connection =
+            message_connection(stream::empty(), sink, "anna").keeps_integrity(true).has_costly_writes(true);
+        Ok(Box::<dyn Connection>::from(connection).with_proof(proof(), Some([7; 32])))
+    });
+    assert_eq!((connection.remote().as_str(), connection.proof()), ("a stranger", Proof::None));
+    proceed.send(()).unwrap();
+    connection.establish().await.unwrap();
+    assert_eq!((connection.remote().as_str(), connection.proof()), ("anna", proof()));
+    assert_eq!(connection.channel_binding(), Some([7; 32]));
+    assert!(connection.keeps_integrity() && connection.has_costly_writes());
+    send(&mut *connection.split().1, &["a"]).await.unwrap();
+    assert_eq!(messages.collect::<Vec<_>>().await, ["a"]);
+}
+
+#[tokio::test]
+async fn nothing_is_exchanged_or_proved_after_a_handshake_that_has_failed_or_was_abandoned() {
+    for fails in [true, false] {
+        let handshake = async move {
+            tokio::task::yield_now().await;
+            if fails {
+                return Err(TransportError::Other("wrong password".into()));
+            }
+            Ok(stream_connection(&b"secret"[..], tokio::io::sink(), "peer", true))
+        };
+        let mut connection = handshake_connection("peer", handshake).with_proof(Proof::Anonymous, Some([7; 32]));
+        let established = poll_then_drop(if fails { 2 } else { 1 }, connection.establish()).await;
+        assert_eq!(
+            established.map(|result| result.unwrap_err().to_string()).as_deref(),
+            fails.then_some("wrong password")
+        );
+        assert!(connection.establish().await.is_err());
+        assert_eq!((connection.proof(), connection.channel_binding()), (Proof::None, None));
+        let (mut receiver, _) = connection.split();
+        assert_eq!(poll_fn(|cx| receiver.poll_receive(cx, &mut BytesMut::new())).await.unwrap(), 0);
+    }
+}
+
+/// Has only the required methods. Its addresses look like those of sockets, but it is in memory.
+struct Silent(MemoryTransport);
+
+#[async_trait]
+impl Transport for Silent {
+    fn scheme(&self) -> &str {
+        "silent"
+    }
+
+    async fn listen(&self, address: &Address) -> Result<Box<dyn Listener>, TransportError> {
+        self.0.listen(address).await
+    }
+
+    async fn connect(&self, address: &Address) -> Result<Box<dyn Connection>, TransportError> {
+        self.0.connect(address).await
+    }
+}
+
+#[test]
+fn a_transport_that_does_not_say_whether_it_is_exposed_starts_with_a_warning() {
+    in_own_process(warns_of_silent_transports);
+}
+
+#[tokio::main(flavor = "current_thread")]
+async fn warns_of_silent_transports() {
+    let log = CapturedLog::start();
+    let node = |address| Node::builder().transport(Silent(MemoryTransport::new())).listen(address);
+    let warnings = || log.lines(&["WARN", "`Transport::is_exposed`"]);
+    for address in ["silent://127.0.0.1:1", "silent://localhost:1", "mem://?"] {
+        node(address).start().await.unwrap();
+    }
+    node("silent://0.0.0.0:1").danger_allow_plaintext().start().await.unwrap();
+    actor_testkit::Network::seeded(1).node().await;
+    assert_eq!(warnings(), [""; 0]);
+    for (before, address) in
+        ["silent://0.0.0.0:1", "silent://[::]:1", "silent://shop.example:1"].into_iter().enumerate()
+    {
+        node(address).start().await.unwrap();
+        assert!(warnings().len() == before + 1 && warnings()[before].contains(address), "{:?}", warnings());
+    }
+}
