@@ -10,4 +10,5 @@ mod placing;
 mod registry;
 mod singleton;
 mod surface;
+mod timing;
 mod trouble;

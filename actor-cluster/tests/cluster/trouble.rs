@@ -14,7 +14,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 const CROWD: Key<Worker> = Key::new("crowd");
 
-struct Worker;
+pub(crate) struct Worker;
 
 #[distributed_actor]
 impl Worker {
@@ -30,12 +30,12 @@ impl Worker {
     }
 
     #[distributed]
-    async fn nap(&self, time: Duration) {
+    pub(crate) async fn nap(&self, time: Duration) {
         sleep(time).await;
     }
 }
 
-async fn nodes<const N: usize>(network: &Network) -> [Node; N] {
+pub(crate) async fn nodes<const N: usize>(network: &Network) -> [Node; N] {
     let mut nodes = Vec::new();
     for _ in 0..N {
         nodes.push(network.node_with(|builder| builder.join(["sim://node0"])).await);

@@ -1,4 +1,4 @@
-//! Members that are processes: real sockets, real signals.
+//! Members that are processes: real sockets, real signals. `cluster/timing.rs` checks how soon things happen, in virtual time.
 
 use std::time::{Duration, Instant};
 
@@ -16,9 +16,9 @@ async fn node(name: &str, contacts: &[&str]) -> Node {
     Node::builder().name(name).listen(ANY).join(contacts.iter().copied()).start().await.unwrap()
 }
 
-/// When a process is killed, all 1,000 calls in flight to it fail at once. Their errors name the node and the reason.
+/// When a process is killed, all 1,000 calls in flight to it fail before their timeout. Their errors name the node and the reason.
 #[tokio::test(flavor = "multi_thread")]
-async fn calls_in_flight_to_a_killed_process_fail_at_once() {
+async fn calls_in_flight_to_a_killed_process_fail_with_the_reason() {
     let mut other = MemberProcess::start("other", ANY, "");
     let here = node("here", &[&other.address]).await;
     here.cluster().wait_until(|view| all_alive(view, 2), IN_THE_END).await.unwrap();
@@ -26,29 +26,22 @@ async fn calls_in_flight_to_a_killed_process_fail_at_once() {
     let calls: Vec<_> = (0..1000)
         .map(|_| {
             let probe = probe.clone();
-            tokio::spawn(async move { (probe.hang().timeout(Duration::from_secs(60)).await, Instant::now()) })
+            tokio::spawn(async move { probe.hang().timeout(Duration::from_secs(60)).await })
         })
         .collect();
     until_under_way(&here, 1000).await;
-    let machine = Machine::observe();
     other.process.kill().unwrap();
-    let killed = Instant::now();
-    let mut last = killed;
     for call in calls {
-        let (result, at) = call.await.unwrap();
-        last = last.max(at);
-        match result {
+        match call.await.unwrap() {
             Err(CallError::System(SystemError::Network(lost))) => assert_eq!(lost.node().to_string(), other.id),
             other => panic!("{other:?}"),
         }
     }
-    machine.figure("SIGKILL, 1,000 calls: all failed after", last - killed, Duration::from_millis(200));
     // A new call fails with the reason, and does not hang.
     let error = probe.note(1).await.unwrap_err();
     assert!(matches!(error, CallError::System(SystemError::Connect { .. })), "{error:?}");
     let gone = |view: &ClusterView| view.named("other").is_none();
     here.cluster().wait_until(gone, IN_THE_END).await.unwrap();
-    machine.figure("SIGKILL: dead after", killed.elapsed(), Duration::from_secs(9));
 }
 
 /// Nothing happens to the members. Where the machine does not let its processes run, one may seem slow, and no more.
@@ -89,7 +82,6 @@ async fn a_process_that_stops_for_ten_seconds_is_away_and_comes_back() {
     let here = node("here", &[&other.address]).await;
     here.cluster().wait_until(|view| all_alive(view, 2), IN_THE_END).await.unwrap();
     let probe = other.probe(&here).await;
-    let machine = Machine::observe();
     other.freeze();
     let stopped = Instant::now();
     let calls: Vec<_> = (0..10)
@@ -102,15 +94,12 @@ async fn a_process_that_stops_for_ten_seconds_is_away_and_comes_back() {
         .collect();
     let away = |view: &ClusterView| view.named("other").is_none();
     here.cluster().wait_until(away, IN_THE_END).await.unwrap();
-    machine.figure("SIGSTOP 10 s: down after", stopped.elapsed(), Duration::from_secs(7));
     for call in calls {
         assert!(call.await.unwrap().is_err());
     }
     sleep(Duration::from_secs(10).saturating_sub(stopped.elapsed())).await;
-    let continued = Instant::now();
     other.signal("-CONT");
     let view = here.cluster().wait_until(|view| all_alive(view, 2), IN_THE_END).await.unwrap();
-    machine.figure("SIGSTOP 10 s: after SIGCONT back within", continued.elapsed(), Duration::from_secs(3));
     assert_eq!(view.named("other").unwrap().id().to_string(), other.id);
     assert_eq!(probe.ran().await.unwrap(), Vec::<u64>::new());
 }
@@ -132,20 +121,17 @@ async fn a_process_whose_threads_are_all_busy_is_alive() {
     assert!(stalled.clone().unwrap() > Duration::from_secs(8), "its tasks stood still for {stalled:?} only");
 }
 
-/// SIGTERM and SIGINT shut a process down cleanly, and the other members notice at once.
+/// SIGTERM and SIGINT shut a process down cleanly, and the other members see that it has left.
 #[tokio::test(flavor = "multi_thread")]
 #[cfg_attr(not(unix), ignore = "needs signals")]
-async fn a_process_that_is_asked_to_end_leaves_within_a_second() {
+async fn a_process_that_is_asked_to_end_leaves_the_cluster() {
     for signal in ["-TERM", "-INT"] {
         let mut other = MemberProcess::start("other", ANY, "");
         let here = node("here", &[&other.address]).await;
         here.cluster().wait_until(|view| all_alive(view, 2), IN_THE_END).await.unwrap();
-        let machine = Machine::observe();
-        let asked = Instant::now();
         other.signal(signal);
         let gone = |view: &ClusterView| view.named("other").is_none();
         let view = here.cluster().wait_until(gone, IN_THE_END).await.unwrap();
-        machine.figure(&format!("{signal}: left after"), asked.elapsed(), Duration::from_secs(1));
         assert_eq!(view.departed().last().map(|gone| gone.state()), Some(MemberState::Left));
         assert!(other.process.wait().unwrap().success());
     }
@@ -190,7 +176,6 @@ async fn rapid_restarts_at_one_address_leave_no_ghosts() {
     let mut ids = Vec::new();
     for _ in 0..6 {
         let mut other = MemberProcess::start("other", &listen, here.address().as_str());
-        let (machine, listens) = (Machine::observe(), Instant::now());
         let id = other.id.clone();
         for seer in [&here, &witness] {
             let is_there = |view: &ClusterView| {
@@ -198,7 +183,6 @@ async fn rapid_restarts_at_one_address_leave_no_ghosts() {
             };
             seer.cluster().wait_until(is_there, IN_THE_END).await.unwrap();
         }
-        machine.figure("restarted: seen after", listens.elapsed(), Duration::from_secs(3));
         let probe = other.probe(&here).await;
         probe.note(7).await.unwrap();
         for old in &probes {
@@ -220,9 +204,9 @@ async fn rapid_restarts_at_one_address_leave_no_ghosts() {
     }
 }
 
-/// 20 processes see one another soon after the last one listens, whatever their contacts are.
+/// 20 processes see one another, whatever their contacts are.
 #[tokio::test(flavor = "multi_thread")]
-async fn twenty_processes_see_one_another_within_three_seconds() {
+async fn twenty_processes_see_one_another() {
     for shape in ["star", "chain"] {
         let ports = free_ports(20);
         let address = |number: usize| format!("tcp://127.0.0.1:{}", ports[number]);
@@ -237,7 +221,7 @@ async fn twenty_processes_see_one_another_within_three_seconds() {
             })
             .collect();
         let members: Vec<_> = starting.into_iter().map(support::Starting::finish).collect();
-        let (machine, started) = (Machine::observe(), Instant::now());
+        let started = Instant::now();
         let client = Node::builder().start().await.unwrap();
         for member in &members {
             let probe = member.probe(&client).await;
@@ -250,8 +234,6 @@ async fn twenty_processes_see_one_another_within_three_seconds() {
                 sleep(Duration::from_millis(20)).await;
             }
         }
-        let what = format!("20 processes, {shape}: all see all after");
-        machine.figure(&what, started.elapsed(), Duration::from_secs(3));
         if shape == "star" && cfg!(target_os = "linux") {
             client.shutdown().await;
             costs_little_when_idle(&members).await;

@@ -250,12 +250,4 @@ impl Machine {
     pub fn is_busy(&self) -> bool {
         self.latest.load(Ordering::Relaxed) > 25
     }
-
-    /// Prints how long something took: less than `limit` on a quiet machine. Fails only at three times `limit`, because
-    /// machines are shared.
-    pub fn figure(&self, what: &str, took: Duration, limit: Duration) {
-        let busy = if self.is_busy() { ", on a machine that is busy" } else { "" };
-        println!("figure: {what} {took:?}{busy}");
-        assert!(self.is_busy() || took < 3 * limit, "{what} {took:?}, and should take less than {limit:?}");
-    }
 }
