@@ -1,7 +1,6 @@
-//! What it costs to look inside a node: calls while they are recorded, and while a snapshot is taken.
+//! What it costs to look inside a node: calls while they are recorded, a snapshot, and an open console.
 //!
-//!     cargo bench --bench inside
-//!     cargo bench --bench inside --features cluster,console    # and while the console shows 20 nodes
+//!     cargo bench -p benches --bench inside
 #![allow(missing_docs, clippy::unwrap_used)]
 
 use std::{

@@ -6,7 +6,7 @@ use crate::{
 };
 
 pub(crate) fn all() -> impl Iterator<Item = &'static Row> {
-    let rows = row::calls().chain(waiting::ROWS);
+    let rows = row::CALLS.iter().chain(waiting::ROWS);
     #[cfg(feature = "actors")]
     let rows = rows.chain(crate::savina::ROWS);
     #[cfg(feature = "processes")]

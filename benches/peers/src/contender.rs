@@ -11,10 +11,13 @@ use crate::{
     waiting::{self, Callee},
 };
 
+pub(crate) const OURS: &str = "distributed-actor";
+
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Kind {
     Ours,
     Floor,
+    #[cfg(any(feature = "actors", feature = "processes", feature = "rpc", feature = "streams"))]
     Peer,
 }
 
@@ -68,12 +71,12 @@ impl Contender {
     }
 
     pub(crate) fn service<S: Service>(mut self) -> Self {
-        self.service = Some(|work, time| Box::pin(local::service::<S>(work, time)));
+        self.service = Some(|work, time| Box::pin(S::run(local::service::<S>(work, time))));
         self
     }
 
     pub(crate) fn actor<A: Actor>(mut self) -> Self {
-        self.actor = Some(|work, time| Box::pin(local::actor::<A>(work, time)));
+        self.actor = Some(|work, time| Box::pin(A::run(local::actor::<A>(work, time))));
         self.service::<A>()
     }
 
@@ -138,7 +141,7 @@ impl Contender {
         let in_flight = match work {
             Work::Sequential | Work::Callers => return self.service,
             Work::Sends | Work::Lives | Work::Memory => return self.actor,
-            Work::One => 1,
+            Work::One { .. } => 1,
             Work::Calls(calls) => calls,
             Work::Echo(_) => 16,
             Work::Beside => 2,
@@ -157,8 +160,6 @@ impl Contender {
             Work::Streams(what) => {
                 let able = match what {
                     "versions" => self.kind == Kind::Ours,
-                    // remoc 0.18 delays each flush, so its times would measure that delay.
-                    _ if self.name == "remoc" => what == "memory",
                     _ => self.kind != Kind::Floor || what == "blocks",
                 };
                 return self.streams.filter(|_| able).map(|(measure, _)| measure);

@@ -2,9 +2,16 @@
 
 use std::time::{Duration, Instant};
 
+use tokio::task::JoinHandle;
+
 /// Something that can be called many times.
 pub(crate) trait Call: Clone + Send + Sync + 'static {
     fn once(&self) -> impl Future<Output = ()> + Send;
+
+    /// Starts a task that makes such calls.
+    fn spawn_caller(caller: impl Future<Output = u64> + Send + 'static) -> JoinHandle<u64> {
+        tokio::spawn(caller)
+    }
 }
 
 pub(crate) struct Done {
@@ -27,7 +34,7 @@ pub(crate) async fn for_a_time<C: Call>(callers: usize, batch: u64, time: Durati
 pub(crate) async fn each<C: Call>(calls: Vec<C>, batch: u64, time: Duration) -> Done {
     let began = Instant::now();
     let callers = calls.into_iter().map(|call| {
-        tokio::spawn(async move {
+        C::spawn_caller(async move {
             let mut calls = 0;
             while began.elapsed() < time {
                 for _ in 0..batch {

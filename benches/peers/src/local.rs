@@ -6,6 +6,8 @@ use std::{
     time::{Duration, Instant},
 };
 
+use tokio::task::JoinHandle;
+
 use crate::{
     load::{self, Call},
     process,
@@ -14,7 +16,7 @@ use crate::{
 };
 
 /// How many actors there are for the row of their memory. The resident memory of a process is known to a few hundred KiB.
-const IDLE: usize = 200_000;
+const IDLE: usize = 100_000;
 
 /// The state of every contender.
 pub(crate) struct Counter {
@@ -78,6 +80,10 @@ struct Calls<S>(S);
 impl<S: Service> Call for Calls<S> {
     async fn once(&self) {
         black_box(self.0.call(1).await);
+    }
+
+    fn spawn_caller(caller: impl Future<Output = u64> + Send + 'static) -> JoinHandle<u64> {
+        S::spawn_caller(caller)
     }
 }
 

@@ -1,25 +1,21 @@
-//! Measures distributed-actor beside other crates for actors and calls, and beside hand-written floors.
-//! `docs/benchmarks.md` says how, and holds the figures.
+//! Measures distributed-actor beside other crates for actors and calls, and beside hand-written code.
+//!
+//!     peers round ROUND MILLISECONDS ROW..
+//!
+//! This measures each row once for each contender, and prints lines of row, contender and figure, with tabs between them.
+//! `benches/figures` runs the rounds and writes the tables.
 
-mod arguments;
-mod builds;
 mod catalog;
-mod chart;
-mod check;
 mod contender;
 mod contenders;
-mod document;
 #[path = "../../floors/mod.rs"]
 mod floors;
-mod goals;
 mod load;
 mod local;
-mod machine;
 mod process;
 #[cfg(feature = "processes")]
 mod processes;
 mod remote;
-mod results;
 mod row;
 mod run;
 #[cfg(feature = "actors")]
@@ -28,28 +24,49 @@ mod slow;
 #[cfg(feature = "streams")]
 mod streams;
 mod subject;
-mod table;
 mod waiting;
 
-use arguments::{Arguments, Command};
+use std::{process::ExitCode, time::Duration};
 
-fn main() -> std::process::ExitCode {
-    let arguments = match Arguments::parse(std::env::args().skip(1)) {
-        Ok(arguments) => arguments,
+use crate::{contender::Contender, row::Row};
+
+fn main() -> ExitCode {
+    let arguments: Vec<_> = std::env::args().skip(1).collect();
+    match obey(&arguments.iter().map(String::as_str).collect::<Vec<_>>()) {
+        Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            eprintln!("{error}\n\n{}", arguments::HELP);
-            return 2.into();
-        }
-    };
-    match arguments.command {
-        Command::Serve { contender } => process::serve(contender.serve().unwrap()),
-        Command::Measure { row, contender, time } => run::measure(row, &contender, time),
-        Command::Check => return check::check().into(),
-        Command::Compare => {
-            let results = (!arguments.builds_alone).then(|| run::compare(&arguments.options));
-            let builds = arguments.builds.then(builds::build);
-            document::report(results.as_ref(), builds.as_ref(), &arguments.write);
+            eprintln!("{error}");
+            ExitCode::FAILURE
         }
     }
-    0.into()
+}
+
+fn obey(arguments: &[&str]) -> Result<(), String> {
+    match arguments {
+        ["round", round, time, rows @ ..] => {
+            let rows: Vec<_> = rows.iter().map(|id| row(id)).collect::<Result<_, _>>()?;
+            run::round(number(round)? as usize, Duration::from_millis(number(time)?), &rows)?;
+        }
+        // In a child process.
+        ["measure", id, name, time] => run::measure(row(id)?, &contender(name)?, Duration::from_millis(number(time)?)),
+        // In a child of that.
+        ["serve", name] => process::serve(contender(name)?.serve().ok_or(format!("{name} has no server"))?),
+        _ => return Err("usage: peers round ROUND MILLISECONDS ROW..".into()),
+    }
+    Ok(())
+}
+
+fn number(text: &str) -> Result<u64, String> {
+    text.parse().map_err(|_| format!("{text} is not a number"))
+}
+
+fn row(id: &str) -> Result<&'static Row, String> {
+    catalog::all().find(|row| row.id == id).ok_or(format!("there is no row {id}; it may need a feature"))
+}
+
+fn contender(name: &str) -> Result<Contender, String> {
+    contenders::all()
+        .into_iter()
+        .find(|contender| contender.name == name)
+        .ok_or(format!("there is no contender {name}"))
 }

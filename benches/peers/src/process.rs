@@ -8,10 +8,7 @@ use std::{
 
 use nix::{
     sched::{CpuSet, sched_getaffinity, sched_setaffinity},
-    sys::{
-        resource::{Resource, UsageWho, getrlimit, getrusage, setrlimit},
-        time::{TimeVal, TimeValLike},
-    },
+    sys::resource::{Resource, getrlimit, setrlimit},
     time::{ClockId, clock_getcpuclockid},
     unistd::Pid,
 };
@@ -71,13 +68,6 @@ fn resident_of(process: &str) -> u64 {
     let status = std::fs::read_to_string(format!("/proc/{process}/status")).unwrap();
     let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:")).unwrap();
     line.trim().trim_end_matches(" kB").parse::<u64>().unwrap() * 1024
-}
-
-/// Returns the processor time of all children that have ended.
-pub(crate) fn processor_time_of_children() -> Duration {
-    let usage = getrusage(UsageWho::RUSAGE_CHILDREN).unwrap();
-    let microseconds = |time: TimeVal| time.num_microseconds() as u64;
-    Duration::from_micros(microseconds(usage.user_time()) + microseconds(usage.system_time()))
 }
 
 /// Tells the child over which transport it serves, by its scheme; without it, as the contender does.

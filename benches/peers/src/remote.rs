@@ -26,9 +26,9 @@ pub(crate) async fn measure<R: Remote>(work: Work, time: Duration) -> Figures {
     let [first, second] = R::connect(server.address().to_owned()).await;
     let call = Echo::new(first, SMALL);
     match work {
-        Work::One => {
+        Work::One { .. } => {
             load::for_a_time(1, 1, time / 4, &call).await;
-            vec![("remote-1", load::quantile(&load::latencies(time, &call).await, 0.5))]
+            figures(work, [load::quantile(&load::latencies(time, &call).await, 0.5)])
         }
         Work::Calls(in_flight) => {
             load::for_a_time(in_flight, 1, time / 4, &call).await;

@@ -4,6 +4,9 @@ use std::any::Any;
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
+use tokio::task::JoinHandle;
+
+use crate::row::Figures;
 
 /// State in this process with one short method, which adds to a number.
 pub(crate) trait Service: Clone + Send + Sync + 'static {
@@ -13,6 +16,16 @@ pub(crate) trait Service: Clone + Send + Sync + 'static {
     fn host() -> impl Future<Output = Self::Host> + Send;
     fn spawn(host: &Self::Host) -> impl Future<Output = Self> + Send;
     fn call(&self, n: u64) -> impl Future<Output = u64> + Send;
+
+    /// Runs a measurement on the runtime that this contender needs.
+    fn run(measurement: impl Future<Output = Figures> + Send + 'static) -> impl Future<Output = Figures> + Send {
+        measurement
+    }
+
+    /// Starts a task that makes calls, on that runtime.
+    fn spawn_caller(caller: impl Future<Output = u64> + Send + 'static) -> JoinHandle<u64> {
+        tokio::spawn(caller)
+    }
 }
 
 /// Such a state that is an actor.

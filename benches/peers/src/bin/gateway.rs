@@ -1,12 +1,9 @@
 //! Measures the gateway beside plain tonic and axum, and calls over NATS beside `async-nats` used by hand.
 //!
-//!     cargo run --release --no-default-features --features gateway --bin gateway -- grpc http nats
+//!     gateway [grpc] [http] [nats]
 //!
 //! Each case greets a caller by name. Both sides of a row have the same client, and take turns. A server that may use one
 //! thread is measured, so that the client does not decide the result. NATS is also measured with two workers on each side.
-
-#[path = "../goals.rs"]
-mod goals;
 
 use std::{
     env,
@@ -34,7 +31,7 @@ use tonic::{
 
 const IN_FLIGHT: usize = 64;
 /// Many short rounds: the speed of a shared machine changes from one second to the next.
-const ROUNDS: usize = 61;
+const ROUNDS: usize = 31;
 const ROUND: Duration = Duration::from_millis(100);
 
 mod generated {
@@ -109,14 +106,13 @@ fn gateway() -> SocketAddr {
     address.recv().unwrap()
 }
 
-/// Makes calls for one round, `in_flight` at a time. Returns the calls per second.
+/// Makes calls for one round, `IN_FLIGHT` at a time. Returns the calls per second.
 async fn load<F: Future<Output = ()> + Send + 'static>(
-    in_flight: usize,
     mut call: impl FnMut(usize) -> Box<dyn FnMut() -> F + Send>,
 ) -> f64 {
     let (over, calls) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicU64::new(0)));
     let begun = Instant::now();
-    let callers: Vec<_> = (0..in_flight)
+    let callers: Vec<_> = (0..IN_FLIGHT)
         .map(|caller| {
             let (over, calls, mut call) = (over.clone(), calls.clone(), call(caller));
             tokio::spawn(async move {
@@ -141,7 +137,7 @@ async fn grpc(address: SocketAddr) -> Channel {
 }
 
 async fn grpc_round(channel: &Channel) -> f64 {
-    load(IN_FLIGHT, |_| {
+    load(|_| {
         let client = generated::greeter_client::GreeterClient::new(channel.clone());
         Box::new(move || {
             let mut client = client.clone();
@@ -169,7 +165,7 @@ async fn http(address: SocketAddr) -> Vec<Arc<tokio::sync::Mutex<Sender>>> {
 }
 
 async fn http_round(senders: &[Arc<tokio::sync::Mutex<Sender>>]) -> f64 {
-    load(IN_FLIGHT, |caller| {
+    load(|caller| {
         let sender = senders[caller].clone();
         Box::new(move || {
             let sender = sender.clone();
@@ -188,17 +184,11 @@ async fn http_round(senders: &[Arc<tokio::sync::Mutex<Sender>>]) -> f64 {
     .await
 }
 
-/// Prints the medians of both, how they compare, and whether that meets the goal of the row `id`.
-fn row(name: &str, mut ours: Vec<f64>, mut peer: Vec<f64>, id: Option<&str>) {
-    let mut ratios: Vec<_> = ours.iter().zip(&peer).map(|(ours, peer)| ours / peer).collect();
-    let median = |values: &mut Vec<f64>| {
-        values.sort_unstable_by(f64::total_cmp);
-        values[values.len() / 2]
-    };
-    let (ratio, ours, peer) = (median(&mut ratios), median(&mut ours), median(&mut peer));
-    let (low, high) = (ratios[ROUNDS / 4], ratios[ROUNDS * 3 / 4]);
-    println!("{name}: {ours:.0} calls/s, peer {peer:.0}, ratio {ratio:.2}, quartiles {low:.2} and {high:.2}");
-    goals::report(1, |_, row, _| (Some(row) == id).then_some(ratio));
+/// Prints the thousands of calls per second of each round, in the form that `benches/figures` reads.
+fn row(id: &str, ours: Vec<f64>, peer: Vec<f64>) {
+    for (ours, peer) in ours.iter().zip(peer) {
+        println!("{id}\tdistributed-actor\t{}\n{id}\tby hand\t{}", ours / 1e3, peer / 1e3);
+    }
 }
 
 fn main() {
@@ -224,7 +214,7 @@ fn main() {
                 a.push(grpc_round(&ours).await);
                 b.push(grpc_round(&peer).await);
             }
-            row("gRPC beside tonic", a, b, Some("gateway-grpc"));
+            row("gateway-grpc", a, b);
         });
     }
     if is_wanted("http") {
@@ -237,7 +227,7 @@ fn main() {
                 a.push(http_round(&ours).await);
                 b.push(http_round(&peer).await);
             }
-            row("HTTP with JSON beside axum", a, b, Some("gateway-http"));
+            row("gateway-http", a, b);
         });
     }
     if is_wanted("nats") {
@@ -278,8 +268,7 @@ async fn nats(threads: usize) {
     let port = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
     let mut command = Command::new("nats-server");
     command.args(["-a", "127.0.0.1", "-p", &port.to_string()]).stdout(Stdio::null()).stderr(Stdio::null());
-    let Ok(server_process) = command.spawn() else { return println!("skipped NATS: there is no nats-server") };
-    let _server = NatsServer(server_process);
+    let _server = NatsServer(command.spawn().expect("nats-server is not installed"));
     let address = format!("127.0.0.1:{port}");
     while tokio::net::TcpStream::connect(&address).await.is_err() {
         tokio::time::sleep(Duration::from_millis(10)).await;
@@ -316,7 +305,7 @@ async fn nats(threads: usize) {
 
     let ours_round = || {
         let greeter = greeter.clone();
-        load(IN_FLIGHT, move |_| {
+        load(move |_| {
             let greeter = greeter.clone();
             Box::new(move || {
                 let greeter = greeter.clone();
@@ -324,9 +313,9 @@ async fn nats(threads: usize) {
             })
         })
     };
-    let peer_round = |in_flight| {
+    let peer_round = || {
         let peer = peer.clone();
-        load(in_flight, move |_| {
+        load(move |_| {
             let peer = peer.clone();
             Box::new(move || {
                 let peer = peer.clone();
@@ -337,14 +326,12 @@ async fn nats(threads: usize) {
             })
         })
     };
-    let (mut a, mut b, mut free) = (Vec::new(), Vec::new(), Vec::new());
+    let (mut a, mut b) = (Vec::new(), Vec::new());
     ours_round().await;
-    peer_round(IN_FLIGHT).await;
+    peer_round().await;
     for _ in 0..ROUNDS {
         a.push(ours_round().await);
-        b.push(peer_round(IN_FLIGHT).await);
-        free.push(peer_round(1).await * IN_FLIGHT as f64);
+        b.push(peer_round().await);
     }
-    row(&format!("NATS beside async-nats, threads on each side: {threads}"), a, b.clone(), Some("gateway-nats"));
-    row("  if all calls in flight took as long as one request alone", free, b, None);
+    row(&format!("gateway-nats-{threads}"), a, b);
 }

@@ -15,8 +15,8 @@ use libp2p::{Multiaddr, Swarm, SwarmBuilder, noise, swarm::SwarmEvent, tcp, yamu
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    contender::{self, Kept, Remote, Service},
     local,
+    subject::{self, Kept, Remote, Service},
 };
 
 const MAILBOX: usize = 1024;

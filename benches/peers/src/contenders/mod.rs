@@ -1,5 +1,7 @@
 //! One file for each contender. How each one is set up is said in `docs/benchmarks.md`.
 
+#[cfg(feature = "peers")]
+mod actix;
 mod channel;
 mod distributed_actor;
 #[cfg(feature = "peers")]
@@ -26,14 +28,16 @@ mod xtra;
 use crate::processes;
 #[cfg(feature = "actors")]
 use crate::savina::{self, peers};
+#[cfg(feature = "rpc")]
+use crate::waiting::Volo;
 use crate::{
-    contender::{Contender, Kind},
+    contender::{Contender, Kind, OURS},
     waiting,
 };
 
-/// All of them, in the order of the table's columns.
+/// Returns all contenders.
 pub(crate) fn all() -> Vec<Contender> {
-    let ours = Contender::new(Kind::Ours, "distributed-actor")
+    let ours = Contender::new(Kind::Ours, OURS)
         .actor::<distributed_actor::Near>()
         .remote::<distributed_actor::Far>()
         .waiting::<waiting::Ours>();
@@ -76,6 +80,8 @@ pub(crate) fn all() -> Vec<Contender> {
     all.extend([
         Contender::new(Kind::Peer, "tarpc").remote::<tarpc::Far>().waiting::<waiting::Tarpc>(),
         Contender::new(Kind::Peer, "tonic").remote::<tonic::Far>().waiting::<waiting::Tonic>(),
+        Contender::new(Kind::Peer, "volo-thrift, multiplexed").remote::<Volo<true>>().waiting::<Volo<true>>(),
+        Contender::new(Kind::Peer, "volo-thrift, pooled").remote::<Volo<false>>().waiting::<Volo<false>>(),
     ]);
     #[cfg(feature = "peers")]
     all.push(Contender::new(Kind::Peer, "ractor_cluster").remote::<ractor_cluster::Far>());
@@ -94,10 +100,11 @@ fn frameworks() -> [Contender; 4] {
     let kameo = Contender::new(Kind::Peer, "kameo").savina(savina::measure_peer::<peers::Kameo>);
     let actix = Contender::new(Kind::Peer, "actix").savina(savina::measure_peer::<peers::Actix>);
     #[cfg(feature = "peers")]
-    let (xtra, ractor, kameo) = (
+    let (xtra, ractor, kameo, actix) = (
         xtra.actor::<xtra::Near>(),
         ractor.actor::<ractor::Near>(),
         kameo.actor::<kameo::Near>().remote::<kameo::Far>().in_flight_max(kameo::IN_FLIGHT_MAX),
+        actix.actor::<actix::Near>(),
     );
     [xtra, ractor, kameo, actix]
 }

@@ -9,23 +9,14 @@ use futures::future::BoxFuture;
 
 use crate::row::{Figures, Work};
 
-/// Returns the release of Erlang, or `None` if it is not installed.
-pub(crate) fn version() -> Option<String> {
-    let release = "io:put_chars(erlang:system_info(otp_release)), halt().";
-    let output = Command::new("erl").args(["-noshell", "-eval", release]).stderr(Stdio::null()).output().ok()?;
-    String::from_utf8(output.stdout).ok()
-}
-
 pub(crate) fn measure(work: Work, time: Duration) -> BoxFuture<'static, Figures> {
     Box::pin(async move {
         let Work::Processes(id) = work else { unreachable!("{work:?} is not about processes") };
-        if version().is_none() {
-            return Vec::new();
-        }
         let folder = std::env::temp_dir().join(format!("distributed-actor-peers-{}", std::process::id()));
         std::fs::create_dir_all(&folder).unwrap();
         std::fs::write(folder.join("processes.erl"), include_str!("processes.erl")).unwrap();
-        let compiled = Command::new("erlc").arg("processes.erl").current_dir(&folder).status().unwrap();
+        let compiled =
+            Command::new("erlc").arg("processes.erl").current_dir(&folder).status().expect("Erlang is not installed");
         assert!(compiled.success());
         let milliseconds = time.as_millis().to_string();
         let run = ["-noshell", "-run", "processes", "main", id, &milliseconds];

@@ -32,12 +32,12 @@ use distributed_actor::Node;
 use futures::future::BoxFuture;
 
 use self::peers::Framework;
-use crate::row::{Better, Figures, Row, Work};
+use crate::row::{Figures, Row, Work};
 
-/// The benchmarks, in the order of the table. Each module has the `RESULT` that all frameworks have to arrive at.
+/// The benchmarks. Each module has the `RESULT` that all frameworks have to arrive at.
 macro_rules! benchmarks {
-    ($($module:ident: $title:literal,)*) => {
-        pub(crate) const ROWS: &[Row] = &[$(row(concat!("savina-", stringify!($module)), $title)),*];
+    ($($module:ident,)*) => {
+        pub(crate) const ROWS: &[Row] = &[$(row(concat!("savina-", stringify!($module)))),*];
 
         async fn run_ours(id: &str, node: &Node) {
             match id {
@@ -56,32 +56,32 @@ macro_rules! benchmarks {
 }
 
 benchmarks! {
-    requests: "ping-pong with requests",
-    ping_pong: "ping-pong with one-way messages",
-    counting: "counting",
-    throughput: "fork-join, throughput",
-    creation: "fork-join, creation",
-    ring: "thread ring",
-    chameneos: "chameneos",
-    big: "big (many to many)",
-    dictionary: "concurrent dictionary",
-    bank: "bank transactions",
-    fibonacci: "fibonacci",
-    barber: "sleeping barber",
-    logistic: "logistic map",
-    buffer: "bounded buffer",
-    smokers: "cigarette smokers",
-    queens: "n-queens (computing)",
-    ring_async: "thread ring, with `async fn` and `cast`",
-    big_async: "big, with `async fn` and `cast`",
-    ring_dispatcher: "thread ring, with `async fn` on one `Dispatcher`",
-    chameneos_async: "chameneos, with `async fn` and `cast`",
-    dictionary_async: "concurrent dictionary, with `async fn`",
-    big_calls: "big, with `reentrant` actors that await calls",
+    requests,
+    ping_pong,
+    counting,
+    throughput,
+    creation,
+    ring,
+    chameneos,
+    big,
+    dictionary,
+    bank,
+    fibonacci,
+    barber,
+    logistic,
+    buffer,
+    smokers,
+    queens,
+    ring_async,
+    big_async,
+    ring_dispatcher,
+    chameneos_async,
+    dictionary_async,
+    big_calls,
 }
 
-const fn row(id: &'static str, title: &'static str) -> Row {
-    Row { id, title, unit: "s", better: Better::Less, work: Work::Savina(id) }
+const fn row(id: &'static str) -> Row {
+    Row { id, work: Work::Savina(id) }
 }
 
 pub(crate) fn measure_ours(work: Work, _: Duration) -> BoxFuture<'static, Figures> {

@@ -17,64 +17,21 @@ use futures::future::join_all;
 
 use self::source::{LONG, MANY, Streams};
 use crate::{
-    contender::{Contender, Kind},
-    goals::OURS,
+    contender::{Contender, Kind, OURS},
     load::{self, Call},
     process::Server,
-    row::{Better, Figures, Row, Work},
+    row::{Figures, Row, Work, row},
     subject::Serve,
 };
 
 pub(crate) const ROWS: &[Row] = &[
-    Row {
-        id: "streams-items",
-        title: "numbers, one stream",
-        unit: "M/s",
-        better: Better::More,
-        work: Work::Streams("items"),
-    },
-    Row {
-        id: "streams-blocks",
-        title: "items of 64 KiB, one stream",
-        unit: "GB/s",
-        better: Better::More,
-        work: Work::Streams("blocks"),
-    },
-    Row {
-        id: "streams-alone",
-        title: "small calls alone, p99",
-        unit: "us",
-        better: Better::Less,
-        work: Work::Streams("beside"),
-    },
-    Row {
-        id: "streams-beside",
-        title: "small calls beside a stream of 64 KiB items on the connection, p99",
-        unit: "us",
-        better: Better::Less,
-        work: Work::Streams("beside"),
-    },
-    Row {
-        id: "streams-memory",
-        title: "memory of an open stream, both processes, of 10,000",
-        unit: "bytes",
-        better: Better::Less,
-        work: Work::Streams("memory"),
-    },
-    Row {
-        id: "versions-same",
-        title: "decode 100 bytes of the same version",
-        unit: "us",
-        better: Better::Less,
-        work: Work::Streams("versions"),
-    },
-    Row {
-        id: "versions-other",
-        title: "decode 100 bytes of another version, whose fields were moved and added",
-        unit: "us",
-        better: Better::Less,
-        work: Work::Streams("versions"),
-    },
+    row("streams-items", Work::Streams("items")),
+    row("streams-blocks", Work::Streams("blocks")),
+    row("streams-alone", Work::Streams("beside")),
+    row("streams-beside", Work::Streams("beside")),
+    row("streams-memory", Work::Streams("memory")),
+    row("versions-same", Work::Streams("versions")),
+    row("versions-other", Work::Streams("versions")),
 ];
 
 /// Adds the contenders of this section to those that have rows elsewhere.

@@ -1,4 +1,4 @@
-//! remoc: channels over a connection, with postcard as their codec.
+//! remoc: channels over a connection, with its default codec.
 
 use std::{any::Any, time::Instant};
 
@@ -13,10 +13,10 @@ use tokio::{
     sync::Mutex,
 };
 
-use super::source::{LONG, Streams, is_over};
+use super::source::{LONG, MANY, Streams, is_over};
 use crate::subject::Kept;
 
-/// Items that may wait on the way. The default is 2.
+/// Items that may wait on the way.
 const BUFFER: usize = 1024;
 
 type Sender<T> = mpsc::Sender<T, codec::Default, BUFFER>;
@@ -34,8 +34,13 @@ enum Ask {
 pub(super) struct Remoc(Mutex<base::Sender<Ask>>);
 
 fn channel<T: remoc::RemoteSend>() -> (Sender<T>, Receiver<T>) {
-    let (sender, receiver) = mpsc::channel(BUFFER);
+    let (sender, receiver) = mpsc::with_local_buffer(BUFFER);
     (sender.set_buffer(), receiver.set_buffer())
+}
+
+/// Each open stream takes a port, and the default allows 8,192.
+fn config() -> Cfg {
+    Cfg { max_ports: 4 * MANY as u32, ..Cfg::default() }
 }
 
 async fn answer(ask: Ask) {
@@ -71,7 +76,7 @@ impl Streams for Remoc {
             socket.set_nodelay(true).unwrap();
             let (input, output) = socket.into_split();
             let (connection, _sender, mut asked): (_, base::Sender<()>, base::Receiver<Ask>) =
-                Connect::io(Cfg::default(), input, output).await.unwrap();
+                Connect::io(config(), input, output).await.unwrap();
             tokio::spawn(connection);
             while let Ok(Some(ask)) = asked.recv().await {
                 tokio::spawn(answer(ask));
@@ -85,7 +90,7 @@ impl Streams for Remoc {
         socket.set_nodelay(true).unwrap();
         let (input, output) = socket.into_split();
         let (connection, ask, _receiver): (_, base::Sender<Ask>, base::Receiver<()>) =
-            Connect::io(Cfg::default(), input, output).await.unwrap();
+            Connect::io(config(), input, output).await.unwrap();
         tokio::spawn(connection);
         Self(Mutex::new(ask))
     }

@@ -38,43 +38,43 @@ pub(crate) struct Order {
     #[cfg_attr(feature = "rpc", prost(uint64))]
     pub(super) id: u64,
     #[cfg_attr(feature = "rpc", prost(uint64))]
-    customer: u64,
+    pub(super) customer: u64,
     #[cfg_attr(feature = "rpc", prost(uint64))]
-    created_at: u64,
+    pub(super) created_at: u64,
     #[cfg_attr(feature = "rpc", prost(uint64))]
-    cents: u64,
+    pub(super) cents: u64,
     #[cfg_attr(feature = "rpc", prost(uint64))]
-    tax_cents: u64,
+    pub(super) tax_cents: u64,
     #[cfg_attr(feature = "rpc", prost(uint32))]
-    quantity: u32,
+    pub(super) quantity: u32,
     #[cfg_attr(feature = "rpc", prost(uint32))]
-    warehouse: u32,
+    pub(super) warehouse: u32,
     #[cfg_attr(feature = "rpc", prost(uint32))]
-    priority: u32,
+    pub(super) priority: u32,
     #[cfg_attr(feature = "rpc", prost(double))]
-    weight: f64,
+    pub(super) weight: f64,
     #[cfg_attr(feature = "rpc", prost(double))]
-    discount: f64,
+    pub(super) discount: f64,
     #[cfg_attr(feature = "rpc", prost(bool))]
-    is_gift: bool,
+    pub(super) is_gift: bool,
     #[cfg_attr(feature = "rpc", prost(bool))]
-    is_paid: bool,
+    pub(super) is_paid: bool,
     #[cfg_attr(feature = "rpc", prost(string))]
-    article: String,
+    pub(super) article: String,
     #[cfg_attr(feature = "rpc", prost(string))]
-    currency: String,
+    pub(super) currency: String,
     #[cfg_attr(feature = "rpc", prost(string))]
-    name: String,
+    pub(super) name: String,
     #[cfg_attr(feature = "rpc", prost(string))]
-    street: String,
+    pub(super) street: String,
     #[cfg_attr(feature = "rpc", prost(string))]
-    city: String,
+    pub(super) city: String,
     #[cfg_attr(feature = "rpc", prost(string))]
-    postcode: String,
+    pub(super) postcode: String,
     #[cfg_attr(feature = "rpc", prost(string))]
-    country: String,
+    pub(super) country: String,
     #[cfg_attr(feature = "rpc", prost(string))]
-    note: String,
+    pub(super) note: String,
 }
 
 impl Order {

@@ -5,7 +5,11 @@ mod ours;
 #[cfg(feature = "rpc")]
 mod tarpc;
 #[cfg(feature = "rpc")]
+mod thrift;
+#[cfg(feature = "rpc")]
 pub(crate) mod tonic;
+#[cfg(feature = "rpc")]
+mod volo;
 
 use std::time::{Duration, Instant};
 
@@ -15,27 +19,24 @@ use futures::{StreamExt, future::try_join_all, stream};
 use self::callee::{CALLERS, Kind, Order};
 pub(crate) use self::{callee::Callee, ours::Ours};
 #[cfg(feature = "rpc")]
-pub(crate) use self::{tarpc::Tarpc, tonic::Tonic};
+pub(crate) use self::{tarpc::Tarpc, tonic::Tonic, volo::Volo};
 use crate::{
     load::{self, Call},
     process::{Server, WAITING},
-    row::{
-        Better::{self, Less, More},
-        Figures, Row, Work,
-    },
+    row::{Figures, Row, Work, row},
 };
 
 pub(crate) const ROWS: &[Row] = &[
-    row("async-64", "async-64", "`async fn` that does not wait, 64 in flight", "k/s", More),
-    row("async-1024", "async-1024", "`async fn` that does not wait, 1,024 in flight", "k/s", More),
-    row("waits-64", "waits-64", "`async fn` that yields once, an actor for each of 64 callers", "k/s", More),
-    row("waits-64-cpu", "waits-64", "the server's processor time for such a call", "us", Less),
-    row("service-p50", "service", "20 fields and a timer of 1 ms, 2,000 callers at 20,000 calls/s, p50", "us", Less),
-    row("service-p99", "service", "p99 of these calls", "us", Less),
-    row("service-cpu", "service", "the server's processor time for one of them", "us", Less),
-    row("connections-64", "connections-64", "64 connections with one call each", "k/s", More),
-    row("idle-memory", "idle", "the server's memory for each of 10,000 idle clients", "KiB", Less),
-    row("idle-cpu", "idle", "the server's processor time for all of them", "% of a core", Less),
+    row("async-64", Work::Waiting("async-64")),
+    row("async-1024", Work::Waiting("async-1024")),
+    row("waits-64", Work::Waiting("waits-64")),
+    row("waits-64-cpu", Work::Waiting("waits-64")),
+    row("service-p50", Work::Waiting("service")),
+    row("service-p99", Work::Waiting("service")),
+    row("service-cpu", Work::Waiting("service")),
+    row("connections-64", Work::Waiting("connections-64")),
+    row("idle-memory", Work::Waiting("idle")),
+    row("idle-cpu", Work::Waiting("idle")),
 ];
 
 /// The work that peers are not measured at: all their methods are `async fn`, and they do not notice dead clients.
@@ -46,10 +47,6 @@ const SERVICE_CALLERS: u32 = 2000;
 const SERVICE_PERIOD: Duration = Duration::from_millis(100);
 const IDLE_CLIENTS: usize = 10_000;
 const IDLE_TIME: Duration = Duration::from_secs(4);
-
-const fn row(id: &'static str, work: &'static str, title: &'static str, unit: &'static str, better: Better) -> Row {
-    Row { id, title, unit, better, work: Work::Waiting(work) }
-}
 
 pub(crate) async fn measure<C: Callee>(work: Work, time: Duration) -> Figures {
     let server = Server::start(Some(WAITING));

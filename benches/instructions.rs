@@ -1,0 +1,168 @@
+//! Repeats one operation, so that callgrind can count its instructions. `benches/figures speed` runs this program.
+//!
+//!     instructions ROW OPERATIONS
+//!
+//! The runtime has one thread, and its clock stands still. Otherwise the counts would depend on the machine's speed and load,
+//! because a node measures how long methods take, and treats slow ones differently. In the remote rows, both nodes are in this
+//! process, and talk over TCP.
+#![allow(clippy::unwrap_used, reason = "a benchmark that cannot go on has failed")]
+
+use distributed_actor::{ActorRef, Node, distributed_actor, snapshot::SnapshotRequest};
+use serde::{Deserialize, Serialize};
+use tokio::{sync::Notify, task::JoinSet};
+
+const RING: usize = 100;
+
+/// Notified when the message in the ring has made its last hop.
+static ARRIVED: Notify = Notify::const_new();
+
+#[derive(Default)]
+struct Subject {
+    sum: u64,
+    next: Option<ActorRef<Subject>>,
+}
+
+#[distributed_actor]
+impl Subject {
+    #[distributed]
+    fn add(&mut self, n: u64) -> u64 {
+        self.sum += n;
+        self.sum
+    }
+
+    #[distributed]
+    async fn add_async(&mut self, n: u64, yields: bool) -> u64 {
+        if yields {
+            tokio::task::yield_now().await;
+        }
+        self.add(n)
+    }
+
+    #[distributed]
+    fn link(&mut self, next: ActorRef<Subject>) {
+        self.next = Some(next);
+    }
+
+    #[distributed]
+    async fn pass(&mut self, hops: u64) {
+        match hops {
+            0 => ARRIVED.notify_one(),
+            _ => self.next.as_ref().unwrap().pass(hops - 1).cast().await.unwrap(),
+        }
+    }
+
+    #[distributed]
+    fn order(&mut self, order: Order) -> Order {
+        self.sum += 1;
+        order
+    }
+
+    #[distributed]
+    fn named(&mut self, order: Named) -> Named {
+        self.sum += 1;
+        order
+    }
+}
+
+#[derive(Serialize, Deserialize)]
+struct Order {
+    id: u64,
+    customer: String,
+    lines: Vec<Line>,
+    note: Option<String>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Line {
+    item: String,
+    count: u32,
+    cents: u64,
+}
+
+/// `flatten` needs the encoding with names.
+#[derive(Serialize, Deserialize)]
+struct Named {
+    #[serde(flatten)]
+    order: Order,
+}
+
+fn order() -> Order {
+    let lines = ["bicycle", "bell", "lamp"].map(|item| Line { item: item.into(), count: 3, cents: 129_900 });
+    Order { id: 4711, customer: "Example Ltd".into(), lines: lines.into(), note: None }
+}
+
+fn main() {
+    let arguments: Vec<_> = std::env::args().collect();
+    let [_, row, operations] = &arguments[..] else { panic!("usage: instructions ROW OPERATIONS") };
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().start_paused(true).build().unwrap();
+    // A paused clock jumps to the next timer whenever the runtime waits for a socket, except while a blocking task runs.
+    let (_running, ended) = std::sync::mpsc::channel::<()>();
+    runtime.spawn_blocking(move || ended.recv());
+    runtime.block_on(runtime.spawn(run(row.clone(), operations.parse().unwrap()))).unwrap();
+}
+
+async fn run(row: String, operations: u64) {
+    let node = Node::builder().listen("tcp://127.0.0.1:0").start().await.unwrap();
+    let actor = node.spawn(Subject::default());
+    // A macro, so that each loop is compiled like one in a user's program.
+    macro_rules! repeat {
+        ($actor:ident, $times:expr, $operation:expr) => {{
+            for _ in 0..$times {
+                $operation.await.unwrap();
+            }
+            assert_eq!($actor.add(0).await.unwrap(), $times);
+        }};
+    }
+    // Each caller has a task and an actor of its own.
+    macro_rules! remote {
+        ($callers:expr, |$actor:ident| $operation:expr) => {{
+            let mut callers = JoinSet::new();
+            for $actor in remote_actors(&node, $callers).await {
+                callers.spawn(async move { repeat!($actor, operations / $callers, $operation) });
+            }
+            callers.join_all().await;
+        }};
+    }
+    match row.as_str() {
+        "count-local" => repeat!(actor, operations, actor.add(1)),
+        "count-local-async" => repeat!(actor, operations, actor.add_async(1, false)),
+        "count-local-waiting" => repeat!(actor, operations, actor.add_async(1, true)),
+        "count-local-recorded" => {
+            node.snapshot_of(node.id(), &SnapshotRequest::new()).await.unwrap();
+            repeat!(actor, operations, actor.add(1));
+        }
+        "count-one-way" => repeat!(actor, operations, actor.add(1).cast()),
+        "count-ring" => ring(&node, operations).await,
+        "count-spawn" => {
+            for _ in 0..operations {
+                assert_eq!(node.spawn(Subject::default()).add(1).await.unwrap(), 1);
+            }
+        }
+        "count-remote" => remote!(1, |actor| actor.add(1)),
+        "count-remote-64" => remote!(64, |actor| actor.add(1)),
+        "count-remote-waiting" => remote!(64, |actor| actor.add_async(1, true)),
+        "count-remote-order" => remote!(64, |actor| actor.order(order())),
+        "count-remote-named" => remote!(64, |actor| actor.named(Named { order: order() })),
+        _ => panic!("there is no row {row}"),
+    }
+}
+
+async fn ring(node: &Node, hops: u64) {
+    let members: Vec<_> = (0..RING).map(|_| node.spawn(Subject::default())).collect();
+    for (member, next) in members.iter().zip(members.iter().cycle().skip(1)) {
+        member.link(next.clone()).await.unwrap();
+    }
+    members[0].pass(hops).cast().await.unwrap();
+    ARRIVED.notified().await;
+}
+
+/// Spawns actors on `server`, and returns another node's references to them.
+async fn remote_actors(server: &Node, count: u64) -> Vec<ActorRef<Subject>> {
+    let client = Node::builder().start().await.unwrap();
+    let mut actors = Vec::new();
+    for name in (0..count).map(|number| format!("subject-{number}")) {
+        server.register(&name, &server.spawn(Subject::default())).unwrap();
+        actors.push(client.lookup(server.address(), &name).await.unwrap());
+    }
+    actors
+}

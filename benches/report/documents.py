@@ -1,0 +1,50 @@
+"""Puts the tables into the documents, between `<!-- name: begin -->` and `<!-- name: end -->`."""
+
+import difflib
+import re
+
+from . import markdown
+from .chart import chart
+from .tables import EXCERPTS, ROOT, TABLES, Data, Failure
+
+DOCUMENTS = ["README.md", "docs/benchmarks.md"]
+BLOCK = re.compile(r"<!-- ([\w-]+): begin -->.*?<!-- \1: end -->", re.DOTALL)
+# A mark without its partner, or a column of numbers.
+STRAY = re.compile(r"^.*(<!-- [\w-]+: (begin|end) -->|-: *\|).*$", re.MULTILINE)
+
+
+def write() -> None:
+    for path, text in generated().items():
+        (ROOT / path).write_text(text)
+
+
+def check() -> None:
+    differences = [
+        line
+        for path, text in generated().items()
+        for line in difflib.unified_diff(
+            (ROOT / path).read_text().split("\n"), text.split("\n"), path, "benches/data", n=0, lineterm=""
+        )
+    ]
+    if differences:
+        raise Failure("\n".join([*differences, "the documents differ from the data files: run `benches/figures write`"]))
+    print(f"all {len(TABLES) + len(EXCERPTS)} tables of figures equal their data files")
+
+
+def generated() -> dict[str, str]:
+    """Returns the text that each file should have."""
+    blocks = {name: markdown.table(table, Data.load(table)) for name, table in TABLES.items()}
+    blocks |= {name: markdown.excerpt(excerpt) for name, excerpt in EXCERPTS.items()}
+    files, placed = {}, set()
+    for path in DOCUMENTS:
+        text = (ROOT / path).read_text()
+        names = set(BLOCK.findall(text))
+        if unknown := names - blocks.keys():
+            raise Failure(f"{path}: benches/tables.toml does not define {', '.join(sorted(unknown))}")
+        if stray := STRAY.search(BLOCK.sub("", text)):
+            raise Failure(f"{path}: this line is outside of a generated block: {stray[0]}")
+        placed |= names
+        files[path] = BLOCK.sub(lambda old: f"<!-- {old[1]}: begin -->\n\n{blocks[old[1]]}\n\n<!-- {old[1]}: end -->", text)
+    if missing := blocks.keys() - placed:
+        raise Failure(f"no document has the marks for {', '.join(sorted(missing))}")
+    return files | {"docs/benchmarks.svg": chart([TABLES["local"], TABLES["remote"]])}

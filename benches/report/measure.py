@@ -1,0 +1,84 @@
+"""Runs the programs that measure, and notes what they ran on."""
+
+import math
+import os
+import platform
+import re
+import subprocess
+import sys
+import time
+import tomllib
+from pathlib import Path
+
+from .tables import OURS, ROOT, Data, Failure, Table
+
+# The code that is measured.
+PRODUCT = ["src", ":(glob)actor-*/src/**", ":(glob)transports/*/src/**"]
+TARGET = Path(os.environ.get("CARGO_TARGET_DIR", ROOT / "target")).resolve()
+
+
+def build(tables: list[Table]) -> None:
+    for command in dict.fromkeys(table.build for table in tables if table.build):
+        shell(command)
+
+
+def measure(table: Table, rounds: int | None = None) -> Data:
+    """Measures all rows of a table whose programs are built."""
+    # Before the measurement, so that a missing tool fails early.
+    tools = [shell(tool).strip() for tool in ["rustc --version | cut -d ' ' -f 1,2", *table.tools]]
+    commit = measured_commit()
+    figures: dict[str, dict[str, list[float]]] = {row.id: {} for row in table.rows}
+    for number in range(rounds or table.rounds):
+        began = time.monotonic()
+        for line in shell(table.run, ROUND=str(number), ROWS=" ".join(figures)).splitlines():
+            row, column, figure = parse(table, line)
+            if row in figures:
+                figures[row].setdefault(column, []).append(figure)
+        print(f"{table.name}: round {number + 1} took {time.monotonic() - began:.0f} s", file=sys.stderr)
+    if missing := [row for row, columns in figures.items() if not columns]:
+        raise Failure(f"{table.name}: no figure was measured for {', '.join(missing)}")
+    if len({len(values) for columns in figures.values() for values in columns.values()}) > 1:
+        raise Failure(f"{table.name}: some figures were measured more often than others")
+    return Data(commit, machine(), tools + versions({column for columns in figures.values() for column in columns}), figures)
+
+
+def parse(table: Table, line: str) -> tuple[str, str, float]:
+    try:
+        row, column, text = line.split("\t")
+        if math.isfinite(figure := float(text)):
+            return row, column, float(f"{figure:.6g}")
+    except ValueError:
+        pass
+    raise Failure(f"{table.name}: expected a row, a column and a number with tabs between them, not {line!r}")
+
+
+def shell(command: str, **variables: str) -> str:
+    environment = os.environ | {"CARGO_TARGET_DIR": str(TARGET)} | variables
+    done = subprocess.run(
+        ["bash", "-eo", "pipefail", "-c", command], cwd=ROOT, env=environment, stdout=subprocess.PIPE, text=True
+    )
+    if done.returncode:
+        raise Failure(f"failed: {command}")
+    return done.stdout
+
+
+def measured_commit() -> str:
+    """Returns the last commit that changed the libraries. The commit that adds the figures cannot name itself."""
+
+    def git(*arguments: str) -> str:
+        return subprocess.check_output(["git", *arguments, "--", *PRODUCT], cwd=ROOT, text=True).strip()
+
+    return git("log", "-1", "--format=%H")[:8] + (" with changes" if git("status", "--porcelain") else "")
+
+
+def machine() -> str:
+    model = re.search(r"^model name\s*: (.*)", Path("/proc/cpuinfo").read_text(), re.MULTILINE)
+    name = f"{model[1]} ({platform.machine()})" if model else platform.machine()
+    return f"{len(os.sched_getaffinity(0))} cores of {name}, Linux {platform.release().split('-')[0]}"
+
+
+def versions(columns: set[str]) -> list[str]:
+    """Returns the versions of the crates after which columns are named."""
+    names = {column.split(",")[0] for column in columns} - {OURS}
+    packages = tomllib.loads((ROOT / "benches/peers/Cargo.lock").read_text())["package"]
+    return [f"{package['name']} {package['version']}" for package in packages if package["name"] in names]

@@ -1,0 +1,108 @@
+"""The definitions in `tables.toml`, and the data files."""
+
+import json
+import statistics
+import tomllib
+from dataclasses import asdict, dataclass, field, replace
+from pathlib import Path
+from typing import Any, Self
+
+ROOT = Path(__file__).resolve().parents[2]
+OURS = "distributed-actor"
+
+
+class Failure(Exception):
+    """An error whose message is for the user."""
+
+
+@dataclass(frozen=True)
+class Row:
+    id: str
+    unit: str
+    better: str
+    title: str
+
+    def __post_init__(self) -> None:
+        if self.better not in ("less", "more"):
+            raise Failure(f"tables.toml: the row {self.id} must say 'less' or 'more', not '{self.better}'")
+
+    def best(self, figures: dict[str, float]) -> str:
+        """Returns the column with the best figure."""
+        return (min if self.better == "less" else max)(figures, key=figures.__getitem__)
+
+
+@dataclass(frozen=True)
+class Table:
+    """See the head of `tables.toml`."""
+
+    name: str
+    row_is: str
+    run: str
+    rounds: int
+    rows: list[Row]
+    build: str = ""
+    ratio_to: str = ""
+    tools: list[str] = field(default_factory=list)
+
+    @property
+    def file(self) -> Path:
+        return ROOT / "benches/data" / f"{self.name}.json"
+
+    def only(self, ids: list[str]) -> Self:
+        """Returns the table with these rows, or with all if there are none."""
+        known = [row.id for row in self.rows]
+        if unknown := [id for id in ids if id not in known]:
+            raise Failure(f"the table {self.name} has no row '{unknown[0]}'; it has: {' '.join(known)}")
+        return replace(self, rows=[row for row in self.rows if not ids or row.id in ids])
+
+
+@dataclass(frozen=True)
+class Excerpt:
+    """Some rows of other tables, and all of their rows that a peer wins."""
+
+    row_is: str
+    tables: list[str]
+    rows: list[str]
+
+
+@dataclass(frozen=True)
+class Data:
+    commit: str
+    machine: str
+    versions: list[str]
+    # For each row and column, all measured values.
+    figures: dict[str, dict[str, list[float]]]
+
+    @classmethod
+    def load(cls, table: Table) -> Self:
+        try:
+            data = cls(**json.loads(table.file.read_text()))
+        except (OSError, ValueError, TypeError) as error:
+            raise Failure(f"cannot read the figures of the table {table.name}: {error}") from error
+        if missing := [row.id for row in table.rows if row.id not in data.figures]:
+            raise Failure(f"{table.file.name} lacks {', '.join(missing)}: run `benches/figures measure {table.name}`")
+        return data
+
+    def save(self, table: Table) -> None:
+        """Writes a line for each row, which keeps diffs readable."""
+        head = "".join(f' "{key}": {json.dumps(value)},\n' for key, value in asdict(self).items() if key != "figures")
+        rows = ",\n".join(f"  {json.dumps(id)}: {json.dumps(columns)}" for id, columns in self.figures.items())
+        table.file.write_text(f'{{\n{head} "figures": {{\n{rows}\n }}\n}}\n')
+
+    def medians(self, row: Row) -> dict[str, float]:
+        return {column: statistics.median(values) for column, values in self.figures[row.id].items()}
+
+    def peers(self, row: Row) -> dict[str, float]:
+        """Returns the medians of the other frameworks."""
+        return {column: figure for column, figure in self.medians(row).items() if column not in [OURS, *BY_HAND]}
+
+
+def read_table(name: str, fields: dict[str, Any]) -> Table:
+    shared = DEFINITIONS["programs"][fields.pop("program")] if "program" in fields else {}
+    return Table(name, **(shared | fields | {"rows": [Row(*row) for row in fields["rows"]]}))
+
+
+DEFINITIONS = tomllib.loads((ROOT / "benches/tables.toml").read_text())
+BY_HAND: list[str] = DEFINITIONS["by_hand"]
+TABLES = {name: read_table(name, fields) for name, fields in DEFINITIONS["tables"].items()}
+EXCERPTS = {name: Excerpt(**fields) for name, fields in DEFINITIONS["excerpts"].items()}

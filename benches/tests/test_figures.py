@@ -1,0 +1,99 @@
+"""Shows that the checks of `benches/figures` can fail. The tests work on a copy, whose programs only print numbers."""
+
+import json
+import shutil
+import subprocess
+import tempfile
+import unittest
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+TABLE = """
+[tables.new]
+row_is = "work"
+rounds = 3
+run = '''{run}'''
+rows = [["new-a", "ns", "less", "A"]]
+"""
+
+
+class Figures(unittest.TestCase):
+    def setUp(self):
+        self.root = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        shutil.copytree(ROOT / "benches", self.root / "benches", ignore=shutil.ignore_patterns("target", "src"))
+        (self.root / "docs").mkdir()
+        for name in ["README.md", "docs/benchmarks.md", "docs/benchmarks.svg"]:
+            shutil.copy(ROOT / name, self.root / name)
+        git = ["git", "-c", "user.name=Test", "-c", "user.email=test@example.com", "-c", "commit.gpgsign=false"]
+        for arguments in [["init"], ["commit", "--allow-empty", "--message=Begin"]]:
+            subprocess.run([*git, *arguments], cwd=self.root, check=True, capture_output=True)
+
+    def figures(self, *arguments, fails_with=None):
+        done = subprocess.run([self.root / "benches/figures", *arguments], capture_output=True, text=True)
+        self.assertEqual(done.returncode, 1 if fails_with else 0, done.stderr)
+        self.assertIn(fails_with or "", done.stderr)
+
+    def replace(self, name, old, new):
+        text = (self.root / name).read_text()
+        self.assertIn(old, text)
+        (self.root / name).write_text(text.replace(old, new, 1))
+
+    def add_table(self, run):
+        self.replace("benches/tables.toml", "[tables.local]", TABLE.format(run=run) + "[tables.local]")
+        self.replace("docs/benchmarks.md", "## Measuring", "<!-- new: begin --><!-- new: end -->\n## Measuring")
+
+    def test_an_edited_block_fails_until_it_is_written_again(self):
+        for name, old in [("README.md", "| **"), ("docs/benchmarks.md", "| **"), ("docs/benchmarks.svg", '"figure">')]:
+            self.replace(name, old, old + "1")
+            self.figures("check", fails_with=name)
+            self.figures("write")
+            self.figures("check")
+
+    def test_a_typed_table_fails(self):
+        self.replace("docs/benchmarks.md", "## Measuring", "| | ns |\n|---|---:|\n| call | 1 |\n")
+        self.figures("check", fails_with="outside of a generated block")
+
+    def test_a_block_without_its_marks_fails(self):
+        self.replace("README.md", "<!-- short: end -->", "")
+        self.figures("check", fails_with="short: begin")
+
+    def test_a_new_table_shows_the_median_and_the_best(self):
+        self.add_table(r"printf 'new-a\tother\t7\nnew-a\tdistributed-actor\t%s.55\n' $((10 ** ROUND))")
+        self.figures("check", fails_with="the table new")
+        self.figures("measure", "new")
+        text = (self.root / "docs/benchmarks.md").read_text()
+        self.assertIn("| work (ns; less is better) | distributed-actor | other |\n|---|---:|---:|\n| A | 10.6 | **7** |", text)
+
+    def test_a_failed_measurement_writes_no_figures(self):
+        self.add_table("RUN")
+        previous = "RUN"
+        for run, error in [("exit 3", "failed"), (": quiet", "no figure"), (r"printf 'new-a\tx\tnan\n'", "expected a row")]:
+            self.replace("benches/tables.toml", f"'''{previous}'''", f"'''{run}'''")
+            self.figures("measure", "new", fails_with=error)
+            self.assertFalse((self.root / "benches/data/new.json").exists())
+            previous = run
+
+    def test_the_readme_shows_a_row_that_a_peer_wins(self):
+        file = self.root / "benches/data/savina.json"
+        data = json.loads(file.read_text())
+        data["figures"]["savina-barber"]["kameo"] = [0.000123] * 3
+        file.write_text(json.dumps(data))
+        self.figures("write")
+        self.assertRegex((self.root / "README.md").read_text(), r"Sleeping barber.* \*\*0.000123\*\* \| kameo")
+
+    def test_the_speed_check_fails_from_five_percent(self):
+        file = self.root / "benches/data/instructions.json"
+        data = json.loads(file.read_text())
+        self.replace("benches/tables.toml", 'build = "cargo build --quiet --profile counted', 'build = ":')
+        self.replace("benches/tables.toml", '"getconf GNU_LIBC_VERSION", "valgrind --version | tr - \' \'"', "")
+        data["figures"]["count-local"]["distributed-actor"] = [1000]
+        file.write_text(json.dumps(data))
+        for count, error in [(500, None), (1049, None), (1050, "count-local: at least 5% more")]:
+            (self.root / "benches/sources/count_instructions.py").write_text(
+                f"print('count-local\\tdistributed-actor\\t{count}')"
+            )
+            self.figures("speed", "count-local", fails_with=error)
+
+
+if __name__ == "__main__":
+    unittest.main()
