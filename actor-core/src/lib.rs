@@ -18,16 +18,15 @@ pub use actor_macros::{distributed, distributed_actor};
 pub use bytes::Bytes;
 
 #[doc(hidden)]
-pub use self::call::{
-    any_result::{AnyResult, Awaited, AwaitedResult, typed as typed_result},
-    wire_form::{ChainContent, Refusal, StoreNews},
-};
+pub use self::call::wire_form::{ChainContent, Refusal, StoreNews};
 #[doc(hidden)]
 pub use self::scheduler::{
     round::run_ready_actors,
     woken_queue::{KeyWaker, WokenQueue},
     yielding::wake_yielded_on,
 };
+#[doc(hidden)]
+pub use self::system::any_result::{AnyResult, Awaited, AwaitedResult, typed as typed_result};
 pub use self::{
     call::{
         Call,

@@ -6,7 +6,6 @@
 use std::{any::Any, task::Poll};
 
 use super::{
-    any_result::{AnyResult, Awaited, ResultSlot},
     direct::{Attempt, Exchange, Recipient, may_begin_now, run_now},
     enqueue::{EnqueueMode, Tried},
     parts::{CallParts, Opened},
@@ -15,7 +14,11 @@ use super::{
 use crate::{
     ActorSystem, Arguments, CallResult, Callable, FailureOf, InvocationDecoder, Method, MethodInfo, MethodTypes,
     RemoteCall, Reply, SystemError,
-    system::{Enqueued, Job, LocalActor, OpenCall, Refused, method::types_of},
+    system::{
+        Enqueued, Job, LocalActor, OpenCall, Refused,
+        any_result::{AnyResult, Awaited, ResultSlot},
+        method::types_of,
+    },
 };
 
 /// What is constant about a method.

@@ -12,7 +12,6 @@ use actor_wire::{FOR_EVER, now_or_never, system_error};
 use tracing::Span;
 
 use super::{
-    any_result::ResultSlot,
     deadline::{Expiry, poll_expired},
     direct::{InPlace, run_now},
     enqueue::{EnqueueMode, Tried, WhenFull},
@@ -26,8 +25,7 @@ use crate::{
     ActorSystem, BoxFuture, Call, Callable, DeadLetter, FailureOf, Method, MethodInfo, Outcome, RemoteCall,
     SystemError, Target,
     call::{CallOptions, has_budget, note_flow, record},
-    system::method::types_of,
-    system::{Envelope, Job, Ticket, report},
+    system::{Envelope, Job, Ticket, any_result::ResultSlot, method::types_of, report},
 };
 
 /// A one-way message: a future that completes when the message is accepted.

@@ -5,7 +5,6 @@ use std::{any::Any, task::Poll};
 use actor_wire::now_or_never;
 
 use super::{
-    any_result::{AnyResult, ResultSlot},
     enqueue::Tried,
     parts::{CallParts, Opened},
     result_to::{BegunMethod, Receiver, note_result},
@@ -13,7 +12,10 @@ use super::{
 };
 use crate::{
     ActorSystem, BoxFuture, Callable, Method, Reply,
-    system::{DirectCall, LocalActor, OpenCall},
+    system::{
+        DirectCall, LocalActor, OpenCall,
+        any_result::{AnyResult, ResultSlot},
+    },
 };
 
 /// The caller of such a method.

@@ -1,7 +1,6 @@
 //! Calls: futures that send nothing until they are awaited.
 
 pub(crate) mod any_call;
-pub(crate) mod any_result;
 pub(crate) mod cancel;
 pub(crate) mod cast;
 pub(crate) mod deadline;
@@ -49,7 +48,6 @@ use crate::{
     TraceParent,
     call::{
         any_call::TypedCall,
-        any_result::{Awaited, ResultSlot, untyped},
         delegated::ReplySource,
         direct::{InPlace, run_now},
         enqueue::Tried,
@@ -63,7 +61,11 @@ use crate::{
         trace::{TRACE_STATE, checked_trace_state, spans_are_wanted, trace_state_in},
     },
     scheduler::yielding::may_exceed_budget,
-    system::{encoding::name_method, method::Unopened},
+    system::{
+        any_result::{Awaited, ResultSlot, untyped},
+        encoding::name_method,
+        method::Unopened,
+    },
 };
 
 /// A call of an actor's method: a future that sends nothing until it is first polled.

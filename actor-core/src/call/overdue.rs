@@ -9,11 +9,11 @@ use std::{
 
 use actor_wire::{FOR_EVER, after};
 
-use super::{
-    any_result::{AnyResult, Awaited, AwaitedResult},
-    deadline::Expiry,
+use super::deadline::Expiry;
+use crate::{
+    ActorSystem, Outcome, SystemError,
+    system::any_result::{AnyResult, Awaited, AwaitedResult},
 };
-use crate::{ActorSystem, Outcome, SystemError};
 
 /// The head start of a system that has a timer of its own. Its error may say more, such as that nothing was sent.
 const GRACE: Duration = Duration::from_millis(5);

@@ -4,8 +4,8 @@ use std::sync::Mutex;
 
 use actor_wire::lock;
 
-use super::{any_result::AnyResult, reply_cell::ReplyReceiver};
-use crate::{ActorSystem, ResultHandler, SystemError};
+use super::reply_cell::ReplyReceiver;
+use crate::{ActorSystem, ResultHandler, SystemError, system::any_result::AnyResult};
 
 /// The result handler of a call from another node. `None` once it was used.
 pub(crate) struct PeerAnswer<S: ActorSystem>(Mutex<Option<Answering<S>>>);

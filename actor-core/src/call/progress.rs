@@ -12,7 +12,6 @@ use tracing::Span;
 use super::{
     CallOptions, CallStage,
     any_call::{AnyCall, MethodFacts},
-    any_result::{AnyResult, Awaited, AwaitedResult},
     direct::{InPlace, Recipient},
     enqueue::{EnqueueMode, Tried},
     overdue::limit_call,
@@ -25,7 +24,11 @@ use super::{
 };
 use crate::{
     ActorSystem, CallSide, ErrorType, InvocationEncoder, MethodInfo, Outcome, RemoteCall, SystemError, SystemFailure,
-    system::{AnyLocalActor, encoding::name_method},
+    system::{
+        AnyLocalActor,
+        any_result::{AnyResult, Awaited, AwaitedResult},
+        encoding::name_method,
+    },
 };
 
 /// What a poll has to do.

@@ -8,7 +8,6 @@ use std::{
 };
 
 use super::{
-    any_result::{AnyResult, AwaitedResult},
     deadline::{Expiry, poll_expired},
     parts::{CallParts, Opened},
     reply_cell::{ReplyCell, Waited},
@@ -16,7 +15,10 @@ use super::{
 };
 use crate::{
     ActorSystem, CallError, CancelToken, Never, Outcome, SystemError,
-    system::{AnyLocalActor, Ticket},
+    system::{
+        AnyLocalActor, Ticket,
+        any_result::{AnyResult, AwaitedResult},
+    },
 };
 
 /// The caller's side of a call in a mailbox.

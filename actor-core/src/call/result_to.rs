@@ -8,8 +8,10 @@ use std::{
     task::{Context, Poll, ready},
 };
 
-use super::{any_result::AnyResult, peer_answer::PeerAnswer, reply_cell::ReplyCell, spans::note_thrown};
-use crate::{ActorSystem, BoxFuture, ErrorType, Never, Permit, SystemError, cell::spare};
+use super::{peer_answer::PeerAnswer, reply_cell::ReplyCell, spans::note_thrown};
+use crate::{
+    ActorSystem, BoxFuture, ErrorType, Never, Permit, SystemError, cell::spare, system::any_result::AnyResult,
+};
 
 /// The receiver of a method's result.
 pub(crate) enum Receiver<S: ActorSystem> {

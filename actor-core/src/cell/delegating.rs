@@ -7,7 +7,6 @@ use actor_wire::drop_safely;
 use crate::{
     BoxFuture, CallScope, Callable, CancelToken, Method, MethodInfo, OnceReply, Outcome, Reply, SystemError,
     call::{
-        any_result::ResultSlot,
         delegated::ReplySource,
         enqueue::panicked,
         parts::CallParts,
@@ -16,7 +15,7 @@ use crate::{
         surroundings::{Surroundings, within},
     },
     catch_panic,
-    system::Work,
+    system::{Work, any_result::ResultSlot},
 };
 
 /// The work of a method that delegates its reply.

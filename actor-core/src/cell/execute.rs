@@ -11,15 +11,18 @@ use crate::{
     SystemError,
     call::{
         any_call::{AnyCall, MethodFacts, TypedCall},
-        any_result::{AnyResult, ResultSlot},
         direct::{Exchange, Recipient, may_begin_now},
         enqueue::{EnqueueMode, Tried},
         parts::{CallParts, Opened},
         peer_answer::PeerAnswer,
         reply_cell::ReplyReceiver,
-        result_to::Receiver,
+        result_to::{BegunMethod, Receiver},
     },
-    system::{LocalActor, Ticket, method::types_of},
+    system::{
+        LocalActor, Ticket,
+        any_result::{AnyResult, ResultSlot},
+        method::types_of,
+    },
 };
 
 impl<A: DistributedActor> Entry<A> {
@@ -111,7 +114,10 @@ fn poll_once<Args, R: Reply<S::Requirement>, S: ActorSystem>(
             exchange.result = result;
             method.keep();
         }
-        Poll::Pending => exchange.pending = Some(method.into_begun()),
+        Poll::Pending => {
+            let (future, key) = method.into_parts();
+            exchange.pending = Some(BegunMethod { future, key });
+        }
     }
 }
 

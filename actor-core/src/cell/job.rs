@@ -9,12 +9,11 @@ use crate::{
     ActorSystem, BoxFuture, CallScope, Callable, CancelToken, Context, DistributedActor, Method, MethodInfo, Protocol,
     SystemError,
     call::{
-        any_result::ResultSlot,
         parts::{CallParts, Purpose},
         reply_cell::ReplyReceiver,
         result_to::Receiver,
     },
-    system::{self, Envelope, Job, JobKind, Message, Open, Refused, Work},
+    system::{self, Envelope, Job, JobKind, Message, Open, Refused, Work, any_result::ResultSlot},
 };
 
 impl<A: ?Sized + Callable> Envelope<A> {

@@ -17,10 +17,7 @@ use std::{
 
 use actor_wire::lock;
 
-use crate::{
-    ActorSystem, BoxFuture, DistributedActor,
-    call::{any_result::AnyResult, result_to::BegunMethod},
-};
+use crate::{BoxFuture, DistributedActor};
 
 type Spare = Vec<Box<dyn Any + Send>>;
 type Ended = ManuallyDrop<Option<Box<dyn Any>>>;
@@ -128,15 +125,9 @@ impl<F: Future + Send + 'static> Reused<F> {
         }
     }
 
-    /// Returns a method that is pending. It can leave its box to the next one, too.
-    pub(super) fn into_begun<S: ActorSystem>(self) -> BegunMethod<S>
-    where
-        F::Output: AnyResult<S>,
-    {
-        BegunMethod {
-            future: self.future,
-            key: if size_of::<F>() <= FUTURE_LENGTH_MAX { Some(self.key) } else { None },
-        }
+    /// Returns a future that is pending, and the key under which its box may be [kept](keep_future) later.
+    pub(super) fn into_parts(self) -> (Box<Pin<Box<F>>>, Option<u64>) {
+        (self.future, if size_of::<F>() <= FUTURE_LENGTH_MAX { Some(self.key) } else { None })
     }
 
     pub(super) fn into_pending(self) -> BoxFuture<'static, F::Output> {

@@ -25,7 +25,6 @@ use crate::{
     call::{
         self, CallOptions,
         any_call::{AnyCall, MethodFacts, TypedCall},
-        any_result::{AnyResult, ResultSlot},
         enqueue::EnqueueMode,
         once::{self, OnceTicket},
         overdue::limit_call,
@@ -35,6 +34,7 @@ use crate::{
         result_to::Receiver,
         target::Callee,
     },
+    system::any_result::{AnyResult, ResultSlot},
 };
 
 /// A call that takes effect once, however often it has to be sent: see [`Call::exactly_once`].

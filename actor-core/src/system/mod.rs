@@ -4,6 +4,7 @@
 //! share a file. The methods of the types are in files with the same names, such as `lifecycle/context.rs`,
 //! `call/target.rs` and `cell/job.rs`.
 
+pub(crate) mod any_result;
 pub(crate) mod assertions;
 pub(crate) mod bare;
 pub(crate) mod constructor;
@@ -29,7 +30,6 @@ use crate::{
     InvocationDecoder, InvocationEncoder, LinkSignal, MethodInfo, MethodTypes, OnceNumbers, Presence, RemoteCall,
     Reply, ResultHandler, Settings, Statistics, SystemError, SystemFailure, Terminated,
     call::{
-        any_result::{Awaited, untyped},
         enqueue::{EnqueueMode, Stop, Tried, WhenFull},
         parts::{CallParts, Opened},
         reply_cell::ReplyReceiver,
@@ -38,7 +38,10 @@ use crate::{
     catch_panic,
     cell::mailbox::LongRun,
     lifecycle::end_listeners::{EndListeners, LinkState},
-    system::lend::Lend,
+    system::{
+        any_result::{Awaited, untyped},
+        lend::Lend,
+    },
 };
 
 /// A guard that a reference to a remote actor keeps until its last clone is dropped: see [`ActorSystem::hold`].

@@ -7,7 +7,8 @@ use std::{
 };
 
 use actor_core::{
-    ActorId, ActorRef, Callable, DistributedActor, NodeId, SpawnOptions, SystemError, spawn, spawn_with, try_spawn_with,
+    ActorId, ActorRef, Callable, DistributedActor, MethodSchema, MethodTypes, NodeId, SpawnOptions, SystemError, spawn,
+    spawn_with, try_spawn_with,
 };
 
 use super::{Guard, Inner, Link, Node, NodeStage, actors::lookup, connect::peers::PeerInfo};
@@ -277,6 +278,12 @@ impl Node {
     #[doc(hidden)]
     pub async fn within<T>(&self, time: Duration, work: impl Future<Output = T>) -> Option<T> {
         self.inner.runtimes.within(time, work).await
+    }
+
+    /// Returns the structure of a method's types.
+    #[must_use]
+    pub fn schema(&self, types: MethodTypes) -> MethodSchema {
+        types.schema(&self.inner.decode_context())
     }
 }
 

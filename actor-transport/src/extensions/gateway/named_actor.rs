@@ -77,12 +77,6 @@ impl Node {
         NamedActor { inner: self.inner.clone(), wants_names: false, id, way: Way::Local(actor) }
     }
 
-    /// Returns the structure of a method's types.
-    #[must_use]
-    pub fn schema(&self, types: MethodTypes) -> MethodSchema {
-        types.schema(&self.inner.decode_context())
-    }
-
     /// Returns the structure of a method's types in JSON.
     #[doc(hidden)]
     #[must_use]
