@@ -141,7 +141,8 @@ pub async fn data_added_while_a_send_is_blocked_is_sent_after_it(ground: &Ground
         batch.push_back(piece(added));
         added += 1;
         // Poll without a waker, as the writers of nodes do.
-        match one.outgoing.poll_send(&mut Context::from_waker(Waker::noop()), &mut batch) {
+        let polled = one.outgoing.poll_send(&mut Context::from_waker(Waker::noop()), &mut batch);
+        match polled {
             Poll::Pending if added > 8 => break,
             Poll::Ready(Err(error)) => fail(
                 format!("`Sender::poll_send` failed with \"{error}\" while the peer did not read."),
