@@ -285,7 +285,6 @@ impl<A: DistributedActor> ActorCell<A> {
 
     /// Fails a job that did not run. Its caller receives `error`; without a caller it becomes a dead letter.
     pub(crate) fn refuse(&self, mut job: Envelope<A>, error: SystemError) {
-        let error = self.explained(error);
         match job.take_answer() {
             Some(answer) => answer.fail(error),
             None => self.dead_letter(job.method(), error),
@@ -304,10 +303,10 @@ impl<A: DistributedActor> ActorCell<A> {
 
     /// Returns the error for jobs that are not accepted: the actor has ended, or is without a state.
     pub(super) fn gone_for_now(&self) -> SystemError {
-        self.explained(match self.may_return() {
+        match self.may_return() {
             true => SystemError::ActorStopped { outcome: Outcome::NotExecuted },
-            false => SystemError::UnknownActor { actor: self.id.to_string().into() },
-        })
+            false => self.unknown(),
+        }
     }
 
     /// Returns `true` if the actor may get another state.

@@ -3,7 +3,7 @@
 use std::sync::{Arc, OnceLock};
 
 use crate::{
-    ActorSystem, DeadLetter, ExitReason, MethodInfo, Outcome, SystemError,
+    ActorSystem, DeadLetter, ExitReason, MethodInfo, SystemError,
     lifecycle::ending::Ended,
     system::{CellCore, ListenersOf, report},
 };
@@ -21,18 +21,12 @@ impl<S: ActorSystem> CellCore<S> {
         Ended::new(self.listeners().clone())
     }
 
-    /// Returns the error of a job that did not run. If the actor has ended because its node was dropped, it says so.
+    /// Returns the error for a call of an actor that has ended. If that is because its node was dropped, it says so.
     #[cold]
-    pub(super) fn explained(&self, error: SystemError) -> SystemError {
-        match error {
-            SystemError::UnknownActor { .. } | SystemError::ActorStopped { outcome: Outcome::NotExecuted }
-                if self.system.was_dropped() =>
-            {
-                let actor = format!("{} (its node was dropped; keep the `Node` while you use its actors)", self.id);
-                SystemError::UnknownActor { actor: actor.into() }
-            }
-            error => error,
-        }
+    pub(super) fn unknown(&self) -> SystemError {
+        let hint = " (its node was dropped; keep the `Node` while you use its actors)";
+        let actor = format!("{}{}", self.id, if self.system.was_dropped() { hint } else { "" });
+        SystemError::UnknownActor { actor: actor.into() }
     }
 
     /// Reports a failed job that has no caller.

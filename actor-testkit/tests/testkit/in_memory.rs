@@ -105,13 +105,10 @@ async fn calls_of_an_actor_whose_node_was_dropped_say_so() {
     stopped.stop().await;
     assert!(!failure(stopped.add(1).await).to_string().contains("node was dropped"));
     drop(node);
-    // Before the actor has ended, and after that.
-    for _ in 0..2 {
-        let error = failure(tally.add(1).await);
-        assert!(error.to_string().contains("its node was dropped; keep the `Node`"), "{error}");
-        assert_eq!(error.outcome(), Outcome::NotExecuted);
-        tally.terminated().await;
-    }
+    tally.terminated().await;
+    let error = failure(tally.add(1).await);
+    assert!(error.to_string().contains("its node was dropped; keep the `Node`"), "{error}");
+    assert_eq!(error.outcome(), Outcome::NotExecuted);
     let error = tally.add(1).send().unwrap_err();
     assert!(error.to_string().contains("its node was dropped"), "{error}");
 
