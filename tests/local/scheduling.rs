@@ -28,6 +28,12 @@ impl Worker {
         self.log.lock().unwrap().push(entry);
     }
 
+    /// For one test alone: whether a method is short is known to the whole process, and so to tests that run at the same time.
+    #[distributed]
+    fn note_turn(&mut self, entry: u32) {
+        self.note(entry);
+    }
+
     #[distributed]
     fn task(&self) -> String {
         current_task()
@@ -175,7 +181,7 @@ async fn two_busy_actors_on_one_worker_take_turns() {
     tokio::task::unconstrained(async {
         for _ in 0..500 {
             for (name, actor) in (0..).zip(&actors) {
-                actor.note(name).cast().await.unwrap();
+                actor.note_turn(name).cast().await.unwrap();
             }
         }
     })
