@@ -7,11 +7,10 @@ use std::{
 };
 
 use distributed_actor::FileStore;
-use fjall::CompressionType;
 use rlimit::Resource;
 
 use super::{
-    migration::{Format1, assert_whole, trim},
+    migration::{assert_whole, restore, written},
     rows::{copy, files, get, save, segments, set, state, take},
 };
 use crate::bank::{anna, node};
@@ -123,8 +122,8 @@ async fn a_migration_that_runs_out_of_room_or_is_killed_loses_nothing() {
     }
     let folder = tempfile::tempdir().unwrap();
     let old = folder.path().join("old");
-    let expected = Format1::fill(&old, 1, CompressionType::None, false);
-    trim(&old);
+    let expected = written(1, 0..0, false);
+    restore("one-segment", &old);
     for (kills, room) in [false, true].into_iter().flat_map(|kills| [0, 10, 30, 5000].map(|room| (kills, room))) {
         let path = folder.path().join(format!("{kills}/{room}"));
         copy(&old, &path);

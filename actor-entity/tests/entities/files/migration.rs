@@ -1,66 +1,48 @@
-//! Folders of format 1, which fjall has written.
+//! Folders of format 1. fjall 2.11 has written those in `format-1/`, with rows as a `FileStore` of 0.1.0 has them.
+//!
+//! Each is a text with a line for each folder, and for each file: its path, its length, and its bytes in hex without the zeros
+//! at the end. A journal has 32 MiB until fjall opens the folder again, which it has done for all but `journal` and `empty`.
 
-use std::{collections::BTreeMap, fs, path::Path};
+use std::{collections::BTreeMap, fs, io::Write, ops::Range, path::Path};
 
 use distributed_actor::{
     FileStore, NodeId,
     entities::{Claim, Claimed, Epoch, Record, StateStore},
 };
-use fjall::{CompressionType, Config, Keyspace, PartitionCreateOptions, PartitionHandle, PersistMode};
 
 use super::rows::{OWNER, assert_reported, copy, files, flipped, get, id, set, state};
-
-/// Writes rows as a `FileStore` of format 1 does.
-pub(super) struct Format1 {
-    keyspace: Keyspace,
-    rows: PartitionHandle,
-    due: PartitionHandle,
-}
 
 /// The epoch and the state of each key. Odd keys have an owner.
 pub(super) type Expected = BTreeMap<usize, (u64, Option<Record>)>;
 
-impl Format1 {
-    fn open(folder: &Path, compression: CompressionType) -> Result<Self, fjall::Error> {
-        // Without its threads, which take a quarter of a second to stop.
-        let keyspace = Keyspace::create_or_recover(Config::new(folder.join("data")))?;
-        let open = |name| keyspace.open_partition(name, PartitionCreateOptions::default().compression(compression));
-        Ok(Self { rows: open("entities")?, due: open("due")?, keyspace })
+/// Creates the folder that `format-1/` has under this name.
+pub(super) fn restore(name: &str, folder: &Path) {
+    let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/entities/files/format-1");
+    for line in fs::read_to_string(fixtures.join(format!("{name}.txt"))).unwrap().lines() {
+        let mut fields = line.split(' ');
+        let path = folder.join(fields.next().unwrap());
+        let Some(length) = fields.next() else {
+            fs::create_dir_all(path).unwrap();
+            continue;
+        };
+        let digits = fields.next().unwrap_or_default();
+        let bytes = (0..digits.len()).step_by(2).map(|at| u8::from_str_radix(&digits[at..at + 2], 16).unwrap());
+        let mut file = fs::File::create(path).unwrap();
+        file.write_all(&bytes.collect::<Vec<_>>()).unwrap();
+        file.set_len(length.parse().unwrap()).unwrap();
     }
+}
 
-    /// Creates a folder with rows in `flushes` segments, and in the journal.
-    pub(super) fn fill(folder: &Path, flushes: usize, compression: CompressionType, reminds: bool) -> Expected {
-        let (store, mut expected) = (Self::open(folder, compression).unwrap(), Expected::new());
-        for round in 0..=flushes {
-            for first in [0, 4, 8] {
-                store.write(round * 6 + first..round * 6 + first + 4, reminds, &mut expected);
-            }
-            if round < flushes {
-                store.rows.rotate_memtable().unwrap();
-                store.keyspace.force_flush().unwrap();
-            }
-        }
-        expected
+/// Returns the rows of a folder that got twelve keys for each segment and for the journal, and then `later` after a restart.
+pub(super) fn written(segments: usize, later: Range<usize>, reminds: bool) -> Expected {
+    let mut expected = Expected::new();
+    for key in (0..=segments).flat_map(|round| round * 6..round * 6 + 12).chain(later) {
+        let epoch = expected.get(&key).map_or(1, |(epoch, _)| epoch + 1);
+        let remind_at = (reminds && key % 3 == 0).then_some(key as u64);
+        let record = (key % 5 != 4).then(|| Record { remind_at, ..state(key * 100 + epoch as usize, 500) });
+        expected.insert(key, (epoch, record));
     }
-
-    fn write(&self, keys: std::ops::Range<usize>, reminds: bool, expected: &mut Expected) {
-        let mut batch = self.keyspace.batch().durability(Some(PersistMode::Buffer));
-        for key in keys {
-            let epoch = expected.get(&key).map_or(1, |(epoch, _)| epoch + 1);
-            let remind_at = (reminds && key % 3 == 0).then_some(key as u64);
-            let record = (key % 5 != 4).then(|| Record { remind_at, ..state(key * 100 + epoch as usize, 500) });
-            let mut row = [&epoch.to_be_bytes()[..], &(key as u128 % 2 * 9).to_be_bytes()].concat();
-            if let Some(Record { bytes, version, remind_at }) = &record {
-                row.extend([&version.to_be_bytes()[..], &remind_at.unwrap_or(u64::MAX).to_be_bytes(), bytes].concat());
-                if let Some(at) = remind_at {
-                    batch.insert(&self.due, [&at.to_be_bytes(), format!("row\0{key}").as_bytes()].concat(), []);
-                }
-            }
-            batch.insert(&self.rows, format!("row\0{key}"), row);
-            expected.insert(key, (epoch, record));
-        }
-        batch.commit().unwrap();
-    }
+    expected
 }
 
 /// Opens the folder, and checks its reminders, owners, epochs and states.
@@ -83,44 +65,22 @@ pub(super) async fn assert_whole(folder: &Path, expected: &Expected) {
     }
 }
 
-/// Lets fjall open the folder once, which cuts the 32 MiB of zeros from its journals.
-pub(super) fn trim(folder: &Path) {
-    Format1::open(folder, CompressionType::None).unwrap();
-}
-
 #[tokio::test]
 async fn a_folder_of_format_1_is_migrated_whole() {
-    // A reminder keeps the journals, since its partition is not flushed.
-    for (flushes, compression, reminds) in
-        [(0, CompressionType::None, true), (2, CompressionType::None, true), (2, CompressionType::Lz4, false)]
-    {
+    // A reminder keeps the journals, since its partition is not flushed. The compacted folder is compressed with LZ4.
+    for (name, expected) in [
+        ("empty", Expected::new()),
+        ("journal", written(0, 0..0, true)),
+        ("restarted", written(2, 2..7, true)),
+        ("compacted", written(2, 2..7, false)),
+    ] {
         let folder = tempfile::tempdir().unwrap();
-        let mut expected = Format1::fill(folder.path(), flushes, compression, reminds);
-        if flushes > 0 {
-            let restarted = Format1::open(folder.path(), compression).unwrap();
-            restarted.write(2..7, reminds, &mut expected);
-            if !reminds {
-                restarted.rows.major_compact().unwrap();
-            }
-        }
+        restore(name, folder.path());
         drop(FileStore::open(folder.path()).unwrap());
-        assert_eq!(files(&folder.path().join("data")).len(), 1, "only the version stays");
+        let left: Vec<_> = files(&folder.path().join("data")).into_values().collect();
+        // `tests/released` shows that 0.1.0 refuses the new version.
+        assert!(matches!(&left[..], [version] if !version.starts_with(b"FJL\x02")), "only a new version stays");
         assert_whole(folder.path(), &expected).await;
-    }
-}
-
-#[tokio::test]
-async fn a_program_of_format_1_refuses_a_migrated_folder_a_new_one_and_a_backup() {
-    let folder = tempfile::tempdir().unwrap();
-    let [migrated, new, backup] = ["migrated", "new", "backup"].map(|name| folder.path().join(name));
-    // Without any row.
-    trim(&migrated);
-    FileStore::open(&new).unwrap();
-    FileStore::open(&migrated).unwrap().backup(&backup).await.unwrap();
-    for folder in [migrated, new, backup] {
-        let before = files(&folder);
-        assert!(matches!(Config::new(folder.join("data")).open(), Err(fjall::Error::InvalidVersion(_))));
-        assert_eq!(files(&folder), before);
     }
 }
 
@@ -128,8 +88,7 @@ async fn a_program_of_format_1_refuses_a_migrated_folder_a_new_one_and_a_backup(
 async fn a_migration_goes_on_from_each_of_its_steps() {
     let folder = tempfile::tempdir().unwrap();
     let [old, new] = ["old", "new"].map(|name| folder.path().join(name));
-    let mut expected = Format1::fill(&old, 1, CompressionType::None, false);
-    trim(&old);
+    restore("one-segment", &old);
     copy(&old, &new);
     drop(FileStore::open(&new).unwrap());
     for (step, (log, has_switched)) in
@@ -143,21 +102,20 @@ async fn a_migration_goes_on_from_each_of_its_steps() {
         if log == "entity-log" {
             fs::remove_dir_all(crashed.join("data/journals")).unwrap();
         }
-        assert_whole(&crashed, &expected).await;
+        assert_whole(&crashed, &written(1, 0..0, false)).await;
         assert!(!crashed.join("data/partitions").exists() && !crashed.join("entity-log.new").exists());
     }
     // Until the switch, the former program may go on.
     copy(&new.join("entity-log"), &old.join("entity-log.new"));
-    Format1::open(&old, CompressionType::None).unwrap().write(0..3, false, &mut expected);
-    assert_whole(&old, &expected).await;
+    restore("one-segment-continued", &old);
+    assert_whole(&old, &written(1, 0..3, false)).await;
 }
 
 #[tokio::test]
 async fn a_folder_with_both_formats_is_refused() {
     let folder = tempfile::tempdir().unwrap();
     let [old, new] = ["old", "new"].map(|name| folder.path().join(name));
-    trim(&old);
-    trim(&old);
+    restore("empty-reopened", &old);
     set(&FileStore::open(&new).unwrap(), "a", state(1, 10)).await;
     copy(&old, &new);
     let before = files(&new);
@@ -169,8 +127,7 @@ async fn a_folder_with_both_formats_is_refused() {
 async fn damage_in_format_1_is_reported_and_left_as_it_is() {
     let folder = tempfile::tempdir().unwrap();
     let (path, data) = (folder.path(), folder.path().join("data"));
-    let expected = Format1::fill(path, 2, CompressionType::None, false);
-    trim(path);
+    restore("two-segments", path);
     let (journal, levels) = (data.join("journals/2"), data.join("partitions/entities/levels"));
     let segments: Vec<_> = files(&data.join("partitions/entities/segments")).into_keys().collect();
     assert_eq!(segments.len(), 2);
@@ -201,17 +158,18 @@ async fn damage_in_format_1_is_reported_and_left_as_it_is() {
     fs::rename(data.join("partitions"), path.join("away")).unwrap();
     assert!(FileStore::open(path).unwrap_err().to_string().contains("damaged"));
     fs::rename(path.join("away"), data.join("partitions")).unwrap();
-    assert_whole(path, &expected).await;
+    assert_whole(path, &written(2, 0..0, false)).await;
 }
 
 #[tokio::test]
 async fn a_torn_last_write_in_format_1_is_no_damage() {
     let folder = tempfile::tempdir().unwrap();
     let old = folder.path().join("old");
-    let expected = Format1::fill(&old, 0, CompressionType::None, false);
-    trim(&old);
+    let expected = written(0, 0..0, false);
+    restore("no-segment", &old);
     let confirmed = fs::read(old.join("data/journals/0")).unwrap().len();
-    Format1::open(&old, CompressionType::None).unwrap().write(0..1, false, &mut expected.clone());
+    // With one more change of the key 0.
+    restore("no-segment-continued", &old);
     let whole = fs::read(old.join("data/journals/0")).unwrap();
     for end in [confirmed + 1, confirmed + 14, confirmed + 300, whole.len() - 8] {
         let torn = folder.path().join(end.to_string());
