@@ -1,9 +1,9 @@
-"""Builds the examples of a release against today's libraries, runs them, and compares what they print.
+"""Builds the examples of the releases against today's libraries, runs them, and compares what they print.
 
-    python3 .ci/python/released_examples.py <the release's source> <folder for the programs>
+    python3 .ci/python/released_examples.py <folder for the programs> <a release's source>..
 
-It calls rustc with the libraries that the tests have built, since another cargo project would build all of them again. An
-example whose files are still those of the release is the very program that `.ci/examples` runs.
+It calls rustc with the libraries that the tests have built, since another cargo project would build all of them again. No
+program is built twice: one whose files are still those of today is run by `.ci/examples`, and two releases may share one.
 """
 
 import json
@@ -37,38 +37,53 @@ def build(source: Path, output: Path, name: str, kind: str, externs: list[str]) 
     return file
 
 
-def is_unchanged(file: Path, release: Path) -> bool:
-    today = file.relative_to(release)
-    return today.exists() and today.read_bytes() == file.read_bytes()
+def programs(examples: Path) -> dict[str, Path]:
+    """Returns the main file of each example, by name."""
+    found = {file.stem: file for file in examples.glob("*.rs")}
+    found |= {file.parent.name: file for file in examples.glob("*/main.rs")}
+    found |= {file.parents[1].name: file for file in examples.glob("*/src/main.rs")}
+    if len(found) < 29:
+        sys.exit(f"{examples} has only {len(found)} examples")
+    return found
+
+
+def content(examples: Path, name: str, program: Path) -> tuple[bytes, ...]:
+    """Returns all files that make up an example, with what it has to print."""
+    files = sorted(program.parent.rglob("*")) if program.name == "main.rs" else [program]
+    return tuple(file.read_bytes() for file in [*files, examples / f"expected/{name}.txt"] if file.is_file())
+
+
+def run(name: str, program: Path, output: Path, externs: list[str]) -> str:
+    """Builds an example, and returns what it prints."""
+    output.mkdir(parents=True, exist_ok=True)
+    crate = name.replace("-", "_")
+    own = [one for one in externs if not one.startswith(f"--extern={crate}=") or program.name != "main.rs"]
+    if (library := program.with_name("lib.rs")).exists():
+        own.append(f"--extern={crate}={build(library, output, crate, 'lib', own)}")
+    return subprocess.check_output(
+        [build(program, output, crate, "bin", own)],
+        stdin=subprocess.DEVNULL,
+        env={**os.environ, "EXAMPLES_END": "1"},
+        text=True,
+        timeout=60,
+    )
 
 
 def main() -> None:
-    release, output = map(Path, sys.argv[1:])
-    output.mkdir(parents=True, exist_ok=True)
-    examples, externs = release / "examples", libraries()
-    programs = {file.stem: file for file in examples.glob("*.rs")}
-    programs |= {file.parents[1].name: file for file in examples.glob("*/src/main.rs")}
-    if len(programs) < 29:
-        sys.exit(f"{examples} has only {len(programs)} examples")
-    for name, program in sorted(programs.items()):
-        crate, expected = name.replace("-", "_"), examples / f"expected/{name}.txt"
-        files = list(program.parent.rglob("*.rs")) if program.name == "main.rs" else [program]
-        if all(is_unchanged(file, release) for file in [*files, expected]):
-            print(f"{name}: is today's example")
-            continue
-        own = [one for one in externs if not one.startswith(f"--extern={crate}=") or program.name != "main.rs"]
-        if (library := program.with_name("lib.rs")).exists():
-            own.append(f"--extern={crate}={build(library, output, crate, 'lib', own)}")
-        printed = subprocess.check_output(
-            [build(program, output, crate, "bin", own)],
-            stdin=subprocess.DEVNULL,
-            env={**os.environ, "EXAMPLES_END": "1"},
-            text=True,
-            timeout=60,
-        )
-        if printed != expected.read_text():
-            sys.exit(f"{name} has printed this instead of {expected}:\n{printed}")
-        print(f"{name}: as released")
+    output, *releases = map(Path, sys.argv[1:])
+    externs, today = libraries(), Path("examples")
+    checked = {content(today, name, program): "today" for name, program in programs(today).items()}
+    for release in releases:
+        examples = release / "examples"
+        for name, program in sorted(programs(examples).items()):
+            if (files := content(examples, name, program)) in checked:
+                print(f"{name} of {release.name}: is that of {checked[files]}")
+                continue
+            printed, expected = run(name, program, output / release.name, externs), examples / f"expected/{name}.txt"
+            if printed != expected.read_text():
+                sys.exit(f"{name} has printed this instead of {expected}:\n{printed}")
+            checked[files] = release.name
+            print(f"{name} of {release.name}: as released")
 
 
 if __name__ == "__main__":

@@ -5,6 +5,8 @@ from typing import Any
 
 Json = Any
 Definition = tuple[str, ...]
+# Crates whose items programs name through another one.
+EXPORTED_BY = {"axum_core": "axum", "http": "axum::http", "tracing_core": "tracing"}
 
 
 class Unnameable(Exception):
@@ -14,6 +16,8 @@ class Unnameable(Exception):
 def foreign_path(path: Definition) -> str:
     """Returns the public path of an item of another project, given the path of its definition."""
     crate, name = path[0], path[-1]
+    if crate == "alloc" and path[1] == "collections" and name == "Iter":
+        return f"std::collections::{'btree_map' if path[2] == 'btree' else path[2]}::{name}"
     if crate in ("core", "alloc", "std"):
         return "::".join(("std", *path[1:3], name) if path[2] == "atomic" else ("std", path[1], name))
     if crate in ("serde", "serde_core"):
@@ -26,7 +30,7 @@ def foreign_path(path: Definition) -> str:
         return f"transport_security::rustls::{name}"
     if crate == "rustls_pki_types":
         return f"transport_security::rustls::pki_types::{name}"
-    return f"{crate}::{name}"
+    return f"{EXPORTED_BY.get(crate, crate)}::{name}"
 
 
 @dataclass(frozen=True)

@@ -20,7 +20,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
         with:
-          fetch-depth: 0 # the release is built from the history
+          fetch-depth: 0 # the releases are built from the history
       - run: rustup toolchain install stable --profile minimal --component clippy,rustfmt && rustup default stable
       # As root, which installs the servers and makes network namespaces.
       - run: git config --global --add safe.directory "$PWD" && sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" .ci/run

@@ -37,37 +37,45 @@ impl Tally {
 
 pub async fn member(store: Store, contacts: &[&str]) -> Node {
     let builder = Node::builder().listen("tcp://127.0.0.1:0").join(contacts.iter().copied());
+    #[cfg(feature = "0.1.1")]
+    let builder = builder.entities::<crate::rooms::Room>(store.clone());
     builder.entities::<Tally>(store).start().await.unwrap()
 }
 
 /// A member that hosts nothing, and calls all entities without a pause.
 pub struct Load {
     node: Node,
-    name: String,
     ends: Arc<AtomicBool>,
     callers: Vec<Caller>,
 }
 
 struct Caller {
-    tally: ActorRef<Tally>,
     count: watch::Receiver<u64>,
     task: JoinHandle<()>,
 }
 
 impl Load {
-    pub async fn start(name: &str, contacts: &[&str]) -> Self {
+    /// Also posts between this many pairs of rooms, which 0.1.0 does not have.
+    pub async fn start(name: &str, rooms: usize, contacts: &[&str]) -> Self {
         let builder = Node::builder().listen("tcp://127.0.0.1:0").join(contacts.iter().copied());
         let node = builder.call_timeout(PATIENCE).start().await.unwrap();
         node.cluster().wait_until(|view| view.alive() > contacts.len(), PATIENCE).await.unwrap();
         let ends = Arc::new(AtomicBool::new(false));
         let start = |key: usize| {
-            let tally: ActorRef<Tally> = node.entity(key.to_string());
             let (counted, count) = watch::channel(0);
-            let task = tokio::spawn(call(tally.clone(), name.to_owned(), counted, ends.clone()));
-            Caller { tally, count, task }
+            let task = match key {
+                0..KEYS => tokio::spawn(call(node.entity(key.to_string()), name.to_owned(), counted, ends.clone())),
+                #[cfg(feature = "0.1.1")]
+                _ => {
+                    tokio::spawn(crate::rooms::load::post(node.clone(), format!("{name} {key}"), counted, ends.clone()))
+                }
+                #[cfg(not(feature = "0.1.1"))]
+                _ => panic!("this release has no rooms"),
+            };
+            Caller { count, task }
         };
-        let callers = (0..KEYS).map(start).collect();
-        Self { node, name: name.into(), ends, callers }
+        let callers = (0..KEYS + rooms).map(start).collect();
+        Self { node, ends, callers }
     }
 
     /// Waits until the cluster has this many members, and then until each entity has served new calls.
@@ -80,13 +88,11 @@ impl Load {
         }
     }
 
-    /// Ends the load, and compares what the entities have with what was confirmed.
+    /// Ends the load. Each caller then compares what its entity has with what was confirmed.
     pub async fn check(self) {
         self.ends.store(true, Ordering::Relaxed);
-        for Caller { tally, count, task } in self.callers {
-            task.await.unwrap();
-            let confirmed = *count.borrow();
-            assert_eq!(tally.read(self.name.clone()).await.unwrap(), (Some(confirmed), Varied::full()));
+        for caller in self.callers {
+            caller.task.await.unwrap();
         }
         self.node.shutdown().await;
     }
@@ -99,4 +105,5 @@ async fn call(tally: ActorRef<Tally>, name: String, counted: watch::Sender<u64>,
         assert_eq!(tally.add(name.clone()).exactly_once().await, Ok(count));
         counted.send_replace(count);
     }
+    assert_eq!(tally.read(name).await.unwrap(), (Some(count), Varied::full()));
 }

@@ -1,10 +1,14 @@
-//! A program as users write it, which is built against the release and against today's crates.
+//! A program as users write it, which is built against each release and against today's crates.
+//!
+//! A module that needs a later release than the first has that version as its feature.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test that cannot go on has failed")]
 #![allow(missing_docs, reason = "the names say what is checked")]
 
 pub mod cluster;
 pub mod placement;
+#[cfg(feature = "0.1.1")]
+pub mod rooms;
 pub mod shop;
 pub mod store;
 pub mod stored;

@@ -3,6 +3,8 @@
 use std::{env, error::Error};
 
 use distributed_actor::Node;
+#[cfg(feature = "0.1.1")]
+use released::rooms;
 use released::{cluster, placement, shop, store, stored, wire};
 use tokio::io::{AsyncBufReadExt, BufReader, stdin};
 
@@ -19,8 +21,8 @@ async fn main() -> Result<(), Box<dyn Error>> {
             let node = cluster::member(store::open(store).await, contacts).await;
             serve_until_input_ends(&node, node.address().as_str()).await?;
         }
-        ["load", name, ref contacts @ ..] => {
-            let load = cluster::Load::start(name, contacts).await;
+        ["load", name, rooms, ref contacts @ ..] => {
+            let load = cluster::Load::start(name, rooms.parse()?, contacts).await;
             let mut lines = BufReader::new(stdin()).lines();
             println!("started");
             while let Some(members) = lines.next_line().await? {
@@ -37,6 +39,26 @@ async fn main() -> Result<(), Box<dyn Error>> {
             let _node = stored::write(store::open(store).await, large.parse()?).await;
             // As after a crash, the entities keep their owner.
             std::process::exit(0);
+        }
+        ["open", store] => drop(store::open(store).await),
+        #[cfg(feature = "0.1.1")]
+        ["write-rooms", store] => {
+            let address = store.to_owned();
+            tokio::task::spawn_blocking(move || rooms::stored::write_ahead(&address)).await?;
+            let _nodes = rooms::stored::write(store::open(store).await).await;
+            std::process::exit(0);
+        }
+        #[cfg(feature = "0.1.1")]
+        ["host-rooms"] => {
+            let node = rooms::remote::host().await;
+            serve_until_input_ends(&node, node.address().as_str()).await?;
+        }
+        #[cfg(feature = "0.1.1")]
+        ["visit-rooms", address] => rooms::remote::visit(address).await,
+        #[cfg(feature = "0.1.1")]
+        ["gateway-of-rooms", address] => {
+            let (node, address) = rooms::remote::gateway(address).await;
+            serve_until_input_ends(&node, &address.to_string()).await?;
         }
         ["placement"] => print!("{}", placement::table().await),
         _ => return Err(format!("unknown role {arguments:?}").into()),

@@ -1,4 +1,4 @@
-//! Entities that the release writes and later versions read.
+//! Entities that a release writes and later versions read.
 
 use std::{
     collections::BTreeMap,
@@ -174,7 +174,8 @@ pub async fn write(store: Store, large: usize) -> Node {
 pub async fn read(store: Store, large: usize) {
     let far = far_future().duration_since(UNIX_EPOCH).unwrap().as_millis() as u64;
     for (at, keys) in [(far - 1, &["soon"][..]), (far, &["soon", "later"])] {
-        let due = store.due(at, 10).await.unwrap();
+        let mut due = store.due(at, 100).await.unwrap();
+        due.retain(|id| !["Room", "Inbox", "Visit"].contains(&id.kind()));
         assert_eq!(due.iter().map(|id| id.key()).collect::<Vec<_>>(), keys);
     }
 

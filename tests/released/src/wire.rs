@@ -30,7 +30,7 @@ pub struct Peer {
 #[distributed_actor]
 impl Peer {
     #[distributed(spawn)]
-    fn create(name: String) -> Self {
+    pub(crate) fn create(name: String) -> Self {
         Self { name, notes: Vec::new() }
     }
 

@@ -1,4 +1,4 @@
-//! Uses every public item of the release. An error here means that a program of a user no longer builds.
+//! Uses every public item of each release. An error here means that a program of a user no longer builds.
 //!
 //! Written by `.ci/python/pin_api.py`.
 
@@ -10,78 +10,126 @@ fn pointee<'a, T>(_: *const T) -> &'a T {
     loop {}
 }
 
-mod of_actor_cluster {
-    include!("actor_cluster.in");
+mod v0_1_0_actor_cluster {
+    include!("v0_1_0/actor_cluster.in");
 }
 
-mod of_actor_console {
-    include!("actor_console.in");
+mod v0_1_0_actor_console {
+    include!("v0_1_0/actor_console.in");
 }
 
-mod of_actor_core {
-    include!("actor_core.in");
+mod v0_1_0_actor_core {
+    include!("v0_1_0/actor_core.in");
 }
 
-mod of_actor_entity {
-    include!("actor_entity.in");
+mod v0_1_0_actor_entity {
+    include!("v0_1_0/actor_entity.in");
 }
 
-mod of_actor_gateway {
-    include!("actor_gateway.in");
+mod v0_1_0_actor_gateway {
+    include!("v0_1_0/actor_gateway.in");
 }
 
-mod of_actor_macros {
-    include!("actor_macros.in");
+mod v0_1_0_actor_macros {
+    include!("v0_1_0/actor_macros.in");
 }
 
-mod of_actor_process {
-    include!("actor_process.in");
+mod v0_1_0_actor_process {
+    include!("v0_1_0/actor_process.in");
 }
 
-mod of_actor_supervision {
-    include!("actor_supervision.in");
+mod v0_1_0_actor_supervision {
+    include!("v0_1_0/actor_supervision.in");
 }
 
-mod of_actor_testkit {
-    include!("actor_testkit.in");
+mod v0_1_0_actor_testkit {
+    include!("v0_1_0/actor_testkit.in");
 }
 
-mod of_actor_transport {
-    include!("actor_transport.in");
+mod v0_1_0_actor_transport {
+    include!("v0_1_0/actor_transport.in");
 }
 
-mod of_distributed_actor {
-    include!("distributed_actor.in");
+mod v0_1_0_distributed_actor {
+    include!("v0_1_0/distributed_actor.in");
 }
 
-mod of_transport_memory {
-    include!("transport_memory.in");
+mod v0_1_0_transport_memory {
+    include!("v0_1_0/transport_memory.in");
 }
 
-mod of_transport_nats {
-    include!("transport_nats.in");
+mod v0_1_0_transport_nats {
+    include!("v0_1_0/transport_nats.in");
 }
 
-mod of_transport_quic {
-    include!("transport_quic.in");
+mod v0_1_0_transport_quic {
+    include!("v0_1_0/transport_quic.in");
 }
 
-mod of_transport_security {
-    include!("transport_security.in");
+mod v0_1_0_transport_security {
+    include!("v0_1_0/transport_security.in");
 }
 
-mod of_transport_tcp {
-    include!("transport_tcp.in");
+mod v0_1_0_transport_tcp {
+    include!("v0_1_0/transport_tcp.in");
 }
 
-mod of_transport_tls {
-    include!("transport_tls.in");
+mod v0_1_0_transport_tls {
+    include!("v0_1_0/transport_tls.in");
 }
 
-mod of_transport_unix {
-    include!("transport_unix.in");
+mod v0_1_0_transport_unix {
+    include!("v0_1_0/transport_unix.in");
 }
 
-mod of_transport_websocket {
-    include!("transport_websocket.in");
+mod v0_1_0_transport_websocket {
+    include!("v0_1_0/transport_websocket.in");
+}
+
+mod v0_1_1_actor_cluster {
+    include!("v0_1_1/actor_cluster.in");
+}
+
+mod v0_1_1_actor_console {
+    include!("v0_1_1/actor_console.in");
+}
+
+mod v0_1_1_actor_core {
+    include!("v0_1_1/actor_core.in");
+}
+
+mod v0_1_1_actor_entity {
+    include!("v0_1_1/actor_entity.in");
+}
+
+mod v0_1_1_actor_gateway {
+    include!("v0_1_1/actor_gateway.in");
+}
+
+mod v0_1_1_actor_session {
+    include!("v0_1_1/actor_session.in");
+}
+
+mod v0_1_1_actor_testkit {
+    include!("v0_1_1/actor_testkit.in");
+}
+
+mod v0_1_1_actor_transport {
+    include!("v0_1_1/actor_transport.in");
+}
+
+mod v0_1_1_actor_wire {
+    include!("v0_1_1/actor_wire.in");
+}
+
+mod v0_1_1_distributed_actor {
+    include!("v0_1_1/distributed_actor.in");
+}
+
+mod v0_1_1_transport_nats {
+    include!("v0_1_1/transport_nats.in");
+}
+
+mod v0_1_1_transport_security {
+    include!("v0_1_1/transport_security.in");
 }

@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 
 use distributed_actor::Bytes;
 use http_body_util::{BodyExt, Full};
-use hyper::{Request, client::conn};
+use hyper::{Request, Response, body::Incoming, client::conn, http::request::Builder};
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use prost::Message;
 use serde_json::{Value, json};
 use tokio::net::TcpStream;
 
-use crate::program::Build;
+use crate::{program::Build, release::Release};
 
 #[tokio::test]
 async fn released_clients_get_the_same_answers_from_the_gateway() {
@@ -22,11 +22,13 @@ async fn released_clients_get_the_same_answers_from_the_gateway() {
 #[tokio::test]
 #[ignore = "needs the released program: see .ci/servers"]
 async fn the_expected_answers_are_those_of_the_released_gateway() {
-    let mut gateway = Build::Released.start(&["gateway"]);
-    let address = gateway.read_line().await;
-    with_http(&address).await;
-    with_grpc(&address).await;
-    gateway.finish().await;
+    for release in Release::all() {
+        let mut gateway = Build::Released(release).start(&["gateway"]);
+        let address = gateway.read_line().await;
+        with_http(&address).await;
+        with_grpc(&address).await;
+        gateway.finish().await;
+    }
 }
 
 async fn with_http(address: &str) {
@@ -96,12 +98,17 @@ pub(crate) async fn post(address: &str, path: &str, body: &str) -> (u16, String)
     send(address, Request::post(path), body).await
 }
 
-async fn send(address: &str, request: hyper::http::request::Builder, body: &str) -> (u16, String) {
+pub(crate) async fn send(address: &str, request: Builder, body: &str) -> (u16, String) {
+    let (head, body) = begin(address, request, body).await.into_parts();
+    (head.status.as_u16(), String::from_utf8(body.collect().await.unwrap().to_bytes().into()).unwrap())
+}
+
+/// Returns when the head of the response has arrived.
+pub(crate) async fn begin(address: &str, request: Builder, body: &str) -> Response<Incoming> {
     let (mut sender, connection) = conn::http1::handshake(connect(address).await).await.unwrap();
     tokio::spawn(connection);
     let request = request.header("host", address).body(Full::<Bytes>::from(body.to_owned())).unwrap();
-    let (head, body) = sender.send_request(request).await.unwrap().into_parts();
-    (head.status.as_u16(), String::from_utf8(body.collect().await.unwrap().to_bytes().into()).unwrap())
+    sender.send_request(request).await.unwrap()
 }
 
 /// Returns the status and the messages of the answer.

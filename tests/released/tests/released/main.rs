@@ -1,4 +1,4 @@
-//! What the release has promised still holds. The tests that need a node of the release are run by `.ci/servers`.
+//! What the releases have promised still holds. The tests that need a node of a release are run by `.ci/servers`.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test that cannot go on has failed")]
 
@@ -6,14 +6,23 @@ mod gateway;
 mod own_store;
 mod own_transport;
 mod program;
+mod release;
 mod servers;
 mod stored;
 mod upgrade;
+mod web;
 mod wire;
+
+use self::{program::Build, release::Release};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn keys_are_placed_as_in_the_release() {
     let table = released::placement::table().await;
-    let pinned = include_str!("../../fixtures/placement.txt");
-    assert_eq!(table.lines().collect::<Vec<_>>(), pinned.lines().collect::<Vec<_>>());
+    for release in Release::all() {
+        let write = async || {
+            let printed = Build::Released(release).command(&["placement"]).output().await.unwrap();
+            String::from_utf8(printed.stdout).unwrap()
+        };
+        assert_eq!(table, release.fixture("placement.txt", write).await);
+    }
 }

@@ -1,6 +1,6 @@
-//! The program of `src/` as a process, built against the release or against today's crates.
+//! The program of `src/` as a process, built against a release or against today's crates.
 
-use std::{env, process::Stdio};
+use std::{env, path::PathBuf, process::Stdio};
 
 use released::PATIENCE;
 use tokio::{
@@ -9,9 +9,11 @@ use tokio::{
     time::timeout,
 };
 
+use crate::release::Release;
+
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Build {
-    Released,
+    Released(Release),
     Today,
 }
 
@@ -22,13 +24,20 @@ pub(crate) struct Program {
 }
 
 impl Build {
-    pub(crate) fn start(self, arguments: &[&str]) -> Program {
+    pub(crate) fn command(self, arguments: &[&str]) -> Command {
         let mut command = Command::new(match self {
-            Self::Released => env::var("RELEASED_NODE").expect("`.ci/servers` has built the released program"),
+            Self::Released(release) => {
+                let folder = env::var("RELEASED_NODES").expect("`.ci/servers` has built the released programs");
+                PathBuf::from(folder).join(format!("released-{}", release.version().replace('.', "-")))
+            }
             Self::Today => env!("CARGO_BIN_EXE_released-node").into(),
         });
-        command.args(arguments).stdin(Stdio::piped()).stdout(Stdio::piped()).kill_on_drop(true);
-        let mut process = command.spawn().unwrap();
+        command.args(arguments).kill_on_drop(true);
+        command
+    }
+
+    pub(crate) fn start(self, arguments: &[&str]) -> Program {
+        let mut process = self.command(arguments).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
         let lines = BufReader::new(process.stdout.take().unwrap()).lines();
         Program { what: format!("{self:?} {arguments:?}"), process, lines }
     }

@@ -1,17 +1,160 @@
-//! Today's code reads what the release has stored. `fixtures/README.md` says how the files were made.
+//! Today's code reads what the releases have stored. `fixtures/README.md` describes the files.
 
-use std::{fs, io::Write};
+use std::{fmt::Write as _, fs, io::Write as _, path::Path};
 
-use released::{store, stored};
+use distributed_actor::FileStore;
+use released::{rooms, store, stored};
+use serde_json::{Value, json};
+use tokio::process::Command;
 
-use crate::{gateway::post, program::Build, servers::Server};
+use crate::{gateway::post, program::Build, release::Release, servers::Server};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_released_folder_opens_whole() {
+    for release in Release::all() {
+        let folder = tempfile::tempdir().unwrap();
+        restore(folder.path(), &files_of(release).await);
+        read(release, folder.path().to_str().unwrap()).await;
+    }
+}
+
+/// At this size, format 1 has moved states from its journal to sorted files, and format 2 has many segments.
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs the released program: see .ci/servers"]
+async fn a_released_folder_of_forty_megabytes_opens_whole() {
+    for release in Release::all() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().to_str().unwrap();
+        Build::Released(release).start(&["write", path, "400"]).finish().await;
+        let (segments, more_than) =
+            if release == Release::first() { ("data/partitions/entities/segments", 0) } else { ("entity-log", 2) };
+        assert!(fs::read_dir(folder.path().join(segments)).unwrap().count() > more_than);
+        stored::read(store::open(path).await, 400).await;
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs the released program: see .ci/servers"]
+async fn a_program_of_format_1_refuses_a_migrated_folder_a_new_one_and_a_backup() {
     let folder = tempfile::tempdir().unwrap();
-    for line in include_str!("../../fixtures/files.txt").lines() {
+    let [migrated, new, backup] = ["migrated", "new", "backup"].map(|name| folder.path().join(name));
+    restore(&migrated, &files_of(Release::first()).await);
+    FileStore::open(&new).unwrap();
+    FileStore::open(&migrated).unwrap().backup(&backup).await.unwrap();
+    for folder in [migrated, new, backup] {
+        // A backup has no lock file, and every program creates one.
+        fs::write(folder.join("lock"), []).unwrap();
+        let before = dump(&folder, Path::new(""));
+        let opened =
+            Build::Released(Release::first()).command(&["open", folder.to_str().unwrap()]).output().await.unwrap();
+        let error = String::from_utf8_lossy(&opened.stderr);
+        assert!(!opened.status.success() && error.contains("InvalidVersion"), "{error}");
+        assert!(dump(&folder, Path::new("")) == before);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a PostgreSQL server: see .ci/servers"]
+async fn a_released_table_opens_whole() {
+    for release in Release::all() {
+        let dump = async || {
+            let server = Server::postgres().await;
+            write(release, &server.address).await;
+            let dumped = Command::new("pg_dump").args(["--inserts", "--no-owner", &server.address]).output().await;
+            let is_data =
+                |line: &&str| !["--", "\\", "SET ", "SELECT ", "\n"].iter().any(|start| line.starts_with(start));
+            String::from_utf8(dumped.unwrap().stdout).unwrap().split_inclusive('\n').filter(is_data).collect()
+        };
+        let (statements, server) = (release.fixture("postgres.sql", dump).await, Server::postgres().await);
+        let (client, connection) = tokio_postgres::connect(&server.address, tokio_postgres::NoTls).await.unwrap();
+        let connection = tokio::spawn(connection);
+        client.batch_execute(&statements).await.unwrap();
+        drop(client);
+        connection.await.unwrap().unwrap();
+        read(release, &server.address).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs an etcd server: see .ci/servers"]
+async fn released_keys_of_etcd_open_whole() {
+    let ask = async |server: &Server, path, body: &str| {
+        let (status, answer) = post(server.address.trim_start_matches("http://"), path, body).await;
+        assert_eq!(status, 200, "{answer}");
+        serde_json::from_str::<Value>(&answer).unwrap()
+    };
+    for release in Release::all() {
+        let dump = async || {
+            let server = Server::etcd().await;
+            write(release, &server.address).await;
+            let all = ask(&server, "/v3/kv/range", r#"{"key": "AA==", "range_end": "AA=="}"#).await;
+            let put = |pair: &Value| json!({"key": pair["key"], "value": pair["value"].as_str().unwrap_or_default()});
+            let lines = all["kvs"].as_array().unwrap().iter().map(put);
+            let revision = json!({"revision": all["header"]["revision"]});
+            [revision].into_iter().chain(lines).map(|line| line.to_string() + "\n").collect()
+        };
+        let (lines, server) = (release.fixture("etcd.jsonl", dump).await, Server::etcd().await);
+        for line in lines.lines() {
+            if let Some(revision) = serde_json::from_str::<Value>(line).unwrap()["revision"].as_str() {
+                // Revisions are epochs, which posts contain. As after a snapshot, the server goes on behind the last one.
+                for _ in 0..revision.parse::<u32>().unwrap() {
+                    ask(&server, "/v3/kv/put", r#"{"key": "AA=="}"#).await;
+                }
+            } else {
+                ask(&server, "/v3/kv/put", line).await;
+            }
+        }
+        read(release, &server.address).await;
+    }
+}
+
+async fn write(release: Release, address: &str) {
+    Build::Released(release).start(&["write", address, "0"]).finish().await;
+    if release.has_rooms() {
+        Build::Released(release).start(&["write-rooms", address]).finish().await;
+    }
+}
+
+async fn read(release: Release, address: &str) {
+    let store = store::open(address).await;
+    stored::read(store.clone(), 0).await;
+    if release.has_rooms() {
+        rooms::stored::read(store).await;
+    }
+}
+
+async fn files_of(release: Release) -> String {
+    let write_and_dump = async || {
+        let folder = tempfile::tempdir().unwrap();
+        write(release, folder.path().to_str().unwrap()).await;
+        dump(folder.path(), Path::new(""))
+    };
+    release.fixture("files.txt", write_and_dump).await
+}
+
+/// Returns a line for each folder and file below `root.join(below)`.
+fn dump(root: &Path, below: &Path) -> String {
+    let mut names: Vec<_> = fs::read_dir(root.join(below)).unwrap().map(|entry| entry.unwrap().file_name()).collect();
+    names.sort();
+    let mut text = String::new();
+    for path in names.into_iter().map(|name| below.join(name)) {
+        if root.join(&path).is_dir() {
+            write!(text, "{}\n{}", path.display(), dump(root, &path)).unwrap();
+        } else {
+            let bytes = fs::read(root.join(&path)).unwrap();
+            let used = bytes.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1);
+            let digits: String = bytes[..used].iter().map(|byte| format!("{byte:02x}")).collect();
+            writeln!(text, "{}", format!("{} {} {digits}", path.display(), bytes.len()).trim_end()).unwrap();
+        }
+    }
+    text
+}
+
+fn restore(folder: &Path, dumped: &str) {
+    fs::create_dir_all(folder).unwrap();
+    for line in dumped.lines() {
         let mut fields = line.split(' ');
-        let path = folder.path().join(fields.next().unwrap());
+        let path = folder.join(fields.next().unwrap());
         let Some(length) = fields.next() else {
             fs::create_dir(path).unwrap();
             continue;
@@ -22,39 +165,4 @@ async fn a_released_folder_opens_whole() {
         file.write_all(&bytes.collect::<Vec<_>>()).unwrap();
         file.set_len(length.parse().unwrap()).unwrap();
     }
-    stored::read(store::open(folder.path().to_str().unwrap()).await, 0).await;
-}
-
-/// At this size, the released engine has moved states from its journal to sorted files.
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs the released program: see .ci/servers"]
-async fn a_released_folder_of_forty_megabytes_opens_whole() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().to_str().unwrap();
-    Build::Released.start(&["write", path, "400"]).finish().await;
-    assert_ne!(fs::read_dir(folder.path().join("data/partitions/entities/segments")).unwrap().count(), 0);
-    stored::read(store::open(path).await, 400).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs a PostgreSQL server: see .ci/servers"]
-async fn a_released_table_opens_whole() {
-    let server = Server::postgres().await;
-    let (client, connection) = tokio_postgres::connect(&server.address, tokio_postgres::NoTls).await.unwrap();
-    let connection = tokio::spawn(connection);
-    client.batch_execute(include_str!("../../fixtures/postgres.sql")).await.unwrap();
-    drop(client);
-    connection.await.unwrap().unwrap();
-    stored::read(store::open(&server.address).await, 0).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs an etcd server: see .ci/servers"]
-async fn released_keys_of_etcd_open_whole() {
-    let server = Server::etcd().await;
-    for pair in include_str!("../../fixtures/etcd.jsonl").lines() {
-        let (status, answer) = post(server.address.trim_start_matches("http://"), "/v3/kv/put", pair).await;
-        assert_eq!(status, 200, "{answer}");
-    }
-    stored::read(store::open(&server.address).await, 0).await;
 }

@@ -1,7 +1,8 @@
-//! A cluster with entities goes from the release to today's code, and back.
+//! A cluster with entities goes from each release to today's code, and back.
 
 use crate::{
     program::{Build, Program},
+    release::Release,
     servers::Server,
 };
 
@@ -15,13 +16,13 @@ struct Cluster {
 }
 
 impl Cluster {
-    fn start(&self, build: Build, role: [&str; 2]) -> Program {
+    fn start(&self, build: Build, role: &[&str]) -> Program {
         let contacts = self.hosts.iter().map(|(_, address)| address.as_str());
-        build.start(&role.into_iter().chain(contacts).collect::<Vec<_>>())
+        build.start(&role.iter().copied().chain(contacts).collect::<Vec<_>>())
     }
 
     async fn add_host(&mut self, build: Build) {
-        let mut host = self.start(build, ["member", &self.store]);
+        let mut host = self.start(build, &["member", &self.store]);
         let address = host.read_line().await;
         self.hosts.push((host, address));
         self.serves().await;
@@ -37,18 +38,19 @@ impl Cluster {
     }
 }
 
-async fn upgrade_and_roll_back(store: Server) {
+async fn upgrade_and_roll_back(release: Release, store: Server) {
+    let (released, rooms) = (Build::Released(release), if release.has_rooms() { "3" } else { "0" });
     let mut cluster = Cluster { store: store.address.clone(), hosts: Vec::new(), loads: Vec::new() };
     for _ in 0..HOSTS {
-        cluster.add_host(Build::Released).await;
+        cluster.add_host(released).await;
     }
-    for (build, name) in [(Build::Released, "old"), (Build::Today, "new")] {
-        let mut load = cluster.start(build, ["load", name]);
+    for (build, name) in [(released, "old"), (Build::Today, "new")] {
+        let mut load = cluster.start(build, &["load", name, rooms]);
         load.read_line().await;
         cluster.loads.push(load);
     }
     cluster.serves().await;
-    for build in [[Build::Today; HOSTS], [Build::Released; HOSTS]].concat() {
+    for build in [[Build::Today; HOSTS], [released; HOSTS]].concat() {
         cluster.hosts.remove(0).0.finish().await;
         cluster.serves().await;
         cluster.add_host(build).await;
@@ -61,11 +63,15 @@ async fn upgrade_and_roll_back(store: Server) {
 #[tokio::test]
 #[ignore = "needs the released program and a PostgreSQL server: see .ci/servers"]
 async fn no_call_is_lost_while_members_on_postgres_are_replaced_one_by_one() {
-    upgrade_and_roll_back(Server::postgres().await).await;
+    for release in Release::all() {
+        upgrade_and_roll_back(release, Server::postgres().await).await;
+    }
 }
 
 #[tokio::test]
 #[ignore = "needs the released program and an etcd server: see .ci/servers"]
 async fn no_call_is_lost_while_members_on_etcd_are_replaced_one_by_one() {
-    upgrade_and_roll_back(Server::etcd().await).await;
+    for release in Release::all() {
+        upgrade_and_roll_back(release, Server::etcd().await).await;
+    }
 }

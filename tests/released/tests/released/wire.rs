@@ -1,14 +1,12 @@
-//! A node of the release and one of today call each other. The memory transport does not leave its process.
+//! A node of a release and one of today call each other. The memory transport does not leave its process.
 
 use distributed_actor::{Outcome, security::DevelopmentCa, snapshot::SnapshotRequest};
 
-use crate::{program::Build, servers::Server};
+use crate::{program::Build, release::Release, servers::Server};
 
-/// Each build serves once, and is visited by the other. `address` gets the number of the round.
+/// Today's build visits each release, and is visited by it. `address` gets the number of the round.
 async fn meet(address: impl Fn(usize) -> String, security: &str) {
-    for (round, [server, visitor]) in
-        [[Build::Released, Build::Today], [Build::Today, Build::Released]].iter().enumerate()
-    {
+    for (round, [server, visitor]) in Release::all().flat_map(Release::pairs).enumerate() {
         let mut server = server.start(&["serve", &address(round), security]);
         visitor.start(&["visit", &server.read_line().await, security]).finish().await;
         server.finish().await;
@@ -26,6 +24,8 @@ async fn meet_with_certificates(address: &str) {
 async fn two_nodes_of_today_call_each_other() {
     let server = released::wire::serve("mem://released", "plain").await;
     released::wire::visit(server.address().as_str(), "plain").await;
+    let host = released::rooms::remote::host().await;
+    released::rooms::remote::visit(host.address().as_str()).await;
 }
 
 #[tokio::test]
@@ -72,8 +72,18 @@ async fn old_and_new_call_each_other_over_nats() {
 
 #[tokio::test]
 #[ignore = "needs the released program: see .ci/servers"]
+async fn old_and_new_call_follow_and_administer_each_others_entities() {
+    for [host, visitor] in Release::with_rooms().flat_map(Release::pairs) {
+        let mut host = host.start(&["host-rooms"]);
+        visitor.start(&["visit-rooms", &host.read_line().await]).finish().await;
+        host.finish().await;
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs the released program: see .ci/servers"]
 async fn old_and_new_exchange_snapshots_and_the_old_node_refuses_a_diagnosis() {
-    let mut server = Build::Released.start(&["serve", "tcp://127.0.0.1:0", "plain"]);
+    let mut server = Build::Released(Release::first()).start(&["serve", "tcp://127.0.0.1:0", "plain"]);
     let (node, request) = (released::wire::serve("mem://console", "plain").await, SnapshotRequest::new());
     let old = node.connect(server.read_line().await.as_str()).await.unwrap();
     assert_eq!(node.diagnose(old, &request).await.unwrap_err().outcome(), Outcome::NotExecuted);

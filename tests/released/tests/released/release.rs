@@ -1,0 +1,48 @@
+//! The releases of `releases.txt`, and their fixtures.
+
+use std::{env, fs, path::Path};
+
+use crate::program::Build;
+
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub(crate) struct Release(&'static str);
+
+impl Release {
+    /// The oldest comes first.
+    pub(crate) fn all() -> impl Iterator<Item = Self> {
+        include_str!("../../releases.txt").lines().map(|line| Self(line.split(' ').next().unwrap()))
+    }
+
+    pub(crate) fn first() -> Self {
+        Self::all().next().unwrap()
+    }
+
+    pub(crate) fn with_rooms() -> impl Iterator<Item = Self> {
+        Self::all().filter(|release| release.has_rooms())
+    }
+
+    pub(crate) fn version(self) -> &'static str {
+        self.0
+    }
+
+    /// Returns `true` if the program of this release has the module `rooms`.
+    pub(crate) fn has_rooms(self) -> bool {
+        self != Self::first()
+    }
+
+    /// Returns this release and today's build, in both orders.
+    pub(crate) fn pairs(self) -> [[Build; 2]; 2] {
+        [[Build::Released(self), Build::Today], [Build::Today, Build::Released(self)]]
+    }
+
+    /// Returns the text of a fixture. With `WRITE_FIXTURES` set, a missing one is made by `write`, which runs the release.
+    pub(crate) async fn fixture(self, name: &str, write: impl AsyncFnOnce() -> String) -> String {
+        let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures").join(self.0);
+        let file = folder.join(name);
+        if env::var_os("WRITE_FIXTURES").is_some() && !file.exists() {
+            fs::create_dir_all(folder).unwrap();
+            fs::write(&file, write().await).unwrap();
+        }
+        fs::read_to_string(&file).unwrap_or_else(|error| panic!("{}: {error}; see RELEASING.md", file.display()))
+    }
+}
