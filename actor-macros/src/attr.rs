@@ -11,7 +11,7 @@ use syn::{
 
 use crate::{
     diagnostics::Errors,
-    model::{ActorOptions, Condition, MethodOptions},
+    model::{ActorOptions, Cancellation, Condition, MethodOptions},
 };
 
 pub(crate) const DISTRIBUTED_ACTOR: &str = "distributed_actor";
@@ -29,6 +29,7 @@ const CRATE: &str = "crate";
 const SYSTEM: &str = "system";
 const NAME: &str = "name";
 const COMPLETE: &str = "complete";
+const CANCELLABLE: &str = "cancellable";
 const RESULT: &str = "result";
 const REENTRANT: &str = "reentrant";
 const SPAWN: &str = "spawn";
@@ -48,8 +49,10 @@ pub(crate) fn actor_options(tokens: TokenStream, errors: &mut Errors) -> ActorOp
             once(&mut options.name, option, name(option, input)?, errors);
         } else if option == REENTRANT {
             once(&mut options.reentrant, option, flag(option, input)?.span(), errors);
+        } else if option == COMPLETE || option == CANCELLABLE {
+            choose(&mut options.cancellation, flag(option, input)?, errors);
         } else {
-            let known = "`system = Type`, `name = \"..\"`, `reentrant` and `crate = path`";
+            let known = "`system = Type`, `name = \"..\"`, `reentrant`, `complete`, `cancellable` and `crate = path`";
             return Err(unknown(option, DISTRIBUTED_ACTOR, known));
         }
         Ok(())
@@ -60,7 +63,7 @@ pub(crate) fn actor_options(tokens: TokenStream, errors: &mut Errors) -> ActorOp
 /// Reads the options of `#[distributed]` or `#[distributed(..)]`.
 pub(crate) fn method_options(attribute: &Attribute, errors: &mut Errors) -> MethodOptions {
     let mut options = MethodOptions::default();
-    let (mut complete, mut result, mut spawn, mut urgent) = (None, None, None, None);
+    let (mut result, mut spawn, mut urgent) = (None, None, None);
     let tokens = match &attribute.meta {
         Meta::Path(_) => TokenStream::new(),
         Meta::List(list) => list.tokens.clone(),
@@ -72,8 +75,8 @@ pub(crate) fn method_options(attribute: &Attribute, errors: &mut Errors) -> Meth
     read(tokens, errors, |option, input, errors| {
         if option == NAME {
             once(&mut options.name, option, name(option, input)?, errors);
-        } else if option == COMPLETE {
-            once(&mut complete, option, flag(option, input)?, errors);
+        } else if option == COMPLETE || option == CANCELLABLE {
+            choose(&mut options.cancellation, flag(option, input)?, errors);
         } else if option == URGENT {
             once(&mut urgent, option, flag(option, input)?, errors);
         } else if option == WHEN {
@@ -89,23 +92,18 @@ pub(crate) fn method_options(attribute: &Attribute, errors: &mut Errors) -> Meth
             return Err(unknown(
                 option,
                 DISTRIBUTED,
-                "`name = \"..\"`, `complete`, `urgent`, `when = method`, `result` and `spawn`",
+                "`name = \"..\"`, `complete`, `cancellable`, `urgent`, `when = method`, `result` and `spawn`",
             ));
         }
         Ok(())
     });
     if spawn.is_some() {
-        for option in [&complete, &urgent, &result, &options.when].into_iter().flatten() {
+        let cancellation = options.cancellation.as_ref().map(|choice| choice.word.clone());
+        for option in [&cancellation, &urgent, &result, &options.when].into_iter().flatten() {
             errors.at(option, format!("`{option}` is for methods, and a constructor is none: remove it"));
         }
     }
-    MethodOptions {
-        complete: complete.is_some(),
-        urgent: urgent.is_some(),
-        result: result.is_some(),
-        spawn: spawn.is_some(),
-        ..options
-    }
+    MethodOptions { urgent: urgent.is_some(), result: result.is_some(), spawn: spawn.is_some(), ..options }
 }
 
 /// Returns `true` if the attribute has that name, under any path.
@@ -256,6 +254,14 @@ fn flag(option: &Ident, input: ParseStream<'_>) -> syn::Result<Ident> {
         return Err(syn::Error::new(option.span(), format!("`{option}` takes no value: write `{option}` alone")));
     }
     Ok(option.clone())
+}
+
+fn choose(slot: &mut Option<Cancellation>, word: Ident, errors: &mut Errors) {
+    let choice = Cancellation { completes: word == COMPLETE, word: word.clone() };
+    if slot.as_ref().is_some_and(|earlier| earlier.completes != choice.completes) {
+        return errors.at(word, "`complete` and `cancellable` contradict each other: keep one");
+    }
+    once(slot, &word, choice, errors);
 }
 
 fn once<T>(slot: &mut Option<T>, option: &Ident, value: T, errors: &mut Errors) {

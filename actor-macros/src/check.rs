@@ -225,6 +225,9 @@ pub(crate) fn implementation(item: &ItemImpl, options: &ActorOptions, errors: &m
     if let Some(name) = &options.name {
         errors.at(name, "the protocol names its methods: put this option on the trait");
     }
+    if let Some(choice) = &options.cancellation {
+        errors.at(&choice.word, format!("put `{}` on the trait, or on the actor's own impl", choice.word));
+    }
     header(item, errors).filter(|_| errors.count() == before)
 }
 

@@ -25,6 +25,7 @@ use proc_macro::TokenStream;
 /// - `system = Type`: the actor system. The default is the facade's `Node`.
 /// - `name = ".."`: replaces `module::Actor` in the names of the methods.
 /// - `reentrant`: lets methods interleave, see below.
+/// - `complete` or `cancellable`: applies to all methods of the actor that do not choose themselves, see below.
 /// - `crate = path`: the path of the facade crate.
 ///
 /// # Methods
@@ -32,6 +33,8 @@ use proc_macro::TokenStream;
 ///
 /// - `name = ".."`: the whole name on the wire.
 /// - `complete`: the method runs to its end even if its caller gives up.
+/// - `cancellable`: the method ends at its next await if its caller gives up, even if the caller is on the same node.
+///   Without either word, the node decides. By default, only callers on other nodes cancel a method.
 /// - `urgent`: calls of the method go ahead of all others that wait for the actor.
 /// - `when = method`: calls are set aside until `method`, a `fn(&self) -> bool` of the actor, returns `true`. Then they
 ///   run in their order, before all later calls. Up to a mailbox's length of calls can be set aside. Not for reentrant

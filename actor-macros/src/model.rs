@@ -70,6 +70,13 @@ pub(crate) struct ActorOptions {
     pub(crate) name: Option<LitStr>,
     /// Where the user wrote `reentrant`.
     pub(crate) reentrant: Option<Span>,
+    pub(crate) cancellation: Option<Cancellation>,
+}
+
+/// The option `complete` or `cancellable`.
+pub(crate) struct Cancellation {
+    pub(crate) word: Ident,
+    pub(crate) completes: bool,
 }
 
 /// A method under `#[distributed]`, or a constructor.
@@ -94,7 +101,7 @@ pub(crate) struct Method {
 #[derive(Default)]
 pub(crate) struct MethodOptions {
     pub(crate) name: Option<LitStr>,
-    pub(crate) complete: bool,
+    pub(crate) cancellation: Option<Cancellation>,
     pub(crate) urgent: bool,
     /// The method that tells whether a call may run.
     pub(crate) when: Option<Ident>,

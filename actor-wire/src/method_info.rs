@@ -10,6 +10,7 @@ pub struct MethodInfo {
     parts: MethodParts,
     hash: u64,
     takes_stream: bool,
+    is_cancellable: bool,
     /// Where an actor keeps its estimate of the method's run time.
     place: usize,
 }
@@ -52,7 +53,14 @@ impl MethodInfo {
     pub const fn new(parts: MethodParts) -> Self {
         let (hash, takes_stream) = (hash_name(parts.name), has_stream(parts.parameters));
         let place = if parts.of_protocol { estimate_place(hash) } else { parts.position };
-        Self { parts, hash, takes_stream, place }
+        Self { parts, hash, takes_stream, is_cancellable: false, place }
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn cancellable(mut self) -> Self {
+        self.is_cancellable = true;
+        self
     }
 
     /// Finds the method with this mangled name, in any actor of this binary.
@@ -175,6 +183,12 @@ impl MethodInfo {
     #[must_use]
     pub const fn completes(&self) -> bool {
         self.parts.completes
+    }
+
+    /// Returns `true` if the method ends early when any caller gives up: `#[distributed(cancellable)]`.
+    #[must_use]
+    pub const fn is_cancellable(&self) -> bool {
+        self.is_cancellable
     }
 
     /// Returns `true` if the method is a constructor, with which other nodes start an actor: `#[distributed(spawn)]`.

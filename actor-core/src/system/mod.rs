@@ -348,6 +348,9 @@ pub trait DistributedActor: Callable<Context = Context<Self>> + Sized + 'static 
     /// `true` if the actor's own impl has generic parameters.
     #[doc(hidden)]
     const __IS_GENERIC: bool = false;
+    /// `Some(true)` under `#[distributed_actor(complete)]`, and `Some(false)` under `cancellable`.
+    #[doc(hidden)]
+    const __COMPLETES: Option<bool> = None;
     /// Finds the generic impls of protocols. `None` if the type cannot have any.
     #[doc(hidden)]
     const __FIND_PROTOCOLS: Option<FindProtocols> = None;

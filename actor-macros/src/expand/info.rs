@@ -49,7 +49,10 @@ pub(crate) fn expand(common: &Common<'_>, position: &TokenStream, method: &Metho
     // The call is not over when a method has returned that delegates its reply. Cancelling the call ends what waits
     // for the reply, and not the method.
     let is_async = method.asynchronous.is_some() || method.delegates;
-    let (completes, is_urgent) = (method.options.complete || method.delegates, method.options.urgent);
+    let of_block = actor.options.cancellation.as_ref().filter(|_| !method.options.spawn);
+    let chosen = method.options.cancellation.as_ref().or(of_block).map(|choice| choice.completes);
+    let (completes, is_urgent) = (chosen.unwrap_or(method.delegates), method.options.urgent);
+    let cancellable = (chosen == Some(false)).then(|| quote!(.cancellable()));
     let uses_context = method.uses_context();
     let constructs = method.options.spawn;
     let is_exclusive = matches!(method.receiver, Receiver::Exclusive);
@@ -74,7 +77,7 @@ pub(crate) fn expand(common: &Common<'_>, position: &TokenStream, method: &Metho
             is_exclusive: #is_exclusive,
             of_protocol: #of_protocol,
             position: #position,
-        });
+        }) #cancellable;
 
         #condition
         #support::inventory::submit! { #support::Registered(&#info) }

@@ -35,11 +35,13 @@ pub(crate) fn expand(common: &Common<'_>) -> TokenStream {
     }
 }
 
-/// Generates the actor's name and, if its type has generic arguments, the search for its generic impls of protocols.
+/// Generates the actor's name, its choice for cancellation and, if its type has generic arguments, the search for its generic impls of protocols.
 fn about(common: &Common<'_>) -> TokenStream {
     let Common { support, actor, .. } = common;
     let name = actor.options.name.as_ref().map_or_else(|| tokens::plain_name(&actor.ident), syn::LitStr::value);
+    let completes = actor.options.cancellation.iter().map(|choice| choice.completes);
     let name = quote! {
+        #(const __COMPLETES: ::core::option::Option<::core::primitive::bool> = ::core::option::Option::Some(#completes);)*
         const __NAME: ::core::option::Option<&'static ::core::primitive::str> = ::core::option::Option::Some(#name);
     };
     if tokens::last_segment(&actor.ty).is_none_or(|segment| segment.arguments.is_none()) {

@@ -113,7 +113,7 @@ fn constructors_make_their_actor_of_what_can_be_sent() {
     assert_eq!(error_of("fn make(name: &str) -> Self"), [borrowed]);
     let twice = "two distributed methods are named `make`: rename one of them";
     assert_eq!(error_of("fn make() -> Self {} #[distributed(spawn)] fn make() -> Self"), [twice]);
-    for option in ["complete", "urgent", "result"] {
+    for option in ["complete", "cancellable", "urgent", "result"] {
         let said = format!("`{option}` is for methods, and a constructor is none: remove it");
         assert_eq!(errors_of(&format!("#[distributed(spawn, {option})] fn make() -> Self {{}}")), [said]);
     }
@@ -219,7 +219,7 @@ fn names_are_given_once() {
 
 #[test]
 fn options_are_known_given_once_and_of_their_kind() {
-    let known = "`#[distributed_actor]` takes `system = Type`, `name = \"..\"`, `reentrant` and `crate = path`";
+    let known = "`#[distributed_actor]` takes `system = Type`, `name = \"..\"`, `reentrant`, `complete`, `cancellable` and `crate = path`";
     let item = "impl Greeter {}";
     for (options, said) in [
         ("retain", format!("unknown option `retain`: {known}")),
@@ -229,6 +229,7 @@ fn options_are_known_given_once_and_of_their_kind() {
         ("name = hello", "`name` takes a string: `name = \"..\"`".into()),
         ("name = \"\"", "a name cannot be empty".into()),
         ("reentrant = true", "`reentrant` takes no value: write `reentrant` alone".into()),
+        ("cancellable, complete", "`complete` and `cancellable` contradict each other: keep one".into()),
         ("system = A, system = B", "`system` is given twice: keep one".into()),
         ("crate = actor_core", "`actor_core` has no actor system of its own: add `system = MySystem`".into()),
         ("crate = ::actor_core", "`actor_core` has no actor system of its own: add `system = MySystem`".into()),
@@ -240,10 +241,11 @@ fn options_are_known_given_once_and_of_their_kind() {
     {
         assert!(errors(options, item).is_empty(), "{options}");
     }
-    let known = "`#[distributed]` takes `name = \"..\"`, `complete`, `urgent`, `when = method`, `result` and `spawn`";
+    let known = "`#[distributed]` takes `name = \"..\"`, `complete`, `cancellable`, `urgent`, `when = method`, `result` and `spawn`";
     for (options, said) in [
         ("(started)", format!("unknown option `started`: {known}")),
         ("(complete, complete)", "`complete` is given twice: keep one".into()),
+        ("(complete, cancellable)", "`complete` and `cancellable` contradict each other: keep one".into()),
         ("(result = true)", "`result` takes no value: write `result` alone".into()),
         ("(complete result)", "expected a comma between two options".into()),
         (" = \"a\"", "write `#[distributed]`, or `#[distributed(name = \"..\")]`".into()),
