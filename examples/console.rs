@@ -36,7 +36,7 @@ struct Declined;
 
 #[distributed_actor]
 impl Bank {
-    #[distributed]
+    #[distributed(complete)]
     async fn charge(&mut self, _cents: u64) -> Result<(), Declined> {
         self.charges += 1;
         sleep(Duration::from_millis(2)).await;
@@ -73,7 +73,7 @@ struct Warehouse;
 #[distributed_actor]
 impl Warehouse {
     /// Takes an hour. Other calls wait until it has ended.
-    #[distributed]
+    #[distributed(cancellable)]
     async fn count_shelves(&mut self) {
         sleep(Duration::from_secs(3600)).await;
     }
@@ -90,7 +90,7 @@ struct Clerk {
 
 #[distributed_actor]
 impl Clerk {
-    #[distributed]
+    #[distributed(cancellable)]
     async fn restock(&mut self, item: u64) -> Result<u64, String> {
         self.warehouse.level(item).await.map_err(text)
     }

@@ -44,7 +44,7 @@ impl Account {
     }
 
     /// Takes longer than any caller waits.
-    #[distributed]
+    #[distributed(cancellable)]
     async fn audit(&mut self) {
         tokio::time::sleep(Duration::from_secs(60)).await;
     }

@@ -20,7 +20,7 @@ struct Printer {
 
 #[distributed_actor]
 impl Printer {
-    #[distributed]
+    #[distributed(complete)]
     async fn print(&mut self, pages: u64) -> u64 {
         println!("printing");
         sleep(Duration::from_millis(500)).await;

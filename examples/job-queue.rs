@@ -26,7 +26,7 @@ struct Worker;
 
 #[distributed_actor]
 impl Worker {
-    #[distributed]
+    #[distributed(cancellable)]
     async fn run(&mut self, job: u64) -> u64 {
         sleep(Duration::from_millis(20)).await;
         job * job

@@ -47,7 +47,7 @@ struct Store {
 
 #[distributed_actor]
 impl Store {
-    #[distributed]
+    #[distributed(cancellable)]
     async fn upload(&mut self, mut parts: Streaming<Bytes>) -> Result<usize, StoreError> {
         let mut length = 0;
         while let Some(part) = parts.next().await {

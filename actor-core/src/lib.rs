@@ -17,16 +17,6 @@ pub use actor_macros::{distributed, distributed_actor};
 /// A byte string. As a whole argument or result, it is sent without a copy from 2 KiB on.
 pub use bytes::Bytes;
 
-#[doc(hidden)]
-pub use self::call::wire_form::{ChainContent, Refusal, StoreNews};
-#[doc(hidden)]
-pub use self::scheduler::{
-    round::run_ready_actors,
-    woken_queue::{KeyWaker, WokenQueue},
-    yielding::wake_yielded_on,
-};
-#[doc(hidden)]
-pub use self::system::any_result::{AnyResult, Awaited, AwaitedResult, typed as typed_result};
 pub use self::{
     call::{
         Call,
@@ -88,6 +78,22 @@ pub use self::{
         protocol::{Protocol, ProtocolContext},
         settings::Settings,
     },
+};
+#[doc(hidden)]
+pub use self::{
+    call::{
+        surroundings::in_method,
+        wire_form::{ChainContent, Refusal, StoreNews},
+    },
+    lifecycle::draining::{Drain, stop_parents_first},
+    scheduler::{
+        coarse_clock::advance_coarse_clock,
+        pool::RoundsLook,
+        round::{look_at_rounds, run_ready_actors},
+        woken_queue::{KeyWaker, WokenQueue},
+        yielding::wake_yielded_on,
+    },
+    system::any_result::{AnyResult, Awaited, AwaitedResult, typed as typed_result},
 };
 pub use actor_wire::ConnectionLost;
 #[cfg(feature = "protobuf")]

@@ -130,7 +130,7 @@ impl<S: SpawnSystem> Engine<S> {
     async fn begin(&mut self, plan: &mut impl Plan<S>) -> Result<(), StartError> {
         // The engine's actor exists by now. If the node starts to shut down after this check, it finds the actor and
         // stops it.
-        if !self.is_below && self.system.is_shutting_down() {
+        if self.is_too_late_to_start() {
             return Err(StartError::shutting_down(plan.name()));
         }
         plan.start(self).await?;
@@ -139,6 +139,11 @@ impl<S: SpawnSystem> Engine<S> {
         }
         plan.has_started(self);
         Ok(())
+    }
+
+    /// Returns `true` if the node shuts down, and will stop this supervisor once its actors have finished their work.
+    pub(crate) fn is_too_late_to_start(&self) -> bool {
+        !self.is_below && self.system.is_shutting_down()
     }
 
     /// Returns `true` if the engine's actor was killed. A node that closes gives no other notice.

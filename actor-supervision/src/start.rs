@@ -55,7 +55,7 @@ impl<S: SupervisionSystem> Plan<S> for OneByOne<S> {
     async fn start(&mut self, engine: &mut Engine<S>) -> Result<(), StartError> {
         for child in mem::take(&mut self.0) {
             let name = child.name.clone();
-            if engine.shared.lifecycle.asked_to_stop().is_some() {
+            if engine.shared.lifecycle.asked_to_stop().is_some() || engine.is_too_late_to_start() {
                 return Err(StartError::new(&name, ExitReason::new(Exit::Shutdown, "it was stopped")));
             }
             let twice = |_| StartError::new(&name, ExitReason::new(Exit::StartFailed, "two children have this name"));

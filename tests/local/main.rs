@@ -29,3 +29,4 @@ mod short_messages;
 mod spans;
 mod timers;
 mod waiting;
+mod ways;

@@ -305,17 +305,17 @@ async fn estimates_belong_to_one_actor_and_its_method() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_first_call_of_a_new_actor_runs_at_once_where_the_method_was_short_in_others() {
     let node = node().await;
-    let ran_at_once = async {
+    let ran_at_once = async move {
         // A measurement can be too long on a busy machine: then the next one counts.
         while node.spawn(Worker::default()).note(1).now_or_never().is_none() {
             node.spawn(Worker::default()).note(1).await.unwrap();
         }
     };
-    tokio::time::timeout(Duration::from_secs(20), ran_at_once).await.unwrap();
+    tokio::time::timeout(Duration::from_secs(20), tokio::spawn(ran_at_once)).await.unwrap().unwrap();
 }
 
 /// Runs a future on this thread, which need not know of any runtime.
-fn block_on<T>(future: impl Future<Output = T>) -> T {
+pub(crate) fn block_on<T>(future: impl Future<Output = T>) -> T {
     struct Unpark(Thread);
     impl Wake for Unpark {
         fn wake(self: Arc<Self>) {

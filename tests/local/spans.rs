@@ -87,6 +87,7 @@ fn every_call_has_a_span_with_its_name_and_its_trace() {
         assert_eq!(recorder.take(), [span("in_two_steps", 2), span("plain", 1)]);
         actor.plain().await.unwrap();
         actor.plain().trace_parent(root).cast().await.unwrap();
+        actor.when_local(|_| ()).await.unwrap();
         assert_eq!(recorder.take(), [Span { trace: None, ..span("plain", 1) }, span("plain", 1)]);
     });
 }

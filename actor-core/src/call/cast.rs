@@ -13,8 +13,7 @@ use tracing::Span;
 
 use super::{
     deadline::{Expiry, poll_expired},
-    direct::{InPlace, run_now},
-    enqueue::{EnqueueMode, Tried, WhenFull},
+    enqueue::{EnqueueMode, WhenFull},
     overdue::limit_message,
     parts::CallParts,
     result_to::Receiver,
@@ -25,12 +24,12 @@ use crate::{
     ActorSystem, BoxFuture, Call, Callable, DeadLetter, FailureOf, Method, MethodInfo, Outcome, RemoteCall,
     SystemError, Target,
     call::{CallOptions, has_budget, note_flow, record},
-    system::{Envelope, Job, Ticket, any_result::ResultSlot, method::types_of, report},
+    system::{Envelope, Job, Ticket, method::types_of, report},
 };
 
 /// A one-way message: a future that completes when the message is accepted.
 ///
-/// An accepted message has not necessarily run. If it fails later, it becomes a dead letter.
+/// The method never runs within this future. If it fails later, it becomes a dead letter.
 ///
 /// It waits while the actor's mailbox is full, without a time limit unless [`Call::timeout`] sets one. There is one
 /// exception: **inside a method of an actor it never waits**, because the receiver may itself be waiting for the
@@ -165,20 +164,6 @@ fn start<'a, M: Method<A>, A: ?Sized + Callable>(
             Err(error) => over(Err(error)),
         };
     };
-    let mut args = Some(args);
-    if const { !M::INFO.is_async() } && !options.has_metadata() {
-        let open = &mut || options.open_one_way(target.system());
-        match run_now::<M, A>(&*local.0, &mut args, &mut ResultSlot(None), open, &mut InPlace) {
-            Tried::NotNow => {}
-            Tried::Refused(error) => return over(Err(error.into())),
-            Tried::Panicked(error) => {
-                local.0.dead_letter(Some(M::INFO), error);
-                return None;
-            }
-            Tried::Ran => return None,
-        }
-    }
-    let args = args?;
     note_flow(target.system(), M::INFO);
     let (mut deadline, mut timeout) = (None, FOR_EVER);
     let job = if options.is_bare() {
@@ -191,7 +176,7 @@ fn start<'a, M: Method<A>, A: ?Sized + Callable>(
         (deadline, timeout) = (opened.deadline, opened.timeout);
         Job::invoke::<M>(args, Receiver::OneWay, CallParts::of_message(opened)).into()
     };
-    match local.0.enqueue(job, EnqueueMode::INLINE) {
+    match local.0.enqueue(job, EnqueueMode::QUEUED) {
         Ok(Some(ticket)) if !ticket.has_room => {
             let waiting = WaitingCast { target, ticket, deadline, timeout, expiry: None, admitted: false };
             Some(Box::new(CastStage::Waiting(waiting)))

@@ -54,13 +54,13 @@ use crate::{
         metadata::Metadata,
         parts::{Opened, Unsent},
         progress::{Progress, Step, count_thrown, counted},
-        spans::caller_span,
+        spans::{caller_span, message_has_span},
         surroundings::{
             current_metadata, current_trace, has_metadata, has_own_budget, has_trace_or_metadata, may_go_on,
         },
-        trace::{TRACE_STATE, checked_trace_state, spans_are_wanted, trace_state_in},
+        trace::{TRACE_STATE, checked_trace_state, trace_state_in},
     },
-    scheduler::yielding::may_exceed_budget,
+    scheduler::{home::note_caller, yielding::may_exceed_budget},
     system::{
         any_result::{Awaited, ResultSlot, untyped},
         encoding::name_method,
@@ -73,8 +73,8 @@ use crate::{
 /// Await it for the result, or send it one way with [`cast`](Self::cast) or [`send`](Self::send).
 ///
 /// # Cancel safety
-/// A call that is dropped before its method begins does not run. A remote call that is dropped later is cancelled at
-/// the method's next await. A local `async fn` always completes, so its actor's state is never left half changed.
+/// A call that is dropped before its method begins does not run. If it is dropped later, a `complete` method runs to
+/// its end, and a `cancellable` one ends at its next await. Without either word, only a remote method ends early.
 #[must_use = "a call does nothing until it is awaited, cast or sent"]
 pub struct Call<'a, M: Method<A>, A: ?Sized + Callable> {
     pub(crate) target: &'a Target<A>,
@@ -288,10 +288,10 @@ impl CallOptions {
         Ok(Opened { deadline: Some(now() + timeout), timeout, parent, trace })
     }
 
-    /// Returns `true` for a one-way message with neither a deadline nor a trace nor metadata.
+    /// Returns `true` for a one-way message with neither a deadline nor a trace, metadata or span.
     #[inline]
     pub(crate) fn is_bare(&self) -> bool {
-        self.timeout.is_none() && self.extras.is_none() && !has_trace_or_metadata() && !spans_are_wanted()
+        self.timeout.is_none() && self.extras.is_none() && !has_trace_or_metadata() && !message_has_span()
     }
 
     /// Returns `true` if the call has metadata, of its own or inherited.
@@ -472,6 +472,7 @@ pub fn has_budget(cx: &mut TaskContext<'_>) -> bool {
 
 #[inline]
 fn task_has_budget(cx: &mut TaskContext<'_>) -> bool {
+    note_caller(cx.waker());
     if !coop::has_budget_remaining() && may_exceed_budget() {
         return true;
     }

@@ -9,7 +9,10 @@ use std::{
 
 use actor_wire::{FOR_EVER, after, now};
 
-use super::reply_cell::ReplyReceiver;
+use super::{
+    reply_cell::ReplyReceiver,
+    spans::{span_of_caller, span_of_sender},
+};
 use crate::{CallScope, CancelToken, MethodTypes, OnceId, OnceReply, Repeat, SystemError, TraceParent, later};
 
 /// The deadline, parent and trace of a call that begins.
@@ -132,8 +135,12 @@ pub(crate) struct CallParts {
     pub(crate) deadline: Option<Instant>,
     /// The time that the call was given.
     pub(crate) timeout: Duration,
-    /// Set for a call from another node, which ends with its deadline or its caller.
+    /// Cancelled when the caller gives up. Set for a call from another node, and for a local one if that matters.
     pub(crate) cancel: Option<CancelToken>,
+    /// `true` if the caller is a task of this process.
+    pub(crate) is_local: bool,
+    /// The caller's span.
+    pub(crate) span: Option<Box<tracing::Span>>,
     /// Set for a call that is to take effect once.
     pub(crate) once: Option<Arc<OnceReply>>,
     /// How many full mailboxes have redirected the call.
@@ -164,14 +171,23 @@ pub(crate) struct Unsent(pub(crate) Mutex<Option<Box<dyn Any + Send>>>);
 impl CallParts {
     pub(crate) fn of_call(answer: Arc<dyn ReplyReceiver>, opened: Opened) -> Box<Self> {
         let Opened { deadline, timeout, parent, trace } = opened;
-        Box::new(Self { answer: Some(answer), parent, trace, deadline, timeout, ..Self::default() })
+        Box::new(Self {
+            answer: Some(answer),
+            parent,
+            trace,
+            deadline,
+            timeout,
+            span: span_of_caller(),
+            ..Self::default()
+        })
     }
 
     /// Returns the parts of a one-way message, if there are any.
     pub(crate) fn of_message(opened: Opened) -> Option<Box<Self>> {
         let Opened { deadline, timeout, trace, parent } = opened;
-        let is_bare = deadline.is_none() && trace.is_none() && parent.is_none();
-        (!is_bare).then(|| Box::new(Self { trace, deadline, timeout, parent, ..Self::default() }))
+        let span = span_of_sender();
+        let is_bare = deadline.is_none() && trace.is_none() && parent.is_none() && span.is_none();
+        (!is_bare).then(|| Box::new(Self { trace, deadline, timeout, parent, span, ..Self::default() }))
     }
 
     /// Creates the parts of work that is not a method call.

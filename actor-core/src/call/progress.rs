@@ -100,7 +100,10 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
             Err(error) => return self.failed(error.into()),
         };
         if self.method.may_begin_now {
-            match self.call.try_begin(&mut opened, &mut LocalCaller { actor, reply: self.reply }) {
+            match self
+                .call
+                .try_begin(&mut opened, &mut LocalCaller { actor, method: self.method.info, reply: self.reply })
+            {
                 Some(Poll::Ready(())) => return self.returned(),
                 Some(Poll::Pending) => return self.poll_waiting(cx),
                 None => {}
@@ -111,7 +114,7 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
 
     #[inline(never)]
     fn enqueue(&mut self, actor: &'a dyn AnyLocalActor<S>, opened: Opened, cx: &mut Context<'_>) -> Ended<S> {
-        let (mut queued, mut parts) = QueuedCall::new(actor, opened, self.method.delegates);
+        let (mut queued, mut parts) = QueuedCall::new(actor, opened, self.method.info, self.method.delegates);
         if self.callee.may_move_here() {
             parts.unsent = Some(self.options.expect_move(parts.deadline));
         }
@@ -253,12 +256,13 @@ fn count<S: ActorSystem>(
 /// The caller of a method that begins on its task.
 struct LocalCaller<'a, 'poll, S: ActorSystem> {
     actor: &'a dyn AnyLocalActor<S>,
+    method: &'static MethodInfo,
     reply: &'poll mut Option<Awaited<'a, S>>,
 }
 
 impl<S: ActorSystem> Recipient<S> for LocalCaller<'_, '_, S> {
     fn wait(&mut self, opened: Opened) -> (Receiver<S>, Box<CallParts>) {
-        let (queued, parts) = QueuedCall::new(self.actor, opened, false);
+        let (queued, parts) = QueuedCall::new(self.actor, opened, self.method, false);
         let cell = queued.cell.clone();
         cell.begin();
         *self.reply = Some(Box::pin(queued));

@@ -14,7 +14,7 @@ use super::{
     result_to::ResultCell,
 };
 use crate::{
-    ActorSystem, CallError, CancelToken, Never, Outcome, SystemError,
+    ActorSystem, CallError, CancelToken, MethodInfo, Never, Outcome, SystemError,
     system::{
         AnyLocalActor, Ticket,
         any_result::{AnyResult, AwaitedResult},
@@ -30,7 +30,7 @@ pub(crate) struct QueuedCall<'a, S: ActorSystem> {
     deadline: Option<Instant>,
     timeout: Duration,
     expiry: Expiry,
-    /// Ends what a method waits for that has delegated its reply. Other methods always complete.
+    /// Tells the method that its caller has given up.
     cancel: Option<CancelToken>,
     /// `true` once the result was taken.
     is_over: bool,
@@ -39,11 +39,16 @@ pub(crate) struct QueuedCall<'a, S: ActorSystem> {
 impl<'a, S: ActorSystem> QueuedCall<'a, S> {
     /// Returns the caller's side of a call, and the side that goes into the mailbox.
     #[inline]
-    pub(crate) fn new(actor: &'a dyn AnyLocalActor<S>, opened: Opened, delegates: bool) -> (Self, Box<CallParts>) {
-        let (cell, cancel) = (Arc::new(ReplyCell::new()), delegates.then(CancelToken::new));
+    pub(crate) fn new(
+        actor: &'a dyn AnyLocalActor<S>,
+        opened: Opened,
+        method: &MethodInfo,
+        delegates: bool,
+    ) -> (Self, Box<CallParts>) {
+        let (cell, cancel) = (Arc::new(ReplyCell::new()), cancel_token(actor, &opened, method, delegates));
         let Opened { deadline, timeout, .. } = opened;
         let mut parts = CallParts::of_call(cell.clone(), opened);
-        parts.cancel.clone_from(&cancel);
+        (parts.cancel, parts.is_local) = (cancel.clone(), true);
         (Self { cell, actor, ticket: None, deadline, timeout, expiry: None, cancel, is_over: false }, parts)
     }
 
@@ -93,6 +98,19 @@ impl<S: ActorSystem> Drop for QueuedCall<'_, S> {
             self.abandon();
         }
     }
+}
+
+/// Returns a token if it matters to a local call that its caller gives up: if that ends the method or what it has delegated,
+/// or if the method may call back, which is no deadlock then.
+fn cancel_token<S: ActorSystem>(
+    actor: &dyn AnyLocalActor<S>,
+    opened: &Opened,
+    method: &MethodInfo,
+    delegates: bool,
+) -> Option<CancelToken> {
+    let may_call_back = opened.parent.is_some() && (method.is_async() || method.uses_context());
+    let may_be_cut = || method.is_async() && actor.completes_method(method) == Some(false);
+    (delegates || may_call_back || may_be_cut()).then(CancelToken::new)
 }
 
 /// Returns a function that counts a reply which comes when its caller has gone.

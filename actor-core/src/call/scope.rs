@@ -5,7 +5,7 @@ use std::{
     cell::Cell,
     fmt,
     hash::{BuildHasher, RandomState},
-    sync::Arc,
+    sync::{Arc, OnceLock},
     time::Instant,
 };
 
@@ -13,7 +13,7 @@ use super::{
     metadata::Metadata,
     trace::{TRACE_STATE, checked_trace_state},
 };
-use crate::{BoxFuture, ChainLink, MethodInfo, Peer, SystemError, TraceParent};
+use crate::{BoxFuture, CancelToken, ChainLink, MethodInfo, Peer, SystemError, TraceParent};
 
 /// A running call, with the chain of calls that led to it.
 #[derive(Clone)]
@@ -30,6 +30,8 @@ pub(crate) struct CallFrame {
     /// The node that calls made by this one come from, if it is not this node.
     peer: Option<Peer>,
     parent: Option<CallScope>,
+    /// Cancelled when the parent no longer waits for this call.
+    given_up: OnceLock<CancelToken>,
     /// Zero if this is not a call, but stands for code outside of any actor.
     depth: u32,
 }
@@ -73,6 +75,7 @@ impl CallScope {
             // Calls made by this method come from this node, wherever the chain began.
             peer: None,
             parent,
+            given_up: OnceLock::new(),
             depth,
         }))
     }
@@ -94,6 +97,7 @@ impl CallScope {
             metadata,
             peer,
             parent: None,
+            given_up: OnceLock::new(),
             depth: 0,
         }))
     }
@@ -106,6 +110,11 @@ impl CallScope {
             Some(parent) => parent.changed(parent.0.call, metadata),
             None => Self::outside(None, metadata),
         }
+    }
+
+    /// Lets this call descend from its caller only until `given_up` is cancelled.
+    pub(crate) fn part_from_caller_on(&self, given_up: CancelToken) {
+        let _ = self.0.given_up.set(given_up);
     }
 
     /// Returns this scope for calls that its actor does not wait for. They may call the actor.
@@ -186,6 +195,7 @@ impl CallScope {
                 metadata: metadata.clone(),
                 peer: peer.clone(),
                 parent,
+                given_up: OnceLock::new(),
                 depth,
             })))
         })
@@ -260,9 +270,13 @@ impl CallScope {
         calls
     }
 
-    /// Returns this call, its parent, and so on.
+    /// Returns this call, its parent, and so on, for as long as each of them waits for the one before.
     fn chain(&self) -> impl Iterator<Item = &Self> {
-        std::iter::successors(Some(self), |scope| scope.0.parent.as_ref()).take_while(|scope| scope.0.depth > 0)
+        std::iter::successors(Some(self), |scope| scope.waiting_parent()).take_while(|scope| scope.0.depth > 0)
+    }
+
+    fn waiting_parent(&self) -> Option<&Self> {
+        self.parent().filter(|_| !self.0.given_up.get().is_some_and(CancelToken::is_cancelled))
     }
 }
 

@@ -3,10 +3,61 @@
 use std::fmt;
 
 use actor_wire::system_error;
-use tracing::{Instrument, Span, field::Empty};
+use tracing::{Instrument, Span, field::Empty, level_filters::LevelFilter, span::Entered};
 
-use super::trace::{TracePropagator, spans_are_wanted, trace_state_in};
+use super::{
+    surroundings::in_method,
+    trace::{TracePropagator, spans_are_wanted, trace_state_in},
+};
 use crate::{BoxFuture, CallScope, ErrorType, MethodInfo, OneLine, Settings, SystemError, SystemFailure, TraceParent};
+
+/// The spans in which a job runs.
+pub(crate) struct JobSpans {
+    /// The caller's span, which is entered, too: a subscriber may see only this one.
+    caller: Option<Span>,
+    pub(crate) own: Option<Span>,
+}
+
+impl JobSpans {
+    pub(crate) fn new(caller: Option<Span>, own: Option<Span>) -> Option<Box<Self>> {
+        (caller.is_some() || own.is_some()).then(|| Box::new(Self { caller, own }))
+    }
+
+    /// Enters the spans. They are left in reverse order.
+    pub(crate) fn enter(&self) -> [Option<Entered<'_>>; 2] {
+        let caller = self.caller.as_ref().map(Span::enter);
+        [self.own.as_ref().map(Span::enter), caller]
+    }
+}
+
+/// Returns the current span, for a method that runs on another task than its caller.
+#[inline]
+pub(crate) fn span_of_caller() -> Option<Box<Span>> {
+    if has_subscriber() { current_span().map(Box::new) } else { None }
+}
+
+/// Returns the span in which a one-way message runs that is sent now.
+///
+/// A method does not pass its span on to its messages. In a loop of messages, the spans would form a chain without an end.
+pub(crate) fn span_of_sender() -> Option<Box<Span>> {
+    if in_method() { None } else { span_of_caller() }
+}
+
+/// Returns `true` if a one-way message that is sent now has a span of its own, or runs in that of its sender.
+#[inline]
+pub(crate) fn message_has_span() -> bool {
+    has_subscriber() && (spans_are_wanted() || (!in_method() && current_span().is_some()))
+}
+
+#[inline]
+fn has_subscriber() -> bool {
+    LevelFilter::current() != LevelFilter::OFF
+}
+
+#[inline(never)]
+fn current_span() -> Option<Span> {
+    Some(Span::current()).filter(|span| !span.is_disabled())
+}
 
 /// Returns the span of a method that runs, or `None` if no subscriber can want it. `trace` is called only if one does.
 ///
@@ -151,6 +202,10 @@ pub(crate) fn note_failure<F: SystemFailure>(error: &F) {
 #[cold]
 fn note_error(kind: &str, error: Option<&SystemError>) {
     let span = Span::current();
+    // If a filter has disabled the span of the call, the current one is its caller's.
+    if span.metadata().is_none_or(|span| span.target() != "distributed_actor") {
+        return;
+    }
     span.record("error.type", kind);
     span.record("otel.status_code", "error");
     if let Some(error) = error {

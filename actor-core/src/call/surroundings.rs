@@ -6,7 +6,10 @@
 use std::{cell::Cell, mem::ManuallyDrop, sync::Arc, time::Instant};
 
 use super::{metadata::Metadata, scope::Named};
-use crate::{CallScope, MethodInfo, TraceParent, catch_panic};
+use crate::{
+    CallScope, MethodInfo, TraceParent, catch_panic,
+    scheduler::budget::{with_budget, without_budget},
+};
 
 // The parts of the running method's `Surroundings`. Each is a value of its own, because moving them together would stall
 // the processor. They are empty when the thread ends, so they need no destructors, without which access is faster.
@@ -96,7 +99,8 @@ impl Surroundings {
         if self.actor.is_some() { self.scope.as_ref() } else { self.scope.as_ref()?.parent() }
     }
 
-    fn open(&mut self) -> Option<CallScope> {
+    /// Returns the scope, and creates it if necessary.
+    pub(crate) fn open(&mut self) -> Option<CallScope> {
         if let Some((actor, method)) = self.actor.take().zip(self.method) {
             let (call, parent) = (actor.open_call(method), self.scope.take());
             self.scope = Some(CallScope::enter_method(call, actor, method.name(), self.deadline, None, parent));
@@ -153,8 +157,10 @@ fn with_current<R>(run: impl FnOnce(&mut Surroundings) -> R) -> R {
 
 /// Returns `true` if this thread runs a method, hook or constructor of an actor. Messages sent there must not wait for
 /// room: the receiver may be waiting for the sender.
+#[doc(hidden)]
 #[inline]
-pub(crate) fn in_method() -> bool {
+#[must_use]
+pub fn in_method() -> bool {
     MODE.get().has(IN_METHOD)
 }
 
@@ -284,8 +290,14 @@ pub(crate) fn within<R>(surroundings: &mut Surroundings, run: impl FnOnce() -> R
 }
 
 /// Runs user code [`within`] these surroundings, and catches its panic. Not generic, so that it is compiled once.
-pub(crate) fn catch_within(surroundings: &mut Surroundings, run: &mut dyn FnMut()) -> Result<(), Option<Box<str>>> {
-    within(surroundings, || catch_panic(run))
+///
+/// Code that `may_yield` gets a budget of its own for tokio's locks and channels, and other code needs none.
+pub(crate) fn catch_within(
+    surroundings: &mut Surroundings,
+    may_yield: bool,
+    run: &mut dyn FnMut(),
+) -> Result<(), Option<Box<str>>> {
+    within(surroundings, || catch_panic(|| if may_yield { with_budget(run) } else { without_budget(run) }))
 }
 
 #[cfg(test)]

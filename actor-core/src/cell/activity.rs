@@ -21,14 +21,14 @@ use super::{
 use crate::{
     ActorSystem, BoxFuture, Context, DistributedActor, MethodInfo, SystemError, Terminated,
     call::{
-        surroundings::{Surroundings, within},
+        surroundings::{Surroundings, catch_within},
         trace::spans_are_wanted,
     },
     catch_panic,
     lifecycle::hooks,
     scheduler::{
         estimate::{Estimate, RunMode, is_sample},
-        round::{TURN_MAX, keep_order, shelve_ready, step_aside},
+        round::{TURN_MAX, keep_order, step_aside},
     },
     system::{AnyLocalActor, Envelope, JobKind, Message, MethodKinds, OneWay, Open},
 };
@@ -303,9 +303,6 @@ impl<A: DistributedActor> ActorCell<A> {
     #[inline(never)]
     fn run_job(self: &Arc<Self>, mut state: Box<CellState<A>>, estimate: Estimate) -> Ran<A> {
         let Some(job) = state.first.take().map(Envelope::into_job) else { return Ok((state, JobEnd::Done)) };
-        // A method that has proved short may block all the same. Local messages cost too little for this precaution.
-        let is_of_peer = job.call.as_ref().is_some_and(|call| call.cancel.is_some());
-        let _shelved = if is_of_peer && !estimate.may_be_long() { shelve_ready(&self.system) } else { None };
         let _away = if estimate.may_be_long() { step_aside(&self.system, estimate.nanos > 0) } else { None };
         if const { MethodKinds::of(A::METHODS).has_interleaving }
             && job.kind == JobKind::Shared
@@ -498,9 +495,10 @@ impl<A: DistributedActor> Open<A> for Begin<'_, A> {
 #[inline(always)]
 fn poll_message<A: DistributedActor>(
     surroundings: &mut Surroundings,
-    method: Pin<&mut dyn Future<Output = Held<A>>>,
+    mut method: Pin<&mut dyn Future<Output = Held<A>>>,
 ) -> Result<Poll<Held<A>>, Option<Box<str>>> {
-    within(surroundings, || catch_panic(|| method.poll(&mut TaskContext::from_waker(Waker::noop()))))
+    let (mut polled, mut cx) = (Poll::Pending, TaskContext::from_waker(Waker::noop()));
+    catch_within(surroundings, true, &mut || polled = method.as_mut().poll(&mut cx)).map(|()| polled)
 }
 
 impl<A: DistributedActor> ActorCell<A> {

@@ -21,9 +21,10 @@ use crate::{
         options::{Overflow, SpawnOptions},
     },
     scheduler::{
+        abandon::AbandonOnDrop,
         estimate::{Estimate, Estimates, nanos_elsewhere, tell_others},
         pool::Ready,
-        round::{RunOnce, submit},
+        round::{RunOnce, UNKNOWN_NANOS, submit},
     },
     system::{CellCore, Envelope, MethodKinds, Owner},
 };
@@ -213,6 +214,7 @@ impl<A: DistributedActor> ActorCell<A> {
     /// Ends the actor: fails the waiting jobs, gives the id back, drops the state, and announces the end. If its owner
     /// can give the actor another state, only this one ends.
     pub(crate) fn finish(&self, state: Option<Box<CellState<A>>>, how: Terminated) {
+        self.mailbox.method_has_ended();
         let own_reason = if let Some(state) = &state { state.context.exit_reason() } else { None };
         let (end, links) = end_of_state(self.listeners.get(), how, own_reason);
         self.note_end(type_name::<A>(), &end.reason);
@@ -399,7 +401,7 @@ impl<A: DistributedActor> ActorCell<A> {
     /// Counts a method that begins. That is before its reply, so that its caller finds the call counted.
     #[inline(always)]
     pub(super) fn count_begun(&self, method: &'static MethodInfo) {
-        self.mailbox.set_latest(method.place());
+        self.mailbox.set_latest(method);
         if let Some(statistics) = self.system.statistics() {
             statistics.count(method, CallSide::Callee);
         }
@@ -426,9 +428,9 @@ impl<A: DistributedActor> ActorCell<A> {
         self.system.resign_id(&self.id);
         let ending = if self.listeners.get().is_some() { Some(self.core.clone()) } else { None };
         if A::HAS_ON_STOP {
-            let mut final_state = FinalState { state: Some(state), ending };
+            let mut final_state = AbandonOnDrop(Some(Box::new(FinalState { state: Some(state), ending })));
             let stopped = async move {
-                if let Some(state) = &mut final_state.state {
+                if let Some(FinalState { state: Some(state), .. }) = final_state.0.as_deref_mut() {
                     let StateParts { actor, context, .. } = &mut ***state;
                     hooks::stop(actor, context, |_| false).await;
                 }
@@ -441,8 +443,8 @@ impl<A: DistributedActor> ActorCell<A> {
             // A state without a cell ends at its turn. This saves an allocation that another thread would free.
             return self.run_soon(state);
         }
-        let end = move || drop(FinalState { state: Some(state), ending });
-        if is_elsewhere { self.run_elsewhere(end) } else { end() }
+        let final_state = FinalState { state: Some(state), ending };
+        if is_elsewhere { self.run_soon(Box::new(final_state)) } else { drop(final_state) }
     }
 }
 
@@ -451,6 +453,14 @@ struct FinalState<A: DistributedActor> {
     state: Option<Box<CellState<A>>>,
     /// Set if the end has listeners.
     ending: Option<CellCore<A::System>>,
+}
+
+impl<A: DistributedActor> Ready for FinalState<A> {
+    fn run(self: Box<Self>) -> u32 {
+        UNKNOWN_NANOS
+    }
+
+    fn abandon(self: Box<Self>) {}
 }
 
 impl<A: DistributedActor> Drop for FinalState<A> {

@@ -13,7 +13,7 @@ use super::{
     interleaving::PendingSet,
     job::of_actor,
     mailbox::{Pushed, Sent},
-    ready::{InlineDepth, start, suspend},
+    ready::{start, suspend},
     running_job::{Interruption, RunningJob},
 };
 use crate::{
@@ -28,7 +28,13 @@ use crate::{
     },
     catch_panic,
     lifecycle::options::{Overflow, Overflowed},
-    scheduler::{dispatcher::Entered, estimate::RunMode, yielding::workers},
+    scheduler::{
+        budget::without_budget,
+        dispatcher::Entered,
+        estimate::RunMode,
+        home::{has_stack_left, is_home},
+        yielding::workers,
+    },
     system::{DirectCall, Enqueued, Envelope, Job, LocalActor, MethodKinds, OpenCall, RunNow, Ticket},
 };
 
@@ -41,7 +47,7 @@ impl<A: DistributedActor> LocalActor<A, Context<A>> for ActorCell<A> {
         if A::HAS_CONDITIONS {
             return Tried::NotNow;
         }
-        match self.mailbox.take(method.place(), self.system.settings().inline_time_max) {
+        match self.take_if_short(method) {
             Some(taken) if self.owner_of_jobs().is_none_or(|owner| owner.may_read() && !self.mailbox.is_stopping()) => {
                 self.run_taken(taken, method, open, run)
             }
@@ -65,7 +71,9 @@ impl<A: DistributedActor> LocalActor<A, Context<A>> for ActorCell<A> {
     fn enqueue(&self, job: Envelope<A>, EnqueueMode { inline, full }: EnqueueMode) -> Enqueued<A::System> {
         let excess = self.excess(full);
         let judged = match job.method() {
-            Some(method) if inline => Some((method.place(), self.system.settings().inline_time_max)),
+            Some(method) if inline && is_home(self.system.settings()) => {
+                Some((method.place(), self.system.settings().inline_time_max))
+            }
             _ => None,
         };
         let mut pushed = self.mailbox.push(job, excess, judged, descends);
@@ -128,6 +136,13 @@ impl<A: DistributedActor, P: ?Sized + Protocol<A>> LocalActor<P, ProtocolContext
 
 /// Methods that run on their caller's task.
 impl<A: DistributedActor> ActorCell<A> {
+    /// Takes the state, if the method has proved short, and would run here as it does from the mailbox.
+    #[inline(always)]
+    fn take_if_short(&self, method: &MethodInfo) -> Option<(Box<CellState<A>>, RunMode)> {
+        let settings = self.system.settings();
+        if is_home(settings) { self.mailbox.take(method.place(), settings.inline_time_max) } else { None }
+    }
+
     /// Runs a `fn` with the state that was taken for it.
     #[inline(always)]
     fn run_taken(
@@ -150,7 +165,8 @@ impl<A: DistributedActor> ActorCell<A> {
             }
         } else {
             let StateParts { actor, context, .. } = &mut **state;
-            let mut run = || as_method(|| catch_panic(|| run(actor, context))).inspect_err(|_| note_panic(method));
+            let run = &mut || run(actor, context);
+            let mut run = || as_method(|| catch_panic(|| without_budget(run))).inspect_err(|_| note_panic(method));
             match callee_span(self.system.settings(), method, &self.id, None, || open().ok()?.trace) {
                 None => run(),
                 Some(span) => run_in(&span, run),
@@ -192,7 +208,7 @@ impl<A: DistributedActor> ActorCell<A> {
         let StateParts { actor, context, .. } = &mut **state;
         let span = callee_span(self.system.settings(), method, &self.id, context.scope.as_ref(), || trace);
         let _entered = span.as_ref().map(Span::enter);
-        let ran = catch_within(&mut scope, &mut || run(actor, context));
+        let ran = catch_within(&mut scope, false, &mut || run(actor, context));
         if ran.is_err() {
             note_panic(method);
         }
@@ -209,6 +225,8 @@ impl<A: DistributedActor> ActorCell<A> {
         // Within the dispatcher, the run time does not matter: callers would have to wait wherever the method ran.
         let taken = if self.is_within() {
             self.mailbox.take_unless_needed().map(|state| (state, RunMode::Inline))
+        } else if !is_home(self.system.settings()) {
+            None
         } else if let Some(state) = self.take_for_first(method) {
             Some((state, RunMode::InlineAndMeasure))
         } else {
@@ -246,6 +264,8 @@ impl<A: DistributedActor> ActorCell<A> {
     /// Returns `true` if this thread runs an actor of the same dispatcher, and so may run this one, too.
     fn is_within(&self) -> bool {
         self.dispatcher().is_some_and(Dispatcher::is_current)
+            && self.system.settings().run_on_callers
+            && has_stack_left()
     }
 
     /// Begins an `async fn` that has the actor to itself.
@@ -254,10 +274,9 @@ impl<A: DistributedActor> ActorCell<A> {
         if A::HAS_CONDITIONS || !entry.info.is_async() || self.owner_of_jobs().is_some() {
             return false;
         }
-        let Some(_depth) = InlineDepth::enter() else { return false };
         let taken = match self.is_within() {
             true => self.mailbox.take_unless_needed().map(|state| (state, RunMode::Inline)),
-            false => self.mailbox.take(entry.info.place(), self.system.settings().inline_time_max),
+            false => self.take_if_short(entry.info),
         };
         let Some((mut state, mode)) = taken else { return false };
         let mut job = RunningJob::default();
@@ -280,9 +299,12 @@ impl<A: DistributedActor> ActorCell<A> {
         }
         let mode = match self.is_within() {
             true => RunMode::Inline,
+            false if !is_home(self.system.settings()) => return false,
             false => self.mailbox.estimates().judge(entry.info.place(), self.system.settings().inline_time_max),
         };
-        let Some(_depth) = (mode != RunMode::Schedule).then(InlineDepth::enter).flatten() else { return false };
+        if mode == RunMode::Schedule {
+            return false;
+        }
         let Some(mut set) = PendingSet::borrow(self) else { return false };
         let mut job = RunningJob::default();
         job.begin(self, entry.info, (opened.deadline, opened.trace, opened.parent.take()), mode.measured());
@@ -300,7 +322,7 @@ impl<A: DistributedActor> ActorCell<A> {
         job: &mut RunningJob,
         entry: &Entry<A>,
         access: Access<A>,
-        opened: &Opened,
+        opened: &mut Opened,
         call: &mut dyn DirectCall,
     ) -> (Poll<Result<(), Interruption>>, Option<BoxFuture<'static, ()>>) {
         let mut access = Some(access);
@@ -308,8 +330,9 @@ impl<A: DistributedActor> ActorCell<A> {
         if let Poll::Ready(Ok(())) = polled {
             return (polled, None);
         }
+        opened.parent = job.surroundings.parent().cloned();
         let (future, parts) = call.wait(opened);
-        job.call = Some(parts);
+        job.take_over(parts);
         (polled, future)
     }
 

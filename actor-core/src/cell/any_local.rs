@@ -16,10 +16,10 @@ use super::{
 use crate::{
     ActorState, ActorSystem, AnyLocal, BoxFuture, Callable, CancelToken, DecoderOf, DistributedActor, HandlerOf, IdOf,
     IncomingCall, Local, MethodInfo, MethodTypes, ResultHandler, SystemError, Terminated, WeakAnyLocal,
-    call::{enqueue::Stop, scope::Named, surroundings::OpensScope},
+    call::{enqueue::Stop, parts::Purpose, reply_cell::ReplyReceiver, scope::Named, surroundings::OpensScope},
     lifecycle::{end_listeners::LinkState, hooks::unattended},
     statistics::look::look,
-    system::{AnyLocalActor, LocalActor, Owner},
+    system::{AnyLocalActor, Job, LocalActor, Owner},
 };
 
 impl<S: ActorSystem> AnyLocal<S> {
@@ -61,7 +61,7 @@ impl<S: ActorSystem> AnyLocal<S> {
         self.0.look(waiting_max)
     }
 
-    /// Returns `true` if calls wait for the actor, or one of its methods waits for something.
+    /// Returns `true` if calls wait for the actor, or one of its methods waits for something or blocks.
     #[must_use]
     pub fn may_be_stuck(&self) -> bool {
         self.0.may_be_stuck()
@@ -273,6 +273,15 @@ impl<A: DistributedActor> AnyLocalActor<A::System> for ActorCell<A> {
                 }
             })
         }));
+    }
+
+    fn mark(&self, answer: Arc<dyn ReplyReceiver>) {
+        self.notify(Job::<A>::run(|_, _| (), answer).meant_as(Purpose::Mark));
+        self.mailbox.wake_running();
+    }
+
+    fn completes(&self) -> Option<bool> {
+        A::__COMPLETES
     }
 
     fn is_stopping(&self) -> bool {

@@ -12,9 +12,8 @@ use crate::{
         parts::CallParts,
         reply_cell::ReplyReceiver,
         result_to::Receiver,
-        surroundings::{Surroundings, within},
+        surroundings::{Surroundings, catch_within},
     },
-    catch_panic,
     system::{Work, any_result::ResultSlot},
 };
 
@@ -116,8 +115,11 @@ impl DelegatedCall {
             if self.cancel.as_ref().is_some_and(|cancel| cancel.poll(cx.waker())) {
                 return Poll::Ready(Err(SystemError::Cancelled));
             }
-            within(&mut surroundings, || catch_panic(|| reply.as_mut().poll(cx)))
-                .unwrap_or_else(|message| Poll::Ready(Err(panicked(self.method.name(), message))))
+            let mut polled = Poll::Pending;
+            match catch_within(&mut surroundings, true, &mut || polled = reply.as_mut().poll(cx)) {
+                Ok(()) => polled,
+                Err(message) => Poll::Ready(Err(panicked(self.method.name(), message))),
+            }
         })
         .await
     }

@@ -55,8 +55,10 @@ pub(crate) struct Mailbox<S, J> {
     busy: std::sync::atomic::AtomicBool,
     /// `true` if the actor was asked to stop. A hint.
     stopping: std::sync::atomic::AtomicBool,
-    /// The place of the method that began last. A hint for tools.
-    latest: std::sync::atomic::AtomicU8,
+    /// The lower bits of the hash of the method that began last. A hint for tools.
+    latest: std::sync::atomic::AtomicU32,
+    /// When that method began, on the coarse clock; 0 once it has ended. A hint for tools.
+    began: std::sync::atomic::AtomicU32,
     /// The number of jobs that are accepted, at least 1. Further jobs wait for room, in order.
     capacity: u32,
     inner: Mutex<MailboxState<J>>,
@@ -135,7 +137,8 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
             attention: AtomicBool::new(false),
             busy: std::sync::atomic::AtomicBool::new(false),
             stopping: std::sync::atomic::AtomicBool::new(false),
-            latest: std::sync::atomic::AtomicU8::new(u8::MAX),
+            latest: std::sync::atomic::AtomicU32::new(0),
+            began: std::sync::atomic::AtomicU32::new(0),
             capacity: capacity.max(1),
             inner: Mutex::new(MailboxState { stop: Stop::No, ended: false, running: 0, tickets: 0, backlog: None }),
             estimates: Estimates::default(),
@@ -210,6 +213,7 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
     /// Gives the state back. Returns it again if there is something to do.
     #[inline]
     pub(crate) fn restore(&self, state: S) -> Option<S> {
+        self.method_has_ended();
         if self.attention.load(Relaxed) {
             self.busy.store(true, Relaxed);
             return Some(state);
@@ -428,6 +432,7 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
     /// actors run before the next job does.
     #[inline]
     pub(crate) fn next(&self, state: S, pause: bool) -> Next<S, J> {
+        self.method_has_ended();
         let mut inner = self.lock();
         inner.running = 0;
         if let Some(backlog) = &mut inner.backlog {
@@ -588,6 +593,12 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         }
         store_waker(&mut inner.backlog().activity, waker);
         false
+    }
+
+    /// Has the running methods polled again.
+    pub(crate) fn wake_running(&self) {
+        let activity = self.lock().backlog.as_mut().and_then(|backlog| backlog.activity.take());
+        wake(activity);
     }
 
     /// Prepares the mailbox for another state. Requests to stop the old state no longer count.

@@ -1,10 +1,9 @@
 //! An actor in the hands of the scheduler: it is ready to run, or one of its methods is suspended.
 
 use std::{
-    cell::Cell,
     pin::Pin,
     sync::Arc,
-    task::{Context as TaskContext, Poll, Waker},
+    task::{Context as TaskContext, Poll, Waker, ready},
     time::Duration,
 };
 
@@ -18,18 +17,15 @@ use crate::{
     ActorSystem, DistributedActor, MethodInfo, Outcome, SystemError, Terminated,
     call::surroundings::{as_method, notice_yield},
     scheduler::{
+        budget::poll_full_budget,
         estimate::{RunMode, nanos_elsewhere, tell_others},
         parking::{Parked, Spot},
         pool::{Ready, waited},
-        round::{TURN_MAX, UNKNOWN_NANOS, collect, is_in_round, keep_order, shelve_ready, step_aside},
+        round::{TURN_MAX, UNKNOWN_NANOS, collect, keep_order, step_aside},
         yielding::workers,
     },
     system::Envelope,
 };
-
-/// How many actors may run on one stack, each called by the one before. One-way calls could otherwise go on from actor
-/// to actor forever.
-const INLINE_DEPTH_MAX: u32 = 16;
 
 /// How many polls in a row have to be short before a method that is not known to be so goes on in rounds.
 const SHORT_POLLS_MIN: u8 = 16;
@@ -68,7 +64,6 @@ pub(super) fn start<A: DistributedActor>(
     mode: RunMode,
 ) {
     if mode != RunMode::Schedule
-        && let Some(_depth) = InlineDepth::enter()
         && let Some(cell) = cell.me.upgrade()
     {
         state.first = Some(job);
@@ -104,6 +99,7 @@ struct Suspended<A: DistributedActor> {
     was_long: bool,
     /// `true` once its task has polled it.
     has_task_polled: bool,
+    has_waited_for_budget: bool,
     spot: Option<Spot>,
     /// Set if the method only yields, because it has made many calls: how many nanoseconds it ran before that.
     yielded_after: Option<u32>,
@@ -113,14 +109,12 @@ impl<A: DistributedActor> Ready for Suspended<A> {
     fn run(mut self: Box<Self>) -> u32 {
         let may_be_long = self.yielded_after.is_some_and(|nanos| nanos > TURN_MAX);
         let away = if may_be_long { step_aside(&self.cell.system, true) } else { None };
-        // A method that has proved short may block all the same.
-        let shelved = if self.may_park() { shelve_ready(&self.cell.system) } else { None };
         let spot = self.may_park().then(|| self.spot.take().unwrap_or_else(Spot::new));
         let nanos = match &spot {
             Some(spot) => spot.poll(|waker| self.go_on(waker)),
             None => self.go_on(Waker::noop()),
         };
-        drop((away, shelved));
+        drop(away);
         match spot {
             _ if self.rest.is_none() => spot.into_iter().for_each(Spot::vacate),
             _ if self.yielded_after.is_some() => self.go_on_soon(),
@@ -150,8 +144,9 @@ impl<A: DistributedActor> Future for Suspended<A> {
     type Output = ();
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut TaskContext<'_>) -> Poll<()> {
+        ready!(poll_full_budget(&mut self.has_waited_for_budget, cx.waker()));
         let cell = self.cell.clone();
-        collect(&cell.system, || {
+        let run = &mut || {
             let is_back = self.has_task_polled && self.may_park();
             if !is_back {
                 self.go_on(cx.waker());
@@ -161,7 +156,13 @@ impl<A: DistributedActor> Future for Suspended<A> {
             if (is_back || self.yielded_after.is_some()) && self.rest.is_some() {
                 Box::new(Self { cell: cell.clone(), rest: self.rest.take(), spot: None, ..*self }).go_on_soon();
             }
-        });
+        };
+        // The thread of a dispatcher is no place for other actors.
+        if cell.dispatcher().is_some() {
+            run()
+        } else {
+            collect(&cell.system, run)
+        }
         if self.rest.is_some() { Poll::Pending } else { Poll::Ready(()) }
     }
 }
@@ -176,6 +177,7 @@ impl<A: DistributedActor> Suspended<A> {
             polls_to_prove,
             was_long,
             has_task_polled,
+            has_waited_for_budget: false,
             spot: None,
             yielded_after: None,
         });
@@ -263,34 +265,4 @@ impl<A: DistributedActor> Drop for Suspended<A> {
 
 fn nanos_of(time: Duration) -> u32 {
     u32::try_from(time.as_nanos()).unwrap_or(u32::MAX)
-}
-
-/// Counts an actor that runs on this stack, for as long as this value exists.
-pub(super) struct InlineDepth;
-
-thread_local! {
-    static INLINE_DEPTH: Cell<u32> = const { Cell::new(0) };
-}
-
-impl InlineDepth {
-    /// Returns `None` if an `async fn` cannot begin here: too deep on the stack, or outside a runtime, whose timers and
-    /// tasks it may need.
-    #[inline]
-    pub(super) fn enter() -> Option<Self> {
-        if !is_in_round() {
-            tokio::runtime::Handle::try_current().ok()?;
-        }
-        let depth = INLINE_DEPTH.get();
-        (depth < INLINE_DEPTH_MAX).then(|| {
-            INLINE_DEPTH.replace(depth + 1);
-            Self
-        })
-    }
-}
-
-impl Drop for InlineDepth {
-    #[inline]
-    fn drop(&mut self) {
-        INLINE_DEPTH.replace(INLINE_DEPTH.get().saturating_sub(1));
-    }
 }

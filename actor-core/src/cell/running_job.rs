@@ -9,6 +9,7 @@ use std::{
 };
 
 use actor_wire::{drop_safely, now};
+use tracing::Span;
 
 use super::{
     actor_cell::{ActorCell, JobEnd},
@@ -21,11 +22,11 @@ use crate::{
         deadline::{Expiry, poll_expired},
         enqueue::panicked,
         parts::CallParts,
-        spans::{callee_span, note_failure},
-        surroundings::{OpensScope, Surroundings, within},
+        spans::{JobSpans, callee_span, note_failure},
+        surroundings::{OpensScope, Surroundings, catch_within},
         trace::spans_are_wanted,
     },
-    catch_panic,
+    statistics::warnings::Warnings,
     system::{AnyLocalActor, Job, Owner},
 };
 
@@ -37,8 +38,8 @@ pub(crate) struct RunningJob {
     /// `None` for a plain message, and while a method runs on its caller's task.
     pub(super) call: Option<Box<CallParts>>,
     pub(super) surroundings: Surroundings,
-    /// Set if a tracing subscriber wants it. Boxed, since this struct is moved.
-    span: Option<Box<tracing::Span>>,
+    /// Set if there is a span to run in. Boxed, since this struct is moved.
+    spans: Option<Box<JobSpans>>,
     /// Set if the time to the job's end or its first await is measured.
     measured: Option<Measured>,
     time: Time,
@@ -98,8 +99,8 @@ type Origin = (Option<Instant>, Option<TraceParent>, Option<CallScope>);
 
 impl RunningJob {
     /// Creates the job of a constructor, which has no cell yet. It needs no [end](Self::end).
-    pub(crate) fn of_constructor(scope: CallScope, span: Option<tracing::Span>) -> Self {
-        Self { surroundings: Some(scope).into(), span: span.map(Box::new), ..Self::default() }
+    pub(crate) fn of_constructor(scope: CallScope, span: Option<Span>) -> Self {
+        Self { surroundings: Some(scope).into(), spans: JobSpans::new(None, span), ..Self::default() }
     }
 
     /// Begins a job from the mailbox. Returns `None` if the call has expired or was cancelled.
@@ -120,7 +121,11 @@ impl RunningJob {
         }
         if let Some(method) = job.method {
             let origin = self.call.as_mut().map(|call| (call.deadline, call.trace, call.parent.take()));
+            let span = self.call.as_mut().and_then(|call| call.span.take());
+            let entered = span.as_deref().map(Span::enter);
             self.begin(cell, method, origin.unwrap_or_default(), measured);
+            drop(entered);
+            self.follow_caller(span);
         }
         Some(job)
     }
@@ -148,7 +153,29 @@ impl RunningJob {
                 false => Surroundings::unopened(me, method, deadline, parent),
             };
         }
-        self.span = callee_span(cell.system.settings(), method, &cell.id, self.scope(), || trace).map(Box::new);
+        if let Some(span) = callee_span(cell.system.settings(), method, &cell.id, self.scope(), || trace) {
+            self.spans = JobSpans::new(None, Some(span));
+        }
+    }
+
+    /// Takes over a call that has begun on its caller's task, and has to wait.
+    pub(super) fn take_over(&mut self, mut call: Box<CallParts>) {
+        let span = call.span.take();
+        self.call = Some(call);
+        self.follow_caller(span);
+    }
+
+    /// Keeps what ties the job to a caller on another task: its span, and whether it still waits.
+    fn follow_caller(&mut self, span: Option<Box<Span>>) {
+        if span.is_some() {
+            self.spans = JobSpans::new(span.map(|span| *span), self.spans.take().and_then(|spans| spans.own));
+        }
+        if let Some(given_up) = self.call.as_ref().and_then(|call| call.cancel.as_ref())
+            && self.surroundings.parent().is_some_and(|parent| parent.depth() > 0)
+            && let Some(scope) = self.surroundings.open()
+        {
+            scope.part_from_caller_on(given_up.clone());
+        }
     }
 
     /// Returns the scope of the call, if others can descend from it.
@@ -204,7 +231,7 @@ impl RunningJob {
         if interruption.is_none() {
             let Some(pending) = future else { return Poll::Ready(Ok(())) };
             ErrorType::set_latest(None);
-            match self.surround(system, || pending.as_mut().poll(cx)) {
+            match self.surround(system, &mut || pending.as_mut().poll(cx)) {
                 Ok(Poll::Ready(())) => {
                     // A future that has ended holds nothing of the user's.
                     *future = None;
@@ -228,16 +255,24 @@ impl RunningJob {
         system: &impl ActorSystem,
         future: &mut Option<BoxFuture<'_, ()>>,
     ) -> Result<(), Option<Box<str>>> {
-        let future = future.take();
-        self.surround(system, || drop(future))
+        let mut future = future.take();
+        let dropped = self.surround(system, &mut || {
+            future = None;
+            Poll::Ready(())
+        });
+        dropped.map(drop)
     }
 
     /// Runs `run` as a part of the call.
-    #[inline(always)]
-    fn surround<R>(&mut self, system: &impl ActorSystem, run: impl FnOnce() -> R) -> Result<R, Option<Box<str>>> {
+    fn surround(
+        &mut self,
+        system: &impl ActorSystem,
+        run: &mut dyn FnMut() -> Poll<()>,
+    ) -> Result<Poll<()>, Option<Box<str>>> {
         let _running = self.method.and_then(|method| system.statistics()?.note_running(method));
-        let _entered = self.span.as_deref().map(tracing::Span::enter);
-        within(&mut self.surroundings, || catch_panic(run))
+        let _entered = self.spans.as_deref().map(JobSpans::enter);
+        let (may_yield, mut polled) = (self.method.is_none_or(MethodInfo::is_async), Poll::Pending);
+        catch_within(&mut self.surroundings, may_yield, &mut || polled = run()).map(|()| polled)
     }
 
     /// Makes a method that waits for something known to tools. One that only waits for actors of its own thread is over
@@ -280,7 +315,7 @@ impl RunningJob {
     fn fail<S: ActorSystem>(&mut self, cell: &dyn AnyLocalActor<S>, error: SystemError) {
         ErrorType::set_latest(Some(ErrorType::of(&error)));
         self.took(cell);
-        if let Some(span) = &self.span {
+        if let Some(span) = self.spans.as_ref().and_then(|spans| spans.own.as_ref()) {
             span.in_scope(|| note_failure(&error));
         }
         match self.call.take().and_then(|call| call.answer) {
@@ -318,12 +353,16 @@ impl<S: ActorSystem> PendingJob<S> {
             if is_alone && cell.poll_stop_now(cx.waker()) {
                 return Some(Interruption::StoppedNow);
             }
-            // Only a call from another node can end early, and only if its method does not always run to completion.
-            let completes = |method: &MethodInfo| {
-                method.completes() || (method.is_exclusive() && cell.owner().is_some_and(Owner::sees_jobs))
-            };
-            let call = job.call.as_ref().filter(|call| call.cancel.is_some() && !job.method.is_some_and(completes))?;
-            Interruption::of_caller(call, expiry, &cell.system, cx)
+            let (call, method) = job.call.as_ref().zip(job.method)?;
+            let completes = cell.completes_method(method);
+            if completes.unwrap_or(call.is_local || call.cancel.is_none()) {
+                return None;
+            }
+            let interruption = Interruption::of_caller(call, expiry, &cell.system, cx)?;
+            if completes.is_none() && method.is_exclusive() {
+                warn_of_cut(&cell.system, method);
+            }
+            Some(interruption)
         };
         let polled = job.poll(&cell.system, future, may_be_cut, cut, cx);
         if polled.is_pending() && job.long.is_none() {
@@ -344,6 +383,30 @@ impl<S: ActorSystem> PendingJob<S> {
 impl<S: ActorSystem> Drop for PendingJob<S> {
     fn drop(&mut self) {
         self.abandon();
+    }
+}
+
+impl<S: ActorSystem> dyn AnyLocalActor<S> + '_ {
+    /// Returns what was chosen for `method` if its caller gives up: see [`Settings::completes`](crate::Settings::completes).
+    pub(crate) fn completes_method(&self, method: &MethodInfo) -> Option<bool> {
+        // Half a change of an entity would be saved.
+        if method.completes() || (method.is_exclusive() && self.owner().is_some_and(Owner::sees_jobs)) {
+            return Some(true);
+        }
+        method.is_cancellable().then_some(false).or(self.completes()).or(self.system.settings().completes)
+    }
+}
+
+#[cold]
+fn warn_of_cut(system: &impl ActorSystem, method: &'static MethodInfo) {
+    static WITHOUT_STATISTICS: Warnings = Warnings::new();
+    if system.statistics().map_or(&WITHOUT_STATISTICS, |statistics| &statistics.cut_methods).is_first(method) {
+        tracing::warn!(
+            target: "distributed_actor",
+            "`{}` takes `&mut self`, and was cut short at an await because its caller gave up, so its actor may be half \
+             changed; mark it `#[distributed(complete)]` to let it finish, or `#[distributed(cancellable)]` to allow this",
+            method.name()
+        );
     }
 }
 

@@ -17,6 +17,7 @@ use crate::{
     cell::running_job::{Interruption, RunningJob},
     scheduler::{
         estimate::{Estimates, RunMode},
+        home::is_home,
         round::free_thread,
         yielding::workers,
     },
@@ -158,7 +159,7 @@ pub(crate) fn construct<A: DistributedActor, M: Constructor<A>>(
         }
         drop(permit);
     });
-    let inline = inline && mode != RunMode::Schedule;
+    let inline = inline && mode != RunMode::Schedule && is_home(system.settings());
     if inline && now_or_never(task.as_mut()).is_some() {
         return None;
     }

@@ -11,7 +11,9 @@ use actor_wire::lock;
 
 use crate::{
     ActorRef, ActorSystem, AnyLocal, CallScope, Callable, CancelToken, Context, Exit, ExitReason, IdOf, Local,
-    MethodInfo, NodeId, Peer, Target, Termination, TraceParent, WeakLocal, call::enqueue::Stop, system::SharedContext,
+    MethodInfo, NodeId, Peer, Target, Termination, TraceParent, WeakLocal,
+    call::enqueue::Stop,
+    system::{CellCore, SharedContext},
 };
 
 impl<A: ?Sized + Callable> Context<A> {
@@ -55,9 +57,11 @@ impl<A: ?Sized + Callable> Context<A> {
 
     /// Keeps a child actor alive for as long as this one lives.
     pub(crate) fn keep_child(&self, child: AnyLocal<A::System>) {
-        let mut children = lock(&self.shared().children);
-        children.retain(|child| !child.0.has_ended());
-        children.push(child);
+        if self.shared().keep_child(child)
+            && let Some(me) = self.me.upgrade()
+        {
+            me.0.show_children(self.shared());
+        }
     }
 
     /// Returns the exit reason, if the actor ends itself.
@@ -106,8 +110,7 @@ impl<A: ?Sized + Callable> Context<A> {
         let mut tokens = lock(&self.shared().tokens);
         // The main work has a context of its own, which it may still use while the state ends.
         let Some(tokens) = &mut *tokens else { return token.cancel() };
-        tokens.retain(|token| !token.is_cancelled());
-        tokens.push(token);
+        push_and_tidy(tokens, token, |token| !token.is_cancelled());
     }
 
     /// Returns a mark of the actor's current state. The mailbox survives a restart, so work that a state has queued for
@@ -224,7 +227,7 @@ impl<A: ?Sized + Callable> Context<A> {
         }
     }
 
-    /// Returns `true` if this actor was asked to stop, so that a long method can end early.
+    /// Returns `true` if this actor was asked to stop or its node shuts down, so that a long method can end early.
     ///
     /// When this changes, a pending `async fn` with `&mut self` is polled again.
     #[must_use]
@@ -232,7 +235,7 @@ impl<A: ?Sized + Callable> Context<A> {
         if self.is_detached {
             return self.exit_reason().is_some();
         }
-        self.me.upgrade().is_none_or(|me| me.0.is_stopping())
+        self.system.settings().is_draining() || self.me.upgrade().is_none_or(|me| me.0.is_stopping())
     }
 
     /// Sets whether a supervisor restarts this actor when it has ended, however it ends.
@@ -293,7 +296,39 @@ impl<S: ActorSystem> Default for SharedContext<S> {
     }
 }
 
+impl<S: ActorSystem> CellCore<S> {
+    /// Makes the children in this context known, so that a shutdown finds them while the actor's state is in use.
+    pub(crate) fn show_children(&self, context: &Arc<SharedContext<S>>) {
+        self.listeners().link_state().context = Some(Arc::downgrade(context) as _);
+    }
+
+    /// Returns the children of the actor's present state.
+    pub(crate) fn children(&self) -> Vec<AnyLocal<S>> {
+        let context = self.listeners.get().and_then(|listeners| listeners.link_state().context.as_ref()?.upgrade());
+        let context = context.as_ref().and_then(|context| context.downcast_ref::<SharedContext<S>>());
+        context.map(|context| lock(&context.children).clone()).unwrap_or_default()
+    }
+}
+
+/// Adds `item` to a list from which those that are no longer `needed` are removed, but only when it is full. Adding takes
+/// constant time on average.
+fn push_and_tidy<T>(list: &mut Vec<T>, item: T, needed: fn(&T) -> bool) {
+    if list.len() == list.capacity() {
+        list.retain(needed);
+        list.shrink_to(2 * list.len());
+        list.reserve(list.len());
+    }
+    list.push(item);
+}
+
 impl<S: ActorSystem> SharedContext<S> {
+    /// Returns `true` if there is no other child.
+    fn keep_child(&self, child: AnyLocal<S>) -> bool {
+        let mut children = lock(&self.children);
+        push_and_tidy(&mut children, child, |child| !child.0.has_ended());
+        children.len() == 1
+    }
+
     fn panicked(&self, method: Option<&'static MethodInfo>, text: Option<&str>) {
         let mut exit = lock(&self.exit);
         let why = match (method, &*exit) {

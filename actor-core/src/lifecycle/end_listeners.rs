@@ -3,8 +3,9 @@
 //! `I` is the type of an actor's id, and `L` that of a weak reference to an actor of this process.
 
 use std::{
+    any::Any,
     collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard},
+    sync::{Arc, Mutex, MutexGuard, Weak},
     task::{Poll, Waker},
 };
 
@@ -28,6 +29,8 @@ pub(crate) struct LinkState<I, L> {
     /// How many states the actor has had before this one.
     pub(crate) life: u64,
     pub(crate) links: Links<I, L>,
+    /// The shared part of the context, if that has children.
+    pub(crate) context: Option<Weak<dyn Any + Send + Sync>>,
 }
 
 /// The links of an actor's current state.
@@ -180,7 +183,7 @@ impl<I: Clone + Ord, L: Clone> Links<I, L> {
 
     /// Returns the waker to wake if the last client is gone.
     pub(crate) fn drained(&mut self) -> Option<Waker> {
-        if self.entries.values().any(|entry| entry.kind.client) { None } else { self.drained.take() }
+        self.drained.take_if(|_| !self.entries.values().any(|entry| entry.kind.client))
     }
 
     /// Returns the clients that have to stop first, or `None` if there are none. The list is empty if they have been
@@ -213,7 +216,7 @@ impl<I: Send, L: Send> HasEnding for EndListeners<I, L> {
 
 impl<I, L> Default for EndListeners<I, L> {
     fn default() -> Self {
-        let link_state = Mutex::new(LinkState { over: None, life: 0, links: Links::default() });
+        let link_state = Mutex::new(LinkState { over: None, life: 0, links: Links::default(), context: None });
         Self { ending: Ending::default(), link_state }
     }
 }

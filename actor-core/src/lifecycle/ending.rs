@@ -1,6 +1,7 @@
 //! The end of an actor, and the tasks that wait for it.
 
 use std::{
+    collections::BTreeMap,
     sync::{Arc, Mutex},
     task::{Context as TaskContext, Poll, Waker},
 };
@@ -18,7 +19,7 @@ pub(crate) struct Ending {
 #[derive(Debug, Default)]
 struct EndingState {
     how: Option<Terminated>,
-    waiting: Vec<(u64, Waker)>,
+    waiting: BTreeMap<u64, Waker>,
     next_waiter: u64,
 }
 
@@ -61,14 +62,14 @@ impl Ended {
             return Poll::Ready(how.clone());
         }
         if let Some(waiter) = self.waiter
-            && let Some((_, waker)) = state.waiting.iter_mut().find(|(known, _)| *known == waiter)
+            && let Some(waker) = state.waiting.get_mut(&waiter)
         {
             waker.clone_from(cx.waker());
             return Poll::Pending;
         }
         let waiter = state.next_waiter;
         state.next_waiter += 1;
-        state.waiting.push((waiter, cx.waker().clone()));
+        state.waiting.insert(waiter, cx.waker().clone());
         self.waiter = Some(waiter);
         Poll::Pending
     }
@@ -77,7 +78,7 @@ impl Ended {
 impl Drop for Ended {
     fn drop(&mut self) {
         if let Some(waiter) = self.waiter {
-            lock(&self.of.ending().state).waiting.retain(|(known, _)| *known != waiter);
+            lock(&self.of.ending().state).waiting.remove(&waiter);
         }
     }
 }

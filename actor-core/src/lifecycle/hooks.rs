@@ -17,6 +17,7 @@ use crate::{
     WeakLocal,
     call::{deadline::poll_expired, reply_cell::ReplyReceiver, surroundings::as_method},
     catch_panic,
+    scheduler::budget::with_budget,
     system::Job,
 };
 
@@ -115,7 +116,9 @@ pub(crate) async fn stop<A: DistributedActor>(actor: &mut A, context: &Context<A
             return Poll::Ready(());
         }
         // The panic hook has reported a panic; the actor ends all the same.
-        as_method(|| catch_panic(|| hook.as_mut().poll(cx))).unwrap_or(Poll::Ready(()))
+        let mut polled = Poll::Ready(());
+        drop(as_method(|| catch_panic(|| with_budget(&mut || polled = hook.as_mut().poll(cx)))));
+        polled
     });
     within_limit(context.system(), context.system().settings().hook_time_max, contained).await;
     // Dropping an unfinished hook may panic, too.

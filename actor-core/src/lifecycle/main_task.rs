@@ -12,14 +12,14 @@ use std::{
 };
 
 use actor_wire::{lock, now};
-use tokio::task::coop;
 
 use crate::{
     ActorSystem, BoxFuture,
     call::surroundings::as_main,
     scheduler::{
+        budget::with_budget,
         pool::Ready,
-        round::{STRETCH, collect, is_here, submit_here},
+        round::{collect, is_here, submit},
     },
 };
 
@@ -89,11 +89,12 @@ impl<S: ActorSystem> Future for MainTask<S> {
             }
             (!work.task.will_wake(cx.waker())).then(|| mem::replace(&mut work.task, cx.waker().clone()))
         };
-        if shared.is_short.load(Ordering::Relaxed) {
-            collect(&shared.system, || shared.run(true))
-        } else {
-            shared.run(true)
+        if !shared.is_short.load(Ordering::Relaxed) {
+            return shared.run(true);
         }
+        let mut polled = Poll::Pending;
+        collect(&shared.system, &mut || polled = shared.run(true));
+        polled
     }
 }
 
@@ -115,7 +116,8 @@ impl<S: ActorSystem> SharedTask<S> {
             let Some(future) = future else { return Poll::Ready(()) };
             *polls = polls.wrapping_add(1);
             let began = (measured || *polls % SAMPLE_EVERY == 0).then(now);
-            let polled = as_main(|| future.as_mut().poll(&mut Context::from_waker(waker)));
+            let mut polled = Poll::Pending;
+            with_budget(&mut || polled = as_main(|| future.as_mut().poll(&mut Context::from_waker(waker))));
             if let Some(began) = began {
                 self.judge(&mut work, now().saturating_duration_since(began));
             }
@@ -137,7 +139,7 @@ impl<S: ActorSystem> SharedTask<S> {
 
     fn schedule(self: Arc<Self>) {
         if self.is_short.load(Ordering::Relaxed) && is_here(&self.system) {
-            submit_here(Box::new(WokenWork(self)));
+            submit(&self.system, Box::new(WokenWork(self.clone())));
         } else {
             self.wake_task();
         }
@@ -176,11 +178,6 @@ struct WokenWork<S: ActorSystem>(Arc<SharedTask<S>>);
 
 impl<S: ActorSystem> Ready for WokenWork<S> {
     fn run(self: Box<Self>) -> u32 {
-        if !coop::has_budget_remaining() {
-            // The round now yields, and continues with a new budget.
-            submit_here(self);
-            return STRETCH;
-        }
         if self.0.run(false).is_ready() {
             self.0.wake_task();
         }

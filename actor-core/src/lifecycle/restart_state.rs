@@ -77,6 +77,10 @@ impl Owner for RestartState {
     fn is_supervised(&self) -> bool {
         self.is_supervised
     }
+
+    fn awaits_restart(&self) -> bool {
+        lock(&self.vacancy).vacant.is_some()
+    }
 }
 
 impl<A: DistributedActor> StateOwner<A> for RestartState {

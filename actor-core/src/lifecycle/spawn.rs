@@ -85,9 +85,13 @@ impl<A: DistributedActor> UnstartedActor<A> {
         let known = || (context.system().clone(), context.id().clone());
         let (system, id) = assigned.0.take().unwrap_or_else(known);
         let starts_itself = A::HAS_ON_START && owner.is_none();
+        let core = CellCore::new(id, system);
+        if let Some(shared) = context.shared.get().filter(|_| context.has_children()) {
+            core.show_children(shared);
+        }
         let cell = Arc::new_cyclic(|me: &Weak<ActorCell<A>>| {
             context.me = WeakLocal(me.clone());
-            ActorCell::new(me.clone(), CellCore::new(id, system), Some(CellState::new(actor, context)), options, owner)
+            ActorCell::new(me.clone(), core, Some(CellState::new(actor, context)), options, owner)
         });
         if starts_itself {
             cell.notify(hooks::start::<A>());
@@ -100,7 +104,8 @@ impl<A: DistributedActor> UnstartedActor<A> {
 impl<A: ?Sized + Callable> Context<A> {
     /// Spawns a child actor, which this actor keeps alive.
     ///
-    /// The child ends with its parent at the latest, unless there are other references to it.
+    /// The child ends with its parent at the latest, unless there are other references to it. When the node shuts
+    /// down, the child serves its parent's method under `#[on_stop]`, and stops afterwards.
     ///
     #[doc = include_str!("../examples/child.md")]
     pub fn spawn<B: DistributedActor<System = A::System>>(&self, child: B) -> ActorRef<B> {

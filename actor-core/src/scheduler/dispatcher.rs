@@ -12,8 +12,8 @@ use std::{
     io,
     mem::ManuallyDrop,
     pin::Pin,
-    sync::{Arc, Mutex, MutexGuard},
-    task::{Context as TaskContext, Poll, Waker},
+    sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError},
+    task::{Context as TaskContext, Poll, Wake, Waker, ready},
     thread,
 };
 
@@ -24,8 +24,11 @@ use tokio::{
 };
 
 use super::{
+    abandon::abandon,
+    budget::{for_many, knows_full_budget, poll_full_budget},
     future_set::FutureSet,
-    pool::Ready,
+    home::begin_to_run,
+    pool::{Pool, Ready},
     round::{NEWEST_FIRST, OVERHEAD, ROUND_MAX, STRETCH, STRETCHES_MAX, UNKNOWN_NANOS},
 };
 use crate::{
@@ -68,6 +71,8 @@ impl Dispatcher {
 
     /// Creates a dispatcher on a new thread with this name, for methods that block.
     ///
+    /// Its methods may call `blocking_recv`, `Runtime::block_on`, and libraries that use them.
+    ///
     /// Timers and sockets are those of the runtime in which this function is called. The thread ends with that runtime
     /// at the latest. If the runtime's clock is paused, time still passes while the thread works: use
     /// [`new`](Self::new) for repeatable runs in virtual time.
@@ -95,12 +100,12 @@ impl Dispatcher {
         let runtime = Handle::try_current().map_err(io::Error::other)?;
         let shared = Arc::<DispatcherState>::default();
         // Created before the thread runs: dropping the strand has to find this flag set.
-        let strand = Strand::new(shared.clone(), false);
+        let strand = Strand::new(shared.clone(), false, None);
         lock(&shared.inbox).is_driven = true;
         let driver = runtime.clone();
         thread::Builder::new().name(name).spawn(move || {
             begin();
-            driver.block_on(strand);
+            strand.drive(&driver);
         })?;
         let guard = close_with(&runtime, &shared);
         Ok(Self(Arc::new(Held { shared, host: DispatcherHost::Thread(guard) })))
@@ -191,7 +196,8 @@ impl Dispatcher {
             let needs_driver = !inbox.is_driven && !matches!(self.0.host, DispatcherHost::Thread(_));
             inbox.is_driven |= needs_driver;
             let is_brief = matches!(self.0.host, DispatcherHost::Pool(..));
-            (needs_driver.then(|| Strand::new(shared.clone(), is_brief)), inbox.waker.take())
+            let pool = system.settings().pool.as_ref().filter(|_| matches!(self.0.host, DispatcherHost::System));
+            (needs_driver.then(|| Strand::new(shared.clone(), is_brief, pool.cloned())), inbox.waker.take())
         };
         wake(waker);
         match (&self.0.host, driver) {
@@ -199,7 +205,7 @@ impl Dispatcher {
             (DispatcherHost::Runtime(runtime), Some(strand)) => drop(runtime.spawn(strand)),
             (DispatcherHost::Pool(runtime, _), Some(strand)) => {
                 let driver = runtime.clone();
-                drop(runtime.spawn_blocking(move || driver.block_on(strand)));
+                drop(runtime.spawn_blocking(move || strand.drive(&driver)));
             }
             (DispatcherHost::Thread(_), _) if !lock(&shared.inbox).is_driven => shared.abandon(),
             _ => {}
@@ -323,7 +329,7 @@ impl DispatcherState {
             // One after the other, without the lock: dropping a task may add another one.
             let task = lock(&self.inbox).tasks.pop_front();
             match task {
-                Some(Task::Ready(ready)) => ready.abandon(),
+                Some(Task::Ready(ready)) => abandon(ready),
                 Some(Task::Future(task)) => drop(task),
                 None => return,
             }
@@ -346,11 +352,34 @@ struct Strand {
     has_ended: bool,
     /// `true` if a woken method goes before the next ready actor.
     woken_first: bool,
+    has_waited_for_budget: bool,
+    /// Set if it is a task of this pool's system.
+    pool: Option<Arc<Pool>>,
 }
 
 impl Strand {
-    fn new(shared: Arc<DispatcherState>, is_brief: bool) -> Self {
-        Self { shared, activities: FutureSet::new(), is_brief, has_ended: false, woken_first: false }
+    fn new(shared: Arc<DispatcherState>, is_brief: bool, pool: Option<Arc<Pool>>) -> Self {
+        Self {
+            shared,
+            activities: FutureSet::new(),
+            is_brief,
+            has_ended: false,
+            woken_first: false,
+            has_waited_for_budget: false,
+            pool,
+        }
+    }
+
+    /// Runs the strand on this thread. Within tokio's `block_on`, methods could not call `blocking_recv` or `block_on`.
+    fn drive(mut self, runtime: &Handle) {
+        runtime.block_on(async { knows_full_budget() });
+        let (_runtime, alarm) = (runtime.enter(), Arc::<Alarm>::default());
+        let waker = Waker::from(alarm.clone());
+        while Pin::new(&mut self).poll(&mut TaskContext::from_waker(&waker)).is_pending() {
+            alarm.wait();
+        }
+        // The locals of pending methods may need the runtime when they are dropped.
+        drop(self);
     }
 
     /// Polls the next activity that has something to do. Returns its estimated nanoseconds, or `None` if there is none.
@@ -409,6 +438,7 @@ impl Future for Strand {
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut TaskContext<'_>) -> Poll<()> {
         let this = &mut *self;
+        ready!(poll_full_budget(&mut this.has_waited_for_budget, cx.waker()));
         let shared = this.shared.clone();
         let Some(_turn) = try_lock(&shared.turn) else {
             // Another thread runs a short method, which is about to end. Do not block on it: it may take longer than
@@ -419,7 +449,8 @@ impl Future for Strand {
         let _current = Current::enter(shared.address());
         // Messages between its own actors must not wake the strand: it decides below how to go on.
         let _waker = lock(&shared.inbox).waker.take();
-        as_method(|| this.run());
+        begin_to_run(this.pool.as_deref());
+        as_method(|| for_many(&mut || this.run()));
         let is_woken = this.activities.listen(cx.waker()) > 0;
         let is_given = {
             // Dropped after the lock.
@@ -456,6 +487,26 @@ impl Drop for Strand {
         self.activities = FutureSet::new();
         lock(&self.shared.inbox).is_driven = false;
         self.shared.abandon();
+    }
+}
+
+/// Wakes the thread that drives a strand.
+#[derive(Default)]
+struct Alarm {
+    is_set: Mutex<bool>,
+    changed: Condvar,
+}
+
+impl Alarm {
+    fn wait(&self) {
+        *self.changed.wait_while(lock(&self.is_set), |is_set| !*is_set).unwrap_or_else(PoisonError::into_inner) = false;
+    }
+}
+
+impl Wake for Alarm {
+    fn wake(self: Arc<Self>) {
+        *lock(&self.is_set) = true;
+        self.changed.notify_one();
     }
 }
 

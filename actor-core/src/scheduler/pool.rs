@@ -1,20 +1,24 @@
 //! The work of a system that is ready, and waits for a thread.
 
 use std::{
-    cell::{Cell, RefCell},
+    cell::Cell,
     collections::VecDeque,
     mem,
     sync::{
-        Arc, Mutex, MutexGuard, Weak,
-        atomic::{AtomicBool, Ordering::Relaxed},
+        Arc, Mutex, MutexGuard, OnceLock,
+        atomic::{
+            AtomicBool,
+            Ordering::{Acquire, Relaxed},
+            fence,
+        },
     },
     time::{Duration, Instant},
 };
 
 use actor_wire::lock;
-use crossbeam_utils::atomic::AtomicCell;
+use tokio::runtime::Id;
 
-use super::parking::Lot;
+use super::{parking::Lot, shelf::Shelf};
 
 /// How long a system's work stays on one thread after two threads have been in each other's way. Actors that keep
 /// calling one actor are faster on one thread.
@@ -25,8 +29,6 @@ const FETCH_TIME: Duration = Duration::from_nanos(500);
 thread_local! {
     /// How long this thread has waited for actors that ran on other threads.
     static WAITED: Cell<Duration> = const { Cell::new(Duration::ZERO) };
-    /// This thread's shelf for each pool.
-    static SHELVES: RefCell<Vec<(Weak<Pool>, Arc<Shelf>)>> = const { RefCell::new(Vec::new()) };
 }
 
 /// Records that this thread has waited for an actor that ran on another thread.
@@ -60,22 +62,14 @@ pub(crate) trait Ready: Send {
 /// Ready work, the oldest first.
 pub(crate) type Queue = VecDeque<Box<dyn Ready>>;
 
-/// Where a thread keeps its ready work while it runs a method that might block, so that other threads can take it.
-#[derive(Default)]
-#[repr(align(64))]
-pub(crate) struct Shelf(AtomicCell<Option<Box<Shelved>>>);
-
-/// Boxed, so that one instruction exchanges it. The box stays on the shelf when it is empty.
-#[derive(Default)]
-struct Shelved(Queue);
-
-impl Shelf {
-    /// Puts `queue` on the shelf, and leaves what was there in its place. Only the shelf's thread may call this.
-    pub(crate) fn exchange(&self, queue: &mut Queue) {
-        let mut shelved = self.0.take().unwrap_or_default();
-        mem::swap(&mut shelved.0, queue);
-        self.0.store(Some(shelved));
-    }
+/// What the watchdog finds when it looks at the threads that run a system's actors.
+#[doc(hidden)]
+#[derive(Debug, Default)]
+pub struct RoundsLook {
+    /// `true` if a thread runs actors.
+    pub is_busy: bool,
+    /// `true` if a thread has not come back from them since the last look.
+    pub has_stalled: bool,
 }
 
 /// Work that is ready for any round of a system.
@@ -85,6 +79,10 @@ pub(crate) struct Pool {
     /// `true` if work waits here. A hint for rounds that have work of their own.
     pub(crate) waiting: AtomicBool,
     pub(crate) parked: Lot,
+    /// The runtime of the system's tasks, once one of them has run actors.
+    pub(crate) runtime: OnceLock<Option<Id>>,
+    /// `true` once the system waits for its actors, in order to shut down.
+    pub(crate) is_draining: AtomicBool,
 }
 
 /// Invariant: while work waits here, a round runs or is about to.
@@ -97,14 +95,31 @@ pub(crate) struct PoolState {
     pub(crate) rounds: usize,
     /// See [`Pool::is_contended`].
     contended_until: Option<Instant>,
-    shelves: Vec<Weak<Shelf>>,
+    shelves: Vec<ListedShelf>,
+}
+
+struct ListedShelf {
+    shelf: Arc<Shelf>,
+    /// How many looks have found it with its present user.
+    looks: u8,
+}
+
+impl ListedShelf {
+    fn is_used(&self) -> bool {
+        Arc::strong_count(&self.shelf) > 1
+    }
+
+    /// Without a method that takes long, a thread keeps a shelf for less than a millisecond.
+    fn has_stalled(&self) -> bool {
+        self.looks > 1 && self.is_used()
+    }
 }
 
 impl PoolState {
-    /// Takes the work from the shelves of all threads.
+    /// Takes the work from the shelves of threads that have stalled.
     pub(crate) fn clear_shelves(&mut self) {
-        for shelf in self.shelves.iter().filter_map(Weak::upgrade) {
-            if let Some(mut shelved) = shelf.0.take() {
+        for listed in self.shelves.iter().filter(|listed| listed.has_stalled()) {
+            if let Some(mut shelved) = listed.shelf.take() {
                 join(&mut self.ready, &mut shelved.0);
             }
         }
@@ -112,20 +127,34 @@ impl PoolState {
 }
 
 impl Pool {
-    /// Returns the shelf of this thread.
-    pub(crate) fn shelf(self: &Arc<Self>) -> Arc<Shelf> {
-        SHELVES.with_borrow_mut(|shelves| {
-            if let Some((_, shelf)) = shelves.iter().find(|(pool, _)| pool.as_ptr() == Arc::as_ptr(self)) {
-                return shelf.clone();
-            }
-            let shelf = Arc::<Shelf>::default();
-            shelves.retain(|(pool, _)| pool.strong_count() > 0);
-            shelves.push((Arc::downgrade(self), shelf.clone()));
-            let mut shared = self.lock();
-            shared.shelves.retain(|shelf| shelf.strong_count() > 0);
-            shared.shelves.push(Arc::downgrade(&shelf));
-            shelf
-        })
+    /// Returns a shelf that no other thread uses.
+    pub(crate) fn shelf(&self) -> Arc<Shelf> {
+        let shelves = &mut self.lock().shelves;
+        if let Some(free) = shelves.iter_mut().find(|listed| !listed.is_used()) {
+            // The last user's stores to the shelf come before its release of the `Arc`.
+            fence(Acquire);
+            free.looks = 0;
+            return free.shelf.clone();
+        }
+        let shelf = Arc::<Shelf>::default();
+        shelves.push(ListedShelf { shelf: shelf.clone(), looks: 0 });
+        shelf
+    }
+
+    pub(crate) fn look(&self) -> RoundsLook {
+        let mut look = RoundsLook::default();
+        for listed in self.lock().shelves.iter_mut().filter(|listed| listed.is_used()) {
+            listed.looks = listed.looks.saturating_add(1);
+            look.is_busy = true;
+            look.has_stalled |= listed.has_stalled();
+        }
+        look
+    }
+
+    /// Returns `true` if no round runs, and no work waits for one.
+    pub(crate) fn is_idle(&self) -> bool {
+        let shared = self.lock();
+        shared.rounds == 0 && shared.ready.is_empty()
     }
 
     /// Takes all work that waits here. Returns `None` if there is none: the caller's round has then ended.
@@ -142,7 +171,8 @@ impl Pool {
     /// Gives a round's queue to another round. Returns `true` if there is one: the caller's round has then ended.
     pub(crate) fn merge(&self, ready: &mut Queue) -> bool {
         let mut shared = self.lock();
-        if shared.rounds < 2 {
+        // The other round may be the one that has stalled.
+        if shared.rounds < 2 || shared.shelves.iter().any(ListedShelf::has_stalled) {
             return false;
         }
         shared.rounds -= 1;

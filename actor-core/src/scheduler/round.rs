@@ -3,7 +3,7 @@
 //! An actor that has something to do gets no task of its own. It becomes *ready*: it joins a queue of the thread whose
 //! method has sent it a message, and runs there when that method has ended. A *round* is the task that works through
 //! such a queue. Actors that become ready elsewhere wait in a [`Pool`], where rounds look for more work. If no round is
-//! about to look there, a new one begins.
+//! about to look there, a new one begins. If a method blocks its thread, the watchdog moves that thread's queue to the pool.
 //!
 //! A round takes the actor that has waited longest, and then those that became ready by that, the newest one first. So
 //! the work that follows from one message is done together, while its data is in the processor's cache. Actors that
@@ -12,23 +12,25 @@
 use std::{
     borrow::Cow,
     cell::{Cell, RefCell},
-    collections::VecDeque,
     hint::spin_loop,
     mem::{self, ManuallyDrop},
     pin::Pin,
     sync::{Arc, Weak, atomic::Ordering::Relaxed},
-    task::{Context, Poll},
+    task::{Context, Poll, ready},
     time::Duration,
 };
 
 use actor_wire::now;
-use tokio::task::coop;
 
 use super::{
-    pool::{Pool, PoolState, Queue, Ready, Shelf, join, waited},
+    abandon::abandon,
+    budget::{for_many, poll_full_budget},
+    home::{self, come_home},
+    pool::{Pool, PoolState, Queue, Ready, RoundsLook, join, waited},
+    shelf::ThreadQueue,
     yielding::{wake_later, wake_yielded, workers},
 };
-use crate::{ActorSystem, call::surroundings::as_method, catch_panic};
+use crate::{ActorSystem, Settings, call::surroundings::as_method, catch_panic};
 
 /// The estimated work of a round between two looks at the clock, in nanoseconds.
 pub(crate) const STRETCH: u32 = 50_000;
@@ -66,9 +68,7 @@ thread_local! {
     static OF: Cell<usize> = const { Cell::new(0) };
     /// The work that is ready on this thread while a round runs. Empty when the thread ends, so it needs no destructor.
     /// Without one, access takes a fraction of the time.
-    static READY: RefCell<ManuallyDrop<Queue>> = const { RefCell::new(ManuallyDrop::new(VecDeque::new())) };
-    /// The work that became ready last. It joins the queue when more becomes ready, and mostly runs before that.
-    static NEWEST: Cell<Option<ManuallyDrop<Box<dyn Ready>>>> = const { Cell::new(None) };
+    static READY: RefCell<ManuallyDrop<Option<ThreadQueue>>> = const { RefCell::new(ManuallyDrop::new(None)) };
     /// How many actors at the front of the queue were there before the newest ones. The largest number if the newest
     /// ones have to wait for all others.
     static IN_ORDER: Cell<usize> = const { Cell::new(usize::MAX) };
@@ -81,18 +81,18 @@ thread_local! {
 /// Runs `ready` soon. If this thread runs a round of the same system, `ready` joins its queue.
 #[inline]
 pub(crate) fn submit<S: ActorSystem>(system: &S, ready: Box<dyn Ready>) {
-    if is_here(system) {
-        return submit_here(ready);
+    let left = if is_here(system) { submit_here(ready) } else { Some(ready) };
+    if let Some(ready) = left {
+        submit_elsewhere(system, ready);
     }
-    submit_elsewhere(system, ready);
 }
 
-/// Adds `ready` to the queue of this thread.
-#[inline]
-pub(crate) fn submit_here(ready: Box<dyn Ready>) {
-    if let Some(previous) = NEWEST.replace(Some(ManuallyDrop::new(ready))) {
-        READY.with_borrow_mut(|queue| queue.push_back(ManuallyDrop::into_inner(previous)));
-    }
+/// Adds `ready` to the queue of this thread. Returns it if this thread has lost its queue.
+fn submit_here(ready: Box<dyn Ready>) -> Option<Box<dyn Ready>> {
+    READY.with_borrow_mut(|queue| match &mut **queue {
+        Some(queue) => queue.push(ready),
+        None => Some(ready),
+    })
 }
 
 /// Returns `true` if what is submitted now joins the queue of this thread.
@@ -101,15 +101,15 @@ pub(crate) fn is_here<S: ActorSystem>(system: &S) -> bool {
     OF.get() == key(system)
 }
 
-/// Returns `true` if this thread runs a round of any system, and so is within a runtime.
-#[inline]
-pub(crate) fn is_in_round() -> bool {
-    OF.get() != 0
-}
-
 #[inline(never)]
 fn submit_elsewhere<S: ActorSystem>(system: &S, ready: Box<dyn Ready>) {
     pool_of(system).add(system, |shared| shared.ready.push_back(ready));
+}
+
+/// Looks for threads that have stalled while they ran actors. Called by the watchdog, at intervals.
+#[doc(hidden)]
+pub fn look_at_rounds(settings: &Settings) -> RoundsLook {
+    settings.pool.as_ref().map(|pool| pool.look()).unwrap_or_default()
 }
 
 /// Begins another round if actors wait for one. The round that was to run them may be on a thread that is blocked.
@@ -133,12 +133,6 @@ pub(crate) fn keep_order() {
 #[inline]
 fn next(in_order: bool) -> Option<Box<dyn Ready>> {
     let old = IN_ORDER.get();
-    if !in_order
-        && old != usize::MAX
-        && let Some(newest) = NEWEST.take()
-    {
-        return Some(ManuallyDrop::into_inner(newest));
-    }
     with_ready(|queue| {
         if !in_order && queue.len() > old {
             return queue.pop_back();
@@ -153,38 +147,37 @@ fn next(in_order: bool) -> Option<Box<dyn Ready>> {
 /// Calls `run` with all work that is ready on this thread.
 #[inline]
 fn with_ready<R>(run: impl FnOnce(&mut Queue) -> R) -> R {
-    READY.with_borrow_mut(|queue| {
-        if let Some(newest) = NEWEST.take() {
-            queue.push_back(ManuallyDrop::into_inner(newest));
-        }
-        run(queue)
+    READY.with_borrow_mut(|queue| match &mut **queue {
+        Some(queue) => queue.with(run),
+        None => run(&mut Queue::new()),
     })
 }
 
-/// The data of the round that a thread runs.
-struct ThreadRound {
-    of: usize,
-    ready: Queue,
-    pool: Option<Arc<Pool>>,
-}
-
-impl ThreadRound {
-    /// Makes this the data of the current thread, and returns the previous data.
-    fn swap(self) -> Self {
-        let ready = with_ready(|ready| mem::replace(ready, self.ready));
-        Self { of: OF.replace(self.of), ready, pool: POOL.replace(self.pool) }
-    }
+/// Calls `run`, which runs actors on a task of the system with these settings. Meanwhile, `ready` is the queue of this
+/// thread. `is_round` is `false` if `run` does not work through it.
+fn with_queue(settings: &Settings, pool: &Arc<Pool>, is_round: bool, ready: &mut Queue, run: &mut dyn FnMut()) {
+    come_home(settings);
+    let mut queue = ThreadQueue::new(pool.shelf());
+    queue.with(|queue| mem::swap(queue, ready));
+    let outer = (
+        OF.replace(home::key(settings)),
+        READY.replace(ManuallyDrop::new(Some(queue))),
+        POOL.replace(is_round.then(|| pool.clone())),
+    );
+    as_method(|| for_many(run));
+    with_ready(|queue| mem::swap(queue, ready));
+    OF.set(outer.0);
+    drop(ManuallyDrop::into_inner(READY.replace(outer.1)));
+    POOL.set(outer.2);
 }
 
 /// Polls the task of an actor. Actors that become ready meanwhile run in a round afterwards.
-pub(crate) fn collect<S: ActorSystem, R>(system: &S, run: impl FnOnce() -> R) -> R {
-    let outer = ThreadRound { of: key(system), ready: Queue::new(), pool: None }.swap();
-    let result = as_method(run);
-    let mut ready = outer.swap().ready;
+pub(crate) fn collect<S: ActorSystem>(system: &S, run: &mut dyn FnMut()) {
+    let (pool, mut ready) = (pool_of(system), Queue::new());
+    with_queue(system.settings(), &pool, false, &mut ready, run);
     if !ready.is_empty() {
-        pool_of(system).add(system, |shared| join(&mut shared.ready, &mut ready));
+        pool.add(system, |shared| join(&mut shared.ready, &mut ready));
     }
-    result
 }
 
 /// A thread whose round pauses while a method runs that may take long. Dropping this ends the pause.
@@ -224,35 +217,6 @@ pub(crate) fn step_aside<S: ActorSystem>(system: &S, apart: bool) -> Option<Away
     Some(Away { of, pool })
 }
 
-/// The shelf on which a thread's ready work lies. Dropping this takes back what is still there.
-pub(crate) struct OnShelf(Arc<Shelf>);
-
-impl Drop for OnShelf {
-    fn drop(&mut self) {
-        let mut older = Queue::new();
-        self.0.exchange(&mut older);
-        with_ready(|ready| {
-            older.append(ready);
-            *ready = older;
-        });
-    }
-}
-
-/// Keeps the work that is ready on this thread within reach of [`run_ready_actors`], until the result is dropped. Unlike
-/// [`step_aside`], this wakes no thread, so it suits a method that has proved short.
-#[inline(never)]
-pub(crate) fn shelve_ready<S: ActorSystem>(system: &S) -> Option<OnShelf> {
-    let pool = system.settings().pool.as_ref().filter(|_| is_here(system))?;
-    with_ready(|ready| {
-        if ready.is_empty() {
-            return None;
-        }
-        let shelf = pool.shelf();
-        shelf.exchange(ready);
-        Some(OnShelf(shelf))
-    })
-}
-
 /// Lets other threads run the tasks that are ready on this one, and wait for sockets, while this thread is busy.
 pub(crate) fn free_thread<S: ActorSystem>(system: &S) {
     wake_yielded();
@@ -272,7 +236,7 @@ fn free_next_task<S: ActorSystem>(system: &S) {
 /// Returns a number that identifies the system.
 #[inline]
 fn key<S: ActorSystem>(system: &S) -> usize {
-    std::ptr::from_ref(system.settings()).addr()
+    home::key(system.settings())
 }
 
 /// Returns the system's own pool, or else the pool that this thread used last, or a new one.
@@ -325,6 +289,7 @@ impl Pool {
                 pool: self.clone(),
                 ready: Queue::new(),
                 stage: RoundStage::Coming,
+                has_waited_for_budget: false,
             };
             // Without a runtime the round is dropped, and abandons all work that waits here.
             drop(system.execute(Box::pin(round)));
@@ -341,6 +306,7 @@ struct Round<S: ActorSystem> {
     /// The ready work, while the round is not being polled.
     ready: Queue,
     stage: RoundStage,
+    has_waited_for_budget: bool,
 }
 
 #[derive(Clone, Copy, PartialEq)]
@@ -357,6 +323,7 @@ impl<S: ActorSystem> Future for Round<S> {
     type Output = ();
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
+        ready!(poll_full_budget(&mut self.has_waited_for_budget, cx.waker()));
         if mem::replace(&mut self.stage, RoundStage::Running) == RoundStage::Coming {
             let mut shared = self.pool.lock();
             shared.coming = false;
@@ -366,10 +333,9 @@ impl<S: ActorSystem> Future for Round<S> {
             drop(shared);
             self.ready = ready;
         }
-        let (of, ready, pool) = (key(&self.system), mem::take(&mut self.ready), Some(self.pool.clone()));
-        let outer = ThreadRound { of, ready, pool }.swap();
-        let is_over = as_method(|| self.run());
-        self.ready = outer.swap().ready;
+        let (mut ready, mut is_over) = (mem::take(&mut self.ready), false);
+        with_queue(self.system.settings(), &self.pool, true, &mut ready, &mut || is_over = self.run());
+        self.ready = ready;
         if is_over {
             self.stage = RoundStage::Over;
             return Poll::Ready(());
@@ -428,7 +394,7 @@ impl<S: ActorSystem> Round<S> {
             }
             (spent, paused, turns, stretches, in_order_at) = (0, 0, 0, stretches + 1, 0);
             let has_time = if looked == before { stretches < STRETCHES_MAX } else { looked - began < ROUND_MAX };
-            if has_time && coop::has_budget_remaining() {
+            if has_time {
                 continue;
             }
             return backlog < BACKLOG_MIN && with_ready(|queue| self.pool.merge(queue));
@@ -473,10 +439,7 @@ impl<S: ActorSystem> Drop for Round<S> {
             RoundStage::Running => self.pool.lock().rounds -= 1,
             RoundStage::Over => {}
         }
-        for ready in ready {
-            // Panics of user code are caught already. This protects the remaining work from bugs in this crate.
-            let _ = catch_panic(|| ready.abandon());
-        }
+        ready.into_iter().for_each(abandon);
     }
 }
 

@@ -28,7 +28,7 @@ pub struct ActorState<I> {
 pub struct RunningCall {
     /// The method.
     pub method: &'static MethodInfo,
-    /// When it began. `None` for a method that has not waited for anything yet.
+    /// When it began. `None` for a method that has not waited for anything yet, and has run for less than a second.
     pub since: Option<Instant>,
     /// The calls that led to it, as `method of actor`, the outermost first.
     pub callers: Vec<String>,

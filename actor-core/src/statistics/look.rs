@@ -1,7 +1,9 @@
 //! Finds out what an actor is doing.
 
+use actor_wire::now;
+
 use crate::{
-    ActorState, CallScope, DistributedActor, IdOf, MethodInfo, RunningCall, WaitingJob,
+    ActorState, CallScope, DistributedActor, IdOf, MethodInfo, MethodTypes, RunningCall, WaitingJob,
     cell::{
         actor_cell::ActorCell,
         mailbox::{LongRun, Seen},
@@ -14,14 +16,19 @@ use crate::{
 /// for calls.
 pub(crate) fn look<A: DistributedActor>(cell: &ActorCell<A>, waiting_max: usize) -> ActorState<IdOf<A>> {
     let mut seen = cell.mailbox.look(waiting_max);
-    if seen.runs.is_empty()
-        && cell.is_busy()
-        && let Some(latest) = A::METHODS.get(seen.latest)
-    {
-        seen.runs.push(LongRun { method: Some(latest.info), since: None, parent: None });
+    if seen.runs.is_empty() && cell.is_busy() {
+        add_latest(&mut seen, &cell.methods());
     }
     let links = cell.listeners.get().filter(|_| waiting_max > 0);
     describe(seen, links.map(|links| LinkState::ids(&links.link_state())).unwrap_or_default())
+}
+
+/// Adds the method that began last as the one that runs.
+fn add_latest(seen: &mut Seen, methods: &[(&'static MethodInfo, MethodTypes)]) {
+    if let Some((method, _)) = methods.iter().find(|(method, _)| method.hash() as u32 == seen.latest) {
+        let since = seen.blocked.and_then(|time| now().checked_sub(time));
+        seen.runs.push(LongRun { method: Some(method), since, parent: None });
+    }
 }
 
 fn describe<Id>(seen: Seen, links: Vec<Id>) -> ActorState<Id> {

@@ -10,6 +10,7 @@ mod recent;
 mod supervisors;
 mod table;
 mod thread;
+pub(crate) mod warnings;
 
 use std::{
     collections::BTreeMap,
@@ -64,6 +65,8 @@ pub struct Statistics {
     supervisors: Supervisors,
     /// Replies whose callers had given up.
     late_replies: AtomicU64,
+    /// The methods that were cut short without having chosen that.
+    pub(crate) cut_methods: warnings::Warnings,
     begun: Instant,
     /// Milliseconds after `begun` until which errors of methods are recorded.
     watched_until: AtomicU64,
@@ -346,6 +349,7 @@ impl Default for Statistics {
             recordings: AtomicU64::new(0),
             supervisors: Supervisors::default(),
             late_replies: AtomicU64::new(0),
+            cut_methods: warnings::Warnings::new(),
             begun: now(),
             watched_until: AtomicU64::new(0),
         }

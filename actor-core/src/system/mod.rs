@@ -158,6 +158,11 @@ pub trait ActorSystem: Clone + Send + Sync + 'static {
         let _ = target;
     }
 
+    /// Asks a remote actor to stop after the calls and messages that were sent to it before. The default does nothing.
+    fn remote_stop_after_queue(&self, target: &Self::ActorId) {
+        let _ = target;
+    }
+
     /// Waits for the end of a remote actor. The default returns `NoSuchActor` at once.
     fn remote_terminated(&self, target: &Self::ActorId) -> BoxFuture<'static, Terminated> {
         let _ = target;
@@ -586,6 +591,10 @@ pub(crate) trait AnyLocalActor<S: ActorSystem>: Named + Deref<Target = CellCore<
     fn stop_present_state(&self, locked: MutexGuard<'_, LinkState<S::ActorId, WeakAnyLocal<S>>>);
     /// Queues a call of the method under `#[on_terminated]`, for the state with the number `life`.
     fn tell_of_end(&self, life: u64, who: S::ActorId, how: Terminated);
+    /// Queues a job that does nothing, behind all others. A pending method is polled again.
+    fn mark(&self, answer: Arc<dyn ReplyReceiver>);
+    /// Returns what the actor has chosen for methods whose callers give up: see [`Settings::completes`].
+    fn completes(&self) -> Option<bool>;
     fn is_stopping(&self) -> bool;
     fn has_ended(&self) -> bool;
     fn has_on_stop(&self) -> bool;
@@ -618,6 +627,10 @@ pub(crate) trait Owner: Any + Send + Sync {
     fn may_return(&self) -> bool;
     /// Returns `true` if the owner stops the actor in its turn, so that system shutdown can skip it.
     fn is_supervised(&self) -> bool;
+    /// Returns `true` if the actor's state has ended, and a supervisor has not provided the next one.
+    fn awaits_restart(&self) -> bool {
+        false
+    }
     /// Returns `true` if the owner has to see each job, which rules out the fast paths. Never changes.
     fn sees_jobs(&self) -> bool {
         false

@@ -1,6 +1,11 @@
 //! The settings of the local runtime.
 
-use std::{any::Any, fmt, sync::Arc, time::Duration};
+use std::{
+    any::Any,
+    fmt,
+    sync::{Arc, atomic::Ordering::Relaxed},
+    time::Duration,
+};
 
 use crate::{TracePropagator, call::trace::spans_are_wanted, scheduler::pool::Pool};
 
@@ -30,6 +35,11 @@ pub struct Settings {
     ///
     /// This is about twice the cost of waking another thread.
     pub inline_time_max: Duration,
+    /// `false` if no method ever runs on its caller's task. Default: `true`.
+    pub run_on_callers: bool,
+    /// What happens to a method whose caller gives up, unless the method or its actor chooses: `Some(true)` for
+    /// `complete`, and `Some(false)` for `cancellable`. Default: `None`, with which only callers on other nodes cancel it.
+    pub completes: Option<bool>,
     /// Limits how long a method under `#[on_start]` or `#[on_stop]` may take. Default: 10 s.
     pub hook_time_max: Duration,
     /// Limits the links of one actor, including those made by other actors. Default: 65,536.
@@ -64,6 +74,8 @@ impl Settings {
             mailbox_excess_max: 16_777_216,
             send_panic_text: false,
             inline_time_max: Duration::from_micros(10),
+            run_on_callers: true,
+            completes: None,
             hook_time_max: Duration::from_secs(10),
             links_max: 65_536,
             activity_length_max: 32,
@@ -87,6 +99,11 @@ impl Settings {
         self.provided.retain(|Provided(earlier)| !earlier.is::<T>());
         self.provided.push(Provided(Arc::new(value)));
         self
+    }
+
+    /// Returns `true` once the system waits for its actors, in order to shut down.
+    pub(crate) fn is_draining(&self) -> bool {
+        self.pool.as_ref().is_some_and(|pool| pool.is_draining.load(Relaxed))
     }
 
     pub(crate) fn provided<T: 'static>(&self) -> Option<&T> {

@@ -193,6 +193,35 @@ impl NodeBuilder {
         self
     }
 
+    /// Lets all methods of this node's actors run to their end, even if their callers give up.
+    ///
+    /// A method or actor that is marked `cancellable` keeps its own choice. By default, callers on other nodes cancel a
+    /// method, and callers on this node do not.
+    #[must_use]
+    pub fn complete(mut self) -> Self {
+        self.settings.completes = Some(true);
+        self
+    }
+
+    /// Lets all methods of this node's actors end at their next await if their callers give up, on any node.
+    ///
+    /// A method or actor that is marked `complete` keeps its own choice.
+    #[must_use]
+    pub fn cancellable(mut self) -> Self {
+        self.settings.completes = Some(false);
+        self
+    }
+
+    /// Sets whether a method that has proved short may run on its caller's task. The default is `true`.
+    ///
+    /// With `false`, every call goes through the mailbox, which is slower. No method then sees its caller's task-local
+    /// values, or blocks its caller's task.
+    #[must_use]
+    pub fn run_on_callers(mut self, is_allowed: bool) -> Self {
+        self.settings.run_on_callers = is_allowed;
+        self
+    }
+
     /// Offers a value to all actors of the node, such as a connection pool or settings.
     ///
     /// A method gets it with [`ctx.get::<T>()`](actor_core::Context::get). There is one value of each type: a later one

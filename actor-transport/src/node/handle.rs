@@ -263,15 +263,18 @@ impl Node {
     /// Shuts the node down gracefully.
     ///
     /// The node leaves its cluster and stops listening. New calls from other nodes fail with `ShuttingDown`. Accepted
-    /// calls may finish within the drain time (10 s). Then entities are saved, all actors are stopped, and the peers are
-    /// notified. However long the calls have taken, methods under `#[on_stop]` have their own time (10 s).
+    /// calls and messages, local ones too, may finish within the drain time (10 s). Then entities are saved, all actors are
+    /// stopped, parents before their children, and the peers are notified. However long the calls have taken, methods under
+    /// `#[on_stop]` have their own time (10 s).
+    ///
+    /// In a method or hook of one of the node's actors, this begins the shutdown and returns at once.
     ///
     /// # Cancel safety
     /// If the future is dropped, the node stays in the state that it has reached. A second call continues from there.
     ///
     #[cfg_attr(not(doctest), doc = include_str!("../examples/shutdown.md"))]
     pub async fn shutdown(&self) {
-        self.inner.shutdown().await;
+        self.inner.shutdown(self).await;
     }
 
     /// Returns the output of `work` if it ends within this time. Needs no runtime on the caller's thread.

@@ -3,8 +3,8 @@
 //! A member of a cluster must answer its peers even if all worker threads of the user's runtime are busy. Otherwise it
 //! is taken for dead. So its sockets, their timers and its membership have a runtime of their own.
 //!
-//! Actors stay on the user's runtime, except for methods that have proved short, as on any node. There are two threads,
-//! so that such a method does not hold up the others if it takes long after all.
+//! No method runs on these threads, however short it has been: they have a stack of their own. There are two of them, so
+//! that decoding long arguments does not hold up the rest.
 
 use std::sync::Arc;
 

@@ -30,6 +30,9 @@ pub(crate) struct Runtimes {
     pub(super) own: Option<OwnRuntime>,
     /// `true` if the runtime that serves connections has several threads.
     pub(super) has_workers: bool,
+    /// `true` if another task can read a connection while a method blocks its reader. Even with one worker, that is possible
+    /// if the method calls `block_in_place`.
+    pub(super) allows_takeover: bool,
     pub(super) stalls: Arc<Stalls>,
     pub(crate) wrap_task: Option<WrapTask>,
 }
@@ -39,8 +42,9 @@ impl Runtimes {
     pub(crate) fn new(own: Option<OwnRuntime>) -> Self {
         let actors = Handle::current();
         let io = own.as_ref().map_or(&actors, OwnRuntime::handle).clone();
-        let has_workers = io.runtime_flavor() == RuntimeFlavor::MultiThread && io.metrics().num_workers() > 1;
-        Self { actors, io, own, has_workers, stalls: Arc::default(), wrap_task: None }
+        let allows_takeover = io.runtime_flavor() == RuntimeFlavor::MultiThread;
+        let has_workers = allows_takeover && io.metrics().num_workers() > 1;
+        Self { actors, io, own, has_workers, allows_takeover, stalls: Arc::default(), wrap_task: None }
     }
 
     /// Runs a task that serves connections or the membership.

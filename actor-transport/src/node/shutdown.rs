@@ -7,11 +7,11 @@ use std::{
     time::{Duration, Instant},
 };
 
-use actor_core::{AnyLocal, BoxFuture, later};
+use actor_core::{ActorId, AnyLocal, BoxFuture, CallScope, Drain, in_method, later, stop_parents_first};
 use actor_wire::now;
 use tokio::runtime::Handle;
 
-use super::{Inner, Link, NodeStage, calls::reply::NodeReply, extension::ShutdownStep, watchdog};
+use super::{Inner, Link, Node, NodeStage, calls::reply::NodeReply, extension::ShutdownStep, watchdog};
 use crate::protocol::{Goodbye, Session};
 
 /// Pause between checks whether the last accepted call has ended. This is the most by which a shutdown is late.
@@ -21,11 +21,20 @@ const GOODBYE_POLL: Duration = Duration::from_millis(1);
 /// Time for extensions to save their state, if slow calls have used up the drain time. What takes longer is saved while
 /// the other actors stop.
 const SAVE_TIME_MIN: Duration = Duration::from_secs(1);
+/// Time for the messages that hooks have sent, if the drain time is used up.
+const LAST_MESSAGES_TIME_MIN: Duration = Duration::from_secs(1);
 /// Time to send the goodbyes. Then the connections are cut.
 const GOODBYE_TIME: Duration = Duration::from_millis(100);
 
 impl Inner {
-    pub(crate) async fn shutdown(self: &Arc<Self>) {
+    /// `handle` keeps the node from being closed by the drop of other handles meanwhile.
+    pub(crate) async fn shutdown(self: &Arc<Self>, handle: &Node) {
+        if self.is_called_by_own_actor() {
+            // The shutdown waits for this method, and for its actor's hook.
+            self.refuse_new_calls();
+            let node = handle.clone();
+            return drop(self.runtimes.run(Box::pin(async move { node.inner.shut_down_in_stages().await })));
+        }
         if Handle::try_current().is_ok() {
             return self.shut_down_in_stages().await;
         }
@@ -34,21 +43,29 @@ impl Inner {
             inner.shut_down_in_stages().await;
             Ok(())
         });
-        let time =
-            self.limits.drain_time_max.saturating_add(self.limits.hook_time_max).saturating_add(SAVE_TIME_MIN * 3);
+        let hooks = self.limits.hook_time_max.saturating_mul(2);
+        let time = self.limits.drain_time_max.saturating_add(hooks).saturating_add(SAVE_TIME_MIN * 4);
         if self.runtimes.on_runtime(time, stages).await.is_err() {
             self.close();
         }
     }
 
+    /// Returns `true` if this thread runs a method of one of this node's actors, or one that such a method waits for.
+    fn is_called_by_own_actor(&self) -> bool {
+        let is_own = |id: ActorId| id.node() == self.id || self.extensions.route(&id).is_some();
+        let chain = CallScope::current().map(|scope| scope.to_links()).unwrap_or_default();
+        // Hooks and plain `fn`s have no chain. They count as the node's own.
+        in_method() && (chain.is_empty() || chain.iter().any(|link| link.actor.parse().is_ok_and(is_own)))
+    }
+
+    fn refuse_new_calls(&self) {
+        let (running, draining) = (NodeStage::Running as u8, NodeStage::Draining as u8);
+        let _ = self.state.compare_exchange(running, draining, Ordering::AcqRel, Ordering::Acquire);
+    }
+
     /// Each stage has time of its own, so that a slow call takes none from the stages after it.
     async fn shut_down_in_stages(self: &Arc<Self>) {
-        let _ = self.state.compare_exchange(
-            NodeStage::Running as u8,
-            NodeStage::Draining as u8,
-            Ordering::AcqRel,
-            Ordering::Acquire,
-        );
+        self.refuse_new_calls();
         if self.stage() == NodeStage::Closed {
             return;
         }
@@ -57,22 +74,12 @@ impl Inner {
         self.connector.stop_listening();
         let deadline = later(now(), self.limits.drain_time_max);
         let _ = tokio::time::timeout_at(deadline.into(), self.take_step(ShutdownStep::Drain)).await;
-        self.drain(deadline).await;
+        let mut actors = Drain::new(Node::without_guard(self.clone()));
+        self.drain(deadline, &mut actors).await;
         let end = deadline.max(later(now(), SAVE_TIME_MIN));
         let is_saved = tokio::time::timeout_at(end.into(), self.take_step(ShutdownStep::Save)).await.is_ok();
-        self.drain(deadline).await;
-        let mut ends = self.stop_in_order();
-        if !is_saved {
-            ends.extend(self.extensions.iter().filter_map(|extension| extension.shut_down(self, ShutdownStep::Stop)));
-        }
-        self.cancel_overdue_calls();
-        // The margin lets a hook that uses all of its time end by its own limit.
-        let end = deadline.max(later(now(), self.limits.hook_time_max.saturating_add(GOODBYE_TIME)));
-        let all_ended = poll_fn(|cx| {
-            ends.retain_mut(|end| end.as_mut().poll(cx).is_pending());
-            if ends.is_empty() { Poll::Ready(()) } else { Poll::Pending }
-        });
-        let _ = tokio::time::timeout_at(end.into(), all_ended).await;
+        self.drain(deadline, &mut actors).await;
+        self.stop_in_order(deadline, is_saved, &mut actors).await;
         let links = self.stop_all();
         let _ = tokio::time::timeout(GOODBYE_TIME, async {
             for link in &links {
@@ -108,27 +115,44 @@ impl Inner {
             && self.extensions.iter().any(|extension| extension.serves_while_leaving(self, instance, request, body))
     }
 
-    /// Waits until the calls of peers that were accepted have ended.
-    async fn drain(&self, deadline: Instant) {
+    /// Waits until the calls and messages that were accepted have run.
+    async fn drain(self: &Arc<Self>, deadline: Instant, actors: &mut Drain<Node>) {
         while now() < deadline && self.peers.links().iter().any(|link| link.serves_calls()) {
             tokio::time::sleep(DRAIN_POLL).await;
         }
+        self.drain_actors(deadline, actors).await;
     }
 
-    /// Stops the actors that have an `on_stop` hook. Returns what waits for their ends.
-    fn stop_in_order(&self) -> Vec<BoxFuture<'static, ()>> {
-        let mut actors = self.actors.all();
-        // Supervisors stop their own children.
-        actors.retain(|actor| actor.has_on_stop() && !actor.is_supervised());
-        let ends: Vec<_> = actors.iter().map(AnyLocal::terminated).collect();
-        for actor in actors {
-            actor.stop();
+    async fn drain_actors(self: &Arc<Self>, deadline: Instant, actors: &mut Drain<Node>) {
+        if now() < deadline {
+            let _ = tokio::time::timeout_at(deadline.into(), actors.wait(&|| self.actors.all())).await;
         }
-        vec![Box::pin(async {
-            for end in ends {
-                end.await;
-            }
-        })]
+    }
+
+    /// Runs the `on_stop` hooks, and what they send. Supervisors stop their own children.
+    async fn stop_in_order(self: &Arc<Self>, deadline: Instant, is_saved: bool, actors: &mut Drain<Node>) {
+        let [first, children] = stop_parents_first(&self.actors.all());
+        let has_hooks = !first.is_empty() || !children.is_empty();
+        let mut ends = vec![all_ended(&first), all_ended(&children)];
+        drop(first);
+        if !is_saved {
+            ends.extend(self.extensions.iter().filter_map(|extension| extension.shut_down(self, ShutdownStep::Stop)));
+        }
+        self.cancel_overdue_calls();
+        // The margin lets a hook that uses all of its time end by its own limit.
+        let hook_time = self.limits.hook_time_max.saturating_add(GOODBYE_TIME);
+        let ended = poll_fn(|cx| {
+            ends.retain_mut(|end| end.as_mut().poll(cx).is_pending());
+            if ends.is_empty() { Poll::Ready(()) } else { Poll::Pending }
+        });
+        if tokio::time::timeout_at(deadline.max(later(now(), hook_time)).into(), ended).await.is_err() {
+            // A slow parent does not cost its children their hooks.
+            children.iter().for_each(AnyLocal::stop);
+            let _ = tokio::time::timeout_at(later(now(), hook_time).into(), all_ended(&children)).await;
+        }
+        if has_hooks {
+            self.drain_actors(deadline.max(later(now(), LAST_MESSAGES_TIME_MIN)), actors).await;
+        }
     }
 
     /// Cancels the calls of peers that are left after the drain, if their actors have to stop in order.
@@ -167,4 +191,14 @@ impl Inner {
         let (relayed, direct): (Vec<_>, Vec<_>) = self.peers.close().into_iter().partition(|link| link.is_relayed());
         [relayed, direct].concat()
     }
+}
+
+/// Waits for the ends of these actors.
+fn all_ended(actors: &[AnyLocal<Node>]) -> BoxFuture<'static, ()> {
+    let ends: Vec<_> = actors.iter().map(AnyLocal::terminated).collect();
+    Box::pin(async {
+        for end in ends {
+            end.await;
+        }
+    })
 }

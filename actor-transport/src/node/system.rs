@@ -14,7 +14,7 @@ use actor_core::{
 
 use super::{
     Node,
-    actors::signals::{LINK, STOP},
+    actors::signals::{LINK, STOP, ask_to_stop_after_queue},
     calls::{
         any_value::{Encodable, Thrown},
         arguments::{NodeDecoder, NodeEncoder},
@@ -107,6 +107,14 @@ impl ActorSystem for Node {
             let _ = self.inner.link_by_id(target.node()).map(|link| STOP.tell(&link, &target.instance()));
         } else if let Ok(actor) = self.inner.local(target) {
             actor.stop();
+        }
+    }
+
+    fn remote_stop_after_queue(&self, target: &ActorId) {
+        if target.node() != self.inner.id {
+            let _ = self.inner.link_by_id(target.node()).map(|link| ask_to_stop_after_queue(&link, target.instance()));
+        } else if let Ok(actor) = self.inner.local(target) {
+            actor.stop_after_queue();
         }
     }
 

@@ -6,12 +6,12 @@
 use std::{
     sync::{Arc, Mutex, Weak},
     thread,
-    time::Duration,
+    time::{Duration, Instant},
 };
 
-use actor_core::{BoxFuture, catch_panic, run_ready_actors, wake_yielded_on};
+use actor_core::{BoxFuture, advance_coarse_clock, catch_panic, look_at_rounds, run_ready_actors, wake_yielded_on};
 use actor_wire::{lock, now};
-use tokio::runtime::Handle;
+use tokio::runtime::{Handle, RuntimeFlavor};
 
 use super::{
     Inner, Node,
@@ -80,11 +80,13 @@ pub(crate) fn forget(inner: &Arc<Inner>) {
 
 /// Runs until no node is left.
 fn run() {
-    let mut is_busy = false;
+    let (mut is_busy, mut looked) = (false, Instant::now());
     loop {
         thread::sleep(if is_busy { BUSY_PAUSE } else { IDLE_PAUSE });
+        let before = std::mem::replace(&mut looked, Instant::now());
+        advance_coarse_clock(looked - before);
         is_busy = false;
-        let mut stalled = Vec::new();
+        let (mut stalled, mut with_workers) = (Vec::new(), Vec::new());
         {
             let mut watchdog = lock(&WATCHDOG);
             watchdog.nodes.retain(|node| node.inner.strong_count() > 0);
@@ -93,6 +95,9 @@ fn run() {
                 return;
             }
             for WatchedNode { inner, runtimes } in &mut watchdog.nodes {
+                if runtimes.iter().all(|runtime| runtime.handle.runtime_flavor() == RuntimeFlavor::MultiThread) {
+                    with_workers.push(inner.clone());
+                }
                 for runtime in runtimes {
                     let look = runtime.look();
                     is_busy |= look.is_busy;
@@ -105,6 +110,14 @@ fn run() {
         // Wakers and destructors of the program run here.
         let _ = catch_panic(|| {
             takeover::take_blocked().for_each(reader::take_over);
+            // No worker stalls if a method blocks in `block_in_place`, but the actors that are ready on its thread do.
+            for inner in with_workers.iter().filter_map(Weak::upgrade) {
+                let look = look_at_rounds(&inner.settings);
+                is_busy |= look.is_busy;
+                if look.has_stalled {
+                    stand_in(&inner, &inner.runtimes.actors, true);
+                }
+            }
             for (inner, runtime, has_spare) in stalled {
                 if let Some(inner) = inner.upgrade() {
                     stand_in(&inner, &runtime, has_spare);

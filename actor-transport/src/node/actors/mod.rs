@@ -12,7 +12,7 @@ pub(crate) mod watches;
 
 use self::{
     lookup::LOOK_UP,
-    signals::{LINK, STOP},
+    signals::{LINK, STOP, STOP_AFTER_QUEUE},
 };
 use super::{Link, calls::operation::Handler, extension::Extension};
 use crate::protocol::CloseReason;
@@ -22,7 +22,12 @@ pub(crate) struct SharedActors;
 
 impl Extension for SharedActors {
     fn operations(&self) -> Vec<Handler> {
-        let own = [LOOK_UP.handler(lookup::serve), STOP.handler(signals::stop), LINK.handler(signals::link_signal)];
+        let own = [
+            LOOK_UP.handler(lookup::serve),
+            STOP.handler(signals::stop),
+            STOP_AFTER_QUEUE.handler(signals::stop_after_queue),
+            LINK.handler(signals::link_signal),
+        ];
         own.into_iter().chain(references::operations()).collect()
     }
 

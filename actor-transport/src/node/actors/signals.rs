@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use actor_core::{ActorId, LinkSignal, SystemError};
+use actor_core::{ActorId, LinkSignal, RemoteCall, SystemError};
 
 use super::watch::WATCH;
 use crate::node::{
@@ -13,6 +13,9 @@ use crate::node::{
 pub(crate) static STOP: Operation<u64, ()> =
     Operation::new(Permission::new("distributed_actor::Node::stop"), Needs::Own);
 
+pub(crate) static STOP_AFTER_QUEUE: Operation<u64, ()> =
+    Operation::new(Permission::new("distributed_actor::Node::stop_after_queue"), Needs::Other(&STOP.permission));
+
 /// Carries a signal for an actor of the peer, from the actor that it is linked to.
 pub(crate) static LINK: Operation<(u64, ActorId, LinkSignal), ()> =
     Operation::new(Permission::new("distributed_actor::Node::link"), Needs::Nothing).with_length_max(8192);
@@ -20,6 +23,20 @@ pub(crate) static LINK: Operation<(u64, ActorId, LinkSignal), ()> =
 pub(super) fn stop(link: &Arc<Link>, instance: u64, reply: Responder<()>) {
     if let Some(actor) = link.inner.actors.open_to_peers(instance) {
         actor.stop();
+    }
+    reply.send(Ok(()));
+}
+
+/// Asks the peer to stop an actor, once the earlier calls and messages to that actor have been sent.
+pub(crate) fn ask_to_stop_after_queue(link: &Arc<Link>, instance: u64) {
+    let call = RemoteCall::new(link.inner.settings.call_timeout_max);
+    let asking = STOP_AFTER_QUEUE.ask_behind(link, Some(instance), &instance, &call);
+    link.inner.runtimes.run(Box::pin(async { drop(asking.await) }));
+}
+
+pub(super) fn stop_after_queue(link: &Arc<Link>, instance: u64, reply: Responder<()>) {
+    if let Some(actor) = link.inner.actors.open_to_peers(instance) {
+        actor.stop_after_queue();
     }
     reply.send(Ok(()));
 }

@@ -300,9 +300,9 @@ fn run_users_code(
     begin: impl FnOnce() -> Option<CancelToken>,
 ) {
     let Some(arrived) = reader.as_ref().map(|reader| reader.budget.arrived) else { return };
-    let token = if !link.inner.runtimes.has_workers {
+    let token = if !link.inner.runtimes.allows_takeover {
         begin()
-    } else if length < LONG_ARGUMENTS {
+    } else if length < LONG_ARGUMENTS || !link.inner.runtimes.has_workers {
         takeover::offer(reader, begin)
     } else {
         // While long arguments are decoded, another thread runs the other tasks of this one.

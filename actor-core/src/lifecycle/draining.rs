@@ -1,0 +1,181 @@
+//! Stops actors without losing the work that they have accepted.
+
+use std::{
+    collections::HashSet,
+    mem,
+    sync::{Arc, atomic::Ordering::Relaxed},
+    time::Duration,
+};
+
+use actor_wire::{after, now};
+
+use crate::{
+    ActorRef, ActorSystem, AnyLocal, BoxFuture, Callable, SystemError, Termination,
+    call::{cancel::Latch, reply_cell::ReplyReceiver},
+    system::{AnyLocalActor, Owner},
+    yield_now,
+};
+
+/// Through how many mailboxes a drain follows the messages that accepted work sends on. Without a limit, it would never end
+/// while actors keep each other busy, or tasks keep calling them.
+const PASSES_MAX: u32 = 32;
+/// A drain whose passes are quick makes more of them.
+const QUICK_PASSES_MAX: u32 = 4096;
+const QUICK_TIME: Duration = Duration::from_secs(1);
+/// The passes of each later wait, if the first one has given up.
+const LATER_PASSES_MAX: u32 = 3;
+
+impl<A: ?Sized + Callable> ActorRef<A> {
+    /// Asks the actor to stop when it has run all calls and messages that it has accepted so far.
+    ///
+    /// Later calls, and calls that still wait for their `when` condition, fail with `ActorStopped`. Await the result to
+    /// wait until the actor has ended. An actor on a node of a version before 0.1.2 goes on running.
+    ///
+    /// This is an associated function, so that it hides no method of the actor.
+    ///
+    #[doc = include_str!("../examples/stop_after_queue.md")]
+    pub fn stop_after_queue(this: &Self) -> Termination {
+        // Watch first: a watch sent after the request could arrive when the actor is already forgotten.
+        let ended = this.terminated();
+        match Self::local(this) {
+            Some(local) => local.untyped().stop_after_queue(),
+            None => this.system().remote_stop_after_queue(this.id()),
+        }
+        ended
+    }
+}
+
+impl<S: ActorSystem> AnyLocal<S> {
+    /// Asks the actor to stop when it has run all calls and messages that it has accepted so far.
+    pub fn stop_after_queue(&self) {
+        self.0.stop_after_queue();
+    }
+}
+
+impl<S: ActorSystem> dyn AnyLocalActor<S> + '_ {
+    fn stop_after_queue(&self) {
+        if !self.has_work() {
+            return self.stop();
+        }
+        let me = self.weak();
+        self.mark(Arc::new(Mark(Box::new(move || me.upgrade().iter().for_each(AnyLocal::stop)))));
+    }
+
+    /// Waits until the calls and messages that the actor has accepted so far have run.
+    fn passed(&self) -> Option<Arc<Latch>> {
+        let passed = self.has_work().then(Arc::<Latch>::default)?;
+        let reached = passed.clone();
+        self.mark(Arc::new(Mark(Box::new(move || reached.set()))));
+        Some(passed)
+    }
+
+    fn has_work(&self) -> bool {
+        self.is_busy() && !self.is_stopping() && !self.owner().is_some_and(Owner::awaits_restart)
+    }
+}
+
+/// A place in a mailbox. Its function is called when no job is left before it.
+struct Mark(Box<dyn Fn() + Send + Sync>);
+
+impl ReplyReceiver for Mark {
+    fn begin(&self) -> bool {
+        false
+    }
+
+    fn fail(&self, _: SystemError) {}
+}
+
+impl Drop for Mark {
+    fn drop(&mut self) {
+        (self.0)();
+    }
+}
+
+/// Waits for the actors of a system that shuts down.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct Drain<S: ActorSystem> {
+    system: S,
+    /// Busy actors with a stop hook. One that lives only by its queue would otherwise run its hook unseen by the shutdown.
+    kept: Vec<AnyLocal<S>>,
+    /// `true` if the actors have not come to rest in all passes.
+    has_given_up: bool,
+}
+
+impl<S: ActorSystem> Drain<S> {
+    #[must_use]
+    pub fn new(system: S) -> Self {
+        Self { system, kept: Vec::new(), has_given_up: false }
+    }
+
+    /// Waits until the actors have run what they have accepted, and what follows from it. `actors` returns all of them.
+    ///
+    /// From now on, their `Context::is_stopping` returns `true`.
+    pub async fn wait(&mut self, actors: &(dyn Fn() -> Vec<AnyLocal<S>> + Sync)) {
+        let Some(pool) = &self.system.settings().pool else { return };
+        let plain = || actors().into_iter().filter(|actor| !actor.is_stored());
+        self.kept.extend(plain().filter(|actor| actor.has_on_stop() && actor.0.has_work()));
+        pool.is_draining.store(true, Relaxed);
+        let (quick_until, mut was_quiet) = (after(QUICK_TIME), false);
+        let passes_max = if self.has_given_up { LATER_PASSES_MAX } else { QUICK_PASSES_MAX };
+        for _ in (0..passes_max).take_while(|pass| *pass < PASSES_MAX || now() < quick_until) {
+            let marks: Vec<_> = plain().filter_map(|actor| actor.0.passed()).collect();
+            // A message may have gone from an actor that was not looked at yet to one that was.
+            let is_quiet = marks.is_empty() && pool.is_idle();
+            if mem::replace(&mut was_quiet, is_quiet) && is_quiet {
+                return;
+            }
+            for mark in &marks {
+                mark.wait().await;
+            }
+            if marks.is_empty() && !is_quiet {
+                yield_now().await;
+            }
+        }
+        self.has_given_up = true;
+    }
+}
+
+/// Stops those of `actors` that have a method under `#[on_stop]`, except the supervised ones.
+///
+/// A child stops after its parent, when it has run what the parent's hook has sent. Returns the actors that are stopped at
+/// once, and the children that are stopped later.
+#[doc(hidden)]
+pub fn stop_parents_first<S: ActorSystem>(actors: &[AnyLocal<S>]) -> [Vec<AnyLocal<S>>; 2] {
+    let children: HashSet<_> = actors.iter().flat_map(|actor| actor.0.children()).map(|c| c.0.id.clone()).collect();
+    let (later, roots): (Vec<_>, Vec<_>) = actors.iter().cloned().partition(|actor| children.contains(&actor.0.id));
+    for root in &roots {
+        stop_children_later(root, false);
+    }
+    let stopped = [roots, later].map(|actors| Vec::from_iter(actors.into_iter().filter(is_stopped_by_system)));
+    stopped[0].iter().for_each(AnyLocal::stop);
+    stopped
+}
+
+/// Stops the descendants of `parent` when it has ended. A parent without a hook does not end, but may have to pass on
+/// what the hook of an ancestor has sent.
+fn stop_children_later<S: ActorSystem>(parent: &AnyLocal<S>, follows_hook: bool) {
+    let children = parent.0.children();
+    if children.is_empty() {
+        return;
+    }
+    let (system, parent) = (&parent.0.system, parent.clone());
+    let stop: BoxFuture<'static, ()> = Box::pin(async move {
+        if parent.has_on_stop() {
+            parent.terminated().await;
+        } else if follows_hook && let Some(passed) = parent.0.passed() {
+            passed.wait().await;
+        }
+        for child in children {
+            stop_children_later(&child, follows_hook || parent.has_on_stop());
+            if is_stopped_by_system(&child) {
+                child.stop_after_queue();
+            }
+        }
+    });
+    drop(system.execute(stop));
+}
+
+fn is_stopped_by_system<S: ActorSystem>(actor: &AnyLocal<S>) -> bool {
+    actor.has_on_stop() && !actor.is_supervised()
+}

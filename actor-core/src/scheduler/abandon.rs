@@ -1,0 +1,45 @@
+//! Gives up work for which there is no runtime.
+
+use std::{cell::RefCell, mem::ManuallyDrop};
+
+use super::pool::{Queue, Ready};
+use crate::catch_panic;
+
+thread_local! {
+    /// Set while this thread gives up work. Without a destructor, it can be used while the thread ends.
+    static LATER: RefCell<ManuallyDrop<Option<Queue>>> = const { RefCell::new(ManuallyDrop::new(None)) };
+}
+
+/// Gives up `ready`. That may end more actors, in a chain of any length, so they are handled in a loop.
+pub(crate) fn abandon(ready: Box<dyn Ready>) {
+    let mut next = LATER.with_borrow_mut(|later| match &mut **later {
+        Some(later) => {
+            later.push_back(ready);
+            None
+        }
+        first => {
+            *first = Some(Queue::new());
+            Some(ready)
+        }
+    });
+    while let Some(ready) = next {
+        // Panics of user code are caught already. This protects the remaining work from bugs in this crate.
+        let _ = catch_panic(|| ready.abandon());
+        next = LATER.with_borrow_mut(|later| {
+            let next = later.as_mut()?.pop_front();
+            later.take_if(|_| next.is_none());
+            next
+        });
+    }
+}
+
+/// Work that a task holds. Without a runtime, the task is dropped where it is spawned, which may be in the same chain.
+pub(crate) struct AbandonOnDrop<R: Ready + 'static>(pub(crate) Option<Box<R>>);
+
+impl<R: Ready + 'static> Drop for AbandonOnDrop<R> {
+    fn drop(&mut self) {
+        if let Some(ready) = self.0.take() {
+            abandon(ready);
+        }
+    }
+}

@@ -1,0 +1,151 @@
+//! A method that blocks holds up only its actor.
+
+use std::{
+    sync::mpsc,
+    thread,
+    time::{Duration, Instant},
+};
+
+use distributed_actor::{ActorRef, Dispatcher, Node, SpawnOptions, snapshot::SnapshotRequest};
+use tokio::{
+    runtime::{Builder, Handle},
+    task::{block_in_place, yield_now},
+};
+
+use super::{
+    probe::{Probe, Script},
+    way::{Age, Caller, KINDS, Kind, LONG, Route, Scene, Stage, Way, in_all_ways},
+};
+use crate::scheduling::block_on;
+
+/// The method sends a message, and then blocks until a third party has called that message's receiver.
+fn sends_and_blocks(scene: &Scene<'_>, awaits_first: bool, is_in_place: bool, is_cast: bool) -> String {
+    let progress = scene.stage.node.spawn(Probe::default());
+    let (receiver, (tell, has_sent), (release, released)) = (progress.clone(), mpsc::channel(), mpsc::channel());
+    let job = Script::of(async move {
+        if awaits_first {
+            yield_now().await;
+        }
+        receiver.plain(Script::default()).send().unwrap();
+        tell.send(()).unwrap();
+        let block = move || released.recv().unwrap();
+        if is_in_place { block_in_place(block) } else { block() }
+    });
+    let third_party = thread::spawn(move || {
+        has_sent.recv_timeout(LONG).unwrap();
+        let called = block_on(progress.plain(Script::default()).timeout(LONG / 4));
+        release.send(()).unwrap();
+        called
+    });
+    if is_cast {
+        scene.as_caller(scene.callee.cast(job));
+    } else {
+        assert_eq!(scene.call(job), "");
+    }
+    third_party.join().unwrap().map_or_else(|error| error.to_string(), |_| "served".into())
+}
+
+#[test]
+fn the_receiver_of_a_message_goes_on_while_its_sender_blocks() {
+    in_all_ways(KINDS, &[Caller::Worker, Caller::PlainThread], "served", |scene| {
+        sends_and_blocks(scene, false, false, scene.way.caller == Caller::PlainThread)
+    });
+}
+
+#[test]
+fn it_goes_on_while_the_sender_blocks_after_an_await() {
+    in_all_ways(&[Kind::Async], &[Caller::Worker], "served", |scene| sends_and_blocks(scene, true, false, false));
+}
+
+#[test]
+fn it_goes_on_while_the_sender_blocks_in_place() {
+    in_all_ways(KINDS, &[Caller::Main], "served", |scene| {
+        sends_and_blocks(scene, scene.way.kind == Kind::Async, true, false)
+    });
+}
+
+/// Returns a script that waits for calls of another actor without an await.
+fn blocks_on_calls(other: ActorRef<Probe>) -> Script {
+    Script::new(async move {
+        let call = || other.waits(Script::of(yield_now())).timeout(LONG / 4);
+        let called = block_in_place(|| (0..3).try_for_each(|_| Handle::current().block_on(call()).map(drop)));
+        called.map(|()| "served".into()).map_err(|error| error.to_string())
+    })
+}
+
+#[test]
+fn a_method_can_block_on_a_call_of_another_actor() {
+    in_all_ways(KINDS, &[Caller::Worker, Caller::Main], "served", |scene| {
+        scene.call(blocks_on_calls(scene.stage.node.spawn(Probe::default())))
+    });
+}
+
+#[test]
+fn with_one_worker_a_method_that_blocks_in_place_holds_up_neither_its_connection_nor_other_actors() {
+    let stage = Stage::new(1, Route::Remote);
+    for (&kind, age) in KINDS.iter().flat_map(|kind| [(kind, Age::New), (kind, Age::Warm)]) {
+        let scene = stage.scene(Way { kind, age, route: Route::Remote, caller: Caller::Main });
+        let other = stage.node.spawn(Probe::default());
+        assert_eq!(scene.call(blocks_on_calls(stage.client.resolve(other.id()).unwrap())), "served");
+        assert_eq!(sends_and_blocks(&scene, false, true, false), "served");
+    }
+}
+
+#[test]
+fn a_method_that_blocks_is_listed_as_stuck_by_the_first_snapshot() {
+    let ways =
+        [Route::Local, Route::Protocol, Route::BlockingDispatcher].map(|route| [(route, Age::New), (route, Age::Warm)]);
+    let stage = Stage::new(2, Route::Local);
+    let scenes = Vec::from_iter(
+        ways.concat()
+            .into_iter()
+            .map(|(route, age)| stage.scene(Way { kind: Kind::Plain, age, route, caller: Caller::Worker })),
+    );
+    let idle = stage.scene(Way { age: Age::Warm, ..scenes[0].way });
+    let (tell, begun) = mpsc::channel();
+    let releases = Vec::from_iter(scenes.iter().map(|scene| {
+        let (tell, (release, released)) = (tell.clone(), mpsc::channel::<()>());
+        stage.runtime.spawn(scene.callee.call(Script::of(async move {
+            tell.send(()).unwrap();
+            block_in_place(|| released.recv().unwrap_err());
+        })));
+        begun.recv_timeout(LONG).unwrap();
+        release
+    }));
+    // A method counts as stuck after 1 s. The watchdog, which keeps that time, can be late on a busy machine.
+    let (began, stuck) = (Instant::now(), || stage.node.snapshot(&SnapshotRequest::default()).stuck);
+    thread::sleep(Duration::from_millis(1300));
+    let mut listed = stuck();
+    while listed.len() < scenes.len() && began.elapsed() < LONG {
+        thread::sleep(Duration::from_millis(100));
+        listed = stuck();
+    }
+    assert_eq!(listed.len(), scenes.len(), "{listed:#?}");
+    for actor in &listed {
+        let running = actor.running.as_ref().unwrap();
+        assert!(running.method.starts_with("plain") && actor.id != idle.callee.probe.id().to_string(), "{actor:?}");
+    }
+    drop(releases);
+    scenes.iter().for_each(|scene| assert_eq!(scene.call(Script::default()), ""));
+    assert_eq!(stuck().len(), 0);
+}
+
+#[tokio::test]
+async fn a_blocking_client_works_on_the_dispatchers_for_methods_that_block() {
+    let node = Node::builder().start().await.unwrap();
+    for dispatcher in [Dispatcher::thread("client").unwrap(), Dispatcher::blocking().unwrap()] {
+        let probe = node.spawn_with(Probe::default(), SpawnOptions::new().dispatcher(&dispatcher));
+        for round in 0..6 {
+            let other = node.spawn(Probe::default());
+            let client = Script::new(async move {
+                let (answer, answered) = tokio::sync::oneshot::channel();
+                tokio::spawn(async { answer.send("answered") });
+                let own = Builder::new_current_thread().enable_all().build().unwrap();
+                own.block_on(other.plain(Script::default())).unwrap();
+                Ok(answered.blocking_recv().unwrap().into())
+            });
+            let seen = if round % 2 == 0 { probe.plain(client).await } else { probe.waits(client).await };
+            assert_eq!(seen.unwrap(), "answered");
+        }
+    }
+}

@@ -1,0 +1,160 @@
+//! What happens to a method whose caller gives up.
+
+use std::{
+    io,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+
+use actor_testkit::Network;
+use distributed_actor::{ActorRef, CallError, Node, NodeBuilder, SystemError};
+use futures::FutureExt;
+use tokio::{
+    sync::oneshot,
+    time::{sleep, timeout},
+};
+
+use super::{
+    probe::{Hooked, Log, Loose, Probe, Script, Scripted},
+    way::{CALLERS, Kind, Route, Scene, in_all_ways},
+};
+use crate::isolated::isolated_in_virtual_time;
+
+const SECOND: Duration = Duration::from_secs(1);
+
+/// Drops a call whose method waits. The method goes on after `pause`, unless it was cancelled.
+fn gives_up(scene: &Scene<'_>, pause: Duration) -> String {
+    let (log, (tell, begun)) = (Log::default(), oneshot::channel());
+    let sold = log.clone();
+    let call = scene.callee.call(Script::of(async move {
+        tell.send(()).unwrap();
+        sleep(pause).await;
+        sold.note("sold");
+    }));
+    scene.as_caller(futures::future::select(call, begun).map(drop));
+    scene.call(Script::new(async move { Ok(format!("{:?}", log.entries())) }))
+}
+
+#[test]
+fn a_complete_method_is_never_cut_short() {
+    in_all_ways(&[Kind::Complete], CALLERS, r#"["sold"]"#, |scene| gives_up(scene, Duration::from_millis(10)));
+}
+
+#[test]
+fn a_cancellable_method_is_cut_short_unless_it_changes_an_entity() {
+    in_all_ways(&[Kind::Cancellable], CALLERS, "[]", |scene| match scene.way.route {
+        Route::Entity if gives_up(scene, Duration::from_millis(10)) == r#"["sold"]"# => "[]".into(),
+        Route::Entity => "half a change was saved".into(),
+        _ => gives_up(scene, 3600 * SECOND),
+    });
+}
+
+fn buys(log: &Log) -> Script {
+    let log = log.clone();
+    Script::of(async move {
+        sleep(2 * SECOND).await;
+        log.note("sold");
+    })
+}
+
+/// Returns `true` if the method has completed, both when its call is dropped and when its deadline passes.
+macro_rules! completes {
+    ($actor:ident.$method:ident) => {{
+        let log = Log::default();
+        // The first call is queued, and the later ones begin on the caller's task.
+        for _ in 0..2 {
+            timeout(SECOND, $actor.$method(buys(&log))).await.unwrap_err();
+            sleep(2 * SECOND).await;
+            $actor.$method(buys(&log)).timeout(SECOND).await.unwrap_err();
+            sleep(2 * SECOND).await;
+        }
+        assert!(matches!(log.entries().len(), 0 | 4), "{:?}", log.entries());
+        !log.entries().is_empty()
+    }};
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_method_chooses_before_its_actor_and_that_before_its_node() {
+    type Word = fn(NodeBuilder) -> NodeBuilder;
+    let words: [(Word, _); 3] =
+        [(|builder| builder, None), (NodeBuilder::complete, Some(true)), (NodeBuilder::cancellable, Some(false))];
+    for (word, of_node) in words {
+        let network = Network::seeded(53);
+        let (node, client) = (network.node_with(word).await, network.node_with(|builder| builder).await);
+        let actors = (node.spawn(Probe::default()), node.spawn(Hooked::default()), node.spawn(Loose));
+        for (caller, is_local) in [(&node, true), (&client, false)] {
+            let probe: ActorRef<Probe> = caller.resolve(actors.0.id()).unwrap();
+            let [open, whole, loose]: [ActorRef<dyn Scripted>; 3] =
+                [actors.0.id(), actors.1.id(), actors.2.id()].map(|id| caller.resolve(id).unwrap());
+            let by_default = of_node.unwrap_or(is_local);
+            assert_eq!([completes!(probe.waits), completes!(open.waits_too)], [by_default; 2], "{of_node:?}");
+            assert_eq!([completes!(probe.whole), completes!(whole.waits_too)], [true; 2], "{of_node:?}");
+            assert_eq!([completes!(probe.loose), completes!(loose.waits_too)], [false; 2], "{of_node:?}");
+        }
+    }
+}
+
+#[derive(Clone, Default)]
+struct Lines(Arc<Mutex<Vec<u8>>>);
+
+impl io::Write for Lines {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.0.lock().unwrap().write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+#[test]
+fn a_method_that_is_cut_short_without_having_chosen_is_reported_once() {
+    isolated_in_virtual_time(async {
+        let lines = Lines::default();
+        let writer = lines.clone();
+        tracing_subscriber::fmt().with_max_level(tracing::Level::WARN).with_writer(move || writer.clone()).init();
+        let [node, client] = Network::seeded(53).nodes().await;
+        let near = node.spawn(Probe::default());
+        let far: ActorRef<Probe> = client.resolve(near.id()).unwrap();
+        assert!(completes!(near.waits) && completes!(far.whole) && !completes!(far.loose));
+        assert!(lines.0.lock().unwrap().is_empty());
+        assert!(!completes!(far.waits));
+        let text = String::from_utf8(lines.0.lock().unwrap().clone()).unwrap();
+        assert_eq!(text.lines().count(), 1, "{text}");
+        assert!(text.contains("Probe::waits") && text.contains("#[distributed(complete)]"), "{text}");
+    });
+}
+
+/// A calls B, and B calls A back after 2 s. A waits for B for this long, and then goes on for 5 s.
+async fn call_back(nodes: [&Node; 2], is_warm: bool, patience: Duration) -> Vec<String> {
+    let (near, log) = (nodes.map(|node| node.spawn(Probe::default())), Log::default());
+    let a: ActorRef<Probe> = nodes[1].resolve(near[0].id()).unwrap();
+    let b: ActorRef<Probe> = nodes[0].resolve(near[1].id()).unwrap();
+    if is_warm {
+        b.whole(Script::default()).await.unwrap();
+    }
+    let seen = log.clone();
+    let calls_back = Script::of(async move {
+        sleep(2 * SECOND).await;
+        seen.note(match a.plain(Script::default()).await {
+            Err(CallError::System(SystemError::Deadlock { .. })) => "deadlock".into(),
+            other => format!("{other:?}"),
+        });
+    });
+    let calls = Script::of(async move {
+        let _ = timeout(patience, b.whole(calls_back)).await;
+        sleep(5 * SECOND).await;
+    });
+    near[0].waits(calls).await.unwrap();
+    sleep(SECOND).await;
+    log.entries()
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_call_back_is_a_deadlock_only_while_the_first_caller_waits() {
+    let [here, there] = Network::seeded(53).nodes().await;
+    for (other, is_warm) in [(&here, false), (&here, true), (&there, false), (&there, true)] {
+        assert_eq!(call_back([&here, other], is_warm, SECOND).await, [r#"Ok("")"#]);
+        assert_eq!(call_back([&here, other], is_warm, 3 * SECOND).await, ["deadlock"]);
+    }
+}

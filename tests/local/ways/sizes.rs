@@ -1,0 +1,52 @@
+//! Many timers, and long chains of actors.
+
+use std::time::Instant;
+
+use distributed_actor::{Dispatcher, Node, SpawnOptions};
+use tokio::runtime::Builder;
+
+use super::{
+    probe::{Begin, Hooked, Probe},
+    way::LONG,
+};
+
+#[tokio::test(start_paused = true)]
+async fn many_timers_and_children_of_one_actor_do_not_take_quadratic_time() {
+    let node = Node::builder().start().await.unwrap();
+    let (actor, began) = (node.spawn(Hooked::default()), Instant::now());
+    actor.begin(Begin::TimersAndChildren(50_000)).await.unwrap();
+    assert!(began.elapsed() < LONG, "{:?}", began.elapsed());
+    assert_eq!(node.actor_count(), 50_001);
+}
+
+#[test]
+fn a_long_chain_of_actors_ends_after_its_runtime() {
+    let runtime = Builder::new_current_thread().enable_all().build().unwrap();
+    let (node, dispatcher) = (runtime.block_on(Node::builder().start()).unwrap(), Dispatcher::new());
+    let plain = (0..20_000).fold(None, |next, _| Some(node.spawn(Probe { next })));
+    let hooked = (0..20_000).fold(None, |_next, _| Some(node.spawn(Hooked { _next, ..Hooked::default() })));
+    let options = || SpawnOptions::new().dispatcher(&dispatcher);
+    let bound = (0..20_000).fold(None, |next, _| Some(node.spawn_with(Probe { next }, options())));
+    runtime.spawn(async move {
+        let _kept = plain;
+        std::future::pending::<()>().await;
+    });
+    drop(runtime);
+    drop((hooked, bound));
+    assert_eq!(node.actor_count(), 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn warm_stages_with_large_buffers_do_not_share_one_stack() {
+    let (node, dispatcher) = (Node::builder().start().await.unwrap(), Dispatcher::new());
+    for is_bound in [false, true] {
+        let mut first = None;
+        for _ in 0..30 {
+            let options = if is_bound { SpawnOptions::new().dispatcher(&dispatcher) } else { SpawnOptions::new() };
+            let stage = node.spawn_with(Probe { next: first }, options);
+            stage.stage(false).await.unwrap();
+            first = Some(stage);
+        }
+        assert_eq!(first.unwrap().stage(true).await, Ok(29));
+    }
+}

@@ -1,0 +1,202 @@
+//! Stopping loses no message that was accepted.
+
+use std::time::Duration;
+
+use actor_testkit::Network;
+use distributed_actor::{ActorRef, Node, Terminated};
+use tokio::time::{Instant, sleep};
+
+use super::{
+    probe::{Begin, Hooked, Log, Probe, Script, Scripted},
+    way::{Age, Caller, Kind, Route, Stage, Way},
+};
+
+const MILLI: Duration = Duration::from_millis(1);
+const SECOND: Duration = Duration::from_secs(1);
+
+async fn node() -> Node {
+    Node::builder().start().await.unwrap()
+}
+
+/// Returns a script that notes `entry` after a moment.
+fn slowly(log: &Log, entry: impl ToString) -> Script {
+    let (log, entry) = (log.clone(), entry.to_string());
+    Script::of(async move {
+        sleep(MILLI).await;
+        log.note(entry);
+    })
+}
+
+fn numbers(count: u32) -> Vec<String> {
+    (0..count).map(|number| number.to_string()).collect()
+}
+
+#[test]
+fn a_shutdown_runs_all_accepted_messages() {
+    for route in [Route::Local, Route::Protocol, Route::Dispatcher, Route::BlockingDispatcher, Route::Entity] {
+        for (age, caller) in [(Age::New, Caller::Main), (Age::Warm, Caller::Worker), (Age::Busy, Caller::PlainThread)] {
+            let (stage, log) = (Stage::new(2, route), Log::default());
+            let scene = stage.scene(Way { kind: Kind::Async, age, route, caller });
+            let casts = Vec::from_iter((0..20).map(|number| scene.callee.cast(slowly(&log, number))));
+            let node = stage.node.clone();
+            scene.as_caller(async move {
+                for cast in casts {
+                    cast.await;
+                }
+                node.shutdown().await;
+            });
+            assert_eq!(log.entries(), numbers(20), "{:?}", scene.way);
+        }
+    }
+}
+
+/// Returns a script that sends itself on, from each of `probes` to the next.
+fn passes_on(probes: &[ActorRef<Probe>], last: Script) -> Script {
+    probes
+        .iter()
+        .rev()
+        .cloned()
+        .fold(last, |script, next| Script::of(async move { next.waits(script).send().unwrap() }))
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_shutdown_runs_what_accepted_messages_send_on() {
+    let (node, log) = (node().await, Log::default());
+    let probes = Vec::from_iter((0..500).map(|_| node.spawn(Probe::default())));
+    for number in 0..3 {
+        probes[0].waits(passes_on(&probes[1..], slowly(&log, number))).send().unwrap();
+    }
+    node.shutdown().await;
+    assert_eq!((log.entries(), node.dead_letters()), (numbers(3), 0));
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_actor_that_lives_only_by_its_queue_runs_it_and_its_hook() {
+    let (node, log) = (node().await, Log::default());
+    let actor: ActorRef<dyn Scripted> = node.spawn(Hooked { at_stop: slowly(&log, 100), _next: None }).into();
+    (0..100).for_each(|number| actor.waits_too(slowly(&log, number)).send().unwrap());
+    drop(actor);
+    node.shutdown().await;
+    assert_eq!(log.entries(), numbers(101));
+}
+
+#[tokio::test(start_paused = true)]
+async fn neither_steady_calls_nor_a_method_that_waits_for_its_stop_use_up_the_drain_time() {
+    let (node, log) = (node().await, Log::default());
+    let (called, worker) =
+        (node.spawn(Probe::default()), node.spawn(Hooked { at_stop: log.noting("stop"), _next: None }));
+    tokio::spawn(async move { while called.waits(Script::of(sleep(MILLI))).await.is_ok() {} });
+    worker.begin(Begin::WorkUntilStopped).send().unwrap();
+    sleep(SECOND).await;
+    let began = Instant::now();
+    node.shutdown().await;
+    assert!(began.elapsed() < 3 * SECOND, "{:?}", began.elapsed());
+    assert_eq!(log.entries(), ["stop"]);
+}
+
+/// A stop hook that can be given its script later.
+fn hook() -> (Script, tokio::sync::oneshot::Sender<futures::future::BoxFuture<'static, ()>>) {
+    let (set, script) = tokio::sync::oneshot::channel::<futures::future::BoxFuture<'static, ()>>();
+    (Script::of(async { script.await.unwrap().await }), set)
+}
+
+#[tokio::test(start_paused = true)]
+async fn parents_stop_first_and_what_their_hooks_send_is_served() {
+    for is_spawned_by_method in [false, true] {
+        let (node, log) = (node().await, Log::default());
+        let ((of_parent, parent_does), (of_child, child_does)) = (hook(), hook());
+        let mut child = None;
+        let parent = node.try_spawn(|ctx| {
+            child = (!is_spawned_by_method).then(|| ctx.spawn(Hooked { at_stop: of_child, _next: None }));
+            Ok::<_, ()>(Hooked { at_stop: of_parent, _next: None })
+        });
+        let parent = parent.unwrap();
+        let child = match child {
+            Some(child) => child,
+            None => parent.begin(Begin::Child(of_child)).await.unwrap().unwrap(),
+        };
+        let grandchild = child.begin(Begin::Child(log.noting("grandchild stops"))).await.unwrap().unwrap();
+        let other = node.spawn(Probe::default());
+        for (name, does, below) in [("parent", parent_does, child), ("child", child_does, grandchild)] {
+            let (log, below, other) = (log.clone(), ActorRef::<dyn Scripted>::from(below), other.clone());
+            let stops = async move {
+                sleep(SECOND).await;
+                below.plain_too(log.noting(format!("{name} calls"))).await.unwrap();
+                below.waits_too(slowly(&log, format!("{name} sends"))).send().unwrap();
+                other
+                    .waits(Script::of(async move {
+                        sleep(3 * SECOND).await;
+                        log.note(format!("{name} is gone"));
+                    }))
+                    .send()
+                    .unwrap();
+            };
+            assert!(does.send(Box::pin(stops)).is_ok());
+        }
+        node.shutdown().await;
+        let of_hooks = ["parent calls", "parent sends", "child calls", "child sends", "grandchild stops"];
+        assert_eq!(log.entries(), [&of_hooks[..], &["parent is gone", "child is gone"]].concat());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_parent_that_hangs_does_not_cost_its_child_the_hook() {
+    let (node, log) = (node().await, Log::default());
+    let parent = node.spawn(Hooked::default());
+    parent.begin(Begin::Child(slowly(&log, "child stops"))).await.unwrap();
+    ActorRef::<dyn Scripted>::from(&parent).waits_too(Script::of(std::future::pending())).send().unwrap();
+    node.shutdown().await;
+    assert_eq!(log.entries(), ["child stops"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_method_that_shuts_its_node_down_does_not_wait_for_itself() {
+    for is_remote in [false, true] {
+        let ([node, client], log) = (Network::seeded(53).nodes().await, Log::default());
+        let actor = node.spawn(Hooked { at_stop: slowly(&log, "stop"), _next: None });
+        let called: ActorRef<dyn Scripted> = if is_remote { &client } else { &node }.resolve(actor.id()).unwrap();
+        let (own, began) = (node.clone(), Instant::now());
+        called.waits_too(Script::of(async move { own.shutdown().await })).await.unwrap();
+        assert!(!node.is_running());
+        node.all_actors_ended().await;
+        assert!(began.elapsed() < SECOND, "{:?}", began.elapsed());
+        assert_eq!(log.entries(), ["stop"]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_method_that_shuts_another_node_down_waits_for_that() {
+    let (node, other, log) = (node().await, node().await, Log::default());
+    let _kept = other.spawn(Hooked { at_stop: slowly(&log, "stop"), _next: None });
+    let shuts_down = Script::new(async move {
+        other.shutdown().await;
+        Ok(log.entries().concat())
+    });
+    assert_eq!(node.spawn(Probe::default()).waits(shuts_down).await.unwrap(), "stop");
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_actor_can_finish_its_queue_before_it_stops() {
+    let [node, client] = Network::seeded(53).nodes().await;
+    // More messages than a connection has in flight.
+    for (caller, count) in [(&node, 0), (&node, 100), (&client, 0), (&client, 3000)] {
+        let log = Log::default();
+        let actor = node.spawn(Hooked { at_stop: log.noting(count), _next: None });
+        let called: ActorRef<dyn Scripted> = caller.resolve(actor.id()).unwrap();
+        (0..count).for_each(|number| called.waits_too(slowly(&log, number)).send().unwrap());
+        let stopped = ActorRef::stop_after_queue(&called);
+        assert_eq!(stopped.await, Terminated::Stopped);
+        assert_eq!((log.entries(), node.dead_letters()), (numbers(count + 1), 0));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn what_comes_after_the_request_to_stop_does_not_run() {
+    let (node, log) = (node().await, Log::default());
+    let probe = node.spawn(Probe::default());
+    probe.waits(slowly(&log, "before")).send().unwrap();
+    let stopped = ActorRef::stop_after_queue(&probe);
+    probe.plain(log.noting("after")).await.unwrap_err();
+    stopped.await;
+    assert_eq!(log.entries(), ["before"]);
+}
