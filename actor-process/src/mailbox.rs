@@ -191,7 +191,7 @@ pub(crate) type Body = Box<dyn Any + Send>;
 pub struct GlobalMailbox {
     name: &'static str,
     message: fn() -> TypeId,
-    pub(crate) encode: fn(&(dyn Any + Send)) -> Result<Bytes, CodecError>,
+    pub(crate) encode: fn(&(dyn Any + Send), reads_names: bool) -> Result<Bytes, CodecError>,
     pub(crate) decode: fn(Bytes, &DecodeContext) -> Result<Body, CodecError>,
     schema: fn() -> Schema,
     /// A hash of the schema, once it is known.
@@ -243,9 +243,13 @@ pub struct Registered(pub &'static GlobalMailbox);
 
 inventory::collect!(Registered);
 
-fn encode<T: Serialize + DeserializeOwned + 'static>(message: &(dyn Any + Send)) -> Result<Bytes, CodecError> {
+fn encode<T: Serialize + DeserializeOwned + 'static>(
+    message: &(dyn Any + Send),
+    reads_names: bool,
+) -> Result<Bytes, CodecError> {
     let message = message.downcast_ref::<T>().ok_or_else(|| CodecError::new("the message has another type"))?;
     let mut encoded = EncodeBuffer::new();
+    encoded.set_compact_only(!reads_names);
     Postcard::encode(message, &mut encoded)?;
     Ok(encoded.into_bytes())
 }

@@ -56,7 +56,7 @@ impl<T: Send + 'static> Mailbox<T> {
             return Ok(letter);
         }
         match self.key.name() {
-            Ok(_) => Ok(letter.for_node(to.system())),
+            Ok(_) => Ok(letter.for_node(to.system(), to.id().node())),
             Err(why) => Err(SystemError::Unencodable { method: self.key.to_string().into(), why: why.into() }),
         }
     }

@@ -89,8 +89,10 @@ pub mod feature {
     pub const JSON: u64 = 1 << 3;
     /// The node holds back its casts to an actor when the peer asks for it with a PAUSE frame.
     pub const PAUSE: u64 = 1 << 5;
+    /// The node reads lists of bytes in values with names.
+    pub const BYTE_LISTS: u64 = 1 << 6;
     /// The features that a node announces.
-    pub const ALL: u64 = NAMED | ENTITY_NAMES | REMINDERS | JSON | PAUSE;
+    pub const ALL: u64 = NAMED | ENTITY_NAMES | REMINDERS | JSON | PAUSE | BYTE_LISTS;
 }
 
 /// A range of protocol versions, inclusive.

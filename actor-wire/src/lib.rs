@@ -53,7 +53,7 @@ pub use self::{
 #[doc(hidden)]
 pub use self::{
     clock::{FOR_EVER, after, now},
-    codec::{Described, JsonForms, Piece},
+    codec::{Described, JsonForms, KeptMessage, Piece, Reads},
     entity_names::{EntityNames, NameTable},
     error::system_error,
     future::{now_or_never, store_waker, wake},

@@ -257,7 +257,7 @@ impl Binder {
     fn field_member(&mut self, member: &Member, field: &FieldDescriptor) -> Result<Member, String> {
         let node = self.field(member.node, field)?;
         let is_optional = matches!(self.ty.node(node), Node::Option(_) | Node::Ignored);
-        let absent = if is_optional || !field.supports_presence() {
+        let absent = if is_optional || !super::editions::has_presence(field) {
             Absent::Zero
         } else if field.is_required() || member.absent == Absent::Refused {
             Absent::Refused

@@ -4,6 +4,7 @@ pub(crate) mod binding;
 mod call;
 pub(crate) mod contract;
 pub(crate) mod descriptor;
+pub(crate) mod editions;
 pub(crate) mod envelope;
 mod health;
 pub(crate) mod plain;

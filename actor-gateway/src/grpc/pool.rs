@@ -1,10 +1,11 @@
 //! Descriptors of `.proto` files.
 
-use std::{collections::BTreeMap, sync::LazyLock};
+use std::{collections::BTreeMap, fmt::Display, sync::LazyLock};
 
-use prost::Message as _;
 use prost_reflect::{DescriptorPool, ServiceDescriptor};
-use prost_types::{FileDescriptorProto, FileDescriptorSet};
+use prost_types::FileDescriptorProto;
+
+use super::{editions::decode_file, protobuf::Fields};
 
 /// The paths of server reflection. Both versions have the same messages.
 pub(crate) const REFLECTION: [&str; 2] = [
@@ -26,9 +27,9 @@ pub(crate) static STANDARD: LazyLock<DescriptorPool> = LazyLock::new(|| {
 
 /// Returns the files of an encoded `FileDescriptorSet`.
 pub(crate) fn files(set: &[u8]) -> Result<Vec<FileDescriptorProto>, String> {
-    FileDescriptorSet::decode(set)
-        .map(|set| set.file)
-        .map_err(|error| format!("the descriptors cannot be read: {error}"))
+    let unreadable = |error: &dyn Display| format!("the descriptors cannot be read: {error}");
+    let set = Fields::read(set).map_err(|error| unreadable(&error))?;
+    set.all_bytes(1).map(|file| decode_file(file).map_err(|error| unreadable(&error))).collect()
 }
 
 /// Checks the files, and returns their service with this full name.
@@ -48,8 +49,6 @@ pub(crate) fn service(files: Vec<FileDescriptorProto>, name: &str) -> Result<Ser
         if file.dependency.len() < count {
             (file.public_dependency, file.weak_dependency) = ((0..file.dependency.len() as i32).collect(), Vec::new());
         }
-        // The pool does not know editions. Their fields have presence and defaults, as in proto2.
-        file.syntax.take_if(|syntax| syntax == "editions");
         file
     });
     let mut pool = DescriptorPool::new();

@@ -50,9 +50,11 @@ async fn answer(
     let answer = server.client().await?.unary(request, PathAndQuery::from_static(path), Plain).await?.into_inner();
     let bad = |error: prost::DecodeError| Status::internal(error.to_string());
     match ServerReflectionResponse::decode(answer).map_err(bad)?.message_response {
-        Some(MessageResponse::FileDescriptorResponse(files)) => {
-            files.file_descriptor_proto.iter().map(|file| FileDescriptorProto::decode(&**file).map_err(bad)).collect()
-        }
+        Some(MessageResponse::FileDescriptorResponse(files)) => files
+            .file_descriptor_proto
+            .iter()
+            .map(|file| crate::grpc::editions::decode_file(file).map_err(bad))
+            .collect(),
         Some(MessageResponse::ErrorResponse(error)) => Err(Status::not_found(error.error_message)),
         _ => Err(Status::internal("server reflection has not answered with a file")),
     }

@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use actor_wire::{CodecError, EncodeBuffer, FOR_EVER, Postcard, SystemError, store_waker};
+use actor_wire::{CodecError, EncodeBuffer, FOR_EVER, Postcard, Reads, SystemError, store_waker};
 use bytes::Bytes;
 
 use super::{Session, keep_earlier};
@@ -92,9 +92,9 @@ impl Session {
         behind: u64,
         recipient: Arc<dyn Recipient>,
         call: &OutgoingCall<'_>,
-        body: EncodeBuffer,
+        mut body: EncodeBuffer,
     ) -> Result<CallKey, SystemError> {
-        self.admit(call, &body)?;
+        self.admit(call, &mut body)?;
         let deadline = call.deadline.min(self.latest_deadline(now));
         self.timeout_moved |= keep_earlier(&mut self.deadline_next, deadline);
         let pending = Pending { behind, ..self.pending(false, Some(deadline), call, body) };
@@ -106,8 +106,13 @@ impl Session {
     /// # Errors
     /// See [`call`](Self::call).
     #[inline]
-    pub fn cast(&mut self, now: Instant, call: &OutgoingCall<'_>, body: EncodeBuffer) -> Result<CastKey, SystemError> {
-        self.admit(call, &body)?;
+    pub fn cast(
+        &mut self,
+        now: Instant,
+        call: &OutgoingCall<'_>,
+        mut body: EncodeBuffer,
+    ) -> Result<CastKey, SystemError> {
+        self.admit(call, &mut body)?;
         let deadline = (call.timeout < FOR_EVER).then(|| call.deadline.min(self.latest_deadline(now)));
         if let Some(payload) = self.small(call.instance, &body)
             && self.casts_out.has(1)
@@ -195,6 +200,17 @@ impl Session {
         self.lacking & feature::NAMED == 0
     }
 
+    /// Returns the encodings that the peer reads, as far as is known.
+    #[inline]
+    #[doc(hidden)]
+    pub fn reads(&self) -> Reads {
+        match self.lacking & (feature::NAMED | feature::BYTE_LISTS) {
+            0 => Reads::All,
+            feature::BYTE_LISTS => Reads::Names,
+            _ => Reads::Compact,
+        }
+    }
+
     /// Checks that the peer can read the values in `body`, as far as is known.
     #[inline]
     #[doc(hidden)]
@@ -202,13 +218,18 @@ impl Session {
         if self.may_send_names() { Ok(()) } else { Postcard::check_compact(body) }
     }
 
-    /// Fails the calls and casts that have waited for a peer which turns out not to read them.
+    /// Rewrites the calls and casts that have waited for a peer of an earlier release. Fails those that it cannot read.
     pub(super) fn refuse_unreadable(&mut self) {
-        if self.may_send_names() {
+        let reads = self.reads();
+        if reads == Reads::All {
             return;
         }
         for key in self.waiting.clone() {
-            if let Some(pending) = self.calls.waiting(key)
+            let Some(pending) = self.calls.waiting(key) else { continue };
+            self.waiting_bytes = self.waiting_bytes.saturating_sub(pending.length());
+            pending.body.adapt_to(reads);
+            self.waiting_bytes = self.waiting_bytes.saturating_add(pending.length());
+            if reads == Reads::Compact
                 && let Err(error) = Postcard::check_compact(&pending.body)
             {
                 let (queued, error) = (pending.queued(), unreadable(&pending.method.name, &error));
@@ -220,8 +241,9 @@ impl Session {
 
     /// Refuses a call early, before it costs anything.
     #[inline]
-    fn admit(&self, call: &OutgoingCall<'_>, body: &EncodeBuffer) -> Result<(), SystemError> {
+    fn admit(&self, call: &OutgoingCall<'_>, body: &mut EncodeBuffer) -> Result<(), SystemError> {
         self.check_open()?;
+        body.adapt_to(self.reads());
         if let Err(error) = self.check_readable(body) {
             return Err(unreadable(call.method.name, &error));
         }

@@ -47,3 +47,21 @@ fn values_with_names_that_wait_for_the_hello_are_refused_and_the_others_are_sent
     assert_eq!(pair.received().unwrap().1.body.len(), 5);
     assert!(pair.received().is_none());
 }
+
+#[test]
+fn a_waiting_call_gets_the_compact_bytes_of_a_value_whose_structure_is_unknown() {
+    #[derive(serde::Serialize, serde::Deserialize)]
+    #[serde(tag = "t", content = "c")]
+    enum Step {
+        Up(u8),
+    }
+    let limits = Limits::default();
+    let mut pair = Pair::unattached(limits.clone(), limits.clone());
+    let mut message = EncodeBuffer::new();
+    <Postcard as actor_wire::Codec<_>>::encode(&Step::Up(7), &mut message).unwrap();
+    assert!(Postcard::check_compact(&message).is_err());
+    pair.client.session.call(pair.now, &outgoing(pair.now, 1), message).unwrap();
+    pair.attach(&limits, &limits);
+    pair.client_sends(usize::MAX);
+    assert_eq!(pair.received().unwrap().1.body, [0, 7][..]);
+}

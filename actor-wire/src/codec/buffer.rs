@@ -4,6 +4,8 @@ use std::{cell::RefCell, io};
 
 use bytes::Bytes;
 
+use super::substitute::{Reads, Substitutes};
+
 /// Shorter byte strings are copied: chaining one costs a reference count and an entry in the vector of a system call.
 const CHAIN_FROM: usize = 2048;
 /// The number of buffers that a thread keeps for later calls, and the largest capacity that a kept buffer may have.
@@ -25,9 +27,12 @@ pub struct EncodeBuffer {
     chained_length: usize,
     /// The position of the stack at which the latest value was first written in an unexpected way, or 0.
     pub(super) doubted_at: usize,
-    pub(super) is_compact_only: bool,
+    /// Other encodings of some values, for a reader that turns out to have an earlier release.
+    pub(super) substitutes: Substitutes,
+    pub(super) reads: Reads,
     pub(super) is_json: bool,
     pub(super) wants_names: bool,
+    pub(super) is_for_gateway: bool,
 }
 
 impl EncodeBuffer {
@@ -41,15 +46,47 @@ impl EncodeBuffer {
             chained: Vec::new(),
             chained_length: 0,
             doubted_at: 0,
-            is_compact_only: false,
+            substitutes: Substitutes::default(),
+            reads: Reads::All,
             is_json: false,
             wants_names: false,
+            is_for_gateway: false,
         }
     }
 
     /// Makes [`Postcard`](crate::Postcard) refuse values that need names, for a reader that does not know them.
     pub fn set_compact_only(&mut self, is_compact_only: bool) {
-        self.is_compact_only = is_compact_only;
+        self.reads = if is_compact_only { Reads::Compact } else { Reads::All };
+    }
+
+    /// Sets what the reader knows, for the values that are appended from now on.
+    #[doc(hidden)]
+    #[inline]
+    pub fn set_reads(&mut self, reads: Reads) {
+        self.reads = reads;
+    }
+
+    /// Rewrites the values that were appended, as far as the reader needs and they allow it.
+    #[doc(hidden)]
+    #[inline]
+    pub fn adapt_to(&mut self, reads: Reads) {
+        if reads < Reads::All && !self.substitutes.is_empty() {
+            let substitutes = std::mem::take(&mut self.substitutes);
+            substitutes.apply(&std::mem::take(self).into_bytes(), reads, self);
+        }
+    }
+
+    /// Returns the message in a form that can be sent several times.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn keep(mut self) -> KeptMessage {
+        KeptMessage { substitutes: std::mem::take(&mut self.substitutes), bytes: self.into_bytes() }
+    }
+
+    /// Lets values pass that do not write a required field, because a gateway reads them by their schema.
+    #[doc(hidden)]
+    pub fn set_for_gateway(&mut self, is_for_gateway: bool) {
+        self.is_for_gateway = is_for_gateway;
     }
 
     /// Makes [`Postcard`](crate::Postcard) write the pieces of JSON, for a gateway.
@@ -87,7 +124,7 @@ impl EncodeBuffer {
     }
 
     /// Returns `true` if one more byte needs no allocation.
-    #[inline(always)]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     pub(super) fn has_room(&self) -> bool {
         self.bytes.len() != self.bytes.capacity()
     }
@@ -195,6 +232,7 @@ impl EncodeBuffer {
             self.chained.pop();
         }
         self.bytes.truncate(length.saturating_sub(self.chained_length));
+        self.substitutes.truncate(length);
     }
 
     /// Returns the length of the message, in bytes.
@@ -249,6 +287,31 @@ impl EncodeBuffer {
             segments.push(bytes.slice(start..));
         }
         segments
+    }
+}
+
+/// A message that can be sent several times, to readers of any release.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct KeptMessage {
+    bytes: Bytes,
+    substitutes: Substitutes,
+}
+
+impl KeptMessage {
+    /// Returns the length of the message, in bytes.
+    #[must_use]
+    pub fn length(&self) -> usize {
+        self.bytes.len()
+    }
+
+    /// Returns the message, to send it.
+    #[must_use]
+    pub fn copy(&self) -> EncodeBuffer {
+        let mut copy = EncodeBuffer::new();
+        copy.put_bytes_of(&self.bytes);
+        copy.substitutes = self.substitutes.clone();
+        copy
     }
 }
 
@@ -391,9 +454,11 @@ mod tests {
                     chained: Vec::new(),
                     chained_length: 0,
                     doubted_at: 0,
-                    is_compact_only: false,
+                    substitutes: Substitutes::default(),
+                    reads: Reads::All,
                     is_json: false,
                     wants_names: false,
+                    is_for_gateway: false,
                 });
                 drop(buffers.collect::<Vec<_>>());
                 POOL.with(|pool| pool.borrow().iter().map(Vec::capacity).collect::<Vec<_>>())

@@ -118,15 +118,13 @@ impl DecodeContext {
 
     /// Runs `decode` with this context, so that it can deserialize references.
     pub fn scope<R>(&self, decode: impl FnOnce() -> R) -> R {
-        /// Restores the outer context, even if `decode` panics.
-        struct RestoreContext(Option<DecodeContext>);
-        impl Drop for RestoreContext {
-            fn drop(&mut self) {
-                CURRENT.with(|current| *current.borrow_mut() = self.0.take());
-            }
-        }
-        let _restore = RestoreContext(CURRENT.with(|current| current.borrow_mut().replace(self.clone())));
+        let _scope = self.enter();
         decode()
+    }
+
+    /// Opens a [`scope`](Self::scope) that lasts until the result is dropped.
+    pub(super) fn enter(&self) -> Scope {
+        Scope(CURRENT.replace(Some(self.clone())))
     }
 
     /// Returns the context of the innermost [`scope`](Self::scope), for a `Deserialize` impl that decodes nested bytes.
@@ -148,6 +146,15 @@ impl DecodeContext {
                 .cloned()
                 .ok_or("the reference belongs to another type of actor system"),
         })
+    }
+}
+
+/// Restores the outer context when it is dropped, also after a panic.
+pub(super) struct Scope(Option<DecodeContext>);
+
+impl Drop for Scope {
+    fn drop(&mut self) {
+        CURRENT.replace(self.0.take());
     }
 }
 

@@ -2,13 +2,17 @@
 
 mod buffer;
 mod context;
+mod erased;
 mod memory;
 mod named;
+mod place;
 mod postcard;
 #[cfg(feature = "protobuf")]
 mod protobuf;
 mod schema;
+mod source;
 mod stack;
+mod substitute;
 mod trial;
 
 use std::fmt::Display;
@@ -18,12 +22,13 @@ use bytes::Bytes;
 #[cfg(feature = "protobuf")]
 pub use self::protobuf::Protobuf;
 pub use self::{
-    buffer::{EncodeBuffer, Segments},
+    buffer::{EncodeBuffer, KeptMessage, Segments},
     context::{DecodeContext, JsonForms},
     memory::DecodeMemory,
     named::Piece,
     postcard::{DecodeLimits, Postcard},
     schema::{Described, Follows, Member, MethodSchema, MethodTypes, Mismatch, Results, Schema, Shape},
+    substitute::Reads,
     trial::Trial,
 };
 

@@ -82,8 +82,10 @@ impl Trial {
         MET.try_with(|met| met.borrow().system.is_some() || !met.borrow().streams.is_empty()).unwrap_or(true)
     }
 
-    /// Notifies the streams that the value around them is sent with names.
-    pub(super) fn choose_names() {
-        let _ = MET.try_with(|met| met.borrow().streams.iter().for_each(|flag| flag.store(true, Ordering::Relaxed)));
+    /// Notifies the streams that the value around them is sent with names. Returns their flags.
+    pub(super) fn choose_names() -> Vec<Arc<AtomicBool>> {
+        let streams = MET.try_with(|met| met.borrow().streams.clone()).unwrap_or_default();
+        streams.iter().for_each(|flag| flag.store(true, Ordering::Relaxed));
+        streams
     }
 }

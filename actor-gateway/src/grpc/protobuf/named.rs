@@ -189,7 +189,11 @@ fn to_value(tree: &Tree) -> Result<Value, Invalid> {
         },
         Tree::Float(number) => Kind::NumberValue(*number),
         Tree::Text(text) => Kind::StringValue(text.clone()),
-        Tree::Bytes(_) => return Err(unfit(&"bytes")),
+        // A long `Vec<u8>` arrives as a byte string.
+        Tree::Bytes(bytes) => {
+            let number = |byte: &u8| Value { kind: Some(Kind::NumberValue((*byte).into())) };
+            Kind::ListValue(ListValue { values: bytes.iter().map(number).collect() })
+        }
         Tree::List(list) => Kind::ListValue(ListValue { values: list.iter().map(to_value).collect::<Result<_, _>>()? }),
         Tree::Map(map) => Kind::StructValue(Struct { fields: map.iter().map(entry).collect::<Result<_, Invalid>>()? }),
     };

@@ -1,7 +1,7 @@
-//! Enums whose variants have aliases, or a tag beside their content.
+//! Types with serde attributes: aliases, a tag beside the content, defaults, and fields that are not written.
 
 use actor_core::distributed_actor;
-use actor_gateway::Gateway;
+use actor_gateway::{Gateway, GrpcContract};
 use actor_transport::{Node, Streaming};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -45,10 +45,29 @@ struct Walk {
     id: u64,
 }
 
+#[derive(Debug, Serialize, Deserialize)]
+struct Query {
+    #[serde(default = "ten")]
+    limit: u32,
+    #[serde(default = "ten")]
+    depth: u32,
+    #[serde(skip_serializing)]
+    pin: u32,
+}
+
+fn ten() -> u32 {
+    10
+}
+
 struct Till;
 
 #[distributed_actor(crate = actor_core, system = Node)]
 impl Till {
+    #[distributed]
+    fn find(&self, query: Query) -> Query {
+        Query { depth: query.depth + query.pin, ..query }
+    }
+
     #[distributed]
     fn paint(&self, color: Color) -> (String, Color) {
         (format!("{color:?}"), color)
@@ -119,4 +138,31 @@ async fn an_enum_with_a_tag_and_content_is_a_value_in_the_form_of_its_json() {
     let refused =
         unary(address, "till.Till/Steps", &[bytes(number("step"), value(&json!({ "t": "Up", "c": "a" })))]).await;
     assert_eq!(refused.unwrap_err().code(), tonic::Code::InvalidArgument);
+}
+
+#[tokio::test]
+async fn features_of_an_edition_say_what_an_absent_field_is_and_a_result_may_skip_a_field() {
+    // edition = "2023"; option features.field_presence = IMPLICIT;
+    // message Query { uint32 limit = 1; uint32 depth = 2 [features.field_presence = EXPLICIT]; uint32 pin = 3; }
+    // service Finder { rpc Find(Query) returns (Query); }
+    let field = |name, number| [bytes(1, name), varint(3, number), varint(4, 1), varint(5, 13)].concat();
+    let depth = [field("depth", 2), bytes(8, bytes(21, varint(1, 1)))].concat();
+    let message = [bytes(1, "Query"), bytes(2, field("limit", 1)), bytes(2, depth), bytes(2, field("pin", 3))];
+    let method = [bytes(1, "Find"), bytes(2, ".e.Query"), bytes(3, ".e.Query")].concat();
+    let file = [
+        bytes(1, "e.proto"),
+        bytes(2, "e"),
+        bytes(4, message.concat()),
+        bytes(6, [bytes(1, "Finder"), bytes(2, method)].concat()),
+        bytes(8, bytes(50, varint(1, 2))),
+        bytes(12, "editions"),
+        varint(14, 1000),
+    ];
+    let node = Node::builder().start().await.unwrap();
+    node.register("till", &node.spawn(Till)).unwrap();
+    let gateway = Gateway::new(&node).contract("till", GrpcContract::new(bytes(1, file.concat()), "e.Finder"));
+    let address = gateway.serve("127.0.0.1:0").await.unwrap().address();
+    assert_eq!(unary(address, "e.Finder/Find", &[]).await.unwrap(), [varint(1, 0), varint(2, 10)].concat());
+    let answer = unary(address, "e.Finder/Find", &[varint(1, 7), varint(2, 0), varint(3, 4)]).await;
+    assert_eq!(answer.unwrap(), [varint(1, 7), varint(2, 4)].concat());
 }

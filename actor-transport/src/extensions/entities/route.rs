@@ -7,8 +7,7 @@ use std::{
 
 use actor_core::{ActorId, AnyLocal, BoxFuture, IncomingCall, MethodInfo, NodeId, Outcome, RemoteCall, SystemError};
 use actor_entity::EntityId;
-use actor_wire::{lock, now};
-use bytes::Bytes;
+use actor_wire::{KeptMessage, lock, now};
 use tokio::sync::oneshot;
 
 use super::{
@@ -225,7 +224,7 @@ impl Drop for LinedUp<'_> {
 
 /// An encoded invocation, which can be sent several times.
 struct Recorded {
-    body: Bytes,
+    body: KeptMessage,
     actors: Vec<(ActorId, Option<KeepAlive<Node>>)>,
     /// The streams among the arguments. `None` once they were sent: then the invocation cannot be repeated.
     streams: Mutex<Option<Vec<Passed>>>,
@@ -242,12 +241,12 @@ impl Recorded {
                 stream => streams.push(stream),
             }
         }
-        Self { body: body.into_bytes(), actors, streams: Mutex::new(Some(streams)), is_json, failed }
+        Self { body: body.keep(), actors, streams: Mutex::new(Some(streams)), is_json, failed }
     }
 
     fn copy(&self) -> NodeEncoder {
-        let mut copy = NodeEncoder { is_json: self.is_json, failed: self.failed.clone(), ..NodeEncoder::default() };
-        copy.body.put_bytes(self.body.clone());
+        let (body, failed) = (self.body.copy(), self.failed.clone());
+        let mut copy = NodeEncoder { body, references: Vec::new(), is_json: self.is_json, failed };
         copy.references = self.actors.iter().map(|(id, keep)| Passed::Actor { id: *id, keep: keep.clone() }).collect();
 
         let mut streams = lock(&self.streams);
@@ -297,7 +296,7 @@ async fn send_to_entity(
 ) -> Result<Option<RoutedReply>, SystemError> {
     let (route, recorded) = (Entities::of(&inner).known(&target)?, Recorded::new(arguments));
     let (node, id, sent) = (Node::without_guard(inner.clone()), route.id.clone(), options.clone());
-    let bytes = recorded.body.len() as u64;
+    let bytes = recorded.body.length() as u64;
     let copy = move || RoutedCall { target, method, arguments: recorded.copy(), options: sent.clone() };
     let send = Box::new(move |to| send(node.clone(), &id, to, copy()));
     EntityRequest { inner, route, is_one_way, bytes, send }.reach(&options).await

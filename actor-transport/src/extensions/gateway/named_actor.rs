@@ -36,7 +36,8 @@ pub struct NamedActor {
     inner: Arc<Inner>,
     id: ActorId,
     way: Way,
-    wants_names: bool,
+    /// Set by a gateway that reads results by their schema.
+    wants_names: Option<bool>,
 }
 
 #[derive(Clone)]
@@ -67,14 +68,14 @@ impl Node {
     #[must_use]
     pub fn referenced(&self, actor: &AnyRef<Self>) -> NamedActor {
         let (id, way) = (*actor.id(), Way::Reference(actor.clone()));
-        NamedActor { inner: self.inner.clone(), wants_names: false, id, way }
+        NamedActor { inner: self.inner.clone(), wants_names: None, id, way }
     }
 
     /// Returns an actor of this node. Calls of an entity do not follow it to another node.
     #[doc(hidden)]
     #[must_use]
     pub fn local_actor(&self, id: ActorId, actor: AnyLocal<Self>) -> NamedActor {
-        NamedActor { inner: self.inner.clone(), wants_names: false, id, way: Way::Local(actor) }
+        NamedActor { inner: self.inner.clone(), wants_names: None, id, way: Way::Local(actor) }
     }
 
     /// Returns the structure of a method's types in JSON.
@@ -91,10 +92,10 @@ impl Node {
 }
 
 impl NamedActor {
-    /// Has results, errors and items written with names.
+    /// Says that a gateway reads the results by their schema, and whether it always needs names for that.
     #[doc(hidden)]
     pub fn want_names(&mut self, wants_names: bool) {
-        self.wants_names = wants_names;
+        self.wants_names = Some(wants_names);
     }
 
     /// Returns the actor's id.

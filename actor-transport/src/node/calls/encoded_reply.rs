@@ -33,7 +33,8 @@ pub struct EncodedReply {
     /// The actor of a one-way message, which has no sender.
     pub(crate) message_to: Option<ActorId>,
     pub(crate) is_json: bool,
-    pub(crate) wants_names: bool,
+    /// Set for a gateway that reads the result by its schema.
+    pub(crate) wants_names: Option<bool>,
     /// Boxed, so that the handler of a peer's call is cheap to move.
     pub(crate) judge: Option<Box<ErrorJudge>>,
     /// Takes the result in place of `sender`, for a gateway on another node.
@@ -51,7 +52,7 @@ impl EncodedReply {
             sender: None,
             message_to: None,
             is_json: false,
-            wants_names: false,
+            wants_names: None,
             judge: None,
             to_peer: None,
         }
@@ -60,7 +61,8 @@ impl EncodedReply {
     fn encode(&self, value: &dyn Encodable, is_json: bool) -> Result<Encoded, SystemError> {
         let mut buffer = EncodeBuffer::new();
         buffer.set_json(is_json);
-        buffer.want_names(self.wants_names);
+        buffer.want_names(self.wants_names == Some(true));
+        buffer.set_for_gateway(self.wants_names.is_some());
         let (mut encoded, passed) = noting(|| value.encode(&mut buffer));
         if is_json && passed.iter().any(|passed| matches!(passed, Passed::Actor { .. })) {
             encoded = Err(CodecError::new(NO_JSON));
@@ -69,7 +71,7 @@ impl EncodedReply {
             method: self.method.name().into(),
             why: format!("it could not be encoded: {error}").into(),
         })?;
-        Ok(Encoded::departing_as(buffer, passed, is_json))
+        Ok(Encoded::departing_as(buffer, passed, is_json, self.wants_names.is_some()))
     }
 
     /// Encodes the method's own error. Gateways show its JSON in every protocol.
@@ -135,13 +137,13 @@ impl Drop for EncodedReply {
 impl Encoded {
     /// Takes the streams out of a message that was just encoded.
     pub(crate) fn departing(body: EncodeBuffer, passed: Vec<Passed>) -> Self {
-        Self::departing_as(body, passed, false)
+        Self::departing_as(body, passed, false, false)
     }
 
-    fn departing_as(body: EncodeBuffer, passed: Vec<Passed>, is_json: bool) -> Self {
+    fn departing_as(body: EncodeBuffer, passed: Vec<Passed>, is_json: bool, is_for_gateway: bool) -> Self {
         let streams = passed.into_iter().filter_map(|passed| match passed {
             Passed::Departing(stream) => {
-                Some(Box::pin(ReturnedItems { source: Some(stream.source), is_json }) as EncodedItems)
+                Some(Box::pin(ReturnedItems { source: Some(stream.source), is_json, is_for_gateway }) as EncodedItems)
             }
             Passed::Actor { .. } | Passed::Arriving(_) => None,
         });
@@ -154,16 +156,18 @@ struct ReturnedItems {
     /// `None` after the end.
     source: Option<Box<dyn ItemSource>>,
     is_json: bool,
+    is_for_gateway: bool,
 }
 
 impl Stream for ReturnedItems {
     type Item = Result<Bytes, SystemError>;
 
     fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
-        let is_json = self.is_json;
+        let (is_json, is_for_gateway) = (self.is_json, self.is_for_gateway);
         let Some(source) = &mut self.source else { return Poll::Ready(None) };
         let mut items = OutgoingItems::default();
         items.body.set_json(is_json);
+        items.body.set_for_gateway(is_for_gateway);
         let room = ItemsRoom { count: 1, bytes: u64::MAX, item_bytes_max: u64::MAX };
         let (polled, passed) = noting(|| ItemBatch::fill(&mut items, &mut **source, cx, room, now()));
         let next = match polled {

@@ -162,11 +162,15 @@ impl NodeReply {
         self.answered = true;
         let key = match &self.origin {
             Origin::Call(key) => *key,
-            Origin::Once(once) => return once.record(!thrown, &std::mem::take(body).into_bytes()),
+            Origin::Once(once) => {
+                body.adapt_to(self.link.session.peek(|session| session.reads()));
+                return once.record(!thrown, &std::mem::take(body).into_bytes());
+            }
             Origin::Cast(_) => return,
         };
         self.link.no_longer_running(key);
         let is_taken = self.link.with(|session| {
+            body.adapt_to(session.reads());
             let (length, limit) = (body.len() as u64, self.link.room_for_reply(session, body.len()));
             if length > limit {
                 return session.reply(key, Reply::System(SystemError::ReplyTooLarge { length, limit }));

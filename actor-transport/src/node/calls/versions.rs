@@ -2,13 +2,13 @@
 
 use std::{borrow::Cow, collections::HashMap};
 
-use actor_core::{DecodeContext, MethodInfo, MethodSchema, MethodTypes, Mismatch, Results, SystemError};
+use actor_core::{DecodeContext, MethodInfo, MethodSchema, MethodTypes, Mismatch, NodeId, Results, SystemError};
 use actor_wire::now;
 use bytes::Bytes;
 
 use super::encoded::WrittenArguments;
 use crate::{
-    node::Link,
+    node::{Link, Node},
     protocol::{RemoteMethod, ReplyBody, SCHEMA_LENGTH_MAX},
 };
 
@@ -108,6 +108,19 @@ fn signature_mismatch(method: &RemoteMethod, info: &'static MethodInfo) -> Syste
 
 fn bad_arguments(method: &RemoteMethod, why: &str) -> SystemError {
     SystemError::BadArguments { method: method.name.clone(), why: why.into() }
+}
+
+impl Node {
+    /// Returns `false` if a peer is known not to read values with names, for a value that is encoded inside another one.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn may_send_names(&self, peer: NodeId) -> bool {
+        let reads_names = |link: &Link| link.session.peek(|session| session.may_send_names());
+        match self.known_link(peer) {
+            Some(link) => reads_names(link),
+            None => self.inner.peers.attached(peer).is_none_or(|link| reads_names(&link)),
+        }
+    }
 }
 
 impl Link {

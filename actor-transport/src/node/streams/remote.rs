@@ -166,7 +166,7 @@ impl ItemSender {
             let (now, number, items) = (now(), self.number, &mut self.items);
             let sent = self.link.session.update(SentBy::NextOperation, |session| {
                 let sent = session.poll_send_items(now, number, items, cx.waker());
-                items.body.set_compact_only(!session.may_send_names());
+                items.body.set_reads(session.reads());
                 sent
             });
             let Some(room) = ready!(sent) else {

@@ -1,59 +1,82 @@
 //! Reads serde types from the encoding with names, within limits.
 
 use bytes::{Buf, Bytes};
-use serde::de::{
-    self, DeserializeOwned, DeserializeSeed, EnumAccess, Error as _, MapAccess, SeqAccess, Unexpected, VariantAccess,
-    Visitor,
-};
+use serde::de::Error as _;
 
 use super::{
-    json_input::{ByteList, JsonInput, Kept, RAW_VALUE, Want, integer},
+    json_input::{JsonInput, Kept, Meaning, RAW_VALUE, integer},
     token::{Dialect, MARK, Token, tag, take_end},
 };
 use crate::codec::{
-    CodecError, DecodeContext, Schema,
-    postcard::{Budget, Fault, Outer, Reader},
+    CodecError, DecodeContext, Member, Schema, Shape,
+    erased::Slot,
+    place::unexpected,
+    postcard::{Budget, Fault, Reader},
+    schema::Finding,
+    source::{Entered, Following, Form, NOWHERE, Name, Parts, Source, Type, Want},
 };
 
 /// The number of fields that an error names, the innermost ones.
 const PATH_MAX: usize = 8;
 /// The length up to which an error repeats a key, in characters.
 const KEY_LENGTH_MAX: usize = 64;
+/// The number of options and newtypes around a value that are followed in a peer's schema, which may have a cycle.
+const WRAPPERS_MAX: usize = 64;
 
 /// Takes one value from the front of `input`, where its mark is, or a gateway's JSON. If that fails, `input` is unchanged.
-#[inline(never)]
-pub(in crate::codec) fn deserialize<T: DeserializeOwned>(
+pub(in crate::codec) fn deserialize(
+    slot: &mut dyn Slot,
     input: &mut Bytes,
     context: &DecodeContext,
-) -> Result<T, CodecError> {
-    let kept = Kept::default();
-    let mut deserializer = NamedReader::new(input, context, size_of::<T>(), &kept)?;
-    let value = loop {
-        match context.of_named_value().scope(|| T::deserialize(&mut deserializer)) {
-            Ok(value) => break value,
-            Err(fault) => deserializer.begin_again(&fault, context, size_of::<T>())?,
+    log: Option<&mut Log>,
+) -> Result<(), CodecError> {
+    let (kept, size) = (Kept::default(), slot.ty().size);
+    let mut source = NamedReader::new(input, context, size, &kept)?;
+    source.log = log;
+    let _scope = context.of_named_value().enter();
+    while let Err(fault) = slot.fill(&mut source) {
+        if let Some(log) = &mut source.log {
+            log.lacks_field = matches!(fault, Fault::MissingField(_));
         }
-    };
-    deserializer.budget.settle();
-    let consumed = input.len().saturating_sub(deserializer.reader.left());
+        source.begin_again(&fault, context, size)?;
+    }
+    source.budget.settle();
+    let consumed = input.len().saturating_sub(source.reader.left());
     input.advance(consumed);
-    Ok(value)
+    Ok(())
+}
+
+/// How a type has read the parts of a value. Each is given by the number of bytes left where it begins, in falling order.
+#[derive(Default)]
+pub(in crate::codec) struct Log {
+    /// The parts that it has passed over, or has read without saying as what.
+    pub(super) untyped: Vec<usize>,
+    /// The lists of bytes for which it would have taken a byte string.
+    pub(super) byte_strings: Vec<usize>,
+    /// `true` if it has failed because a field is not written.
+    pub(in crate::codec) lacks_field: bool,
 }
 
 struct NamedReader<'de> {
     reader: Reader<'de>,
     budget: Budget<'de>,
     dialect: Dialect,
-    /// The writer's types, if it has another version of them.
+    /// The writer's types, if it has another version of them. Places are their nodes.
     written: Option<&'de Schema>,
-    /// How much deeper values may nest whose type asks what comes next. serde buffers most of them, and then walks the
+    /// The open values whose type asks what comes next, and their limit. serde buffers most of them, and then walks the
     /// buffer on a stack that is not measured.
-    untyped_left: u32,
+    untyped: u32,
+    untyped_max: u32,
     /// The number of bytes that were left where the latest key of a map began.
     key_at: usize,
+    /// The next value, if that is an element of a byte string.
+    byte: Option<u8>,
+    /// Where to go on after a `RawValue`, if its tokens are not part of the input.
+    after_raw: Option<Reader<'de>>,
     /// The fields that the latest fault was in, the innermost first, and the number of bytes left there.
     path: (Vec<String>, usize),
     json: Option<JsonInput<'de>>,
+    log: Option<&'de mut Log>,
 }
 
 impl<'de> NamedReader<'de> {
@@ -83,11 +106,15 @@ impl<'de> NamedReader<'de> {
             reader,
             budget: Budget::new(context.limits(), context.memory(), length, size),
             dialect,
-            written: context.written(),
-            untyped_left: (context.limits().depth_max / 8).max(256),
+            written: context.written().filter(|_| json.is_none()),
+            untyped: 0,
+            untyped_max: (context.limits().depth_max / 8).max(256),
             key_at: usize::MAX,
+            byte: None,
+            after_raw: None,
             path: (Vec::new(), 0),
             json,
+            log: None,
         }
     }
 
@@ -106,37 +133,58 @@ impl<'de> NamedReader<'de> {
         Ok(())
     }
 
-    /// Notes that a fault was found in the value of `key`, which is a member of the type `of`.
+    /// Notes in which part of a value a fault was found.
     #[cold]
-    fn note_fault(&mut self, of: &str, mut key: Reader<'de>) {
-        let key = Token::read(&mut key).ok().and_then(|key| key.as_key());
-        let key = key.map(|key| key.chars().take(KEY_LENGTH_MAX).collect::<String>());
-        self.note_step(key.map(|key| if of.is_empty() || self.json.is_some() { key } else { format!("{of}.{key}") }));
-    }
-
-    fn note_step(&mut self, step: Option<String>) {
+    fn note_fault(&mut self, parts: &Parts<'de>) {
+        let is_json = self.json.is_some();
+        let is_in_key = match parts.want {
+            Want::Enum => parts.form != Form::NameAlone || !is_json,
+            _ => parts.is_in_value,
+        };
+        let step = if is_in_key {
+            let key = Token::read(&mut { parts.key }).ok().and_then(|key| key.as_key());
+            let key = key.map(|key| key.chars().take(KEY_LENGTH_MAX).collect::<String>());
+            key.map(|key| if parts.name.is_empty() || is_json { key } else { format!("{}.{key}", parts.name) })
+        } else if is_json && parts.form == Form::List && !parts.is_over {
+            parts.position.checked_sub(1).map(|index| index.to_string())
+        } else {
+            return;
+        };
         let (path, left) = &mut self.path;
         // A type may have ignored an earlier fault.
         if std::mem::replace(left, self.reader.left()) != self.reader.left() {
             path.clear();
         }
-        if path.len() < PATH_MAX || self.json.is_some() {
+        if path.len() < PATH_MAX || is_json {
             path.extend(step);
         }
     }
 
-    fn token(&mut self, want: Want) -> Result<Token<'de>, Fault> {
+    fn note_untyped(&mut self, left: usize) {
+        if let Some(log) = self.log.as_mut().filter(|_| self.untyped == 0) {
+            log.untyped.push(left);
+        }
+    }
+
+    fn token(&mut self, meaning: Meaning) -> Result<Token<'de>, Fault> {
+        if let Some(byte) = self.byte.take() {
+            return Ok(Token::U8(byte));
+        }
         let is_key = self.key_at == self.reader.left();
         let token = match &mut self.json {
-            Some(json) => json.token(&mut self.reader, want, is_key)?,
-            None if is_key && matches!(want, Want::Bool | Want::Integer | Want::F32 | Want::F64) => {
+            Some(json) => json.token(&mut self.reader, meaning, is_key)?,
+            None if is_key && matches!(meaning, Meaning::Bool | Meaning::Integer | Meaning::F32 | Meaning::F64) => {
                 self.numeric_key()?
             }
-            None => Token::read(&mut self.reader)?,
+            None => match Token::read(&mut self.reader)? {
+                // The writer has made it an option.
+                Token::Some if meaning == Meaning::Unit => Token::read(&mut self.reader)?,
+                token => token,
+            },
         };
         match token {
             Token::Text(text) => self.budget.charge(text.len())?,
-            Token::Bytes(bytes) => self.budget.charge(bytes.len())?,
+            Token::Bytes(bytes) | Token::ByteList(bytes) => self.budget.charge(bytes.len())?,
             _ => {}
         }
         Ok(token)
@@ -155,17 +203,21 @@ impl<'de> NamedReader<'de> {
 
     /// Returns `true` if an option has content, which comes next.
     fn is_some(&mut self) -> Result<bool, Fault> {
-        let before = self.reader;
-        match Token::read(&mut self.reader)? {
-            Token::None | Token::Unit => return Ok(false),
-            Token::Some if self.json.is_none() => {}
-            _ => self.reader = before,
-        }
-        Ok(true)
+        let is_some = match self.reader.rest() {
+            _ if self.byte.is_some() => return Ok(true),
+            [tag::NONE | tag::UNIT, ..] => false,
+            [tag::SOME, ..] if self.json.is_none() => true,
+            _ => return Ok(true),
+        };
+        self.reader.byte().map(|_| is_some)
     }
 
     /// Passes over a value that is not needed.
     fn skip(&mut self) -> Result<(), Fault> {
+        if self.byte.take().is_some() {
+            return Ok(());
+        }
+        self.note_untyped(self.reader.left());
         let mut open = 0_usize;
         loop {
             if open > 0 && take_end(&mut self.reader) {
@@ -183,70 +235,120 @@ impl<'de> NamedReader<'de> {
         }
     }
 
-    /// Ends a list or a map. Fails if the visitor has left something unread.
-    fn close(&mut self, outer: Outer, is_over: bool) -> Result<(), Fault> {
-        self.budget.leave(outer);
-        if is_over || take_end(&mut self.reader) {
-            return Ok(());
+    /// Passes over the last fields of a tuple, which this program does not have.
+    fn skip_to_end(&mut self) -> Result<(), Fault> {
+        while !take_end(&mut self.reader) {
+            self.skip()?;
         }
-        if self.json.is_some() {
+        Ok(())
+    }
+
+    fn shape(&self, at: u32) -> &'de Shape {
+        self.written.map_or(&Shape::Unit, |written| written.shape(at))
+    }
+
+    fn finding(&self, at: u32) -> Finding {
+        self.written.map_or(Finding::Nothing, |written| written.finding(at))
+    }
+
+    /// Returns the writer's node for what the type asks for. Newtypes and options take no tokens of their own.
+    fn unwrapped(&self, mut at: u32, want: Want) -> u32 {
+        for _ in 0..WRAPPERS_MAX {
+            match self.shape(at) {
+                _ if want == Want::TupleStruct && self.finding(at) == Finding::Alone => break,
+                Shape::Option(inner) if want == Want::Option => return *inner,
+                Shape::Newtype(_, inner) if want == Want::Newtype => return *inner,
+                Shape::Option(inner) if want != Want::Newtype => at = *inner,
+                Shape::Newtype(_, inner) => at = *inner,
+                _ => break,
+            }
+        }
+        at
+    }
+
+    /// Begins a value whose only part comes next.
+    fn open_inner(&mut self, at: u32, parts: &mut Parts<'de>) -> Result<Token<'de>, Fault> {
+        let outer = self.budget.enter(parts.ty.size)?;
+        (parts.form, parts.inner) = (Form::Inner, Entered { outer, ..self.enter(at, parts.ty)? });
+        Ok(Token::Some)
+    }
+
+    /// Begins a value with parts, which the type reads as a `List` or as a `Map`.
+    fn open_as(&mut self, kind: Token<'de>, form: Form, parts: &mut Parts<'de>) -> Result<Token<'de>, Fault> {
+        (parts.form, parts.inner.outer) = (form, self.budget.enter(parts.ty.size)?);
+        Ok(kind)
+    }
+
+    fn open_enum(&mut self, parts: &mut Parts<'de>) -> Result<Token<'de>, Fault> {
+        if let Some(byte) = self.byte.take() {
+            return Err(unexpected(Ok(Token::U8(byte)), &"a variant"));
+        }
+        parts.position = self.reader.left();
+        let has_content = self.reader.rest().first() == Some(&tag::MAP) && self.reader.byte().is_ok();
+        parts.key = self.reader;
+        self.open_as(Token::Map, if has_content { Form::Usual } else { Form::NameAlone }, parts)
+    }
+
+    /// Begins the next part. Returns `false` if there is none.
+    fn begin_part(&mut self, parts: &mut Parts<'de>) -> Result<bool, Fault> {
+        let (has_pairs, no_pair) =
+            (parts.form == Form::Pairs, || Fault::custom("expected a key and a value in an array"));
+        parts.is_in_value = false;
+        if has_pairs && parts.position > 0 && !parts.is_over && !take_end(&mut self.reader) {
+            return Err(no_pair());
+        }
+        parts.is_over = parts.is_over || take_end(&mut self.reader);
+        if parts.is_over {
+            return Ok(false);
+        }
+        if has_pairs && Token::read(&mut self.reader)? != Token::List {
+            return Err(no_pair());
+        }
+        parts.position = parts.position.saturating_add(1);
+        if parts.form != Form::List {
+            (parts.key, self.key_at) = (self.reader, self.reader.left());
+        }
+        Ok(true)
+    }
+
+    fn charge(&mut self, ty: Type) -> Result<(), Fault> {
+        self.budget.charge(ty.size)?;
+        self.budget.begin_element(ty.size);
+        Ok(())
+    }
+
+    /// Returns the name of the field or variant that comes next, and notes the place of its value. Returns `None` if the
+    /// type has none of the names that the writer has for it.
+    fn member(&mut self, parts: &mut Parts<'de>) -> Option<Name<'de>> {
+        let mut after = self.reader;
+        parts.value = NOWHERE;
+        let Some(Ok(Token::Text(name))) = self.json.is_none().then(|| Token::read(&mut after)) else {
+            return Some(Name::Next);
+        };
+        let member = self.shape(parts.at).members().iter().find(|member| member.has_name(name));
+        parts.value = member.map_or(NOWHERE, Member::node);
+        if parts.members.get(parts.position.wrapping_sub(1)) == Some(&name) || parts.members.contains(&name) {
+            return Some(Name::Next);
+        }
+        let member = member.or_else(|| self.written?.member_of(parts.name, name))?;
+        let known = member.name_among(|name| parts.members.contains(&name))?;
+        self.reader = after;
+        Some(Name::Text(known))
+    }
+
+    /// Ends a list or a map. Fails if the visitor has left something unread.
+    fn end(&mut self, parts: &Parts<'de>) -> Result<(), Fault> {
+        if parts.is_over || take_end(&mut self.reader) {
+            return Ok(());
+        } else if parts.is_tuple() && self.finding(parts.at) == Finding::Longer {
+            return self.skip_to_end();
+        } else if self.json.is_some() {
             return Err(Fault::custom("the array or object has too many elements"));
         }
         Token::read(&mut self.reader)?;
         Err(Fault::custom("more elements are written than the type's `Deserialize` reads"))
     }
-
-    /// Ends an enum whose variant has its name at `name`.
-    fn close_variant(&mut self, outer: Outer, name: Reader<'de>, has_content: bool) -> Result<(), Fault> {
-        if !has_content && self.json.is_some() {
-            // The reader may have left the input: see `NamedVariant::content`.
-            self.reader = name;
-            self.skip()?;
-        }
-        self.close(outer, !has_content)
-    }
-
-    /// Goes to the tokens of a `RawValue`. Returns where to go on afterwards, if they are not part of the input.
-    fn begin_raw_value(&mut self) -> Result<Option<Reader<'de>>, Fault> {
-        let Some(json) = &mut self.json else { return Ok(None) };
-        let tokens = json.raw_value(&mut self.reader)?;
-        Ok(Some(std::mem::replace(&mut self.reader, tokens)))
-    }
-
-    fn list<V: Visitor<'de>>(&mut self, visitor: V) -> Result<V::Value, Fault> {
-        let outer = self.budget.enter(size_of::<V::Value>())?;
-        let mut parts = NamedParts::new(self, "", &[]);
-        let value = match visitor.visit_seq(&mut parts) {
-            Ok(value) => value,
-            Err(fault) => return Err(parts.in_element(fault)),
-        };
-        let is_over = parts.is_over;
-        self.close(outer, is_over).map(|()| value)
-    }
-
-    fn map<V: Visitor<'de>>(
-        &mut self,
-        (of, fields): (&'static str, FieldNames),
-        has_pairs: bool,
-        visitor: V,
-    ) -> Result<V::Value, Fault> {
-        let outer = self.budget.enter(size_of::<V::Value>())?;
-        let mut parts = NamedParts::new(self, of, fields);
-        parts.has_pairs = has_pairs;
-        let value = visitor.visit_map(&mut parts)?;
-        let is_over = parts.is_over;
-        self.close(outer, is_over).map(|()| value)
-    }
-
-    fn some<V: Visitor<'de>>(&mut self, visitor: V) -> Result<V::Value, Fault> {
-        let outer = self.budget.enter(size_of::<V::Value>())?;
-        let value = visitor.visit_some(&mut *self)?;
-        self.budget.leave(outer);
-        Ok(value)
-    }
 }
-
-type FieldNames = &'static [&'static str];
 
 fn refusal(fault: &Fault, path: &[String]) -> CodecError {
     let why = match fault {
@@ -256,350 +358,211 @@ fn refusal(fault: &Fault, path: &[String]) -> CodecError {
     CodecError::new(if path.is_empty() { why } else { format!("in `{}`: {why}", path.join("` in `")) })
 }
 
-/// Passes a value without parts to `visitor`.
-fn scalar<'de, V: Visitor<'de>>(token: Token<'de>, visitor: V) -> Result<V::Value, Fault> {
-    match token {
-        Token::Unit => visitor.visit_unit(),
-        Token::None => visitor.visit_none(),
-        Token::Bool(value) => visitor.visit_bool(value),
-        Token::U8(value) => visitor.visit_u8(value),
-        Token::U16(value) => visitor.visit_u16(value),
-        Token::U32(value) => visitor.visit_u32(value),
-        Token::U64(value) => visitor.visit_u64(value),
-        Token::U128(value) => visitor.visit_u128(value),
-        Token::I8(value) => visitor.visit_i8(value),
-        Token::I16(value) => visitor.visit_i16(value),
-        Token::I32(value) => visitor.visit_i32(value),
-        Token::I64(value) => visitor.visit_i64(value),
-        Token::I128(value) => visitor.visit_i128(value),
-        Token::F32(value) => visitor.visit_f32(value),
-        Token::F64(value) => visitor.visit_f64(value),
-        Token::Char(value) => visitor.visit_char(value),
-        Token::Text(value) => visitor.visit_borrowed_str(value),
-        Token::Bytes(value) => visitor.visit_borrowed_bytes(value),
-        Token::Some | Token::List | Token::Tuple | Token::Map => Err(unexpected(token, &visitor)),
-    }
-}
-
-#[cold]
-fn unexpected(token: Token<'_>, expected: &dyn de::Expected) -> Fault {
-    let found = match token {
-        Token::Unit | Token::None => "no value",
-        Token::Some => "an option",
-        Token::Bool(_) => "a bool",
-        Token::Char(_) | Token::Text(_) => "text",
-        Token::Bytes(_) => "bytes",
-        Token::List | Token::Tuple => "a list",
-        Token::Map => "a map or a struct",
-        _ => "a number",
-    };
-    Fault::invalid_type(Unexpected::Other(found), expected)
-}
-
-macro_rules! scalars {
-    ($want:ident: $($deserialize:ident)*) => {$(
-        fn $deserialize<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Fault> {
-            scalar(self.token(Want::$want)?, visitor)
+impl<'de> Source<'de> for NamedReader<'de> {
+    fn enter(&mut self, at: u32, _: Type) -> Result<Entered, Fault> {
+        if self.finding(at) != Finding::First {
+            return Ok(Entered::at(at));
         }
-    )*};
-}
+        match self.token(Meaning::Any)? {
+            Token::Tuple => Ok(Entered { first_of: at, ..Entered::at(self.shape(at).part(0)) }),
+            token => Err(unexpected(Ok(token), &"a tuple")),
+        }
+    }
 
-impl<'de> de::Deserializer<'de> for &mut NamedReader<'de> {
-    type Error = Fault;
+    fn leave(&mut self, entered: Entered, is_read: bool) -> Result<(), Fault> {
+        if is_read && entered.first_of != NOWHERE { self.skip_to_end() } else { Ok(()) }
+    }
 
-    scalars!(Bool: deserialize_bool);
-    scalars!(F32: deserialize_f32);
-    scalars!(F64: deserialize_f64);
-    scalars!(Integer: deserialize_u8 deserialize_u16 deserialize_u32 deserialize_u64 deserialize_u128);
-    scalars!(Integer: deserialize_i8 deserialize_i16 deserialize_i32 deserialize_i64 deserialize_i128);
-    scalars!(Text: deserialize_char deserialize_str deserialize_string);
+    fn scalar(&mut self, _: u32, want: Want) -> Result<Token<'de>, Fault> {
+        self.token(match want {
+            Want::Ignored => return self.skip().map(|()| Token::Unit),
+            Want::Simple(Shape::Unit) => Meaning::Unit,
+            Want::Simple(Shape::Bool) => Meaning::Bool,
+            Want::Simple(Shape::F32) => Meaning::F32,
+            Want::Simple(Shape::F64) => Meaning::F64,
+            Want::Simple(Shape::Char | Shape::String) | Want::Identifier => Meaning::Text,
+            _ => Meaning::Integer,
+        })
+    }
 
-    fn is_human_readable(&self) -> bool {
+    fn open(&mut self, at: u32, parts: &mut Parts<'de>) -> Result<Token<'de>, Fault> {
+        let (want, left) = (parts.want, self.reader.left());
+        let at = if matches!(want, Want::Any) { NOWHERE } else { self.unwrapped(at, want) };
+        parts.at = at;
+        let token = match want {
+            Want::Option => return if self.is_some()? { self.open_inner(at, parts) } else { Ok(Token::None) },
+            // serde_json's `RawValue` is written as a struct, and asks for it by this name.
+            Want::Newtype if parts.name == RAW_VALUE => {
+                if let Some(json) = &mut self.json {
+                    let tokens = json.raw_value(&mut self.reader)?;
+                    self.after_raw = Some(std::mem::replace(&mut self.reader, tokens));
+                }
+                self.token(Meaning::Any)?
+            }
+            Want::Newtype => return self.open_inner(at, parts),
+            Want::Enum => return self.open_enum(parts),
+            Want::TupleStruct if self.finding(at) == Finding::Alone => {
+                return self.open_as(Token::List, Form::Alone, parts);
+            }
+            Want::Bytes => self.token(Meaning::Bytes)?,
+            Want::List => self.token(Meaning::List)?,
+            _ => self.token(Meaning::Any)?,
+        };
+        match (want, token, &mut self.log) {
+            (Want::Bytes | Want::List, Token::ByteList(_), Some(log)) => log.byte_strings.push(left),
+            (Want::Any, ..) => self.note_untyped(left),
+            _ => {}
+        }
+        let opened = match (want, token) {
+            (Want::Bytes, Token::Bytes(bytes) | Token::ByteList(bytes)) => return Ok(Token::Bytes(bytes)),
+            (Want::Bytes, Token::Text(text)) => return Ok(Token::Bytes(text.as_bytes())),
+            (Want::List, Token::Bytes(bytes)) | (_, Token::ByteList(bytes)) => {
+                parts.bytes = bytes;
+                self.open_as(Token::List, Form::Bytes, parts)?
+            }
+            (Want::Any, Token::Some) => self.open_inner(NOWHERE, parts)?,
+            (Want::Map, Token::List) if self.json.is_some() => self.open_as(Token::Map, Form::Pairs, parts)?,
+            (_, Token::List | Token::Tuple) => self.open_as(Token::List, Form::List, parts)?,
+            (Want::Newtype, Token::Map) => self.open_as(Token::Map, Form::Raw, parts)?,
+            (_, Token::Map) => self.open_as(Token::Map, Form::Usual, parts)?,
+            (Want::Newtype, Token::Some) => return Err(unexpected(Ok(token), &"a map")),
+            _ => return Ok(token),
+        };
+        if matches!(want, Want::Any) {
+            if self.untyped >= self.untyped_max {
+                return Err(Fault::TooDeep);
+            }
+            self.untyped = self.untyped.saturating_add(1);
+        }
+        Ok(opened)
+    }
+
+    fn close(&mut self, parts: &mut Parts<'de>, is_read: bool) -> Result<(), Fault> {
+        self.budget.leave(parts.inner.outer);
+        if matches!(parts.want, Want::Any) {
+            self.untyped = self.untyped.saturating_sub(1);
+        }
+        let ended = match parts.form {
+            Form::Inner => self.leave(parts.inner, is_read),
+            _ if !is_read => {
+                self.note_fault(parts);
+                Ok(())
+            }
+            Form::Bytes if !parts.bytes.is_empty() => Err(Fault::Unread(parts.bytes.len())),
+            Form::Alone if parts.position == 0 => Err(Fault::Unread(1)),
+            // The reader may have left the input: see `content`.
+            Form::NameAlone if self.json.is_some() => {
+                self.reader = parts.key;
+                self.skip()
+            }
+            Form::Bytes | Form::Alone | Form::NameAlone => Ok(()),
+            _ => self.end(parts),
+        };
+        if parts.form == Form::Raw {
+            self.reader = self.after_raw.take().unwrap_or(self.reader);
+        }
+        ended
+    }
+
+    fn element(&mut self, parts: &mut Parts<'de>, ty: Type) -> Result<Option<Entered>, Fault> {
+        let form = parts.form;
+        let at = match form {
+            // A text must not become a list of other numbers.
+            Form::Bytes if self.json.is_some() && ty.size != 1 => {
+                return Err(Fault::custom("expected an array, found a text"));
+            }
+            Form::Bytes => {
+                let Some(byte) = parts.bytes.split_off_first() else { return Ok(None) };
+                self.byte = Some(*byte);
+                NOWHERE
+            }
+            Form::Alone if parts.position > 0 => return Ok(None),
+            Form::Alone => {
+                parts.position = 1;
+                parts.at
+            }
+            _ if !self.begin_part(parts)? => return Ok(None),
+            _ => match self.shape(parts.at) {
+                Shape::List(element) => *element,
+                Shape::Map(key, value) => {
+                    parts.value = *value;
+                    *key
+                }
+                tuple @ Shape::Tuple(_) => tuple.part(parts.position.saturating_sub(1)),
+                _ => NOWHERE,
+            },
+        };
+        self.charge(ty)?;
+        self.enter(at, ty).map(Some)
+    }
+
+    /// A field that a derived type does not know is passed over, as in the compact encoding of another version. So
+    /// `deny_unknown_fields` does not make an upgrade depend on the encoding.
+    fn field(&mut self, parts: &mut Parts<'de>) -> Result<Option<Name<'de>>, Fault> {
+        while self.begin_part(parts)? {
+            match self.member(parts) {
+                None if parts.is_derived() => Token::read(&mut self.reader).and_then(|_| self.skip())?,
+                name => return Ok(Some(name.unwrap_or(Name::Next))),
+            }
+        }
+        Ok(None)
+    }
+
+    fn variant(&mut self, parts: &mut Parts<'de>) -> Result<Name<'de>, Fault> {
+        let left = std::mem::take(&mut parts.position);
+        Ok(self.member(parts).unwrap_or_else(|| {
+            self.note_untyped(left);
+            Name::Next
+        }))
+    }
+
+    fn value(&mut self, parts: &mut Parts<'de>, ty: Type) -> Result<Entered, Fault> {
+        parts.is_in_value = true;
+        if matches!(parts.want, Want::Enum) {
+            self.content(parts)?;
+        } else if parts.members.is_empty() {
+            // The fields of a struct are part of it.
+            self.charge(ty)?;
+        }
+        self.enter(parts.value, ty)
+    }
+
+    fn content(&mut self, parts: &mut Parts<'de>) -> Result<u32, Fault> {
+        match (parts.form, &self.json) {
+            // In JSON, a name alone stands for the content `null`.
+            (Form::NameAlone, Some(_)) => self.reader = Reader::new(&[tag::UNIT]),
+            (Form::NameAlone, None) => return Err(Fault::custom("the variant has no content")),
+            _ => {}
+        }
+        Ok(parts.value)
+    }
+
+    /// A variant that stands for all unknown ones has no content, whatever the peer sends.
+    fn no_content(&mut self, parts: &mut Parts<'de>) -> Result<(), Fault> {
+        match (parts.form, &self.json) {
+            (Form::NameAlone, _) => Ok(()),
+            (_, None) => self.skip(),
+            (_, Some(_)) => match self.token(Meaning::Unit)? {
+                Token::Unit | Token::None => Ok(()),
+                token => Err(unexpected(Ok(token), &"unit")),
+            },
+        }
+    }
+
+    fn follows(&mut self, at: u32, _: Type) -> Result<Following, Fault> {
+        match (self.token(Meaning::Unit)?, self.written, self.shape(self.unwrapped(at, Want::Any))) {
+            (Token::Unit | Token::None, Some(written), Shape::Follows(part)) => {
+                Ok(Following::Written(written.encode_part(*part)))
+            }
+            (Token::Unit | Token::None, ..) => Ok(Following::Nothing),
+            (token, ..) => Err(unexpected(Ok(token), &"nothing")),
+        }
+    }
+
+    fn is_readable(&self) -> bool {
         if let Some(json) = &self.json {
             json.was_asked.set(true);
         }
         self.dialect != Dialect::Binary
-    }
-
-    fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Fault> {
-        let token = self.token(Want::Any)?;
-        if !matches!(token, Token::Some | Token::List | Token::Tuple | Token::Map) {
-            return scalar(token, visitor);
-        }
-        let left = self.untyped_left;
-        self.untyped_left = left.checked_sub(1).ok_or(Fault::TooDeep)?;
-        let value = match token {
-            Token::Some => self.some(visitor),
-            Token::Map => self.map(("", &[]), false, visitor),
-            _ => self.list(visitor),
-        };
-        self.untyped_left = left;
-        value
-    }
-
-    fn deserialize_ignored_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Fault> {
-        self.skip()?;
-        visitor.visit_unit()
-    }
-
-    /// The keys of a flattened map come this way, too, so all kinds are passed on.
-    fn deserialize_identifier<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Fault> {
-        scalar(self.token(Want::Text)?, visitor)
-    }
-
-    fn deserialize_bytes<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Fault> {
-        match self.token(Want::Bytes)? {
-            Token::Bytes(bytes) => visitor.visit_borrowed_bytes(bytes),
-            Token::Text(text) => visitor.visit_borrowed_bytes(text.as_bytes()),
-            Token::List | Token::Tuple => self.list(visitor),
-            token => Err(unexpected(token, &visitor)),
-        }
-    }
-
-    fn deserialize_byte_buf<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Fault> {
-        self.deserialize_bytes(visitor)
-    }
-
-    fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Fault> {
-        if self.is_some()? { self.some(visitor) } else { visitor.visit_none() }
-    }
-
-    fn deserialize_unit<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Fault> {
-        match self.token(Want::Unit)? {
-            Token::Unit | Token::None => visitor.visit_unit(),
-            token => Err(unexpected(token, &visitor)),
-        }
-    }
-
-    fn deserialize_unit_struct<V: Visitor<'de>>(self, _: &'static str, visitor: V) -> Result<V::Value, Fault> {
-        self.deserialize_unit(visitor)
-    }
-
-    fn deserialize_newtype_struct<V: Visitor<'de>>(self, name: &'static str, visitor: V) -> Result<V::Value, Fault> {
-        // serde_json's `RawValue` is written as a struct, and asks for it by this name.
-        if name == RAW_VALUE {
-            let after = self.begin_raw_value()?;
-            let value = self.deserialize_map(visitor);
-            self.reader = after.unwrap_or(self.reader);
-            return value;
-        }
-        let outer = self.budget.enter(size_of::<V::Value>())?;
-        let value = visitor.visit_newtype_struct(&mut *self)?;
-        self.budget.leave(outer);
-        Ok(value)
-    }
-
-    fn deserialize_seq<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Fault> {
-        match self.token(Want::List)? {
-            Token::List | Token::Tuple => self.list(visitor),
-            Token::Bytes(bytes) => {
-                let mut bytes = ByteList { bytes, was_text: self.json.is_some() };
-                let value = visitor.visit_seq(&mut bytes)?;
-                bytes.end().map(|()| value)
-            }
-            token => Err(unexpected(token, &visitor)),
-        }
-    }
-
-    fn deserialize_tuple<V: Visitor<'de>>(self, _: usize, visitor: V) -> Result<V::Value, Fault> {
-        match self.token(Want::Any)? {
-            Token::List | Token::Tuple => self.list(visitor),
-            token => Err(unexpected(token, &visitor)),
-        }
-    }
-
-    fn deserialize_tuple_struct<V: Visitor<'de>>(
-        self,
-        _: &'static str,
-        _: usize,
-        visitor: V,
-    ) -> Result<V::Value, Fault> {
-        self.deserialize_tuple(0, visitor)
-    }
-
-    fn deserialize_map<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Fault> {
-        match self.token(Want::Any)? {
-            Token::Map => self.map(("", &[]), false, visitor),
-            Token::List if self.json.is_some() => self.map(("", &[]), true, visitor),
-            token => Err(unexpected(token, &visitor)),
-        }
-    }
-
-    fn deserialize_struct<V: Visitor<'de>>(
-        self,
-        of: &'static str,
-        fields: FieldNames,
-        visitor: V,
-    ) -> Result<V::Value, Fault> {
-        match self.token(Want::Any)? {
-            Token::Map => self.map((of, fields), false, visitor),
-            Token::List | Token::Tuple => self.list(visitor),
-            token => Err(unexpected(token, &visitor)),
-        }
-    }
-
-    fn deserialize_enum<V: Visitor<'de>>(self, of: &'static str, _: FieldNames, visitor: V) -> Result<V::Value, Fault> {
-        let outer = self.budget.enter(size_of::<V::Value>())?;
-        let mut name = self.reader;
-        let has_content = Token::read(&mut name)? == Token::Map;
-        if has_content {
-            self.reader = name;
-        }
-        let name = self.reader;
-        let value = visitor.visit_enum(NamedVariant { deserializer: self, has_content });
-        let is_noted = has_content || self.json.is_none();
-        let value = value.inspect_err(|_| {
-            if is_noted {
-                self.note_fault(of, name);
-            }
-        })?;
-        self.close_variant(outer, name, has_content).map(|()| value)
-    }
-}
-
-/// The elements of a list, the entries of a map, or the fields of a struct.
-struct NamedParts<'a, 'de> {
-    deserializer: &'a mut NamedReader<'de>,
-    of: &'static str,
-    fields: FieldNames,
-    /// Where the latest key begins.
-    key: Reader<'de>,
-    /// `true` if each entry is a list of a key and a value. In JSON, keys that are not text need that.
-    has_pairs: bool,
-    begun: usize,
-    is_over: bool,
-}
-
-impl<'a, 'de> NamedParts<'a, 'de> {
-    fn new(deserializer: &'a mut NamedReader<'de>, of: &'static str, fields: FieldNames) -> Self {
-        Self { key: deserializer.reader, deserializer, of, fields, has_pairs: false, begun: 0, is_over: false }
-    }
-
-    /// Begins a part of this size. Returns `false` if there is none.
-    fn begin(&mut self, size: usize) -> Result<bool, Fault> {
-        let (reader, no_pair) =
-            (&mut self.deserializer.reader, || Fault::custom("expected a key and a value in an array"));
-        if self.has_pairs && self.begun > 0 && !self.is_over && !take_end(reader) {
-            return Err(no_pair());
-        }
-        self.is_over = self.is_over || take_end(reader);
-        if self.is_over {
-            return Ok(false);
-        }
-        if self.has_pairs && Token::read(reader)? != Token::List {
-            return Err(no_pair());
-        }
-        self.begun = self.begun.saturating_add(1);
-        self.charge(size).map(|()| true)
-    }
-
-    /// Notes the index of the element in which a fault was found.
-    #[cold]
-    fn in_element(&mut self, fault: Fault) -> Fault {
-        if self.deserializer.json.is_some() && !self.is_over {
-            self.deserializer.note_step(self.begun.checked_sub(1).map(|index| index.to_string()));
-        }
-        fault
-    }
-
-    fn charge(&mut self, size: usize) -> Result<(), Fault> {
-        // The fields of a struct are part of it.
-        if self.fields.is_empty() {
-            self.deserializer.budget.charge(size)?;
-            self.deserializer.budget.begin_element(size);
-        }
-        Ok(())
-    }
-
-    /// Takes the key of a field that the writer has renamed, and returns the name that this program knows.
-    fn renamed(&mut self) -> Option<&'static str> {
-        let (written, mut after) = (self.deserializer.written?, self.deserializer.reader);
-        let Ok(Token::Text(name)) = Token::read(&mut after) else { return None };
-        if self.fields.is_empty() || self.fields.contains(&name) {
-            return None;
-        }
-        let known = written.alias_among(name, self.fields)?;
-        self.deserializer.reader = after;
-        Some(known)
-    }
-}
-
-impl<'de> SeqAccess<'de> for NamedParts<'_, 'de> {
-    type Error = Fault;
-
-    fn next_element_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<Option<S::Value>, Fault> {
-        if self.begin(size_of::<S::Value>())? { seed.deserialize(&mut *self.deserializer).map(Some) } else { Ok(None) }
-    }
-}
-
-impl<'de> MapAccess<'de> for NamedParts<'_, 'de> {
-    type Error = Fault;
-
-    fn next_key_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<Option<S::Value>, Fault> {
-        if !self.begin(size_of::<S::Value>())? {
-            return Ok(None);
-        }
-        (self.key, self.deserializer.key_at) = (self.deserializer.reader, self.deserializer.reader.left());
-        match self.renamed() {
-            Some(name) => seed.deserialize(de::value::StrDeserializer::new(name)).map(Some),
-            None => seed.deserialize(&mut *self.deserializer).map(Some),
-        }
-    }
-
-    fn next_value_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<S::Value, Fault> {
-        self.charge(size_of::<S::Value>())?;
-        seed.deserialize(&mut *self.deserializer).inspect_err(|_| self.deserializer.note_fault(self.of, self.key))
-    }
-}
-
-/// An enum: the name of its variant, alone or as the key of its content.
-struct NamedVariant<'a, 'de> {
-    deserializer: &'a mut NamedReader<'de>,
-    has_content: bool,
-}
-
-impl<'a, 'de> NamedVariant<'a, 'de> {
-    fn content(self) -> Result<&'a mut NamedReader<'de>, Fault> {
-        match (self.has_content, &self.deserializer.json) {
-            (true, _) => {}
-            // In JSON, a name alone stands for the content `null`.
-            (false, Some(_)) => self.deserializer.reader = Reader::new(&[tag::UNIT]),
-            (false, None) => return Err(Fault::custom("the variant has no content")),
-        }
-        Ok(self.deserializer)
-    }
-}
-
-impl<'de> EnumAccess<'de> for NamedVariant<'_, 'de> {
-    type Error = Fault;
-    type Variant = Self;
-
-    fn variant_seed<S: DeserializeSeed<'de>>(self, seed: S) -> Result<(S::Value, Self), Fault> {
-        Ok((seed.deserialize(&mut *self.deserializer)?, self))
-    }
-}
-
-impl<'de> VariantAccess<'de> for NamedVariant<'_, 'de> {
-    type Error = Fault;
-
-    /// A variant that stands for all unknown ones has no content, whatever the peer sends.
-    fn unit_variant(self) -> Result<(), Fault> {
-        match (self.has_content, &self.deserializer.json) {
-            (false, _) => Ok(()),
-            (true, None) => self.deserializer.skip(),
-            (true, Some(_)) => de::Deserialize::deserialize(self.deserializer),
-        }
-    }
-
-    fn newtype_variant_seed<S: DeserializeSeed<'de>>(self, seed: S) -> Result<S::Value, Fault> {
-        seed.deserialize(self.content()?)
-    }
-
-    fn tuple_variant<V: Visitor<'de>>(self, length: usize, visitor: V) -> Result<V::Value, Fault> {
-        de::Deserializer::deserialize_tuple(self.content()?, length, visitor)
-    }
-
-    fn struct_variant<V: Visitor<'de>>(self, fields: FieldNames, visitor: V) -> Result<V::Value, Fault> {
-        de::Deserializer::deserialize_struct(self.content()?, "", fields, visitor)
     }
 }

@@ -3,9 +3,12 @@
 //! A hash table has another order after it was read. So the order of entries and elements does not count, nor that of
 //! the bytes of a text, which may be a set that was joined.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 
-use super::token::{Token, take_end};
+use super::{
+    Log,
+    token::{Token, take_end},
+};
 use crate::{codec::postcard::Reader, hash::hash_bytes};
 
 /// The number of steps to a difference that are named.
@@ -19,7 +22,7 @@ pub(in crate::codec) fn difference<'a>(mut sent: &'a [u8], mut arrived: &'a [u8]
     let mut path = String::new();
     for _ in 0..PATH_MAX {
         let (ours, theirs) = (parts(sent), parts(arrived));
-        let Some(lost) = first_only_in(&ours, &theirs).or_else(|| first_only_in(&theirs, &ours)) else { break };
+        let Some(lost) = only_in(&ours, &theirs).next().or_else(|| only_in(&theirs, &ours).next()) else { break };
         path.push_str(&lost.step);
         let at_step = |parts: &[Child<'a>]| parts.iter().find(|part| part.step == lost.step).map(|part| part.value);
         let Some(both) = at_step(&ours).zip(at_step(&theirs)) else { break };
@@ -28,16 +31,61 @@ pub(in crate::codec) fn difference<'a>(mut sent: &'a [u8], mut arrived: &'a [u8]
     Some(path)
 }
 
+/// Returns `true` if a value differs from what has arrived only where its type has read all that was written, as what it
+/// was written. The type has then changed the value on purpose, as a `deserialize_with` may.
+pub(in crate::codec) fn is_conversion(sent: &[u8], arrived: &[u8], log: &Log) -> bool {
+    let has_untyped = |value: &[u8]| {
+        let mut after = Reader::new(value);
+        digest(&mut after);
+        let first = log.untyped.partition_point(|left| *left > value.len());
+        log.untyped.get(first).is_some_and(|left| *left > after.left())
+    };
+    let kind = |value| Token::read(&mut Reader::new(value)).ok();
+    let mut open = vec![(sent, arrived)];
+    while let Some((sent, arrived)) = open.pop() {
+        let (ours, theirs) = (parts(sent), parts(arrived));
+        let is_map = kind(sent) == Some(Token::Map);
+        let has_parts = kind(sent) == kind(arrived) && (is_map || !ours.is_empty() && ours.len() == theirs.len());
+        if !has_parts || log.untyped.binary_search_by(|left| sent.len().cmp(left)).is_ok() {
+            if has_untyped(sent) {
+                return false;
+            }
+            continue;
+        }
+        let (lost, gained) = (only_in(&ours, &theirs), only_in(&theirs, &ours));
+        if !is_map {
+            open.extend(lost.zip(gained).map(|(sent, arrived)| (sent.value, arrived.value)));
+            continue;
+        }
+        let mut gained: HashMap<_, _> = gained.map(|part| (part.place, part.value)).collect();
+        let mut has_lost_key = false;
+        for part in lost {
+            match gained.remove(&part.place) {
+                Some(arrived) => open.push((part.value, arrived)),
+                None if has_untyped(part.value) => return false,
+                None => has_lost_key = true,
+            }
+        }
+        // A field that was not written has arrived with a default that it did not have.
+        if !gained.is_empty() && !has_lost_key {
+            return false;
+        }
+    }
+    true
+}
+
 /// An element of a list, or an entry of a map.
 struct Child<'a> {
     step: String,
+    /// The hash of its key, or its position in a tuple.
+    place: u64,
     digest: u64,
     value: &'a [u8],
 }
 
-fn first_only_in<'p, 'a>(these: &'p [Child<'a>], others: &[Child<'a>]) -> Option<&'p Child<'a>> {
+fn only_in<'p, 'a>(these: &'p [Child<'a>], others: &[Child<'a>]) -> impl Iterator<Item = &'p Child<'a>> + use<'p, 'a> {
     let others: HashSet<_> = others.iter().map(|part| part.digest).collect();
-    these.iter().find(|part| !others.contains(&part.digest))
+    these.iter().filter(move |part| !others.contains(&part.digest))
 }
 
 fn parts(value: &[u8]) -> Vec<Child<'_>> {
@@ -52,7 +100,7 @@ fn parts(value: &[u8]) -> Vec<Child<'_>> {
             (format!("[{}]", parts.len()), if kind == Token::Tuple { parts.len() as u64 } else { 0 })
         };
         let value = reader.rest();
-        parts.push(Child { step, value, digest: pair(place, digest(&mut reader)) });
+        parts.push(Child { step, place, value, digest: pair(place, digest(&mut reader)) });
     }
     parts
 }
@@ -65,7 +113,7 @@ fn digest(reader: &mut Reader<'_>) -> u64 {
     let content = match Token::read(reader) {
         Ok(Token::Some) => digest(reader),
         Ok(Token::Text(text)) => unordered(text.as_bytes()),
-        Ok(Token::Bytes(bytes)) => unordered(bytes),
+        Ok(Token::Bytes(bytes) | Token::ByteList(bytes)) => unordered(bytes),
         Ok(kind @ (Token::List | Token::Tuple | Token::Map)) => {
             let (mut sum, mut position) = (0_u64, 0_u64);
             while reader.left() > 0 && !take_end(reader) {

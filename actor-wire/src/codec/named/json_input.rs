@@ -2,7 +2,7 @@
 
 use std::cell::{Cell, OnceCell};
 
-use serde::de::{self, DeserializeSeed, Error as _, SeqAccess, Visitor};
+use serde::de::Error as _;
 
 use super::{
     piece::{Piece, verbatim},
@@ -21,7 +21,7 @@ const QUOTED_MAX: usize = 300;
 
 /// What a type asks for.
 #[derive(Clone, Copy, PartialEq)]
-pub(super) enum Want {
+pub(super) enum Meaning {
     Any,
     Unit,
     Bool,
@@ -54,32 +54,37 @@ impl<'de> JsonInput<'de> {
     }
 
     /// Reads the beginning of a value. What does not fit is passed on, because the type describes what it expects.
-    pub(super) fn token(&mut self, reader: &mut Reader<'de>, want: Want, is_key: bool) -> Result<Token<'de>, Fault> {
-        Ok(match (Token::read(reader)?, want) {
-            (Token::Some, _) => number(verbatim(reader).ok_or(Fault::CutOff)?, want)?,
+    pub(super) fn token(
+        &mut self,
+        reader: &mut Reader<'de>,
+        meaning: Meaning,
+        is_key: bool,
+    ) -> Result<Token<'de>, Fault> {
+        Ok(match (Token::read(reader)?, meaning) {
+            (Token::Some, _) => number(verbatim(reader).ok_or(Fault::CutOff)?, meaning)?,
             // JavaScript cannot write long integers as numbers.
-            (Token::Text(text), Want::Integer) => integer(text).unwrap_or(Token::Text(text)),
-            (Token::Text("NaN"), Want::F32 | Want::F64) => Token::F64(f64::NAN),
-            (Token::Text("Infinity"), Want::F32 | Want::F64) => Token::F64(f64::INFINITY),
-            (Token::Text("-Infinity"), Want::F32 | Want::F64) => Token::F64(f64::NEG_INFINITY),
-            (Token::Text(text), Want::F32 | Want::F64) if is_key => number(text, want)?,
-            (Token::Text(text @ ("true" | "false")), Want::Bool) if is_key => Token::Bool(text == "true"),
-            (Token::Text(text), Want::Bytes | Want::List) => {
+            (Token::Text(text), Meaning::Integer) => integer(text).unwrap_or(Token::Text(text)),
+            (Token::Text("NaN"), Meaning::F32 | Meaning::F64) => Token::F64(f64::NAN),
+            (Token::Text("Infinity"), Meaning::F32 | Meaning::F64) => Token::F64(f64::INFINITY),
+            (Token::Text("-Infinity"), Meaning::F32 | Meaning::F64) => Token::F64(f64::NEG_INFINITY),
+            (Token::Text(text), Meaning::F32 | Meaning::F64) if is_key => number(text, meaning)?,
+            (Token::Text(text @ ("true" | "false")), Meaning::Bool) if is_key => Token::Bool(text == "true"),
+            (Token::Text(text), Meaning::Bytes | Meaning::List) => {
                 let bytes = (self.forms.bytes)(text, self.refusal.is_some());
                 let expected = |why| Fault::custom(format_args!("expected an array, or bytes in base64: {why}"));
                 Token::Bytes(self.keep(bytes.map_err(expected)?))
             }
-            (Token::List, Want::Bytes) => {
+            (Token::List, Meaning::Bytes) => {
                 let mut bytes = Vec::new();
                 while !take_end(reader) {
-                    match self.token(reader, Want::Integer, false)? {
+                    match self.token(reader, Meaning::Integer, false)? {
                         Token::U64(byte @ ..256) => bytes.push(byte as u8),
                         _ => return Err(Fault::custom("expected bytes: integers from 0 to 255")),
                     }
                 }
                 Token::Bytes(self.keep(bytes))
             }
-            (Token::Map, Want::Unit) if take_end(reader) => Token::Unit,
+            (Token::Map, Meaning::Unit) if take_end(reader) => Token::Unit,
             (token, _) => token,
         })
     }
@@ -120,14 +125,14 @@ impl<'de> JsonInput<'de> {
 }
 
 /// Parses a number. A type that takes any value gets what serde_json would give it.
-fn number(text: &str, want: Want) -> Result<Token<'static>, Fault> {
+fn number(text: &str, meaning: Meaning) -> Result<Token<'static>, Fault> {
     let float = || text.parse().ok().filter(|value: &f64| value.is_finite()).map(Token::F64);
-    let token = match want {
+    let token = match meaning {
         // Identifiers would take it for the position of a variant.
-        Want::Text => return Err(Fault::custom(format_args!("expected a text, found the number {text}"))),
-        Want::F32 => text.parse().ok().filter(|value: &f32| value.is_finite()).map(Token::F32),
-        Want::F64 => float(),
-        Want::Integer => integer(text).or_else(|| integer(&without_point(text)?)).or_else(float),
+        Meaning::Text => return Err(Fault::custom(format_args!("expected a text, found the number {text}"))),
+        Meaning::F32 => text.parse().ok().filter(|value: &f32| value.is_finite()).map(Token::F32),
+        Meaning::F64 => float(),
+        Meaning::Integer => integer(text).or_else(|| integer(&without_point(text)?)).or_else(float),
         _ => integer(text).filter(|token| matches!(token, Token::U64(_) | Token::I64(..0))).or_else(float),
     };
     token.ok_or_else(|| Fault::custom(format_args!("`{text}` is not a number in the range of its type")))
@@ -165,61 +170,5 @@ impl Drop for Kept {
         while let Some(mut link) = next {
             next = link.1.0.take();
         }
-    }
-}
-
-/// A byte string, for a type that asks for a list.
-pub(super) struct ByteList<'de> {
-    pub(super) bytes: &'de [u8],
-    /// `true` if it was a text, which must not become a list of other numbers.
-    pub(super) was_text: bool,
-}
-
-impl<'de> SeqAccess<'de> for ByteList<'de> {
-    type Error = Fault;
-
-    fn next_element_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<Option<S::Value>, Fault> {
-        match self.next(size_of::<S::Value>())? {
-            Some(byte) => seed.deserialize(byte).map(Some),
-            None => Ok(None),
-        }
-    }
-
-    fn size_hint(&self) -> Option<usize> {
-        Some(self.bytes.len())
-    }
-}
-
-impl ByteList<'_> {
-    #[inline]
-    fn next(&mut self, size: usize) -> Result<Option<Byte>, Fault> {
-        if self.was_text && size != 1 {
-            return Err(Fault::custom("expected an array, found a text"));
-        }
-        Ok(self.bytes.split_off_first().map(|byte| Byte(*byte)))
-    }
-
-    /// Fails if the visitor has left something unread.
-    pub(super) fn end(&self) -> Result<(), Fault> {
-        if self.bytes.is_empty() { Ok(()) } else { Err(Fault::Unread(self.bytes.len())) }
-    }
-}
-
-struct Byte(u8);
-
-impl<'de> de::Deserializer<'de> for Byte {
-    type Error = Fault;
-
-    fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Fault> {
-        visitor.visit_u8(self.0)
-    }
-
-    fn deserialize_newtype_struct<V: Visitor<'de>>(self, _: &'static str, visitor: V) -> Result<V::Value, Fault> {
-        visitor.visit_newtype_struct(self)
-    }
-
-    serde::forward_to_deserialize_any! {
-        bool i8 i16 i32 i64 i128 u8 u16 u32 u64 u128 f32 f64 char str string bytes byte_buf option unit unit_struct seq
-        tuple tuple_struct map struct enum identifier ignored_any
     }
 }

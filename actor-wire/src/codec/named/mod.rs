@@ -8,6 +8,7 @@
 
 #![deny(clippy::unwrap_used, clippy::expect_used, clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
+mod byte_lists;
 mod deserializer;
 mod difference;
 mod json_input;
@@ -17,8 +18,9 @@ mod token;
 
 pub use self::piece::Piece;
 pub(super) use self::{
-    deserializer::deserialize,
-    difference::difference,
+    byte_lists::Released,
+    deserializer::{Log, deserialize},
+    difference::{difference, is_conversion},
     serializer::{Unwritable, Writer},
-    token::{Dialect, MARK},
+    token::{Dialect, MARK, Token},
 };

@@ -106,7 +106,7 @@ impl<'a> Piece<'a> {
             Token::F64(value) => Self::F64(value),
             Token::Char(value) => Self::Char(value),
             Token::Text(text) => Self::Text(text),
-            Token::Bytes(bytes) => Self::Bytes(bytes),
+            Token::Bytes(bytes) | Token::ByteList(bytes) => Self::Bytes(bytes),
             Token::List | Token::Tuple => Self::List,
             Token::Map => Self::Object,
             Token::Some => Self::Verbatim(verbatim(reader)?),

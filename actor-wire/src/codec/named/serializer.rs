@@ -16,6 +16,9 @@ use crate::{
     hash::hash_name,
 };
 
+/// A list of bytes is written like a byte string from this length on.
+const BYTE_LIST_FROM: usize = 1024;
+
 /// Says why a value cannot be written.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
@@ -35,6 +38,8 @@ pub(in crate::codec) struct Writer {
     pub(in crate::codec) types: u64,
     /// `true` if a type has asked whether the format is human-readable.
     pub(in crate::codec) was_asked: Cell<bool>,
+    /// `true` if the bytes have a [`tag::BYTE_LIST`].
+    pub(super) has_byte_list: bool,
     dialect: Dialect,
     depth: u32,
     stack_start: usize,
@@ -51,7 +56,7 @@ impl Writer {
 
     pub(in crate::codec) fn appending(bytes: Vec<u8>, dialect: Dialect) -> Self {
         let (was_asked, stack_start) = (Cell::new(false), stack::position());
-        Self { bytes, types: 0, was_asked, dialect, depth: 0, stack_start, bytes_from: None }
+        Self { bytes, types: 0, was_asked, has_byte_list: false, dialect, depth: 0, stack_start, bytes_from: None }
     }
 
     /// Describes what was written, for an error. A variant without content is its name.
@@ -132,9 +137,10 @@ impl Writer {
         self.put(tag::END)
     }
 
-    /// Begins a collection with elements of this type. Gateways have a form of their own for bytes.
-    fn open_collection(&mut self, element: &str) -> Written {
-        if self.dialect == Dialect::Gateway && matches!(element, "&u8" | "u8") {
+    /// Begins a collection with at least `length` elements of this type. Gateways have a form of their own for bytes.
+    fn open_collection(&mut self, element: &str, length: usize) -> Written {
+        let is_packed = self.dialect == Dialect::Gateway || self.dialect != Dialect::Json && length >= BYTE_LIST_FROM;
+        if is_packed && matches!(element, "&u8" | "u8") {
             self.bytes_from = Some(self.bytes.len());
             return Ok(());
         }
@@ -144,7 +150,8 @@ impl Writer {
     fn close_collection(&mut self) -> Written {
         let Some(start) = self.bytes_from.take() else { return self.close() };
         let end = self.bytes.len();
-        self.bytes.push(tag::BYTES);
+        self.has_byte_list = self.dialect != Dialect::Gateway;
+        self.bytes.push(if self.has_byte_list { tag::BYTE_LIST } else { tag::BYTES });
         put_length(end.saturating_sub(start), &mut self.bytes);
         let header = self.bytes.len().saturating_sub(end);
         self.bytes.get_mut(start..).unwrap_or_default().rotate_right(header);
@@ -308,12 +315,15 @@ impl ser::Serializer for &mut Writer {
     }
 
     fn collect_seq<I: IntoIterator<Item: Serialize>>(self, elements: I) -> Written {
-        self.open_collection(type_name::<I::Item>())?;
+        let elements = elements.into_iter();
+        self.open_collection(type_name::<I::Item>(), elements.size_hint().0)?;
         // Idempotency keys compare this JSON, and only here can a set be told from a list.
         let is_sorted = self.dialect == Dialect::Gateway && is_hash_set(type_name::<I>());
         let mut starts = Vec::new();
         for element in elements {
-            starts.extend(is_sorted.then_some(self.bytes.len()));
+            if is_sorted {
+                starts.push(self.bytes.len());
+            }
             element.serialize(&mut *self)?;
         }
         if is_sorted {

@@ -1,6 +1,9 @@
 //! The elements of the encoding with names: a tag of one byte, and what belongs to it.
 
-use crate::codec::postcard::{Fault, Reader};
+use crate::codec::{
+    Shape,
+    postcard::{Fault, Reader},
+};
 
 /// Stands before a value with names. It is no valid length, number, flag or variant in the compact encoding.
 pub(in crate::codec) const MARK: [u8; 16] = *b"\xfd\xc1\x9e\xb7\xe4\x8a\xd3\xf6\xa9\x95\xcb\xee\x83\xdc\xb2\xf8";
@@ -48,6 +51,8 @@ pub(super) mod tag {
     pub(crate) const MAP: u8 = 22;
     /// Ends a list, a tuple or a map.
     pub(crate) const END: u8 = 23;
+    /// A list of `U8`, written like a byte string. Releases before 0.1.2 do not know it.
+    pub(crate) const BYTE_LIST: u8 = 25;
 
     // For gateways alone.
     /// Begins a map that is not a struct or a variant.
@@ -57,7 +62,7 @@ pub(super) mod tag {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub(super) enum Token<'de> {
+pub(in crate::codec) enum Token<'de> {
     Unit,
     None,
     Some,
@@ -77,6 +82,7 @@ pub(super) enum Token<'de> {
     Char(char),
     Text(&'de str),
     Bytes(&'de [u8]),
+    ByteList(&'de [u8]),
     List,
     Tuple,
     Map,
@@ -116,11 +122,37 @@ impl<'de> Token<'de> {
             tag::CHAR => Self::Char(reader.character()?),
             tag::TEXT => Self::Text(reader.string()?),
             tag::BYTES => Self::Bytes(reader.byte_string()?),
+            tag::BYTE_LIST => Self::ByteList(reader.byte_string()?),
             tag::LIST => Self::List,
             tag::TUPLE => Self::Tuple,
             tag::MAP => Self::Map,
             other => return Err(Fault::Tag(other)),
         })
+    }
+
+    /// Returns an integer as one of the type `to`, if that can hold it. Leaves any other token as it is.
+    pub(in crate::codec) fn converted(self, to: &Shape) -> Self {
+        let number = match self {
+            Self::U8(number) => number.into(),
+            Self::U16(number) => number.into(),
+            Self::U32(number) => number.into(),
+            Self::U64(number) => number.into(),
+            Self::I8(number) => number.into(),
+            Self::I16(number) => number.into(),
+            Self::I32(number) => number.into(),
+            Self::I64(number) => i128::from(number),
+            _ => return self,
+        };
+        macro_rules! converted {
+            ($($integer:ident)*) => {
+                match to {
+                    $(Shape::$integer => number.try_into().ok().map_or(self, Self::$integer),)*
+                    Shape::I128 => Self::I128(number),
+                    _ => self,
+                }
+            };
+        }
+        converted!(U8 U16 U32 U64 U128 I8 I16 I32 I64)
     }
 
     /// Returns the text of a token that can be a key in JSON.

@@ -38,7 +38,7 @@ pub(in crate::codec) struct Budget<'a> {
 
 /// The state to restore when a nested value has been read.
 #[must_use]
-#[derive(Default)]
+#[derive(Default, Clone, Copy)]
 pub(in crate::codec) struct Outer {
     depth_left: u32,
     inline_left: usize,

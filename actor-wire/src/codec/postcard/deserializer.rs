@@ -1,12 +1,15 @@
 //! Reads serde types from the postcard wire format, within limits.
 
+#![allow(clippy::question_mark, reason = "`?` would be functions for each type")]
+
 use bytes::{Buf, Bytes};
 use serde::de::{
-    self, DeserializeOwned, DeserializeSeed, EnumAccess, IntoDeserializer, MapAccess, SeqAccess, VariantAccess, Visitor,
+    self, Deserialize, DeserializeOwned, DeserializeSeed, EnumAccess, IntoDeserializer, MapAccess, SeqAccess,
+    VariantAccess, Visitor,
 };
 
-use super::{DecodeLimits, budget::Budget, fault::Fault, reader::Reader};
-use crate::codec::{CodecError, DecodeMemory};
+use super::{DecodeLimits, budget::Budget, fault::Fault, is_marked, reader::Reader};
+use crate::codec::{CodecError, DecodeContext, DecodeMemory, erased::Slot};
 
 /// Takes one value from the front of `input`. If that fails, `input` is unchanged.
 #[inline]
@@ -15,20 +18,38 @@ pub(in crate::codec) fn deserialize<T: DeserializeOwned>(
     limits: &DecodeLimits,
     memory: Option<&dyn DecodeMemory>,
 ) -> Result<T, CodecError> {
-    let mut reader = Reader::new(input);
-    let value = read(&mut reader, limits, memory);
-    let consumed = input.len().saturating_sub(reader.left());
-    match value {
+    let mut deserializer = Deserializer::new(input, limits, memory, const { size_of::<T>() });
+    match T::deserialize(&mut deserializer) {
         Ok(value) => {
-            input.advance(consumed);
+            let left = deserializer.finish();
+            keep_last(input, left);
             Ok(value)
         }
-        Err(fault) => Err(refusal(&fault, consumed)),
+        Err(fault) => Err(deserializer.refusal(&fault, input)),
     }
 }
 
+/// Takes one value like [`deserialize`], in a scope of `context`.
+pub(in crate::codec) fn deserialize_into(
+    slot: &mut dyn Slot,
+    input: &mut Bytes,
+    context: &DecodeContext,
+) -> Result<(), CodecError> {
+    let _scope = context.enter();
+    let mut deserializer = Deserializer::new(input, context.limits(), context.memory(), slot.ty().size);
+    slot.read_compact(&mut deserializer).map_err(|fault| deserializer.refusal(&fault, input))?;
+    let left = deserializer.finish();
+    keep_last(input, left);
+    Ok(())
+}
+
+#[inline]
+pub(in crate::codec) fn keep_last(input: &mut Bytes, length: usize) {
+    input.advance(input.len().saturating_sub(length));
+}
+
 /// Takes `count` values from the front of `input`, and appends them to `values`. Stops at the first one that fails, and
-/// before one at which `stops` returns `true`.
+/// before one with names if it `stops_at_mark`.
 #[inline]
 pub(super) fn deserialize_many<T: DeserializeOwned>(
     input: &mut Bytes,
@@ -36,13 +57,13 @@ pub(super) fn deserialize_many<T: DeserializeOwned>(
     limits: &DecodeLimits,
     memory: Option<&dyn DecodeMemory>,
     values: &mut Vec<T>,
-    stops: impl Fn(&[u8]) -> bool,
+    stops_at_mark: bool,
 ) -> Result<(), CodecError> {
     let mut reader = Reader::new(input);
     let mut left = reader.left();
     let mut result = Ok(());
     for _ in 0..count {
-        if stops(reader.rest()) {
+        if stops_at_mark && is_marked(reader.rest()) {
             break;
         }
         match read(&mut reader, limits, memory) {
@@ -59,7 +80,7 @@ pub(super) fn deserialize_many<T: DeserializeOwned>(
 }
 
 /// Reads one value, with a budget of its own.
-#[inline(always)]
+#[cfg_attr(not(debug_assertions), inline(always))]
 pub(super) fn read<'de, T: DeserializeOwned>(
     reader: &mut Reader<'de>,
     limits: &DecodeLimits,
@@ -77,24 +98,39 @@ pub(super) fn read<'de, T: DeserializeOwned>(
 
 /// Creates the error for a fault that was found before the byte at `offset`.
 #[cold]
-pub(in crate::codec) fn refusal(fault: &Fault, offset: usize) -> CodecError {
+pub(super) fn refusal(fault: &Fault, offset: usize) -> CodecError {
     CodecError::new(format_args!("at byte {offset}: {fault}"))
 }
 
-/// Reads one value. Every level of nesting passes through [`Self::nested`], so that recursion is bounded.
+/// Reads one value. Every level of nesting passes through `nested!`, so that recursion is bounded.
 pub(in crate::codec) struct Deserializer<'de> {
     pub(in crate::codec) reader: Reader<'de>,
     pub(in crate::codec) budget: Budget<'de>,
 }
 
 impl<'de> Deserializer<'de> {
-    /// Reads a value that contains others, with `visit`.
+    /// Creates the deserializer for a value of `size` bytes.
     #[inline]
-    fn nested<T>(&mut self, visit: impl FnOnce(&mut Self) -> Result<T, Fault>) -> Result<T, Fault> {
-        let outer = self.budget.enter(size_of::<T>())?;
-        let value = visit(self)?;
-        self.budget.leave(outer);
-        Ok(value)
+    pub(in crate::codec) fn new(
+        input: &'de [u8],
+        limits: &DecodeLimits,
+        memory: Option<&'de dyn DecodeMemory>,
+        size: usize,
+    ) -> Self {
+        Self { reader: Reader::new(input), budget: Budget::new(limits, memory, input.len(), size) }
+    }
+
+    /// Ends a value that was read. Returns the number of bytes left.
+    #[inline]
+    pub(in crate::codec) fn finish(&self) -> usize {
+        self.budget.settle();
+        self.reader.left()
+    }
+
+    /// Creates the error for a fault that was just found in `input`.
+    #[inline]
+    pub(in crate::codec) fn refusal(&self, fault: &Fault, input: &[u8]) -> CodecError {
+        refusal(fault, input.len().saturating_sub(self.reader.left()))
     }
 
     #[inline]
@@ -110,6 +146,33 @@ impl<'de> Deserializer<'de> {
         self.budget.charge(bytes.len())?;
         Ok(bytes)
     }
+}
+
+/// Reads a value that contains others, one level deeper. A function with a closure would be compiled for each type.
+macro_rules! nested {
+    ($input:ident, $visitor:ty, $visit:expr) => {{
+        let outer = match $input.budget.enter(const { size_of::<$visitor>() }) {
+            Ok(outer) => outer,
+            Err(fault) => return Err(fault),
+        };
+        let value = $visit;
+        $input.budget.leave(outer);
+        value
+    }};
+}
+
+/// Passes the elements of a list or the entries of a map to a visitor.
+macro_rules! elements {
+    ($input:ident, $visitor:ident.$visit:ident) => {
+        match ElementAccess::new(&mut *$input) {
+            Ok(mut elements) => match $visitor.$visit(&mut elements) {
+                // Their bytes would be read as something else.
+                Ok(_) if elements.left != 0 => Err(Fault::Unread(elements.left)),
+                value => value,
+            },
+            Err(fault) => Err(fault),
+        }
+    };
 }
 
 /// Values without parts. Each row has the method, the visitor's method, and how the value is read.
@@ -162,10 +225,15 @@ impl<'de> de::Deserializer<'de> for &mut Deserializer<'de> {
 
     #[inline]
     fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Fault> {
-        self.nested(|inside| match inside.reader.flag(Fault::Option)? {
-            true => visitor.visit_some(inside),
-            false => visitor.visit_none(),
-        })
+        nested!(
+            self,
+            V::Value,
+            match self.reader.flag(Fault::Option) {
+                Ok(true) => visitor.visit_some(&mut *self),
+                Ok(false) => visitor.visit_none(),
+                Err(fault) => Err(fault),
+            }
+        )
     }
 
     #[inline]
@@ -180,32 +248,22 @@ impl<'de> de::Deserializer<'de> for &mut Deserializer<'de> {
 
     #[inline]
     fn deserialize_newtype_struct<V: Visitor<'de>>(self, _name: &'static str, visitor: V) -> Result<V::Value, Fault> {
-        self.nested(|inside| visitor.visit_newtype_struct(inside))
+        nested!(self, V::Value, visitor.visit_newtype_struct(&mut *self))
     }
 
     #[inline]
     fn deserialize_seq<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Fault> {
-        self.nested(|inside| {
-            let mut elements = ElementAccess::new(inside)?;
-            let value = visitor.visit_seq(&mut elements)?;
-            elements.finish()?;
-            Ok(value)
-        })
+        nested!(self, V::Value, elements!(self, visitor.visit_seq))
     }
 
     #[inline]
     fn deserialize_map<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Fault> {
-        self.nested(|inside| {
-            let mut entries = ElementAccess::new(inside)?;
-            let value = visitor.visit_map(&mut entries)?;
-            entries.finish()?;
-            Ok(value)
-        })
+        nested!(self, V::Value, elements!(self, visitor.visit_map))
     }
 
     #[inline]
     fn deserialize_tuple<V: Visitor<'de>>(self, length: usize, visitor: V) -> Result<V::Value, Fault> {
-        self.nested(|inside| visitor.visit_seq(FieldAccess { deserializer: inside, left: length }))
+        nested!(self, V::Value, visitor.visit_seq(FieldAccess { deserializer: &mut *self, left: length }))
     }
 
     #[inline]
@@ -225,7 +283,7 @@ impl<'de> de::Deserializer<'de> for &mut Deserializer<'de> {
         fields: &'static [&'static str],
         visitor: V,
     ) -> Result<V::Value, Fault> {
-        self.deserialize_tuple(fields.len(), visitor)
+        nested!(self, V::Value, visitor.visit_seq(FieldAccess { deserializer: &mut *self, left: fields.len() }))
     }
 
     #[inline]
@@ -235,7 +293,7 @@ impl<'de> de::Deserializer<'de> for &mut Deserializer<'de> {
         _variants: &'static [&'static str],
         visitor: V,
     ) -> Result<V::Value, Fault> {
-        self.nested(|inside| visitor.visit_enum(EnumValue { deserializer: inside }))
+        nested!(self, V::Value, visitor.visit_enum(EnumValue { deserializer: &mut *self }))
     }
 
     /// Fails, because fields have no names in this format. The variants of enums are read by [`EnumValue`].
@@ -273,6 +331,19 @@ impl<'de> SeqAccess<'de> for FieldAccess<'_, 'de> {
         seed.deserialize(&mut *self.deserializer).map(Some)
     }
 
+    /// Derived visitors call this one. Without the detour through a seed, it is one function for each type.
+    #[inline]
+    fn next_element<T: Deserialize<'de>>(&mut self) -> Result<Option<T>, Fault> {
+        if self.left == 0 {
+            return Ok(None);
+        }
+        self.left = self.left.wrapping_sub(1);
+        match T::deserialize(&mut *self.deserializer) {
+            Ok(value) => Ok(Some(value)),
+            Err(fault) => Err(fault),
+        }
+    }
+
     #[inline]
     fn size_hint(&self) -> Option<usize> {
         Some(self.left.min(self.deserializer.budget.preallocated_max()))
@@ -298,12 +369,6 @@ impl<'a, 'de> ElementAccess<'a, 'de> {
         let bytes_left = deserializer.reader.left();
         let beyond = (count > bytes_left).then_some((count, bytes_left));
         Ok(Self { deserializer, left: count, paid: 0, value_paid: 0, beyond })
-    }
-
-    /// Fails if the visitor left elements unread, because their bytes would be read as something else.
-    #[inline]
-    pub(super) fn finish(&self) -> Result<(), Fault> {
-        if self.left == 0 { Ok(()) } else { Err(Fault::Unread(self.left)) }
     }
 
     /// Reads one element or key, or one value of a map.
@@ -396,7 +461,10 @@ impl<'de> EnumAccess<'de> for EnumValue<'_, 'de> {
     #[inline]
     fn variant_seed<S: DeserializeSeed<'de>>(self, seed: S) -> Result<(S::Value, Self), Fault> {
         let number = self.deserializer.reader.varint_u32()?;
-        Ok((seed.deserialize(number.into_deserializer())?, self))
+        match seed.deserialize(number.into_deserializer()) {
+            Ok(variant) => Ok((variant, self)),
+            Err(fault) => Err(fault),
+        }
     }
 }
 
@@ -420,6 +488,6 @@ impl<'de> VariantAccess<'de> for EnumValue<'_, 'de> {
 
     #[inline]
     fn struct_variant<V: Visitor<'de>>(self, fields: &'static [&'static str], visitor: V) -> Result<V::Value, Fault> {
-        self.tuple_variant(fields.len(), visitor)
+        visitor.visit_seq(FieldAccess { deserializer: self.deserializer, left: fields.len() })
     }
 }

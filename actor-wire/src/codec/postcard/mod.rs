@@ -19,8 +19,9 @@ mod serializer;
 #[cfg(test)]
 mod tests;
 mod top_level;
+mod verifier;
 
-use std::marker::PhantomData;
+use std::{any::TypeId, marker::PhantomData};
 
 use bytes::Bytes;
 use serde::{Serialize, de::DeserializeOwned};
@@ -28,17 +29,20 @@ use serde::{Serialize, de::DeserializeOwned};
 pub use self::limits::DecodeLimits;
 pub(super) use self::{
     budget::{Budget, Outer},
-    deserializer::{Deserializer, deserialize, refusal},
+    deserializer::{Deserializer, deserialize, keep_last},
     fault::Fault,
     reader::Reader,
 };
 use self::{
-    choice::{Compact, Subject, choose, write_json},
+    choice::{choose, write_json},
     deserializer::deserialize_many,
     plan::Plan,
+    serializer::{Serializer, WrittenKind},
 };
 use super::{
     Codec, CodecError, DecodeContext, EncodeBuffer,
+    context::Scope,
+    erased::{Slot, Subject, UserType},
     named::{self, MARK},
     schema::{self, Schema},
 };
@@ -51,8 +55,9 @@ use super::{
 /// signed integers, a length before lists, maps and strings, fields without names.
 ///
 /// A value that would not come back from that format is written with names instead: `serde_json::Value`, tagged and
-/// untagged enums, a struct with `#[serde(flatten)]` or with a field that is skipped. A value that would not come back
-/// with names either is refused when it is encoded.
+/// untagged enums, a struct with `#[serde(flatten)]` or with a field that is skipped. So is a value with a part of unknown
+/// structure, which another version of its type could misread. A value that would not come back in either way is refused
+/// when it is encoded.
 ///
 /// [`DecodeLimits`] limit the nesting and the memory of decoded values. A [`Bytes`] that is a whole argument or result
 /// is not copied when it is written (from 2 KiB on) or read (from 16 KiB on). It then keeps its whole message in
@@ -72,18 +77,16 @@ impl Postcard {
         context: &DecodeContext,
         values: &mut Vec<T>,
     ) -> Result<(), CodecError> {
-        if top_level::is_byte_string::<T>() {
-            return (0..count).try_for_each(|_| Self::decode(input, context).map(|value| values.push(value)));
+        let (id, before) = (TypeId::of::<T>(), values.len());
+        if context.written().is_none() && !top_level::is_byte_string(id) {
+            let is_plain = top_level::plain(id).is_some();
+            let _scope = if is_plain { None } else { Some(context.enter()) };
+            deserialize_many(input, count, context.limits(), context.memory(), values, !is_plain)?;
         }
-        let (limits, memory, before) = (context.limits(), context.memory(), values.len());
-        if context.written().is_none() {
-            if top_level::is_plain::<T>() {
-                return deserialize_many(input, count, limits, memory, values, |_| false);
-            }
-            context.scope(|| deserialize_many(input, count, limits, memory, values, is_marked))?;
+        for _ in values.len().saturating_sub(before)..count {
+            values.push(Self::decode(input, context)?);
         }
-        let decoded = values.len().saturating_sub(before);
-        (decoded..count).try_for_each(|_| Self::decode(input, context).map(|value| values.push(value)))
+        Ok(())
     }
 
     /// Returns an encoder that appends values in less time than [`encode`](Codec::encode) does one by one.
@@ -91,8 +94,7 @@ impl Postcard {
     #[inline(always)]
     #[must_use]
     pub fn encoder<T: Serialize + DeserializeOwned + 'static>() -> ValueEncoder<T> {
-        let needs_no_plan = top_level::is_plain::<T>() || top_level::is_byte_string::<T>();
-        ValueEncoder(if needs_no_plan { &plan::UNKNOWN } else { Plan::of::<T>() }, PhantomData)
+        ValueEncoder(plan_of(UserType::of::<T>()), PhantomData)
     }
 
     /// Appends `value` with names, even if it does not need them. Only [`decode_named`](Self::decode_named) reads that.
@@ -104,11 +106,9 @@ impl Postcard {
         value: &T,
         out: &mut EncodeBuffer,
     ) -> Result<(), CodecError> {
-        let start = out.position();
-        match serializer::serialize_by(Plan::of::<T>(), value, out) {
-            Ok(_) => choose(value, Compact::Unwanted, out, start),
-            Err(refusal) => Err(CodecError::new(refusal)),
-        }
+        let (ty, start) = (UserType::of::<T>(), out.position());
+        let written = value.serialize(Serializer::new(out, Plan::of(ty)));
+        choose(value, ty, written, true, out, start)
     }
 
     /// Takes `count` values that [`encode_named`](Self::encode_named) has written, like [`decode_many`](Self::decode_many).
@@ -116,13 +116,18 @@ impl Postcard {
     /// # Errors
     /// Returns the error of the first value that fails.
     #[doc(hidden)]
-    pub fn decode_named<T: DeserializeOwned>(
+    pub fn decode_named<T: Serialize + DeserializeOwned>(
         input: &mut Bytes,
         count: usize,
         context: &DecodeContext,
         values: &mut Vec<T>,
     ) -> Result<(), CodecError> {
-        (0..count).try_for_each(|_| named::deserialize(input, context).map(|value| values.push(value)))
+        for _ in 0..count {
+            let mut slot = None;
+            named::deserialize(&mut slot, input, context, None)?;
+            values.push(slot.ok_or_else(empty_slot)?);
+        }
+        Ok(())
     }
 
     /// Returns `true` if `input` begins with a value that is written with names, and not as its [`Schema`] says.
@@ -154,27 +159,99 @@ impl<T: Serialize + DeserializeOwned + 'static> ValueEncoder<T> {
         if out.is_json {
             return write_json(value, out);
         }
-        if top_level::encode(value, out) {
+        if const { may_be_byte_string::<T>() } && top_level::encode(value, out) {
             return Ok(());
         }
-        if top_level::is_plain::<T>() {
-            return serializer::serialize(value, out);
-        }
-        if out.wants_names && !Plan::takes_no_bytes::<T>() {
-            return Postcard::encode_named(value, out);
-        }
-        let start = out.position();
-        match serializer::serialize_by(self.0, value, out) {
-            Ok(true) if !is_marked(out.since(start)) => Ok(()),
-            Ok(_) => choose(value, Compact::Doubtful, out, start),
-            Err(refusal) => choose(value, Compact::Failed(CodecError::new(refusal)), out, start),
-        }
+        let (ty, start) = (UserType::of::<T>(), out.position());
+        let written = value.serialize(Serializer::new(out, self.0));
+        conclude(value, ty, written, self.0, out, start)
     }
 }
 
-#[inline(always)]
+/// Keeps the code for byte strings out of most types.
+const fn may_be_byte_string<T>() -> bool {
+    align_of::<T>() == align_of::<Bytes>()
+        && (size_of::<T>() == size_of::<Bytes>() || size_of::<T>() == size_of::<Vec<u8>>())
+}
+
+#[cfg_attr(not(debug_assertions), inline(always))]
+fn plan_of(ty: UserType) -> &'static Plan {
+    match top_level::plain(ty.id) {
+        Some(plan) => plan,
+        None => Plan::of(ty),
+    }
+}
+
+/// Ends a value that was `written` from `start` on. Unless it is as its `plan` expects, it may get another encoding.
+#[cfg_attr(not(debug_assertions), inline(always))]
+fn conclude(
+    value: &dyn Subject,
+    ty: UserType,
+    written: WrittenKind,
+    plan: &Plan,
+    out: &mut EncodeBuffer,
+    start: usize,
+) -> Result<(), CodecError> {
+    match written {
+        Ok(_) if top_level::plain(ty.id).is_some() => Ok(()),
+        Ok(kind) if kind == plan.kind && out.doubted_at == 0 && !out.wants_names && !is_marked(out.since(start)) => {
+            Ok(())
+        }
+        _ => choose(value, ty, written, out.wants_names && !Plan::takes_no_bytes(ty), out, start),
+    }
+}
+
+#[cfg_attr(not(debug_assertions), inline(always))]
 fn is_marked(input: &[u8]) -> bool {
     matches!(input, [first, ..] if *first == MARK[0]) && input.starts_with(&MARK)
+}
+
+/// How a value is decoded.
+enum Way {
+    /// It is in the compact encoding of this version. The scope lasts while it is read.
+    Compact {
+        _scope: Option<Scope>,
+    },
+    ByteString,
+    Other,
+}
+
+#[cfg_attr(not(debug_assertions), inline(always))]
+fn way(id: TypeId, input: &[u8], context: &DecodeContext) -> Way {
+    if context.json().is_some() || context.written().is_some() {
+        Way::Other
+    } else if top_level::is_byte_string(id) {
+        Way::ByteString
+    } else if top_level::plain(id).is_some() {
+        Way::Compact { _scope: None }
+    } else if is_marked(input) {
+        Way::Other
+    } else {
+        Way::Compact { _scope: Some(context.enter()) }
+    }
+}
+
+/// Takes a value that has names, or is JSON, or was written by another version.
+fn decode_other(
+    slot: &mut dyn Slot,
+    ty: UserType,
+    input: &mut Bytes,
+    context: &DecodeContext,
+) -> Result<(), CodecError> {
+    // The mark may belong to the next value.
+    let takes_no_bytes = || context.written().map_or_else(|| Plan::takes_no_bytes(ty), Schema::takes_no_bytes);
+    if context.json().is_some() || is_marked(input) && !takes_no_bytes() {
+        return named::deserialize(slot, input, context, None);
+    }
+    match context.written() {
+        Some(written) => context.scope(|| schema::read(slot, written, input, context.limits(), context.memory())),
+        None => deserializer::deserialize_into(slot, input, context),
+    }
+}
+
+#[cold]
+fn empty_slot() -> CodecError {
+    CodecError::new("no value was read")
 }
 
 #[diagnostic::do_not_recommend]
@@ -189,28 +266,22 @@ impl<T: Serialize + DeserializeOwned + 'static> Codec<T> for Postcard {
     /// Bytes that follow the value stay in `input`. After the last value, the caller must check that nothing is left.
     #[inline]
     fn decode(input: &mut Bytes, context: &DecodeContext) -> Result<T, CodecError> {
-        if context.json().is_some() {
-            return named::deserialize(input, context);
-        }
-        if let Some(written) = context.written() {
-            if is_marked(input) && !written.takes_no_bytes() {
-                return named::deserialize(input, context);
+        let (ty, mut slot) = (UserType::of::<T>(), None);
+        let read = match way(ty.id, input, context) {
+            Way::Compact { .. } => return deserialize(input, context.limits(), context.memory()),
+            Way::ByteString if const { may_be_byte_string::<T>() } => {
+                top_level::decode(&mut slot, input, context.memory())
             }
-            return context.scope(|| schema::read(written, input, context.limits(), context.memory()));
+            _ => decode_other(&mut slot, ty, input, context),
+        };
+        match (slot, read) {
+            (_, Err(error)) => Err(error),
+            (Some(value), Ok(())) => Ok(value),
+            (None, Ok(())) => Err(empty_slot()),
         }
-        if let Some(decoded) = top_level::decode(input, context.memory()) {
-            return decoded;
-        }
-        if top_level::is_plain::<T>() {
-            return deserialize(input, context.limits(), context.memory());
-        }
-        if is_marked(input) && !Plan::takes_no_bytes::<T>() {
-            return named::deserialize(input, context);
-        }
-        context.scope(|| deserialize(input, context.limits(), context.memory()))
     }
 
     fn schema(with_defaults: bool) -> Schema {
-        schema::trace_with::<T>(with_defaults, Some(Subject::write))
+        schema::trace(UserType::of::<T>(), with_defaults)
     }
 }

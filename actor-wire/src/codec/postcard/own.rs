@@ -2,7 +2,10 @@
 
 use serde::de::DeserializeOwned;
 
-use super::{DecodeLimits, Postcard, Reader, deserializer::read, refusal};
+use super::{
+    DecodeLimits, Postcard, Reader,
+    deserializer::{read, refusal},
+};
 use crate::CodecError;
 
 /// A tree of supervisors takes four levels for each of its own.

@@ -15,11 +15,10 @@ use std::{
     },
 };
 
-use serde::de::DeserializeOwned;
-
 use crate::{
     codec::{
         DecodeContext, Member, Schema, Shape,
+        erased::UserType,
         schema::{Quirk, trace},
         stack::SHALLOW,
         trial::Trial,
@@ -60,10 +59,17 @@ pub(super) struct Plan {
 }
 
 pub(super) static UNKNOWN: Plan = Plan::leaf(0);
+/// For the options and lists among the plain types, whose own kind is not checked.
+pub(super) static OF_TEXT: Plan = Plan { parts: &TEXT, ..Plan::leaf(0) };
+pub(super) static OF_U64: Plan = Plan { parts: &U64, ..Plan::leaf(0) };
+static TEXT: [Plan; 1] = [Plan::leaf(kind::TEXT)];
+static U64: [Plan; 1] = [Plan::leaf(kind::U64)];
 
 /// What is known of a type.
 struct TypePlan {
     plan: Plan,
+    /// The parts of the structure that hold for every value.
+    schema: Schema,
     takes_no_bytes: bool,
     /// `true` if references could be made up, which shows what follows them in tuples.
     had_system: bool,
@@ -91,23 +97,30 @@ impl Plan {
         }
     }
 
-    #[inline]
-    pub(super) fn of<T: DeserializeOwned + 'static>() -> &'static Self {
-        let id = TypeId::of::<T>();
-        &recent(id).unwrap_or_else(|| find(id, trace::<T>, None)).plan
+    #[cfg_attr(not(debug_assertions), inline(always))]
+    pub(super) fn of(ty: UserType) -> &'static Self {
+        match recent(ty.id) {
+            Some(known) => &known.plan,
+            None => &find(ty, None).plan,
+        }
     }
 
     /// Completes the plan of a type with references, for which `context` has the system.
-    pub(super) fn complete<T: DeserializeOwned + 'static>(context: &DecodeContext) {
-        find(TypeId::of::<T>(), trace::<T>, Some(context));
+    pub(super) fn complete(ty: UserType, context: &DecodeContext) {
+        find(ty, Some(context));
     }
 
     /// Returns `true` if all values of the type are written as nothing.
-    pub(super) fn takes_no_bytes<T: DeserializeOwned + 'static>() -> bool {
-        find(TypeId::of::<T>(), trace::<T>, None).takes_no_bytes
+    pub(super) fn takes_no_bytes(ty: UserType) -> bool {
+        find(ty, None).takes_no_bytes
     }
 
-    #[inline(always)]
+    /// Returns what another version can know of the type.
+    pub(super) fn schema(ty: UserType) -> &'static Schema {
+        &find(ty, None).schema
+    }
+
+    #[cfg_attr(not(debug_assertions), inline(always))]
     pub(super) fn part(&self, position: usize) -> &'static Self {
         self.parts.get(position).unwrap_or(&UNKNOWN)
     }
@@ -124,7 +137,7 @@ impl Plan {
     }
 
     /// Returns `true` if this variant was last written with this very text, which saves hashing it.
-    #[inline(always)]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     pub(super) fn was_named(&self, name: &'static str) -> bool {
         self.variant_address.load(Ordering::Relaxed) == address(name)
     }
@@ -152,11 +165,11 @@ impl Plan {
 }
 
 /// Returns the place of a type among the recent ones, which is a constant to the compiler.
-#[inline(always)]
+#[cfg_attr(not(debug_assertions), inline(always))]
 fn slot(id: TypeId) -> usize {
     struct Bits(u64);
     impl std::hash::Hasher for Bits {
-        #[inline(always)]
+        #[cfg_attr(not(debug_assertions), inline(always))]
         fn write_u64(&mut self, bits: u64) {
             self.0 = bits;
         }
@@ -173,7 +186,8 @@ fn slot(id: TypeId) -> usize {
 }
 
 #[cold]
-fn find(id: TypeId, trace: fn(bool) -> Schema, with_system: Option<&DecodeContext>) -> &'static TypePlan {
+fn find(ty: UserType, with_system: Option<&DecodeContext>) -> &'static TypePlan {
+    let id = ty.id;
     let is_enough = |known: &&TypePlan| known.had_system || with_system.is_none();
     if let Some(known) = recent(id).filter(is_enough) {
         return known;
@@ -181,7 +195,7 @@ fn find(id: TypeId, trace: fn(bool) -> Schema, with_system: Option<&DecodeContex
     let known = lock(&PLANS).get(&id).copied().filter(is_enough);
     let known = known.unwrap_or_else(|| {
         let context = with_system.cloned().unwrap_or_else(|| DecodeContext::new(()));
-        let schema = Trial::run(|| context.scope(|| trace(false)));
+        let schema = Trial::run(|| context.scope(|| trace(ty, false))).without_tagged_contents();
         let mut plans = lock(&PLANS);
         // Plans are never freed, so only one of several threads makes one.
         let known = plans.get(&id).copied().filter(is_enough).unwrap_or_else(|| {
@@ -190,6 +204,7 @@ fn find(id: TypeId, trace: fn(bool) -> Schema, with_system: Option<&DecodeContex
                 plan,
                 takes_no_bytes: schema.takes_no_bytes(),
                 had_system: with_system.is_some(),
+                schema,
             }))
         });
         plans.insert(id, known);
@@ -199,26 +214,26 @@ fn find(id: TypeId, trace: fn(bool) -> Schema, with_system: Option<&DecodeContex
     known
 }
 
-#[inline(always)]
+#[cfg_attr(not(debug_assertions), inline(always))]
 fn recent(id: TypeId) -> Option<&'static TypePlan> {
     let (recent, known) = RECENT.with(|recent| recent.get(slot(id)).and_then(Cell::get))?;
     (recent == id).then_some(known)
 }
 
 /// Identifies a constant text by its place and its length. Is never 0.
-#[inline(always)]
+#[cfg_attr(not(debug_assertions), inline(always))]
 fn address(name: &'static str) -> u64 {
     name.as_ptr().addr() as u64 ^ (name.len() as u64).rotate_right(8)
 }
 
 /// Adds a field to a signature.
-#[inline(always)]
+#[cfg_attr(not(debug_assertions), inline(always))]
 pub(super) fn sign(signature: u64, name: u64, kind: Kind) -> u64 {
     (signature.rotate_left(23) ^ name).wrapping_mul(0x9e37_79b9_7f4a_7c15).wrapping_add(kind.into())
 }
 
 /// Returns a hash of a name: of its first and last 16 bytes. It has no loop, so that it is a constant to the compiler.
-#[inline(always)]
+#[cfg_attr(not(debug_assertions), inline(always))]
 pub(super) fn hash(name: &str) -> u64 {
     let name = name.as_bytes();
     let [first, last] = if let (Some(first), Some(last)) = (name.first_chunk(), name.last_chunk()) {

@@ -10,26 +10,6 @@ use super::{
 };
 use crate::codec::{CodecError, EncodeBuffer, stack};
 
-/// Appends a value whose two sides are known to agree.
-#[inline]
-pub(super) fn serialize<T: ?Sized + Serialize>(value: &T, out: &mut EncodeBuffer) -> Result<(), CodecError> {
-    value.serialize(Serializer::<false> { out, plan: &UNKNOWN }).map(drop).map_err(CodecError::new)
-}
-
-/// Appends `value`. Returns `true` if it was written as `plan` expects.
-///
-/// It goes on to the end in any case, so that each reference and each stream in it is written exactly once.
-#[inline]
-pub(super) fn serialize_by<T: Serialize>(
-    plan: &'static Plan,
-    value: &T,
-    out: &mut EncodeBuffer,
-) -> Result<bool, Refusal> {
-    out.doubted_at = 0;
-    let kind = value.serialize(Serializer::<true> { out, plan })?;
-    Ok(kind == plan.kind && out.doubted_at == 0)
-}
-
 /// Says why a value cannot be written.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
@@ -77,21 +57,29 @@ fn doubt_signature(out: &mut EncodeBuffer, plan: &'static Plan, signature: u64) 
 }
 
 /// Writes one value, and returns its kind. The value around it checks that.
-pub(super) struct Serializer<'a, const CHECKS: bool> {
+pub(super) struct Serializer<'a> {
     out: &'a mut EncodeBuffer,
     plan: &'static Plan,
 }
 
-type WrittenKind = Result<Kind, Refusal>;
+pub(super) type WrittenKind = Result<Kind, Refusal>;
 
-impl<'a, const CHECKS: bool> Serializer<'a, CHECKS> {
+impl<'a> Serializer<'a> {
+    /// Returns the serializer for a whole value.
+    ///
+    /// It goes on to the end in any case, so that each reference and each stream in the value is written exactly once.
+    #[cfg_attr(not(debug_assertions), inline(always))]
+    pub(super) fn new(out: &'a mut EncodeBuffer, plan: &'static Plan) -> Self {
+        out.doubted_at = 0;
+        Self { out, plan }
+    }
+
     /// Returns the serializer for the content of an option or a list.
-    #[inline(always)]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn inside(self) -> Result<Self, Refusal> {
         let plan = match self.plan.parts.first() {
-            Some(part) if CHECKS => part,
-            None if CHECKS => doubt_parts(self.out).map(|()| &UNKNOWN)?,
-            _ => &UNKNOWN,
+            Some(part) => part,
+            None => doubt_parts(self.out).map(|()| &UNKNOWN)?,
         };
         Ok(Self { out: self.out, plan })
     }
@@ -99,10 +87,10 @@ impl<'a, const CHECKS: bool> Serializer<'a, CHECKS> {
     /// Writes the number of a variant, and returns the serializer for its content.
     ///
     /// `Serialize` counts the variants that are skipped, and `Deserialize` does not. Then the names differ.
-    #[inline(always)]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn variant(self, number: u32, name: &'static str) -> Result<Self, Refusal> {
         let plan = self.plan.part(number as usize);
-        if CHECKS && !plan.was_named(name) {
+        if !plan.was_named(name) {
             check_variant(self.out, plan, name)?;
         }
         self.out.put_varint(number.into());
@@ -112,26 +100,31 @@ impl<'a, const CHECKS: bool> Serializer<'a, CHECKS> {
     #[cold]
     #[inline(never)]
     fn any_unit_variant(self, number: u32, name: &'static str) -> WrittenKind {
-        self.variant(number, name)?.content(&()).map(|()| kind::ENUM)
+        self.variant(number, name)?.content(&(), kind::ENUM)
     }
 
-    /// Writes the whole content of an option or a variant.
-    #[inline(always)]
-    fn content<T: ?Sized + Serialize>(self, value: &T) -> Result<(), Refusal> {
-        let kind = value.serialize(Serializer::<CHECKS> { out: self.out, plan: self.plan })?;
-        if CHECKS && kind != self.plan.kind {
+    /// Writes the whole content of an option or a variant, and returns the kind of the `whole`.
+    #[cfg_attr(not(debug_assertions), inline(always))]
+    fn content<T: ?Sized + Serialize>(self, value: &T, whole: Kind) -> WrittenKind {
+        let written = value.serialize(Serializer { out: self.out, plan: self.plan });
+        self.end_content(written, whole)
+    }
+
+    #[cfg_attr(not(debug_assertions), inline(always))]
+    fn end_content(self, written: WrittenKind, whole: Kind) -> WrittenKind {
+        if written? != self.plan.kind {
             doubt(self.out);
         }
-        Ok(())
+        Ok(whole)
     }
 
-    #[inline(always)]
-    fn fields(self, signature: Kind, kind: Kind) -> FieldWriter<'a, CHECKS> {
+    #[cfg_attr(not(debug_assertions), inline(always))]
+    fn fields(self, signature: Kind, kind: Kind) -> FieldWriter<'a> {
         FieldWriter { out: self.out, plan: self.plan, position: 0, signature: signature.into(), kind }
     }
 
-    #[inline(always)]
-    fn elements(self, length: Option<usize>) -> Result<ElementWriter<'a, CHECKS>, Refusal> {
+    #[cfg_attr(not(debug_assertions), inline(always))]
+    fn elements(self, length: Option<usize>) -> Result<ElementWriter<'a>, Refusal> {
         let values = self.plan.part(1);
         let Self { out, plan } = self.inside()?;
         if length.is_none() {
@@ -164,16 +157,16 @@ macro_rules! signed {
     )*};
 }
 
-impl<'a, const CHECKS: bool> ser::Serializer for Serializer<'a, CHECKS> {
+impl<'a> ser::Serializer for Serializer<'a> {
     type Ok = Kind;
     type Error = Refusal;
-    type SerializeSeq = ElementWriter<'a, CHECKS>;
-    type SerializeMap = ElementWriter<'a, CHECKS>;
-    type SerializeTuple = FieldWriter<'a, CHECKS>;
-    type SerializeTupleStruct = FieldWriter<'a, CHECKS>;
-    type SerializeTupleVariant = FieldWriter<'a, CHECKS>;
-    type SerializeStruct = FieldWriter<'a, CHECKS>;
-    type SerializeStructVariant = FieldWriter<'a, CHECKS>;
+    type SerializeSeq = ElementWriter<'a>;
+    type SerializeMap = ElementWriter<'a>;
+    type SerializeTuple = FieldWriter<'a>;
+    type SerializeTupleStruct = FieldWriter<'a>;
+    type SerializeTupleVariant = FieldWriter<'a>;
+    type SerializeStruct = FieldWriter<'a>;
+    type SerializeStructVariant = FieldWriter<'a>;
 
     scalars! {
         serialize_bool(value: bool) BOOL put_u8(value.into());
@@ -219,7 +212,7 @@ impl<'a, const CHECKS: bool> ser::Serializer for Serializer<'a, CHECKS> {
     #[inline]
     fn serialize_some<T: ?Sized + Serialize>(self, value: &T) -> WrittenKind {
         self.out.put_u8(1);
-        self.inside()?.content(value).map(|()| kind::OPTION)
+        self.inside()?.content(value, kind::OPTION)
     }
 
     #[inline]
@@ -235,7 +228,7 @@ impl<'a, const CHECKS: bool> ser::Serializer for Serializer<'a, CHECKS> {
     #[inline]
     fn serialize_unit_variant(self, _name: &'static str, number: u32, variant: &'static str) -> WrittenKind {
         let plan = self.plan.parts.get(number as usize);
-        let is_known = !CHECKS || plan.is_some_and(|plan| plan.was_named(variant) && plan.kind == kind::UNIT);
+        let is_known = plan.is_some_and(|plan| plan.was_named(variant) && plan.kind == kind::UNIT);
         // This path calls nothing, so it saves no registers.
         if is_known && number < 0x80 && self.out.has_room() {
             self.out.put_u8(number as u8);
@@ -249,7 +242,7 @@ impl<'a, const CHECKS: bool> ser::Serializer for Serializer<'a, CHECKS> {
         value.serialize(self)
     }
 
-    #[inline(always)]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn serialize_newtype_variant<T: ?Sized + Serialize>(
         self,
         _name: &'static str,
@@ -257,7 +250,7 @@ impl<'a, const CHECKS: bool> ser::Serializer for Serializer<'a, CHECKS> {
         variant: &'static str,
         value: &T,
     ) -> WrittenKind {
-        self.variant(number, variant)?.content(value).map(|()| kind::ENUM)
+        self.variant(number, variant)?.content(value, kind::ENUM)
     }
 
     #[inline]
@@ -285,7 +278,7 @@ impl<'a, const CHECKS: bool> ser::Serializer for Serializer<'a, CHECKS> {
         Ok(self.fields(kind::STRUCT, kind::STRUCT))
     }
 
-    #[inline(always)]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn serialize_tuple_variant(
         self,
         _name: &'static str,
@@ -296,7 +289,7 @@ impl<'a, const CHECKS: bool> ser::Serializer for Serializer<'a, CHECKS> {
         Ok(self.variant(number, variant)?.fields(kind::TUPLE, kind::ENUM))
     }
 
-    #[inline(always)]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn serialize_struct_variant(
         self,
         _name: &'static str,
@@ -309,7 +302,7 @@ impl<'a, const CHECKS: bool> ser::Serializer for Serializer<'a, CHECKS> {
 }
 
 /// The fields of a struct or a tuple. They follow one another, without names.
-pub(super) struct FieldWriter<'a, const CHECKS: bool> {
+pub(super) struct FieldWriter<'a> {
     out: &'a mut EncodeBuffer,
     plan: &'static Plan,
     position: usize,
@@ -317,23 +310,30 @@ pub(super) struct FieldWriter<'a, const CHECKS: bool> {
     kind: Kind,
 }
 
+impl FieldWriter<'_> {
+    #[cfg_attr(not(debug_assertions), inline(always))]
+    fn end_field(&mut self, written: WrittenKind, name: u64) -> Result<(), Refusal> {
+        self.signature = sign(self.signature, name, written?);
+        self.position = self.position.wrapping_add(1);
+        Ok(())
+    }
+}
+
 macro_rules! fields {
     ($($kind:ident $serialize:ident($($name:ident)?))*) => {$(
-        impl<const CHECKS: bool> ser::$kind for FieldWriter<'_, CHECKS> {
+        impl ser::$kind for FieldWriter<'_> {
             type Ok = Kind;
             type Error = Refusal;
 
             #[cfg_attr(not(debug_assertions), inline(always))]
             fn $serialize<T: ?Sized + Serialize>(&mut self, $($name: &'static str,)? part: &T) -> Result<(), Refusal> {
-                let kind = part.serialize(Serializer::<CHECKS> { out: self.out, plan: self.plan.part(self.position) })?;
-                self.position = self.position.wrapping_add(1);
-                self.signature = sign(self.signature, 0 $(| hash($name))?, kind);
-                Ok(())
+                let written = part.serialize(Serializer { out: self.out, plan: self.plan.part(self.position) });
+                self.end_field(written, 0 $(| hash($name))?)
             }
 
             #[inline]
             fn end(self) -> WrittenKind {
-                if CHECKS && self.signature != self.plan.signature.load(Ordering::Relaxed) {
+                if self.signature != self.plan.signature.load(Ordering::Relaxed) {
                     doubt_signature(self.out, self.plan, self.signature);
                 }
                 Ok(self.kind)
@@ -351,7 +351,7 @@ fields! {
 }
 
 /// The elements of a list, or the keys and values of a map.
-pub(super) struct ElementWriter<'a, const CHECKS: bool> {
+pub(super) struct ElementWriter<'a> {
     out: &'a mut EncodeBuffer,
     plans: [&'static Plan; 2],
     /// All kinds that were written.
@@ -360,24 +360,24 @@ pub(super) struct ElementWriter<'a, const CHECKS: bool> {
     left: usize,
 }
 
-impl<const CHECKS: bool> ElementWriter<'_, CHECKS> {
-    #[inline(always)]
+impl ElementWriter<'_> {
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn finish(self, kind: Kind) -> WrittenKind {
         let ([keys, values], [key, value]) = (self.kinds, self.plans);
-        if CHECKS && (self.left != 0 || keys & !key.kind != 0 || values & !value.kind != 0) {
+        if self.left != 0 || keys & !key.kind != 0 || values & !value.kind != 0 {
             doubt(self.out);
         }
         Ok(kind)
     }
 }
 
-impl<const CHECKS: bool> ser::SerializeSeq for ElementWriter<'_, CHECKS> {
+impl ser::SerializeSeq for ElementWriter<'_> {
     type Ok = Kind;
     type Error = Refusal;
 
     #[inline]
     fn serialize_element<T: ?Sized + Serialize>(&mut self, element: &T) -> Result<(), Refusal> {
-        self.kinds[0] |= element.serialize(Serializer::<CHECKS> { out: self.out, plan: self.plans[0] })?;
+        self.kinds[0] |= element.serialize(Serializer { out: self.out, plan: self.plans[0] })?;
         self.left = self.left.wrapping_sub(1);
         Ok(())
     }
@@ -388,7 +388,7 @@ impl<const CHECKS: bool> ser::SerializeSeq for ElementWriter<'_, CHECKS> {
     }
 }
 
-impl<const CHECKS: bool> ser::SerializeMap for ElementWriter<'_, CHECKS> {
+impl ser::SerializeMap for ElementWriter<'_> {
     type Ok = Kind;
     type Error = Refusal;
 
@@ -399,7 +399,7 @@ impl<const CHECKS: bool> ser::SerializeMap for ElementWriter<'_, CHECKS> {
 
     #[inline]
     fn serialize_value<T: ?Sized + Serialize>(&mut self, value: &T) -> Result<(), Refusal> {
-        self.kinds[1] |= value.serialize(Serializer::<CHECKS> { out: self.out, plan: self.plans[1] })?;
+        self.kinds[1] |= value.serialize(Serializer { out: self.out, plan: self.plans[1] })?;
         Ok(())
     }
 

@@ -20,7 +20,17 @@ fn encode<T: Serialize + DeserializeOwned + 'static>(value: &T) -> Bytes {
 
 /// Decodes like [`Codec::decode`], but without an actor system, which none of the types here needs.
 fn decode_front<T: DeserializeOwned + 'static>(input: &mut Bytes, limits: &DecodeLimits) -> Result<T, CodecError> {
-    top_level::decode(input, None).unwrap_or_else(|| deserializer::deserialize(input, limits, None))
+    decode_with(input, limits, None)
+}
+
+fn decode_with<T: DeserializeOwned + 'static>(
+    input: &mut Bytes,
+    limits: &DecodeLimits,
+    memory: Option<&dyn crate::DecodeMemory>,
+) -> Result<T, CodecError> {
+    let mut byte_string = None;
+    top_level::decode(&mut byte_string, input, memory)?;
+    byte_string.map_or_else(|| deserializer::deserialize(input, limits, memory), Ok)
 }
 
 fn decode<T: DeserializeOwned + 'static>(input: impl Into<Bytes>) -> Result<T, CodecError> {

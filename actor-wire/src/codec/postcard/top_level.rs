@@ -1,12 +1,19 @@
 //! Fast paths for types that are a whole argument or result.
 //!
-//! The types are compared at compile time, so that other types cost nothing.
+//! An optimized build compares the types at compile time, so that other types cost nothing. No function here is generic,
+//! so they cost no code in other builds either.
 
 use std::any::{Any, TypeId};
 
 use bytes::{Buf, Bytes};
 
-use super::{budget::UNSHARED, deserializer::refusal, fault::Fault, reader::Reader};
+use super::{
+    budget::UNSHARED,
+    deserializer::refusal,
+    fault::Fault,
+    plan::{self, Plan},
+    reader::Reader,
+};
 use crate::codec::{CodecError, DecodeMemory, EncodeBuffer};
 
 /// A shorter byte string is copied out of its message. Otherwise, a few bytes that are kept for long would keep alive
@@ -15,9 +22,8 @@ const SLICE_FROM: usize = 16 * 1024;
 
 /// Appends [`Bytes`] without a copy, or `Vec<u8>` with one copy, in the format that serde writes. Returns `false` for
 /// other types.
-#[inline]
-pub(super) fn encode<T: 'static>(value: &T, out: &mut EncodeBuffer) -> bool {
-    let value = value as &dyn Any;
+#[cfg_attr(not(debug_assertions), inline(always))]
+pub(super) fn encode(value: &dyn Any, out: &mut EncodeBuffer) -> bool {
     if let Some(bytes) = value.downcast_ref::<Bytes>() {
         out.put_varint(bytes.len() as u64);
         out.put_bytes_of(bytes);
@@ -29,31 +35,25 @@ pub(super) fn encode<T: 'static>(value: &T, out: &mut EncodeBuffer) -> bool {
     true
 }
 
-/// Takes [`Bytes`] or `Vec<u8>` from the front of `input`, in the format that serde reads. Returns `None` for other
-/// types.
-#[inline]
-pub(super) fn decode<T: 'static>(
+/// Takes [`Bytes`] or `Vec<u8>` from the front of `input`, in the format that serde reads. `slot` is an `Option` of it.
+#[cfg_attr(not(debug_assertions), inline(always))]
+pub(super) fn decode(
+    slot: &mut dyn Any,
     input: &mut Bytes,
     memory: Option<&dyn DecodeMemory>,
-) -> Option<Result<T, CodecError>> {
-    let mut value: Option<T> = None;
-    let slot = &mut value as &mut dyn Any;
-    let taken = if let Some(slot) = slot.downcast_mut::<Option<Bytes>>() {
-        take_byte_string(input, memory).map(|bytes| *slot = Some(bytes))
-    } else {
-        let slot = slot.downcast_mut::<Option<Vec<u8>>>()?;
-        take_byte_string(input, memory).map(|bytes| *slot = Some(bytes.into()))
-    };
-    match taken {
-        Ok(()) => value.map(Ok),
-        Err(error) => Some(Err(error)),
+) -> Result<(), CodecError> {
+    if let Some(slot) = slot.downcast_mut::<Option<Bytes>>() {
+        *slot = Some(take_byte_string(input, memory)?);
+    } else if let Some(slot) = slot.downcast_mut::<Option<Vec<u8>>>() {
+        *slot = Some(take_byte_string(input, memory)?.into());
     }
+    Ok(())
 }
 
-/// Returns `true` if [`decode`] takes a `T`.
-#[inline]
-pub(super) fn is_byte_string<T: 'static>() -> bool {
-    TypeId::of::<T>() == TypeId::of::<Bytes>() || TypeId::of::<T>() == TypeId::of::<Vec<u8>>()
+/// Returns `true` if [`decode`] takes this type.
+#[cfg_attr(not(debug_assertions), inline(always))]
+pub(super) fn is_byte_string(id: TypeId) -> bool {
+    id == TypeId::of::<Bytes>() || id == TypeId::of::<Vec<u8>>()
 }
 
 fn take_byte_string(input: &mut Bytes, memory: Option<&dyn DecodeMemory>) -> Result<Bytes, CodecError> {
@@ -80,36 +80,23 @@ fn take_byte_string(input: &mut Bytes, memory: Option<&dyn DecodeMemory>) -> Res
     Ok(taken)
 }
 
-/// Returns `true` if a `T` surely holds no reference, so that no actor system is needed to decode it.
+/// Returns the plan of a plain type: one whose two sides agree, and that needs no actor system to be decoded.
 ///
-/// This covers the common small arguments, for which opening a scope would cost more than reading them.
-#[inline]
-pub(super) fn is_plain<T: 'static>() -> bool {
+/// This covers the common small arguments, for which finding a plan or opening a scope would cost more than the value.
+#[cfg_attr(not(debug_assertions), inline(always))]
+pub(super) fn plain(id: TypeId) -> Option<&'static Plan> {
     macro_rules! is_one_of {
-        ($($plain:ty),*) => { $(TypeId::of::<T>() == TypeId::of::<$plain>())||* };
+        ($($plain:ty),*) => { $(id == TypeId::of::<$plain>())||* };
     }
-    is_one_of![
-        (),
-        bool,
-        char,
-        u8,
-        u16,
-        u32,
-        u64,
-        u128,
-        usize,
-        i8,
-        i16,
-        i32,
-        i64,
-        i128,
-        isize,
-        f32,
-        f64,
-        String,
-        Vec<u8>,
-        Vec<String>,
-        Option<u64>,
-        Option<String>
-    ]
+    if is_one_of![u8, u16, u32, u64, u128, usize, i8, i16, i32, i64, i128, isize]
+        || is_one_of![(), bool, char, f32, f64, String, Vec<u8>, Bytes]
+    {
+        Some(&plan::UNKNOWN)
+    } else if is_one_of![Vec<String>, Option<String>] {
+        Some(&plan::OF_TEXT)
+    } else if is_one_of![Option<u64>] {
+        Some(&plan::OF_U64)
+    } else {
+        None
+    }
 }

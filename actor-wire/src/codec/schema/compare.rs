@@ -4,7 +4,10 @@
 
 use std::{collections::HashSet, fmt};
 
-use super::shape::{Finding, HasDefault, Member, Quirk, Schema, Shape};
+use super::{
+    notes::Note,
+    shape::{Finding, HasDefault, Member, Quirk, Schema, Shape},
+};
 
 /// A peer chooses the writer's schema, so the time that the comparison takes has a limit: pairs of types and names.
 const WORK_MAX: usize = 1_000_000;
@@ -39,21 +42,47 @@ impl fmt::Display for Mismatch {
     }
 }
 
+/// The circumstances of a comparison.
+#[derive(Clone, Copy)]
+pub(super) struct Rules {
+    /// `true` if the reader's node reads values with names.
+    pub(super) have_names: bool,
+    /// `true` if a value that cannot be read would fail after its method has run. A variant that cannot be read then
+    /// refuses all calls.
+    pub(super) is_last_chance: bool,
+}
+
+impl Rules {
+    pub(super) const WITH_NAMES: Self = Self { have_names: true, is_last_chance: false };
+}
+
 /// Compares the types of a value. `path` names the value in an error. `reader` has to tell which fields have defaults.
 ///
 /// Returns the writer's schema with what the reader needs to know of it, or `None` if both write the same bytes.
-///
-/// If both nodes `have_names`, parts that are always written with them need no comparison.
-pub(super) fn compare(
-    writer: &Schema,
-    reader: &Schema,
-    path: &str,
-    have_names: bool,
-) -> Result<Option<Schema>, Mismatch> {
-    let parts = vec![Part::default(); writer.nodes.len()];
-    let mut comparison =
-        Comparison { writer, reader, have_names, compared: HashSet::new(), parts, hidden: None, work: 0, depth: 0 };
+pub(super) fn compare(writer: &Schema, reader: &Schema, path: &str, rules: Rules) -> Result<Option<Schema>, Mismatch> {
+    let have_notes = writer.notes.is_some() && reader.notes.is_some();
+    let has_outline = writer.outline().or(reader.outline()).is_some();
+    if have_notes && writer.outline().is_some() && writer.outline() != reader.outline() {
+        let why = "it has a struct whose `Deserialize` has no `visit_map`, so it must be the same in both versions";
+        return Err(Mismatch::new(path, why));
+    }
+    let revealed = have_notes.then(|| writer.with_variants_named().zip(reader.with_variants_named())).flatten();
+    let (writer, reader) = revealed.as_ref().map_or((writer, reader), |(writer, reader)| (writer, reader));
+    let mut comparison = Comparison {
+        writer,
+        reader,
+        rules,
+        unknown_has_names: have_notes && rules.have_names && !has_outline,
+        compared: HashSet::new(),
+        parts: vec![Part::default(); writer.nodes.len()],
+        hidden: None,
+        work: 0,
+        depth: 0,
+    };
     comparison.compare(0, 0, path)?;
+    if comparison.hidden.is_none() {
+        comparison.parts.iter_mut().for_each(|part| part.has_changed |= part.has_other_names);
+    }
     comparison.spread_changes(path)?;
     if !comparison.parts.iter().any(|part| part.has_changed) {
         return Ok(None);
@@ -61,14 +90,22 @@ pub(super) fn compare(
     if let Some(path) = comparison.hidden {
         return Err(Mismatch::new(&path, "its structure is unknown, so the rest of the value must be the same"));
     }
-    let findings = comparison.parts.iter().map(Part::finding).collect();
-    Ok(Some(Schema { findings, ..Schema::of(writer.nodes.clone()) }))
+    if comparison.parts.iter().any(|part| part.is_first && part.is_whole) {
+        return Err(Mismatch::new(path, "a tuple in it is read as two different types"));
+    }
+    let nodes = if comparison.unknown_has_names { writer.without_tagged_contents() } else { writer.clone() }.nodes;
+    let mut findings: Vec<_> = comparison.parts.iter().map(Part::finding).collect();
+    findings.resize(nodes.len(), Finding::Nothing);
+    Ok(Some(Schema { findings, ..Schema::of(nodes) }))
 }
 
 struct Comparison<'a> {
     writer: &'a Schema,
     reader: &'a Schema,
-    have_names: bool,
+    rules: Rules,
+    /// `true` if the writer sends a value with names when that reaches a part of unknown structure. Releases before 0.1.2
+    /// do that only where the compact encoding fails.
+    unknown_has_names: bool,
     compared: HashSet<(u32, u32)>,
     /// What was found out about each node of the writer.
     parts: Vec<Part>,
@@ -85,13 +122,26 @@ struct Part {
     has_changed: bool,
     /// `true` if the reader may not know the first name of a field.
     has_unknown: bool,
+    /// `true` if the reader does not know each alias. A value with names may have any of them.
+    has_other_names: bool,
+    /// `true` if the reader takes the node without a comparison.
+    is_unchecked: bool,
+    /// How a tuple is read: as a tuple, as one with fewer fields, or as its first field.
+    is_whole: bool,
+    is_longer: bool,
+    is_first: bool,
+    /// `true` if it is read as the first field of a tuple.
+    is_alone: bool,
 }
 
 impl Part {
     fn finding(&self) -> Finding {
         match self {
-            // It is read only to pass over it.
-            Self { is_compared: false, .. } => Finding::Nothing,
+            Self { is_first: true, .. } => Finding::First,
+            Self { is_longer: true, .. } => Finding::Longer,
+            Self { is_alone: true, .. } => Finding::Alone,
+            // It is read only to pass over it, or by a type of unknown structure.
+            Self { is_compared: false, .. } | Self { is_unchecked: true, .. } => Finding::Nothing,
             Self { has_changed: false, .. } => Finding::Same,
             Self { has_unknown: false, .. } => Finding::Known,
             Self { .. } => Finding::Nothing,
@@ -145,13 +195,22 @@ impl Comparison<'_> {
     fn compare_shapes(&mut self, at_writer: u32, at_reader: u32, path: &str) -> Result<(), Mismatch> {
         let (writer, reader) = (self.writer.shape(at_writer), self.reader.shape(at_reader));
         let is_named = self.writer.has(at_writer, Quirk::AsksAlways) || self.reader.has(at_reader, Quirk::AsksAlways);
+        // A reader of an earlier release bridges fewer changes.
+        let has_notes = self.reader.notes.is_some();
         match (writer, reader) {
-            (Shape::Opaque(theirs), Shape::Opaque(ours)) if theirs == ours && is_named && self.have_names => Ok(()),
+            (Shape::Opaque(theirs), Shape::Opaque(ours)) if theirs == ours && is_named && self.rules.have_names => {
+                Ok(())
+            }
+            (Shape::Opaque(_), _) | (_, Shape::Opaque(_)) if self.may_be_the_same(at_writer, at_reader) => {
+                self.leave_unchecked(at_writer, path)
+            }
             (Shape::Opaque(theirs), Shape::Opaque(ours)) if theirs == ours => {
                 self.hidden.get_or_insert_with(|| path.into());
                 Ok(())
             }
-            (Shape::Newtype(theirs, a), Shape::Newtype(ours, b)) if theirs == ours => self.compare(*a, *b, path),
+            (Shape::Newtype(theirs, a), Shape::Newtype(ours, b)) if theirs == ours || has_notes => {
+                self.compare(*a, *b, path)
+            }
             (Shape::Newtype(..), Shape::Newtype(..)) => Err(other_type(writer, reader, path)),
             (Shape::Newtype(_, inner), _) => self.compare(*inner, at_reader, path),
             (_, Shape::Newtype(_, inner)) => self.compare(at_writer, *inner, path),
@@ -162,13 +221,24 @@ impl Comparison<'_> {
                 self.compare(*a, *x, path)?;
                 self.compare(*b, *y, path)
             }
-            (Shape::Tuple(theirs), Shape::Tuple(ours)) if theirs.len() == ours.len() => {
+            (Shape::Tuple(theirs), Shape::Tuple(ours)) => {
+                let is_longer = has_notes && theirs.len() > ours.len() && self.writer.may_end_at(at_writer, ours.len());
+                let is_shorter = theirs.len() < ours.len() && self.reader.may_end_at(at_reader, theirs.len());
+                if theirs.len() != ours.len() && !is_longer && !is_shorter {
+                    return Err(other_type(writer, reader, path));
+                }
+                self.note(at_writer, |part| {
+                    part.is_whole = true;
+                    part.is_longer |= is_longer;
+                    part.has_changed |= is_longer || is_shorter;
+                });
                 let parts = theirs.iter().zip(ours).enumerate();
                 parts.into_iter().try_for_each(|(index, (a, b))| self.compare(*a, *b, &format!("{path}.{index}")))
             }
             (Shape::Struct(_, theirs), Shape::Struct(name, ours)) => {
                 self.compare_members(theirs, ours, (at_writer, reader), path)?;
-                ours.iter().try_for_each(|ours| self.field(theirs, ours, &format!("{name}.{}", ours.name())))
+                let at = (at_writer, at_reader);
+                ours.iter().try_for_each(|ours| self.field(at, ours, &format!("{name}.{}", ours.name())))
             }
             (Shape::Enum(_, theirs), Shape::Enum(name, ours)) => {
                 self.compare_members(theirs, ours, (at_writer, reader), path)?;
@@ -180,6 +250,15 @@ impl Comparison<'_> {
             }
             _ if writer == reader && writer.parts().next().is_none() => Ok(()),
             _ if is_byte_string(self.writer, writer) && is_byte_string(self.reader, reader) => Ok(()),
+            // The only field of a variant or a tuple struct has got further ones, which have defaults.
+            (Shape::Tuple(_), _) if has_notes && is_first_of(self.writer, at_writer, self.reader, reader) => {
+                self.note(at_writer, |part| (part.is_first, part.has_changed) = (true, true));
+                self.compare(writer.part(0), at_reader, path)
+            }
+            (_, Shape::Tuple(_)) if is_first_of(self.reader, at_reader, self.writer, writer) => {
+                self.note(at_writer, |part| (part.is_alone, part.has_changed) = (true, true));
+                self.compare(at_writer, reader.part(0), path)
+            }
             // An option that was added, or taken away. If there is no value then, reading it fails.
             (_, Shape::Option(inner)) => {
                 self.note(at_writer, |part| part.has_changed = true);
@@ -197,6 +276,39 @@ impl Comparison<'_> {
         }
     }
 
+    /// Returns `true` if two nodes, of which one has an unknown structure, may be versions of one type. Reading will tell.
+    fn may_be_the_same(&self, at_writer: u32, at_reader: u32) -> bool {
+        let is_like = |schema: &Schema, at: u32, name: &str, other: &Shape| match other {
+            // That is the error of a method that has none.
+            Shape::Opaque(other) => name != "Never" && **other != *"Never",
+            Shape::Tuple(_) => !schema.has_note(at, &Note::Named) || name.is_empty() || name.starts_with('('),
+            _ if schema.has_note(at, &Note::Named) && !name.contains('<') => false,
+            Shape::Struct(ty, _) | Shape::Enum(ty, _) | Shape::Newtype(ty, _) => name.split('<').next() == Some(ty),
+            Shape::Option(_) => name.starts_with("Option<"),
+            Shape::List(_) | Shape::Map(..) => name.contains('<') && !name.starts_with("Option<"),
+            _ => false,
+        };
+        self.unknown_has_names
+            && match (self.writer.shape(at_writer), self.reader.shape(at_reader)) {
+                (Shape::Opaque(name), other) => is_like(self.writer, at_writer, name, other),
+                (other, Shape::Opaque(name)) => is_like(self.reader, at_reader, name, other),
+                _ => false,
+            }
+    }
+
+    /// Notes that a node of the writer and all its parts are read without a comparison.
+    fn leave_unchecked(&mut self, writer: u32, path: &str) -> Result<(), Mismatch> {
+        let mut open = vec![writer];
+        while let Some(node) = open.pop() {
+            self.work(1, path)?;
+            if self.parts.get(node as usize).is_some_and(|part| !part.is_unchecked) {
+                self.note(node, |part| (part.is_unchecked, part.has_changed) = (true, true));
+                open.extend(self.writer.shape(node).parts());
+            }
+        }
+        Ok(())
+    }
+
     /// Compares the names of fields or variants.
     fn compare_members(
         &mut self,
@@ -210,8 +322,12 @@ impl Comparison<'_> {
         let has_changed = theirs.len() != ours.len() || !theirs.iter().zip(ours).all(is_same);
         let has_unknown =
             theirs.iter().any(|theirs| common(ours, theirs).is_none_or(|ours| !ours.has_name(theirs.name())));
+        let has_other_names = theirs
+            .iter()
+            .any(|theirs| common(ours, theirs).is_some_and(|ours| theirs.names().any(|name| !ours.has_name(name))));
         self.note(writer, |part| {
             part.has_changed |= has_changed;
+            part.has_other_names |= has_other_names;
             part.has_unknown |= has_unknown;
         });
         if ours.iter().chain(theirs).any(Member::is_hidden) {
@@ -220,22 +336,58 @@ impl Comparison<'_> {
         }
         // If every field has a default, values of an unrelated type could be read, too.
         let has_common = theirs.iter().any(|theirs| common(ours, theirs).is_some());
-        if theirs.is_empty() || ours.is_empty() || has_common {
+        let is_related = match (self.writer.shape(writer), reader) {
+            (Shape::Struct(their_name, _), Shape::Struct(name, _)) if self.reader.notes.is_some() => {
+                their_name == name || theirs.iter().all(Member::has_default)
+            }
+            _ => false,
+        };
+        if theirs.is_empty() || ours.is_empty() || has_common || is_related {
             Ok(())
         } else {
             Err(other_type(self.writer.shape(writer), reader, path))
         }
     }
 
-    fn field(&mut self, theirs: &[Member], ours: &Member, path: &str) -> Result<(), Mismatch> {
-        match common(theirs, ours) {
-            Some(theirs) => self.compare(theirs.node, ours.node, path),
-            None if ours.default == HasDefault::No => {
-                Err(Mismatch::new(path, "the peer does not send this field, and it has no default"))
+    /// Compares one field of the reader's struct with the writer's.
+    fn field(&mut self, (writer, reader): (u32, u32), ours: &Member, path: &str) -> Result<(), Mismatch> {
+        let Some(theirs) = common(self.writer.shape(writer).members(), ours) else {
+            let is_noted =
+                self.rules.is_last_chance && self.reader.has_note(reader, &Note::Required(ours.name().into()));
+            if is_noted || ours.default == HasDefault::No {
+                return Err(Mismatch::new(path, "the peer does not send this field, and it has no default"));
             }
-            None => Ok(()),
+            return Ok(());
+        };
+        let is_content = |schema: &Schema, at, field: &Member| schema.has_note(at, &Note::Tagged(field.name().into()));
+        if !self.unknown_has_names || !is_content(self.writer, writer, theirs) && !is_content(self.reader, reader, ours)
+        {
+            return self.compare(theirs.node, ours.node, path);
         }
+        // Only the content of the first variant is known, so it can be compared if the variants have kept their order.
+        let is_known = |schema: &Schema, field: &Member| !matches!(schema.shape(field.node), Shape::Opaque(_));
+        if self.rules.is_last_chance
+            && tags(self.writer, writer).eq(tags(self.reader, reader))
+            && is_known(self.writer, theirs)
+            && is_known(self.reader, ours)
+        {
+            self.compare(theirs.node, ours.node, path)?;
+        }
+        self.leave_unchecked(theirs.node, path)
     }
+}
+
+/// Returns the names of the variants of an adjacently tagged enum.
+fn tags(schema: &Schema, at: u32) -> impl Iterator<Item = &str> {
+    let tag = schema.shape(at).members().first().map(|tag| schema.shape(tag.node));
+    tag.into_iter().flat_map(Shape::members).map(Member::name)
+}
+
+/// Returns `true` if `other`, which is no tuple, stands for the first field of the tuple at `at`.
+fn is_first_of(schema: &Schema, at: u32, of_other: &Schema, other: &Shape) -> bool {
+    let is_tuple = |schema: &Schema, at: u32| matches!(schema.shape(at), Shape::Tuple(_));
+    let is_optional_tuple = matches!(other, Shape::Option(inner) if is_tuple(of_other, *inner));
+    schema.may_end_at(at, 1) && !is_optional_tuple && !is_tuple(schema, schema.shape(at).part(0))
 }
 
 /// Finds the member that goes by a name of `wanted`.

@@ -14,8 +14,8 @@ use crate::codec::{
     postcard::{DecodeLimits, deserialize},
 };
 
-/// The name by which the deserializer of `source.rs` knows this type.
-pub(super) const FOLLOWS: &str = "actor_core::Follows";
+/// The name by which the deserializer of `place.rs` knows this type.
+pub(in crate::codec) const FOLLOWS: &str = "actor_core::Follows";
 
 /// Stands for values of type `T` that are not in the message, but follow it, such as the items of a stream.
 ///
@@ -93,7 +93,8 @@ impl<'de, T: DeserializeOwned> Deserialize<'de> for Follows<T> {
             fn visit_bytes<E: Error>(self, schema: &[u8]) -> Result<Follows<T>, E> {
                 let mut schema = Bytes::copy_from_slice(schema);
                 let (nodes, findings) = deserialize(&mut schema, &DecodeLimits::default(), None).map_err(E::custom)?;
-                Ok(Follows { written: Some(Schema { findings, ..Schema::of(nodes) }.into()), ..Follows::new() })
+                let written = Some(Schema { findings, ..Schema::of(nodes) }.into());
+                Ok(Follows { written, is_named: DecodeContext::is_in_named_value(), ..Follows::new() })
             }
 
             /// Without a message, to find out the structure of `T`.

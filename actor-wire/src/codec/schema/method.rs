@@ -10,7 +10,11 @@ use std::{
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::{Mismatch, Schema, compare::compare, shape::Shape};
+use super::{
+    Mismatch, Schema,
+    compare::{Rules, compare},
+    shape::Shape,
+};
 use crate::{
     Arguments, DecodeContext, DecodeLimits, MethodInfo, Reply,
     codec::{CodecError, postcard::deserialize},
@@ -82,7 +86,10 @@ impl MethodTypes {
         }
         let schema = context.scope(|| (self.describe)(false));
         let results = postcard::to_allocvec(&(&schema.value, &schema.error)).unwrap_or_default();
-        let structure = hash_bytes(&schema.to_bytes()).max(1);
+        let mut bytes = postcard::to_allocvec(&schema).unwrap_or_default();
+        let values = schema.parameters().map(|(_, value)| value).chain([&schema.value, &schema.error]);
+        bytes.extend(values.filter_map(Schema::outline).flat_map(u64::to_le_bytes));
+        let structure = hash_bytes(&bytes).max(1);
         let known = Known { types: self, structure, results: hash_bytes(&results) };
         structures().insert(address, known);
         known
@@ -176,8 +183,14 @@ impl MethodSchema {
     /// Encodes the schema for another node.
     #[must_use]
     pub fn to_bytes(&self) -> Vec<u8> {
+        let mut schema = self.clone();
+        schema.values_mut().for_each(Schema::append_notes);
         // It consists of names and numbers, so encoding it cannot fail.
-        postcard::to_allocvec(self).unwrap_or_default()
+        postcard::to_allocvec(&schema).unwrap_or_default()
+    }
+
+    fn values_mut(&mut self) -> impl Iterator<Item = &mut Schema> {
+        self.parameters.iter_mut().map(|(_, value)| value).chain([&mut self.value, &mut self.error])
     }
 
     /// Decodes the schema of another node.
@@ -185,9 +198,9 @@ impl MethodSchema {
     /// # Errors
     /// If it is not a schema, or refers to parts that it does not have.
     pub fn from_bytes(mut bytes: Bytes) -> Result<Self, CodecError> {
-        let schema: Self = deserialize(&mut bytes, &DecodeLimits::default(), None)?;
-        let is_valid = schema.parameters.iter().all(|(_, value)| value.is_valid());
-        if bytes.is_empty() && is_valid && schema.value.is_valid() && schema.error.is_valid() {
+        let mut schema: Self = deserialize(&mut bytes, &DecodeLimits::default(), None)?;
+        schema.values_mut().for_each(Schema::take_notes);
+        if bytes.is_empty() && schema.values_mut().all(|value| value.is_valid()) {
             Ok(schema)
         } else {
             Err(CodecError::new("the schema contradicts itself"))
@@ -212,7 +225,7 @@ impl MethodSchema {
     /// # Errors
     /// If this program cannot read the caller's arguments, or the caller cannot read the results.
     pub fn accept_with(&self, caller: &Self, reads_names: bool) -> Result<Vec<Option<Arc<Schema>>>, Mismatch> {
-        caller.results(self, reads_names).map_err(Mismatch::in_result)?;
+        caller.results(self, Rules { have_names: reads_names, is_last_chance: true }).map_err(Mismatch::in_result)?;
         self.accept_arguments(caller)
     }
 
@@ -236,10 +249,16 @@ impl MethodSchema {
         let Some((their_name, theirs)) = caller.parameters.get(index) else {
             return match ours.shape(0) {
                 Shape::Option(_) => Ok(Some(Arc::new(Schema::of(Vec::new())))),
-                // As if the peer sent it without its fields, which then need defaults.
-                Shape::Struct(of_type, _) => {
-                    written(&Schema::of(vec![Shape::Struct(of_type.clone(), Vec::new())]), ours, name, true)
+                Shape::Opaque(ty) if ty.starts_with("Option<") && ours.notes.is_some() => {
+                    Ok(Some(Arc::new(Schema::of(Vec::new()))))
                 }
+                // As if the peer sent it without its fields, which then need defaults.
+                Shape::Struct(of_type, _) => written(
+                    &Schema::of(vec![Shape::Struct(of_type.clone(), Vec::new())]),
+                    ours,
+                    name,
+                    Rules::WITH_NAMES,
+                ),
                 _ => {
                     let why = "the peer does not send this parameter, and it is neither an `Option` nor a struct";
                     Err(Mismatch::new(name, why))
@@ -250,7 +269,7 @@ impl MethodSchema {
         if **their_name != *name && (has(caller, name) || has(self, their_name)) {
             return Err(Mismatch::new(name, format!("the peer sends `{their_name}` in its place")));
         }
-        written(theirs, ours, name, true)
+        written(theirs, ours, name, Rules::WITH_NAMES)
     }
 
     /// Returns the structures in which another version of the method writes its results.
@@ -258,19 +277,19 @@ impl MethodSchema {
     /// # Errors
     /// If this program cannot read them.
     pub fn results_of(&self, callee: &Self) -> Result<Results, Mismatch> {
-        self.results(callee, true)
+        self.results(callee, Rules::WITH_NAMES)
     }
 
-    fn results(&self, callee: &Self, have_names: bool) -> Result<Results, Mismatch> {
+    fn results(&self, callee: &Self, rules: Rules) -> Result<Results, Mismatch> {
         Ok(Results {
-            value: written(&callee.value, &self.value, "the result", have_names)?,
-            error: written(&callee.error, &self.error, "the error", have_names)?,
+            value: written(&callee.value, &self.value, "the result", rules)?,
+            error: written(&callee.error, &self.error, "the error", rules)?,
         })
     }
 }
 
-fn written(theirs: &Schema, ours: &Schema, path: &str, have_names: bool) -> Result<Option<Arc<Schema>>, Mismatch> {
-    Ok(compare(theirs, ours, path, have_names)?.map(Arc::new))
+fn written(theirs: &Schema, ours: &Schema, path: &str, rules: Rules) -> Result<Option<Arc<Schema>>, Mismatch> {
+    Ok(compare(theirs, ours, path, rules)?.map(Arc::new))
 }
 
 /// A method or a constructor.

@@ -2,74 +2,106 @@
 
 #![deny(clippy::unwrap_used, clippy::expect_used, clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
-use bytes::{Buf, Bytes};
-use serde::de::DeserializeOwned;
+use bytes::Bytes;
 
-use super::{
-    shape::{Finding, Schema, Shape},
-    source::{Following, Names, NextField, Source, Variant, read as read_place},
-};
+use super::shape::{Finding, Schema, Shape};
 use crate::codec::{
     CodecError, DecodeLimits, DecodeMemory,
-    postcard::{Budget, Deserializer, Fault, Outer, Reader, refusal},
+    erased::Slot,
+    named::Token,
+    postcard::{Deserializer, Fault, keep_last},
+    source::{Entered, Following, Form, NOWHERE, Name, Parts, Source, Type, Want},
+    stack,
 };
+
+/// The place of an element of a byte string.
+const BYTE: u32 = NOWHERE - 1;
 
 /// Takes one value from the front of `input`, which was written with the structure `written`.
 ///
-/// The schema has passed the comparison with that of `T`. It is a peer's all the same, so nothing relies on that.
-pub(in crate::codec) fn read<T: DeserializeOwned>(
+/// The schema is a peer's, and the reader's type may have parts that could not be compared with it. So nothing relies on
+/// the comparison: each part is read as what it was written.
+pub(in crate::codec) fn read(
+    slot: &mut dyn Slot,
     written: &Schema,
     input: &mut Bytes,
     limits: &DecodeLimits,
     memory: Option<&dyn DecodeMemory>,
-) -> Result<T, CodecError> {
-    let budget = Budget::new(limits, memory, input.len(), size_of::<T>());
-    let mut reading = Reading { schema: written, input: Deserializer { reader: Reader::new(input), budget } };
-    let value = read_place(&mut reading, 0, |place| T::deserialize(place));
-    let consumed = input.len().saturating_sub(reading.input.reader.left());
-    let value = value.map_err(|fault| refusal(&fault, consumed))?;
-    reading.input.budget.settle();
-    input.advance(consumed);
-    Ok(value)
+) -> Result<(), CodecError> {
+    let mut reading = Reading { schema: written, input: Deserializer::new(input, limits, memory, slot.ty().size) };
+    slot.fill(&mut reading).map_err(|fault| reading.input.refusal(&fault, input))?;
+    let left = reading.input.finish();
+    keep_last(input, left);
+    Ok(())
 }
 
-struct Reading<'a, 'de> {
+impl Schema {
+    /// Returns `true` if `compact` is one value with this structure, and reaches no part of which that is unknown.
+    pub(in crate::codec) fn describes(&self, compact: &[u8]) -> bool {
+        let depth_max = stack::depth_allowed();
+        let limits = DecodeLimits { depth_max, heap_base_bytes: usize::MAX, ..DecodeLimits::default() };
+        let mut reading = Reading { schema: self, input: Deserializer::new(compact, &limits, None, 0) };
+        reading.skip(0).is_ok() && reading.input.finish() == 0
+    }
+}
+
+struct Reading<'de> {
     /// Without nodes for a parameter that was not sent.
-    schema: &'a Schema,
+    schema: &'de Schema,
     input: Deserializer<'de>,
 }
 
-impl<'a> Reading<'a, '_> {
+impl<'de> Reading<'de> {
+    fn shape(&self, at: u32) -> &'de Shape {
+        if at == BYTE { &Shape::U8 } else { self.schema.shape(at) }
+    }
+
     /// Returns the value at this place, without the newtypes around it, and without an option that was taken away.
-    fn value(&mut self, mut at: u32) -> Result<(u32, &'a Shape), Fault> {
+    fn unwrapped(&mut self, mut at: u32, want: Want) -> Result<(u32, &'de Shape), Fault> {
         loop {
-            let shape = self.schema.shape(at);
-            match shape {
+            match self.shape(at) {
+                shape if matches!(want, Want::TupleStruct) && self.schema.finding(at) == Finding::Alone => {
+                    return Ok((at, shape));
+                }
                 Shape::Newtype(_, inner) => at = *inner,
                 Shape::Option(inner) if self.input.reader.flag(Fault::Option)? => at = *inner,
                 Shape::Option(_) => return Err(unexpected("the peer sends no value, and this program needs one")),
-                _ => return Ok((at, shape)),
+                Shape::Opaque(name) => return Err(unknown(name)),
+                shape => return Ok((at, shape)),
             }
         }
     }
 
-    /// Returns the name of the next field that the reader knows, and passes over those before it.
-    #[inline(never)]
-    fn next_known(&mut self, at: u32, of: Names, next: &mut NextField) -> Result<Option<&'a str>, Fault> {
-        while let Some(field) = self.schema.shape(at).members().get(next.position) {
-            *next = NextField { position: next.position.saturating_add(1), value: field.node };
-            if let Shape::Gap(inner) = self.schema.shape(field.node) {
-                if !self.input.reader.flag(Fault::Option)? {
-                    continue;
-                }
-                next.value = *inner;
-            }
-            if let Some(name) = field.name_among(|name| of.members.contains(&name)) {
-                return Ok(Some(name));
-            }
-            self.skip(next.value)?;
+    /// Returns the place of the content of an option, if there is one.
+    fn content_of_option(&mut self, mut at: u32) -> Result<Option<u32>, Fault> {
+        if self.schema.nodes.is_empty() {
+            return Ok(None);
         }
-        Ok(None)
+        while let Shape::Newtype(_, inner) = self.shape(at) {
+            at = *inner;
+        }
+        match self.shape(at) {
+            Shape::Option(inner) => Ok(self.input.reader.flag(Fault::Option)?.then_some(*inner)),
+            _ => Ok(Some(at)),
+        }
+    }
+
+    /// Enters a part, which the compact deserializer reads if it has not changed.
+    fn enter_part(&mut self, at: u32, ty: Type) -> Result<Entered, Fault> {
+        match self.schema.finding(at) {
+            Finding::Same => Ok(Entered { is_same: true, ..Entered::at(at) }),
+            _ => self.enter(at, ty),
+        }
+    }
+
+    /// Passes over the fields of a tuple from this position on.
+    fn skip_fields(&mut self, tuple: u32, from: usize) -> Result<(), Fault> {
+        self.shape(tuple).parts().skip(from).try_for_each(|part| self.skip(part))
+    }
+
+    /// Passes over the content of a variant. One without content has taken a byte, so it does not count as empty.
+    fn skip_content(&mut self, at: u32) -> Result<(), Fault> {
+        if matches!(self.shape(at), Shape::Unit) { Ok(()) } else { self.skip(at) }
     }
 
     /// Passes over a value that is not needed.
@@ -77,7 +109,7 @@ impl<'a> Reading<'a, '_> {
         // A schema can promise any number of values that take no bytes.
         self.input.budget.charge(1)?;
         let (outer, before) = (self.input.budget.enter(0)?, self.input.reader.left());
-        match self.schema.shape(at) {
+        match self.shape(at) {
             Shape::Unit | Shape::Follows(_) => {}
             Shape::Bool | Shape::U8 | Shape::I8 => drop(self.input.reader.byte()?),
             Shape::U16 | Shape::I16 => drop(self.input.reader.varint_u16()?),
@@ -101,9 +133,9 @@ impl<'a> Reading<'a, '_> {
             group @ (Shape::Tuple(_) | Shape::Struct(..)) => group.parts().try_for_each(|part| self.skip(part))?,
             Shape::Enum(_, variants) => {
                 let variant = variants.get(self.input.reader.varint_u32()? as usize);
-                self.skip(variant.ok_or_else(|| unexpected("there is no such variant"))?.node)?;
+                self.skip_content(variant.ok_or_else(|| unexpected("there is no such variant"))?.node)?;
             }
-            Shape::Opaque(_) => return Err(Fault::NotSelfDescribing),
+            Shape::Opaque(name) => return Err(unknown(name)),
         }
         self.input.budget.leave(outer);
         if self.input.reader.left() == before { self.input.budget.count_empty() } else { Ok(()) }
@@ -114,146 +146,179 @@ fn unexpected(why: &str) -> Fault {
     Fault::Custom(why.into())
 }
 
-impl<'de> Source<'de> for Reading<'_, 'de> {
-    fn enter(&mut self, _: u32, _: &'static str, size: usize) -> Result<Outer, Fault> {
-        self.input.budget.enter(size)
-    }
+fn unknown(name: &str) -> Fault {
+    unexpected(&format!("the peer sends `{name}` without names, and its structure is unknown"))
+}
 
-    fn same(&mut self, at: u32) -> Option<&mut Deserializer<'de>> {
-        (self.schema.finding(at) == Finding::Same).then_some(&mut self.input)
-    }
-
-    fn leave(&mut self, outer: Outer, _: bool) {
-        self.input.budget.leave(outer);
-    }
-
-    fn number(&mut self, at: u32, _: &'static Shape) -> Result<u128, Fault> {
-        let zigzag = |number: u128| (number >> 1) ^ (number & 1).wrapping_neg();
-        Ok(match self.value(at)?.1 {
-            Shape::Bool => self.input.reader.flag(Fault::Bool)?.into(),
-            Shape::U8 | Shape::Bytes => self.input.reader.byte()?.into(),
-            Shape::U16 => self.input.reader.varint_u16()?.into(),
-            Shape::U32 => self.input.reader.varint_u32()?.into(),
-            Shape::U64 => self.input.reader.varint_u64()?.into(),
-            Shape::U128 => self.input.reader.varint_u128()?,
-            Shape::I8 => i128::from(self.input.reader.byte()?.cast_signed()).cast_unsigned(),
-            Shape::I16 => zigzag(self.input.reader.varint_u16()?.into()),
-            Shape::I32 => zigzag(self.input.reader.varint_u32()?.into()),
-            Shape::I64 => zigzag(self.input.reader.varint_u64()?.into()),
-            Shape::I128 => zigzag(self.input.reader.varint_u128()?),
-            Shape::F32 => u32::from_le_bytes(self.input.reader.array()?).into(),
-            Shape::F64 => u64::from_le_bytes(self.input.reader.array()?).into(),
-            _ => return Err(unexpected("the peer sends no number here")),
+impl<'de> Source<'de> for Reading<'de> {
+    fn enter(&mut self, at: u32, ty: Type) -> Result<Entered, Fault> {
+        let entered = Entered { outer: self.input.budget.enter(ty.size)?, ..Entered::at(at) };
+        Ok(match self.schema.finding(at) {
+            Finding::First => Entered { at: self.shape(at).part(0), first_of: at, ..entered },
+            _ => entered,
         })
     }
 
-    fn string(&mut self, at: u32, shape: &'static Shape) -> Result<&'de str, Fault> {
-        if self.value(at)?.1 != shape {
-            return Err(unexpected("the peer sends no text here"));
-        }
-        self.input.string()
+    fn leave(&mut self, entered: Entered, is_read: bool) -> Result<(), Fault> {
+        self.input.budget.leave(entered.outer);
+        if is_read && entered.first_of != NOWHERE { self.skip_fields(entered.first_of, 1) } else { Ok(()) }
     }
 
-    fn bytes(&mut self, at: u32) -> Result<&'de [u8], Fault> {
-        match self.value(at)?.1 {
-            Shape::Bytes => self.input.byte_string(),
-            Shape::List(element) if *self.schema.shape(*element) == Shape::U8 => self.input.byte_string(),
-            _ => Err(unexpected("the peer sends no byte string here")),
+    fn compact(&mut self) -> Option<&mut Deserializer<'de>> {
+        Some(&mut self.input)
+    }
+
+    fn scalar(&mut self, at: u32, want: Want) -> Result<Token<'de>, Fault> {
+        let Want::Simple(wanted) = want else { return Err(Fault::NotSelfDescribing) };
+        let zigzag = |number: u128| ((number >> 1) ^ (number & 1).wrapping_neg()).cast_signed();
+        let (_, shape) = self.unwrapped(at, want)?;
+        let reader = &mut self.input.reader;
+        let token = match shape {
+            Shape::Unit => return self.input.budget.count_empty().map(|()| Token::Unit),
+            Shape::Bool => Token::Bool(reader.flag(Fault::Bool)?),
+            Shape::U8 => Token::U8(reader.byte()?),
+            Shape::U16 => Token::U16(reader.varint_u16()?),
+            Shape::U32 => Token::U32(reader.varint_u32()?),
+            Shape::U64 => Token::U64(reader.varint_u64()?),
+            Shape::U128 => Token::U128(reader.varint_u128()?),
+            Shape::I8 => Token::I8(reader.byte()?.cast_signed()),
+            Shape::I16 => Token::I16(zigzag(reader.varint_u16()?.into()) as i16),
+            Shape::I32 => Token::I32(zigzag(reader.varint_u32()?.into()) as i32),
+            Shape::I64 => Token::I64(zigzag(reader.varint_u64()?.into()) as i64),
+            Shape::I128 => Token::I128(zigzag(reader.varint_u128()?)),
+            Shape::F32 => Token::F32(f32::from_le_bytes(reader.array()?)),
+            Shape::F64 => Token::F64(f64::from_le_bytes(reader.array()?)),
+            Shape::Char | Shape::String => Token::Text(self.input.string()?),
+            other => return Err(unexpected(&format!("the peer sends {} here", other.describe()))),
+        };
+        Ok(token.converted(wanted))
+    }
+
+    fn open(&mut self, at: u32, parts: &mut Parts<'de>) -> Result<Token<'de>, Fault> {
+        let inner = match (parts.want, self.shape(at)) {
+            (Want::Option, _) => match self.content_of_option(at)? {
+                None => return Ok(Token::None),
+                inner => inner,
+            },
+            (Want::Newtype, Shape::Newtype(_, inner)) => Some(*inner),
+            (Want::Newtype, _) => Some(at),
+            _ => None,
+        };
+        if let Some(inner) = inner {
+            (parts.form, parts.inner) = (Form::Inner, self.enter(inner, parts.ty)?);
+            return Ok(Token::Some);
         }
+        let (at, shape) = self.unwrapped(at, parts.want)?;
+        let finding = self.schema.finding(at);
+        parts.at = at;
+        let (token, length) = match (parts.want, shape) {
+            (Want::Any, _) => return Err(Fault::NotSelfDescribing),
+            (Want::Bytes, Shape::Bytes) => return self.input.byte_string().map(Token::Bytes),
+            (Want::Bytes, Shape::List(element)) if *self.shape(*element) == Shape::U8 => {
+                return self.input.byte_string().map(Token::Bytes);
+            }
+            (Want::List, Shape::List(_) | Shape::Bytes) => (Token::List, self.input.reader.count()?),
+            (Want::Map, Shape::Map(..)) => (Token::Map, self.input.reader.count()?),
+            (Want::TupleStruct, _) if finding == Finding::Alone => {
+                parts.form = Form::Alone;
+                (Token::List, 1)
+            }
+            (Want::Tuple | Want::TupleStruct, Shape::Tuple(fields))
+                if fields.len() <= parts.length || finding == Finding::Longer =>
+            {
+                (Token::List, fields.len().min(parts.length))
+            }
+            (Want::Struct | Want::StructVariant, Shape::Struct(..)) | (Want::Enum, Shape::Enum(..)) => (Token::Map, 0),
+            _ => return Err(unexpected(&format!("the peer sends {} here", shape.describe()))),
+        };
+        parts.length = length;
+        Ok(token)
+    }
+
+    /// Fails if the visitor has left something unread, because its bytes would be read as something else.
+    fn close(&mut self, parts: &mut Parts<'de>, is_read: bool) -> Result<(), Fault> {
+        let unread = match parts.want {
+            _ if parts.form == Form::Inner => return self.leave(parts.inner, is_read),
+            _ if !is_read => 0,
+            Want::Tuple | Want::TupleStruct if parts.form != Form::Alone => {
+                return self.skip_fields(parts.at, parts.position);
+            }
+            Want::Struct | Want::StructVariant => self.field(parts)?.is_some().into(),
+            _ => parts.length.saturating_sub(parts.position),
+        };
+        if unread == 0 { Ok(()) } else { Err(Fault::Unread(unread)) }
+    }
+
+    fn element(&mut self, parts: &mut Parts<'de>, ty: Type) -> Result<Option<Entered>, Fault> {
+        if parts.position >= parts.length {
+            return Ok(None);
+        }
+        // An element counts as one byte at least, because reading it takes time.
+        if parts.position == 0 && !parts.is_tuple() {
+            self.input.budget.charge_elements(parts.length, ty.size.max(1))?;
+        }
+        let at = match self.shape(parts.at) {
+            _ if parts.form == Form::Alone => parts.at,
+            Shape::List(element) => *element,
+            Shape::Map(key, value) => {
+                parts.value = *value;
+                *key
+            }
+            Shape::Bytes => BYTE,
+            tuple => tuple.part(parts.position),
+        };
+        parts.position = parts.position.saturating_add(1);
+        self.enter_part(at, ty).map(Some)
+    }
+
+    /// Returns the name of the next field that the reader knows, and passes over those before it.
+    fn field(&mut self, parts: &mut Parts<'de>) -> Result<Option<Name<'de>>, Fault> {
+        while let Some(field) = self.shape(parts.at).members().get(parts.position) {
+            (parts.position, parts.value) = (parts.position.saturating_add(1), field.node);
+            if self.schema.finding(parts.at) == Finding::Known {
+                return Ok(Some(Name::Text(field.name())));
+            }
+            if let Shape::Gap(inner) = self.shape(field.node) {
+                if !self.input.reader.flag(Fault::Option)? {
+                    continue;
+                }
+                parts.value = *inner;
+            }
+            if let Some(name) = field.name_among(|name| parts.members.contains(&name)) {
+                return Ok(Some(Name::Text(name)));
+            }
+            self.skip(parts.value)?;
+        }
+        Ok(None)
+    }
+
+    fn variant(&mut self, parts: &mut Parts<'de>) -> Result<Name<'de>, Fault> {
+        let variant = self.shape(parts.at).members().get(self.input.reader.varint_u32()? as usize);
+        let variant = variant.ok_or_else(|| unexpected("there is no such variant"))?;
+        parts.value = variant.node;
+        Ok(Name::Text(variant.name_among(|name| parts.members.contains(&name)).unwrap_or(variant.name())))
+    }
+
+    fn value(&mut self, parts: &mut Parts<'de>, ty: Type) -> Result<Entered, Fault> {
+        if matches!(parts.want, Want::Map) && !std::mem::replace(&mut parts.is_in_value, true) {
+            self.input.budget.charge_elements(parts.length, ty.size.max(1))?;
+        }
+        self.enter_part(parts.value, ty)
     }
 
     /// A variant that stands for all unknown ones has no content, whatever the peer sends.
-    fn unit(&mut self, at: u32) -> Result<(), Fault> {
-        self.skip(at)
+    fn no_content(&mut self, parts: &mut Parts<'de>) -> Result<(), Fault> {
+        self.skip_content(parts.value)
     }
 
-    fn option(&mut self, mut at: u32) -> Result<Option<u32>, Fault> {
-        if self.schema.nodes.is_empty() {
-            return Ok(None);
-        }
-        while let Shape::Newtype(_, inner) = self.schema.shape(at) {
-            at = *inner;
-        }
-        match self.schema.shape(at) {
-            Shape::Option(inner) => Ok(self.input.reader.flag(Fault::Option)?.then_some(*inner)),
-            _ => Ok(Some(at)),
-        }
-    }
-
-    fn newtype(&mut self, at: u32, _: &'static str, _: &'static str) -> Result<u32, Fault> {
-        match self.schema.shape(at) {
-            Shape::Newtype(_, inner) => Ok(*inner),
-            _ => Ok(at),
-        }
-    }
-
-    fn list(&mut self, at: u32, is_map: bool) -> Result<([u32; 2], usize), Fault> {
-        let (at, shape) = self.value(at)?;
-        let parts = match shape {
-            Shape::List(element) if !is_map => [*element; 2],
-            Shape::Map(key, value) if is_map => [*key, *value],
-            Shape::Bytes if !is_map => [at; 2],
-            _ => return Err(unexpected("the peer sends no such list here")),
-        };
-        Ok((parts, self.input.reader.count()?))
-    }
-
-    fn elements(&mut self, count: usize, size: usize) -> Result<(), Fault> {
-        self.input.budget.charge_elements(count, size)
-    }
-
-    fn tuple(&mut self, at: u32, length: usize) -> Result<u32, Fault> {
-        match self.value(at)? {
-            (at, Shape::Tuple(parts)) if parts.len() == length => Ok(at),
-            _ => Err(unexpected("the peer sends no such tuple here")),
-        }
-    }
-
-    fn element(&mut self, at: u32, position: usize) -> Result<u32, Fault> {
-        match self.schema.shape(at) {
-            Shape::Tuple(parts) => parts.get(position).copied().ok_or_else(|| unexpected("the tuple ends early")),
-            _ => Err(unexpected("the peer sends no such tuple here")),
-        }
-    }
-
-    fn fields(&mut self, at: u32, _: Option<&'static str>, _: Names) -> Result<u32, Fault> {
-        match self.value(at)? {
-            (at, Shape::Struct(..)) => Ok(at),
-            _ => Err(unexpected("the peer sends no struct here")),
-        }
-    }
-
-    fn field(&mut self, at: u32, of: Names, next: &mut NextField) -> Result<Option<&str>, Fault> {
-        if self.schema.finding(at) != Finding::Known {
-            return self.next_known(at, of, next);
-        }
-        let Some(field) = self.schema.shape(at).members().get(next.position) else { return Ok(None) };
-        *next = NextField { position: next.position.saturating_add(1), value: field.node };
-        Ok(Some(field.name()))
-    }
-
-    fn variant(&mut self, at: u32, _: &'static str, of: Names) -> Result<(Variant<'_>, u32), Fault> {
-        let (_, Shape::Enum(_, variants)) = self.value(at)? else {
-            return Err(unexpected("the peer sends no enum here"));
-        };
-        let variant = variants.get(self.input.reader.varint_u32()? as usize);
-        let variant = variant.ok_or_else(|| unexpected("there is no such variant"))?;
-        let name = variant.name_among(|name| of.members.contains(&name)).unwrap_or(variant.name());
-        Ok((Variant::Name(name), variant.node))
-    }
-
-    fn follows(&mut self, at: u32) -> Result<Following, Fault> {
-        match self.value(at)?.1 {
-            // A schema consists of names and numbers, so encoding it cannot fail.
-            Shape::Follows(part) => {
-                let Schema { nodes, findings, .. } = self.schema.part(*part);
-                Ok(Following::Written(postcard::to_allocvec(&(nodes, findings)).unwrap_or_default()))
-            }
+    fn follows(&mut self, at: u32, _: Type) -> Result<Following, Fault> {
+        match self.unwrapped(at, Want::Any)?.1 {
+            Shape::Follows(part) => Ok(Following::Written(self.schema.encode_part(*part))),
             _ => Err(unexpected("the peer sends no stream here")),
         }
     }
 
-    fn refuse(&mut self, _: u32) -> Fault {
-        Fault::NotSelfDescribing
+    fn is_readable(&self) -> bool {
+        false
     }
 }

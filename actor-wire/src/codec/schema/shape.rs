@@ -4,6 +4,9 @@ use std::{collections::HashSet, fmt};
 
 use serde::{Deserialize, Serialize};
 
+use super::notes::Note;
+use crate::codec::source::NOWHERE;
+
 /// The largest number of nodes that a peer's schema may have. Comparing and reading take time for each.
 const NODES_MAX: usize = 4096;
 
@@ -22,6 +25,9 @@ pub struct Schema {
     pub(super) quirks: Vec<(u32, Quirk)>,
     #[serde(skip)]
     pub(super) samples: Vec<Vec<u8>>,
+    /// `None` if the schema is from a release before 0.1.2, or from another codec.
+    #[serde(skip)]
+    pub(super) notes: Option<Vec<(u32, Note)>>,
 }
 
 /// What the shape of a node does not say about its `Deserialize`.
@@ -60,7 +66,7 @@ impl fmt::Debug for Schema {
 
 /// What a reader needs to know of a part that another version has written.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) enum Finding {
+pub(in crate::codec) enum Finding {
     /// Its structure, and which of its fields the reader knows.
     #[default]
     Nothing,
@@ -68,6 +74,12 @@ pub(super) enum Finding {
     Known,
     /// Both versions write it in the same way.
     Same,
+    /// It is a tuple whose last fields the reader does not have.
+    Longer,
+    /// It is a tuple of which the reader has only the first field, without a tuple around it.
+    First,
+    /// It may be read as the first field of a tuple.
+    Alone,
 }
 
 /// One node of a [`Schema`]. Numbers are the positions of other nodes, for [`Schema::shape`].
@@ -133,7 +145,7 @@ impl Schema {
     }
 
     pub(super) fn of(nodes: Vec<Shape>) -> Self {
-        Self { nodes, findings: Vec::new(), quirks: Vec::new(), samples: Vec::new() }
+        Self { nodes, findings: Vec::new(), quirks: Vec::new(), samples: Vec::new(), notes: None }
     }
 
     /// Returns one node. The whole value is at 0.
@@ -208,7 +220,7 @@ impl Schema {
         self.quirks.contains(&(node, quirk))
     }
 
-    pub(super) fn finding(&self, node: u32) -> Finding {
+    pub(in crate::codec) fn finding(&self, node: u32) -> Finding {
         self.findings.get(node as usize).copied().unwrap_or_default()
     }
 
@@ -233,8 +245,8 @@ impl Schema {
         })
     }
 
-    /// Returns the schema of one of the parts.
-    pub(super) fn part(&self, root: u32) -> Self {
+    /// Encodes the nodes and the findings of one of the parts.
+    pub(in crate::codec) fn encode_part(&self, root: u32) -> Vec<u8> {
         let (mut nodes, mut findings) = (self.nodes.clone(), self.findings.clone());
         nodes.swap(0, root as usize);
         if !findings.is_empty() {
@@ -249,7 +261,8 @@ impl Schema {
                 *part
             };
         }
-        Self { findings, ..Self::of(nodes) }
+        // They consist of names and numbers, so encoding them cannot fail.
+        postcard::to_allocvec(&(nodes, findings)).unwrap_or_default()
     }
 
     /// Returns `true` if all values are written as nothing.
@@ -267,13 +280,11 @@ impl Schema {
         true
     }
 
-    /// Returns which of the `known` names is an alias of the field `name`, in the struct that is most like them.
-    pub(crate) fn alias_among(&self, name: &str, known: &[&'static str]) -> Option<&'static str> {
-        let structs = self.nodes.iter().filter(|shape| matches!(shape, Shape::Struct(..))).map(Shape::members);
-        let candidates = structs.filter_map(|fields| Some((fields, fields.iter().find(|field| field.has_name(name))?)));
-        let known_as = |field: &Member| known.iter().copied().find(|known| field.has_name(known));
-        let likeness = |fields: &[Member]| fields.iter().filter_map(known_as).count();
-        known_as(candidates.max_by_key(|(fields, _)| likeness(fields))?.1)
+    /// Finds a field or a variant by the name of its type, where the place of a value is not known.
+    pub(in crate::codec) fn member_of(&self, of: &str, name: &str) -> Option<&Member> {
+        let is_meant = |shape: &&Shape| matches!(shape, Shape::Struct(ty, _) | Shape::Enum(ty, _) if **ty == *of);
+        let mut members = self.nodes.iter().filter(is_meant).flat_map(Shape::members);
+        members.find(|member| !of.is_empty() && member.has_name(name))
     }
 
     /// Checks a schema that a peer has sent.
@@ -338,7 +349,12 @@ impl Shape {
         }
     }
 
-    pub(super) fn members(&self) -> &[Member] {
+    /// Returns the node of one field of a tuple.
+    pub(in crate::codec) fn part(&self, position: usize) -> u32 {
+        if let Self::Tuple(parts) = self { parts.get(position).copied().unwrap_or(NOWHERE) } else { NOWHERE }
+    }
+
+    pub(in crate::codec) fn members(&self) -> &[Member] {
         match self {
             Self::Struct(_, members) | Self::Enum(_, members) => members,
             _ => &[],
@@ -418,12 +434,12 @@ impl Member {
         self.name().starts_with('?')
     }
 
-    pub(super) fn has_name(&self, name: &str) -> bool {
+    pub(in crate::codec) fn has_name(&self, name: &str) -> bool {
         self.names.iter().any(|known| **known == *name)
     }
 
     /// Returns the first name that the other side knows, too.
-    pub(super) fn name_among(&self, mut known: impl FnMut(&str) -> bool) -> Option<&str> {
+    pub(in crate::codec) fn name_among(&self, mut known: impl FnMut(&str) -> bool) -> Option<&str> {
         self.names.iter().map(|name| &**name).find(|name| known(name))
     }
 }

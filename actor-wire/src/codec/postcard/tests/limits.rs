@@ -288,8 +288,7 @@ fn values_take_of_shared_memory_what_they_need_and_are_refused_without_it() {
     fn taken<T: Serialize + DeserializeOwned + 'static>(value: &T, free: usize) -> Result<usize, CodecError> {
         let (shared, limits) = (Shared(AtomicUsize::new(free)), DecodeLimits::default());
         let mut input = encode(value);
-        let decoded = top_level::decode::<T>(&mut input, Some(&shared))
-            .unwrap_or_else(|| deserializer::deserialize(&mut input, &limits, Some(&shared)));
+        let decoded = decode_with::<T>(&mut input, &limits, Some(&shared));
         decoded.map(|_| free.saturating_sub(shared.0.into_inner()))
     }
     assert_eq!(taken(&vec![1_u64; 64], 0), Ok(0), "little is not asked for");

@@ -188,7 +188,7 @@ fn a_type_is_never_read_as_another_one() {
     #[derive(Serialize, Deserialize, Debug)]
     struct Meters(f64);
     #[derive(Serialize, Deserialize, Debug)]
-    struct Feet(f64);
+    struct Feet(u32);
     #[derive(Serialize, Deserialize, Debug, Default)]
     #[serde(default)]
     struct Easy {
@@ -196,7 +196,7 @@ fn a_type_is_never_read_as_another_one() {
     }
     let says = |error: Result<(), String>, expected: &str| assert_eq!(error.unwrap_err(), expected);
     says(send::<_, Person>(&ann()).map(drop), "Person.name: the peer sends string, but this program expects u32");
-    says(send::<_, Feet>(&Meters(1.0)).map(drop), "value: the peer sends `Meters`, but this program expects `Feet`");
+    says(send::<_, Feet>(&Meters(1.0)).map(drop), "value: the peer sends f64, but this program expects u32");
     says(
         send::<_, Easy>(&ann()).map(drop),
         "value: the peer sends the struct `Person`, but this program expects the struct `Easy`",

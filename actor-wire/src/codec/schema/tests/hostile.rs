@@ -16,7 +16,7 @@ fn member(name: &str, node: u32) -> Member {
 }
 
 /// Returns the error with which this schema and these bytes are refused.
-fn refused<R: DeserializeOwned>(nodes: Vec<Shape>, bytes: &[u8]) -> String {
+fn refused<R: Serde>(nodes: Vec<Shape>, bytes: &[u8]) -> String {
     match receive::<R>(&Schema::of(nodes), Bytes::copy_from_slice(bytes)) {
         Ok(_) => panic!("should be refused"),
         Err(error) => error,

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::*;
 use crate::{MethodSchema, Mismatch};
 
-fn method<V: DeserializeOwned, E: DeserializeOwned>(parameters: &[(&str, Schema)]) -> MethodSchema {
+fn method<V: Serde, E: Serde>(parameters: &[(&str, Schema)]) -> MethodSchema {
     let parameters = parameters.iter().map(|(name, schema)| ((*name).into(), schema.clone())).collect();
     let schema = MethodSchema { method: "method".into(), parameters, value: trace::<V>(true), error: trace::<E>(true) };
     let received = MethodSchema::from_bytes(schema.to_bytes().into()).unwrap();
@@ -13,7 +13,7 @@ fn method<V: DeserializeOwned, E: DeserializeOwned>(parameters: &[(&str, Schema)
     received
 }
 
-fn of<T: DeserializeOwned>() -> Schema {
+fn of<T: Serde>() -> Schema {
     trace::<T>(true)
 }
 

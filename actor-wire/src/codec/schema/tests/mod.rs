@@ -4,30 +4,53 @@ mod bridges;
 mod defaults;
 mod hostile;
 mod methods;
+mod positions;
 mod traces;
+mod upgrades;
 
 use bytes::Bytes;
 use serde::{Serialize, de::DeserializeOwned};
 
 use super::{
-    compare::compare,
-    read,
+    Mismatch,
+    compare::Rules,
     shape::{Finding, HasDefault, Member, Schema, Shape},
-    trace,
 };
-use crate::{Codec, DecodeLimits, EncodeBuffer, Postcard};
+use crate::{Codec, CodecError, DecodeLimits, DecodeMemory, EncodeBuffer, Postcard};
+
+trait Serde: Serialize + DeserializeOwned + 'static {}
+
+impl<T: Serialize + DeserializeOwned + 'static> Serde for T {}
+
+fn trace<T: Serde>(with_defaults: bool) -> Schema {
+    <Postcard as Codec<T>>::schema(with_defaults)
+}
+
+fn compare(writer: &Schema, reader: &Schema, path: &str, have_names: bool) -> Result<Option<Schema>, Mismatch> {
+    super::compare::compare(writer, reader, path, Rules { have_names, is_last_chance: false })
+}
+
+fn read<T: Serde>(
+    written: &Schema,
+    input: &mut Bytes,
+    limits: &DecodeLimits,
+    memory: Option<&dyn DecodeMemory>,
+) -> Result<T, CodecError> {
+    let mut slot = None;
+    super::read(&mut slot, written, input, limits, memory).map(|()| slot.unwrap())
+}
 
 /// Returns what a program reads as `R` when another one sends `value`.
 fn send<W, R>(value: &W) -> Result<R, String>
 where
     W: Serialize + DeserializeOwned + 'static,
-    R: DeserializeOwned,
+    R: Serde,
 {
     receive(&trace::<W>(false), encode(value))
 }
 
 /// Reads a value of `R` from bytes that have this structure.
-fn receive<R: DeserializeOwned>(schema: &Schema, mut bytes: Bytes) -> Result<R, String> {
+fn receive<R: Serde>(schema: &Schema, mut bytes: Bytes) -> Result<R, String> {
     if !schema.is_valid() {
         return Err("the schema contradicts itself".into());
     }

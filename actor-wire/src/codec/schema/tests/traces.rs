@@ -226,5 +226,9 @@ fn a_type_that_panics_is_known_by_its_name() {
         }
     }
     assert_eq!(trace::<Option<Fragile>>(true).nodes, [Shape::opaque("Option<Fragile>")]);
-    assert_eq!(encode(&Fragile), &[7][..]);
+    let mut out = EncodeBuffer::new();
+    Postcard::encode(&Fragile, &mut out).unwrap();
+    assert!(Postcard::is_named(out.as_slice().unwrap()));
+    out.adapt_to(crate::Reads::Compact);
+    assert_eq!(out.into_bytes(), &[7][..]);
 }

@@ -2,8 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use super::shape::{Quirk, Shape};
-use crate::codec::named::Piece;
+use crate::codec::{
+    named::Piece,
+    schema::{Quirk, Shape},
+};
 
 /// What one enum has made of the positions and the names that it was given. Equal numbers stand for equal variants.
 #[derive(Default)]

@@ -1,0 +1,46 @@
+//! Rewrites the long lists of bytes in a value, so that release 0.1.1 reads it.
+
+use super::{
+    Log, Writer,
+    piece::put_length,
+    token::{Token, tag, take_end},
+};
+use crate::codec::postcard::Reader;
+
+/// A value without [`tag::BYTE_LIST`].
+pub(in crate::codec) struct Released {
+    pub(in crate::codec) bytes: Vec<u8>,
+    /// `true` if a list takes two or three bytes for each of its own, because its type takes no byte string.
+    pub(in crate::codec) has_grown: bool,
+}
+
+impl Released {
+    /// Returns `None` if the value has no such list. `log` says how its type has read it.
+    pub(in crate::codec) fn of(value: &Writer, log: &Log) -> Option<Self> {
+        if !value.has_byte_list {
+            return None;
+        }
+        let (mut reader, mut bytes, mut has_grown) = (Reader::new(&value.bytes), Vec::new(), false);
+        while let before @ [_, ..] = reader.rest() {
+            let token = if take_end(&mut reader) { Token::Unit } else { Token::read(&mut reader).ok()? };
+            match token {
+                Token::ByteList(list) if log.byte_strings.binary_search_by(|left| before.len().cmp(left)).is_ok() => {
+                    bytes.push(tag::BYTES);
+                    put_length(list.len(), &mut bytes);
+                    bytes.extend_from_slice(list);
+                }
+                Token::ByteList(list) => {
+                    has_grown = true;
+                    bytes.push(tag::LIST);
+                    for byte in list {
+                        bytes.push(tag::U8);
+                        put_length((*byte).into(), &mut bytes);
+                    }
+                    bytes.push(tag::END);
+                }
+                _ => bytes.extend_from_slice(before.get(..before.len().saturating_sub(reader.left()))?),
+            }
+        }
+        Some(Self { bytes, has_grown })
+    }
+}

@@ -1,0 +1,204 @@
+//! Reads an encoding of a value back, and compares the copy with the value.
+
+use bytes::Bytes;
+
+use super::{DecodeLimits, deserializer::deserialize_into, plan::Plan};
+use crate::codec::{
+    DecodeContext,
+    erased::{Slot, Subject, UserType},
+    named::{self, Dialect, Log, MARK, Released, Unwritable, Writer, difference, is_conversion},
+    stack,
+    trial::Trial,
+};
+
+/// Follows the compact bytes when they are read, as another value may.
+const PADDING: [u8; 16] = [1; 16];
+
+/// Up to this length, a value keeps the form that release 0.1.1 reads, because it may be stored or passed on. That leaves
+/// room for other values within the default limit of a message.
+const RELEASED_LENGTH_MAX: usize = 3 * 1024 * 1024;
+
+/// A value with names, from its mark on.
+pub(super) struct Named {
+    pub(super) bytes: Bytes,
+    /// A shorter form of a long value, for readers that know lists of bytes.
+    pub(super) with_byte_lists: Option<Bytes>,
+}
+
+/// Why an encoding does not carry a value.
+struct Loss {
+    why: String,
+    /// The encoding, if the type has read all of it, and has changed the value itself.
+    converted: Option<Named>,
+}
+
+impl From<String> for Loss {
+    fn from(why: String) -> Self {
+        Self { why, converted: None }
+    }
+}
+
+/// Checks encodings of one value.
+pub(super) struct Verifier<'a> {
+    value: &'a dyn Subject,
+    ty: UserType,
+    /// The value in the binary dialect, and in the human-readable one if that differs.
+    forms: Vec<(Dialect, Result<Writer, Unwritable>)>,
+    context: DecodeContext,
+}
+
+impl<'a> Verifier<'a> {
+    pub(super) fn new(value: &'a dyn Subject, ty: UserType) -> Self {
+        let mut forms = vec![(Dialect::Binary, write(Dialect::Binary, &|writer| value.write(writer)))];
+        if !matches!(forms.first(), Some((_, Ok(form))) if !form.was_asked.get()) {
+            forms.push((Dialect::Readable, write(Dialect::Readable, &|writer| value.write(writer))));
+        }
+        // How much memory the value may take is up to the receiver.
+        let depth_max = stack::depth_allowed();
+        let limits = DecodeLimits { depth_max, heap_base_bytes: usize::MAX, ..DecodeLimits::default() };
+        let system = Trial::system();
+        let context = system.clone().map_or_else(|| DecodeContext::new(()), DecodeContext::of).with_limits(limits);
+        if system.is_some() {
+            Plan::complete(ty, &context);
+        }
+        Self { value, ty, forms, context }
+    }
+
+    pub(super) fn compact(&self, written: &[u8]) -> Result<(), String> {
+        let mut input = Bytes::from([written, &PADDING].concat());
+        self.with_copy(&mut |copy| {
+            deserialize_into(copy, &mut input, &self.context).map_err(|error| error.to_string())?;
+            if input.len() != PADDING.len() {
+                return Err("its `Deserialize` reads less or more than its `Serialize` writes".into());
+            }
+            self.compare(copy, false)
+        })
+    }
+
+    /// Returns the value with names, or why the human-readable dialect does not carry it. If no dialect carries it
+    /// unchanged and the type `may_convert` it, the first one counts in which the type alone has changed it.
+    ///
+    /// The binary one comes first, because its forms are those of the type's schema, by which gateways read it.
+    pub(super) fn named(&self, may_convert: bool) -> Result<Named, String> {
+        let (mut why, mut converted) = (String::new(), None);
+        for dialect in [Dialect::Binary, Dialect::Readable, Dialect::Json] {
+            let loss = match self.in_dialect(dialect) {
+                Ok(named) => return Ok(named),
+                Err(loss) => loss,
+            };
+            converted = converted.or(loss.converted);
+            if dialect == Dialect::Readable {
+                why = loss.why;
+            }
+        }
+        converted.filter(|_| may_convert).ok_or(why)
+    }
+
+    /// Returns the value in the binary dialect, if its type fails to read that because a field is not written.
+    pub(super) fn incomplete(&self) -> Option<Named> {
+        let (dialect, Ok(form)) = self.forms.first()? else { return None };
+        let (bytes, mut log) = (marked(*dialect, &form.bytes), Log::default());
+        (self.ty.with_slot)(&mut |copy| {
+            let _ = named::deserialize(copy, &mut bytes.clone(), &self.context, Some(&mut log));
+        });
+        log.lacks_field.then(|| Named::of(*dialect, form, bytes, &log))
+    }
+
+    fn in_dialect(&self, dialect: Dialect) -> Result<Named, Loss> {
+        let made;
+        let form = match self.forms.iter().find(|(known, _)| *known == dialect) {
+            Some((_, form)) => form,
+            None => {
+                made = self.write(dialect);
+                &made
+            }
+        };
+        let form = form.as_ref().map_err(ToString::to_string)?;
+        let (bytes, mut log, mut is_converted) = (marked(dialect, &form.bytes), Log::default(), false);
+        let verdict = self.with_copy(&mut |copy| {
+            let mut input = bytes.clone();
+            named::deserialize(copy, &mut input, &self.context, Some(&mut log)).map_err(|error| error.to_string())?;
+            if !input.is_empty() {
+                return Err("its `Deserialize` reads less than its `Serialize` writes".into());
+            }
+            self.compare(copy, true).inspect_err(|_| {
+                // The dialect of JSON loses information by itself.
+                is_converted = dialect != Dialect::Json
+                    && write(dialect, &|writer| copy.write(writer)).is_ok_and(|again| {
+                        difference(&form.bytes, &again.bytes).is_some()
+                            && is_conversion(&form.bytes, &again.bytes, &log)
+                    });
+            })
+        });
+        let named = || Named::of(dialect, form, bytes.clone(), &log);
+        verdict.map(|()| named()).map_err(|why| Loss { why, converted: is_converted.then(named) })
+    }
+
+    /// Lets `check` read a copy of the value, and then checks that the copy is the same variant.
+    fn with_copy(&self, check: &mut dyn FnMut(&mut dyn Slot) -> Result<(), String>) -> Result<(), String> {
+        let mut verdict = Ok(());
+        let is_same_variant = self.value.is_variant_of_copy(&mut |copy| verdict = check(copy));
+        verdict?;
+        // What is borrowed arrives owned.
+        if is_same_variant || self.ty.name().contains("Cow<") {
+            return Ok(());
+        }
+        let sent = self.forms.iter().find_map(|(_, form)| form.as_ref().ok());
+        Err(other_variant(&sent.map(Writer::describe).unwrap_or_default()))
+    }
+
+    /// Compares the value with its copy, in each form that it has: one of them may leave something out.
+    ///
+    /// A value that is written differently each time, with a nonce for example, cannot be compared. It passes if it
+    /// `has_names`.
+    fn compare(&self, copy: &dyn Slot, has_names: bool) -> Result<(), String> {
+        let mut result = Err(None);
+        for (dialect, sent) in &self.forms {
+            let sent = match sent {
+                Ok(sent) => sent,
+                Err(error) => {
+                    result = result.map_err(|first| first.or(Some(error)));
+                    continue;
+                }
+            };
+            let again = write(*dialect, &|writer| copy.write(writer)).map_err(|error| error.to_string())?;
+            let is_steady = || self.write(*dialect).is_ok_and(|twice| difference(&sent.bytes, &twice.bytes).is_none());
+            match difference(&sent.bytes, &again.bytes) {
+                Some(_) if has_names && !is_steady() => {}
+                Some(path) if !path.is_empty() => {
+                    return Err(format!("`{}` is read as another value", path.trim_start_matches('.')));
+                }
+                None if sent.types == again.types => {}
+                _ => return Err(other_variant(&sent.describe())),
+            }
+            result = Ok(());
+        }
+        result.map_err(|error| error.map(ToString::to_string).unwrap_or_default())
+    }
+
+    fn write(&self, dialect: Dialect) -> Result<Writer, Unwritable> {
+        write(dialect, &|writer| self.value.write(writer))
+    }
+}
+
+impl Named {
+    /// `bytes` is the marked `form`, and `log` says how its type has read it.
+    fn of(dialect: Dialect, form: &Writer, bytes: Bytes, log: &Log) -> Self {
+        let Some(released) = Released::of(form, log) else { return Self { bytes, with_byte_lists: None } };
+        let is_too_long = released.has_grown && released.bytes.len() > RELEASED_LENGTH_MAX;
+        Self { bytes: marked(dialect, &released.bytes), with_byte_lists: is_too_long.then_some(bytes) }
+    }
+}
+
+fn write(dialect: Dialect, write: &dyn Fn(&mut Writer) -> Result<(), Unwritable>) -> Result<Writer, Unwritable> {
+    let mut writer = Writer::new(dialect);
+    write(&mut writer).map(|()| writer)
+}
+
+fn marked(dialect: Dialect, value: &[u8]) -> Bytes {
+    [&MARK[..], &[dialect as u8], value].concat().into()
+}
+
+fn other_variant(value: &str) -> String {
+    format!("{value} is read as another value or variant")
+}

@@ -1,0 +1,133 @@
+//! What a schema says beside its nodes.
+//!
+//! The nodes and their hash are those of release 0.1.0. Notes travel as one more node at the end, to which no other refers.
+//! Earlier releases ignore it, also in a stored post. This one ignores kinds of notes that it does not know.
+
+use super::shape::{HasDefault, Member, Quirk, Schema, Shape};
+
+/// The name of the struct whose fields are the notes. Each has its kind and its content as names.
+const NOTES: &str = "?";
+/// A peer's further notes are dropped, because looking one up takes time for each.
+const NOTES_MAX: usize = 1024;
+
+/// A fact about one node.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Note {
+    /// The type always asks what comes next.
+    Named,
+    /// The struct is an adjacently tagged enum. This field is its content, whose node shows one variant only.
+    Tagged(Box<str>),
+    /// The fields of the tuple have defaults from this position on.
+    Shortest(usize),
+    /// This field of a variant has no default.
+    Required(Box<str>),
+    /// The enum has aliases, and the variant at this position has this name.
+    Variant(usize, Box<str>),
+    /// The value has a struct that reads no names. This is a hash of the structure that it shows when it is given lists.
+    Outline(u64),
+}
+
+impl Note {
+    pub(super) fn of(quirk: Quirk) -> Option<Self> {
+        match quirk {
+            Quirk::AsksAlways => Some(Self::Named),
+            Quirk::Variant(position, name) => Some(Self::Variant(position, name.into())),
+            _ => None,
+        }
+    }
+
+    fn to_words(&self) -> Vec<Box<str>> {
+        match self {
+            Self::Named => vec!["n".into()],
+            Self::Tagged(field) => vec!["t".into(), field.clone()],
+            Self::Shortest(length) => vec!["s".into(), length.to_string().into()],
+            Self::Required(field) => vec!["r".into(), field.clone()],
+            Self::Variant(position, name) => vec!["v".into(), position.to_string().into(), name.clone()],
+            Self::Outline(hash) => vec!["o".into(), hash.to_string().into()],
+        }
+    }
+
+    fn from_words(words: &[&str]) -> Option<Self> {
+        Some(match *words {
+            ["n"] => Self::Named,
+            ["t", field] => Self::Tagged(field.into()),
+            ["s", length] => Self::Shortest(length.parse().ok()?),
+            ["r", field] => Self::Required(field.into()),
+            ["v", position, name] => Self::Variant(position.parse().ok()?, name.into()),
+            ["o", hash] => Self::Outline(hash.parse().ok()?),
+            _ => return None,
+        })
+    }
+}
+
+impl Schema {
+    /// Turns the notes into the last node.
+    pub(super) fn append_notes(&mut self) {
+        if let Some(notes) = self.notes.take() {
+            let member =
+                |(node, note): (u32, Note)| Member { names: note.to_words(), node, default: HasDefault::Unknown };
+            self.nodes.push(Shape::Struct(NOTES.into(), notes.into_iter().map(member).collect()));
+        }
+    }
+
+    /// Turns the last node into notes, if it has them.
+    pub(super) fn take_notes(&mut self) {
+        if let [_, .., Shape::Struct(name, members)] = &self.nodes[..]
+            && **name == *NOTES
+        {
+            let note = |member: &Member| Some((member.node, Note::from_words(&member.names().collect::<Vec<_>>())?));
+            self.notes = Some(members.iter().filter_map(note).take(NOTES_MAX).collect());
+            self.nodes.pop();
+        }
+    }
+
+    fn notes_of(&self, node: u32) -> impl Iterator<Item = &Note> {
+        self.notes.iter().flatten().filter(move |(at, _)| *at == node).map(|(_, note)| note)
+    }
+
+    pub(super) fn has_note(&self, node: u32, note: &Note) -> bool {
+        self.notes_of(node).any(|known| known == note)
+    }
+
+    /// Returns `true` if the tuple at `node` can be read from its first `length` fields.
+    pub(super) fn may_end_at(&self, node: u32, length: usize) -> bool {
+        self.notes_of(node).any(|note| matches!(note, Note::Shortest(shortest) if *shortest <= length))
+    }
+
+    pub(super) fn outline(&self) -> Option<u64> {
+        self.notes_of(0).find_map(|note| if let Note::Outline(hash) = note { Some(*hash) } else { None })
+    }
+
+    /// Returns the schema in which the contents of adjacently tagged enums are unknown.
+    pub(in crate::codec) fn without_tagged_contents(&self) -> Self {
+        let (mut schema, unknown) = (self.clone(), self.nodes.len() as u32);
+        for (node, note) in self.notes.iter().flatten() {
+            if let (Note::Tagged(name), Some(Shape::Struct(_, fields))) = (note, schema.nodes.get_mut(*node as usize)) {
+                fields.iter_mut().filter(|field| field.has_name(name)).for_each(|field| field.node = unknown);
+                schema.nodes.resize(self.nodes.len() + 1, Shape::opaque("content"));
+            }
+        }
+        schema
+    }
+
+    /// Returns the schema in which variants with aliases have their names, or `None` if not all of them are known.
+    pub(super) fn with_variants_named(&self) -> Option<Self> {
+        let mut schema = self.clone();
+        for (node, shape) in (0..).zip(&mut schema.nodes) {
+            let Shape::Enum(_, variants) = shape else { continue };
+            if !variants.iter().any(Member::is_hidden) {
+                continue;
+            }
+            variants.iter_mut().for_each(|variant| variant.names.clear());
+            for note in self.notes_of(node) {
+                if let Note::Variant(position, name) = note {
+                    variants.get_mut(*position)?.names.push(name.clone());
+                }
+            }
+            if variants.iter().any(|variant| variant.names.is_empty()) {
+                return None;
+            }
+        }
+        Some(schema)
+    }
+}

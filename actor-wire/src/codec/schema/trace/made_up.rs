@@ -1,0 +1,408 @@
+//! Makes up the values that the tracer gives to a type.
+
+use std::hash::{DefaultHasher, Hasher};
+
+use super::{DEPTH_MAX, Given, Node, STEPS_MAX, Step, Tracer};
+use crate::codec::{
+    named::Token,
+    postcard::Fault,
+    schema::shape::{HasDefault, Member, Shape},
+    source::{Entered, Following, Form, Name, Parts, Source, Type, Want},
+};
+
+const LENGTH_MAX: usize = 1024;
+
+const NUMBERS: [u8; 5] = [1, 0, 2, 10, 100];
+const CHARACTERS: [&str; 4] = ["a", "A", "0", " "];
+#[rustfmt::skip]
+const STRINGS: [&str; 21] = [
+    "a", "", "1", "127.0.0.1", "::1", "127.0.0.1:1", "[::1]:1", "http://a.b/", "a@b.c", "A", "USD", "en",
+    "00000000-0000-0000-0000-000000000000", "2020-01-01T00:00:00Z", "2020-01-01T00:00:00", "2020-01-01", "00:00:00",
+    "1.0.0", "/", "text/plain", "#000000",
+];
+const BYTES: [&[u8]; 10] = [&[1], &[], &[1; 16], &[1; 4], &[1; 8], &[1; 12], &[1; 20], &[1; 24], &[1; 32], &[1; 64]];
+
+/// Returns how many made-up values there are for this shape.
+pub(super) fn candidates(shape: Option<&Shape>) -> usize {
+    match shape {
+        Some(Shape::Bool) => 2,
+        Some(Shape::Char) => CHARACTERS.len(),
+        Some(Shape::String) => STRINGS.len(),
+        Some(Shape::Bytes) => BYTES.len(),
+        _ => NUMBERS.len(),
+    }
+}
+
+impl<'de> Source<'de> for Tracer {
+    fn enter(&mut self, at: u32, ty: Type) -> Result<Entered, Fault> {
+        self.given = Given::Nothing;
+        self.steps += 1;
+        if self.path.len() >= DEPTH_MAX || self.steps > STEPS_MAX {
+            return Err(Fault::TooDeep);
+        }
+        let node = &mut self.nodes[at as usize];
+        if node.ty.is_empty() {
+            node.ty = ty.name;
+        }
+        self.path.push(Step { at, open: self.open.len() });
+        Ok(Entered::at(at))
+    }
+
+    fn leave(&mut self, _: Entered, is_read: bool) -> Result<(), Fault> {
+        let Some(Step { at, open }) = self.path.pop() else { return Ok(()) };
+        for node in self.open.split_off(open) {
+            self.at(node).open -= 1;
+            self.at(node).was_read |= is_read;
+            // The content of a variant is a place, too.
+            if !is_read && self.at(node).ty.is_empty() {
+                self.failed.push(node);
+            }
+        }
+        if is_read {
+            self.learned += u32::from(self.is_json && !self.at(at).was_read);
+            let named = self.named(at);
+            self.at(named).is_wanted = false;
+            (self.at(at).is_wanted, self.at(at).was_read) = (false, true);
+        } else if !matches!(self.given, Given::Stranger) {
+            self.at(at).failures += 1;
+            self.failed.push(at);
+        }
+        Ok(())
+    }
+
+    fn scalar(&mut self, at: u32, want: Want) -> Result<Token<'de>, Fault> {
+        let Want::Simple(shape) = want else { return Err(self.needs_names(at)) };
+        if *shape == Shape::Unit {
+            self.unit(at);
+            return Ok(Token::Unit);
+        }
+        let value = self.candidate(at, shape.clone())?;
+        Ok(match shape {
+            Shape::Bool => Token::Bool(value != 0),
+            Shape::Char => Token::Text(CHARACTERS[value]),
+            Shape::String => Token::Text(STRINGS[value]),
+            Shape::F32 => Token::F32(f32::from_bits(NUMBERS[value].into())),
+            Shape::F64 => Token::F64(f64::from_bits(NUMBERS[value].into())),
+            integer => Token::U8(NUMBERS[value]).converted(integer),
+        })
+    }
+
+    fn open(&mut self, at: u32, parts: &mut Parts<'de>) -> Result<Token<'de>, Fault> {
+        parts.at = at;
+        let inner = match parts.want {
+            // Many such types take a text, and then the value around them is complete.
+            Want::Any if self.is_json => {
+                let shape = Shape::opaque(self.at(at).ty);
+                return self.candidate(at, shape).map(|value| Token::Text(STRINGS[value]));
+            }
+            Want::Any | Want::Ignored | Want::Identifier | Want::Simple(_) => return Err(self.needs_names(at)),
+            Want::Bytes => return self.candidate(at, Shape::Bytes).map(|value| Token::Bytes(BYTES[value])),
+            Want::List | Want::Map => return self.list(parts),
+            Want::Tuple | Want::TupleStruct => return self.tuple(parts),
+            Want::Struct | Want::StructVariant => {
+                parts.at = self.fields(at, parts);
+                if !self.as_lists.contains(&self.nodes[parts.at as usize].ty) {
+                    return Ok(Token::Map);
+                }
+                (parts.form, parts.length) = (Form::List, parts.members.len());
+                return Ok(Token::List);
+            }
+            Want::Enum => return Ok(Token::Map),
+            Want::Option => match self.shape(at, |tracer| Shape::Option(tracer.node())) {
+                Shape::Option(inner) if self.is_worth_a_look(inner) => inner,
+                Shape::Option(_) => return Ok(Token::None),
+                _ => return Err(self.refuse(at)),
+            },
+            Want::Newtype => {
+                let node = self.type_at(at, parts.ty.name, parts.name, 1);
+                match self.shape(node, |tracer| Shape::Newtype(parts.name.into(), tracer.node())) {
+                    Shape::Newtype(_, inner) => inner,
+                    _ => return Err(self.refuse(at)),
+                }
+            }
+        };
+        (parts.form, parts.inner) = (Form::Inner, self.enter(inner, parts.ty)?);
+        Ok(Token::Some)
+    }
+
+    fn close(&mut self, parts: &mut Parts<'de>, is_read: bool) -> Result<(), Fault> {
+        let unread = match (parts.form, parts.want) {
+            (Form::Inner, _) => return self.leave(parts.inner, is_read),
+            (Form::Cut, _) => return self.end_cut(parts, is_read),
+            _ if !is_read => false,
+            (_, Want::List | Want::Map) => parts.position < parts.length,
+            (Form::Usual, Want::Struct | Want::StructVariant) => !parts.is_over && self.next_field(parts).is_some(),
+            _ => false,
+        };
+        if unread { Err(Fault::Unread(1)) } else { Ok(()) }
+    }
+
+    fn element(&mut self, parts: &mut Parts<'de>, ty: Type) -> Result<Option<Entered>, Fault> {
+        if parts.position >= parts.length {
+            return Ok(None);
+        }
+        let at = match (&self.nodes[parts.at as usize].shape, parts.is_tuple()) {
+            (Some(Shape::List(first) | Shape::Map(first, _)), false) => Some(*first),
+            (Some(Shape::Struct(_, fields)), false) => fields.get(parts.position).map(Member::node),
+            (Some(Shape::Tuple(fields)), true) => fields.get(parts.position).copied(),
+            _ => None,
+        };
+        let at = at.ok_or_else(|| self.refuse(parts.at))?;
+        parts.position += 1;
+        self.enter(at, ty).map(Some)
+    }
+
+    fn field(&mut self, parts: &mut Parts<'de>) -> Result<Option<Name<'de>>, Fault> {
+        self.at(parts.at).reads_names = true;
+        let name = self.next_field(parts);
+        parts.is_over |= name.is_none();
+        Ok(name.map(Name::Text))
+    }
+
+    fn variant(&mut self, parts: &mut Parts<'de>) -> Result<Name<'de>, Fault> {
+        let (name, content) = self.choose_variant(parts)?;
+        parts.value = content;
+        Ok(name)
+    }
+
+    fn value(&mut self, parts: &mut Parts<'de>, ty: Type) -> Result<Entered, Fault> {
+        self.enter(parts.value, ty)
+    }
+
+    fn no_content(&mut self, parts: &mut Parts<'de>) -> Result<(), Fault> {
+        self.unit(parts.value);
+        Ok(())
+    }
+
+    fn identified(&mut self, ty: &'static str, hash: &dyn Fn(&mut dyn Hasher)) -> Result<(), Fault> {
+        let number = || {
+            let mut hasher = DefaultHasher::new();
+            hash(&mut hasher);
+            hasher.finish()
+        };
+        if let Some(node) = self.probed.take() {
+            self.at(node).aliases.tried(number());
+            self.learned += 1;
+            return Err(Fault::NotSelfDescribing);
+        }
+        // Only the identifiers of a derived impl are known to be enums.
+        if let (Given::Variant(node, position), true) = (self.given, ty.contains("::__Field")) {
+            self.at(node).aliases.chosen(position, number());
+        }
+        Ok(())
+    }
+
+    fn follows(&mut self, at: u32, ty: Type) -> Result<Following, Fault> {
+        match self.shape(at, |tracer| Shape::Follows(tracer.node())) {
+            Shape::Follows(value) => self.enter(value, ty).map(Following::MadeUp),
+            _ => Err(self.refuse(at)),
+        }
+    }
+
+    fn is_readable(&self) -> bool {
+        self.is_json
+    }
+}
+
+impl Tracer {
+    fn unit(&mut self, at: u32) {
+        self.shape(at, |_| Shape::Unit);
+        self.at(at).was_read = true;
+    }
+
+    /// Begins a list or a map. It has one element if there is more to learn in that.
+    fn list(&mut self, parts: &mut Parts<'_>) -> Result<Token<'static>, Fault> {
+        let is_map = parts.want == Want::Map;
+        let make = |tracer: &mut Self| {
+            let first = tracer.node();
+            if is_map { Shape::Map(first, tracer.node()) } else { Shape::List(first) }
+        };
+        let (key, value) = match self.shape(parts.at, make) {
+            Shape::List(element) => (element, element),
+            Shape::Map(key, value) => (key, value),
+            _ => return Err(self.refuse(parts.at)),
+        };
+        (parts.value, parts.length) = (value, (self.is_worth_a_look(key) || self.is_worth_a_look(value)).into());
+        Ok(if is_map { Token::Map } else { Token::List })
+    }
+
+    fn tuple(&mut self, parts: &mut Parts<'_>) -> Result<Token<'static>, Fault> {
+        let (at, length) = (parts.at, parts.length);
+        if length > LENGTH_MAX {
+            return Err(self.refuse(at));
+        }
+        let shape = self.shape(at, |tracer| {
+            tracer.at(at).may_be_shorter = parts.want == Want::TupleStruct && length > 1;
+            Shape::Tuple((0..length).map(|_| tracer.node()).collect())
+        });
+        let is_free = self.finds_notes && self.omitted.is_none() && !self.is_cut;
+        if is_free && self.at(at).may_be_shorter && self.is_complete(&shape) {
+            (parts.form, self.is_cut) = (Form::Cut, true);
+            parts.length = self.at(at).shortest.unwrap_or(length).saturating_sub(1);
+        }
+        Ok(Token::List)
+    }
+
+    /// Learns from a tuple that was given without its last fields, and ends the run.
+    fn end_cut(&mut self, parts: &Parts<'_>, is_read: bool) -> Result<(), Fault> {
+        (self.given, self.learned) = (Given::Stranger, self.learned + 1);
+        let node = self.at(parts.at);
+        node.may_be_shorter = is_read && parts.length > 1;
+        if !is_read {
+            return Ok(());
+        }
+        node.shortest = Some(parts.length);
+        Err(Fault::NotSelfDescribing)
+    }
+
+    /// Begins a struct, or the fields of a variant, which have no type. Returns their node.
+    fn fields(&mut self, at: u32, parts: &Parts<'_>) -> u32 {
+        let (name, members, ty) = (parts.name, parts.members, (parts.want == Want::Struct).then_some(parts.ty.name));
+        let node = ty.map_or(at, |ty| self.type_at(at, ty, name, members.len()));
+        let shape = self.shape(node, |tracer| Shape::Struct(name.into(), tracer.members(members)));
+        let own = self.at(node);
+        own.is_by_hand = !parts.is_derived() && !parts.visitor.contains("::de::impls::");
+        if own.members.is_empty() {
+            own.members = members;
+        }
+        self.keep_open(node);
+        let is_known = self.is_complete(&shape);
+        // The fields of a variant are open as its content, too. Between nodes, only notes have their defaults.
+        let outermost = if (self.is_json || self.finds_notes) && ty.is_none() { 2 } else { 1 };
+        if self.with_defaults && is_known && self.omitted.is_none() && !self.is_cut && self.at(node).open == outermost {
+            let untried = shape.members().iter().position(|field| field.default == HasDefault::Unknown);
+            self.omitted = untried.map(|field| (node, field));
+        }
+        node
+    }
+
+    fn next_field(&mut self, parts: &mut Parts<'_>) -> Option<&'static str> {
+        let (at, node) = (parts.at, &self.nodes[parts.at as usize]);
+        let fields = node.shape.as_ref().map_or(&[][..], Shape::members);
+        // What cannot be made up comes last, so that all other fields are seen.
+        let is_given = |field: &usize| match self.omitted {
+            Some(omitted) => omitted != (at, *field) && self.nodes[fields[*field].node as usize].was_read,
+            None => true,
+        };
+        let mut order: Vec<usize> = (0..fields.len()).filter(is_given).collect();
+        order.sort_by_key(|field| {
+            let value = &self.nodes[fields[*field].node as usize];
+            (self.is_json && value.is_given_up || self.tries_defaults() && !value.was_read, value.failures)
+        });
+        let field = *order.get(parts.position)?;
+        self.given = Given::Field(at, field);
+        (parts.position, parts.value) = (parts.position + 1, fields[field].node);
+        node.members.iter().copied().find(|name| *name == fields[field].name())
+    }
+
+    /// Returns a variant of the enum, and the place of its content.
+    fn choose_variant(&mut self, of: &Parts<'_>) -> Result<(Name<'static>, u32), Fault> {
+        let node = self.type_at(of.at, of.ty.name, of.name, of.members.len());
+        let shape = self.shape(node, |tracer| Shape::Enum(of.name.into(), tracer.members(of.members)));
+        if self.with_defaults && !self.is_json && self.omitted.is_none() && self.at(node).stranger.is_none() {
+            let content = self.node();
+            (self.at(node).stranger, self.given) = (Some(content), Given::Stranger);
+            self.learned += 1;
+            return Ok((Name::Text("?"), content));
+        }
+        self.at(node).aliases.names = of.members;
+        if let Some(name) =
+            self.at(node).aliases.untried(&shape).filter(|_| self.finds_aliases && self.omitted.is_none())
+        {
+            (self.probed, self.given) = (Some(node), Given::Stranger);
+            return Ok((Name::Text(name), node));
+        }
+        let variants = shape.members();
+        let find = |is_right: fn(&Node) -> bool| {
+            let is_free = |content: &Node| content.open == 0 && is_right(content);
+            variants.iter().position(|variant| is_free(&self.nodes[variant.node as usize]))
+        };
+        let new = find(|content| content.shape.is_none() && content.named.is_none());
+        let (wanted, read) = (find(|content| content.is_wanted), find(|content| content.was_read));
+        // Inside itself, an enum has to come to an end.
+        let is_inside = self.nodes[node as usize].open > 0;
+        let choice = if is_inside { read.or(new) } else { new.or(wanted).or(read) };
+        let Some(index) = choice.or_else(|| find(|_| true)) else { return Err(Fault::TooDeep) };
+        let content = variants[index].node;
+        if !is_inside {
+            self.chosen.push(content);
+        }
+        self.keep_open(node);
+        self.keep_open(content);
+        self.given = Given::Variant(node, index);
+        // JSON names variants, and so each alias counts as one.
+        let name = of.members.get(index).filter(|_| self.is_json);
+        Ok((name.map_or(Name::Index(index as u32), |name| Name::Text(name)), content))
+    }
+
+    /// Returns `true` if all parts had been seen when this run began.
+    fn is_complete(&self, shape: &Shape) -> bool {
+        !shape.parts().any(|part| self.nodes[self.named(part) as usize].is_incomplete)
+    }
+
+    /// Notes that a type asks what comes next, which only a value with names says.
+    fn needs_names(&mut self, at: u32) -> Fault {
+        self.at(at).needs_names = true;
+        self.refuse(at)
+    }
+
+    /// Notes that a type cannot be read this way.
+    fn refuse(&mut self, at: u32) -> Fault {
+        let ty = self.at(at).ty;
+        self.shape(at, |_| Shape::opaque(ty));
+        Fault::NotSelfDescribing
+    }
+
+    fn keep_open(&mut self, node: u32) {
+        self.at(node).open += 1;
+        self.open.push(node);
+    }
+
+    /// Returns the shape at this place, which `make` tells when it is reached for the first time.
+    fn shape(&mut self, at: u32, make: impl FnOnce(&mut Self) -> Shape) -> Shape {
+        self.given = Given::Nothing;
+        if let Some(shape) = &self.at(at).shape {
+            return shape.clone();
+        }
+        let shape = make(self);
+        self.learned += 1;
+        self.at(at).shape.insert(shape).clone()
+    }
+
+    /// Returns the node of the named type at this place.
+    fn type_at(&mut self, at: u32, ty: &'static str, name: &'static str, members: usize) -> u32 {
+        if let Some(node) = self.at(at).named {
+            return node;
+        }
+        let known = self.types.get(&(ty, name, members)).copied();
+        let node = known.unwrap_or_else(|| self.node());
+        self.types.insert((ty, name, members), node);
+        self.at(node).ty = ty;
+        self.at(at).named = Some(node);
+        self.learned += 1;
+        node
+    }
+
+    fn members(&mut self, names: &[&str]) -> Vec<Member> {
+        let member =
+            |name: &&str| Member { names: vec![(*name).into()], node: self.node(), default: HasDefault::Unknown };
+        names.iter().map(member).collect()
+    }
+
+    /// Returns the number of the made-up value to give at this place.
+    fn candidate(&mut self, at: u32, shape: Shape) -> Result<usize, Fault> {
+        self.shape(at, |_| shape);
+        let node = &self.nodes[at as usize];
+        if node.refused >= candidates(node.shape.as_ref()) {
+            return Err(Fault::NotSelfDescribing);
+        }
+        self.given = Given::Value(at);
+        Ok(node.refused)
+    }
+
+    /// Returns `true` if there is more to learn in the content of an option, a list or a map.
+    fn is_worth_a_look(&self, at: u32) -> bool {
+        let (place, named) = (&self.nodes[at as usize], &self.nodes[self.named(at) as usize]);
+        place.is_wanted && named.is_wanted && named.open == 0
+    }
+}
