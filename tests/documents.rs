@@ -19,6 +19,7 @@ pages! {
     entities: "../docs/entities.md";
     gateway: "../docs/gateway.md";
     grpc: "../docs/grpc.md";
+    the_macro: "../docs/macro.md";
     observability: "../docs/observability.md";
     processes: "../docs/processes.md";
     protocols: "../docs/protocols.md";

@@ -125,10 +125,10 @@ pub mod __macro {
     pub use inventory;
 
     pub use crate::{
-        __error_form as error_form, __find_protocols as find_protocols, ActorRef, As, BoxFuture, Call, Callable, Codec,
-        Constructed, Constructor, ConstructorEntry, Context, DeclaredOf, Delegated, DistributedActor, Entry,
-        ExitReason, Forward, IdOf, Method, MethodInfo, MethodList, Never, Parameter, Postcard, Proxy, Reply,
-        RequirementOf, Returned, Spawn, SystemError, Target, Terminated,
+        __error_form as error_form, __find_protocols as find_protocols, __joined as joined, ActorRef, As, BoxFuture,
+        Call, Callable, Codec, Constructed, Constructor, ConstructorEntry, Context, DeclaredOf, Delegated,
+        DistributedActor, Entry, ExitReason, Forward, IdOf, Method, MethodInfo, MethodList, Never, Parameter, Postcard,
+        Proxy, Reply, RequirementOf, Returned, Spawn, SystemError, Target, Terminated,
         cell::implementation::{
             EmptySlot, FilledSlot, ImplSlot, Implementation, RegisteredImplementation, implements_protocols,
         },
@@ -143,14 +143,29 @@ pub mod __macro {
         system::{
             FindProtocols, LendOf, Message, Open,
             assertions::{
-                Carried, Check, Checked, CodecOf, ContextParameter, ReentrantState, RequirementIn, SharedState,
-                assert_new_name, assert_state,
+                Carried, Check, Checked, CodecOf, ContextParameter, PutDistributedOnTheMethod, ReentrantState,
+                RequirementIn, SharedState, assert_new_name, assert_only_impl, assert_own_impl, assert_state, copied,
+                copied_slice,
             },
-            bare::{BareActor, Flag, Mark, Marked, NotMarked, OwnImpl, ProtocolImpl, Select},
+            bare::{
+                BareActor, Flag, Mark, Marked, NotMarked, Numbered, NumberedExtension, NumberedOwnImpl, NumberedPart,
+                OwnImpl, Select,
+            },
+            chain::{
+                Chain, ContextKind, Failed, KindOf, Names, NoParts, OnActor, OnObject, Part, Parts, Slot, Supertrait,
+                View, Viewed,
+            },
             error_form::{AnyValue, Forms, InForm, NoForm, ReplyOf, first_form},
+            extension::{
+                Extended, Extension, ExtensionLength, NoExtension, NoOwnImpl, OwnImplInfo, assert_extends, join,
+                joined_name,
+            },
             method::{Resumed, Unopened, lend},
             packed::{Packed, Packing, is_short},
-            protocol::{Implements, Protocol, ProtocolContext, ProtocolSlot, own_context},
+            protocol::{
+                Implements, IsProtocol, MaybeProtocol, NotProtocol, Protocol, ProtocolContext, ProtocolSlot, Reachable,
+                Sharing, interleaves, lend_for, own_context, share, sharing,
+            },
         },
     };
     pub use actor_wire::{MethodParts, NotResult, Probe, Registered};

@@ -32,6 +32,7 @@ const COMPLETE: &str = "complete";
 const CANCELLABLE: &str = "cancellable";
 const RESULT: &str = "result";
 const REENTRANT: &str = "reentrant";
+const EXTEND: &str = "extend";
 const SPAWN: &str = "spawn";
 const URGENT: &str = "urgent";
 const WHEN: &str = "when";
@@ -49,10 +50,13 @@ pub(crate) fn actor_options(tokens: TokenStream, errors: &mut Errors) -> ActorOp
             once(&mut options.name, option, name(option, input)?, errors);
         } else if option == REENTRANT {
             once(&mut options.reentrant, option, flag(option, input)?.span(), errors);
+        } else if option == EXTEND {
+            once(&mut options.extend, option, flag(option, input)?.span(), errors);
         } else if option == COMPLETE || option == CANCELLABLE {
             choose(&mut options.cancellation, flag(option, input)?, errors);
         } else {
-            let known = "`system = Type`, `name = \"..\"`, `reentrant`, `complete`, `cancellable` and `crate = path`";
+            let known = "`system = Type`, `name = \"..\"`, `reentrant`, `complete`, `cancellable`, `extend` and \
+                         `crate = path`";
             return Err(unknown(option, DISTRIBUTED_ACTOR, known));
         }
         Ok(())

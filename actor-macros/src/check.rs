@@ -3,14 +3,14 @@
 use proc_macro2::Ident;
 use syn::{
     Attribute, FnArg, GenericArgument, GenericParam, Generics, ItemImpl, ItemTrait, PathArguments, ReceiverKind,
-    ReturnType, Safety, Signature, Type, TypePath,
+    ReturnType, Safety, Signature, Type, TypePath, WherePredicate,
 };
 
 use crate::{
     attr,
     diagnostics::Errors,
-    model::{ActorOptions, Method, Receiver},
-    tokens::{is_named, mentions, parameter_names, peeled, plain_name},
+    model::{ActorOptions, Hook, Method, Receiver},
+    tokens::{has_arguments, is_named, mentions, parameter_names, peeled, plain_name},
 };
 
 mod types;
@@ -90,6 +90,27 @@ pub(crate) fn system(options: &ActorOptions, errors: &mut Errors) -> Option<()> 
         && path.segments.last().is_some_and(|segment| segment.ident == "actor_core")
     {
         errors.at(path, "`actor_core` has no actor system of its own: add `system = MySystem`");
+        return None;
+    }
+    Some(())
+}
+
+/// Checks an impl under `extend`. Returns `None` if it cannot be one.
+pub(crate) fn extension(
+    item: &ItemImpl,
+    options: &ActorOptions,
+    (hooks, replies): (&[Hook], &[Method]),
+    errors: &mut Errors,
+) -> Option<()> {
+    if let Some(name) = &options.name {
+        errors.at(name, "the impl without `extend` names all methods of the actor: put this option there");
+    }
+    for ident in hooks.iter().map(|hook| &hook.ident).chain(replies.iter().map(|reply| &reply.ident)) {
+        errors.at(ident, "the runtime calls this method: move it into the impl without `extend`");
+    }
+    if has_arguments(&item.self_ty) {
+        let message = "a generic actor has one impl with distributed methods: move these there, or into a protocol";
+        errors.at(&item.self_ty, message);
         return None;
     }
     Some(())
@@ -197,8 +218,9 @@ pub(crate) fn protocol(item: &ItemTrait, options: &ActorOptions, errors: &mut Er
         errors.at(parameter, message);
     }
     if let Some(option) = options.reentrant {
-        errors.add(syn::Error::new(option, "a protocol cannot be reentrant yet: remove `reentrant`"));
+        errors.add(syn::Error::new(option, "each actor decides whether it is reentrant: put `reentrant` on the impl"));
     }
+    not_extended(options, errors);
     if item.items.is_empty() {
         errors.at(&item.ident, "a protocol needs at least one method");
     }
@@ -219,9 +241,7 @@ pub(crate) fn method_of_protocol(method: &Method, protocol: &Ident, errors: &mut
 /// Checks the header of the impl of a protocol. Returns the name of the actor if it is valid.
 pub(crate) fn implementation(item: &ItemImpl, options: &ActorOptions, errors: &mut Errors) -> Option<Ident> {
     let before = errors.count();
-    if let Some(option) = options.reentrant {
-        errors.add(syn::Error::new(option, "a protocol cannot be reentrant yet: remove `reentrant`"));
-    }
+    not_extended(options, errors);
     if let Some(name) = &options.name {
         errors.at(name, "the protocol names its methods: put this option on the trait");
     }
@@ -229,6 +249,12 @@ pub(crate) fn implementation(item: &ItemImpl, options: &ActorOptions, errors: &m
         errors.at(&choice.word, format!("put `{}` on the trait, or on the actor's own impl", choice.word));
     }
     header(item, errors).filter(|_| errors.count() == before)
+}
+
+fn not_extended(options: &ActorOptions, errors: &mut Errors) {
+    if let Some(option) = options.extend {
+        errors.add(syn::Error::new(option, "`extend` is for a further `impl Actor { .. }`: remove it here"));
+    }
 }
 
 fn qualifiers(signature: &Signature, errors: &mut Errors) {
@@ -259,9 +285,7 @@ fn name(signature: &Signature, errors: &mut Errors) {
 fn generics(signature: &Signature, errors: &mut Errors) {
     for parameter in &signature.generics.params {
         match parameter {
-            GenericParam::Lifetime(lifetime) => {
-                errors.at(lifetime, "a distributed method cannot borrow from its caller: remove the lifetime");
-            }
+            GenericParam::Lifetime(_) => {}
             GenericParam::Type(parameter) => errors.at(
                 &parameter.ident,
                 format!("a distributed method cannot be generic yet: write a type instead of `{}`", parameter.ident),
@@ -273,7 +297,8 @@ fn generics(signature: &Signature, errors: &mut Errors) {
         }
     }
     if let Some(clause) = &signature.generics.where_clause
-        && signature.generics.params.is_empty()
+        && parameter_names(&signature.generics).is_empty()
+        && !clause.predicates.iter().all(|predicate| matches!(predicate, WherePredicate::Lifetime(_)))
     {
         errors.at(clause, "a distributed method cannot have bounds of its own: put them on the impl");
     }
@@ -285,10 +310,10 @@ fn receiver(signature: &Signature, errors: &mut Errors) {
         return;
     };
     match &receiver.kind {
-        ReceiverKind::Reference(_, None, _) => {}
-        ReceiverKind::Reference(_, Some(lifetime), _) => {
+        ReceiverKind::Reference(_, Some(lifetime), _) if lifetime.ident == "static" => {
             errors.at(lifetime, "a distributed method cannot name the lifetime of `self`: remove it");
         }
+        ReceiverKind::Reference(..) => {}
         ReceiverKind::Value => {
             errors.at(receiver, "a distributed method cannot take the actor by value: write `&mut self` or `&self`");
         }

@@ -12,6 +12,7 @@ mod expand;
 mod hook;
 mod model;
 mod parse;
+mod shape;
 #[cfg(test)]
 mod tests;
 mod tokens;
@@ -24,8 +25,10 @@ use proc_macro::TokenStream;
 ///
 /// - `system = Type`: the actor system. The default is the facade's `Node`.
 /// - `name = ".."`: replaces `module::Actor` in the names of the methods.
-/// - `reentrant`: lets methods interleave, see below.
+/// - `reentrant`: lets the methods of this impl interleave, see below.
 /// - `complete` or `cancellable`: applies to all methods of the actor that do not choose themselves, see below.
+/// - `extend`: marks a further impl of an actor that is not generic, in any module of its crate. The methods take their
+///   names from the impl without `extend`, which also has the hooks.
 /// - `crate = path`: the path of the facade crate.
 ///
 /// # Methods
@@ -44,6 +47,10 @@ use proc_macro::TokenStream;
 ///
 /// A parameter `#[ctx] ctx: &Context<Self>` receives the actor's own context. Callers do not pass it.
 ///
+/// A parameter may be `&str`, `&Path`, `&[T]`, `&T`, `impl Into<T>`, `impl AsRef<str>` or `impl IntoIterator<Item = T>`,
+/// also within an `Option`, a tuple or a standard collection. The call owns a copy, and on the wire the parameter equals its
+/// owned type. The same holds for a `'static` reference in a result, such as `Result<T, &'static str>`.
+///
 /// A method may return any `Result` whose error can be displayed, such as `anyhow::Result<T>` or `io::Result<T>`. An
 /// error that cannot be encoded travels as its text and causes: see `TextError`.
 ///
@@ -55,8 +62,13 @@ use proc_macro::TokenStream;
 /// impl of its own. The options `system`, `name` and `crate` apply to traits, too, and `#[distributed(..)]` is needed
 /// for options of a method alone.
 ///
+/// The actor's own reference has the methods of its protocols, and a reference to a protocol has those of its
+/// supertraits. `reentrant` on the impl lets its methods with `&self` interleave. An impl without the attribute is that
+/// of an ordinary trait: it can be called directly, but not through a reference.
+///
 /// A protocol for any actor system takes it as its one generic parameter: `#[distributed_actor(system = S)] trait
 /// Greeter<S: ActorSystem = Node>`. A generic actor needs an impl of its own to implement protocols, which may be empty.
+/// Write it before them, so that its reference has their methods.
 ///
 /// # Constructors
 /// `#[distributed(spawn)]` marks a constructor: a function without `self`, `async` or not, that returns `Self` or

@@ -1,7 +1,9 @@
 //! The model of an actor, built from an impl that was read and checked.
 
 use proc_macro2::{Span, TokenStream};
-use syn::{Attribute, Generics, Ident, LitStr, Path, Type, Visibility};
+use syn::{Attribute, Generics, Ident, Lifetime, LitStr, Path, Type, Visibility};
+
+use crate::shape::Shape;
 
 /// An impl under `#[distributed_actor]`, or a protocol: a trait under it.
 pub(crate) struct Actor {
@@ -20,6 +22,8 @@ pub(crate) struct Actor {
     pub(crate) replies: Vec<Method>,
     /// At most one of each kind.
     pub(crate) hooks: Vec<Hook>,
+    /// The names of the methods that are not distributed.
+    pub(crate) undistributed: Vec<Ident>,
     /// `true` for a trait. `ty` is then its trait object.
     pub(crate) is_protocol: bool,
 }
@@ -71,6 +75,8 @@ pub(crate) struct ActorOptions {
     /// Where the user wrote `reentrant`.
     pub(crate) reentrant: Option<Span>,
     pub(crate) cancellation: Option<Cancellation>,
+    /// Where the user wrote `extend`.
+    pub(crate) extend: Option<Span>,
 }
 
 /// The option `complete` or `cancellable`.
@@ -88,8 +94,11 @@ pub(crate) struct Method {
     pub(crate) asynchronous: Option<Span>,
     pub(crate) receiver: Receiver,
     pub(crate) arguments: Vec<Argument>,
-    /// The type of the reply. `None` if the signature declares no return type.
+    pub(crate) lifetimes: Vec<Lifetime>,
+    /// The type of the reply, in its owned form. `None` if the signature declares no return type.
     pub(crate) result: Option<Type>,
+    /// The shape of the declared return type, if that borrows.
+    pub(crate) returned: Option<Shape>,
     /// `true` if the method returns its reply in a `Delegated<..>`.
     pub(crate) delegates: bool,
     /// The attributes that are copied to the proxy's method: docs and deprecation.
@@ -124,14 +133,18 @@ pub(crate) enum Receiver {
 /// An argument of a method, in the order of its signature.
 pub(crate) enum Argument {
     /// A parameter under `#[ctx]`: the type behind its `&`.
-    Context(Type),
-    Value(Parameter),
+    Context(Box<Type>),
+    Value(Box<Parameter>),
 }
 
 /// A parameter that is sent with the call.
 pub(crate) struct Parameter {
     /// The name in the proxy: `arg0` and so on if the source has a pattern.
     pub(crate) name: Ident,
+    /// The type that callers pass, and the method gets.
+    pub(crate) declared: Type,
+    pub(crate) shape: Shape,
+    /// The owned type that travels.
     pub(crate) ty: Type,
 }
 
@@ -146,7 +159,7 @@ impl Method {
 
     pub(crate) fn parameters(&self) -> impl Iterator<Item = &Parameter> {
         self.arguments.iter().filter_map(|argument| match argument {
-            Argument::Value(parameter) => Some(parameter),
+            Argument::Value(parameter) => Some(&**parameter),
             Argument::Context(_) => None,
         })
     }

@@ -11,6 +11,7 @@ use crate::{
     diagnostics::Errors,
     hook::{self, Taken},
     model::{Actor, ActorOptions, Argument, Hook, Implementation, Method, MethodOptions, Parameter, Receiver},
+    shape::{self, Role, Shape, Spelling},
     tokens,
 };
 
@@ -21,8 +22,15 @@ pub(crate) fn actor(item: &mut ItemImpl, options: ActorOptions, errors: &mut Err
     }
     let before = errors.count();
     let (mut methods, mut constructors, mut hooks) = (Vec::new(), Vec::new(), Vec::<Hook>::new());
-    let mut replies = Vec::new();
+    let (mut replies, mut undistributed) = (Vec::new(), Vec::new());
     for item in &mut item.items {
+        if let ImplItem::Fn(function) = item
+            && function.sig.receiver().is_some()
+            && !function.attrs.iter().any(|attribute| attr::is(attribute, attr::DISTRIBUTED))
+            && !undistributed.contains(&function.sig.ident)
+        {
+            undistributed.push(function.sig.ident.clone());
+        }
         match item {
             ImplItem::Fn(function) if function.attrs.iter().any(|attribute| attr::is(attribute, attr::ON_REPLY)) => {
                 replies.extend(reply(function, errors));
@@ -52,7 +60,11 @@ pub(crate) fn actor(item: &mut ItemImpl, options: ActorOptions, errors: &mut Err
     check::names(&mut constructors, errors);
     check::constructors_of(&item.generics, &mut constructors, errors);
     let ident = check::header(item, errors);
-    check::system(&options, errors)?;
+    undistributed.retain(|name| methods.iter().all(|method: &Method| method.ident != *name));
+    match options.extend {
+        Some(_) => check::extension(item, &options, (&hooks, &replies), errors)?,
+        None => check::system(&options, errors)?,
+    }
     Some(Actor {
         ty: (*item.self_ty).clone(),
         ident: ident?,
@@ -63,6 +75,7 @@ pub(crate) fn actor(item: &mut ItemImpl, options: ActorOptions, errors: &mut Err
         constructors,
         replies,
         hooks,
+        undistributed,
         is_protocol: false,
     })
 }
@@ -103,6 +116,7 @@ pub(crate) fn protocol(item: &mut ItemTrait, options: ActorOptions, errors: &mut
         constructors: Vec::new(),
         replies: Vec::new(),
         hooks: Vec::new(),
+        undistributed: Vec::new(),
         is_protocol: true,
     })
 }
@@ -157,7 +171,7 @@ fn method(
         }
         return None;
     }
-    let before = errors.count();
+    let (before, signature) = (errors.count(), &shape::with_impl_traits(signature));
     for second in marks.iter().skip(1) {
         errors.at(second, "`#[distributed]` is given twice: put all options into one");
     }
@@ -177,6 +191,9 @@ fn method(
         ReturnType::Type(_, ty) => Some(&**ty),
     };
     let delegated = declared.and_then(delegated).filter(|_| !options.spawn);
+    let returned =
+        declared.filter(|_| delegated.is_none()).map(|ty| (Shape::of(ty, Role::Result), shape::position(ty)));
+    let owned = returned.as_ref().map(|(shape, at)| shape.owned(Spelling::Qualified, *at));
     Some(Method {
         ident: signature.ident.clone(),
         visibility: visibility.clone(),
@@ -184,7 +201,9 @@ fn method(
         asynchronous: signature.asyncness.map(|keyword| keyword.span),
         receiver: signature.receiver().map_or(Receiver::None, receiver),
         arguments: arguments(signature, &contexts),
-        result: delegated.or(declared).cloned(),
+        lifetimes: lifetimes(signature),
+        result: delegated.cloned().or(owned),
+        returned: returned.map(|(shape, _)| shape).filter(|shape| !shape.is_owned()),
         delegates: delegated.is_some(),
         attributes: attr::carried(attributes),
         condition: attr::condition(attributes),
@@ -203,6 +222,7 @@ fn reply(function: &mut ImplItemFn, errors: &mut Errors) -> Option<Method> {
         errors.at(other, "a method under `#[on_reply]` takes only the results of posts: write another method for this");
     }
     let contexts = attr::take_contexts(sig);
+    let sig = &shape::with_impl_traits(sig);
     check::method(sig, &contexts, errors);
     if let ReturnType::Type(_, ty) = &sig.output {
         errors.at(ty, "a method under `#[on_reply]` returns nothing: remove the return type");
@@ -212,6 +232,10 @@ fn reply(function: &mut ImplItemFn, errors: &mut Errors) -> Option<Method> {
         errors.at(&sig.ident, "the last parameter of a method under `#[on_reply]` is the result of the post: add it");
         return None;
     };
+    if !result.shape.is_owned() {
+        let owned = tokens::text(result.shape.owned(Spelling::Plain, Span::call_site()));
+        errors.at(&result.declared, format!("the result of a post is handed over, not lent: write `{owned}`"));
+    }
     (errors.count() == before).then(|| Method {
         ident: sig.ident.clone(),
         visibility: vis.clone(),
@@ -219,7 +243,9 @@ fn reply(function: &mut ImplItemFn, errors: &mut Errors) -> Option<Method> {
         asynchronous: sig.asyncness.map(|keyword| keyword.span),
         receiver: sig.receiver().map_or(Receiver::None, receiver),
         arguments,
+        lifetimes: lifetimes(sig),
         result: Some(result.ty),
+        returned: None,
         delegates: false,
         attributes: attr::carried(attrs),
         condition: attr::condition(attrs),
@@ -234,6 +260,10 @@ fn delegated(ty: &Type) -> Option<&Type> {
     }
 }
 
+fn lifetimes(signature: &Signature) -> Vec<syn::Lifetime> {
+    signature.generics.lifetimes().map(|parameter| parameter.lifetime.clone()).collect()
+}
+
 fn receiver(receiver: &syn::Receiver) -> Receiver {
     match receiver.kind {
         ReceiverKind::Reference(_, _, Some(_)) => Receiver::Exclusive,
@@ -245,10 +275,12 @@ fn arguments(signature: &Signature, contexts: &[Option<Attribute>]) -> Vec<Argum
     let typed: Vec<_> = signature.inputs.iter().zip(contexts).filter_map(typed).collect();
     let taken: Vec<_> = typed.iter().filter_map(|(pattern, ..)| written_name(pattern)).cloned().collect();
     let argument = |(index, (pattern, ty, is_context)): (usize, &(&Pat, &Type, bool))| match tokens::peeled(ty) {
-        Type::Reference(reference) if *is_context => Argument::Context((*reference.elem).clone()),
+        Type::Reference(reference) if *is_context => Argument::Context(reference.elem.clone()),
         _ => {
             let name = written_name(pattern).cloned().unwrap_or_else(|| free_name(index, pattern.span(), &taken));
-            Argument::Value(Parameter { name, ty: (*ty).clone() })
+            let shape = Shape::of(ty, Role::Parameter);
+            let owned = shape.owned(Spelling::Qualified, shape::position(ty));
+            Argument::Value(Box::new(Parameter { name, declared: (*ty).clone(), shape, ty: owned }))
         }
     };
     typed.iter().enumerate().map(argument).collect()

@@ -44,6 +44,11 @@ pub(crate) fn is_named(ty: &Type, name: &str) -> bool {
     last_segment(ty).is_some_and(|segment| segment.ident == name)
 }
 
+/// Returns `true` if the type is written with generic arguments.
+pub(crate) fn has_arguments(ty: &Type) -> bool {
+    last_segment(ty).is_some_and(|segment| !segment.arguments.is_none())
+}
+
 /// Returns the type arguments of a type that is written as `name<..>`, and nothing for any other type.
 pub(crate) fn arguments_of<'a>(ty: &'a Type, name: &str) -> Vec<&'a Type> {
     let arguments = last_segment(ty).filter(|segment| segment.ident == name).map(|segment| &segment.arguments);

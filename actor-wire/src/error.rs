@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::NodeId;
 
@@ -20,7 +20,7 @@ use crate::NodeId;
 ///
 /// A method may return the `CallError` of a call that it has made. Its caller gets that as [`Actor`](Self::Actor), and
 /// never with the outcome [`NotExecuted`](Outcome::NotExecuted), because the method has run. [`flatten`](Self::flatten)
-/// merges the two.
+/// merges the two. An error enum with serde's derives may also hold a `CallError` in one of its variants.
 ///
 #[doc = include_str!("examples/call_error.md")]
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -38,6 +38,30 @@ impl<E, F> CallError<CallError<E, F>, F> {
             Self::Actor(nested) => nested,
             Self::System(error) => CallError::System(error),
         }
+    }
+}
+
+/// The encoded form of a `CallError` whose method has no error of its own. It has no variant that cannot exist, so its
+/// structure can be described to other nodes and other languages.
+#[derive(Serialize, Deserialize)]
+#[serde(rename = "CallError")]
+enum OnlySystem<F> {
+    System(F),
+}
+
+/// Lets the error of a method contain that of a call which cannot fail by itself.
+impl<F: Serialize> Serialize for CallError<Never, F> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        match self {
+            Self::Actor(never) => match *never {},
+            Self::System(error) => OnlySystem::System(error).serialize(serializer),
+        }
+    }
+}
+
+impl<'de, F: Deserialize<'de>> Deserialize<'de> for CallError<Never, F> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        OnlySystem::deserialize(deserializer).map(|OnlySystem::System(error)| Self::System(error))
     }
 }
 

@@ -58,8 +58,8 @@ impl MethodInfo {
 
     #[doc(hidden)]
     #[must_use]
-    pub const fn cancellable(mut self) -> Self {
-        self.is_cancellable = true;
+    pub const fn cancellable_if(mut self, is_cancellable: bool) -> Self {
+        self.is_cancellable = is_cancellable;
         self
     }
 

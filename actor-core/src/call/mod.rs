@@ -26,6 +26,7 @@ pub(crate) mod spans;
 pub(crate) mod surroundings;
 pub(crate) mod target;
 pub(crate) mod trace;
+mod unawaited;
 pub(crate) mod when_local;
 pub(crate) mod wire_form;
 

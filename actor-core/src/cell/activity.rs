@@ -13,6 +13,7 @@ use actor_wire::{now, now_or_never};
 use super::{
     actor_cell::{ActorCell, CellState, JobEnd, PendingMethod, Ran, StateParts},
     held::{Held, take_dropped, taking_back},
+    implementation::entry,
     interleaving::interleave,
     mailbox::{Batch, MailboxItem, Next},
     running_job::{Interruption, PendingJob, RunningJob},
@@ -175,7 +176,7 @@ impl<A: DistributedActor> ActorCell<A> {
                 state.first = taken.as_mut().and_then(Batch::next);
             }
             if state.first.is_none() {
-                if !turn.has_waited && const { !MethodKinds::of(A::METHODS).has_interleaving } {
+                if !turn.has_waited && const { !A::IS_REENTRANT } {
                     state = match self.mailbox.restore(state) {
                         Some(state) => state,
                         None => return Break(turn.over()),
@@ -304,9 +305,9 @@ impl<A: DistributedActor> ActorCell<A> {
     fn run_job(self: &Arc<Self>, mut state: Box<CellState<A>>, estimate: Estimate) -> Ran<A> {
         let Some(job) = state.first.take().map(Envelope::into_job) else { return Ok((state, JobEnd::Done)) };
         let _away = if estimate.may_be_long() { step_aside(&self.system, estimate.nanos > 0) } else { None };
-        if const { MethodKinds::of(A::METHODS).has_interleaving }
+        if const { A::IS_REENTRANT }
             && job.kind == JobKind::Shared
-            && let Some(lend) = job.method.and_then(|method| (A::METHODS.get(method.position())?.lend)())
+            && let Some(lend) = job.method.and_then(|method| (entry::<A>(method)?.lend)())
         {
             return interleave(self, state, (job, lend), self.turn_length_max() / SHORT_TO_LONG);
         }

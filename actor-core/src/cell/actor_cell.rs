@@ -26,7 +26,7 @@ use crate::{
         pool::Ready,
         round::{RunOnce, UNKNOWN_NANOS, submit},
     },
-    system::{CellCore, Envelope, MethodKinds, Owner},
+    system::{CellCore, Envelope, Owner},
 };
 
 /// One actor in this process.
@@ -349,8 +349,10 @@ impl<A: DistributedActor> ActorCell<A> {
     /// Returns `true` if `method` is one of those that interleave.
     #[inline]
     pub(super) fn interleaves(method: &MethodInfo) -> bool {
-        let is_reentrant = const { MethodKinds::of(A::METHODS).has_interleaving };
-        is_reentrant
+        if const { A::HAS_REENTRANT_PROTOCOL } && method.is_of_protocol() {
+            return Self::interleaves_by_protocol(method);
+        }
+        A::IS_REENTRANT
             && !method.is_of_protocol()
             && A::METHODS.get(method.position()).is_some_and(|entry| entry.interleaves)
     }

@@ -35,7 +35,7 @@ use crate::{
         home::{has_stack_left, is_home},
         yielding::workers,
     },
-    system::{DirectCall, Enqueued, Envelope, Job, LocalActor, MethodKinds, OpenCall, RunNow, Ticket},
+    system::{DirectCall, Enqueued, Envelope, Job, LocalActor, OpenCall, RunNow, Ticket, WorkPart},
 };
 
 /// How many full mailboxes may redirect one job. Two of them could otherwise redirect it forever.
@@ -62,7 +62,7 @@ impl<A: DistributedActor> LocalActor<A, Context<A>> for ActorCell<A> {
     fn try_begin(&self, method: &'static MethodInfo, opened: &mut Opened, call: &mut dyn DirectCall) -> bool {
         let entry = if method.is_of_protocol() { entry::<A>(method) } else { A::METHODS.get(method.position()) };
         match entry {
-            Some(entry) if Self::interleaves(method) => self.begin_beside(entry, opened, call),
+            Some(entry) if entry.interleaves => self.begin_beside(entry, opened, call),
             Some(entry) => self.begin_alone(entry, opened, call),
             None => false,
         }
@@ -118,19 +118,23 @@ impl<A: DistributedActor, P: ?Sized + Protocol<A>> LocalActor<P, ProtocolContext
 
     fn try_begin(&self, method: &'static MethodInfo, opened: &mut Opened, call: &mut dyn DirectCall) -> bool {
         let entry = P::METHODS.get(method.position()).filter(|entry| entry.info.hash() == method.hash());
-        entry.is_some_and(|entry| self.begin_alone(entry, opened, call))
+        match entry {
+            Some(entry) if !entry.interleaves => self.begin_alone(entry, opened, call),
+            // The method interleaves, or is one of a supertrait.
+            _ => LocalActor::<A>::try_begin(self, method, opened, call),
+        }
     }
 
-    fn enqueue(&self, job: Envelope<P>, entry: EnqueueMode) -> Enqueued<A::System> {
-        LocalActor::<A>::enqueue(self, of_actor(job), entry)
+    fn enqueue(&self, job: Envelope<P>, mode: EnqueueMode) -> Enqueued<A::System> {
+        LocalActor::<A>::enqueue(self, of_actor(job, entry), mode)
     }
 
     fn send(&self, message: Envelope<P>, full: WhenFull) -> Option<Box<SystemError>> {
-        LocalActor::<A>::send(self, of_actor(message), full)
+        LocalActor::<A>::send(self, of_actor(message, entry), full)
     }
 
     fn notify(&self, job: Box<Job<P>>) {
-        LocalActor::<A>::notify(self, job.through());
+        LocalActor::<A>::notify(self, job.through(entry));
     }
 }
 
@@ -294,7 +298,7 @@ impl<A: DistributedActor> ActorCell<A> {
 
     /// Begins a method of a reentrant actor beside those that are pending.
     fn begin_beside(&self, entry: &Entry<A>, opened: &mut Opened, call: &mut dyn DirectCall) -> bool {
-        if const { !MethodKinds::of(A::METHODS).has_interleaving } {
+        if const { !A::IS_REENTRANT } {
             return false;
         }
         let mode = match self.is_within() {
@@ -382,8 +386,10 @@ impl<A: DistributedActor> ActorCell<A> {
             }
             Overflow::Transform(transform) => {
                 let (method, mut job) = (job.method(), job.into_job());
-                let decided =
-                    catch_panic(|| transform(&mut Overflowed { method, arguments: job.work.arguments() })).ok();
+                let decided = catch_panic(|| {
+                    transform(&mut Overflowed { method, arguments: job.work.part(WorkPart::Arguments) })
+                })
+                .ok();
                 self.decided(job.into(), decided, full)
             }
         }

@@ -14,7 +14,7 @@ use crate::{
         result_to::Receiver,
         surroundings::{Surroundings, catch_within},
     },
-    system::{Work, any_result::ResultSlot},
+    system::{Work, WorkPart, any_result::ResultSlot},
 };
 
 /// The work of a method that delegates its reply.
@@ -65,8 +65,8 @@ impl<M: Method<A>, A: ?Sized + Callable> Work<A> for Delegating<M, M::Args, Rece
         })
     }
 
-    fn arguments(&mut self) -> Option<&mut dyn Any> {
-        self.parts.as_mut().map(|(args, _)| args as _)
+    fn part(&mut self, part: WorkPart) -> Option<&mut dyn Any> {
+        if let (Some((args, _)), WorkPart::Arguments) = (&mut self.parts, part) { Some(args) } else { None }
     }
 
     fn take_arguments(&mut self) -> Option<Box<dyn Any + Send>> {

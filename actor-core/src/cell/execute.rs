@@ -19,7 +19,7 @@ use crate::{
         result_to::{BegunMethod, Receiver},
     },
     system::{
-        LocalActor, Ticket,
+        Job, LocalActor, Ticket,
         any_result::{AnyResult, ResultSlot},
         method::types_of,
     },
@@ -37,6 +37,7 @@ impl<A: DistributedActor> Entry<A> {
             ready: M::READY,
             interleaves: M::INTERLEAVES,
             lend: M::lend,
+            shared_job: if M::INTERLEAVES && M::INFO.is_of_protocol() { Some(shared_job::<A, M>) } else { None },
             poll_first: poll_first::<A, M>,
         }
     }
@@ -74,6 +75,11 @@ fn record<A: DistributedActor, M: Method<A>>(
     args.record(encoder)?;
     M::Reply::record_types(encoder)?;
     encoder.done()
+}
+
+fn shared_job<A: DistributedActor, M: Method<A>>(args: &mut dyn Any, receiver: &mut dyn Any) -> Option<Box<Job<A>>> {
+    let args = args.downcast_mut::<Option<M::Args>>()?.take()?;
+    Some(Job::invoke::<M>(args, receiver.downcast_mut::<Receiver<A::System>>()?.take(), None))
 }
 
 /// Polls `M` for the first time, for a caller that runs it on its own task.

@@ -205,6 +205,13 @@ impl<A: DistributedActor> Local<A> {
     }
 }
 
+impl<A: DistributedActor> ActorCell<A> {
+    /// Returns `true` if this method of a protocol interleaves in this actor.
+    pub(super) fn interleaves_by_protocol(method: &MethodInfo) -> bool {
+        Implementation::<A>::method(method.hash()).is_some_and(|entry| entry.interleaves)
+    }
+}
+
 /// Returns the entry of a method that the actor has itself, or by a protocol.
 pub(crate) fn entry<A: DistributedActor>(method: &MethodInfo) -> Option<&'static Entry<A>> {
     let own = A::METHODS.get(method.position()).filter(|entry| entry.info.hash() == method.hash());

@@ -6,14 +6,14 @@ use actor_wire::{drop_safely, now_or_never};
 
 use super::{delegating::Delegating, mailbox::MailboxItem};
 use crate::{
-    ActorSystem, BoxFuture, CallScope, Callable, CancelToken, Context, DistributedActor, Method, MethodInfo, Protocol,
-    SystemError,
+    ActorSystem, BoxFuture, CallScope, Callable, CancelToken, Context, DistributedActor, Entry, Method, MethodInfo,
+    Protocol, SystemError,
     call::{
         parts::{CallParts, Purpose},
         reply_cell::ReplyReceiver,
         result_to::Receiver,
     },
-    system::{self, Envelope, Job, JobKind, Message, Open, Refused, Work, any_result::ResultSlot},
+    system::{self, Envelope, Job, JobKind, Message, Open, Refused, Work, WorkPart, any_result::ResultSlot},
 };
 
 impl<A: ?Sized + Callable> Envelope<A> {
@@ -262,8 +262,12 @@ impl<M: Method<A>, A: ?Sized + Callable> Work<A> for Invocation<M, M::Args, A::S
         Box::pin(std::future::ready(()))
     }
 
-    fn arguments(&mut self) -> Option<&mut dyn Any> {
-        if let (Some(args), false) = (&mut self.args, M::INTERLEAVES) { Some(args) } else { None }
+    fn part(&mut self, part: WorkPart) -> Option<&mut dyn Any> {
+        match (part, &mut self.args) {
+            (WorkPart::Receiver, _) => Some(&mut self.receiver),
+            (WorkPart::Arguments, Some(args)) if !M::INTERLEAVES => Some(args),
+            (WorkPart::Arguments, _) => None,
+        }
     }
 
     fn take_arguments(&mut self) -> Option<Box<dyn Any + Send>> {
@@ -298,20 +302,35 @@ where
 
 impl<A: ?Sized + Callable> Job<A> {
     /// Returns the job of a protocol as a job of an actor that implements it.
-    pub(super) fn through<B: DistributedActor>(mut self: Box<Self>) -> Box<Job<B>>
+    pub(super) fn through<B: DistributedActor>(mut self: Box<Self>, entry: FindEntry<B>) -> Box<Job<B>>
     where
         A: Protocol<B>,
     {
         let (method, kind, call) = (self.method, self.kind, self.call.take());
+        // A trait object cannot be shared between threads, so such a method runs on the actor's own type.
+        if const { B::HAS_REENTRANT_PROTOCOL }
+            && let Some(shared_job) = method.and_then(|method| entry(method)?.shared_job)
+            && let Some(mut args) = self.work.take_arguments()
+            && let Some(mut job) =
+                self.work.part(WorkPart::Receiver).and_then(|receiver| shared_job(&mut *args, receiver))
+        {
+            job.call = call;
+            return job;
+        }
         Job::new(method, kind, call, Through(self))
     }
 }
 
+type FindEntry<A> = fn(&MethodInfo) -> Option<&'static Entry<A>>;
+
 /// Returns the work as the actor's mailbox holds it.
-pub(super) fn of_actor<A: DistributedActor, P: ?Sized + Protocol<A>>(envelope: Envelope<P>) -> Envelope<A> {
+pub(super) fn of_actor<A: DistributedActor, P: ?Sized + Protocol<A>>(
+    envelope: Envelope<P>,
+    entry: FindEntry<A>,
+) -> Envelope<A> {
     match envelope {
         Envelope::Message(never) => match never {},
-        Envelope::Job(job) => job.through().into(),
+        Envelope::Job(job) => job.through(entry).into(),
     }
 }
 
@@ -327,8 +346,8 @@ impl<A: DistributedActor, P: ?Sized + Protocol<A>> Work<A> for Through<P> {
         self.0.work.begin(P::of(actor), context)
     }
 
-    fn arguments(&mut self) -> Option<&mut dyn Any> {
-        self.0.work.arguments()
+    fn part(&mut self, part: WorkPart) -> Option<&mut dyn Any> {
+        self.0.work.part(part)
     }
 
     fn take_arguments(&mut self) -> Option<Box<dyn Any + Send>> {

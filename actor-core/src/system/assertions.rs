@@ -1,5 +1,6 @@
 //! Compile-time checks in the code that `#[distributed_actor]` generates, with error messages for its users.
 
+use super::bare::Flag;
 use crate::{ActorSystem, As, Callable, Codec, Context};
 
 /// The serialization requirement of a system.
@@ -60,11 +61,80 @@ impl<A: ?Sized + Send> SendableState for A {}
 
 /// Checks that `A` can be the state of an actor.
 ///
-/// The generated code uses it as the length of an array. rustc evaluates that first, so this error is reported before
-/// all that follow from it.
+/// The generated code makes the length of an array depend on it. rustc evaluates that first, so this error is reported
+/// before all that follow from it.
 #[must_use]
 pub const fn assert_state<A: SendableState>() -> usize {
     0
+}
+
+/// Holds for the first impl of the actor `A` without `extend`.
+#[diagnostic::on_unimplemented(
+    message = "`{A}` has another impl under `#[distributed_actor]`",
+    label = "write `#[distributed_actor(extend)]` on all of its impls but one",
+    note = "the impl without `extend` has the hooks, and gives the methods their names"
+)]
+pub trait IsOnlyImpl<A> {}
+
+#[diagnostic::do_not_recommend]
+impl<A> IsOnlyImpl<A> for Flag<true> {}
+
+/// Checks that an impl without `extend` is the only one.
+pub const fn assert_only_impl<A, F: IsOnlyImpl<A>>() {}
+
+/// Holds if the actor `A` has an impl without `extend` in this crate.
+#[diagnostic::on_unimplemented(
+    message = "`{A}` has no impl that this one could extend",
+    label = "remove `extend` from one of its impls",
+    note = "all impls of an actor stand in one crate, and call its type by the same name"
+)]
+pub trait HasOwnImpl<A> {}
+
+#[diagnostic::do_not_recommend]
+impl<A> HasOwnImpl<A> for Flag<true> {}
+
+/// Checks that an impl under `extend` has something to extend.
+pub const fn assert_own_impl<A, F: HasOwnImpl<A>>() {}
+
+/// Holds for nothing. It is the bound of a proxy's stand-ins for the methods that are not distributed, so that the
+/// compiler skips them, and explains them if it finds no other method.
+#[diagnostic::on_unimplemented(
+    message = "this method of `{A}` is not distributed, so it cannot be called through a reference",
+    label = "put `#[distributed]` on the method"
+)]
+pub trait PutDistributedOnTheMethod<A: ?Sized> {}
+
+/// Holds for nothing. It is the bound of the methods of `Result` on a call.
+#[diagnostic::on_unimplemented(
+    message = "a call has no result until it is awaited",
+    label = "write `.await` before this",
+    note = "`.send()` sends a call without waiting for its result"
+)]
+pub trait IsAwaited {
+    /// Cannot be called.
+    fn impossible(&self) -> !;
+}
+
+/// An argument that a method borrows, and of which a call owns a copy.
+#[diagnostic::on_unimplemented(
+    message = "a call copies its borrowed arguments, but `{Self}` is not `Clone`",
+    note = "derive `Clone` for `{Self}`, or take it by value"
+)]
+pub trait Copied: Clone {}
+
+#[diagnostic::do_not_recommend]
+impl<T: Clone> Copied for T {}
+
+/// Returns the copy of a borrowed argument.
+#[inline(always)]
+pub fn copied<T: Copied>(borrowed: &T) -> T {
+    borrowed.clone()
+}
+
+/// Returns the copy of a borrowed slice.
+#[inline(always)]
+pub fn copied_slice<T: Copied>(borrowed: &[T]) -> Vec<T> {
+    borrowed.to_vec()
 }
 
 /// The state of an actor with an `async fn` that takes `&self`.

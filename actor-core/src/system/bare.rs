@@ -2,17 +2,20 @@
 //!
 //! Something has to implement [`BareActor`] for them, and only once. The macro sees one impl at a time, so it lets the
 //! compiler find out whether another impl makes the type an actor already. Each impl under `#[distributed_actor]` leaves
-//! a [`Mark`] on its actor. [`Marked`] reads a mark as a constant, and [`Select`] turns the constant into the type that
-//! [`BareActor`] is implemented for: the actor, or a type that nothing uses.
+//! a mark on its actor. [`Marked`] and [`Numbered`] read a mark as a constant, and [`Select`] turns the constant into
+//! the type that [`BareActor`] is implemented for: the actor, or a type that nothing uses.
 
-use std::{fmt, marker::PhantomData};
+use std::{fmt, marker::PhantomData, ops::Deref};
 
+use super::chain::{Chain, Slot};
 use crate::{ActorSystem, Callable, Context, DistributedActor, Entry, Never, Proxy, Target};
 
 /// An actor without methods of its own.
 pub trait BareActor: Send + Sized + 'static {
     /// The system that the actor's references and calls go through.
     type System: ActorSystem;
+    /// `true` if the actor implements a protocol under `reentrant`.
+    const HAS_REENTRANT_PROTOCOL: bool;
 }
 
 #[diagnostic::do_not_recommend]
@@ -26,6 +29,7 @@ impl<A: BareActor> Callable for A {
 #[diagnostic::do_not_recommend]
 impl<A: BareActor> DistributedActor for A {
     const METHODS: &'static [Entry<Self>] = &[];
+    const HAS_REENTRANT_PROTOCOL: bool = <A as BareActor>::HAS_REENTRANT_PROTOCOL;
 }
 
 /// The proxy of an actor without methods of its own.
@@ -41,13 +45,25 @@ impl<A: ?Sized + Callable> Proxy<A> for NoMethods<A> {
     }
 }
 
+impl<A: ?Sized + Callable> Deref for NoMethods<A>
+where
+    Slot<0>: Chain<A>,
+{
+    type Target = <Slot<0> as Chain<A>>::Methods;
+
+    #[inline]
+    fn deref(&self) -> &Self::Target {
+        Slot::<0>::methods(&self.0)
+    }
+}
+
 impl<A: ?Sized + Callable> fmt::Debug for NoMethods<A> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("NoMethods")
     }
 }
 
-/// A type with an impl under `#[distributed_actor]`: its own one, or the one of a protocol.
+/// A type with an impl of its own under `#[distributed_actor]`.
 #[diagnostic::on_unimplemented(
     message = "the generic actor `{Self}` needs an impl of its own to implement a protocol",
     label = "add `#[distributed_actor] impl<..> {Self} {{}}`, with the same bounds"
@@ -58,9 +74,34 @@ pub trait Mark<Which> {}
 #[derive(Debug)]
 pub struct OwnImpl;
 
-/// Marks an actor that has none, with a number for each protocol that it implements.
+/// Marks an actor's own impl with its number among those for types of this name.
+pub trait NumberedOwnImpl<const NUMBER: usize> {}
+
+/// Marks an impl in the actor's chain of proxies with its number among those for types of this name.
+pub trait NumberedPart<const NUMBER: usize> {}
+
+/// Marks an impl under `extend` with its number among those for types of this name.
+pub trait NumberedExtension<const NUMBER: usize> {}
+
+/// Tells which numbered marks `A` has, with [`NotMarked`] in scope. Each kind has a trait of its own, so that the compiler
+/// does not look at the marks of one kind to read those of another, which would be a cycle.
 #[derive(Debug)]
-pub struct ProtocolImpl<const NUMBER: usize>;
+pub struct Numbered<A, const NUMBER: usize>(PhantomData<A>);
+
+impl<A: NumberedOwnImpl<NUMBER>, const NUMBER: usize> Numbered<A, NUMBER> {
+    /// `A` has the mark.
+    pub const IS_OWN_IMPL: bool = true;
+}
+
+impl<A: NumberedPart<NUMBER>, const NUMBER: usize> Numbered<A, NUMBER> {
+    /// `A` has the mark.
+    pub const IS_PART: bool = true;
+}
+
+impl<A: NumberedExtension<NUMBER>, const NUMBER: usize> Numbered<A, NUMBER> {
+    /// `A` has the mark.
+    pub const IS_EXTENSION: bool = true;
+}
 
 /// Tells whether `A` has a mark: `<Marked<A, Which>>::IS_SET`, with [`NotMarked`] in scope.
 ///
@@ -68,22 +109,21 @@ pub struct ProtocolImpl<const NUMBER: usize>;
 #[derive(Debug)]
 pub struct Marked<A, Which>(PhantomData<(A, Which)>);
 
-// With one impl for all marks, Rust 1.88 looks at those of protocols to read the actor's own, and reports a cycle.
 impl<A: Mark<OwnImpl>> Marked<A, OwnImpl> {
     /// `A` has the mark.
     pub const IS_SET: bool = true;
 }
 
-impl<A: Mark<ProtocolImpl<NUMBER>>, const NUMBER: usize> Marked<A, ProtocolImpl<NUMBER>> {
-    /// `A` has the mark.
-    pub const IS_SET: bool = true;
+/// See [`Marked`] and [`Numbered`].
+#[allow(missing_docs, reason = "each constant says that the type does not have that mark")]
+pub trait NotMarked {
+    const IS_SET: bool = false;
+    const IS_OWN_IMPL: bool = false;
+    const IS_PART: bool = false;
+    const IS_EXTENSION: bool = false;
 }
 
-/// See [`Marked`].
-pub trait NotMarked {
-    /// The type does not have the mark.
-    const IS_SET: bool = false;
-}
+impl<A, const NUMBER: usize> NotMarked for Numbered<A, NUMBER> {}
 
 impl<A, Which> NotMarked for Marked<A, Which> {}
 

@@ -48,9 +48,10 @@ macro_rules! __error_form {
         use $crate::__macro::NoForm as _;
         type __Forms = $crate::__macro::Forms<$requirement, $result>;
         $crate::__macro::first_form(&[
+            __Forms::NESTED_NEVER,
+            if $may_replace { __Forms::AROUND_NEVER } else { ::core::option::Option::None },
             __Forms::NESTED,
             __Forms::ENCODED,
-            __Forms::NESTED_NEVER,
             __Forms::NESTED_IO,
             __Forms::NESTED_WRAPPER,
             __Forms::IO,
@@ -105,12 +106,30 @@ impl<Q: Codec<R::Error>, R: Fallible> Forms<Q, R> {
     pub const ENCODED: Option<u8> = Some(ENCODED);
 }
 
+/// An error around the `CallError` of a method without an error of its own. It could be encoded, but released nodes send
+/// and expect a [`TextError`].
+pub trait AroundNever {}
+
+impl<F, G> AroundNever for CallError<CallError<Never, F>, G> {}
+impl<E, F, G, H> AroundNever for CallError<CallError<CallError<E, F>, G>, H> where
+    CallError<CallError<E, F>, G>: AroundNever
+{
+}
+impl<F> AroundNever for Box<CallError<Never, F>> {}
+
+impl<Q: Codec<TextError>, R: Fallible<Error: AroundNever>> Forms<Q, R> {
+    /// The error travels as its text.
+    pub const AROUND_NEVER: Option<u8> = Some(ERROR);
+}
+
 macro_rules! forms {
     ($($form:ident)*) => {
         /// See [`Forms`].
         pub trait NoForm {
             /// The error cannot be encoded.
             const ENCODED: Option<u8> = None;
+            /// The error is not such a one.
+            const AROUND_NEVER: Option<u8> = None;
             $(
                 /// The form is not possible.
                 const $form: Option<u8> = None;

@@ -7,9 +7,11 @@
 pub(crate) mod any_result;
 pub(crate) mod assertions;
 pub(crate) mod bare;
+pub(crate) mod chain;
 pub(crate) mod constructor;
 pub(crate) mod encoding;
 pub(crate) mod error_form;
+pub(crate) mod extension;
 pub(crate) mod lend;
 pub(crate) mod method;
 pub(crate) mod packed;
@@ -375,6 +377,13 @@ pub trait DistributedActor: Callable<Context = Context<Self>> + Sized + 'static 
     #[doc(hidden)]
     const HAS_CONDITIONS: bool = MethodKinds::of(Self::METHODS).has_conditions;
 
+    /// `true` if the actor implements a protocol under `reentrant`.
+    #[doc(hidden)]
+    const HAS_REENTRANT_PROTOCOL: bool = false;
+    /// `true` if any of the actor's methods interleave.
+    #[doc(hidden)]
+    const IS_REENTRANT: bool = MethodKinds::of(Self::METHODS).has_interleaving || Self::HAS_REENTRANT_PROTOCOL;
+
     /// Returns an entry for each method under `#[on_reply]`.
     #[doc(hidden)]
     fn __replies() -> &'static [&'static (dyn Any + Send + Sync)] {
@@ -439,6 +448,9 @@ pub struct Entry<A: Callable> {
     pub(crate) ready: Option<fn(&A) -> bool>,
     pub(crate) interleaves: bool,
     pub(crate) lend: fn() -> Option<LendOf<A>>,
+    /// Set for a method of a protocol that interleaves in this actor. Makes its job of the arguments and the receiver
+    /// of a job for the protocol's trait object.
+    pub(crate) shared_job: Option<SharedJob<A>>,
     /// Polls the method for the first time. It takes an `Access` to the state, and the call's `Exchange`.
     pub(crate) poll_first: fn(access: &mut dyn Any, exchange: &mut dyn Any),
 }
@@ -450,6 +462,8 @@ pub type LendOf<A> = Lend<A, <A as Callable>::Context>;
 /// Records arguments that were [taken](Work::take_arguments) out of a job.
 pub(crate) type RecordArguments<A> =
     fn(&mut dyn Any, &mut <<A as Callable>::System as ActorSystem>::Encoder) -> Result<(), FailureOf<A>>;
+
+pub(crate) type SharedJob<A> = fn(args: &mut dyn Any, receiver: &mut dyn Any) -> Option<Box<Job<A>>>;
 
 pub(crate) type Execute<A> = fn(&dyn LocalActor<A>, DecoderOf<A>, HandlerOf<A>, IncomingCall) -> Option<CancelToken>;
 
@@ -726,6 +740,15 @@ pub(crate) enum JobKind {
     Shared,
 }
 
+/// What a [`Work`] holds of its call. One function returns both, because each method has a copy of it.
+#[derive(Clone, Copy)]
+pub(crate) enum WorkPart {
+    /// The arguments, as a tuple.
+    Arguments,
+    /// The receiver of the result.
+    Receiver,
+}
+
 /// The work of a job. `run`, `begin` or `share` is called once.
 pub(crate) trait Work<A: ?Sized + Callable>: Send {
     /// Runs a `fn`.
@@ -745,8 +768,9 @@ pub(crate) trait Work<A: ?Sized + Callable>: Send {
         Box::pin(std::future::ready(()))
     }
 
-    /// Returns the arguments as a tuple, or `None` if they are out of reach.
-    fn arguments(&mut self) -> Option<&mut dyn Any> {
+    /// Returns a part of the call, or `None` if it is out of reach.
+    fn part(&mut self, part: WorkPart) -> Option<&mut dyn Any> {
+        let _ = part;
         None
     }
 

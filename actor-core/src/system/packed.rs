@@ -1,19 +1,17 @@
 //! The arguments of a message, as a mailbox stores them: short ones in place, long ones in a box.
 
-use crate::{Callable, Method};
-
 /// The length of the longest arguments that are stored in place, in bytes. Each place in a mailbox is as long as the
 /// actor's longest message.
 const LENGTH_MAX: usize = 40;
 
-/// Returns `true` if the arguments of `M` are stored in place.
+/// Returns `true` if these arguments are stored in place.
 #[must_use]
-pub const fn is_short<M: Method<A>, A: ?Sized + Callable>() -> bool {
-    size_of::<M::Args>() <= LENGTH_MAX
+pub const fn is_short<Args>() -> bool {
+    size_of::<Args>() <= LENGTH_MAX
 }
 
-/// The stored arguments of `M`.
-pub type Packed<M, A, const IS_SHORT: bool> = <<M as Method<A>>::Args as Pack<IS_SHORT>>::Packed;
+/// The stored arguments.
+pub type Packed<Args, const IS_SHORT: bool> = <Args as Pack<IS_SHORT>>::Packed;
 
 /// Selects the type that stores a value.
 pub trait Pack<const IS_SHORT: bool> {

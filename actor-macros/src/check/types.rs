@@ -9,18 +9,20 @@ use syn::{
 
 use crate::{
     diagnostics::Errors,
-    tokens::{is_named, last_segment, peeled, text},
+    shape::{Role, Shape, Spelling, position},
+    tokens::{has_arguments, is_named, last_segment, peeled, text},
 };
 
 /// Checks the type of a parameter.
 pub(crate) fn parameter(ty: &Type, errors: &mut Errors) {
     if let Type::Reference(reference) = peeled(ty)
         && is_named(&reference.elem, "Context")
+        && has_arguments(&reference.elem)
     {
         errors.at(ty, "callers do not pass the context: mark it with `#[ctx]`, as in `#[ctx] ctx: &Context<Self>`");
         return;
     }
-    Borrows { whole: ty, role: Role::Parameter, errors }.visit_type(ty);
+    remaining_borrows(ty, Role::Parameter, errors);
 }
 
 /// Checks the type of a result.
@@ -29,13 +31,13 @@ pub(crate) fn result(ty: &Type, errors: &mut Errors) {
         errors.at(never, "a distributed method cannot return `!`: remove the return type");
         return;
     }
-    Borrows { whole: ty, role: Role::Result, errors }.visit_type(ty);
+    remaining_borrows(ty, Role::Result, errors);
 }
 
-#[derive(Clone, Copy)]
-enum Role {
-    Parameter,
-    Result,
+/// Reports what the owned form of a type still borrows.
+fn remaining_borrows(ty: &Type, role: Role, errors: &mut Errors) {
+    let owned = Shape::of(ty, role).owned(Spelling::Plain, position(ty));
+    Borrows { whole: &owned, role, errors }.visit_type(&owned);
 }
 
 struct Borrows<'a> {
@@ -47,7 +49,7 @@ struct Borrows<'a> {
 impl Borrows<'_> {
     fn travels(&self) -> &'static str {
         match self.role {
-            Role::Parameter => "a parameter is sent to the actor, so it cannot be borrowed",
+            Role::Parameter => "a parameter is sent to the actor, and the macro does not know how to copy this one",
             Role::Result => "a result is sent to the caller, so it cannot be borrowed",
         }
     }
@@ -57,11 +59,21 @@ impl<'ast> Visit<'ast> for Borrows<'_> {
     fn visit_type_reference(&mut self, reference: &'ast TypeReference) {
         let mut owned = self.whole.clone();
         Owned.visit_type_mut(&mut owned);
-        let changed = match (self.role, reference.mutability) {
-            (Role::Parameter, Some(_)) => ", and return what has changed",
-            _ => "",
+        let (travels, owned) = (self.travels(), text(&owned));
+        let is_static = reference.lifetime.as_ref().is_some_and(|lifetime| lifetime.ident == "static");
+        let message = match (self.role, reference.mutability, peeled(&reference.elem)) {
+            (Role::Parameter, Some(_), _) => {
+                format!(
+                    "the actor gets a copy, and cannot change the caller's value: write `{owned}`, and return what has changed"
+                )
+            }
+            (_, _, Type::TraitObject(_)) => "a trait object cannot be sent: write a type".to_owned(),
+            (Role::Parameter, None, _) if is_static => {
+                format!("an argument is lent only for the call: remove `'static`, or write `{owned}` to keep it")
+            }
+            _ => format!("{travels}: write `{owned}`"),
         };
-        self.errors.at(reference, format!("{}: write `{}`{changed}", self.travels(), text(&owned)));
+        self.errors.at(reference, message);
     }
 
     fn visit_lifetime(&mut self, lifetime: &'ast Lifetime) {
@@ -72,9 +84,7 @@ impl<'ast> Visit<'ast> for Borrows<'_> {
 
     fn visit_type_impl_trait(&mut self, ty: &'ast TypeImplTrait) {
         let message = match (self.role, output_of_future(ty)) {
-            (Role::Parameter, _) => {
-                "a distributed method cannot be generic yet: write a type instead of `impl Trait`".into()
-            }
+            (Role::Parameter, _) => "the actor must know the type that it gets: write one, or `impl Into<Type>`".into(),
             (Role::Result, Some(output)) => format!("write `async fn` and `-> {}`, without the future", text(output)),
             (Role::Result, None) => "the caller must know the type: write it instead of `impl Trait`".into(),
         };

@@ -8,7 +8,7 @@ use proc_macro2::{Ident, Span, TokenStream};
 use quote::{quote, quote_spanned};
 
 use super::{
-    common::{Common, Names, allow},
+    common::{Common, Names},
     reply::{self, Kind},
 };
 use crate::{
@@ -31,11 +31,15 @@ pub(crate) fn expand(common: &Common<'_>, method: &Method) -> TokenStream {
     // An impl of a protocol is checked by itself: its `async fn` has to return a future that is `Send`.
     let is_known = common.codec.is_none() && !common.actor.is_protocol;
     let state = if is_known { shared_state(common, method) } else { TokenStream::new() };
-    let body = if travel.is_empty() && state.is_empty() {
+    // These types must not depend on the check that the state is `Send`: the state may hold the actor's own mailbox.
+    let is_checked = common.number.is_some_and(|number| number > 0) || common.actor.options.extend.is_some();
+    let actor = is_checked.then(|| quote!(let _: [(); __IS_PLACED as ::core::primitive::usize];));
+    let body = if travel.is_empty() && state.is_empty() && actor.is_none() {
         answer
     } else {
         quote!({
             const __IS_RESULT: ::core::primitive::bool = #answer;
+            #actor
             #travel
             #state
             __IS_RESULT
@@ -108,18 +112,6 @@ fn result_ends(method: &Method) -> (Span, Span) {
     method.result.as_ref().map_or_else(|| tokens::ends(&method.ident), tokens::ends)
 }
 
-/// Checks that the state can move to another thread. A constant cannot check this for a generic actor.
-pub(crate) fn state(common: &Common<'_>) -> TokenStream {
-    if common.codec.is_some() {
-        return TokenStream::new();
-    }
-    let user = common.actor.ident.span();
-    let (support, actor) = (tokens::located(common.support.clone(), user), tokens::located(common.ty.clone(), user));
-    let question = quote_spanned!(user=> #support::assert_state::<#actor>());
-    let (condition, allow) = (&common.actor.condition, allow());
-    quote!(#condition #allow const _: [(); #question] = [];)
-}
-
 /// Checks that the state can be shared between threads, if the method takes `&self` and needs that.
 pub(crate) fn shared_state(common: &Common<'_>, method: &Method) -> TokenStream {
     let Receiver::Shared(receiver) = method.receiver else { return TokenStream::new() };
@@ -132,7 +124,7 @@ pub(crate) fn shared_state(common: &Common<'_>, method: &Method) -> TokenStream 
     }
     let (name, user) = (&method.ident, method.ident.span());
     let support = tokens::located(common.support.clone(), user);
-    let actor = tokens::located(common.ty.clone(), receiver);
+    let actor = common.checked_at(receiver);
     let question = quote_spanned!(user=> fn #name<__State: #support::SharedState>() {});
     let asked = quote_spanned!(receiver=> let _ = #name::<#actor>;);
     quote!({ #question #asked })
@@ -143,6 +135,6 @@ pub(crate) fn shared_state(common: &Common<'_>, method: &Method) -> TokenStream 
 pub(crate) fn reentrant_state(common: &Common<'_>) -> TokenStream {
     let at = common.actor.options.reentrant.unwrap_or_else(Span::call_site);
     let support = tokens::located(common.support.clone(), at);
-    let actor = tokens::located(common.ty.clone(), at);
+    let actor = common.checked_at(at);
     quote_spanned!(at=> #support::lend::<#actor>)
 }

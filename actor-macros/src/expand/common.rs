@@ -4,6 +4,7 @@ use proc_macro2::{Span, TokenStream};
 use quote::{ToTokens, quote, quote_spanned};
 use syn::{GenericParam, Generics, Ident, Type, WherePredicate, spanned::Spanned};
 
+use super::numbers::{self, Series};
 use crate::{
     model::{Actor, ActorOptions, Condition, Method},
     tokens,
@@ -17,6 +18,16 @@ pub(crate) struct Common<'a> {
     pub(crate) support: TokenStream,
     /// The actor's type.
     pub(crate) ty: TokenStream,
+    /// The same type, or an error that rustc has reported if the checks of the actor have failed.
+    pub(crate) checked: TokenStream,
+    /// The type that the actor's traits are implemented for: see `own_impl.rs`.
+    pub(crate) implementor: TokenStream,
+    /// The number of an own impl without generic parameters.
+    pub(crate) number: Option<usize>,
+    /// The chain of further proxies that the proxy dereferences to.
+    pub(crate) chain: TokenStream,
+    /// The index at which that chain begins, for an actor.
+    pub(crate) first_part: usize,
     /// `true` if `ty` is a protocol's trait object, whose methods run on an actor of any type.
     pub(crate) is_object: bool,
     /// The type of the context that its methods get.
@@ -36,11 +47,34 @@ pub(crate) struct Common<'a> {
 }
 
 impl<'a> Common<'a> {
+    /// Creates the parts of an actor's own impl, and gives it its number.
+    pub(crate) fn of_own_impl(actor: &'a Actor) -> Self {
+        let mut common = Self::new(actor);
+        let (support, label) = (&common.support, tokens::text(&actor.ty));
+        if tokens::has_arguments(&actor.ty) {
+            numbers::number(&actor.ident, Series::OwnImplsOfInstances, &label);
+            common.first_part = numbers::count(&actor.ident, Series::PartsOfInstances);
+        }
+        let first_part = common.first_part;
+        common.chain = quote!(#support::Slot<#first_part>);
+        if common.codec.is_none() {
+            common.number = Some(numbers::number(&actor.ident, Series::OwnImpls, &label));
+            common.checked = quote!(__Checked);
+        }
+        if let Some(1..) = common.number {
+            common.implementor = numbers::chosen(support, &quote!(__IS_ONLY));
+        }
+        common
+    }
+
     pub(crate) fn new(actor: &'a Actor) -> Self {
         let options = &actor.options;
         let support = support(options);
         let ty = actor.ty.to_token_stream();
-        let system = tokens::without_self(system(options, &support), &ty);
+        let (system, checked) = match options.extend {
+            Some(_) => (quote!(<__Checked as #support::Callable>::System), quote!(__Checked)),
+            None => (tokens::without_self(system(options, &support), &ty), ty.clone()),
+        };
         let name = tokens::plain_name(&actor.ident);
         let generics = without_self(&actor.generics, &ty);
         let context =
@@ -51,6 +85,11 @@ impl<'a> Common<'a> {
         let is_generic = !of_codec.params.is_empty();
         let mut common = Self {
             actor,
+            checked,
+            implementor: ty.clone(),
+            number: None,
+            chain: quote!(()),
+            first_part: 0,
             is_object: actor.is_protocol,
             context,
             system,
@@ -67,6 +106,34 @@ impl<'a> Common<'a> {
             common.bounded.make_where_clause().predicates.push(bound);
         }
         common
+    }
+
+    /// Returns the generics with the bound that the state is `Send`. If it is not, an impl with this bound is no error of
+    /// its own: the lifetime keeps rustc from checking the bound.
+    pub(crate) fn with_state(&self, generics: &Generics) -> Generics {
+        let (mut generics, ty) = (generics.clone(), &self.ty);
+        if self.number.is_some() {
+            generics.make_where_clause().predicates.push(syn::parse_quote!(for<'__any> #ty: ::core::marker::Send));
+        }
+        generics
+    }
+
+    /// Returns [`checked`](Self::checked) with the position `at`.
+    pub(crate) fn checked_at(&self, at: Span) -> TokenStream {
+        tokens::located(self.checked.clone(), at)
+    }
+
+    /// Returns the marker of the variant of `method` that runs on `ty`.
+    pub(crate) fn marker(&self, method: &Method) -> TokenStream {
+        let (support, Names { marker, .. }) = (&self.support, Names::of(method));
+        if self.actor.is_protocol && !self.is_object { quote!(#marker<#support::OnActor>) } else { quote!(#marker) }
+    }
+
+    /// Returns the owned types of a method's parameters, as a tuple that depends on the method's checks.
+    pub(crate) fn arguments(&self, method: &Method) -> TokenStream {
+        let (support, Names { is_result, .. }) = (&self.support, Names::of(method));
+        let types = method.parameters().map(|parameter| self.spelled_out(&parameter.ty));
+        quote!(#support::Checked<(#(#types,)*), { #is_result }>)
     }
 
     /// Returns `true` if these types do not depend on the impl's generics, so that rustc can check them on their own.
@@ -91,6 +158,17 @@ impl<'a> Common<'a> {
     /// Returns a protocol's trait, with its generic arguments.
     pub(crate) fn protocol(&self) -> TokenStream {
         let (ident, (_, arguments, _)) = (&self.actor.ident, self.of_codec.split_for_impl());
+        quote!(#ident #arguments)
+    }
+
+    /// Returns the name of a protocol's hidden supertrait.
+    pub(crate) fn object_name(&self) -> Ident {
+        tokens::ident(&format!("__{}Object", tokens::plain_name(&self.actor.ident)), self.actor.ident.span())
+    }
+
+    /// Returns that supertrait, with its generic arguments.
+    pub(crate) fn object_trait(&self) -> TokenStream {
+        let (ident, (_, arguments, _)) = (self.object_name(), self.of_codec.split_for_impl());
         quote!(#ident #arguments)
     }
 
@@ -127,9 +205,14 @@ impl Names {
 }
 
 /// Declares the marker of a method. It is no unit struct: its name would be a pattern that matches it.
-pub(crate) fn declare_marker(method: &Method) -> TokenStream {
+pub(crate) fn declare_marker(common: &Common<'_>, method: &Method) -> TokenStream {
     let (Method { visibility, condition, .. }, Names { marker, .. }) = (method, Names::of(method));
-    quote!(#[doc(hidden)] #condition #visibility enum #marker {})
+    let support = &common.support;
+    let body = match common.actor.is_protocol {
+        true => quote!(<__Kind = #support::OnObject> { __Impossible(__Kind) }),
+        false => quote!({}),
+    };
+    quote!(#[doc(hidden)] #condition #visibility enum #marker #body)
 }
 
 /// Returns the type of the future that runs a function of the user. If that is not `Send`, rustc points at this type:

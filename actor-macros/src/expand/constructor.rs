@@ -5,7 +5,7 @@ use proc_macro2::TokenStream;
 use quote::quote;
 
 use super::{
-    assertions,
+    assertions, borrowing,
     common::{Common, Names, declare_marker, future},
     info, method, reply,
 };
@@ -13,11 +13,11 @@ use crate::{model::Method, tokens};
 
 pub(crate) fn expand(common: &Common<'_>, constructor: &Method) -> TokenStream {
     let Common { support, ty, .. } = common;
-    let (condition, declaration) = (&constructor.condition, declare_marker(constructor));
-    let Names { marker, info: info_name, is_result, .. } = Names::of(constructor);
+    let (condition, declaration) = (&constructor.condition, declare_marker(common, constructor));
+    let Names { marker, info: info_name, .. } = Names::of(constructor);
     let info = info::expand(common, &quote!(0), constructor);
     let is_result_constant = assertions::expand(common, constructor);
-    let types = constructor.parameters().map(|parameter| common.spelled_out(&parameter.ty));
+    let arguments = common.arguments(constructor);
     let reply = reply::reply(common, constructor);
     let made = quote!(<#reply as #support::Constructed<#ty>>);
     let construct = construct(common, constructor, &made);
@@ -31,7 +31,7 @@ pub(crate) fn expand(common: &Common<'_>, constructor: &Method) -> TokenStream {
         #[automatically_derived]
         #condition
         impl #support::Constructor<#ty> for #marker {
-            type Args = #support::Checked<(#(#types,)*), { #is_result }>;
+            type Args = #arguments;
             type Error = #made::Error;
             type Answer = #made::Answer;
             const INFO: &'static #support::MethodInfo = &#info_name;
@@ -81,16 +81,15 @@ fn value(common: &Common<'_>, constructor: &Method) -> TokenStream {
     let Method { visibility, attributes, condition, .. } = constructor;
     let Names { marker, .. } = Names::of(constructor);
     let function = tokens::ident(&format!("spawn_{}", constructor.name()), constructor.ident.span());
-    let names: Vec<_> = constructor.parameters().map(|parameter| &parameter.name).collect();
-    let types = constructor.parameters().map(|parameter| common.spelled_out(&parameter.ty));
+    let (generics, parameters, arguments) = borrowing::taken(common, constructor);
     quote! {
         #condition
         impl #ty {
             #(#attributes)*
-            #visibility fn #function(
-                #(#names: #types),*
+            #visibility fn #function #generics(
+                #parameters
             ) -> #support::Spawn<#ty, <#marker as #support::Constructor<#ty>>::Error> {
-                #support::Spawn::of::<#marker>((#(#names,)*))
+                #support::Spawn::of::<#marker>(#arguments)
             }
         }
     }

@@ -16,7 +16,7 @@ pub(crate) fn items(common: &Common<'_>) -> TokenStream {
 
 /// Generates the marker impls of an actor with `#[on_terminated]` or `#[on_reminder]`, beside the `DistributedActor` impl.
 pub(crate) fn marks(common: &Common<'_>) -> TokenStream {
-    let Common { support, ty, bounded, actor, .. } = common;
+    let Common { support, implementor, bounded, actor, .. } = common;
     let (declared, _, bounds) = bounded.split_for_impl();
     let marks = actor.hooks.iter().filter_map(|hook| match hook.when {
         When::Terminated => Some(quote!(TerminationHandler)),
@@ -26,7 +26,7 @@ pub(crate) fn marks(common: &Common<'_>) -> TokenStream {
     quote! {
         #(
             #[automatically_derived]
-            impl #declared #support::#marks for #ty #bounds {}
+            impl #declared #support::#marks for #implementor #bounds {}
         )*
     }
 }
@@ -65,6 +65,8 @@ fn item(common: &Common<'_>, hook: &Hook) -> TokenStream {
 }
 
 fn call(common: &Common<'_>, hook: &Hook) -> TokenStream {
+    // `Self` is another type than the actor only if an error has been reported.
+    let common = &Common { ty: common.checked.clone(), ..common.clone() };
     let (ty, ident) = (&common.ty, &hook.ident);
     let values = hook.arguments.iter().filter(|argument| matches!(argument, HookArgument::Value)).count();
     let mut names = match (hook.when, values) {

@@ -1,98 +1,119 @@
-//! Expands the impl of a protocol: the entry through which calls from other nodes find it, and what makes its type an
-//! actor if nothing else does. `bare.rs` of `actor-core` explains the latter.
-
-use std::{
-    collections::BTreeMap,
-    sync::{Mutex, PoisonError},
-};
+//! Expands the impl of a protocol: the entry through which calls from other nodes find it, its place in the actor's
+//! chain of proxies, and what makes its type an actor if nothing else does. `bare.rs` of `actor-core` explains the latter.
 
 use proc_macro2::TokenStream;
-use quote::{quote, quote_spanned};
+use quote::{ToTokens, quote, quote_spanned};
 use syn::ItemImpl;
 
-use super::common::{allow, support, system};
+use super::{
+    chain,
+    common::{allow, support, system},
+    numbers::{self, Series},
+};
 use crate::{model::Implementation, tokens};
 
 pub(crate) fn expand(item: &ItemImpl, implementation: &Implementation) -> TokenStream {
-    let Implementation { protocol, ty, ident, generics, options, condition } = implementation;
-    if !generics.params.is_empty() {
-        return generic(item, implementation);
-    }
-    let (support, allow, user) = (support(options), allow(), ident.span());
-    let system = system(options, &support);
-    let state = {
-        let (support, ty) = (tokens::located(support.clone(), user), tokens::located(quote!(#ty), user));
-        quote_spanned!(user=> #support::assert_state::<#ty>())
-    };
-    let number = number(implementation);
-    let earlier = 0..number;
+    let (condition, allow) = (&implementation.condition, allow());
+    let implements = implements(implementation);
+    let rest =
+        if implementation.generics.params.is_empty() { concrete(implementation) } else { generic(implementation) };
     quote! {
         #item
 
         #condition
         #allow
         const _: () = {
-            const _: [(); #state] = [];
-
-            #[automatically_derived]
-            impl #support::Implements<#protocol> for #ty {}
-
-            static __IMPLEMENTATION: #support::Implementation<#ty> = #support::Implementation::of::<#protocol>();
-            #support::inventory::submit! { #support::RegisteredImplementation(&__IMPLEMENTATION) }
-
-            use #support::NotMarked as _;
-            const __HAS_OWN_IMPL: ::core::primitive::bool = <#support::Marked<#ty, #support::OwnImpl>>::IS_SET;
-            const __IS_DONE: ::core::primitive::bool = __HAS_OWN_IMPL
-                #(|| <#support::Marked<#ty, #support::ProtocolImpl<#earlier>>>::IS_SET)*;
-
-            enum __Nobody {}
-            trait __Choice:
-                ::core::ops::FnOnce(#support::Flag<false>) -> #ty + ::core::ops::FnOnce(#support::Flag<true>) -> __Nobody
-            {}
-
-            #[automatically_derived]
-            impl #support::Mark<#support::ProtocolImpl<#number>>
-                for #support::Select<dyn __Choice, #support::Flag<{ __HAS_OWN_IMPL }>> {}
-
-            #[automatically_derived]
-            impl #support::BareActor for #support::Select<dyn __Choice, #support::Flag<{ __IS_DONE }>> {
-                type System = #system;
-            }
+            #rest
+            #implements
         };
+    }
+}
+
+fn implements(implementation: &Implementation) -> TokenStream {
+    let Implementation { protocol, ty, generics, options, .. } = implementation;
+    let (support, (declared, _, bounds)) = (support(options), generics.split_for_impl());
+    let sharing = options.reentrant.map(|at| {
+        let (here, ty) = (tokens::located(support.clone(), at), tokens::located(quote!(#ty), at));
+        let sharing = quote_spanned!(at=> #here::sharing::<#ty>());
+        quote!(const SHARING: ::core::option::Option<#support::Sharing<Self>> = ::core::option::Option::Some(#sharing);)
+    });
+    quote! {
+        #[automatically_derived]
+        impl #declared #support::Implements<#protocol> for #ty #bounds { #sharing }
+    }
+}
+
+fn concrete(implementation: &Implementation) -> TokenStream {
+    let Implementation { protocol, ty, ident, generics, options, .. } = implementation;
+    let (support, user, ty) = (support(options), ident.span(), ty.to_token_stream());
+    let system = system(options, &support);
+    let state = {
+        let (support, ty) = (tokens::located(support.clone(), user), tokens::located(ty.clone(), user));
+        quote_spanned!(user=> #support::assert_state::<#ty>())
+    };
+    let number = numbers::number(ident, Series::Parts, &tokens::text(protocol));
+    let earlier = numbers::earlier(&support, &ty, &quote!(IS_PART), number);
+    // The chain of an actor of another crate is complete. Under another name, the type has other numbers.
+    let (is_chained, index) = match index_in_instance(implementation) {
+        Some(index) => (quote!(true), quote!(if __HAS_OWN_IMPL { #index } else { __EARLIER })),
+        None => {
+            let (own_impl, name) = (chain::own_impl(&support, &ty), tokens::plain_name(ident));
+            (quote!((#own_impl).is_of(#name)), quote!(__EARLIER))
+        }
+    };
+    let (choice, in_chain) = (numbers::choice(&support, &ty), numbers::chosen(&support, &quote!(__IS_PART)));
+    let bare = numbers::chosen(&support, &quote!(!__HAS_OWN_IMPL && __EARLIER == 0));
+    let part = chain::part(&support, generics, (&in_chain, &ty), &quote!(#protocol), options.reentrant.is_some());
+    let is_reentrant = chain::is_reentrant_from(&support, &ty, &quote!(0));
+    quote! {
+        const _: [(); #state] = [];
+
+        static __IMPLEMENTATION: #support::Implementation<#ty> = #support::Implementation::of::<#protocol>();
+        #support::inventory::submit! { #support::RegisteredImplementation(&__IMPLEMENTATION) }
+
+        const __HAS_OWN_IMPL: ::core::primitive::bool = {
+            use #support::NotMarked as _;
+            <#support::Marked<#ty, #support::OwnImpl>>::IS_SET
+        };
+        const __EARLIER: ::core::primitive::usize = #earlier;
+        const __IS_PART: ::core::primitive::bool = !__HAS_OWN_IMPL || #is_chained;
+        const __INDEX: ::core::primitive::usize = #index;
+        #choice
+
+        #[automatically_derived]
+        impl #support::NumberedPart<#number> for #in_chain {}
+        #part
+
+        #[automatically_derived]
+        impl #support::BareActor for #bare {
+            type System = #system;
+            const HAS_REENTRANT_PROTOCOL: ::core::primitive::bool = #is_reentrant;
+        }
     }
 }
 
 /// Expands an impl with generic parameters. It fills a slot, in which the actor's own impl finds it.
-fn generic(item: &ItemImpl, implementation: &Implementation) -> TokenStream {
-    let Implementation { protocol, ty, generics, options, condition, .. } = implementation;
-    let (support, allow, number) = (support(options), allow(), number(implementation));
+fn generic(implementation: &Implementation) -> TokenStream {
+    let Implementation { protocol, ty, ident, generics, options, .. } = implementation;
+    let (support, ty) = (support(options), ty.to_token_stream());
+    let number = numbers::number(ident, Series::GenericProtocols, &tokens::text(protocol));
     let (declared, _, bounds) = generics.split_for_impl();
+    let part = index_in_instance(implementation).map(|index| {
+        let part = chain::part(&support, generics, (&ty, &ty), &quote!(#protocol), options.reentrant.is_some());
+        quote!(const __INDEX: ::core::primitive::usize = #index; #part)
+    });
     quote! {
-        #item
-
-        #condition
-        #allow
-        const _: () = {
-            #[automatically_derived]
-            impl #declared #support::Implements<#protocol> for #ty #bounds {}
-
-            #[automatically_derived]
-            impl #declared #support::ProtocolSlot<#protocol, #number> for #ty #bounds {}
-        };
+        #[automatically_derived]
+        impl #declared #support::ProtocolSlot<#protocol, #number> for #ty #bounds {}
+        #part
     }
 }
 
-/// Returns the number of this impl among those of protocols for actors of this name, in the order of their expansion.
+/// Returns the index of the impl in the chain of a type with generic arguments.
 ///
-/// Only the first one makes a type an actor. Each impl asks the compiler about the marks of the ones before it, so two
-/// types of the same name do not disturb each other. Generic impls are counted by themselves.
-fn number(implementation: &Implementation) -> usize {
-    static PROTOCOLS: Mutex<BTreeMap<(String, bool), Vec<String>>> = Mutex::new(BTreeMap::new());
-    let (actor, protocol) = (tokens::plain_name(&implementation.ident), tokens::text(&implementation.protocol));
-    let mut protocols = PROTOCOLS.lock().unwrap_or_else(PoisonError::into_inner);
-    let known = protocols.entry((actor, implementation.generics.params.is_empty())).or_default();
-    known.iter().position(|other| *other == protocol).unwrap_or_else(|| {
-        known.push(protocol);
-        known.len() - 1
-    })
+/// A constant cannot ask about such a type. So the impl has an index only if the actor's own impl has come before it,
+/// which shows that the type belongs to this crate.
+fn index_in_instance(Implementation { protocol, ty, ident, .. }: &Implementation) -> Option<usize> {
+    let is_known = tokens::has_arguments(ty) && numbers::count(ident, Series::OwnImplsOfInstances) > 0;
+    is_known.then(|| numbers::number(ident, Series::PartsOfInstances, &tokens::text(protocol)))
 }

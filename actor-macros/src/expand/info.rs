@@ -1,6 +1,6 @@
 //! Expands the description of a method.
 
-use proc_macro2::TokenStream;
+use proc_macro2::{Span, TokenStream};
 use quote::{ToTokens, quote};
 use syn::{Attribute, LitStr, Meta};
 
@@ -10,7 +10,8 @@ use super::{
 };
 use crate::{
     attr,
-    model::{Method, Receiver},
+    model::{Actor, Method, Receiver},
+    shape::{Shape, Spelling},
     tokens::{plain_name, text},
 };
 
@@ -20,30 +21,22 @@ pub(crate) fn expand(common: &Common<'_>, position: &TokenStream, method: &Metho
     let Common { support, actor, .. } = common;
     let (condition, Names { info, .. }) = (&method.condition, Names::of(method));
     let (actor_name, method_name) = (plain_name(&actor.ident), method.name());
-    let name = match (&method.options.name, &actor.options.name) {
-        (Some(whole), _) => quote!(#whole),
-        (None, Some(prefix)) => {
-            let name = format!("{}::{method_name}", prefix.value());
-            quote!(#name)
-        }
-        (None, None) => {
-            let rest = format!("::{actor_name}::{method_name}");
-            quote!(::core::concat!(::core::module_path!(), #rest))
-        }
-    };
-    let parameters = method.parameters().map(|parameter| {
-        let (name, ty) = (plain_name(&parameter.name), text(&parameter.ty));
+    let (name, module) = (name(common, method), module(common));
+    let plain = |shape: &Shape| shape.owned(Spelling::Plain, Span::call_site());
+    let types: Vec<_> = method.parameters().map(|parameter| text(plain(&parameter.shape))).collect();
+    let parameters = method.parameters().zip(&types).map(|(parameter, ty)| {
+        let name = plain_name(&parameter.name);
         quote!(#support::Parameter { name: #name, ty: #ty })
     });
-    let result = method.result.as_ref().map_or_else(|| "()".to_owned(), text);
-    let error = match method.result.as_ref().and_then(written_result) {
+    let returned = method.returned.as_ref().map(plain).or_else(|| method.result.clone());
+    let result = returned.as_ref().map_or_else(|| "()".to_owned(), text);
+    let error = match returned.as_ref().and_then(written_result) {
         Some((_, error)) => {
             let error = text(error);
             quote!(::core::option::Option::Some(#error))
         }
         None => quote!(::core::option::Option::None),
     };
-    let types: Vec<_> = method.parameters().map(|parameter| text(&parameter.ty)).collect();
     let signature = format!("({}) -> {result}", types.join(", "));
     let docs = docs(&method.attributes);
     // The call is not over when a method has returned that delegates its reply. Cancelling the call ends what waits
@@ -51,8 +44,15 @@ pub(crate) fn expand(common: &Common<'_>, position: &TokenStream, method: &Metho
     let is_async = method.asynchronous.is_some() || method.delegates;
     let of_block = actor.options.cancellation.as_ref().filter(|_| !method.options.spawn);
     let chosen = method.options.cancellation.as_ref().or(of_block).map(|choice| choice.completes);
-    let (completes, is_urgent) = (chosen.unwrap_or(method.delegates), method.options.urgent);
-    let cancellable = (chosen == Some(false)).then(|| quote!(.cancellable()));
+    let (delegates, is_urgent) = (method.delegates, method.options.urgent);
+    let (completes, cancellable) = match chosen {
+        None if actor.options.extend.is_some() && !method.options.spawn => (
+            quote!(match __OWN_IMPL.completes { ::core::option::Option::Some(__it) => __it, _ => #delegates }),
+            quote!(.cancellable_if(::core::matches!(__OWN_IMPL.completes, ::core::option::Option::Some(false)))),
+        ),
+        Some(false) => (quote!(false), quote!(.cancellable_if(true))),
+        _ => (chosen.unwrap_or(delegates).to_token_stream(), TokenStream::new()),
+    };
     let uses_context = method.uses_context();
     let constructs = method.options.spawn;
     let is_exclusive = matches!(method.receiver, Receiver::Exclusive);
@@ -61,7 +61,7 @@ pub(crate) fn expand(common: &Common<'_>, position: &TokenStream, method: &Metho
         #condition
         static #info: #support::MethodInfo = #support::MethodInfo::new(#support::MethodParts {
             name: #name,
-            module: ::core::module_path!(),
+            module: #module,
             actor: #actor_name,
             method: #method_name,
             parameters: &[#(#parameters),*],
@@ -84,11 +84,49 @@ pub(crate) fn expand(common: &Common<'_>, position: &TokenStream, method: &Metho
     }
 }
 
+/// Returns the beginning of the names of the methods in an actor's own impl, or in a protocol.
+pub(crate) fn prefix(actor: &Actor) -> TokenStream {
+    let rest = format!("::{}", plain_name(&actor.ident));
+    actor
+        .options
+        .name
+        .as_ref()
+        .map_or_else(|| quote!(::core::concat!(::core::module_path!(), #rest)), |name| quote!(#name))
+}
+
+/// Returns the method's name on the wire. It stays the same when the method moves to another impl of its actor.
+fn name(common: &Common<'_>, method: &Method) -> TokenStream {
+    let (support, rest) = (&common.support, format!("::{}", method.name()));
+    match (&method.options.name, common.actor.options.extend) {
+        (Some(whole), _) => quote!(#whole),
+        (None, None) => {
+            let prefix = prefix(common.actor);
+            quote!(::core::concat!(#prefix, #rest))
+        }
+        (None, Some(_)) => quote!({
+            const __NAME: &::core::option::Option<[::core::primitive::u8; __OWN_IMPL.prefix.len() + #rest.len()]> =
+                &#support::join(__OWN_IMPL.prefix.as_bytes(), #rest.as_bytes());
+            #support::joined_name(__NAME)
+        }),
+    }
+}
+
+fn module(common: &Common<'_>) -> TokenStream {
+    if common.actor.options.extend.is_some() { quote!(__OWN_IMPL.module) } else { quote!(::core::module_path!()) }
+}
+
 /// Returns the position of a method in the table, without counting methods that `#[cfg]` removes.
 pub(crate) fn position(common: &Common<'_>, index: usize) -> TokenStream {
-    let before = || common.actor.methods.iter().take(index).map(|method| method.condition.as_ref());
-    let always = before().filter(Option::is_none).count();
-    let sometimes = before().flatten().map(|condition| {
+    let start = common.actor.options.extend.map(|_| quote!(__START+));
+    let before = count(&common.actor.methods[..index]);
+    quote!(#start #before)
+}
+
+/// Returns the number of those methods that `#[cfg]` leaves.
+pub(crate) fn count(methods: &[Method]) -> TokenStream {
+    let conditions = || methods.iter().map(|method| method.condition.as_ref());
+    let always = conditions().filter(Option::is_none).count();
+    let sometimes = conditions().flatten().map(|condition| {
         let predicate = &condition.0;
         quote!(+ ::core::cfg!(#predicate) as ::core::primitive::usize)
     });

@@ -11,7 +11,7 @@ use crate::model::{Method, Receiver};
 
 /// Generates the enum, or nothing if no method has a variant.
 pub(crate) fn expand(common: &Common<'_>) -> TokenStream {
-    let Common { support, ty, .. } = common;
+    let Common { support, checked, .. } = common;
     let methods: Vec<_> = common.actor.methods.iter().filter(|method| has_variant(common, method)).collect();
     if methods.is_empty() {
         return TokenStream::new();
@@ -19,18 +19,19 @@ pub(crate) fn expand(common: &Common<'_>) -> TokenStream {
     let conditions: Vec<_> = methods.iter().map(|method| &method.condition).collect();
     let (markers, infos): (Vec<_>, Vec<_>) =
         methods.iter().map(|method| Names::of(method)).map(|names| (names.marker, names.info)).unzip();
+    let arguments: Vec<_> = methods.iter().map(|method| common.arguments(method)).collect();
     // A message is moved in words just after it was written. A shorter discriminant would stall the processor. An enum
     // with a `repr` needs a variant in every configuration.
     quote! {
         #[doc(hidden)]
         #[repr(usize)]
         pub enum __Message {
-            #(#conditions #markers(#support::Packed<#markers, #ty, { #support::is_short::<#markers, #ty>() }>),)*
+            #(#conditions #markers(#support::Packed<#arguments, { #support::is_short::<#arguments>() }>),)*
             __Impossible(#support::Never),
         }
 
         #[automatically_derived]
-        impl #support::Message<#ty> for __Message {
+        impl #support::Message<#checked> for __Message {
             #[inline]
             fn method(&self) -> &'static #support::MethodInfo {
                 match *self {
@@ -39,7 +40,7 @@ pub(crate) fn expand(common: &Common<'_>) -> TokenStream {
                 }
             }
             #[inline]
-            fn open<__Open: #support::Open<#ty>>(self, __open: __Open) -> __Open::Output {
+            fn open<__Open: #support::Open<#checked>>(self, __open: __Open) -> __Open::Output {
                 match self {
                     #(#conditions __Message::#markers(__packed) => {
                         __open.with::<#markers>(#support::Packing::unpack(__packed))
@@ -66,19 +67,22 @@ pub(crate) fn pack(common: &Common<'_>, method: &Method) -> TokenStream {
     if !has_variant(common, method) {
         return TokenStream::new();
     }
-    let (support, Names { marker, .. }) = (&common.support, Names::of(method));
+    let (Common { support, ty, .. }, Names { marker, is_result, .. }) = (common, Names::of(method));
+    // In a second impl of an actor, the two types of messages differ. Its check has reported that.
     quote! {
         #[inline]
         fn pack<__Sent>(
             __arguments: Self::Args,
-            __send: impl ::core::ops::FnOnce(__Message) -> __Sent,
+            __send: impl ::core::ops::FnOnce(<#ty as #support::Callable>::Message) -> __Sent,
         ) -> ::core::result::Result<__Sent, Self::Args> {
-            ::core::result::Result::Ok(__send(__Message::#marker(#support::Packing::pack(__arguments))))
+            let __message: #support::Checked<__Message, { #is_result }> =
+                __Message::#marker(#support::Packing::pack(__arguments));
+            ::core::result::Result::Ok(__send(__message))
         }
     }
 }
 
 fn has_variant(common: &Common<'_>, method: &Method) -> bool {
     let interleaves = common.actor.options.reentrant.is_some() && matches!(method.receiver, Receiver::Shared(_));
-    common.codec.is_none() && !common.actor.is_protocol && !interleaves && !method.delegates
+    common.number.is_some() && !interleaves && !method.delegates
 }

@@ -4,25 +4,29 @@ use proc_macro2::TokenStream;
 use quote::{ToTokens, quote};
 
 use super::{
-    assertions,
+    assertions, borrowing,
     common::{Common, Names, declare_marker, future},
     info, message, reply,
 };
 use crate::model::{Argument, Method, Receiver};
 
 pub(crate) fn expand(common: &Common<'_>, index: usize, method: &Method) -> TokenStream {
+    [description(common, index, method), implementation(common, method)].into_iter().collect()
+}
+
+/// Generates the method's marker, its `MethodInfo` and its checks.
+pub(crate) fn description(common: &Common<'_>, index: usize, method: &Method) -> TokenStream {
     let info = info::expand(common, &info::position(common, index), method);
-    [declare_marker(method), info, assertions::expand(common, method), implementation(common, method)]
-        .into_iter()
-        .collect()
+    [declare_marker(common, method), info, assertions::expand(common, method)].into_iter().collect()
 }
 
 /// Generates the code that runs the method on `common.ty`.
 pub(crate) fn implementation(common: &Common<'_>, method: &Method) -> TokenStream {
     let Common { support, ty, bounded, .. } = common;
-    let (condition, Names { marker, info, is_result, .. }) = (&method.condition, Names::of(method));
+    let (condition, Names { info, .. }) = (&method.condition, Names::of(method));
+    let (marker, bounded) = (common.marker(method), common.with_state(bounded));
     let (declared, _, bounds) = bounded.split_for_impl();
-    let types = method.parameters().map(|parameter| common.spelled_out(&parameter.ty));
+    let arguments = common.arguments(method);
     let reply = reply::reply(common, method);
     let pack = message::pack(common, method);
     let ready = method.options.when.as_ref().map(|ready| {
@@ -35,13 +39,14 @@ pub(crate) fn implementation(common: &Common<'_>, method: &Method) -> TokenStrea
     let invoke = match (common.actor.options.reentrant, method.receiver) {
         (Some(_), Receiver::Shared(_)) => interleave(common, method),
         _ if method.delegates => delegate(common, method),
+        (_, Receiver::Shared(_)) if common.actor.is_protocol && !common.is_object => may_interleave(common, method),
         _ => invoke(common, method),
     };
     quote! {
         #[automatically_derived]
         #condition
         impl #declared #support::Method<#ty> for #marker #bounds {
-            type Args = #support::Checked<(#(#types,)*), { #is_result }>;
+            type Args = #arguments;
             type Reply = #reply;
             const INFO: &'static #support::MethodInfo = &#info;
             #ready
@@ -67,6 +72,42 @@ fn interleave(common: &Common<'_>, method: &Method) -> TokenStream {
         }
 
         #alone { <Self as #support::Method<#ty>>::invoke_shared(__actor, __context, __arguments) }
+        #shared { #body }
+    }
+}
+
+/// Generates the code that runs a method of a protocol, which interleaves if the actor's impl is reentrant.
+fn may_interleave(common: &Common<'_>, method: &Method) -> TokenStream {
+    let Common { support, ty, .. } = common;
+    let (protocol, alone) = (common.protocol(), invoke(common, method));
+    let shared = header(common, method, &quote!(invoke_shared), &quote!(&'__call #ty));
+    let mut body = body(common, method);
+    if method.asynchronous.is_some() {
+        // The future cannot hold a reference to a state that is not known to be `Sync`.
+        let (call, result) = (call(common, method), converted(common, method, &split(common), &quote!(__method.await)));
+        let names = (0..method.parameters().count()).map(argument);
+        let lent = lent(common, method);
+        body = quote! {
+            let (#(#names,)*) = __arguments;
+            let __shared = #support::share::<#ty, dyn #protocol>(__actor);
+            async move {
+                #lent
+                let __method = {
+                    let __actor = ::core::borrow::Borrow::<#ty>::borrow(__shared);
+                    #call
+                };
+                #result
+            }
+        };
+    }
+    quote! {
+        const INTERLEAVES: ::core::primitive::bool = #support::interleaves::<#ty, dyn #protocol>();
+
+        fn lend() -> ::core::option::Option<#support::LendOf<#ty>> {
+            #support::lend_for::<#ty, dyn #protocol>()
+        }
+
+        #alone
         #shared { #body }
     }
 }
@@ -139,17 +180,18 @@ fn header_of(
 }
 
 fn body(common: &Common<'_>, method: &Method) -> TokenStream {
+    run(common, method, &split(common))
+}
+
+fn split(common: &Common<'_>) -> TokenStream {
     let Common { support, ty, .. } = common;
-    let split = quote!(<Self::Reply as #support::Reply<#support::RequirementOf<#ty>>>::split);
-    run(common, method, &split)
+    quote!(<Self::Reply as #support::Reply<#support::RequirementOf<#ty>>>::split)
 }
 
 /// Generates code that unpacks the arguments, calls the user's function, and passes the returned value to `split`.
 pub(crate) fn run(common: &Common<'_>, method: &Method, split: &TokenStream) -> TokenStream {
-    let call = call(common, method);
-    let (conversion, wait) = (reply::conversion(common, method), method.asynchronous.map(|_| quote!(.await)));
-    let convert = if method.delegates { quote!(delegated) } else { quote!(returned) };
-    let result = quote!(#split(#conversion::#convert(#call #wait)));
+    let (call, wait) = (call(common, method), method.asynchronous.map(|_| quote!(.await)));
+    let (lent, result) = (lent(common, method), converted(common, method, split, &quote!(#call #wait)));
     let shared_state = if common.codec.is_some() && !common.actor.is_protocol {
         assertions::shared_state(common, method)
     } else {
@@ -157,8 +199,8 @@ pub(crate) fn run(common: &Common<'_>, method: &Method, split: &TokenStream) -> 
     };
     let names = method.parameters().enumerate().map(|(index, _)| argument(index));
     let run = match method.asynchronous {
-        Some(_) => quote!(async move { #result }),
-        None => quote!(::core::future::ready(#result)),
+        Some(_) => quote!(async move { #lent #result }),
+        None => quote!(#lent ::core::future::ready(#result)),
     };
     quote! {
         #shared_state
@@ -167,29 +209,45 @@ pub(crate) fn run(common: &Common<'_>, method: &Method, split: &TokenStream) -> 
     }
 }
 
+/// Generates the reply for what the user's function has `returned`.
+fn converted(common: &Common<'_>, method: &Method, split: &TokenStream, returned: &TokenStream) -> TokenStream {
+    let conversion = reply::conversion(common, method);
+    let convert = if method.delegates { quote!(delegated) } else { quote!(returned) };
+    let owned = if common.is_object { returned.clone() } else { borrowing::returned(common, method, returned) };
+    quote!(#split(#conversion::#convert(#owned)))
+}
+
+/// Generates the statements that turn the owned arguments into those which the user's function takes.
+pub(crate) fn lent(common: &Common<'_>, method: &Method) -> TokenStream {
+    let parameters = method.parameters().enumerate().filter(|_| !common.is_object);
+    parameters.map(|(index, parameter)| borrowing::lend(common, &parameter.shape, &argument(index))).collect()
+}
+
 /// Generates the call of the user's method, in a form that the user's own names cannot interfere with.
 pub(crate) fn call(common: &Common<'_>, method: &Method) -> TokenStream {
-    let ty = &common.ty;
+    let (ty, ident) = (&common.ty, &method.ident);
     if common.is_object {
         let (name, arguments) = (Names::of(method).marker, (0..method.parameters().count()).map(argument));
-        return quote!(<#ty>::#name(__actor, __context #(, #arguments)*));
+        let object = common.object_trait();
+        return quote!(<#ty as #object>::#name(__actor, __context #(, #arguments)*));
     }
-    let ident = &method.ident;
-    let mut index = 0;
     let actor = match method.receiver {
         Receiver::None => None,
         Receiver::Shared(_) | Receiver::Exclusive => Some(quote!(__actor)),
     };
-    let arguments = method.arguments.iter().map(|each| match each {
+    let arguments = actor.into_iter().chain(arguments(common, method));
+    let protocol = common.actor.is_protocol.then(|| common.protocol()).into_iter();
+    quote!(<#ty #(as #protocol)*>::#ident(#(#arguments),*))
+}
+
+/// Returns what the user's method gets after `self`.
+pub(crate) fn arguments(common: &Common<'_>, method: &Method) -> Vec<TokenStream> {
+    let mut values = (0..).map(argument);
+    let each = |each: &Argument| match each {
         Argument::Context(context) => common.context_argument(context),
-        Argument::Value(_) => {
-            let name = argument(index);
-            index += 1;
-            name.into_token_stream()
-        }
-    });
-    let arguments = actor.into_iter().chain(arguments);
-    quote!(<#ty>::#ident(#(#arguments),*))
+        Argument::Value(_) => values.next().into_token_stream(),
+    };
+    method.arguments.iter().map(each).collect()
 }
 
 pub(crate) fn argument(index: usize) -> proc_macro2::Ident {

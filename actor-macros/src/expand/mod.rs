@@ -2,15 +2,20 @@
 
 mod actor;
 mod assertions;
+mod borrowing;
+mod chain;
 mod common;
 mod constructor;
+mod extension;
 mod generic;
 mod hooks;
 mod implementation;
 mod info;
 mod message;
 mod method;
+mod numbers;
 mod on_reply;
+mod own_impl;
 mod protocol;
 mod proxy;
 mod reply;
@@ -74,6 +79,10 @@ pub(crate) fn misplaced(item: TokenStream) -> TokenStream {
 /// them a second time.
 fn inherent(mut item: ItemImpl, options: ActorOptions, errors: &mut Errors) -> TokenStream {
     let Some(actor) = parse::actor(&mut item, options, errors) else { return item.into_token_stream() };
+    if actor.options.extend.is_some() {
+        let expansion = extension::expand(&actor);
+        return quote!(#item #expansion);
+    }
     let (bound, expansion) = actor::expand(&actor);
     if let Some(bound) = bound {
         item.generics.make_where_clause().predicates.push(bound);

@@ -1,29 +1,25 @@
 //! Expands a method under `#[on_reply]`: its marker, the code that runs it, and the function that names it in a post.
 
 use proc_macro2::TokenStream;
-use quote::{ToTokens, quote};
+use quote::quote;
 
 use super::{
-    assertions,
+    assertions, borrowing,
     common::{Common, Names, declare_marker},
     info, method, reply,
 };
-use crate::{
-    model::{Argument, Method},
-    tokens,
-};
+use crate::{model::Method, tokens};
 
 pub(crate) fn expand(common: &Common<'_>, method: &Method) -> TokenStream {
     let Common { support, ty, bounded, .. } = common;
     let Method { visibility, attributes, condition, .. } = method;
-    let Names { marker, info: info_name, is_result, .. } = Names::of(method);
+    let Names { marker, info: info_name, .. } = Names::of(method);
     let (declared, _, bounds) = bounded.split_for_impl();
     let (info, checks) = (info::expand(common, &quote!(0), method), assertions::expand(common, method));
-    let names: Vec<_> = method.parameters().map(|parameter| &parameter.name).collect();
-    let types: Vec<_> = method.parameters().map(|parameter| common.spelled_out(&parameter.ty)).collect();
+    let (types, (generics, parameters, arguments)) = (common.arguments(method), borrowing::taken(common, method));
     let (reply, result, body) = (reply::reply(common, method), reply::declared(common, method), body(common, method));
     let function = tokens::ident(&format!("reply_{}", method.name()), method.ident.span());
-    let declaration = declare_marker(method);
+    let declaration = declare_marker(common, method);
     quote! {
         #declaration
         #info
@@ -32,7 +28,7 @@ pub(crate) fn expand(common: &Common<'_>, method: &Method) -> TokenStream {
         #[automatically_derived]
         #condition
         impl #declared #support::ReplyMethod<#ty> for #marker #bounds {
-            type Args = #support::Checked<(#(#types,)*), { #is_result }>;
+            type Args = #types;
             type Reply = #reply;
             const INFO: &'static #support::MethodInfo = &#info_name;
 
@@ -49,8 +45,8 @@ pub(crate) fn expand(common: &Common<'_>, method: &Method) -> TokenStream {
         #condition
         impl #declared #ty #bounds {
             #(#attributes)*
-            #visibility fn #function(#(#names: #types),*) -> #support::OnReply<#ty, #result> {
-                #support::OnReply::of::<#marker>((#(#names,)*))
+            #visibility fn #function #generics(#parameters) -> #support::OnReply<#ty, #result> {
+                #support::OnReply::of::<#marker>(#arguments)
             }
         }
     }
@@ -58,13 +54,13 @@ pub(crate) fn expand(common: &Common<'_>, method: &Method) -> TokenStream {
 
 /// Generates the item of the `DistributedActor` impl that lists these methods.
 pub(crate) fn table(common: &Common<'_>) -> TokenStream {
-    let Common { support, actor, .. } = common;
+    let Common { support, checked, actor, .. } = common;
     if actor.replies.is_empty() {
         return TokenStream::new();
     }
     let entries = actor.replies.iter().map(|method| {
         let (condition, Names { marker, .. }) = (&method.condition, Names::of(method));
-        quote!(#condition &const { #support::ReplyEntry::<Self>::of::<#marker>() })
+        quote!(#condition &const { #support::ReplyEntry::<#checked>::of::<#marker>() })
     });
     quote! {
         fn __replies() -> &'static [#support::AnyReplyEntry] {
@@ -76,14 +72,10 @@ pub(crate) fn table(common: &Common<'_>) -> TokenStream {
 fn body(common: &Common<'_>, method: &Method) -> TokenStream {
     let (ty, ident) = (&common.ty, &method.ident);
     let names: Vec<_> = (0..method.parameters().count()).map(method::argument).collect();
-    let mut values = names.iter();
-    let arguments = method.arguments.iter().map(|argument| match argument {
-        Argument::Context(context) => common.context_argument(context),
-        Argument::Value(_) => values.next().to_token_stream(),
-    });
-    let wait = method.asynchronous.map(|_| quote!(.await));
+    let arguments = method::arguments(common, method);
+    let (lent, wait) = (method::lent(common, method), method.asynchronous.map(|_| quote!(.await)));
     quote! {
         let (#(#names,)*) = __arguments;
-        ::std::boxed::Box::pin(async move { <#ty>::#ident(__actor #(, #arguments)*, __result) #wait })
+        ::std::boxed::Box::pin(async move { #lent <#ty>::#ident(__actor #(, #arguments)*, __result) #wait })
     }
 }

@@ -3,11 +3,15 @@
 //! An `async fn` cannot be called on a trait object. So the trait gets a hidden supertrait with a method for each of its
 //! own that can, and every actor that implements the protocol gets that supertrait, too.
 
-use proc_macro2::{Ident, TokenStream};
-use quote::{quote, quote_spanned};
-use syn::{ItemTrait, ReturnType, TraitItem, TraitItemFn, parse_quote};
+use proc_macro2::TokenStream;
+use quote::{format_ident, quote, quote_spanned};
+use syn::{
+    FnArg, Generics, ItemTrait, ReturnType, TraitItem, TraitItemFn, TypeImplTrait, TypeParamBound, parse_quote,
+    visit_mut::{self, VisitMut},
+};
 
 use super::{
+    borrowing, chain,
     common::{Common, Names, allow},
     generic, method, proxy, reply, table,
 };
@@ -17,31 +21,34 @@ use crate::{
 };
 
 pub(crate) fn expand(mut item: ItemTrait, protocol: &Actor) -> TokenStream {
-    let common = Common::new(protocol);
-    let (support, object) = (&common.support, object_trait(protocol));
-    let (of_object, arguments, object_bounds) = common.of_codec.split_for_impl();
+    let mut common = Common::new(protocol);
+    let supertraits = Supertraits::of(&item, &common);
+    common.chain = supertraits.chain(&common, quote!(()));
+    let (support, object, object_name) = (&common.support, common.object_trait(), common.object_name());
+    let (of_object, _, object_bounds) = common.of_codec.split_for_impl();
     item.colon_token.get_or_insert_default();
-    item.supertraits.push(parse_quote!(#object #arguments));
+    item.supertraits.push(parse_quote!(#object));
     for (function, method) in functions(&mut item).zip(&protocol.methods) {
         declare(function, method, &common);
     }
     let (condition, allow) = (&protocol.condition, allow());
     let (declaration, implementation) = (proxy::declaration(&common), proxy::implementation(&common));
-    let implementor = implementor(&common);
-    let methods = protocol.methods.iter().enumerate().map(|(index, method)| method::expand(&common, index, method));
+    let (implementor, any_object) = (implementor(&common), any_object(&common));
+    let methods =
+        protocol.methods.iter().enumerate().map(|(index, method)| method::description(&common, index, method));
+    let on_objects = protocol.methods.iter().map(|method| method::implementation(&any_object, method));
     let on_actors = protocol.methods.iter().map(|method| method::implementation(&implementor, method));
     let object_signatures = protocol.methods.iter().map(|method| object_signature(&common, method));
-    let object_methods = protocol.methods.iter().map(|method| object_method(&implementor, method));
-    let codec = generic::codec_trait(&common);
+    let (codec, object_impl) = (generic::codec_trait(&common), object_impl(&implementor));
     let (ident, actor, names) = (common.protocol(), &implementor.ty, table::names_are_new(&common));
-    let (entries, list) = (table::entries(&common), table::list(&common));
-    let (declared, _, bounds) = implementor.bounded.split_for_impl();
-    let without_codecs = &implementor.generics.where_clause;
+    let (entries, list) = (table::entries(&implementor, &quote!()), table::list(&common));
+    let (view, probes) = (view(&common, &supertraits), &supertraits.probes);
+    let reachable = supertraits.reachable(&implementor);
+    let (declared, _, bounds) = reachable.split_for_impl();
+    let message = format!("`{{Self}}` must be a distributed actor to implement `{}`", protocol.ident);
     quote! {
         #item
 
-        #condition
-        #allow
         #declaration
 
         #codec
@@ -49,32 +56,121 @@ pub(crate) fn expand(mut item: ItemTrait, protocol: &Actor) -> TokenStream {
         #[doc(hidden)]
         #condition
         #allow
-        pub trait #object #of_object: ::core::marker::Send #object_bounds {
+        #[diagnostic::on_unimplemented(
+            message = #message,
+            label = "put `#[distributed_actor]` on this impl",
+            note = "a method of the protocol takes the context of its actor"
+        )]
+        pub trait #object_name #of_object: ::core::marker::Send #object_bounds {
             #(#object_signatures;)*
         }
 
         #condition
         #allow
         const _: () = {
+            #probes
             #implementation
+            #view
             #(#methods)*
+            #(#on_objects)*
             #(#on_actors)*
             #names
             #list
+            #object_impl
 
             #[automatically_derived]
-            impl #declared #object #arguments for #actor #without_codecs {
-                #(#object_methods)*
-            }
+            impl #of_object #support::IsProtocol for dyn #ident #object_bounds {}
 
             #[automatically_derived]
             impl #declared #support::Protocol<#actor> for dyn #ident #bounds {
-                const METHODS: &'static [#support::Entry<#actor>] = &[#entries];
+                const METHODS: &'static [#support::Entry<#actor>] = #entries;
                 fn of(__actor: &mut #actor) -> &mut Self {
                     __actor
                 }
             }
         };
+    }
+}
+
+/// The supertraits of a protocol, some of which may be protocols, too.
+struct Supertraits {
+    /// The trait object of each, and whether it is a protocol. That is not known if it depends on the actor system.
+    objects: Vec<(TokenStream, Option<TokenStream>)>,
+    /// The constants that ask the compiler.
+    probes: TokenStream,
+}
+
+impl Supertraits {
+    fn of(item: &ItemTrait, common: &Common<'_>) -> Self {
+        let (support, mut objects, mut probes) = (&common.support, Vec::new(), TokenStream::new());
+        for (index, bound) in item.supertraits.iter().enumerate() {
+            let TypeParamBound::Trait(bound) = bound else { continue };
+            // A protocol has no arguments but its system.
+            let last = bound.path.segments.last().map(|last| last.arguments.clone()).unwrap_or_default();
+            let is_plain = match &last {
+                syn::PathArguments::AngleBracketed(list) => {
+                    matches!(Vec::from_iter(&list.args)[..], [syn::GenericArgument::Type(_)])
+                }
+                other => other.is_none(),
+            };
+            if !is_plain || tokens::mentions(bound, &[format_ident!("Self")]) {
+                continue;
+            }
+            let (object, name) = (quote!(dyn #bound), format_ident!("__IS_PROTOCOL_{index}"));
+            if tokens::mentions(bound, &common.parameters) {
+                objects.push((object, None));
+                continue;
+            }
+            probes.extend(quote! {
+                const #name: ::core::primitive::bool = {
+                    use #support::NotProtocol as _;
+                    <#support::MaybeProtocol<#object>>::IS_PROTOCOL
+                };
+            });
+            objects.push((object, Some(quote!(#name))));
+        }
+        // The chain ends at one that is taken for a protocol and is none.
+        objects.sort_by_key(|(_, is_protocol)| is_protocol.is_none());
+        Self { objects, probes }
+    }
+
+    /// Returns the chain of their views, followed by `rest`.
+    fn chain(&self, common: &Common<'_>, rest: TokenStream) -> TokenStream {
+        let support = &common.support;
+        self.objects.iter().rfold(rest, |rest, (object, is_protocol)| {
+            let is_protocol = is_protocol.clone().unwrap_or_else(|| quote!(true));
+            quote!(#support::Supertrait<#object, #is_protocol, #rest>)
+        })
+    }
+
+    /// Returns the generics of an actor whose impls of these protocols can be found by other nodes, too.
+    fn reachable(&self, implementor: &Common<'_>) -> Generics {
+        let Common { support, ty, bounded, .. } = implementor;
+        let mut generics = bounded.clone();
+        for (object, is_protocol) in &self.objects {
+            if let Some(is_protocol) = is_protocol {
+                let bound = parse_quote!(#support::Supertrait<#object, #is_protocol, ()>: #support::Reachable<#ty>);
+                generics.make_where_clause().predicates.push(bound);
+            }
+        }
+        generics
+    }
+}
+
+/// Generates the view through which the protocol's methods are called on an actor, or on a protocol that extends it.
+fn view(common: &Common<'_>, supertraits: &Supertraits) -> TokenStream {
+    let (support, protocol, called) = (&common.support, common.protocol(), quote!(__Called));
+    let rest = supertraits.chain(common, quote!(__Rest));
+    let chain::View { ty, mut generics, items } = chain::view(common, &quote!(dyn #protocol), &rest);
+    let has_kind = parse_quote!(<#called as #support::Callable>::Context: #support::ContextKind);
+    generics.make_where_clause().predicates.push(has_kind);
+    let ((declared, _, bounds), target) = (generics.split_for_impl(), quote!(#support::Viewed::__target(self)));
+    let methods = common.actor.methods.iter().map(|method| proxy::method(common, method, &target, Some(&called)));
+    quote! {
+        #items
+        impl #declared #ty #bounds {
+            #(#methods)*
+        }
     }
 }
 
@@ -98,6 +194,15 @@ fn declare(function: &mut TraitItemFn, method: &Method, common: &Common<'_>) {
             -> impl ::core::future::Future<Output = #output> + ::core::marker::Send
         };
         signature.output = parse_quote!(#future);
+        for parameter in signature.generics.type_params_mut() {
+            parameter.colon_token.get_or_insert_default();
+            parameter.bounds.push(parse_quote!(::core::marker::Send));
+        }
+        for input in &mut signature.inputs {
+            if let FnArg::Typed(input) = input {
+                SendBounds.visit_type_mut(&mut input.ty);
+            }
+        }
         if let Some(body) = &mut function.default {
             *body = parse_quote!({ async move #body });
         }
@@ -110,24 +215,63 @@ fn declare(function: &mut TraitItemFn, method: &Method, common: &Common<'_>) {
     signature.generics.make_where_clause().predicates.push(parse_quote!(Self: #bound));
 }
 
-/// Returns the view of any actor that implements the protocol.
+/// Adds `Send` to each `impl Trait` among the parameters, which the future of their method holds.
+struct SendBounds;
+
+impl VisitMut for SendBounds {
+    fn visit_type_impl_trait_mut(&mut self, ty: &mut TypeImplTrait) {
+        visit_mut::visit_type_impl_trait_mut(self, ty);
+        ty.bounds.push(parse_quote!(::core::marker::Send));
+    }
+
+    fn visit_type_reference_mut(&mut self, reference: &mut syn::TypeReference) {
+        // `&impl Trait + Send` would need parentheses, and `Sync`.
+        let _ = reference;
+    }
+}
+
+/// Returns the parts for any actor that implements the protocol.
 fn implementor<'a>(common: &Common<'a>) -> Common<'a> {
     let Common { support, system, .. } = common;
     let (ty, ident) = (quote!(__Actor), common.protocol());
-    let mut generics = common.of_codec.clone();
-    generics.params.push(parse_quote!(#ty));
-    generics.make_where_clause().predicates.push(parse_quote! {
-        #ty: #ident + #support::DistributedActor<System = #system> + #support::Implements<dyn #ident>
-    });
-    let context = quote!(#support::Context<#ty>);
-    let mut bounded = generics.clone();
-    bounded.make_where_clause().predicates.extend(common.bound(&ty));
-    Common { ty, is_object: false, context, bounded, generics, ..common.clone() }
+    let bounds = quote!(#ident + #support::DistributedActor<System = #system> + #support::Implements<dyn #ident>);
+    Common { is_object: false, context: quote!(#support::Context<#ty>), ..generic_over(common, ty, &bounds) }
 }
 
-/// Returns the name of the hidden supertrait.
-fn object_trait(protocol: &Actor) -> Ident {
-    tokens::ident(&format!("__{}Object", tokens::plain_name(&protocol.ident)), protocol.ident.span())
+/// Returns the parts for the trait object of the protocol, or of any protocol that extends it.
+fn any_object<'a>(common: &Common<'a>) -> Common<'a> {
+    let Common { support, system, context, .. } = common;
+    let object = common.object_trait();
+    let bounds = quote!(?::core::marker::Sized + #object + #support::Callable<System = #system, Context = #context>);
+    generic_over(common, quote!(__Object), &bounds)
+}
+
+fn generic_over<'a>(common: &Common<'a>, ty: TokenStream, bounds: &TokenStream) -> Common<'a> {
+    let mut generics = common.of_codec.clone();
+    generics.params.push(parse_quote!(#ty: #bounds));
+    let mut bounded = generics.clone();
+    bounded.make_where_clause().predicates.extend(common.bound(&ty));
+    Common { checked: ty.clone(), ty, bounded, generics, ..common.clone() }
+}
+
+/// Generates the impl of the hidden supertrait. It asks no more of a type than the methods need, so that a type that is
+/// no actor can implement the protocol like any other trait.
+fn object_impl(implementor: &Common<'_>) -> TokenStream {
+    let Common { support, ty, system, actor, .. } = implementor;
+    let (protocol, object) = (implementor.protocol(), implementor.object_trait());
+    let uses_context = actor.methods.iter().any(Method::uses_context);
+    let is_actor = uses_context.then(|| quote!(+ #support::DistributedActor<System = #system>));
+    let mut generics = implementor.of_codec.clone();
+    generics.params.push(parse_quote!(#ty: #protocol #is_actor));
+    let (declared, _, bounds) = generics.split_for_impl();
+    let methods = actor.methods.iter().map(|method| object_method(implementor, method));
+    quote! {
+        #[automatically_derived]
+        #[diagnostic::do_not_recommend]
+        impl #declared #object for #ty #bounds {
+            #(#methods)*
+        }
+    }
 }
 
 /// Generates the signature of a method that can be called on a trait object.
@@ -158,7 +302,13 @@ fn object_method(implementor: &Common<'_>, method: &Method) -> TokenStream {
     let Common { support, ty, .. } = implementor;
     let (signature, call) = (object_signature(implementor, method), method::call(implementor, method));
     let context = method.uses_context().then(|| quote!(let __context = #support::own_context::<#ty>(__context);));
-    let run = if method.asynchronous.is_some() { quote!(::std::boxed::Box::pin(#call)) } else { call };
+    let (lent, wait) = (method::lent(implementor, method), method.asynchronous.map(|_| quote!(.await)));
+    let returned = borrowing::returned(implementor, method, &quote!(#call #wait));
+    let run = match method.asynchronous {
+        None => quote!(#lent #returned),
+        Some(_) if lent.is_empty() && method.returned.is_none() => quote!(::std::boxed::Box::pin(#call)),
+        Some(_) => quote!(::std::boxed::Box::pin(async move { #lent #returned })),
+    };
     quote! {
         #signature {
             let __actor = self;

@@ -1,11 +1,13 @@
 //! Expands the proxy: the type that an `ActorRef` derefs to.
 
-use proc_macro2::TokenStream;
+use proc_macro2::{Ident, TokenStream};
 use quote::quote;
+use syn::{Generics, parse_quote};
 
 use super::{
-    common::{Common, Names},
-    message,
+    borrowing, chain,
+    common::{Common, Names, allow},
+    message, numbers, table,
 };
 use crate::{model::Method, tokens};
 
@@ -13,34 +15,59 @@ pub(crate) fn declaration(common: &Common<'_>) -> TokenStream {
     let Common { support, ty, proxy, generics, actor, .. } = common;
     let (declared, _, bounds) = generics.split_for_impl();
     let doc = format!(" The distributed methods of `{}`, which are called through its references.", actor.ident);
+    let (condition, allow) = (&actor.condition, allow());
+    let Some(module) = module(common) else {
+        return quote! {
+            #condition
+            #allow
+            #[doc = #doc]
+            pub struct #proxy #declared (#support::Target<#ty>) #bounds;
+        };
+    };
     quote! {
-        #[doc = #doc]
-        pub struct #proxy #declared (#support::Target<#ty>) #bounds;
+        #condition
+        #allow
+        mod #module {
+            #[doc = #doc]
+            pub struct #proxy(pub(super) <() as __Field>::Type);
+            pub(super) trait __Field {
+                type Type;
+            }
+        }
+
+        #condition
+        #allow
+        pub use #module::*;
     }
 }
 
+/// Returns the name of the module for the proxy of an impl that may be a second one of its actor. The name that a glob
+/// imports from there does not collide with the proxy of the first.
+fn module(common: &Common<'_>) -> Option<Ident> {
+    let number = common.number.filter(|number| *number > 0)?;
+    Some(tokens::ident(&format!("__{}{number}", common.proxy), common.proxy.span()))
+}
+
 pub(crate) fn implementation(common: &Common<'_>) -> TokenStream {
-    let Common { support, ty, context, system, proxy, generics, bounded, actor, .. } = common;
+    let Common { support, ty, checked, proxy, generics, bounded, actor, .. } = common;
     let (declared, arguments, bounds) = generics.split_for_impl();
-    let (_, _, codec_bounds) = bounded.split_for_impl();
-    let methods = actor.methods.iter().map(|method| self::method(common, method));
-    let message = message::name(common);
-    let infos = actor.methods.iter().map(|method| {
-        let (condition, Names { info, .. }) = (&method.condition, Names::of(method));
-        quote!(#condition &#info)
-    });
-    quote! {
-        #[automatically_derived]
-        impl #declared #support::Callable for #ty #bounds {
-            type System = #system;
-            type Methods = #proxy #arguments;
-            type Message = #message;
-            type Context = #context;
-            const CALLED: &'static [&'static #support::MethodInfo] = &[#(#infos),*];
+    let with_state = common.with_state(bounded);
+    let (_, _, codec_bounds) = with_state.split_for_impl();
+    let methods = actor.methods.iter().map(|method| self::method(common, method, &quote!(self.0), None));
+    let (field, proxy) = match module(common) {
+        Some(module) => {
+            (quote!(impl #module::__Field for () { type Type = #support::Target<#ty>; }), quote!(#module::#proxy))
         }
+        None => (TokenStream::new(), quote!(#proxy #arguments)),
+    };
+    let (callable, stand_ins) = (callable(common, &proxy), stand_ins(common, generics, &proxy));
+    let deref = chain::deref(common, generics, &proxy, (ty, &common.chain), &quote!(&self.0));
+    quote! {
+        #field
+        #callable
 
         #[automatically_derived]
-        impl #declared #support::Proxy<#ty> for #proxy #arguments #bounds {
+        impl #declared #support::Proxy<#checked> for #proxy #bounds {
             fn new(target: #support::Target<#ty>) -> Self {
                 Self(target)
             }
@@ -49,24 +76,86 @@ pub(crate) fn implementation(common: &Common<'_>) -> TokenStream {
             }
         }
 
-        impl #declared #proxy #arguments #codec_bounds {
+        #deref
+
+        impl #declared #proxy #codec_bounds {
             #(#methods)*
+        }
+
+        #stand_ins
+    }
+}
+
+fn callable(common: &Common<'_>, proxy: &TokenStream) -> TokenStream {
+    let Common { support, implementor, generics, .. } = common;
+    let (declared, _, bounds) = generics.split_for_impl();
+    let (message, called) = (message::name(common), table::called(common, &quote!(1)));
+    let ((system_name, system), (context_name, context)) = match common.number {
+        Some(1..) => (
+            numbers::public_name(support, &quote!(__System), &common.system),
+            numbers::public_name(support, &quote!(__Context), &quote!(#support::Context<#implementor>)),
+        ),
+        _ => ((TokenStream::new(), common.system.clone()), (TokenStream::new(), common.context.clone())),
+    };
+    quote! {
+        #system_name
+        #context_name
+
+        #[automatically_derived]
+        impl #declared #support::Callable for #implementor #bounds {
+            type System = #system;
+            type Methods = #proxy;
+            type Message = #message;
+            type Context = #context;
+            const CALLED: &'static [&'static #support::MethodInfo] = #called;
         }
     }
 }
 
-fn method(common: &Common<'_>, method: &Method) -> TokenStream {
-    let Common { support, ty, .. } = common;
+/// Generates the function that calls `method` on `target`. That is of `common.ty`, unless `called` names a generic actor.
+pub(crate) fn method(
+    common: &Common<'_>,
+    method: &Method,
+    target: &TokenStream,
+    called: Option<&TokenStream>,
+) -> TokenStream {
+    let support = &common.support;
     let Method { visibility, attributes, condition, .. } = method;
-    let Names { marker, .. } = Names::of(method);
-    let ident = tokens::borrowed(&method.ident);
-    let names: Vec<_> = method.parameters().map(|parameter| &parameter.name).collect();
-    let types = method.parameters().map(|parameter| common.spelled_out(&parameter.ty));
+    let (ident, Names { marker, .. }) = (tokens::borrowed(&method.ident), Names::of(method));
+    let (generics, parameters, arguments) = borrowing::taken(common, method);
+    let (marker, ty, bounds) = match called {
+        None => (quote!(#marker), &common.ty, None),
+        Some(called) => {
+            let marker = quote!(#marker<#support::KindOf<#called>>);
+            let types = method.parameters().map(|parameter| &parameter.ty);
+            let bounds = quote!(where #marker: #support::Method<#called, Args = (#(#types,)*)>);
+            (marker, called, Some(bounds))
+        }
+    };
     quote! {
         #(#attributes)*
         #condition
-        #visibility fn #ident(&self #(, #names: #types)*) -> #support::Call<'_, #marker, #ty> {
-            self.0.call::<#marker>((#(#names,)*))
+        #visibility fn #ident #generics(&self, #parameters) -> #support::Call<'_, #marker, #ty> #bounds {
+            #target.call::<#marker>(#arguments)
+        }
+    }
+}
+
+/// Generates stand-ins for the methods that are not distributed. Their bound never holds, and explains why.
+pub(crate) fn stand_ins(common: &Common<'_>, generics: &Generics, proxy: &TokenStream) -> TokenStream {
+    let Common { support, ty, actor, .. } = common;
+    if actor.undistributed.is_empty() {
+        return TokenStream::new();
+    }
+    let mut generics = generics.clone();
+    let bound = parse_quote!(for<'__any> #support::ActorRef<#ty>: #support::PutDistributedOnTheMethod<#ty>);
+    generics.make_where_clause().predicates.push(bound);
+    let (declared, _, bounds) = generics.split_for_impl();
+    let names = actor.undistributed.iter().map(tokens::borrowed);
+    quote! {
+        #[doc(hidden)]
+        impl #declared #proxy #bounds {
+            #(#[inline] pub fn #names(&self) {})*
         }
     }
 }

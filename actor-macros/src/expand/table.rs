@@ -4,31 +4,35 @@ use proc_macro2::TokenStream;
 use quote::{quote, quote_spanned};
 
 use super::{
+    chain,
     common::{Common, Names},
-    hooks, on_reply,
+    hooks, info, on_reply,
 };
-use crate::tokens;
+use crate::{model::Method, tokens};
 
 pub(crate) fn expand(common: &Common<'_>) -> TokenStream {
-    let Common { support, ty, bounded, generics, .. } = common;
+    let Common { support, implementor, bounded, generics, first_part, .. } = common;
+    let bounded = common.with_state(bounded);
     let (declared, _, bounds) = bounded.split_for_impl();
     // Without the codec bounds: to check them, rustc would have to know whether a protocol makes the type an actor, which
     // depends on this mark.
     let (marked, _, own_bounds) = generics.split_for_impl();
-    let entries = entries(common);
+    let entries = entries(common, &quote!(1));
+    let is_reentrant = chain::is_reentrant_from(support, &quote!(Self), &quote!(#first_part));
     let (names, list) = (names_are_new(common), list(common));
     let (hooks, marks, about) = (hooks::items(common), hooks::marks(common), about(common));
     let replies = on_reply::table(common);
     quote! {
         #[automatically_derived]
-        impl #declared #support::DistributedActor for #ty #bounds {
-            const METHODS: &'static [#support::Entry<Self>] = &[#entries];
+        impl #declared #support::DistributedActor for #implementor #bounds {
+            const METHODS: &'static [#support::Entry<Self>] = #entries;
+            const HAS_REENTRANT_PROTOCOL: ::core::primitive::bool = #is_reentrant;
             #about
             #hooks
             #replies
         }
         #[automatically_derived]
-        impl #marked #support::Mark<#support::OwnImpl> for #ty #own_bounds {}
+        impl #marked #support::Mark<#support::OwnImpl> for #implementor #own_bounds {}
         #list
         #marks
         #names
@@ -44,7 +48,7 @@ fn about(common: &Common<'_>) -> TokenStream {
         #(const __COMPLETES: ::core::option::Option<::core::primitive::bool> = ::core::option::Option::Some(#completes);)*
         const __NAME: ::core::option::Option<&'static ::core::primitive::str> = ::core::option::Option::Some(#name);
     };
-    if tokens::last_segment(&actor.ty).is_none_or(|segment| segment.arguments.is_none()) {
+    if !tokens::has_arguments(&actor.ty) {
         return name;
     }
     let is_generic = common.codec.is_some();
@@ -56,34 +60,70 @@ fn about(common: &Common<'_>) -> TokenStream {
     }
 }
 
-/// Generates the entries of all methods.
-pub(crate) fn entries(common: &Common<'_>) -> TokenStream {
-    let Common { support, actor, .. } = common;
-    let entries = actor.methods.iter().map(|method| {
-        let (condition, Names { marker, .. }) = (&method.condition, Names::of(method));
-        quote!(#condition #support::Entry::of::<#marker>())
+/// Generates the entries of all methods. Those of the further impls follow, from the index `next` on.
+pub(crate) fn entries(common: &Common<'_>, next: &TokenStream) -> TokenStream {
+    let Common { support, checked, .. } = common;
+    joined(common, next, &quote!(METHODS: #support::Entry<#checked>), |method| {
+        let marker = common.marker(method);
+        quote!(#support::Entry::<#checked>::of::<#marker>())
+    })
+}
+
+/// Generates the same methods for `MethodList`.
+pub(crate) fn forwards(common: &Common<'_>, next: &TokenStream) -> TokenStream {
+    let Common { support, checked, .. } = common;
+    let actor = if common.is_object { &quote!(Self) } else { checked };
+    joined(common, next, &quote!(FORWARDS: #support::Forward<#checked>), |method| {
+        let marker = common.marker(method);
+        quote!(#support::Forward::<#actor>::of::<#marker>())
+    })
+}
+
+/// Generates the descriptions of the same methods.
+pub(crate) fn called(common: &Common<'_>, next: &TokenStream) -> TokenStream {
+    let support = &common.support;
+    joined(common, next, &quote!(CALLED: &#support::MethodInfo), |method| {
+        let info = Names::of(method).info;
+        quote!(&#info)
+    })
+}
+
+/// Generates a table with one item for each method. `table` is its name and the type of its items.
+fn joined(
+    common: &Common<'_>,
+    next: &TokenStream,
+    table: &TokenStream,
+    item: impl Fn(&Method) -> TokenStream,
+) -> TokenStream {
+    let Common { support, checked, actor, .. } = common;
+    let items = actor.methods.iter().map(|method| {
+        let (condition, item) = (&method.condition, item(method));
+        quote!(#condition #item)
     });
-    quote!(#(#entries),*)
+    let own = quote!(&[#(#items),*]);
+    if actor.is_protocol || tokens::has_arguments(&actor.ty) {
+        return own;
+    }
+    let length = info::count(&actor.methods);
+    quote!(#support::joined!(#checked, #next, #table, #length, #own))
 }
 
 /// Generates the list by which calls are passed on to an actor on another node, without its type.
 pub(crate) fn list(common: &Common<'_>) -> TokenStream {
-    let Common { support, ty, bounded, actor, .. } = common;
+    let Common { support, implementor, bounded, .. } = common;
+    let bounded = common.with_state(bounded);
     let (declared, _, bounds) = bounded.split_for_impl();
-    let mut header = quote!(impl #declared #support::MethodList for #ty #bounds);
+    let mut header = quote!(impl #declared #support::MethodList for #implementor #bounds);
     if common.is_object {
         // References outlive all lifetimes that a protocol's object could have.
         let (protocol, (declared, ..)) = (common.protocol(), common.of_codec.split_for_impl());
         header = quote!(impl #declared #support::MethodList for dyn #protocol #bounds);
     }
-    let entries = actor.methods.iter().map(|method| {
-        let (condition, Names { marker, .. }) = (&method.condition, Names::of(method));
-        quote!(#condition #support::Forward::of::<#marker>())
-    });
+    let forwards = forwards(common, &quote!(1));
     quote! {
         #[automatically_derived]
         #header {
-            const FORWARDS: &'static [#support::Forward<Self>] = &[#(#entries),*];
+            const FORWARDS: &'static [#support::Forward<Self>] = #forwards;
         }
     }
 }

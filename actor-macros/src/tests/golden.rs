@@ -138,9 +138,9 @@ fn an_actor_that_is_generic_over_its_system() {
 #[test]
 fn what_is_sound_is_there_in_spite_of_errors() {
     let item = "
-        impl Greeter {
+        impl Faulty {
             #[distributed]
-            fn borrowed(&self, #[ctx] ctx: &Context<Self>, name: &str) {}
+            fn borrowed(&self, #[ctx] ctx: &Context<Self>, name: &mut str) {}
 
             #[distributed]
             fn sound(&self) {}
@@ -180,4 +180,17 @@ fn the_impl_of_a_protocol() {
     ";
     check("", item, expect_file!["golden/sundial.rs"]);
     check("", "impl Light for Sundial {}", expect_file!["golden/second_protocol.rs"]);
+}
+
+#[test]
+fn a_further_impl_with_borrowed_arguments() {
+    let item = "
+        impl super::Shop {
+            #[distributed]
+            async fn find(&self, words: &[&str], by: impl Into<String>) -> Result<u64, &'static str> { panic!() }
+
+            fn helper(&self) {}
+        }
+    ";
+    check("extend", item, expect_file!["golden/further_impl.rs"]);
 }

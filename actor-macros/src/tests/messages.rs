@@ -1,9 +1,16 @@
 //! Checks the error messages for invalid impls. `tests/macro-errors` shows the positions of the errors.
 
+use proc_macro2::Span;
 use syn::Item;
 
 use super::tokens;
-use crate::{attr, diagnostics::Errors, parse};
+use crate::{
+    attr,
+    diagnostics::Errors,
+    parse,
+    shape::{Role, Shape, Spelling},
+    tokens::text,
+};
 
 /// Returns the errors of an impl with this content.
 fn errors_of(content: &str) -> Vec<String> {
@@ -30,26 +37,75 @@ fn error_of(signature: &str) -> String {
 }
 
 #[test]
-fn the_error_for_a_borrowed_parameter_suggests_the_owned_type() {
+fn a_borrowed_parameter_travels_as_its_owned_type_and_a_borrowed_result_is_refused() {
     for (borrowed, owned) in [
-        ("&str", "`String`"),
-        ("&'static str", "`String`"),
-        ("&[u8]", "`Vec<u8>`"),
-        ("&std::path::Path", "`PathBuf`"),
-        ("&OsStr", "`OsString`"),
-        ("&CStr", "`CString`"),
-        ("&Thing", "`Thing`"),
-        ("Option<&str>", "`Option<String>`"),
-        ("Vec<(u8, &[&str])>", "`Vec<(u8, Vec<String>)>`"),
-        ("&mut Vec<u8>", "`Vec<u8>`, and return what has changed"),
-        ("Cow<'_, str>", "an owned type"),
+        ("&str", "String"),
+        ("&[u8]", "Vec<u8>"),
+        ("&std::path::Path", "PathBuf"),
+        ("&OsStr", "OsString"),
+        ("&CStr", "CString"),
+        ("&Thing", "Thing"),
+        ("Option<&str>", "Option<String>"),
+        ("Vec<(u8, &[&str])>", "Vec<(u8, Vec<String>)>"),
     ] {
-        let expected = format!("a parameter is sent to the actor, so it cannot be borrowed: write {owned}");
-        assert_eq!(error_of(&format!("fn hello(&self, name: {borrowed})")), expected);
-        let expected = format!("a result is sent to the caller, so it cannot be borrowed: write {owned}");
-        let expected = expected.trim_end_matches(", and return what has changed");
+        assert!(errors_of(&format!("#[distributed] fn hello(&self, name: {borrowed}) {{}}")).is_empty());
+        let shape = Shape::of(&syn::parse2(tokens(borrowed)).unwrap(), Role::Parameter);
+        assert_eq!(text(shape.owned(Spelling::Plain, Span::call_site())), owned);
+        let expected = format!("a result is sent to the caller, so it cannot be borrowed: write `{owned}`");
         assert_eq!(error_of(&format!("fn hello(&self) -> {borrowed}")), expected);
     }
+    let result = "a result is sent to the caller, so it cannot be borrowed: write";
+    assert_eq!(error_of("fn hello(&self) -> &mut Vec<u8>"), format!("{result} `Vec<u8>`"));
+    assert_eq!(error_of("fn hello(&self) -> Cow<'_, str>"), format!("{result} an owned type"));
+    assert_eq!(error_of("fn hello(&self) -> Delegated<&'static str>"), format!("{result} `Delegated<String>`"));
+}
+
+#[test]
+fn a_parameter_that_cannot_be_lent_says_what_to_write() {
+    let unknown = "a parameter is sent to the actor, and the macro does not know how to copy this one: write";
+    for (borrowed, said) in [
+        (
+            "&'static str",
+            "an argument is lent only for the call: remove `'static`, or write `String` to keep it".into(),
+        ),
+        (
+            "&mut Vec<u8>",
+            "the actor gets a copy, and cannot change the caller's value: write `Vec<u8>`, and return what has changed"
+                .into(),
+        ),
+        ("&dyn Display", "a trait object cannot be sent: write a type".into()),
+        ("Wrapper<&str>", format!("{unknown} `Wrapper<String>`")),
+        ("Request<'_>", format!("{unknown} an owned type")),
+    ] {
+        assert_eq!(error_of(&format!("fn hello(&self, name: {borrowed})")), said);
+    }
+    let reply = "the result of a post is handed over, not lent: write `String`";
+    assert_eq!(errors_of("#[on_reply] fn done(&self, key: &str, result: &str) {}"), [reply]);
+}
+
+#[test]
+fn a_further_impl_has_only_methods_and_constructors() {
+    let hook = "the runtime calls this method: move it into the impl without `extend`";
+    let elsewhere = "`extend` is for a further `impl Actor { .. }`: remove it here";
+    for (options, item, said) in [
+        ("extend", "impl Greeter { #[on_start] fn a(&self) {} }", hook),
+        ("extend", "impl Greeter { #[on_reply] fn a(&self, result: u8) {} }", hook),
+        (
+            "extend, name = \"a\"",
+            "impl Greeter {}",
+            "the impl without `extend` names all methods of the actor: put this option there",
+        ),
+        (
+            "extend",
+            "impl<T> Cache<T> {}",
+            "a generic actor has one impl with distributed methods: move these there, or into a protocol",
+        ),
+        ("extend", "impl Clock for Sundial {}", elsewhere),
+        ("extend", "trait Clock { fn now(&self); }", elsewhere),
+    ] {
+        assert_eq!(errors(options, item), [said], "{item}");
+    }
+    assert!(errors("extend, crate = actor_core", "impl Greeter {}").is_empty());
 }
 
 #[test]
@@ -60,7 +116,7 @@ fn lifetimes_in_undistributed_methods_are_left_to_rustc() {
 
 #[test]
 fn each_kind_of_unnameable_type_has_its_own_error() {
-    let generic = "a distributed method cannot be generic yet: write a type instead of `impl Trait`";
+    let generic = "the actor must know the type that it gets: write one, or `impl Into<Type>`";
     assert_eq!(error_of("fn hello(&self, name: impl ToString)"), generic);
     let hidden = "the caller must know the type: write it instead of `impl Trait`";
     assert_eq!(error_of("fn hello(&self) -> impl ToString"), hidden);
@@ -93,7 +149,10 @@ fn qualifiers_and_generics_are_refused() {
         ("extern \"C\" fn hello(&self)", "a distributed method cannot be `extern`: remove the keyword"),
         ("fn hello<T>(&self)", "a distributed method cannot be generic yet: write a type instead of `T`"),
         ("fn hello<const N: u8>(&self)", "a distributed method cannot be generic yet: write a value instead of `N`"),
-        ("fn hello<'a>(&self)", "a distributed method cannot borrow from its caller: remove the lifetime"),
+        (
+            "fn hello<S: Into<String>>(&self, name: S) -> S",
+            "a distributed method cannot be generic yet: write a type instead of `S`",
+        ),
         ("fn hello(&self) where u8: Copy", "a distributed method cannot have bounds of its own: put them on the impl"),
     ] {
         assert_eq!(error_of(signature), said);
@@ -109,8 +168,7 @@ fn constructors_make_their_actor_of_what_can_be_sent() {
     }
     let result = "a constructor must return its actor: add `-> Self` or `-> Result<Self, E>`";
     assert_eq!(error_of("async fn make(name: String)"), [result]);
-    let borrowed = "a parameter is sent to the actor, so it cannot be borrowed: write `String`";
-    assert_eq!(error_of("fn make(name: &str) -> Self"), [borrowed]);
+    assert!(error_of("fn make(name: &str) -> Result<Self, &'static str>").is_empty());
     let twice = "two distributed methods are named `make`: rename one of them";
     assert_eq!(error_of("fn make() -> Self {} #[distributed(spawn)] fn make() -> Self"), [twice]);
     for option in ["complete", "cancellable", "urgent", "result"] {
@@ -219,7 +277,7 @@ fn names_are_given_once() {
 
 #[test]
 fn options_are_known_given_once_and_of_their_kind() {
-    let known = "`#[distributed_actor]` takes `system = Type`, `name = \"..\"`, `reentrant`, `complete`, `cancellable` and `crate = path`";
+    let known = "`#[distributed_actor]` takes `system = Type`, `name = \"..\"`, `reentrant`, `complete`, `cancellable`, `extend` and `crate = path`";
     let item = "impl Greeter {}";
     for (options, said) in [
         ("retain", format!("unknown option `retain`: {known}")),
@@ -273,7 +331,7 @@ fn a_reentrant_actor_has_methods_that_interleave() {
     let methods = "#[distributed] fn a(&self) -> Delegated<u8> {} #[distributed] fn b(&mut self) -> Delegated<u8> {}";
     assert_eq!(errors("reentrant", &format!("impl Greeter {{ {methods} }}")), [delegated]);
     // If the only such method is invalid, only its own error is reported.
-    assert_eq!(errors("reentrant", "impl Greeter { #[distributed] fn a(&self, name: &str) {} }").len(), 1);
+    assert_eq!(errors("reentrant", "impl Greeter { #[distributed] fn a(&self, name: &mut u8) {} }").len(), 1);
 }
 
 #[test]
@@ -302,7 +360,7 @@ fn a_protocol_has_methods_that_mean_the_same_for_all_its_actors() {
     }
     assert!(errors("system = S", "trait Clock<S: ActorSystem = Node> { fn now(&self); }").is_empty());
     assert_eq!(errors("system = S", "trait Clock<S: ActorSystem, T> { fn now(&self) -> T; }"), [generic]);
-    let interleave = "a protocol cannot be reentrant yet: remove `reentrant`";
+    let interleave = "each actor decides whether it is reentrant: put `reentrant` on the impl";
     assert_eq!(errors("reentrant", "trait Clock { fn now(&self); }"), [interleave]);
     assert!(errors("", "trait Clock: Sync { fn now(&self, #[ctx] ctx: &Context<Self>) {} }").is_empty());
 }
@@ -313,7 +371,7 @@ fn the_impl_of_a_protocol_has_only_its_methods() {
     assert!(errors("system = MySystem", item).is_empty());
     assert!(errors("", "impl Clock for Shared<Sundial, 2> {}").is_empty());
     assert!(errors("", "impl<T, const N: u8> Clock for Shared<T, N> {}").is_empty());
-    assert_eq!(errors("reentrant", item), ["a protocol cannot be reentrant yet: remove `reentrant`"]);
+    assert!(errors("reentrant", item).is_empty());
     assert_eq!(errors("name = \"a\"", item), ["the protocol names its methods: put this option on the trait"]);
     for (item, said) in [
         (
@@ -349,6 +407,6 @@ fn only_methods_are_distributed() {
 #[test]
 fn all_errors_are_found_at_once() {
     let errors =
-        errors_of("#[distributed(fast)] unsafe fn id<T>(self, a: &str, #[ctx] c: u8) -> impl Copy {} fn b() {}");
+        errors_of("#[distributed(fast)] unsafe fn id<T>(self, a: &mut str, #[ctx] c: u8) -> impl Copy {} fn b() {}");
     assert_eq!(errors.len(), 8);
 }

@@ -45,7 +45,7 @@ impl NodeBuilder {
         self.entity_types.0.push(EntityType {
             former_kind,
             ty: TypeId::of::<A>(),
-            is_reentrant: A::METHODS.iter().any(|entry| entry.interleaves()),
+            is_reentrant: A::IS_REENTRANT,
             is_shared,
             host: Box::new(move |inner| {
                 let node = Node::without_guard(inner.clone());

@@ -31,60 +31,6 @@ impl shop::Account {
     clippy::pedantic,
     clippy::nursery
 )]
-type __put_all_distributed_methods_of_Account_into_one_impl = ();
-#[allow(
-    deprecated,
-    missing_docs,
-    missing_debug_implementations,
-    nonstandard_style,
-    unreachable_pub,
-    unused,
-    unused_qualifications,
-    private_bounds,
-    private_interfaces,
-    unnameable_types,
-    single_use_lifetimes,
-    clippy::all,
-    clippy::pedantic,
-    clippy::nursery
-)]
-#[automatically_derived]
-impl shop::Account {
-    const __put_all_distributed_methods_of_Account_into_one_impl: () = ();
-}
-#[allow(
-    deprecated,
-    missing_docs,
-    missing_debug_implementations,
-    nonstandard_style,
-    unreachable_pub,
-    unused,
-    unused_qualifications,
-    private_bounds,
-    private_interfaces,
-    unnameable_types,
-    single_use_lifetimes,
-    clippy::all,
-    clippy::pedantic,
-    clippy::nursery
-)]
-const _: [(); actors::__macro::assert_state::<shop::Account>()] = [];
-#[allow(
-    deprecated,
-    missing_docs,
-    missing_debug_implementations,
-    nonstandard_style,
-    unreachable_pub,
-    unused,
-    unused_qualifications,
-    private_bounds,
-    private_interfaces,
-    unnameable_types,
-    single_use_lifetimes,
-    clippy::all,
-    clippy::pedantic,
-    clippy::nursery
-)]
 /// The distributed methods of `Account`, which are called through its references.
 pub struct AccountMethods(actors::__macro::Target<shop::Account>);
 #[allow(
@@ -104,20 +50,38 @@ pub struct AccountMethods(actors::__macro::Target<shop::Account>);
     clippy::nursery
 )]
 const _: () = {
+    const __IS_SOUND: ::core::primitive::bool = {
+        let _ = actors::__macro::assert_state::<shop::Account>();
+        true
+    };
+    const _: [(); __IS_SOUND as ::core::primitive::usize] = [()];
+    type __Checked = actors::__macro::Checked<shop::Account, __IS_SOUND>;
+    #[automatically_derived]
+    impl actors::__macro::NumberedOwnImpl<0usize> for shop::Account {}
+    #[automatically_derived]
+    impl shop::Account {
+        pub(crate) const __OWN_IMPL: actors::__macro::OwnImplInfo = actors::__macro::OwnImplInfo {
+            actor: "Account",
+            module: ::core::module_path!(),
+            prefix: "shop",
+            length: 1usize + ::core::cfg!(feature = "cash") as ::core::primitive::usize,
+            completes: ::core::option::Option::None,
+        };
+    }
     #[automatically_derived]
     impl actors::__macro::Callable for shop::Account {
         type System = MySystem;
         type Methods = AccountMethods;
         type Message = __Message;
         type Context = actors::__macro::Context<shop::Account>;
-        const CALLED: &'static [&'static actors::__macro::MethodInfo] = &[
-            #[cfg(feature = "cash")]
-            &__withdraw_info,
-            &__move_info,
-        ];
+        const CALLED: &'static [&'static actors::__macro::MethodInfo] = actors::__macro::joined!(
+            __Checked, 1, CALLED : & actors::__macro::MethodInfo, 1usize +
+            ::core::cfg!(feature = "cash") as ::core::primitive::usize, & [#[cfg(feature
+            = "cash")] & __withdraw_info, & __move_info]
+        );
     }
     #[automatically_derived]
-    impl actors::__macro::Proxy<shop::Account> for AccountMethods {
+    impl actors::__macro::Proxy<__Checked> for AccountMethods {
         fn new(target: actors::__macro::Target<shop::Account>) -> Self {
             Self(target)
         }
@@ -125,7 +89,26 @@ const _: () = {
             &self.0
         }
     }
-    impl AccountMethods {
+    #[doc(hidden)]
+    #[automatically_derived]
+    impl<__Next: ?::core::marker::Sized> ::core::ops::Deref for AccountMethods
+    where
+        for<'__any> actors::__macro::Slot<
+            0usize,
+        >: actors::__macro::Chain<shop::Account, Methods = __Next>,
+    {
+        type Target = __Next;
+        #[inline]
+        fn deref(&self) -> &__Next {
+            <actors::__macro::Slot<
+                0usize,
+            > as actors::__macro::Chain<shop::Account>>::methods(&self.0)
+        }
+    }
+    impl AccountMethods
+    where
+        for<'__any> shop::Account: ::core::marker::Send,
+    {
         #[cfg(feature = "cash")]
         pub fn withdraw(
             &self,
@@ -210,7 +193,10 @@ const _: () = {
     );
     #[automatically_derived]
     #[cfg(feature = "cash")]
-    impl actors::__macro::Method<shop::Account> for __withdraw {
+    impl actors::__macro::Method<shop::Account> for __withdraw
+    where
+        for<'__any> shop::Account: ::core::marker::Send,
+    {
         type Args = actors::__macro::Checked<(u64,), { __withdraw_is_result }>;
         type Reply = actors::__macro::ReplyOf<
             Answer<u64>,
@@ -253,19 +239,21 @@ const _: () = {
         #[inline]
         fn pack<__Sent>(
             __arguments: Self::Args,
-            __send: impl ::core::ops::FnOnce(__Message) -> __Sent,
+            __send: impl ::core::ops::FnOnce(
+                <shop::Account as actors::__macro::Callable>::Message,
+            ) -> __Sent,
         ) -> ::core::result::Result<__Sent, Self::Args> {
-            ::core::result::Result::Ok(
-                __send(
-                    __Message::__withdraw(actors::__macro::Packing::pack(__arguments)),
-                ),
-            )
+            let __message: actors::__macro::Checked<
+                __Message,
+                { __withdraw_is_result },
+            > = __Message::__withdraw(actors::__macro::Packing::pack(__arguments));
+            ::core::result::Result::Ok(__send(__message))
         }
     }
     #[doc(hidden)]
     pub(crate) enum __move {}
     static __move_info: actors::__macro::MethodInfo = actors::__macro::MethodInfo::new(actors::__macro::MethodParts {
-        name: "shop::move",
+        name: ::core::concat!("shop", "::move"),
         module: ::core::module_path!(),
         actor: "Account",
         method: "move",
@@ -327,13 +315,16 @@ const _: () = {
         >;
         {
             fn r#move<__State: actors::__macro::SharedState>() {}
-            let _ = r#move::<shop::Account>;
+            let _ = r#move::<__Checked>;
         }
         __IS_RESULT
     };
     const __move_error_form: ::core::primitive::u8 = 0;
     #[automatically_derived]
-    impl actors::__macro::Method<shop::Account> for __move {
+    impl actors::__macro::Method<shop::Account> for __move
+    where
+        for<'__any> shop::Account: ::core::marker::Send,
+    {
         type Args = actors::__macro::Checked<
             ((ActorRef<shop::Account>, u8), u8, [u8; <shop::Account>::N]),
             { __move_is_result },
@@ -376,11 +367,14 @@ const _: () = {
         #[inline]
         fn pack<__Sent>(
             __arguments: Self::Args,
-            __send: impl ::core::ops::FnOnce(__Message) -> __Sent,
+            __send: impl ::core::ops::FnOnce(
+                <shop::Account as actors::__macro::Callable>::Message,
+            ) -> __Sent,
         ) -> ::core::result::Result<__Sent, Self::Args> {
-            ::core::result::Result::Ok(
-                __send(__Message::__move(actors::__macro::Packing::pack(__arguments))),
-            )
+            let __message: actors::__macro::Checked<__Message, { __move_is_result }> = __Message::__move(
+                actors::__macro::Packing::pack(__arguments),
+            );
+            ::core::result::Result::Ok(__send(__message))
         }
     }
     #[doc(hidden)]
@@ -389,22 +383,38 @@ const _: () = {
         #[cfg(feature = "cash")]
         __withdraw(
             actors::__macro::Packed<
-                __withdraw,
-                shop::Account,
-                { actors::__macro::is_short::<__withdraw, shop::Account>() },
+                actors::__macro::Checked<(u64,), { __withdraw_is_result }>,
+                {
+                    actors::__macro::is_short::<
+                        actors::__macro::Checked<(u64,), { __withdraw_is_result }>,
+                    >()
+                },
             >,
         ),
         __move(
             actors::__macro::Packed<
-                __move,
-                shop::Account,
-                { actors::__macro::is_short::<__move, shop::Account>() },
+                actors::__macro::Checked<
+                    ((ActorRef<shop::Account>, u8), u8, [u8; <shop::Account>::N]),
+                    { __move_is_result },
+                >,
+                {
+                    actors::__macro::is_short::<
+                        actors::__macro::Checked<
+                            (
+                                (ActorRef<shop::Account>, u8),
+                                u8,
+                                [u8; <shop::Account>::N],
+                            ),
+                            { __move_is_result },
+                        >,
+                    >()
+                },
             >,
         ),
         __Impossible(actors::__macro::Never),
     }
     #[automatically_derived]
-    impl actors::__macro::Message<shop::Account> for __Message {
+    impl actors::__macro::Message<__Checked> for __Message {
         #[inline]
         fn method(&self) -> &'static actors::__macro::MethodInfo {
             match *self {
@@ -415,7 +425,7 @@ const _: () = {
             }
         }
         #[inline]
-        fn open<__Open: actors::__macro::Open<shop::Account>>(
+        fn open<__Open: actors::__macro::Open<__Checked>>(
             self,
             __open: __Open,
         ) -> __Open::Output {
@@ -432,12 +442,20 @@ const _: () = {
         }
     }
     #[automatically_derived]
-    impl actors::__macro::DistributedActor for shop::Account {
-        const METHODS: &'static [actors::__macro::Entry<Self>] = &[
-            #[cfg(feature = "cash")]
-            actors::__macro::Entry::of::<__withdraw>(),
-            actors::__macro::Entry::of::<__move>(),
-        ];
+    impl actors::__macro::DistributedActor for shop::Account
+    where
+        for<'__any> shop::Account: ::core::marker::Send,
+    {
+        const METHODS: &'static [actors::__macro::Entry<Self>] = actors::__macro::joined!(
+            __Checked, 1, METHODS : actors::__macro::Entry < __Checked >, 1usize +
+            ::core::cfg!(feature = "cash") as ::core::primitive::usize, & [#[cfg(feature
+            = "cash")] actors::__macro::Entry:: < __Checked > ::of:: < __withdraw > (),
+            actors::__macro::Entry:: < __Checked > ::of:: < __move > ()]
+        );
+        const HAS_REENTRANT_PROTOCOL: ::core::primitive::bool = {
+            use actors::__macro::NoParts as _;
+            <actors::__macro::Parts<Self, 0usize>>::IS_REENTRANT
+        };
         const __NAME: ::core::option::Option<&'static ::core::primitive::str> = ::core::option::Option::Some(
             "shop",
         );
@@ -445,12 +463,16 @@ const _: () = {
     #[automatically_derived]
     impl actors::__macro::Mark<actors::__macro::OwnImpl> for shop::Account {}
     #[automatically_derived]
-    impl actors::__macro::MethodList for shop::Account {
-        const FORWARDS: &'static [actors::__macro::Forward<Self>] = &[
-            #[cfg(feature = "cash")]
-            actors::__macro::Forward::of::<__withdraw>(),
-            actors::__macro::Forward::of::<__move>(),
-        ];
+    impl actors::__macro::MethodList for shop::Account
+    where
+        for<'__any> shop::Account: ::core::marker::Send,
+    {
+        const FORWARDS: &'static [actors::__macro::Forward<Self>] = actors::__macro::joined!(
+            __Checked, 1, FORWARDS : actors::__macro::Forward < __Checked >, 1usize +
+            ::core::cfg!(feature = "cash") as ::core::primitive::usize, & [#[cfg(feature
+            = "cash")] actors::__macro::Forward:: < __Checked > ::of:: < __withdraw > (),
+            actors::__macro::Forward:: < __Checked > ::of:: < __move > ()]
+        );
     }
     const __hashes: &[::core::primitive::u64] = &[
         #[cfg(feature = "cash")]

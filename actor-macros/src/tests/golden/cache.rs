@@ -310,6 +310,28 @@ const _: () = {
             &self.0
         }
     }
+    #[doc(hidden)]
+    #[automatically_derived]
+    impl<
+        T: Clone + Send + 'static,
+        const N: usize,
+        __Next: ?::core::marker::Sized,
+    > ::core::ops::Deref for CacheMethods<T, N>
+    where
+        Cache<T, N>: Sized,
+        T: Serialize,
+        for<'__any> ::distributed_actor::__macro::Slot<
+            0usize,
+        >: ::distributed_actor::__macro::Chain<Cache<T, N>, Methods = __Next>,
+    {
+        type Target = __Next;
+        #[inline]
+        fn deref(&self) -> &__Next {
+            <::distributed_actor::__macro::Slot<
+                0usize,
+            > as ::distributed_actor::__macro::Chain<Cache<T, N>>>::methods(&self.0)
+        }
+    }
     impl<T: Clone + Send + 'static, const N: usize> CacheMethods<T, N>
     where
         Cache<T, N>: Sized,
@@ -336,7 +358,9 @@ const _: () = {
     #[doc(hidden)]
     enum __get {}
     static __get_info: ::distributed_actor::__macro::MethodInfo = ::distributed_actor::__macro::MethodInfo::new(::distributed_actor::__macro::MethodParts {
-        name: ::core::concat!(::core::module_path!(), "::Cache::get"),
+        name: ::core::concat!(
+            ::core::concat!(::core::module_path!(), "::Cache"), "::get"
+        ),
         module: ::core::module_path!(),
         actor: "Cache",
         method: "get",
@@ -425,7 +449,9 @@ const _: () = {
     enum __peers {}
     #[cfg(feature = "more")]
     static __peers_info: ::distributed_actor::__macro::MethodInfo = ::distributed_actor::__macro::MethodInfo::new(::distributed_actor::__macro::MethodParts {
-        name: ::core::concat!(::core::module_path!(), "::Cache::peers"),
+        name: ::core::concat!(
+            ::core::concat!(::core::module_path!(), "::Cache"), "::peers"
+        ),
         module: ::core::module_path!(),
         actor: "Cache",
         method: "peers",
@@ -502,7 +528,9 @@ const _: () = {
     #[doc(hidden)]
     enum __size {}
     static __size_info: ::distributed_actor::__macro::MethodInfo = ::distributed_actor::__macro::MethodInfo::new(::distributed_actor::__macro::MethodParts {
-        name: ::core::concat!(::core::module_path!(), "::Cache::size"),
+        name: ::core::concat!(
+            ::core::concat!(::core::module_path!(), "::Cache"), "::size"
+        ),
         module: ::core::module_path!(),
         actor: "Cache",
         method: "size",
@@ -608,11 +636,15 @@ const _: () = {
         ::distributed_actor::__macro::RequirementOf<Cache<T, N>>: CacheCodec<T, N>,
     {
         const METHODS: &'static [::distributed_actor::__macro::Entry<Self>] = &[
-            ::distributed_actor::__macro::Entry::of::<__get>(),
+            ::distributed_actor::__macro::Entry::<Cache<T, N>>::of::<__get>(),
             #[cfg(feature = "more")]
-            ::distributed_actor::__macro::Entry::of::<__peers>(),
-            ::distributed_actor::__macro::Entry::of::<__size>(),
+            ::distributed_actor::__macro::Entry::<Cache<T, N>>::of::<__peers>(),
+            ::distributed_actor::__macro::Entry::<Cache<T, N>>::of::<__size>(),
         ];
+        const HAS_REENTRANT_PROTOCOL: ::core::primitive::bool = {
+            use ::distributed_actor::__macro::NoParts as _;
+            <::distributed_actor::__macro::Parts<Self, 0usize>>::IS_REENTRANT
+        };
         const __NAME: ::core::option::Option<&'static ::core::primitive::str> = ::core::option::Option::Some(
             "Cache",
         );
@@ -644,10 +676,10 @@ const _: () = {
         ::distributed_actor::__macro::RequirementOf<Cache<T, N>>: CacheCodec<T, N>,
     {
         const FORWARDS: &'static [::distributed_actor::__macro::Forward<Self>] = &[
-            ::distributed_actor::__macro::Forward::of::<__get>(),
+            ::distributed_actor::__macro::Forward::<Cache<T, N>>::of::<__get>(),
             #[cfg(feature = "more")]
-            ::distributed_actor::__macro::Forward::of::<__peers>(),
-            ::distributed_actor::__macro::Forward::of::<__size>(),
+            ::distributed_actor::__macro::Forward::<Cache<T, N>>::of::<__peers>(),
+            ::distributed_actor::__macro::Forward::<Cache<T, N>>::of::<__size>(),
         ];
     }
     const __hashes: &[::core::primitive::u64] = &[

@@ -59,6 +59,11 @@ pub struct ClockMethods<'__object>(
     clippy::pedantic,
     clippy::nursery
 )]
+#[diagnostic::on_unimplemented(
+    message = "`{Self}` must be a distributed actor to implement `Clock`",
+    label = "put `#[distributed_actor]` on this impl",
+    note = "a method of the protocol takes the context of its actor"
+)]
 pub trait __ClockObject: ::core::marker::Send {
     fn __now<'__call>(
         &'__call mut self,
@@ -93,6 +98,10 @@ pub trait __ClockObject: ::core::marker::Send {
     clippy::nursery
 )]
 const _: () = {
+    const __IS_PROTOCOL_0: ::core::primitive::bool = {
+        use ::distributed_actor::__macro::NotProtocol as _;
+        <::distributed_actor::__macro::MaybeProtocol<dyn Sync>>::IS_PROTOCOL
+    };
     #[automatically_derived]
     impl<'__object> ::distributed_actor::__macro::Callable for (dyn Clock + '__object) {
         type System = ::distributed_actor::__macro::DefaultSystem;
@@ -120,6 +129,32 @@ const _: () = {
             &self.0
         }
     }
+    #[doc(hidden)]
+    #[automatically_derived]
+    impl<'__object, __Next: ?::core::marker::Sized> ::core::ops::Deref
+    for ClockMethods<'__object>
+    where
+        for<'__any> ::distributed_actor::__macro::Supertrait<
+            dyn Sync,
+            __IS_PROTOCOL_0,
+            (),
+        >: ::distributed_actor::__macro::Chain<
+            (dyn Clock + '__object),
+            Methods = __Next,
+        >,
+    {
+        type Target = __Next;
+        #[inline]
+        fn deref(&self) -> &__Next {
+            <::distributed_actor::__macro::Supertrait<
+                dyn Sync,
+                __IS_PROTOCOL_0,
+                (),
+            > as ::distributed_actor::__macro::Chain<
+                (dyn Clock + '__object),
+            >>::methods(&self.0)
+        }
+    }
     impl<'__object> ClockMethods<'__object> {
         /// Returns the time.
         pub fn now(
@@ -141,10 +176,129 @@ const _: () = {
             self.0.call::<__ring>(())
         }
     }
+    pub trait __View<
+        __Called: ?::core::marker::Sized + ::distributed_actor::__macro::Callable
+            + 'static,
+        __Rest,
+    >: ::distributed_actor::__macro::Viewed<__Called> {}
+    #[automatically_derived]
+    impl<
+        __Called: ?::core::marker::Sized + ::distributed_actor::__macro::Callable
+            + 'static,
+        __Rest,
+    > __View<__Called, __Rest> for ::distributed_actor::__macro::Target<__Called> {}
+    #[automatically_derived]
+    impl<
+        __Called: ?::core::marker::Sized + ::distributed_actor::__macro::Callable
+            + 'static,
+        __Rest,
+    > ::distributed_actor::__macro::View<__Called, __Rest> for dyn Clock {
+        type Methods = dyn __View<__Called, __Rest>;
+        #[inline]
+        fn methods(
+            __target: &::distributed_actor::__macro::Target<__Called>,
+        ) -> &Self::Methods {
+            __target
+        }
+    }
     #[doc(hidden)]
-    pub enum __now {}
+    #[automatically_derived]
+    impl<
+        __Called: ?::core::marker::Sized + ::distributed_actor::__macro::Callable
+            + 'static,
+        __Rest,
+        __Next: ?::core::marker::Sized,
+    > ::core::ops::Deref for dyn __View<__Called, __Rest>
+    where
+        for<'__any> ::distributed_actor::__macro::Supertrait<
+            dyn Sync,
+            __IS_PROTOCOL_0,
+            __Rest,
+        >: ::distributed_actor::__macro::Chain<__Called, Methods = __Next>,
+    {
+        type Target = __Next;
+        #[inline]
+        fn deref(&self) -> &__Next {
+            <::distributed_actor::__macro::Supertrait<
+                dyn Sync,
+                __IS_PROTOCOL_0,
+                __Rest,
+            > as ::distributed_actor::__macro::Chain<
+                __Called,
+            >>::methods(::distributed_actor::__macro::Viewed::__target(self))
+        }
+    }
+    impl<
+        __Called: ?::core::marker::Sized + ::distributed_actor::__macro::Callable
+            + 'static,
+        __Rest,
+    > dyn __View<__Called, __Rest>
+    where
+        <__Called as ::distributed_actor::__macro::Callable>::Context: ::distributed_actor::__macro::ContextKind,
+    {
+        /// Returns the time.
+        pub fn now(
+            &self,
+        ) -> ::distributed_actor::__macro::Call<
+            '_,
+            __now<::distributed_actor::__macro::KindOf<__Called>>,
+            __Called,
+        >
+        where
+            __now<
+                ::distributed_actor::__macro::KindOf<__Called>,
+            >: ::distributed_actor::__macro::Method<__Called, Args = ()>,
+        {
+            ::distributed_actor::__macro::Viewed::__target(self)
+                .call::<__now<::distributed_actor::__macro::KindOf<__Called>>>(())
+        }
+        #[cfg(feature = "alarm")]
+        pub fn wake(
+            &self,
+            at: u64,
+            who: ActorRef<dyn Clock>,
+        ) -> ::distributed_actor::__macro::Call<
+            '_,
+            __wake<::distributed_actor::__macro::KindOf<__Called>>,
+            __Called,
+        >
+        where
+            __wake<
+                ::distributed_actor::__macro::KindOf<__Called>,
+            >: ::distributed_actor::__macro::Method<
+                __Called,
+                Args = (u64, ActorRef<dyn Clock>),
+            >,
+        {
+            ::distributed_actor::__macro::Viewed::__target(self)
+                .call::<
+                    __wake<::distributed_actor::__macro::KindOf<__Called>>,
+                >((at, who))
+        }
+        pub fn ring(
+            &self,
+        ) -> ::distributed_actor::__macro::Call<
+            '_,
+            __ring<::distributed_actor::__macro::KindOf<__Called>>,
+            __Called,
+        >
+        where
+            __ring<
+                ::distributed_actor::__macro::KindOf<__Called>,
+            >: ::distributed_actor::__macro::Method<__Called, Args = ()>,
+        {
+            ::distributed_actor::__macro::Viewed::__target(self)
+                .call::<__ring<::distributed_actor::__macro::KindOf<__Called>>>(())
+        }
+    }
+    #[doc(hidden)]
+    pub enum __now<__Kind = ::distributed_actor::__macro::OnObject> {
+        __Impossible(__Kind),
+    }
     static __now_info: ::distributed_actor::__macro::MethodInfo = ::distributed_actor::__macro::MethodInfo::new(::distributed_actor::__macro::MethodParts {
-        name: ::core::concat!(::core::module_path!(), "::Clock::now"),
+        name: ::core::concat!(
+            ::core::concat!(::core::module_path!(), "::Clock"), "::now"
+        ),
         module: ::core::module_path!(),
         actor: "Clock",
         method: "now",
@@ -196,47 +350,16 @@ const _: () = {
         ::distributed_actor::__macro::RequirementIn <
         ::distributed_actor::__macro::DefaultSystem >, u64, true
     );
-    #[automatically_derived]
-    impl<'__object> ::distributed_actor::__macro::Method<(dyn Clock + '__object)>
-    for __now {
-        type Args = ::distributed_actor::__macro::Checked<(), { __now_is_result }>;
-        type Reply = ::distributed_actor::__macro::ReplyOf<
-            u64,
-            { __now_is_result },
-            { __now_error_form },
-        >;
-        const INFO: &'static ::distributed_actor::__macro::MethodInfo = &__now_info;
-        fn invoke<'__call>(
-            __actor: &'__call mut (dyn Clock + '__object),
-            __context: &'__call ::distributed_actor::__macro::ProtocolContext,
-            __arguments: Self::Args,
-        ) -> impl ::core::future::Future<
-            Output = ::distributed_actor::__macro::Returned<
-                Self,
-                (dyn Clock + '__object),
-            >,
-        > + ::core::marker::Send + '__call {
-            let () = __arguments;
-            ::core::future::ready(
-                <Self::Reply as ::distributed_actor::__macro::Reply<
-                    ::distributed_actor::__macro::RequirementOf<(dyn Clock + '__object)>,
-                >>::split(
-                    <::distributed_actor::__macro::As<
-                        u64,
-                        { __now_is_result },
-                    > as ::distributed_actor::__macro::InForm<
-                        { __now_error_form },
-                    >>::returned(<(dyn Clock + '__object)>::__now(__actor, __context)),
-                ),
-            )
-        }
-    }
     #[doc(hidden)]
     #[cfg(feature = "alarm")]
-    pub enum __wake {}
+    pub enum __wake<__Kind = ::distributed_actor::__macro::OnObject> {
+        __Impossible(__Kind),
+    }
     #[cfg(feature = "alarm")]
     static __wake_info: ::distributed_actor::__macro::MethodInfo = ::distributed_actor::__macro::MethodInfo::new(::distributed_actor::__macro::MethodParts {
-        name: ::core::concat!(::core::module_path!(), "::Clock::wake"),
+        name: ::core::concat!(
+            ::core::concat!(::core::module_path!(), "::Clock"), "::wake"
+        ),
         module: ::core::module_path!(),
         actor: "Clock",
         method: "wake",
@@ -302,57 +425,14 @@ const _: () = {
         ::distributed_actor::__macro::RequirementIn <
         ::distributed_actor::__macro::DefaultSystem >, Result < (), Late >, true
     );
-    #[automatically_derived]
-    #[cfg(feature = "alarm")]
-    impl<'__object> ::distributed_actor::__macro::Method<(dyn Clock + '__object)>
-    for __wake {
-        type Args = ::distributed_actor::__macro::Checked<
-            (u64, ActorRef<dyn Clock>),
-            { __wake_is_result },
-        >;
-        type Reply = ::distributed_actor::__macro::ReplyOf<
-            Result<(), Late>,
-            { __wake_is_result },
-            { __wake_error_form },
-        >;
-        const INFO: &'static ::distributed_actor::__macro::MethodInfo = &__wake_info;
-        fn invoke<'__call>(
-            __actor: &'__call mut (dyn Clock + '__object),
-            __context: &'__call ::distributed_actor::__macro::ProtocolContext,
-            __arguments: Self::Args,
-        ) -> impl ::core::future::Future<
-            Output = ::distributed_actor::__macro::Returned<
-                Self,
-                (dyn Clock + '__object),
-            >,
-        > + ::core::marker::Send + '__call {
-            let (__argument0, __argument1) = __arguments;
-            async move {
-                <Self::Reply as ::distributed_actor::__macro::Reply<
-                    ::distributed_actor::__macro::RequirementOf<(dyn Clock + '__object)>,
-                >>::split(
-                    <::distributed_actor::__macro::As<
-                        Result<(), Late>,
-                        { __wake_is_result },
-                    > as ::distributed_actor::__macro::InForm<
-                        { __wake_error_form },
-                    >>::returned(
-                        <(dyn Clock + '__object)>::__wake(
-                                __actor,
-                                __context,
-                                __argument0,
-                                __argument1,
-                            )
-                            .await,
-                    ),
-                )
-            }
-        }
-    }
     #[doc(hidden)]
-    pub enum __ring {}
+    pub enum __ring<__Kind = ::distributed_actor::__macro::OnObject> {
+        __Impossible(__Kind),
+    }
     static __ring_info: ::distributed_actor::__macro::MethodInfo = ::distributed_actor::__macro::MethodInfo::new(::distributed_actor::__macro::MethodParts {
-        name: ::core::concat!(::core::module_path!(), "::Clock::ring"),
+        name: ::core::concat!(
+            ::core::concat!(::core::module_path!(), "::Clock"), "::ring"
+        ),
         module: ::core::module_path!(),
         actor: "Clock",
         method: "ring",
@@ -402,8 +482,99 @@ const _: () = {
     };
     const __ring_error_form: ::core::primitive::u8 = 0;
     #[automatically_derived]
-    impl<'__object> ::distributed_actor::__macro::Method<(dyn Clock + '__object)>
-    for __ring {
+    impl<
+        __Object: ?::core::marker::Sized + __ClockObject
+            + ::distributed_actor::__macro::Callable<
+                System = ::distributed_actor::__macro::DefaultSystem,
+                Context = ::distributed_actor::__macro::ProtocolContext,
+            >,
+    > ::distributed_actor::__macro::Method<__Object> for __now {
+        type Args = ::distributed_actor::__macro::Checked<(), { __now_is_result }>;
+        type Reply = ::distributed_actor::__macro::ReplyOf<
+            u64,
+            { __now_is_result },
+            { __now_error_form },
+        >;
+        const INFO: &'static ::distributed_actor::__macro::MethodInfo = &__now_info;
+        fn invoke<'__call>(
+            __actor: &'__call mut __Object,
+            __context: &'__call ::distributed_actor::__macro::ProtocolContext,
+            __arguments: Self::Args,
+        ) -> impl ::core::future::Future<
+            Output = ::distributed_actor::__macro::Returned<Self, __Object>,
+        > + ::core::marker::Send + '__call {
+            let () = __arguments;
+            ::core::future::ready(
+                <Self::Reply as ::distributed_actor::__macro::Reply<
+                    ::distributed_actor::__macro::RequirementOf<__Object>,
+                >>::split(
+                    <::distributed_actor::__macro::As<
+                        u64,
+                        { __now_is_result },
+                    > as ::distributed_actor::__macro::InForm<
+                        { __now_error_form },
+                    >>::returned(<__Object as __ClockObject>::__now(__actor, __context)),
+                ),
+            )
+        }
+    }
+    #[automatically_derived]
+    #[cfg(feature = "alarm")]
+    impl<
+        __Object: ?::core::marker::Sized + __ClockObject
+            + ::distributed_actor::__macro::Callable<
+                System = ::distributed_actor::__macro::DefaultSystem,
+                Context = ::distributed_actor::__macro::ProtocolContext,
+            >,
+    > ::distributed_actor::__macro::Method<__Object> for __wake {
+        type Args = ::distributed_actor::__macro::Checked<
+            (u64, ActorRef<dyn Clock>),
+            { __wake_is_result },
+        >;
+        type Reply = ::distributed_actor::__macro::ReplyOf<
+            Result<(), Late>,
+            { __wake_is_result },
+            { __wake_error_form },
+        >;
+        const INFO: &'static ::distributed_actor::__macro::MethodInfo = &__wake_info;
+        fn invoke<'__call>(
+            __actor: &'__call mut __Object,
+            __context: &'__call ::distributed_actor::__macro::ProtocolContext,
+            __arguments: Self::Args,
+        ) -> impl ::core::future::Future<
+            Output = ::distributed_actor::__macro::Returned<Self, __Object>,
+        > + ::core::marker::Send + '__call {
+            let (__argument0, __argument1) = __arguments;
+            async move {
+                <Self::Reply as ::distributed_actor::__macro::Reply<
+                    ::distributed_actor::__macro::RequirementOf<__Object>,
+                >>::split(
+                    <::distributed_actor::__macro::As<
+                        Result<(), Late>,
+                        { __wake_is_result },
+                    > as ::distributed_actor::__macro::InForm<
+                        { __wake_error_form },
+                    >>::returned(
+                        <__Object as __ClockObject>::__wake(
+                                __actor,
+                                __context,
+                                __argument0,
+                                __argument1,
+                            )
+                            .await,
+                    ),
+                )
+            }
+        }
+    }
+    #[automatically_derived]
+    impl<
+        __Object: ?::core::marker::Sized + __ClockObject
+            + ::distributed_actor::__macro::Callable<
+                System = ::distributed_actor::__macro::DefaultSystem,
+                Context = ::distributed_actor::__macro::ProtocolContext,
+            >,
+    > ::distributed_actor::__macro::Method<__Object> for __ring {
         type Args = ::distributed_actor::__macro::Checked<(), { __ring_is_result }>;
         type Reply = ::distributed_actor::__macro::ReplyOf<
             (),
@@ -412,19 +583,16 @@ const _: () = {
         >;
         const INFO: &'static ::distributed_actor::__macro::MethodInfo = &__ring_info;
         fn invoke<'__call>(
-            __actor: &'__call mut (dyn Clock + '__object),
+            __actor: &'__call mut __Object,
             __context: &'__call ::distributed_actor::__macro::ProtocolContext,
             __arguments: Self::Args,
         ) -> impl ::core::future::Future<
-            Output = ::distributed_actor::__macro::Returned<
-                Self,
-                (dyn Clock + '__object),
-            >,
+            Output = ::distributed_actor::__macro::Returned<Self, __Object>,
         > + ::core::marker::Send + '__call {
             let () = __arguments;
             async move {
                 <Self::Reply as ::distributed_actor::__macro::Reply<
-                    ::distributed_actor::__macro::RequirementOf<(dyn Clock + '__object)>,
+                    ::distributed_actor::__macro::RequirementOf<__Object>,
                 >>::split(
                     <::distributed_actor::__macro::As<
                         (),
@@ -432,20 +600,20 @@ const _: () = {
                     > as ::distributed_actor::__macro::InForm<
                         { __ring_error_form },
                     >>::returned(
-                        <(dyn Clock + '__object)>::__ring(__actor, __context).await,
+                        <__Object as __ClockObject>::__ring(__actor, __context).await,
                     ),
                 )
             }
         }
     }
     #[automatically_derived]
-    impl<__Actor> ::distributed_actor::__macro::Method<__Actor> for __now
-    where
+    impl<
         __Actor: Clock
             + ::distributed_actor::__macro::DistributedActor<
                 System = ::distributed_actor::__macro::DefaultSystem,
             > + ::distributed_actor::__macro::Implements<dyn Clock>,
-    {
+    > ::distributed_actor::__macro::Method<__Actor>
+    for __now<::distributed_actor::__macro::OnActor> {
         type Args = ::distributed_actor::__macro::Checked<(), { __now_is_result }>;
         type Reply = ::distributed_actor::__macro::ReplyOf<
             u64,
@@ -453,6 +621,15 @@ const _: () = {
             { __now_error_form },
         >;
         const INFO: &'static ::distributed_actor::__macro::MethodInfo = &__now_info;
+        const INTERLEAVES: ::core::primitive::bool = ::distributed_actor::__macro::interleaves::<
+            __Actor,
+            dyn Clock,
+        >();
+        fn lend() -> ::core::option::Option<
+            ::distributed_actor::__macro::LendOf<__Actor>,
+        > {
+            ::distributed_actor::__macro::lend_for::<__Actor, dyn Clock>()
+        }
         fn invoke<'__call>(
             __actor: &'__call mut __Actor,
             __context: &'__call ::distributed_actor::__macro::Context<__Actor>,
@@ -470,20 +647,41 @@ const _: () = {
                         { __now_is_result },
                     > as ::distributed_actor::__macro::InForm<
                         { __now_error_form },
-                    >>::returned(<__Actor>::now(__actor)),
+                    >>::returned(<__Actor as Clock>::now(__actor)),
+                ),
+            )
+        }
+        fn invoke_shared<'__call>(
+            __actor: &'__call __Actor,
+            __context: &'__call ::distributed_actor::__macro::Context<__Actor>,
+            __arguments: Self::Args,
+        ) -> impl ::core::future::Future<
+            Output = ::distributed_actor::__macro::Returned<Self, __Actor>,
+        > + ::core::marker::Send + '__call {
+            let () = __arguments;
+            ::core::future::ready(
+                <Self::Reply as ::distributed_actor::__macro::Reply<
+                    ::distributed_actor::__macro::RequirementOf<__Actor>,
+                >>::split(
+                    <::distributed_actor::__macro::As<
+                        u64,
+                        { __now_is_result },
+                    > as ::distributed_actor::__macro::InForm<
+                        { __now_error_form },
+                    >>::returned(<__Actor as Clock>::now(__actor)),
                 ),
             )
         }
     }
     #[automatically_derived]
     #[cfg(feature = "alarm")]
-    impl<__Actor> ::distributed_actor::__macro::Method<__Actor> for __wake
-    where
+    impl<
         __Actor: Clock
             + ::distributed_actor::__macro::DistributedActor<
                 System = ::distributed_actor::__macro::DefaultSystem,
             > + ::distributed_actor::__macro::Implements<dyn Clock>,
-    {
+    > ::distributed_actor::__macro::Method<__Actor>
+    for __wake<::distributed_actor::__macro::OnActor> {
         type Args = ::distributed_actor::__macro::Checked<
             (u64, ActorRef<dyn Clock>),
             { __wake_is_result },
@@ -512,7 +710,7 @@ const _: () = {
                     > as ::distributed_actor::__macro::InForm<
                         { __wake_error_form },
                     >>::returned(
-                        <__Actor>::wake(
+                        <__Actor as Clock>::wake(
                                 __actor,
                                 <Context<
                                     __Actor,
@@ -529,13 +727,13 @@ const _: () = {
         }
     }
     #[automatically_derived]
-    impl<__Actor> ::distributed_actor::__macro::Method<__Actor> for __ring
-    where
+    impl<
         __Actor: Clock
             + ::distributed_actor::__macro::DistributedActor<
                 System = ::distributed_actor::__macro::DefaultSystem,
             > + ::distributed_actor::__macro::Implements<dyn Clock>,
-    {
+    > ::distributed_actor::__macro::Method<__Actor>
+    for __ring<::distributed_actor::__macro::OnActor> {
         type Args = ::distributed_actor::__macro::Checked<(), { __ring_is_result }>;
         type Reply = ::distributed_actor::__macro::ReplyOf<
             (),
@@ -543,6 +741,15 @@ const _: () = {
             { __ring_error_form },
         >;
         const INFO: &'static ::distributed_actor::__macro::MethodInfo = &__ring_info;
+        const INTERLEAVES: ::core::primitive::bool = ::distributed_actor::__macro::interleaves::<
+            __Actor,
+            dyn Clock,
+        >();
+        fn lend() -> ::core::option::Option<
+            ::distributed_actor::__macro::LendOf<__Actor>,
+        > {
+            ::distributed_actor::__macro::lend_for::<__Actor, dyn Clock>()
+        }
         fn invoke<'__call>(
             __actor: &'__call mut __Actor,
             __context: &'__call ::distributed_actor::__macro::Context<__Actor>,
@@ -560,7 +767,36 @@ const _: () = {
                         { __ring_is_result },
                     > as ::distributed_actor::__macro::InForm<
                         { __ring_error_form },
-                    >>::returned(<__Actor>::ring(__actor).await),
+                    >>::returned(<__Actor as Clock>::ring(__actor).await),
+                )
+            }
+        }
+        fn invoke_shared<'__call>(
+            __actor: &'__call __Actor,
+            __context: &'__call ::distributed_actor::__macro::Context<__Actor>,
+            __arguments: Self::Args,
+        ) -> impl ::core::future::Future<
+            Output = ::distributed_actor::__macro::Returned<Self, __Actor>,
+        > + ::core::marker::Send + '__call {
+            let () = __arguments;
+            let __shared = ::distributed_actor::__macro::share::<
+                __Actor,
+                dyn Clock,
+            >(__actor);
+            async move {
+                let __method = {
+                    let __actor = ::core::borrow::Borrow::<__Actor>::borrow(__shared);
+                    <__Actor as Clock>::ring(__actor)
+                };
+                <Self::Reply as ::distributed_actor::__macro::Reply<
+                    ::distributed_actor::__macro::RequirementOf<__Actor>,
+                >>::split(
+                    <::distributed_actor::__macro::As<
+                        (),
+                        { __ring_is_result },
+                    > as ::distributed_actor::__macro::InForm<
+                        { __ring_error_form },
+                    >>::returned(__method.await),
                 )
             }
         }
@@ -583,26 +819,26 @@ const _: () = {
     #[automatically_derived]
     impl ::distributed_actor::__macro::MethodList for dyn Clock {
         const FORWARDS: &'static [::distributed_actor::__macro::Forward<Self>] = &[
-            ::distributed_actor::__macro::Forward::of::<__now>(),
+            ::distributed_actor::__macro::Forward::<Self>::of::<__now>(),
             #[cfg(feature = "alarm")]
-            ::distributed_actor::__macro::Forward::of::<__wake>(),
-            ::distributed_actor::__macro::Forward::of::<__ring>(),
+            ::distributed_actor::__macro::Forward::<Self>::of::<__wake>(),
+            ::distributed_actor::__macro::Forward::<Self>::of::<__ring>(),
         ];
     }
     #[automatically_derived]
-    impl<__Actor> __ClockObject for __Actor
-    where
+    #[diagnostic::do_not_recommend]
+    impl<
         __Actor: Clock
             + ::distributed_actor::__macro::DistributedActor<
                 System = ::distributed_actor::__macro::DefaultSystem,
-            > + ::distributed_actor::__macro::Implements<dyn Clock>,
-    {
+            >,
+    > __ClockObject for __Actor {
         fn __now<'__call>(
             &'__call mut self,
             __context: &'__call ::distributed_actor::__macro::ProtocolContext,
         ) -> u64 {
             let __actor = self;
-            <__Actor>::now(__actor)
+            <__Actor as Clock>::now(__actor)
         }
         #[cfg(feature = "alarm")]
         fn __wake<'__call>(
@@ -616,7 +852,7 @@ const _: () = {
                 __Actor,
             >(__context);
             ::std::boxed::Box::pin(
-                <__Actor>::wake(
+                <__Actor as Clock>::wake(
                     __actor,
                     <Context<
                         __Actor,
@@ -633,22 +869,36 @@ const _: () = {
             __context: &'__call ::distributed_actor::__macro::ProtocolContext,
         ) -> ::distributed_actor::__macro::BoxFuture<'__call, ()> {
             let __actor = self;
-            ::std::boxed::Box::pin(<__Actor>::ring(__actor))
+            ::std::boxed::Box::pin(<__Actor as Clock>::ring(__actor))
         }
     }
     #[automatically_derived]
-    impl<__Actor> ::distributed_actor::__macro::Protocol<__Actor> for dyn Clock
-    where
+    impl ::distributed_actor::__macro::IsProtocol for dyn Clock {}
+    #[automatically_derived]
+    impl<
         __Actor: Clock
             + ::distributed_actor::__macro::DistributedActor<
                 System = ::distributed_actor::__macro::DefaultSystem,
             > + ::distributed_actor::__macro::Implements<dyn Clock>,
+    > ::distributed_actor::__macro::Protocol<__Actor> for dyn Clock
+    where
+        ::distributed_actor::__macro::Supertrait<
+            dyn Sync,
+            __IS_PROTOCOL_0,
+            (),
+        >: ::distributed_actor::__macro::Reachable<__Actor>,
     {
         const METHODS: &'static [::distributed_actor::__macro::Entry<__Actor>] = &[
-            ::distributed_actor::__macro::Entry::of::<__now>(),
+            ::distributed_actor::__macro::Entry::<
+                __Actor,
+            >::of::<__now<::distributed_actor::__macro::OnActor>>(),
             #[cfg(feature = "alarm")]
-            ::distributed_actor::__macro::Entry::of::<__wake>(),
-            ::distributed_actor::__macro::Entry::of::<__ring>(),
+            ::distributed_actor::__macro::Entry::<
+                __Actor,
+            >::of::<__wake<::distributed_actor::__macro::OnActor>>(),
+            ::distributed_actor::__macro::Entry::<
+                __Actor,
+            >::of::<__ring<::distributed_actor::__macro::OnActor>>(),
         ];
         fn of(__actor: &mut __Actor) -> &mut Self {
             __actor

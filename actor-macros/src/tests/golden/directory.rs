@@ -20,60 +20,6 @@ impl Directory {
     clippy::pedantic,
     clippy::nursery
 )]
-type __put_all_distributed_methods_of_Directory_into_one_impl = ();
-#[allow(
-    deprecated,
-    missing_docs,
-    missing_debug_implementations,
-    nonstandard_style,
-    unreachable_pub,
-    unused,
-    unused_qualifications,
-    private_bounds,
-    private_interfaces,
-    unnameable_types,
-    single_use_lifetimes,
-    clippy::all,
-    clippy::pedantic,
-    clippy::nursery
-)]
-#[automatically_derived]
-impl Directory {
-    const __put_all_distributed_methods_of_Directory_into_one_impl: () = ();
-}
-#[allow(
-    deprecated,
-    missing_docs,
-    missing_debug_implementations,
-    nonstandard_style,
-    unreachable_pub,
-    unused,
-    unused_qualifications,
-    private_bounds,
-    private_interfaces,
-    unnameable_types,
-    single_use_lifetimes,
-    clippy::all,
-    clippy::pedantic,
-    clippy::nursery
-)]
-const _: [(); ::distributed_actor::__macro::assert_state::<Directory>()] = [];
-#[allow(
-    deprecated,
-    missing_docs,
-    missing_debug_implementations,
-    nonstandard_style,
-    unreachable_pub,
-    unused,
-    unused_qualifications,
-    private_bounds,
-    private_interfaces,
-    unnameable_types,
-    single_use_lifetimes,
-    clippy::all,
-    clippy::pedantic,
-    clippy::nursery
-)]
 /// The distributed methods of `Directory`, which are called through its references.
 pub struct DirectoryMethods(::distributed_actor::__macro::Target<Directory>);
 #[allow(
@@ -93,19 +39,37 @@ pub struct DirectoryMethods(::distributed_actor::__macro::Target<Directory>);
     clippy::nursery
 )]
 const _: () = {
+    const __IS_SOUND: ::core::primitive::bool = {
+        let _ = ::distributed_actor::__macro::assert_state::<Directory>();
+        true
+    };
+    const _: [(); __IS_SOUND as ::core::primitive::usize] = [()];
+    type __Checked = ::distributed_actor::__macro::Checked<Directory, __IS_SOUND>;
+    #[automatically_derived]
+    impl ::distributed_actor::__macro::NumberedOwnImpl<0usize> for Directory {}
+    #[automatically_derived]
+    impl Directory {
+        pub(crate) const __OWN_IMPL: ::distributed_actor::__macro::OwnImplInfo = ::distributed_actor::__macro::OwnImplInfo {
+            actor: "Directory",
+            module: ::core::module_path!(),
+            prefix: ::core::concat!(::core::module_path!(), "::Directory"),
+            length: 2usize,
+            completes: ::core::option::Option::None,
+        };
+    }
     #[automatically_derived]
     impl ::distributed_actor::__macro::Callable for Directory {
         type System = ::distributed_actor::__macro::DefaultSystem;
         type Methods = DirectoryMethods;
         type Message = __Message;
         type Context = ::distributed_actor::__macro::Context<Directory>;
-        const CALLED: &'static [&'static ::distributed_actor::__macro::MethodInfo] = &[
-            &__resolve_info,
-            &__insert_info,
-        ];
+        const CALLED: &'static [&'static ::distributed_actor::__macro::MethodInfo] = ::distributed_actor::__macro::joined!(
+            __Checked, 1, CALLED : & ::distributed_actor::__macro::MethodInfo, 2usize, &
+            [& __resolve_info, & __insert_info]
+        );
     }
     #[automatically_derived]
-    impl ::distributed_actor::__macro::Proxy<Directory> for DirectoryMethods {
+    impl ::distributed_actor::__macro::Proxy<__Checked> for DirectoryMethods {
         fn new(target: ::distributed_actor::__macro::Target<Directory>) -> Self {
             Self(target)
         }
@@ -113,7 +77,26 @@ const _: () = {
             &self.0
         }
     }
-    impl DirectoryMethods {
+    #[doc(hidden)]
+    #[automatically_derived]
+    impl<__Next: ?::core::marker::Sized> ::core::ops::Deref for DirectoryMethods
+    where
+        for<'__any> ::distributed_actor::__macro::Slot<
+            0usize,
+        >: ::distributed_actor::__macro::Chain<Directory, Methods = __Next>,
+    {
+        type Target = __Next;
+        #[inline]
+        fn deref(&self) -> &__Next {
+            <::distributed_actor::__macro::Slot<
+                0usize,
+            > as ::distributed_actor::__macro::Chain<Directory>>::methods(&self.0)
+        }
+    }
+    impl DirectoryMethods
+    where
+        for<'__any> Directory: ::core::marker::Send,
+    {
         fn resolve(
             &self,
             name: String,
@@ -131,7 +114,9 @@ const _: () = {
     #[doc(hidden)]
     enum __resolve {}
     static __resolve_info: ::distributed_actor::__macro::MethodInfo = ::distributed_actor::__macro::MethodInfo::new(::distributed_actor::__macro::MethodParts {
-        name: ::core::concat!(::core::module_path!(), "::Directory::resolve"),
+        name: ::core::concat!(
+            ::core::concat!(::core::module_path!(), "::Directory"), "::resolve"
+        ),
         module: ::core::module_path!(),
         actor: "Directory",
         method: "resolve",
@@ -183,7 +168,7 @@ const _: () = {
                 __resolve_error_form,
             > as ::distributed_actor::__macro::Carried>::Error,
         >;
-        let _ = ::distributed_actor::__macro::lend::<Directory>;
+        let _ = ::distributed_actor::__macro::lend::<__Checked>;
         __IS_RESULT
     };
     const __resolve_error_form: ::core::primitive::u8 = ::distributed_actor::__macro::error_form!(
@@ -191,7 +176,10 @@ const _: () = {
         ::distributed_actor::__macro::DefaultSystem >, Option < Entry >, true
     );
     #[automatically_derived]
-    impl ::distributed_actor::__macro::Method<Directory> for __resolve {
+    impl ::distributed_actor::__macro::Method<Directory> for __resolve
+    where
+        for<'__any> Directory: ::core::marker::Send,
+    {
         type Args = ::distributed_actor::__macro::Checked<
             (String,),
             { __resolve_is_result },
@@ -206,7 +194,7 @@ const _: () = {
         fn lend() -> ::core::option::Option<
             ::distributed_actor::__macro::LendOf<Directory>,
         > {
-            let __lend = ::distributed_actor::__macro::lend::<Directory>;
+            let __lend = ::distributed_actor::__macro::lend::<__Checked>;
             ::core::option::Option::Some(__lend())
         }
         fn invoke<'__call>(
@@ -256,7 +244,9 @@ const _: () = {
     #[doc(hidden)]
     enum __insert {}
     static __insert_info: ::distributed_actor::__macro::MethodInfo = ::distributed_actor::__macro::MethodInfo::new(::distributed_actor::__macro::MethodParts {
-        name: ::core::concat!(::core::module_path!(), "::Directory::insert"),
+        name: ::core::concat!(
+            ::core::concat!(::core::module_path!(), "::Directory"), "::insert"
+        ),
         module: ::core::module_path!(),
         actor: "Directory",
         method: "insert",
@@ -317,7 +307,10 @@ const _: () = {
     };
     const __insert_error_form: ::core::primitive::u8 = 0;
     #[automatically_derived]
-    impl ::distributed_actor::__macro::Method<Directory> for __insert {
+    impl ::distributed_actor::__macro::Method<Directory> for __insert
+    where
+        for<'__any> Directory: ::core::marker::Send,
+    {
         type Args = ::distributed_actor::__macro::Checked<
             (String, Entry),
             { __insert_is_result },
@@ -352,15 +345,17 @@ const _: () = {
         #[inline]
         fn pack<__Sent>(
             __arguments: Self::Args,
-            __send: impl ::core::ops::FnOnce(__Message) -> __Sent,
+            __send: impl ::core::ops::FnOnce(
+                <Directory as ::distributed_actor::__macro::Callable>::Message,
+            ) -> __Sent,
         ) -> ::core::result::Result<__Sent, Self::Args> {
-            ::core::result::Result::Ok(
-                __send(
-                    __Message::__insert(
-                        ::distributed_actor::__macro::Packing::pack(__arguments),
-                    ),
-                ),
-            )
+            let __message: ::distributed_actor::__macro::Checked<
+                __Message,
+                { __insert_is_result },
+            > = __Message::__insert(
+                ::distributed_actor::__macro::Packing::pack(__arguments),
+            );
+            ::core::result::Result::Ok(__send(__message))
         }
     }
     #[doc(hidden)]
@@ -368,15 +363,24 @@ const _: () = {
     pub enum __Message {
         __insert(
             ::distributed_actor::__macro::Packed<
-                __insert,
-                Directory,
-                { ::distributed_actor::__macro::is_short::<__insert, Directory>() },
+                ::distributed_actor::__macro::Checked<
+                    (String, Entry),
+                    { __insert_is_result },
+                >,
+                {
+                    ::distributed_actor::__macro::is_short::<
+                        ::distributed_actor::__macro::Checked<
+                            (String, Entry),
+                            { __insert_is_result },
+                        >,
+                    >()
+                },
             >,
         ),
         __Impossible(::distributed_actor::__macro::Never),
     }
     #[automatically_derived]
-    impl ::distributed_actor::__macro::Message<Directory> for __Message {
+    impl ::distributed_actor::__macro::Message<__Checked> for __Message {
         #[inline]
         fn method(&self) -> &'static ::distributed_actor::__macro::MethodInfo {
             match *self {
@@ -385,7 +389,7 @@ const _: () = {
             }
         }
         #[inline]
-        fn open<__Open: ::distributed_actor::__macro::Open<Directory>>(
+        fn open<__Open: ::distributed_actor::__macro::Open<__Checked>>(
             self,
             __open: __Open,
         ) -> __Open::Output {
@@ -401,11 +405,20 @@ const _: () = {
         }
     }
     #[automatically_derived]
-    impl ::distributed_actor::__macro::DistributedActor for Directory {
-        const METHODS: &'static [::distributed_actor::__macro::Entry<Self>] = &[
-            ::distributed_actor::__macro::Entry::of::<__resolve>(),
-            ::distributed_actor::__macro::Entry::of::<__insert>(),
-        ];
+    impl ::distributed_actor::__macro::DistributedActor for Directory
+    where
+        for<'__any> Directory: ::core::marker::Send,
+    {
+        const METHODS: &'static [::distributed_actor::__macro::Entry<Self>] = ::distributed_actor::__macro::joined!(
+            __Checked, 1, METHODS : ::distributed_actor::__macro::Entry < __Checked >,
+            2usize, & [::distributed_actor::__macro::Entry:: < __Checked > ::of:: <
+            __resolve > (), ::distributed_actor::__macro::Entry:: < __Checked > ::of:: <
+            __insert > ()]
+        );
+        const HAS_REENTRANT_PROTOCOL: ::core::primitive::bool = {
+            use ::distributed_actor::__macro::NoParts as _;
+            <::distributed_actor::__macro::Parts<Self, 0usize>>::IS_REENTRANT
+        };
         const __NAME: ::core::option::Option<&'static ::core::primitive::str> = ::core::option::Option::Some(
             "Directory",
         );
@@ -414,11 +427,16 @@ const _: () = {
     impl ::distributed_actor::__macro::Mark<::distributed_actor::__macro::OwnImpl>
     for Directory {}
     #[automatically_derived]
-    impl ::distributed_actor::__macro::MethodList for Directory {
-        const FORWARDS: &'static [::distributed_actor::__macro::Forward<Self>] = &[
-            ::distributed_actor::__macro::Forward::of::<__resolve>(),
-            ::distributed_actor::__macro::Forward::of::<__insert>(),
-        ];
+    impl ::distributed_actor::__macro::MethodList for Directory
+    where
+        for<'__any> Directory: ::core::marker::Send,
+    {
+        const FORWARDS: &'static [::distributed_actor::__macro::Forward<Self>] = ::distributed_actor::__macro::joined!(
+            __Checked, 1, FORWARDS : ::distributed_actor::__macro::Forward < __Checked >,
+            2usize, & [::distributed_actor::__macro::Forward:: < __Checked > ::of:: <
+            __resolve > (), ::distributed_actor::__macro::Forward:: < __Checked > ::of::
+            < __insert > ()]
+        );
     }
     const __hashes: &[::core::primitive::u64] = &[
         __resolve_info.hash(),

@@ -202,6 +202,23 @@ const _: () = {
             &self.0
         }
     }
+    #[doc(hidden)]
+    #[automatically_derived]
+    impl<S: ActorSystem, __Next: ?::core::marker::Sized> ::core::ops::Deref
+    for ElectorMethods<S>
+    where
+        for<'__any> ::distributed_actor::__macro::Slot<
+            0usize,
+        >: ::distributed_actor::__macro::Chain<Elector<S>, Methods = __Next>,
+    {
+        type Target = __Next;
+        #[inline]
+        fn deref(&self) -> &__Next {
+            <::distributed_actor::__macro::Slot<
+                0usize,
+            > as ::distributed_actor::__macro::Chain<Elector<S>>>::methods(&self.0)
+        }
+    }
     impl<S: ActorSystem> ElectorMethods<S>
     where
         ::distributed_actor::__macro::RequirementOf<Elector<S>>: ElectorCodec<S>,
@@ -222,7 +239,9 @@ const _: () = {
     #[doc(hidden)]
     enum __elect {}
     static __elect_info: ::distributed_actor::__macro::MethodInfo = ::distributed_actor::__macro::MethodInfo::new(::distributed_actor::__macro::MethodParts {
-        name: ::core::concat!(::core::module_path!(), "::Elector::elect"),
+        name: ::core::concat!(
+            ::core::concat!(::core::module_path!(), "::Elector"), "::elect"
+        ),
         module: ::core::module_path!(),
         actor: "Elector",
         method: "elect",
@@ -292,7 +311,9 @@ const _: () = {
     #[doc(hidden)]
     enum __meet {}
     static __meet_info: ::distributed_actor::__macro::MethodInfo = ::distributed_actor::__macro::MethodInfo::new(::distributed_actor::__macro::MethodParts {
-        name: ::core::concat!(::core::module_path!(), "::Elector::meet"),
+        name: ::core::concat!(
+            ::core::concat!(::core::module_path!(), "::Elector"), "::meet"
+        ),
         module: ::core::module_path!(),
         actor: "Elector",
         method: "meet",
@@ -366,9 +387,13 @@ const _: () = {
         ::distributed_actor::__macro::RequirementOf<Elector<S>>: ElectorCodec<S>,
     {
         const METHODS: &'static [::distributed_actor::__macro::Entry<Self>] = &[
-            ::distributed_actor::__macro::Entry::of::<__elect>(),
-            ::distributed_actor::__macro::Entry::of::<__meet>(),
+            ::distributed_actor::__macro::Entry::<Elector<S>>::of::<__elect>(),
+            ::distributed_actor::__macro::Entry::<Elector<S>>::of::<__meet>(),
         ];
+        const HAS_REENTRANT_PROTOCOL: ::core::primitive::bool = {
+            use ::distributed_actor::__macro::NoParts as _;
+            <::distributed_actor::__macro::Parts<Self, 0usize>>::IS_REENTRANT
+        };
         const __NAME: ::core::option::Option<&'static ::core::primitive::str> = ::core::option::Option::Some(
             "Elector",
         );
@@ -390,8 +415,8 @@ const _: () = {
         ::distributed_actor::__macro::RequirementOf<Elector<S>>: ElectorCodec<S>,
     {
         const FORWARDS: &'static [::distributed_actor::__macro::Forward<Self>] = &[
-            ::distributed_actor::__macro::Forward::of::<__elect>(),
-            ::distributed_actor::__macro::Forward::of::<__meet>(),
+            ::distributed_actor::__macro::Forward::<Elector<S>>::of::<__elect>(),
+            ::distributed_actor::__macro::Forward::<Elector<S>>::of::<__meet>(),
         ];
     }
     const __hashes: &[::core::primitive::u64] = &[

@@ -1,5 +1,5 @@
-impl Greeter {
-    fn borrowed(&self, ctx: &Context<Self>, name: &str) {}
+impl Faulty {
+    fn borrowed(&self, ctx: &Context<Self>, name: &mut str) {}
     fn sound(&self) {}
 }
 #[allow(
@@ -18,62 +18,8 @@ impl Greeter {
     clippy::pedantic,
     clippy::nursery
 )]
-type __put_all_distributed_methods_of_Greeter_into_one_impl = ();
-#[allow(
-    deprecated,
-    missing_docs,
-    missing_debug_implementations,
-    nonstandard_style,
-    unreachable_pub,
-    unused,
-    unused_qualifications,
-    private_bounds,
-    private_interfaces,
-    unnameable_types,
-    single_use_lifetimes,
-    clippy::all,
-    clippy::pedantic,
-    clippy::nursery
-)]
-#[automatically_derived]
-impl Greeter {
-    const __put_all_distributed_methods_of_Greeter_into_one_impl: () = ();
-}
-#[allow(
-    deprecated,
-    missing_docs,
-    missing_debug_implementations,
-    nonstandard_style,
-    unreachable_pub,
-    unused,
-    unused_qualifications,
-    private_bounds,
-    private_interfaces,
-    unnameable_types,
-    single_use_lifetimes,
-    clippy::all,
-    clippy::pedantic,
-    clippy::nursery
-)]
-const _: [(); ::distributed_actor::__macro::assert_state::<Greeter>()] = [];
-#[allow(
-    deprecated,
-    missing_docs,
-    missing_debug_implementations,
-    nonstandard_style,
-    unreachable_pub,
-    unused,
-    unused_qualifications,
-    private_bounds,
-    private_interfaces,
-    unnameable_types,
-    single_use_lifetimes,
-    clippy::all,
-    clippy::pedantic,
-    clippy::nursery
-)]
-/// The distributed methods of `Greeter`, which are called through its references.
-pub struct GreeterMethods(::distributed_actor::__macro::Target<Greeter>);
+/// The distributed methods of `Faulty`, which are called through its references.
+pub struct FaultyMethods(::distributed_actor::__macro::Target<Faulty>);
 #[allow(
     deprecated,
     missing_docs,
@@ -91,36 +37,76 @@ pub struct GreeterMethods(::distributed_actor::__macro::Target<Greeter>);
     clippy::nursery
 )]
 const _: () = {
+    const __IS_SOUND: ::core::primitive::bool = {
+        let _ = ::distributed_actor::__macro::assert_state::<Faulty>();
+        true
+    };
+    const _: [(); __IS_SOUND as ::core::primitive::usize] = [()];
+    type __Checked = ::distributed_actor::__macro::Checked<Faulty, __IS_SOUND>;
     #[automatically_derived]
-    impl ::distributed_actor::__macro::Callable for Greeter {
-        type System = ::distributed_actor::__macro::DefaultSystem;
-        type Methods = GreeterMethods;
-        type Message = __Message;
-        type Context = ::distributed_actor::__macro::Context<Greeter>;
-        const CALLED: &'static [&'static ::distributed_actor::__macro::MethodInfo] = &[
-            &__sound_info,
-        ];
+    impl ::distributed_actor::__macro::NumberedOwnImpl<0usize> for Faulty {}
+    #[automatically_derived]
+    impl Faulty {
+        pub(crate) const __OWN_IMPL: ::distributed_actor::__macro::OwnImplInfo = ::distributed_actor::__macro::OwnImplInfo {
+            actor: "Faulty",
+            module: ::core::module_path!(),
+            prefix: ::core::concat!(::core::module_path!(), "::Faulty"),
+            length: 1usize,
+            completes: ::core::option::Option::None,
+        };
     }
     #[automatically_derived]
-    impl ::distributed_actor::__macro::Proxy<Greeter> for GreeterMethods {
-        fn new(target: ::distributed_actor::__macro::Target<Greeter>) -> Self {
+    impl ::distributed_actor::__macro::Callable for Faulty {
+        type System = ::distributed_actor::__macro::DefaultSystem;
+        type Methods = FaultyMethods;
+        type Message = __Message;
+        type Context = ::distributed_actor::__macro::Context<Faulty>;
+        const CALLED: &'static [&'static ::distributed_actor::__macro::MethodInfo] = ::distributed_actor::__macro::joined!(
+            __Checked, 1, CALLED : & ::distributed_actor::__macro::MethodInfo, 1usize, &
+            [& __sound_info]
+        );
+    }
+    #[automatically_derived]
+    impl ::distributed_actor::__macro::Proxy<__Checked> for FaultyMethods {
+        fn new(target: ::distributed_actor::__macro::Target<Faulty>) -> Self {
             Self(target)
         }
-        fn target(&self) -> &::distributed_actor::__macro::Target<Greeter> {
+        fn target(&self) -> &::distributed_actor::__macro::Target<Faulty> {
             &self.0
         }
     }
-    impl GreeterMethods {
-        fn sound(&self) -> ::distributed_actor::__macro::Call<'_, __sound, Greeter> {
+    #[doc(hidden)]
+    #[automatically_derived]
+    impl<__Next: ?::core::marker::Sized> ::core::ops::Deref for FaultyMethods
+    where
+        for<'__any> ::distributed_actor::__macro::Slot<
+            0usize,
+        >: ::distributed_actor::__macro::Chain<Faulty, Methods = __Next>,
+    {
+        type Target = __Next;
+        #[inline]
+        fn deref(&self) -> &__Next {
+            <::distributed_actor::__macro::Slot<
+                0usize,
+            > as ::distributed_actor::__macro::Chain<Faulty>>::methods(&self.0)
+        }
+    }
+    impl FaultyMethods
+    where
+        for<'__any> Faulty: ::core::marker::Send,
+    {
+        fn sound(&self) -> ::distributed_actor::__macro::Call<'_, __sound, Faulty> {
             self.0.call::<__sound>(())
         }
     }
     #[doc(hidden)]
     enum __sound {}
     static __sound_info: ::distributed_actor::__macro::MethodInfo = ::distributed_actor::__macro::MethodInfo::new(::distributed_actor::__macro::MethodParts {
-        name: ::core::concat!(::core::module_path!(), "::Greeter::sound"),
+        name: ::core::concat!(
+            ::core::concat!(::core::module_path!(), "::Faulty"), "::sound"
+        ),
         module: ::core::module_path!(),
-        actor: "Greeter",
+        actor: "Faulty",
         method: "sound",
         parameters: &[],
         result: "()",
@@ -168,7 +154,10 @@ const _: () = {
     };
     const __sound_error_form: ::core::primitive::u8 = 0;
     #[automatically_derived]
-    impl ::distributed_actor::__macro::Method<Greeter> for __sound {
+    impl ::distributed_actor::__macro::Method<Faulty> for __sound
+    where
+        for<'__any> Faulty: ::core::marker::Send,
+    {
         type Args = ::distributed_actor::__macro::Checked<(), { __sound_is_result }>;
         type Reply = ::distributed_actor::__macro::ReplyOf<
             (),
@@ -177,38 +166,40 @@ const _: () = {
         >;
         const INFO: &'static ::distributed_actor::__macro::MethodInfo = &__sound_info;
         fn invoke<'__call>(
-            __actor: &'__call mut Greeter,
-            __context: &'__call ::distributed_actor::__macro::Context<Greeter>,
+            __actor: &'__call mut Faulty,
+            __context: &'__call ::distributed_actor::__macro::Context<Faulty>,
             __arguments: Self::Args,
         ) -> impl ::core::future::Future<
-            Output = ::distributed_actor::__macro::Returned<Self, Greeter>,
+            Output = ::distributed_actor::__macro::Returned<Self, Faulty>,
         > + ::core::marker::Send + '__call {
             let () = __arguments;
             ::core::future::ready(
                 <Self::Reply as ::distributed_actor::__macro::Reply<
-                    ::distributed_actor::__macro::RequirementOf<Greeter>,
+                    ::distributed_actor::__macro::RequirementOf<Faulty>,
                 >>::split(
                     <::distributed_actor::__macro::As<
                         (),
                         { __sound_is_result },
                     > as ::distributed_actor::__macro::InForm<
                         { __sound_error_form },
-                    >>::returned(<Greeter>::sound(__actor)),
+                    >>::returned(<Faulty>::sound(__actor)),
                 ),
             )
         }
         #[inline]
         fn pack<__Sent>(
             __arguments: Self::Args,
-            __send: impl ::core::ops::FnOnce(__Message) -> __Sent,
+            __send: impl ::core::ops::FnOnce(
+                <Faulty as ::distributed_actor::__macro::Callable>::Message,
+            ) -> __Sent,
         ) -> ::core::result::Result<__Sent, Self::Args> {
-            ::core::result::Result::Ok(
-                __send(
-                    __Message::__sound(
-                        ::distributed_actor::__macro::Packing::pack(__arguments),
-                    ),
-                ),
-            )
+            let __message: ::distributed_actor::__macro::Checked<
+                __Message,
+                { __sound_is_result },
+            > = __Message::__sound(
+                ::distributed_actor::__macro::Packing::pack(__arguments),
+            );
+            ::core::result::Result::Ok(__send(__message))
         }
     }
     #[doc(hidden)]
@@ -216,15 +207,18 @@ const _: () = {
     pub enum __Message {
         __sound(
             ::distributed_actor::__macro::Packed<
-                __sound,
-                Greeter,
-                { ::distributed_actor::__macro::is_short::<__sound, Greeter>() },
+                ::distributed_actor::__macro::Checked<(), { __sound_is_result }>,
+                {
+                    ::distributed_actor::__macro::is_short::<
+                        ::distributed_actor::__macro::Checked<(), { __sound_is_result }>,
+                    >()
+                },
             >,
         ),
         __Impossible(::distributed_actor::__macro::Never),
     }
     #[automatically_derived]
-    impl ::distributed_actor::__macro::Message<Greeter> for __Message {
+    impl ::distributed_actor::__macro::Message<__Checked> for __Message {
         #[inline]
         fn method(&self) -> &'static ::distributed_actor::__macro::MethodInfo {
             match *self {
@@ -233,7 +227,7 @@ const _: () = {
             }
         }
         #[inline]
-        fn open<__Open: ::distributed_actor::__macro::Open<Greeter>>(
+        fn open<__Open: ::distributed_actor::__macro::Open<__Checked>>(
             self,
             __open: __Open,
         ) -> __Open::Output {
@@ -249,27 +243,41 @@ const _: () = {
         }
     }
     #[automatically_derived]
-    impl ::distributed_actor::__macro::DistributedActor for Greeter {
-        const METHODS: &'static [::distributed_actor::__macro::Entry<Self>] = &[
-            ::distributed_actor::__macro::Entry::of::<__sound>(),
-        ];
+    impl ::distributed_actor::__macro::DistributedActor for Faulty
+    where
+        for<'__any> Faulty: ::core::marker::Send,
+    {
+        const METHODS: &'static [::distributed_actor::__macro::Entry<Self>] = ::distributed_actor::__macro::joined!(
+            __Checked, 1, METHODS : ::distributed_actor::__macro::Entry < __Checked >,
+            1usize, & [::distributed_actor::__macro::Entry:: < __Checked > ::of:: <
+            __sound > ()]
+        );
+        const HAS_REENTRANT_PROTOCOL: ::core::primitive::bool = {
+            use ::distributed_actor::__macro::NoParts as _;
+            <::distributed_actor::__macro::Parts<Self, 0usize>>::IS_REENTRANT
+        };
         const __NAME: ::core::option::Option<&'static ::core::primitive::str> = ::core::option::Option::Some(
-            "Greeter",
+            "Faulty",
         );
     }
     #[automatically_derived]
     impl ::distributed_actor::__macro::Mark<::distributed_actor::__macro::OwnImpl>
-    for Greeter {}
+    for Faulty {}
     #[automatically_derived]
-    impl ::distributed_actor::__macro::MethodList for Greeter {
-        const FORWARDS: &'static [::distributed_actor::__macro::Forward<Self>] = &[
-            ::distributed_actor::__macro::Forward::of::<__sound>(),
-        ];
+    impl ::distributed_actor::__macro::MethodList for Faulty
+    where
+        for<'__any> Faulty: ::core::marker::Send,
+    {
+        const FORWARDS: &'static [::distributed_actor::__macro::Forward<Self>] = ::distributed_actor::__macro::joined!(
+            __Checked, 1, FORWARDS : ::distributed_actor::__macro::Forward < __Checked >,
+            1usize, & [::distributed_actor::__macro::Forward:: < __Checked > ::of:: <
+            __sound > ()]
+        );
     }
 };
 ::core::compile_error! {
-    "unknown option `nickname`: `#[distributed_actor]` takes `system = Type`, `name = \"..\"`, `reentrant`, `complete`, `cancellable` and `crate = path`"
+    "unknown option `nickname`: `#[distributed_actor]` takes `system = Type`, `name = \"..\"`, `reentrant`, `complete`, `cancellable`, `extend` and `crate = path`"
 }
 ::core::compile_error! {
-    "a parameter is sent to the actor, so it cannot be borrowed: write `String`"
+    "the actor gets a copy, and cannot change the caller's value: write `String`, and return what has changed"
 }

@@ -23,60 +23,6 @@ impl Greeter {
     clippy::pedantic,
     clippy::nursery
 )]
-type __put_all_distributed_methods_of_Greeter_into_one_impl = ();
-#[allow(
-    deprecated,
-    missing_docs,
-    missing_debug_implementations,
-    nonstandard_style,
-    unreachable_pub,
-    unused,
-    unused_qualifications,
-    private_bounds,
-    private_interfaces,
-    unnameable_types,
-    single_use_lifetimes,
-    clippy::all,
-    clippy::pedantic,
-    clippy::nursery
-)]
-#[automatically_derived]
-impl Greeter {
-    const __put_all_distributed_methods_of_Greeter_into_one_impl: () = ();
-}
-#[allow(
-    deprecated,
-    missing_docs,
-    missing_debug_implementations,
-    nonstandard_style,
-    unreachable_pub,
-    unused,
-    unused_qualifications,
-    private_bounds,
-    private_interfaces,
-    unnameable_types,
-    single_use_lifetimes,
-    clippy::all,
-    clippy::pedantic,
-    clippy::nursery
-)]
-const _: [(); ::distributed_actor::__macro::assert_state::<Greeter>()] = [];
-#[allow(
-    deprecated,
-    missing_docs,
-    missing_debug_implementations,
-    nonstandard_style,
-    unreachable_pub,
-    unused,
-    unused_qualifications,
-    private_bounds,
-    private_interfaces,
-    unnameable_types,
-    single_use_lifetimes,
-    clippy::all,
-    clippy::pedantic,
-    clippy::nursery
-)]
 /// The distributed methods of `Greeter`, which are called through its references.
 pub struct GreeterMethods(::distributed_actor::__macro::Target<Greeter>);
 #[allow(
@@ -96,18 +42,37 @@ pub struct GreeterMethods(::distributed_actor::__macro::Target<Greeter>);
     clippy::nursery
 )]
 const _: () = {
+    const __IS_SOUND: ::core::primitive::bool = {
+        let _ = ::distributed_actor::__macro::assert_state::<Greeter>();
+        true
+    };
+    const _: [(); __IS_SOUND as ::core::primitive::usize] = [()];
+    type __Checked = ::distributed_actor::__macro::Checked<Greeter, __IS_SOUND>;
+    #[automatically_derived]
+    impl ::distributed_actor::__macro::NumberedOwnImpl<0usize> for Greeter {}
+    #[automatically_derived]
+    impl Greeter {
+        pub(crate) const __OWN_IMPL: ::distributed_actor::__macro::OwnImplInfo = ::distributed_actor::__macro::OwnImplInfo {
+            actor: "Greeter",
+            module: ::core::module_path!(),
+            prefix: ::core::concat!(::core::module_path!(), "::Greeter"),
+            length: 1usize,
+            completes: ::core::option::Option::None,
+        };
+    }
     #[automatically_derived]
     impl ::distributed_actor::__macro::Callable for Greeter {
         type System = ::distributed_actor::__macro::DefaultSystem;
         type Methods = GreeterMethods;
         type Message = __Message;
         type Context = ::distributed_actor::__macro::Context<Greeter>;
-        const CALLED: &'static [&'static ::distributed_actor::__macro::MethodInfo] = &[
-            &__hello_info,
-        ];
+        const CALLED: &'static [&'static ::distributed_actor::__macro::MethodInfo] = ::distributed_actor::__macro::joined!(
+            __Checked, 1, CALLED : & ::distributed_actor::__macro::MethodInfo, 1usize, &
+            [& __hello_info]
+        );
     }
     #[automatically_derived]
-    impl ::distributed_actor::__macro::Proxy<Greeter> for GreeterMethods {
+    impl ::distributed_actor::__macro::Proxy<__Checked> for GreeterMethods {
         fn new(target: ::distributed_actor::__macro::Target<Greeter>) -> Self {
             Self(target)
         }
@@ -115,7 +80,26 @@ const _: () = {
             &self.0
         }
     }
-    impl GreeterMethods {
+    #[doc(hidden)]
+    #[automatically_derived]
+    impl<__Next: ?::core::marker::Sized> ::core::ops::Deref for GreeterMethods
+    where
+        for<'__any> ::distributed_actor::__macro::Slot<
+            0usize,
+        >: ::distributed_actor::__macro::Chain<Greeter, Methods = __Next>,
+    {
+        type Target = __Next;
+        #[inline]
+        fn deref(&self) -> &__Next {
+            <::distributed_actor::__macro::Slot<
+                0usize,
+            > as ::distributed_actor::__macro::Chain<Greeter>>::methods(&self.0)
+        }
+    }
+    impl GreeterMethods
+    where
+        for<'__any> Greeter: ::core::marker::Send,
+    {
         /// Runs on whichever node the greeter lives on.
         fn hello(
             &self,
@@ -125,9 +109,21 @@ const _: () = {
         }
     }
     #[doc(hidden)]
+    impl GreeterMethods
+    where
+        for<'__any> ::distributed_actor::__macro::ActorRef<
+            Greeter,
+        >: ::distributed_actor::__macro::PutDistributedOnTheMethod<Greeter>,
+    {
+        #[inline]
+        pub fn reset(&self) {}
+    }
+    #[doc(hidden)]
     enum __hello {}
     static __hello_info: ::distributed_actor::__macro::MethodInfo = ::distributed_actor::__macro::MethodInfo::new(::distributed_actor::__macro::MethodParts {
-        name: ::core::concat!(::core::module_path!(), "::Greeter::hello"),
+        name: ::core::concat!(
+            ::core::concat!(::core::module_path!(), "::Greeter"), "::hello"
+        ),
         module: ::core::module_path!(),
         actor: "Greeter",
         method: "hello",
@@ -186,7 +182,10 @@ const _: () = {
         ::distributed_actor::__macro::DefaultSystem >, String, true
     );
     #[automatically_derived]
-    impl ::distributed_actor::__macro::Method<Greeter> for __hello {
+    impl ::distributed_actor::__macro::Method<Greeter> for __hello
+    where
+        for<'__any> Greeter: ::core::marker::Send,
+    {
         type Args = ::distributed_actor::__macro::Checked<
             (String,),
             { __hello_is_result },
@@ -221,15 +220,17 @@ const _: () = {
         #[inline]
         fn pack<__Sent>(
             __arguments: Self::Args,
-            __send: impl ::core::ops::FnOnce(__Message) -> __Sent,
+            __send: impl ::core::ops::FnOnce(
+                <Greeter as ::distributed_actor::__macro::Callable>::Message,
+            ) -> __Sent,
         ) -> ::core::result::Result<__Sent, Self::Args> {
-            ::core::result::Result::Ok(
-                __send(
-                    __Message::__hello(
-                        ::distributed_actor::__macro::Packing::pack(__arguments),
-                    ),
-                ),
-            )
+            let __message: ::distributed_actor::__macro::Checked<
+                __Message,
+                { __hello_is_result },
+            > = __Message::__hello(
+                ::distributed_actor::__macro::Packing::pack(__arguments),
+            );
+            ::core::result::Result::Ok(__send(__message))
         }
     }
     #[doc(hidden)]
@@ -237,15 +238,21 @@ const _: () = {
     pub enum __Message {
         __hello(
             ::distributed_actor::__macro::Packed<
-                __hello,
-                Greeter,
-                { ::distributed_actor::__macro::is_short::<__hello, Greeter>() },
+                ::distributed_actor::__macro::Checked<(String,), { __hello_is_result }>,
+                {
+                    ::distributed_actor::__macro::is_short::<
+                        ::distributed_actor::__macro::Checked<
+                            (String,),
+                            { __hello_is_result },
+                        >,
+                    >()
+                },
             >,
         ),
         __Impossible(::distributed_actor::__macro::Never),
     }
     #[automatically_derived]
-    impl ::distributed_actor::__macro::Message<Greeter> for __Message {
+    impl ::distributed_actor::__macro::Message<__Checked> for __Message {
         #[inline]
         fn method(&self) -> &'static ::distributed_actor::__macro::MethodInfo {
             match *self {
@@ -254,7 +261,7 @@ const _: () = {
             }
         }
         #[inline]
-        fn open<__Open: ::distributed_actor::__macro::Open<Greeter>>(
+        fn open<__Open: ::distributed_actor::__macro::Open<__Checked>>(
             self,
             __open: __Open,
         ) -> __Open::Output {
@@ -270,10 +277,19 @@ const _: () = {
         }
     }
     #[automatically_derived]
-    impl ::distributed_actor::__macro::DistributedActor for Greeter {
-        const METHODS: &'static [::distributed_actor::__macro::Entry<Self>] = &[
-            ::distributed_actor::__macro::Entry::of::<__hello>(),
-        ];
+    impl ::distributed_actor::__macro::DistributedActor for Greeter
+    where
+        for<'__any> Greeter: ::core::marker::Send,
+    {
+        const METHODS: &'static [::distributed_actor::__macro::Entry<Self>] = ::distributed_actor::__macro::joined!(
+            __Checked, 1, METHODS : ::distributed_actor::__macro::Entry < __Checked >,
+            1usize, & [::distributed_actor::__macro::Entry:: < __Checked > ::of:: <
+            __hello > ()]
+        );
+        const HAS_REENTRANT_PROTOCOL: ::core::primitive::bool = {
+            use ::distributed_actor::__macro::NoParts as _;
+            <::distributed_actor::__macro::Parts<Self, 0usize>>::IS_REENTRANT
+        };
         const __NAME: ::core::option::Option<&'static ::core::primitive::str> = ::core::option::Option::Some(
             "Greeter",
         );
@@ -282,9 +298,14 @@ const _: () = {
     impl ::distributed_actor::__macro::Mark<::distributed_actor::__macro::OwnImpl>
     for Greeter {}
     #[automatically_derived]
-    impl ::distributed_actor::__macro::MethodList for Greeter {
-        const FORWARDS: &'static [::distributed_actor::__macro::Forward<Self>] = &[
-            ::distributed_actor::__macro::Forward::of::<__hello>(),
-        ];
+    impl ::distributed_actor::__macro::MethodList for Greeter
+    where
+        for<'__any> Greeter: ::core::marker::Send,
+    {
+        const FORWARDS: &'static [::distributed_actor::__macro::Forward<Self>] = ::distributed_actor::__macro::joined!(
+            __Checked, 1, FORWARDS : ::distributed_actor::__macro::Forward < __Checked >,
+            1usize, & [::distributed_actor::__macro::Forward:: < __Checked > ::of:: <
+            __hello > ()]
+        );
     }
 };

@@ -143,16 +143,53 @@ const _: () = {
             &self.0
         }
     }
+    #[doc(hidden)]
+    #[automatically_derived]
+    impl<T: Send + 'static, __Next: ?::core::marker::Sized> ::core::ops::Deref
+    for HolderMethods<T>
+    where
+        for<'__any> ::distributed_actor::__macro::Slot<
+            0usize,
+        >: ::distributed_actor::__macro::Chain<Holder<T>, Methods = __Next>,
+    {
+        type Target = __Next;
+        #[inline]
+        fn deref(&self) -> &__Next {
+            <::distributed_actor::__macro::Slot<
+                0usize,
+            > as ::distributed_actor::__macro::Chain<Holder<T>>>::methods(&self.0)
+        }
+    }
     impl<T: Send + 'static> HolderMethods<T>
     where
         ::distributed_actor::__macro::RequirementOf<Holder<T>>: HolderCodec<T>,
     {}
+    #[doc(hidden)]
+    impl<T: Send + 'static> HolderMethods<T>
+    where
+        for<'__any> ::distributed_actor::__macro::ActorRef<
+            Holder<T>,
+        >: ::distributed_actor::__macro::PutDistributedOnTheMethod<Holder<T>>,
+    {
+        #[inline]
+        pub fn warm_up(&self) {}
+        #[inline]
+        pub fn flush(&self) {}
+        #[inline]
+        pub fn peer_gone(&self) {}
+        #[inline]
+        pub fn reminded(&self) {}
+    }
     #[automatically_derived]
     impl<T: Send + 'static> ::distributed_actor::__macro::DistributedActor for Holder<T>
     where
         ::distributed_actor::__macro::RequirementOf<Holder<T>>: HolderCodec<T>,
     {
         const METHODS: &'static [::distributed_actor::__macro::Entry<Self>] = &[];
+        const HAS_REENTRANT_PROTOCOL: ::core::primitive::bool = {
+            use ::distributed_actor::__macro::NoParts as _;
+            <::distributed_actor::__macro::Parts<Self, 0usize>>::IS_REENTRANT
+        };
         const __NAME: ::core::option::Option<&'static ::core::primitive::str> = ::core::option::Option::Some(
             "Holder",
         );

@@ -25,60 +25,6 @@ impl Worker {
     clippy::pedantic,
     clippy::nursery
 )]
-type __put_all_distributed_methods_of_Worker_into_one_impl = ();
-#[allow(
-    deprecated,
-    missing_docs,
-    missing_debug_implementations,
-    nonstandard_style,
-    unreachable_pub,
-    unused,
-    unused_qualifications,
-    private_bounds,
-    private_interfaces,
-    unnameable_types,
-    single_use_lifetimes,
-    clippy::all,
-    clippy::pedantic,
-    clippy::nursery
-)]
-#[automatically_derived]
-impl Worker {
-    const __put_all_distributed_methods_of_Worker_into_one_impl: () = ();
-}
-#[allow(
-    deprecated,
-    missing_docs,
-    missing_debug_implementations,
-    nonstandard_style,
-    unreachable_pub,
-    unused,
-    unused_qualifications,
-    private_bounds,
-    private_interfaces,
-    unnameable_types,
-    single_use_lifetimes,
-    clippy::all,
-    clippy::pedantic,
-    clippy::nursery
-)]
-const _: [(); ::distributed_actor::__macro::assert_state::<Worker>()] = [];
-#[allow(
-    deprecated,
-    missing_docs,
-    missing_debug_implementations,
-    nonstandard_style,
-    unreachable_pub,
-    unused,
-    unused_qualifications,
-    private_bounds,
-    private_interfaces,
-    unnameable_types,
-    single_use_lifetimes,
-    clippy::all,
-    clippy::pedantic,
-    clippy::nursery
-)]
 /// The distributed methods of `Worker`, which are called through its references.
 pub struct WorkerMethods(::distributed_actor::__macro::Target<Worker>);
 #[allow(
@@ -98,18 +44,37 @@ pub struct WorkerMethods(::distributed_actor::__macro::Target<Worker>);
     clippy::nursery
 )]
 const _: () = {
+    const __IS_SOUND: ::core::primitive::bool = {
+        let _ = ::distributed_actor::__macro::assert_state::<Worker>();
+        true
+    };
+    const _: [(); __IS_SOUND as ::core::primitive::usize] = [()];
+    type __Checked = ::distributed_actor::__macro::Checked<Worker, __IS_SOUND>;
+    #[automatically_derived]
+    impl ::distributed_actor::__macro::NumberedOwnImpl<0usize> for Worker {}
+    #[automatically_derived]
+    impl Worker {
+        pub(crate) const __OWN_IMPL: ::distributed_actor::__macro::OwnImplInfo = ::distributed_actor::__macro::OwnImplInfo {
+            actor: "Worker",
+            module: ::core::module_path!(),
+            prefix: ::core::concat!(::core::module_path!(), "::Worker"),
+            length: 1usize,
+            completes: ::core::option::Option::None,
+        };
+    }
     #[automatically_derived]
     impl ::distributed_actor::__macro::Callable for Worker {
         type System = ::distributed_actor::__macro::DefaultSystem;
         type Methods = WorkerMethods;
         type Message = __Message;
         type Context = ::distributed_actor::__macro::Context<Worker>;
-        const CALLED: &'static [&'static ::distributed_actor::__macro::MethodInfo] = &[
-            &__work_info,
-        ];
+        const CALLED: &'static [&'static ::distributed_actor::__macro::MethodInfo] = ::distributed_actor::__macro::joined!(
+            __Checked, 1, CALLED : & ::distributed_actor::__macro::MethodInfo, 1usize, &
+            [& __work_info]
+        );
     }
     #[automatically_derived]
-    impl ::distributed_actor::__macro::Proxy<Worker> for WorkerMethods {
+    impl ::distributed_actor::__macro::Proxy<__Checked> for WorkerMethods {
         fn new(target: ::distributed_actor::__macro::Target<Worker>) -> Self {
             Self(target)
         }
@@ -117,7 +82,26 @@ const _: () = {
             &self.0
         }
     }
-    impl WorkerMethods {
+    #[doc(hidden)]
+    #[automatically_derived]
+    impl<__Next: ?::core::marker::Sized> ::core::ops::Deref for WorkerMethods
+    where
+        for<'__any> ::distributed_actor::__macro::Slot<
+            0usize,
+        >: ::distributed_actor::__macro::Chain<Worker, Methods = __Next>,
+    {
+        type Target = __Next;
+        #[inline]
+        fn deref(&self) -> &__Next {
+            <::distributed_actor::__macro::Slot<
+                0usize,
+            > as ::distributed_actor::__macro::Chain<Worker>>::methods(&self.0)
+        }
+    }
+    impl WorkerMethods
+    where
+        for<'__any> Worker: ::core::marker::Send,
+    {
         fn work(&self) -> ::distributed_actor::__macro::Call<'_, __work, Worker> {
             self.0.call::<__work>(())
         }
@@ -125,7 +109,9 @@ const _: () = {
     #[doc(hidden)]
     enum __work {}
     static __work_info: ::distributed_actor::__macro::MethodInfo = ::distributed_actor::__macro::MethodInfo::new(::distributed_actor::__macro::MethodParts {
-        name: ::core::concat!(::core::module_path!(), "::Worker::work"),
+        name: ::core::concat!(
+            ::core::concat!(::core::module_path!(), "::Worker"), "::work"
+        ),
         module: ::core::module_path!(),
         actor: "Worker",
         method: "work",
@@ -175,7 +161,10 @@ const _: () = {
     };
     const __work_error_form: ::core::primitive::u8 = 0;
     #[automatically_derived]
-    impl ::distributed_actor::__macro::Method<Worker> for __work {
+    impl ::distributed_actor::__macro::Method<Worker> for __work
+    where
+        for<'__any> Worker: ::core::marker::Send,
+    {
         type Args = ::distributed_actor::__macro::Checked<(), { __work_is_result }>;
         type Reply = ::distributed_actor::__macro::ReplyOf<
             (),
@@ -207,15 +196,17 @@ const _: () = {
         #[inline]
         fn pack<__Sent>(
             __arguments: Self::Args,
-            __send: impl ::core::ops::FnOnce(__Message) -> __Sent,
+            __send: impl ::core::ops::FnOnce(
+                <Worker as ::distributed_actor::__macro::Callable>::Message,
+            ) -> __Sent,
         ) -> ::core::result::Result<__Sent, Self::Args> {
-            ::core::result::Result::Ok(
-                __send(
-                    __Message::__work(
-                        ::distributed_actor::__macro::Packing::pack(__arguments),
-                    ),
-                ),
-            )
+            let __message: ::distributed_actor::__macro::Checked<
+                __Message,
+                { __work_is_result },
+            > = __Message::__work(
+                ::distributed_actor::__macro::Packing::pack(__arguments),
+            );
+            ::core::result::Result::Ok(__send(__message))
         }
     }
     #[doc(hidden)]
@@ -223,15 +214,18 @@ const _: () = {
     pub enum __Message {
         __work(
             ::distributed_actor::__macro::Packed<
-                __work,
-                Worker,
-                { ::distributed_actor::__macro::is_short::<__work, Worker>() },
+                ::distributed_actor::__macro::Checked<(), { __work_is_result }>,
+                {
+                    ::distributed_actor::__macro::is_short::<
+                        ::distributed_actor::__macro::Checked<(), { __work_is_result }>,
+                    >()
+                },
             >,
         ),
         __Impossible(::distributed_actor::__macro::Never),
     }
     #[automatically_derived]
-    impl ::distributed_actor::__macro::Message<Worker> for __Message {
+    impl ::distributed_actor::__macro::Message<__Checked> for __Message {
         #[inline]
         fn method(&self) -> &'static ::distributed_actor::__macro::MethodInfo {
             match *self {
@@ -240,7 +234,7 @@ const _: () = {
             }
         }
         #[inline]
-        fn open<__Open: ::distributed_actor::__macro::Open<Worker>>(
+        fn open<__Open: ::distributed_actor::__macro::Open<__Checked>>(
             self,
             __open: __Open,
         ) -> __Open::Output {
@@ -256,10 +250,19 @@ const _: () = {
         }
     }
     #[automatically_derived]
-    impl ::distributed_actor::__macro::DistributedActor for Worker {
-        const METHODS: &'static [::distributed_actor::__macro::Entry<Self>] = &[
-            ::distributed_actor::__macro::Entry::of::<__work>(),
-        ];
+    impl ::distributed_actor::__macro::DistributedActor for Worker
+    where
+        for<'__any> Worker: ::core::marker::Send,
+    {
+        const METHODS: &'static [::distributed_actor::__macro::Entry<Self>] = ::distributed_actor::__macro::joined!(
+            __Checked, 1, METHODS : ::distributed_actor::__macro::Entry < __Checked >,
+            1usize, & [::distributed_actor::__macro::Entry:: < __Checked > ::of:: <
+            __work > ()]
+        );
+        const HAS_REENTRANT_PROTOCOL: ::core::primitive::bool = {
+            use ::distributed_actor::__macro::NoParts as _;
+            <::distributed_actor::__macro::Parts<Self, 0usize>>::IS_REENTRANT
+        };
         const __NAME: ::core::option::Option<&'static ::core::primitive::str> = ::core::option::Option::Some(
             "Worker",
         );
@@ -268,15 +271,22 @@ const _: () = {
     impl ::distributed_actor::__macro::Mark<::distributed_actor::__macro::OwnImpl>
     for Worker {}
     #[automatically_derived]
-    impl ::distributed_actor::__macro::MethodList for Worker {
-        const FORWARDS: &'static [::distributed_actor::__macro::Forward<Self>] = &[
-            ::distributed_actor::__macro::Forward::of::<__work>(),
-        ];
+    impl ::distributed_actor::__macro::MethodList for Worker
+    where
+        for<'__any> Worker: ::core::marker::Send,
+    {
+        const FORWARDS: &'static [::distributed_actor::__macro::Forward<Self>] = ::distributed_actor::__macro::joined!(
+            __Checked, 1, FORWARDS : ::distributed_actor::__macro::Forward < __Checked >,
+            1usize, & [::distributed_actor::__macro::Forward:: < __Checked > ::of:: <
+            __work > ()]
+        );
     }
     #[doc(hidden)]
     pub enum __create {}
     static __create_info: ::distributed_actor::__macro::MethodInfo = ::distributed_actor::__macro::MethodInfo::new(::distributed_actor::__macro::MethodParts {
-        name: ::core::concat!(::core::module_path!(), "::Worker::create"),
+        name: ::core::concat!(
+            ::core::concat!(::core::module_path!(), "::Worker"), "::create"
+        ),
         module: ::core::module_path!(),
         actor: "Worker",
         method: "create",

@@ -9,7 +9,7 @@ struct Greeter;
 #[distributed_actor(nickname = "greeter")]
 impl Greeter {
     #[distributed]
-    fn borrowed(&mut self, first: &str, second: &[u8]) -> &str {
+    fn borrowed(&mut self, first: &'static str, second: &mut [u8]) -> &str {
         "text"
     }
 
@@ -27,7 +27,7 @@ impl Greeter {
 }
 
 async fn calls(node: Node) -> String {
-    Greeter.borrowed("", &[]);
+    Greeter.borrowed("", &mut []);
     let greeter = node.spawn(Greeter);
     greeter.sound(String::new()).await.unwrap_or_default()
 }

@@ -1,15 +1,21 @@
 #![allow(unused)]
 
-use std::{borrow::Cow, path::Path};
+use std::path::Path;
 
 use distributed_actor::distributed_actor;
+
+#[derive(serde::Serialize, serde::Deserialize)]
+struct Ticket;
 
 struct Greeter;
 
 #[distributed_actor]
 impl Greeter {
     #[distributed]
-    fn text(&mut self, name: &str) {}
+    fn not_clone(&mut self, ticket: &Ticket) {}
+
+    #[distributed]
+    fn slice_of_not_clone(&mut self, tickets: Option<&[Ticket]>) {}
 
     #[distributed]
     fn nested(&mut self, name: u8, list: Option<&[&'static str]>, path: &Path) {}
@@ -18,7 +24,7 @@ impl Greeter {
     fn exclusive(&mut self, list: &mut Vec<u8>) {}
 
     #[distributed]
-    fn cow(&mut self, name: Cow<'_, str>) {}
+    fn unknown(&mut self, name: std::str::Chars<'_>) {}
 }
 
 fn main() {}

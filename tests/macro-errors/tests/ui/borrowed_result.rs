@@ -12,7 +12,7 @@ impl Greeter {
     }
 
     #[distributed]
-    fn fixed(&self) -> Result<Vec<&'static str>, u8> {
+    fn nested(&self) -> Result<Vec<&str>, u8> {
         Ok(vec!["a"])
     }
 }

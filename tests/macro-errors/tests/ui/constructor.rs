@@ -20,7 +20,7 @@ impl Greeter {
     fn without_a_result(name: String) {}
 
     #[distributed(spawn)]
-    fn borrowed(name: &str) -> Self {
+    fn borrowed(name: &mut str) -> Self {
         Greeter
     }
 

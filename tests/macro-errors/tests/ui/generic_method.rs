@@ -13,9 +13,6 @@ impl Greeter {
     fn of_a_number<const N: usize>(&mut self) {}
 
     #[distributed]
-    fn of_a_lifetime<'a>(&mut self) {}
-
-    #[distributed]
     fn under_a_bound(&mut self)
     where
         String: Clone,

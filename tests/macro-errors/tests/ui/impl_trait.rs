@@ -7,10 +7,10 @@ struct Greeter;
 #[distributed_actor]
 impl Greeter {
     #[distributed]
-    fn parameter(&mut self, name: impl Into<String>) {}
+    fn parameter(&mut self, name: impl ToString) {}
 
     #[distributed]
-    fn nested(&mut self, names: Vec<impl Into<String>>) {}
+    fn nested(&mut self, names: Vec<impl ToString>) {}
 
     #[distributed]
     fn result(&mut self) -> impl Iterator<Item = u8> {

@@ -13,7 +13,7 @@ trait Empty {}
 #[distributed_actor]
 trait More {
     const LIMIT: u8;
-    fn hello(&mut self, name: &str) -> u8;
+    fn hello(&mut self, name: &mut String) -> u8;
     fn friends(&self) -> Vec<ActorRef<Self>>;
 }
 

@@ -20,6 +20,10 @@ impl Greeter for Forgotten {
     }
 }
 
+fn forgotten(actor: ActorRef<Forgotten>) -> ActorRef<dyn Greeter> {
+    actor.into()
+}
+
 struct Mute;
 
 #[distributed_actor]

@@ -22,4 +22,11 @@ impl Account {
     }
 }
 
+// what follows from it is not reported
+async fn calls(node: distributed_actor::Node) {
+    let account = node.spawn(Account { cents: 0 });
+    account.deposit(1).await.unwrap();
+    assert_eq!(account.balance().await.unwrap(), 1);
+}
+
 fn main() {}

@@ -21,6 +21,9 @@ mod writing {
         fn deposit(&mut self, cents: u64) {
             self.cents += cents;
         }
+
+        #[on_start]
+        fn start(&mut self, #[ctx] ctx: &distributed_actor::Context<Self>) {}
     }
 }
 

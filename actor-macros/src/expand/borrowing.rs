@@ -1,0 +1,162 @@
+//! Converts between the types that a method declares and the owned ones that travel.
+
+use proc_macro2::{Ident, TokenStream};
+use quote::{format_ident, quote, quote_spanned};
+use syn::Path;
+
+use super::common::Common;
+use crate::{
+    model::Method,
+    shape::{self, Shape},
+    tokens,
+};
+
+/// Generates the generics and the parameters of a function that takes the arguments of `method`, and the tuple of their
+/// owned forms.
+pub(crate) fn taken(common: &Common<'_>, method: &Method) -> (TokenStream, TokenStream, TokenStream) {
+    let lifetimes = &method.lifetimes;
+    let generics = (!lifetimes.is_empty()).then(|| quote!(<#(#lifetimes),*>));
+    let parameters = method.parameters().map(|parameter| {
+        let (name, ty) = (&parameter.name, common.spelled_out(&parameter.declared));
+        quote!(#name: #ty)
+    });
+    let owned = method.parameters().map(|parameter| {
+        let name = &parameter.name;
+        own(common, &parameter.shape, &quote!(#name), false)
+    });
+    (quote!(#generics), quote!(#(#parameters),*), quote!((#(#owned,)*)))
+}
+
+/// Generates the owned form of what `method` has returned.
+pub(crate) fn returned(common: &Common<'_>, method: &Method, value: &TokenStream) -> TokenStream {
+    method.returned.as_ref().map_or_else(|| value.clone(), |shape| own(common, shape, value, false))
+}
+
+/// Generates the statements that shadow the owned `variable` with the argument that the method gets.
+///
+/// A reference needs a place to point to. So `&[&str]` takes two steps: first a `Vec<&str>`, and then the slice.
+pub(crate) fn lend(common: &Common<'_>, shape: &Shape, variable: &Ident) -> TokenStream {
+    let steps = (1..=shape.depth()).map(|level| view(common, shape, level, &quote!((&#variable))));
+    quote!(#(let #variable = #steps;)*)
+}
+
+/// Generates the owned form of `value`, which has that shape or is a reference to it.
+fn own(common: &Common<'_>, shape: &Shape, value: &TokenStream, is_reference: bool) -> TokenStream {
+    let inner = |shape: &Shape, value: &TokenStream| own(common, shape, value, is_reference);
+    let (item, support) = (quote!(__item), &common.support);
+    let moved = if is_reference { quote!(#support::copied(#value)) } else { value.clone() };
+    let pointee = if is_reference { quote!((*#value)) } else { value.clone() };
+    match shape {
+        Shape::Owned(ty) if is_reference => copy(common, "copied", ty, value),
+        Shape::Owned(_) => moved,
+        Shape::Reference(shape) => own(common, shape, &pointee, true),
+        Shape::Text(..) => quote!(::std::borrow::ToOwned::to_owned(#pointee)),
+        Shape::Slice(shape) => match &**shape {
+            Shape::Owned(ty) => copy(common, "copied_slice", ty, &pointee),
+            shape => collect(&vec(), 1, &pointee, &item, &own(common, shape, &item, true)),
+        },
+        Shape::Cow(shape) => match &**shape {
+            shape if shape.depth() > 1 => own(common, shape, &quote!(::core::ops::Deref::deref(&#moved)), false),
+            _ => quote!(::std::borrow::Cow::into_owned(#moved)),
+        },
+        Shape::Into(ty) => {
+            let ty = common.spelled_out(ty);
+            quote!(::core::convert::Into::<#ty>::into(#moved))
+        }
+        Shape::AsRef(ty, shape) => {
+            let ty = common.spelled_out(ty);
+            own(common, shape, &quote!(::core::convert::AsRef::<#ty>::as_ref(&#value)), false)
+        }
+        Shape::Items(shape) => collect(&vec(), 1, &moved, &item, &own(common, shape, &item, false)),
+        Shape::Result(_, parts) => {
+            let steps = [quote!(map), quote!(map_err)].into_iter().zip(parts).filter(|(_, part)| !part.is_owned());
+            steps.fold(moved, |value, (map, part)| {
+                let owned = own(common, part, &item, false);
+                quote!(::core::result::Result::#map(#value, |#item| #owned))
+            })
+        }
+        _ => map_parts(shape, value, is_reference, &inner),
+    }
+}
+
+/// Generates one step of [`lend`]: it makes the references that have `level - 1` others within them. `value` is a
+/// reference to the result of the step before.
+fn view(common: &Common<'_>, shape: &Shape, level: usize, value: &TokenStream) -> TokenStream {
+    let inner = |shape: &Shape, value: &TokenStream| view(common, shape, level, value);
+    let (item, support, is_now) = (quote!(__item), &common.support, shape.depth() == level);
+    match shape {
+        Shape::Owned(ty) => copy(common, "copied", ty, value),
+        _ if shape.depth() < level => quote!(#support::copied(#value)),
+        Shape::Reference(_) if is_now => value.clone(),
+        Shape::Reference(shape) => inner(shape, value),
+        Shape::Text(ty, _) => quote!(::core::borrow::Borrow::<#ty>::borrow(#value)),
+        Shape::Slice(_) if is_now => quote!(::std::vec::Vec::as_slice(#value)),
+        Shape::Slice(shape) => collect(&vec(), 1, value, &item, &inner(shape, &item)),
+        Shape::Cow(shape) if is_now => {
+            let borrowed = inner(shape, value);
+            quote!(::std::borrow::Cow::Borrowed(#borrowed))
+        }
+        Shape::Cow(shape) => inner(shape, value),
+        _ => map_parts(shape, value, true, &inner),
+    }
+}
+
+/// Generates an option, a collection, a tuple or an array, with each part of `value` converted.
+fn map_parts(
+    shape: &Shape,
+    value: &TokenStream,
+    is_reference: bool,
+    convert: &dyn Fn(&Shape, &TokenStream) -> TokenStream,
+) -> TokenStream {
+    let item = quote!(__item);
+    let tuple = |parts: &[Shape]| {
+        let names: Vec<_> = (0..parts.len()).map(|index| format_ident!("__part{index}")).collect();
+        let converted = parts.iter().zip(&names).map(|(part, name)| convert(part, &quote!(#name)));
+        (quote!((#(#names,)*)), quote!((#(#converted,)*)))
+    };
+    match shape {
+        Shape::Option(_, inner) => {
+            let (converted, as_ref) = (convert(inner, &item), is_reference.then(|| quote!(.as_ref())));
+            quote!(#value #as_ref.map(|#item| #converted))
+        }
+        Shape::Array(inner, _) => {
+            let (converted, each_ref) = (convert(inner, &item), is_reference.then(|| quote!(.each_ref())));
+            quote!(#value #each_ref.map(|#item| #converted))
+        }
+        Shape::Collection(path, parts) => {
+            let (pattern, converted) = match &parts[..] {
+                [only] => (item.clone(), convert(only, &item)),
+                parts => tuple(parts),
+            };
+            collect(path, parts.len(), value, &pattern, &converted)
+        }
+        Shape::Tuple(parts) => {
+            let (pattern, converted) = tuple(parts);
+            quote!((match #value { #pattern => #converted }))
+        }
+        _ => value.clone(),
+    }
+}
+
+fn collect(
+    into: &Path,
+    arguments: usize,
+    items: &TokenStream,
+    pattern: &TokenStream,
+    item: &TokenStream,
+) -> TokenStream {
+    let arguments = std::iter::repeat_n(quote!(_), arguments);
+    quote!(::core::iter::IntoIterator::into_iter(#items).map(|#pattern| #item).collect::<#into<#(#arguments),*>>())
+}
+
+/// Generates the call of a function that clones. If `ty` is not `Clone`, rustc points at it.
+fn copy(common: &Common<'_>, function: &str, ty: &syn::Type, value: &TokenStream) -> TokenStream {
+    let at = shape::position(ty);
+    let (support, function) = (tokens::located(common.support.clone(), at), Ident::new(function, at));
+    let ty = common.spelled_out(ty);
+    quote_spanned!(at=> #support::#function::<#ty>(#value))
+}
+
+fn vec() -> Path {
+    syn::parse_quote!(::std::vec::Vec)
+}

@@ -1,0 +1,107 @@
+//! Expands the links of the chain of proxies: see `chain.rs` of `actor-core`.
+
+use proc_macro2::TokenStream;
+use quote::quote;
+use syn::{Generics, WherePredicate, parse_quote};
+
+use super::common::Common;
+
+/// Generates the impl by which `ty` dereferences to the chain `rest` of `actor`. `target` is the target in `self`.
+pub(crate) fn deref(
+    common: &Common<'_>,
+    generics: &Generics,
+    ty: &TokenStream,
+    (actor, rest): (&TokenStream, &TokenStream),
+    target: &TokenStream,
+) -> TokenStream {
+    let support = &common.support;
+    let mut generics = generics.clone();
+    generics.params.push(parse_quote!(__Next: ?::core::marker::Sized));
+    // With the lifetime, a bound that does not hold is no error: the chain ends here.
+    let bound: WherePredicate = parse_quote!(for<'__any> #rest: #support::Chain<#actor, Methods = __Next>);
+    generics.make_where_clause().predicates.push(bound);
+    let (declared, _, bounds) = generics.split_for_impl();
+    quote! {
+        #[doc(hidden)]
+        #[automatically_derived]
+        impl #declared ::core::ops::Deref for #ty #bounds {
+            type Target = __Next;
+            #[inline]
+            fn deref(&self) -> &__Next {
+                <#rest as #support::Chain<#actor>>::methods(#target)
+            }
+        }
+    }
+}
+
+/// A view that is being generated. It is generic over the actor `__Called`, and over the rest of its chain `__Rest`.
+pub(crate) struct View {
+    /// The trait object that has the methods.
+    pub(crate) ty: TokenStream,
+    pub(crate) generics: Generics,
+    /// Its declaration and its impls.
+    pub(crate) items: TokenStream,
+}
+
+/// Generates the view of `viewed`, a protocol or the marker of a further impl. The view dereferences to `rest`.
+pub(crate) fn view(common: &Common<'_>, viewed: &TokenStream, rest: &TokenStream) -> View {
+    let support = &common.support;
+    let mut generics = common.of_codec.clone();
+    generics.params.push(parse_quote!(__Called: ?::core::marker::Sized + #support::Callable + 'static));
+    generics.params.push(parse_quote!(__Rest));
+    let (declared, arguments, bounds) = generics.split_for_impl();
+    let ty = quote!(dyn __View #arguments);
+    let deref = deref(common, &generics, &ty, (&quote!(__Called), rest), &quote!(#support::Viewed::__target(self)));
+    let items = quote! {
+        pub trait __View #declared: #support::Viewed<__Called> #bounds {}
+
+        #[automatically_derived]
+        impl #declared __View #arguments for #support::Target<__Called> #bounds {}
+
+        #[automatically_derived]
+        impl #declared #support::View<__Called, __Rest> for #viewed #bounds {
+            type Methods = #ty;
+            #[inline]
+            fn methods(__target: &#support::Target<__Called>) -> &Self::Methods {
+                __target
+            }
+        }
+
+        #deref
+    };
+    View { ty, generics, items }
+}
+
+/// Generates the impl that puts `view` at `index` in the chain of `ty`. `actor` is the type that `ty` stands for.
+pub(crate) fn part(
+    support: &TokenStream,
+    generics: &Generics,
+    (ty, actor): (&TokenStream, &TokenStream),
+    view: &TokenStream,
+    is_reentrant: bool,
+) -> TokenStream {
+    let mut generics = generics.clone();
+    generics.params.push(parse_quote!(__Viewed: ?::core::marker::Sized));
+    let named = parse_quote!(::core::marker::PhantomData<#view>: #support::Names<Type = __Viewed>);
+    generics.make_where_clause().predicates.push(named);
+    let (declared, _, bounds) = generics.split_for_impl();
+    let later = is_reentrant_from(support, actor, &quote!({ __INDEX + 1 }));
+    quote! {
+        #[automatically_derived]
+        impl #declared #support::Part<__INDEX> for #ty #bounds {
+            type View = __Viewed;
+            type Next = #support::Slot<{ __INDEX + 1 }>;
+            const IS_REENTRANT: ::core::primitive::bool = #is_reentrant || #later;
+        }
+    }
+}
+
+/// Generates a block that is `true` if one of the actor's parts from `index` on is the reentrant impl of a protocol.
+pub(crate) fn is_reentrant_from(support: &TokenStream, actor: &TokenStream, index: &TokenStream) -> TokenStream {
+    quote!({ use #support::NoParts as _; <#support::Parts<#actor, #index>>::IS_REENTRANT })
+}
+
+/// Generates a block with the `OwnImplInfo` of `ty`.
+pub(crate) fn own_impl(support: &TokenStream, ty: &TokenStream) -> TokenStream {
+    quote!({ use #support::NoOwnImpl as _; <#ty>::__OWN_IMPL })
+}

@@ -1,0 +1,107 @@
+//! Expands a further impl of an actor, under `extend`: see `extension.rs` of `actor-core`.
+
+use proc_macro2::TokenStream;
+use quote::{quote, quote_spanned};
+
+use super::{
+    chain,
+    common::{Common, allow},
+    constructor, info, method,
+    numbers::{self, Series},
+    proxy, table,
+};
+use crate::{model::Actor, tokens};
+
+pub(crate) fn expand(actor: &Actor) -> TokenStream {
+    let common = Common::new(actor);
+    let Common { support, ty, .. } = &common;
+    let (condition, allow, name) = (&actor.condition, allow(), tokens::plain_name(&actor.ident));
+    let [part, extension] = [Series::Parts, Series::Extensions].map(|series| numbers::number(&actor.ident, series, ""));
+    let parts_before = numbers::earlier(support, ty, &quote!(IS_PART), part);
+    let extensions_before = numbers::earlier(support, ty, &quote!(IS_EXTENSION), extension);
+    let (own_impl, has_own_impl) = (chain::own_impl(support, ty), has_own_impl(&common));
+    let length = info::count(&actor.methods);
+    let methods = actor.methods.iter().enumerate().map(|(index, method)| method::expand(&common, index, method));
+    let constructors = actor.constructors.iter().map(|each| constructor::expand(&common, each));
+    let next = quote!({ __EXTENSION + 1 });
+    let [entries, forwards, called] =
+        [table::entries, table::forwards, table::called].map(|table| table(&common, &next));
+    let (view, link) = (view(&common), chain::part(support, &actor.generics, (ty, ty), &quote!(__Extension), false));
+    quote! {
+        #condition
+        #allow
+        const _: () = {
+            const __OWN_IMPL: #support::OwnImplInfo = #own_impl;
+            const __IS_PLACED: ::core::primitive::bool = {
+                const __HAS_OWN_IMPL: ::core::primitive::bool = __OWN_IMPL.is_of(#name);
+                #has_own_impl;
+                true
+            };
+            const _: [(); __IS_PLACED as ::core::primitive::usize] = [()];
+            type __Checked = #support::Checked<#ty, __IS_PLACED>;
+
+            const __INDEX: ::core::primitive::usize = #parts_before;
+            const __EXTENSION: ::core::primitive::usize = 1 + #extensions_before;
+            const __BEFORE: ::core::primitive::usize = {
+                use #support::NoExtension as _;
+                <#support::Extended<__Checked, { __EXTENSION - 1 }>>::UP_TO
+            };
+            const __START: ::core::primitive::usize = __OWN_IMPL.length + __BEFORE;
+
+            #[automatically_derived]
+            impl #support::NumberedPart<#part> for #ty {}
+            #[automatically_derived]
+            impl #support::NumberedExtension<#extension> for #ty {}
+
+            #[automatically_derived]
+            impl #support::ExtensionLength<__EXTENSION> for #ty {
+                const UP_TO: ::core::primitive::usize = __BEFORE + #length;
+                const FROM: ::core::primitive::usize = {
+                    use #support::NoExtension as _;
+                    #length + <#support::Extended<__Checked, #next>>::FROM
+                };
+            }
+
+            #[automatically_derived]
+            impl #support::Extension<__EXTENSION> for #ty {
+                const METHODS: &'static [#support::Entry<Self>] = #entries;
+                const FORWARDS: &'static [#support::Forward<Self>] = #forwards;
+                const CALLED: &'static [&'static #support::MethodInfo] = #called;
+            }
+
+            const _: () = #support::assert_extends::<__Checked, { __START + #length }>(
+                <__Checked as #support::DistributedActor>::METHODS,
+                __START,
+            );
+
+            #view
+            #link
+            #(#methods)*
+            #(#constructors)*
+        };
+    }
+}
+
+fn has_own_impl(common: &Common<'_>) -> TokenStream {
+    let at = common.actor.ident.span();
+    let (support, ty) = (tokens::located(common.support.clone(), at), tokens::located(common.ty.clone(), at));
+    let flag = tokens::ident("__HAS_OWN_IMPL", at);
+    quote_spanned!(at=> #support::assert_own_impl::<#ty, #support::Flag<#flag>>())
+}
+
+/// Generates the view with the methods of this impl.
+fn view(common: &Common<'_>) -> TokenStream {
+    let Common { support, ty, actor, .. } = common;
+    let items = chain::view(common, &quote!(__Extension), &quote!(__Rest)).items;
+    let (view, target) = (quote!(dyn __View<#ty, __Rest>), quote!(#support::Viewed::__target(self)));
+    let methods = actor.methods.iter().map(|method| proxy::method(common, method, &target, None));
+    let stand_ins = proxy::stand_ins(common, &syn::parse_quote!(<__Rest>), &view);
+    quote! {
+        pub enum __Extension {}
+        #items
+        impl<__Rest> #view {
+            #(#methods)*
+        }
+        #stand_ins
+    }
+}

@@ -1,0 +1,97 @@
+//! Numbers the impls for types of one name, in the order of their expansion.
+//!
+//! The macro cannot tell two types of one name apart. So an impl leaves a mark with its number on its type, and asks the
+//! compiler which of the earlier marks that type has: see `bare.rs` of `actor-core`.
+
+use std::{
+    collections::BTreeMap,
+    sync::{Mutex, PoisonError},
+};
+
+use proc_macro2::{Ident, Span, TokenStream};
+use quote::quote;
+
+use crate::tokens;
+
+/// The impls that are counted together.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Series {
+    /// Impls without generic parameters and without `extend`.
+    OwnImpls,
+    /// Impls under `extend`.
+    Extensions,
+    /// Impls of protocols without generic parameters, and impls under `extend`.
+    Parts,
+    /// Impls of protocols with generic parameters.
+    GenericProtocols,
+    /// Own impls of types with generic arguments.
+    OwnImplsOfInstances,
+    /// Impls of protocols for such types, after an own impl.
+    PartsOfInstances,
+}
+
+static IMPLS: Mutex<BTreeMap<(String, Series), Vec<String>>> = Mutex::new(BTreeMap::new());
+
+/// Returns the number of the impl that is being expanded. `label` tells impls apart that have no position.
+///
+/// An editor expands an impl again and again, and gets the same number for it.
+pub(crate) fn number(actor: &Ident, series: Series, label: &str) -> usize {
+    let this = format!("{label} {:?}", Span::call_site());
+    with(actor, series, |known| {
+        known.iter().position(|other| *other == this).unwrap_or_else(|| {
+            known.push(this);
+            known.len() - 1
+        })
+    })
+}
+
+/// Returns how many impls have a number so far.
+pub(crate) fn count(actor: &Ident, series: Series) -> usize {
+    with(actor, series, |known| known.len())
+}
+
+fn with<T>(actor: &Ident, series: Series, run: impl FnOnce(&mut Vec<String>) -> T) -> T {
+    let mut impls = IMPLS.lock().unwrap_or_else(PoisonError::into_inner);
+    run(impls.entry((tokens::plain_name(actor), series)).or_default())
+}
+
+/// Generates the number of marks below `number` that `ty` has. `mark` is the constant that reads them.
+pub(crate) fn earlier(support: &TokenStream, ty: &TokenStream, mark: &TokenStream, number: usize) -> TokenStream {
+    if number == 0 {
+        return quote!(0);
+    }
+    let numbers = 0..number;
+    quote!({
+        use #support::NotMarked as _;
+        0 #(+ <#support::Numbered<#ty, #numbers>>::#mark as ::core::primitive::usize)*
+    })
+}
+
+/// Declares what [`chosen`] needs for the type `ty`.
+pub(crate) fn choice(support: &TokenStream, ty: &TokenStream) -> TokenStream {
+    quote! {
+        enum __Nobody {}
+        trait __Choice:
+            ::core::ops::FnOnce(#support::Flag<true>) -> #ty + ::core::ops::FnOnce(#support::Flag<false>) -> __Nobody
+        {}
+    }
+}
+
+/// Returns the type to implement a trait for: the actor if `condition` holds, and else a type that nothing uses.
+pub(crate) fn chosen(support: &TokenStream, condition: &TokenStream) -> TokenStream {
+    quote!(#support::Select<dyn __Choice, #support::Flag<{ #condition }>>)
+}
+
+/// Declares the type `name`, whose `Names::Type` is `ty`. A public impl can use that even if `ty` is private.
+pub(crate) fn public_name(support: &TokenStream, name: &TokenStream, ty: &TokenStream) -> (TokenStream, TokenStream) {
+    let declaration = quote! {
+        pub enum #name {}
+        impl<__Type: ?::core::marker::Sized> #support::Names for #name
+        where
+            ::core::marker::PhantomData<#ty>: #support::Names<Type = __Type>,
+        {
+            type Type = __Type;
+        }
+    };
+    (declaration, quote!(<#name as #support::Names>::Type))
+}

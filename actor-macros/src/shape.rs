@@ -1,0 +1,245 @@
+//! The shape of a type that borrows, such as `Option<&str>`, and the owned type that travels in its place.
+
+use proc_macro2::Span;
+use quote::{ToTokens, quote, quote_spanned};
+use syn::{
+    Expr, FnArg, GenericArgument, GenericParam, Ident, Lifetime, Path, PathArguments, Signature, Type, TypeImplTrait,
+    TypeParamBound, WherePredicate, parse_quote,
+    visit_mut::{self, VisitMut},
+};
+
+use crate::tokens::{arguments_of, ends, last_segment, mentions, peeled};
+
+/// The collections whose items may borrow, each with the number of its type arguments.
+const COLLECTIONS: [(&str, usize); 6] =
+    [("Vec", 1), ("VecDeque", 1), ("BTreeSet", 1), ("HashSet", 1), ("BTreeMap", 2), ("HashMap", 2)];
+/// The types without a size that have an owned form, beside slices.
+const TEXTS: [(&str, &str); 4] = [("str", "String"), ("Path", "PathBuf"), ("OsStr", "OsString"), ("CStr", "CString")];
+
+/// A type, taken apart as far as it borrows.
+pub(crate) enum Shape {
+    /// A type that travels as it is. The checks report it if it borrows in a way that has no shape.
+    Owned(Type),
+    /// `&T`, for a `T` with a size.
+    Reference(Box<Shape>),
+    /// `&str` or another of [`TEXTS`]: the type behind the `&`, and the name of its owned form.
+    Text(Type, &'static str),
+    /// `&[T]`
+    Slice(Box<Shape>),
+    /// `Cow<'_, T>`, with the shape of `&T`.
+    Cow(Box<Shape>),
+    /// `impl Into<T>`
+    Into(Type),
+    /// `impl AsRef<T>`, with `T` and the shape of `&T`.
+    AsRef(Type, Box<Shape>),
+    /// `impl IntoIterator<Item = T>`
+    Items(Box<Shape>),
+    Option(Path, Box<Shape>),
+    /// A `Result` or an alias of that name, with its value and perhaps its error.
+    Result(Path, Vec<Shape>),
+    /// One of [`COLLECTIONS`], with its items, or its keys and values.
+    Collection(Path, Vec<Shape>),
+    Tuple(Vec<Shape>),
+    Array(Box<Shape>, Expr),
+}
+
+/// Where a type stands.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Role {
+    /// It may borrow for the time of the call.
+    Parameter,
+    /// It may borrow for `'static`.
+    Result,
+}
+
+/// How an owned type is written.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Spelling {
+    /// As a user would write it, so that the signatures of `&str` and `String` are equal.
+    Plain,
+    /// In a form that the user's own names cannot interfere with.
+    Qualified,
+}
+
+impl Shape {
+    pub(crate) fn of(ty: &Type, role: Role) -> Self {
+        Self::borrowing(ty, role).unwrap_or_else(|| Self::Owned(ty.clone()))
+    }
+
+    pub(crate) fn is_owned(&self) -> bool {
+        matches!(self, Self::Owned(_))
+    }
+
+    /// Returns the type that travels. Its new tokens have the position `at`.
+    pub(crate) fn owned(&self, spelling: Spelling, at: Span) -> Type {
+        let (owned, is_plain) = (|shape: &Self| shape.owned(spelling, at), spelling == Spelling::Plain);
+        let at = Span::call_site().located_at(at);
+        let generic = |path: &Path, arguments: &[&Self]| {
+            let arguments = arguments.iter().map(|argument| owned(argument));
+            quote_spanned!(at=> #path<#(#arguments),*>)
+        };
+        let tokens = match self {
+            Self::Owned(ty) | Self::Into(ty) => return ty.clone(),
+            Self::Reference(inner) | Self::Cow(inner) | Self::AsRef(_, inner) => return owned(inner),
+            Self::Text(_, name) if is_plain => Ident::new(name, at).into_token_stream(),
+            Self::Text(_, "String") => quote_spanned!(at=> ::std::string::String),
+            // A type of the user may have the same name, and be its own owned form.
+            Self::Text(ty, _) => quote_spanned!(at=> <#ty as ::std::borrow::ToOwned>::Owned),
+            Self::Slice(item) | Self::Items(item) => {
+                let (item, module) = (owned(item), (!is_plain).then(|| quote_spanned!(at=> ::std::vec::)));
+                quote_spanned!(at=> #module Vec<#item>)
+            }
+            Self::Option(path, inner) => generic(path, &[inner]),
+            Self::Result(path, parts) | Self::Collection(path, parts) => generic(path, &Vec::from_iter(parts)),
+            Self::Tuple(parts) => {
+                let parts = parts.iter().map(owned);
+                quote_spanned!(at=> (#(#parts,)*))
+            }
+            Self::Array(item, length) => {
+                let item = owned(item);
+                quote_spanned!(at=> [#item; #length])
+            }
+        };
+        parse_quote!(#tokens)
+    }
+
+    /// Returns `None` for a type that travels as it is.
+    fn borrowing(ty: &Type, role: Role) -> Option<Self> {
+        let may_borrow = |lifetime: Option<&Lifetime>| {
+            lifetime.is_some_and(|lifetime| lifetime.ident == "static") == (role == Role::Result)
+        };
+        let all = |types: Vec<&Type>| {
+            let shapes: Vec<_> = types.into_iter().map(|ty| Self::of(ty, role)).collect();
+            (!shapes.iter().all(Self::is_owned)).then_some(shapes)
+        };
+        let path = match peeled(ty) {
+            Type::Reference(it) if it.mutability.is_none() && may_borrow(it.lifetime.as_ref()) => {
+                return Self::behind_reference(&it.elem, role);
+            }
+            Type::ImplTrait(it) if role == Role::Parameter => return Self::of_bounds(it),
+            Type::Tuple(it) => return all(it.elems.iter().collect()).map(Self::Tuple),
+            Type::Array(it) => return Some(Self::Array(Self::borrowing(&it.elem, role)?.into(), it.len.clone())),
+            Type::Path(it) if it.qself.is_none() => &it.path,
+            _ => return None,
+        };
+        let mut bare = path.clone();
+        let last = bare.segments.last_mut()?;
+        let PathArguments::AngleBracketed(written) = std::mem::take(&mut last.arguments) else { return None };
+        let name = last.ident.to_string();
+        let arguments = arguments_of(ty, &name);
+        match (name.as_str(), &arguments[..], written.args.first()?) {
+            ("Cow", [inner], GenericArgument::Lifetime(lifetime)) if lifetime.ident != "static" => {
+                let inner = Self::behind_reference(inner, role).filter(|_| role == Role::Parameter);
+                inner.map(|inner| Self::Cow(inner.into()))
+            }
+            _ if arguments.len() != written.args.len() => None,
+            ("Option", [inner], _) => Some(Self::Option(bare, Self::borrowing(inner, role)?.into())),
+            ("Result", [_] | [_, _], _) if role == Role::Result => Some(Self::Result(bare, all(arguments)?)),
+            _ if COLLECTIONS.contains(&(&name, arguments.len())) => Some(Self::Collection(bare, all(arguments)?)),
+            _ => None,
+        }
+    }
+
+    /// Returns the shape of a reference to `ty`.
+    fn behind_reference(ty: &Type, role: Role) -> Option<Self> {
+        let last = last_segment(ty);
+        let plain = last.filter(|last| last.arguments.is_none());
+        if let Some((_, owned)) = TEXTS.iter().find(|(name, _)| plain.is_some_and(|last| last.ident == name)) {
+            return Some(Self::Text(peeled(ty).clone(), owned));
+        }
+        match peeled(ty) {
+            Type::Slice(slice) => Some(Self::Slice(Self::of(&slice.elem, role).into())),
+            Type::TraitObject(_) => None,
+            // The checks ask whether `#[ctx]` is missing.
+            _ if last.is_some_and(|last| last.ident == "Context" && !last.arguments.is_none()) => None,
+            ty => Some(Self::Reference(Self::of(ty, role).into())),
+        }
+    }
+
+    /// Returns the shape of an `impl Trait` that one known type can stand for.
+    fn of_bounds(ty: &TypeImplTrait) -> Option<Self> {
+        ty.bounds.iter().find_map(|bound| {
+            let TypeParamBound::Trait(bound) = bound else { return None };
+            let last = bound.path.segments.last()?;
+            let PathArguments::AngleBracketed(list) = &last.arguments else { return None };
+            match (last.ident.to_string().as_str(), list.args.first()?) {
+                ("Into", GenericArgument::Type(ty)) => Some(Self::Into(ty.clone())),
+                ("AsRef", GenericArgument::Type(ty)) => match Self::behind_reference(ty, Role::Parameter)? {
+                    // A type with a size is not `AsRef` of itself.
+                    Self::Reference(_) => None,
+                    inner => Some(Self::AsRef(ty.clone(), inner.into())),
+                },
+                ("IntoIterator", GenericArgument::AssocType(item)) if item.ident == "Item" => {
+                    let item = Self::of(&item.ty, Role::Parameter);
+                    (item.depth() == 0).then(|| Self::Items(item.into()))
+                }
+                _ => None,
+            }
+        })
+    }
+
+    /// Returns how many references lie within each other in the value that the method gets.
+    pub(crate) fn depth(&self) -> usize {
+        match self {
+            Self::Owned(_) | Self::Into(_) | Self::AsRef(..) | Self::Items(_) => 0,
+            Self::Text(..) => 1,
+            Self::Reference(inner) | Self::Slice(inner) => inner.depth() + 1,
+            Self::Cow(inner) | Self::Option(_, inner) | Self::Array(inner, _) => inner.depth(),
+            Self::Result(_, parts) | Self::Collection(_, parts) | Self::Tuple(parts) => {
+                parts.iter().map(Self::depth).max().unwrap_or(0)
+            }
+        }
+    }
+}
+
+/// Returns the position of a type, for the tokens of its owned form.
+pub(crate) fn position(ty: &Type) -> Span {
+    ends(ty).0
+}
+
+/// Returns the signature with `impl Into<String>` in place of a parameter `S: Into<String>`, and likewise for the other
+/// bounds that have a shape.
+pub(crate) fn with_impl_traits(signature: &Signature) -> Signature {
+    let mut signature = signature.clone();
+    for parameter in signature.generics.clone().type_params() {
+        let is_about = |predicate: &WherePredicate| match (predicate, &parameter.ident) {
+            (WherePredicate::Type(it), name) => matches!(&it.bounded_ty, Type::Path(ty) if ty.path.is_ident(name)),
+            _ => false,
+        };
+        let mut bounds: Vec<_> = parameter.bounds.iter().cloned().collect();
+        for predicate in signature.generics.where_clause.iter().flat_map(|clause| &clause.predicates) {
+            if let (WherePredicate::Type(it), true) = (predicate, is_about(predicate)) {
+                bounds.extend(it.bounds.iter().cloned());
+            }
+        }
+        let name = std::slice::from_ref(&parameter.ident);
+        let Ok(replacement) = syn::parse2::<Type>(quote!((impl #(#bounds)+*))) else { continue };
+        let is_only_in_inputs = mentions(&signature.inputs, name) && !mentions(&signature.output, name);
+        if !is_only_in_inputs || Shape::of(&replacement, Role::Parameter).is_owned() {
+            continue;
+        }
+        for input in &mut signature.inputs {
+            if let FnArg::Typed(input) = input {
+                Replace(&parameter.ident, &replacement).visit_type_mut(&mut input.ty);
+            }
+        }
+        let generics = &mut signature.generics;
+        let is_other = |other: &GenericParam| !matches!(other, GenericParam::Type(it) if it.ident == parameter.ident);
+        generics.params = generics.params.iter().filter(|other| is_other(other)).cloned().collect();
+        if let Some(clause) = &mut generics.where_clause {
+            clause.predicates = clause.predicates.iter().filter(|other| !is_about(other)).cloned().collect();
+        }
+    }
+    signature
+}
+
+struct Replace<'a>(&'a Ident, &'a Type);
+
+impl VisitMut for Replace<'_> {
+    fn visit_type_mut(&mut self, ty: &mut Type) {
+        match ty {
+            Type::Path(path) if path.qself.is_none() && path.path.is_ident(self.0) => *ty = self.1.clone(),
+            _ => visit_mut::visit_type_mut(self, ty),
+        }
+    }
+}
