@@ -1,10 +1,14 @@
-//! Nodes over a cluster of three servers, one of which retires or crashes.
+//! Nodes over a cluster of servers, one of which retires or crashes.
 
 use std::time::Duration;
 
 use actor_core::{ActorRef, Bytes};
 use actor_transport::Node;
-use tokio::time::{Instant, sleep};
+use tokio::{
+    io::copy_bidirectional,
+    net::{TcpListener, TcpStream},
+    time::{Instant, sleep},
+};
 use transport_nats::NatsTransport;
 
 use super::{
@@ -73,4 +77,67 @@ async fn nodes_start_while_the_server_in_their_address_is_down_if_they_know_its_
     let client = Node::builder().transport(transport).start().await.unwrap();
     let store = find(&client, address(&servers[0], "node0")).await;
     assert_eq!(store.echo(Bytes::from_static(b"hello")).await.unwrap(), "hello");
+}
+
+/// Lets a server retire, and calls until it has ended.
+async fn call_through_retirement(store: &ActorRef<Store>, server: &mut Server) {
+    server.retire();
+    let (began, mut rounds_after) = (Instant::now(), 0);
+    while rounds_after < 10 {
+        let bytes = Bytes::from(format!("{:?}", began.elapsed()));
+        assert_eq!(store.echo(bytes.clone()).await.unwrap(), bytes);
+        rounds_after += usize::from(server.has_ended());
+        assert!(began.elapsed() < 2 * LONG, "the server does not end");
+        sleep(Duration::from_millis(5)).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs a NATS server: see .ci/servers"]
+async fn a_node_moves_to_a_server_that_has_joined_after_it_started() {
+    let key = nkeys::KeyPair::new_user();
+    let login = format!("authorization {{ users: [{{ nkey: {} }}] }}", key.public_key());
+    let transport = |server: &Server| NatsTransport::new().nkey(server.authority(), key.seed().unwrap());
+    let mut first = Server::member(&login, "", None);
+    let _node = serve(transport(&first), &first, "node0").await.unwrap();
+    let mut second = Server::member(&login, "", Some(&first));
+    let far = Node::builder().transport(transport(&second)).start().await.unwrap();
+    call_through_retirement(&find(&far, address(&second, "node0")).await, &mut first).await;
+
+    // It also learns from its new server, which then crashes.
+    let third = Server::member(&login, "", Some(&second));
+    let late = Node::builder().transport(transport(&third)).start().await.unwrap();
+    let store = find(&late, address(&third, "node0")).await;
+    second.stop();
+    let began = Instant::now();
+    while store.echo(Bytes::new()).timeout(Duration::from_secs(1)).await.is_err() {
+        assert!(began.elapsed() < 2 * LONG, "the node is not reached again");
+        sleep(Duration::from_millis(10)).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs a NATS server: see .ci/servers"]
+async fn no_call_fails_while_a_server_retires_behind_a_load_balancer() {
+    let mut first = Server::member("", "no_advertise: true", None);
+    let second = Server::member("", "no_advertise: true", Some(&first));
+    let balancer = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let at = format!("nats://{}/node0", balancer.local_addr().unwrap());
+    let targets = [first.authority(), second.authority()];
+    tokio::spawn(async move {
+        // Like a real one, it needs a moment to notice that the first server takes no connections.
+        let mut refused = 0;
+        while let Ok((mut client, _)) = balancer.accept().await {
+            match TcpStream::connect(&targets[usize::from(refused >= 3)]).await {
+                Ok(mut server) => drop(tokio::spawn(async move { copy_bidirectional(&mut client, &mut server).await })),
+                Err(_) => refused += 1,
+            }
+        }
+    });
+    let node = client().listen(&*at).start().await.unwrap();
+    node.register("store", &node.spawn(Store)).unwrap();
+    let (near, far) = (client().start().await.unwrap(), client().start().await.unwrap());
+    // The servers have found each other.
+    find(&far, address(&second, "node0")).await;
+    call_through_retirement(&find(&near, at).await, &mut first).await;
 }

@@ -48,20 +48,25 @@ impl Server {
 
     /// Starts three servers, and waits until each has a route to both others.
     pub(crate) fn cluster(configuration: &str) -> [Self; 3] {
-        let start = |routes: &str| {
-            let cluster = format!("cluster {{ name: test, listen: \"127.0.0.1:-1\", routes: [{routes}] }}");
-            Self::with(&format!("{configuration}\nlame_duck_grace_period: 3s\nlame_duck_duration: 30s\n{cluster}"))
-        };
-        let first = start("");
-        let ports = fs::read_to_string(first.ports_file()).unwrap();
-        let route = serde_json::from_str::<serde_json::Value>(&ports).unwrap()["cluster"][0].to_string();
-        let servers = [first, start(&route), start(&route)];
+        let first = Self::member(configuration, "", None);
+        let [second, third] = [(); 2].map(|()| Self::member(configuration, "", Some(&first)));
+        let servers = [first, second, third];
         let began = Instant::now();
         while !servers.iter().all(|server| server.announced() == 3) {
             assert!(began.elapsed() < START_TIME, "the servers do not find each other");
             sleep(Duration::from_millis(10));
         }
         servers
+    }
+
+    /// Starts a server of a cluster, with more settings for that. It joins `other`.
+    pub(crate) fn member(configuration: &str, settings: &str, other: Option<&Self>) -> Self {
+        let route = other.map_or(String::new(), |other| {
+            let ports = fs::read_to_string(other.ports_file()).unwrap();
+            serde_json::from_str::<serde_json::Value>(&ports).unwrap()["cluster"][0].to_string()
+        });
+        let cluster = format!("cluster {{ name: test, listen: \"127.0.0.1:-1\", routes: [{route}]\n{settings} }}");
+        Self::with(&format!("{configuration}\nlame_duck_grace_period: 3s\nlame_duck_duration: 30s\n{cluster}"))
     }
 
     /// Returns how many servers the greeting names.

@@ -18,6 +18,7 @@ use tokio::{
 };
 
 use crate::{
+    announcements::follow,
     message::{Kind, compose},
     routes::Routes,
     servers::{Server, Servers},
@@ -63,7 +64,7 @@ impl Driver {
     }
 
     async fn serve(&mut self, commands: &mut UnboundedReceiver<Command>) -> Result<(), Lost> {
-        let mut successor = JoinSet::new();
+        let (mut successor, mut _announcements) = (JoinSet::new(), self.follow_announcements());
         loop {
             tokio::select! {
                 command = commands.recv() => match command {
@@ -74,9 +75,10 @@ impl Driver {
                 event = self.server.events.recv() => match event {
                     Some(Event::ServerError(ServerError::Other(error))) => self.routes.complain(&error),
                     Some(Event::ServerError(error)) => self.routes.complain(&error.to_string()),
-                    Some(Event::LameDuckMode) => {
+                    Some(Event::LameDuckMode) if successor.is_empty() => {
                         let (servers, retiring) = (self.servers.clone(), self.server.authority.clone());
-                        successor.spawn(async move { servers.connect(Some(&retiring)).await });
+                        let id = self.server.client.server_info().server_id;
+                        successor.spawn(async move { servers.connect_successor(&retiring, &id).await });
                     }
                     Some(Event::Disconnected | Event::Closed) | None => {
                         self.deliver_arrived().await;
@@ -84,9 +86,19 @@ impl Driver {
                     }
                     Some(_) => {}
                 },
-                Some(Ok(Ok(server))) = successor.join_next() => self.move_to(server).await?,
+                Some(Ok(server)) = successor.join_next() => {
+                    self.move_to(server).await?;
+                    _announcements = self.follow_announcements();
+                }
             }
         }
+    }
+
+    /// Learns of new servers until the result is dropped, if the server belongs to a cluster.
+    fn follow_announcements(&self) -> JoinSet<()> {
+        let info = self.server.client.server_info();
+        let is_in_cluster = info.cluster.is_some() || !info.connect_urls.is_empty();
+        is_in_cluster.then(|| follow(self.servers.clone(), self.server.authority.clone())).into_iter().collect()
     }
 
     async fn execute(&mut self, command: Command) -> Result<(), Lost> {

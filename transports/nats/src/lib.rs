@@ -22,13 +22,13 @@
 
 #![cfg_attr(docsrs, feature(doc_cfg))]
 
+mod announcements;
 mod connection;
 mod driver;
 mod fault;
 mod halves;
 mod link;
 mod links;
-
 mod login;
 mod message;
 mod pipe;

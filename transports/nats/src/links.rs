@@ -33,7 +33,7 @@ impl Links {
         if let Some(link) = current.upgrade().filter(|link| !link.has_ended()) {
             return Ok(link);
         }
-        let server = slot.servers.connect(None).await?;
+        let server = slot.servers.connect().await?;
         let link = Arc::new(Link::start(server, slot.servers.clone())?);
         *current = Arc::downgrade(&link);
         Ok(link)

@@ -3,6 +3,9 @@
 use std::{collections::HashMap, fmt, io, path::PathBuf};
 
 use async_nats::ConnectOptions;
+use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD};
+use nkeys::KeyPair;
+use serde_json::Value;
 
 /// What one server, and the others of its cluster, want to know. No other server gets it: a peer may name any address.
 #[derive(Clone)]
@@ -30,6 +33,35 @@ impl Login {
                 options.credentials(&(text + "\n")).map_err(named)?
             }
         })
+    }
+
+    /// Adds the login to the options of a `CONNECT` message. `nonce` is what the server wants to have signed.
+    pub(crate) async fn add_to_json(&self, options: &mut Value, nonce: &str) -> io::Result<()> {
+        let mut sign = |seed: &str| {
+            let key = KeyPair::from_seed(seed.trim()).map_err(io::Error::other)?;
+            let signature = key.sign(nonce.as_bytes()).map_err(io::Error::other)?;
+            options["sig"] = BASE64_URL_SAFE_NO_PAD.encode(signature).into();
+            io::Result::Ok(key.public_key())
+        };
+        match self {
+            Self::Password { user, password } => {
+                (options["user"], options["pass"]) = (user.clone().into(), password.clone().into())
+            }
+            Self::Token(token) => options["auth_token"] = token.clone().into(),
+            Self::Seed(seed) => options["nkey"] = sign(seed)?.into(),
+            Self::CredentialsFile(path) => {
+                // The JWT and then the seed each stand on a line between two that begin with dashes.
+                let text = tokio::fs::read_to_string(path).await?;
+                let lines: Vec<_> = text.lines().map(str::trim).collect();
+                let is_value =
+                    |lines: &&[&str]| lines.iter().map(|line| line.starts_with("---")).eq([true, false, true]);
+                let mut values = lines.windows(3).filter(is_value).map(|lines| lines[1]).filter(|it| !it.is_empty());
+                let (jwt, seed) = values.next().zip(values.next()).ok_or(io::ErrorKind::InvalidData)?;
+                sign(seed)?;
+                options["jwt"] = jwt.into();
+            }
+        }
+        Ok(())
     }
 }
 

@@ -11,14 +11,19 @@ use async_nats::{
     Client, ConnectError, ConnectErrorKind, ConnectOptions, Event,
     rustls::{self, ClientConfig, RootCertStore},
 };
-use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
+use tokio::{
+    sync::mpsc::{UnboundedReceiver, unbounded_channel},
+    time::sleep,
+};
 
-use crate::login::Logins;
+use crate::login::{Login, Logins};
 
 /// Time that the only server has to accept a connection and the login.
-const CONNECT_TIME_MAX: Duration = Duration::from_secs(10);
+pub(crate) const CONNECT_TIME_MAX: Duration = Duration::from_secs(10);
 /// Time that one of several servers has for that.
 const TURN_TIME_MAX: Duration = Duration::from_secs(2);
+/// Pause between attempts to leave a server that retires.
+const SUCCESSOR_PAUSE: Duration = Duration::from_millis(200);
 /// Pause after which the server is asked for a sign of life. The connection ends after three without one.
 const QUIET_MAX: Duration = Duration::from_secs(7);
 /// Messages that wait for the socket in the client, and for their pipes in a subscription.
@@ -68,11 +73,31 @@ impl Servers {
     }
 
     /// Connects to the first server that accepts this node. If none does, returns the error of the first.
-    pub(crate) async fn connect(&self, except: Option<&str>) -> Result<Server, TransportError> {
+    pub(crate) async fn connect(&self) -> Result<Server, TransportError> {
         let order = lock(&self.order).clone();
-        let patience = if order.len() == 1 { CONNECT_TIME_MAX } else { TURN_TIME_MAX };
+        self.connect_in_order(&order, if order.len() == 1 { CONNECT_TIME_MAX } else { TURN_TIME_MAX }).await
+    }
+
+    /// Connects to another server than the one at `authority` with this id, which retires. Tries until one accepts.
+    pub(crate) async fn connect_successor(&self, authority: &str, id: &str) -> Server {
+        loop {
+            // The same address comes first: it may be that of a load balancer, and otherwise it refuses at once.
+            let mut order = vec![authority.to_owned()];
+            add_new(&mut order, lock(&self.order).iter().cloned());
+            if let Ok(server) = self.connect_in_order(&order, TURN_TIME_MAX).await
+                && let info = server.client.server_info()
+                && info.server_id != id
+                && !info.lame_duck_mode
+            {
+                return server;
+            }
+            sleep(SUCCESSOR_PAUSE).await;
+        }
+    }
+
+    async fn connect_in_order(&self, order: &[String], patience: Duration) -> Result<Server, TransportError> {
         let mut first_error = None;
-        for authority in order.iter().filter(|authority| Some(authority.as_str()) != except) {
+        for authority in order {
             // Whether this attempt fails, is cancelled, or its connection ends later: the next begins with another server.
             lock(&self.order).sort_by_key(|server| server == authority);
             match self.connect_to(authority, patience).await {
@@ -83,7 +108,7 @@ impl Servers {
                 Err(error) => first_error = first_error.or(Some(error)),
             }
         }
-        Err(first_error.unwrap_or_else(|| TransportError::Other("no other NATS server is known".into())))
+        Err(first_error.unwrap_or_else(|| TransportError::Other("no NATS server is known".into())))
     }
 
     async fn connect_to(&self, authority: &str, patience: Duration) -> Result<Server, TransportError> {
@@ -106,8 +131,7 @@ impl Servers {
         if self.access.tls_first {
             options = options.tls_first();
         }
-        let logins = &self.access.logins;
-        if let Some(login) = logins.get(authority).or_else(|| self.named.iter().find_map(|named| logins.get(named))) {
+        if let Some(login) = self.login(authority) {
             options = login.add_to(options).await?;
         }
         let connected = options.connect(format!("nats://{authority}")).await;
@@ -119,8 +143,17 @@ impl Servers {
         Ok(Server { authority: authority.to_owned(), client, events })
     }
 
-    /// Remembers the servers that the one tried last has announced. That one stays at the end.
-    fn learn(&self, announced: Vec<String>) {
+    pub(crate) fn access(&self) -> &Access {
+        &self.access
+    }
+
+    pub(crate) fn login(&self, authority: &str) -> Option<&Login> {
+        let logins = &self.access.logins;
+        logins.get(authority).or_else(|| self.named.iter().find_map(|named| logins.get(named)))
+    }
+
+    /// Remembers the servers that one has announced. The one that was tried last stays at the end.
+    pub(crate) fn learn(&self, announced: Vec<String>) {
         // What is unencrypted because it stays on this machine has to stay here.
         let stays_local = !self.has_tls() && self.named.iter().all(|server| is_loopback(server));
         let mut order = lock(&self.order);
@@ -134,7 +167,7 @@ impl Servers {
         order.extend(connected);
     }
 
-    fn has_tls(&self) -> bool {
+    pub(crate) fn has_tls(&self) -> bool {
         #[cfg(feature = "tls")]
         return self.access.tls.is_some();
         #[cfg(not(feature = "tls"))]
@@ -144,7 +177,7 @@ impl Servers {
     /// Returns the user's configuration, or one that trusts no server.
     ///
     /// The client's own default panics in a program that has two cryptography libraries.
-    fn tls_config(&self) -> Result<ClientConfig, TransportError> {
+    pub(crate) fn tls_config(&self) -> Result<ClientConfig, TransportError> {
         #[cfg(feature = "tls")]
         if let Some(tls) = &self.access.tls {
             let mut config = ClientConfig::clone(&tls.client_config(transport_security::Alpn::Node));
