@@ -17,7 +17,7 @@ use tonic::{
 use tower::service_fn;
 
 /// A connection has to be made within this time.
-const CONNECT_TIME_MAX: Duration = Duration::from_secs(10);
+pub(super) const CONNECT_TIME_MAX: Duration = Duration::from_secs(10);
 /// A server that has not answered a ping for this time is taken for dead.
 const SILENCE_MAX: Duration = Duration::from_secs(20);
 

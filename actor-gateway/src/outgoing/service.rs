@@ -14,7 +14,7 @@ use tonic::{Code, metadata::MetadataMap};
 
 use super::{
     call::ForeignService,
-    connection::{Connection, Dialer},
+    connection::{CONNECT_TIME_MAX, Connection, Dialer},
     reflection,
     status::describe,
 };
@@ -170,7 +170,7 @@ impl GrpcService {
     ///
     /// # Errors
     /// - [`SystemError::BadAddress`] if the address or a header is invalid.
-    /// - [`SystemError::Connect`] if the server does not answer or does not describe the service, or if a method of the
+    /// - [`SystemError::Connect`] if the server does not describe the service within 10 s, or if a method of the
     ///   protocol does not match the service.
     pub async fn connect<A: MethodList<System = Node> + ?Sized>(
         &self,
@@ -237,7 +237,9 @@ impl GrpcService {
         let mut files = self.descriptors.iter().map(|set| pool::files(set)).collect::<Result<Vec<_>, _>>()?.concat();
         if self.descriptors.is_empty() {
             let server = Connection { message_max: DESCRIPTORS_MAX, ..self.connection(dialer.clone()) };
-            files = reflection::ask(&server, &self.name, headers).await.map_err(|status| match status.code() {
+            let asked = tokio::time::timeout(CONNECT_TIME_MAX, reflection::ask(&server, &self.name, headers)).await;
+            let late = |_| format!("there was no answer within {} s", CONNECT_TIME_MAX.as_secs());
+            files = asked.map_err(late)?.map_err(|status| match status.code() {
                 Code::Unimplemented => "the server has no reflection: call `descriptors`".into(),
                 _ => describe(&status),
             })?;

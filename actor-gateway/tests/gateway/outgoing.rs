@@ -303,3 +303,18 @@ async fn a_service_receives_the_trace_and_its_state() {
     assert!(headers["traceparent"].as_bytes().starts_with(b"00-4bf92f3577b34da6a3ce929d0e0e4736-"), "{headers:?}");
     assert_eq!(headers["tracestate"], "rojo=1,congo=2");
 }
+
+#[tokio::test]
+async fn connecting_to_a_server_that_accepts_and_stays_silent_fails() {
+    let (node, listener) = (Node::builder().start().await.unwrap(), TcpListener::bind("127.0.0.1:0").await.unwrap());
+    let service = GrpcService::new(format!("http://{}", listener.local_addr().unwrap()), "store.Store");
+    let (connected, _socket) = tokio::join!(service.connect::<dyn Store>(&node), async {
+        let (socket, _) = listener.accept().await.unwrap();
+        // The client has connected, and speaks.
+        socket.readable().await.unwrap();
+        tokio::time::pause();
+        socket
+    });
+    let Err(SystemError::Connect { why, .. }) = connected else { panic!("{connected:?}") };
+    assert_eq!(&*why, "there was no answer within 10 s");
+}
