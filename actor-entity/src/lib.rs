@@ -17,7 +17,7 @@ mod store;
 #[cfg(feature = "etcd")]
 pub use self::store::etcd::{EtcdOptions, EtcdStore};
 #[cfg(feature = "file")]
-pub use self::store::file::FileStore;
+pub use self::store::file::{FileStore, Salvaged};
 #[cfg(feature = "postgres")]
 pub use self::store::postgres::PostgresStore;
 pub use self::{

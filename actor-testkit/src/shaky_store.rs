@@ -213,6 +213,10 @@ impl StateStore for ShakyStore {
     fn is_shared(&self) -> bool {
         self.store.is_shared()
     }
+
+    fn damage(&self) -> Option<StoreError> {
+        self.store.damage()
+    }
 }
 
 impl EntryStore for ShakyStore {

@@ -42,6 +42,8 @@ pub enum ProblemKind {
     MemberDead,
     /// A kind that only a later version knows.
     Other,
+    /// A store has seen damage in its data, and still works.
+    StoreDamaged,
 }
 
 impl Problem {
@@ -64,6 +66,7 @@ impl ProblemKind {
         Self::Refused,
         Self::Alone,
         Self::StoreDown,
+        Self::StoreDamaged,
         Self::SharedStore,
         Self::UnreadableState,
         Self::FailingPost,
@@ -88,6 +91,7 @@ impl ProblemKind {
             Self::Refused => ("refused", "a contact disagrees on a certificate, the secret or the cluster's name"),
             Self::Alone => ("alone", "the node has not joined its cluster: no contact leads to a member"),
             Self::StoreDown => ("store_down", "the store does not work"),
+            Self::StoreDamaged => ("store_damaged", "the store is damaged"),
             Self::SharedStore => ("shared_store", "another cluster uses the same store"),
             Self::UnreadableState => ("unreadable_state", "the state of an entity cannot be read"),
             Self::FailingPost => ("failing_post", "a post keeps failing"),

@@ -43,6 +43,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         ("record", actor_fuzz::record_seeds()),
         ("reply", replies()?),
         ("session", sessions()?),
+        ("store", actor_fuzz::store_seeds()),
         ("value", others()?),
     ] {
         let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("corpus").join(target);

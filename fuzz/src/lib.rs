@@ -12,6 +12,7 @@ mod operation;
 mod pair;
 mod record;
 mod session;
+mod store;
 mod value;
 
 use std::sync::OnceLock;
@@ -30,6 +31,7 @@ pub use self::{
     pair::pair,
     record::{record, record_seeds},
     session::session,
+    store::{store, store_seeds},
     value::{value, version},
 };
 
@@ -37,7 +39,7 @@ pub use self::{
 pub type Target = (&'static str, fn(&[u8]));
 
 /// All targets, by the names of their binaries and corpora.
-pub const TARGETS: [Target; 12] = [
+pub const TARGETS: [Target; 13] = [
     ("cluster", cluster),
     ("decode", decode),
     ("frame", frame),
@@ -49,6 +51,7 @@ pub const TARGETS: [Target; 12] = [
     ("record", record),
     ("reply", reply),
     ("session", session),
+    ("store", store),
     ("value", value),
 ];
 

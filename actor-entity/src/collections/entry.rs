@@ -41,6 +41,15 @@ impl Marker {
         }
     }
 
+    /// Returns how many entries the collections in a record have. An estimate, because a text may look like a marker.
+    pub(crate) fn entries_in(record: &[u8]) -> usize {
+        let counts = record.windows(TABLE.len() + 16).filter_map(|window| {
+            let ((magic, _), count) = (window.split_first_chunk()?, window.last_chunk()?);
+            [TABLE, LOG].contains(&magic).then(|| u32::try_from(u64::from_be_bytes(*count)).ok())?
+        });
+        counts.fold(0, |sum, count| sum.saturating_add(count as usize))
+    }
+
     /// Returns the numbers of all that looks like a marker in a record, even in fields that this program does not know.
     pub(crate) fn numbers_in(record: &[u8]) -> impl Iterator<Item = u64> {
         record.windows(TABLE.len() + 8).filter_map(|window| {

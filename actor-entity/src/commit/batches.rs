@@ -1,10 +1,10 @@
 //! Divides rows into requests to a store, so that a row that the store refuses fails alone.
 
-use std::{mem, time::Duration};
+use std::{collections::HashSet, mem, time::Duration};
 
 use tokio::time::Instant;
 
-use crate::StoreError;
+use crate::{EntityId, StoreError};
 
 /// Maximum length of the states in one request, unless it has a single one.
 pub(crate) const LENGTH_MAX: usize = 8 << 20;
@@ -65,7 +65,7 @@ impl<T> Batches<T> {
     }
 
     /// Takes the rows of a failed request back. Returns those that are not sent again.
-    pub(crate) fn failed(&mut self, mut rows: Vec<T>, error: &StoreError) -> Vec<T> {
+    pub(crate) fn failed(&mut self, rows: Vec<T>, error: &StoreError) -> Vec<T> {
         self.failures_left = self.failures_left.map(|left| left.saturating_sub(1));
         if self.failures_left == Some(0) || self.succeeded_at.elapsed() >= self.patience {
             self.error = Some(error.clone());
@@ -74,9 +74,29 @@ impl<T> Batches<T> {
         if rows.len() == 1 {
             return rows;
         }
+        self.halve(rows, true);
+        Vec::new()
+    }
+
+    /// Takes back a request that has had no effect, because rows were `locked`. Returns the rows that have to wait.
+    pub(crate) fn met_lock(&mut self, batch: Batch<T>, locked: &[EntityId], id_of: fn(&T) -> &EntityId) -> Vec<T> {
+        let (Batch { rows, was_sent }, locked) = (batch, locked.iter().collect::<HashSet<_>>());
+        let (locked, rows): (Vec<_>, Vec<_>) = rows.into_iter().partition(|row| locked.contains(id_of(row)));
+        if !locked.is_empty() {
+            self.waiting.extend((!rows.is_empty()).then_some(Batch { rows, was_sent }));
+            return locked;
+        }
+        // The store does not know which rows are locked. If no half succeeds for long, all are.
+        if rows.len() == 1 || self.succeeded_at.elapsed() >= self.patience / 4 {
+            return rows;
+        }
+        self.halve(rows, was_sent);
+        Vec::new()
+    }
+
+    fn halve(&mut self, mut rows: Vec<T>, was_sent: bool) {
         rows.sort_by_key(self.length_of);
         let longer = rows.split_off(rows.len() / 2);
-        self.waiting.extend([longer, rows].map(|rows| Batch { rows, was_sent: true }));
-        Vec::new()
+        self.waiting.extend([longer, rows].map(|rows| Batch { rows, was_sent }));
     }
 }

@@ -1,7 +1,6 @@
 //! Sends what many entities want of a store in shared batches.
 
 use std::{
-    collections::VecDeque,
     mem,
     ops::RangeInclusive,
     pin::pin,
@@ -14,16 +13,20 @@ use actor_wire::lock;
 use bytes::Bytes;
 use tokio::{
     sync::{Notify, oneshot},
-    time::{Instant, timeout},
+    time::{Instant, sleep, timeout, timeout_at},
 };
 
 use crate::{
     Change, Claim, Claimed, DuePage, Edit, EntityId, Epoch, KeyRange, Placement, Record, Saved, StateStore, StoreError,
     VacantPage,
-    commit::batches::{Batch, Batches, LENGTH_MAX},
+    commit::{
+        batches::{Batch, Batches, LENGTH_MAX},
+        queue::{Claiming, LOCKED_PAUSE, Postponed, Queue, Saving},
+    },
     host::{activation::Activation, report::StoreMeter},
     ledger::{open_ledger::Write, reminders::Alarm},
     live::subscribers::Watched,
+    store::lock_wait::waiting_at_most,
 };
 
 /// Maximum number of entities in one batch.
@@ -34,6 +37,10 @@ const CLAIMS: RangeInclusive<usize> = 64..=1024;
 /// After a commit of so many entities, the next one waits for other tasks, at most this often.
 const GATHERED_MIN: usize = 64;
 const YIELDS_MAX: usize = 20;
+/// How long a batch waits for a locked row, and with it all that is queued. Then the row is tried again by itself.
+const LOCK_WAIT: Duration = Duration::from_millis(50);
+/// A request gets the time limit once more for each so many entries that it writes or removes.
+pub(crate) const EDITS_PER_LIMIT: usize = 20_000;
 
 /// Collects requests while the store is busy with earlier ones. Runs a task only while there is something to do.
 pub(crate) struct Committer<S: ActorSystem> {
@@ -51,32 +58,8 @@ pub(crate) struct Committer<S: ActorSystem> {
     alarm: Arc<Alarm>,
     /// Notified when nothing is left to do.
     emptied: Notify,
-}
-
-struct Queue<S: ActorSystem> {
-    changed: VecDeque<Arc<Activation<S>>>,
-    released: Vec<(EntityId, Epoch)>,
-    claims: VecDeque<Claiming>,
-    /// Dropped when the changes that were queued before them are saved.
-    flushes: Vec<oneshot::Sender<()>>,
-    /// Dropped when the entities in `released` are given up.
-    releasing: Vec<oneshot::Sender<()>>,
-    is_running: bool,
-    /// The entity that was saved last.
-    saved: Weak<Activation<S>>,
-}
-
-type Claiming = (Claim, oneshot::Sender<Result<Claimed, StoreError>>);
-
-/// A change, and the replies that wait for it.
-struct Saving<S: ActorSystem> {
-    change: Change,
-    edits: Vec<Edit>,
-    /// See [`Write`].
-    revision: u64,
-    next_time: Option<u64>,
-    activation: Arc<Activation<S>>,
-    replies: Vec<HeldReply>,
+    /// Wakes the task while it only waits for locked rows.
+    added: Notify,
 }
 
 impl<S: ActorSystem> Committer<S> {
@@ -88,15 +71,6 @@ impl<S: ActorSystem> Committer<S> {
         timeout: Duration,
         alarm: Alarm,
     ) -> Arc<Self> {
-        let queue = Queue {
-            changed: VecDeque::new(),
-            released: Vec::new(),
-            claims: VecDeque::new(),
-            flushes: Vec::new(),
-            releasing: Vec::new(),
-            is_running: false,
-            saved: Weak::new(),
-        };
         Arc::new(Self {
             store: Mutex::new(store),
             owner,
@@ -105,9 +79,10 @@ impl<S: ActorSystem> Committer<S> {
             meter: StoreMeter::new(),
             watched: Watched::default(),
             timeout,
-            queue: Mutex::new(queue),
+            queue: Mutex::new(Queue::new()),
             alarm: Arc::new(alarm),
             emptied: Notify::new(),
+            added: Notify::new(),
         })
     }
 
@@ -130,6 +105,11 @@ impl<S: ActorSystem> Committer<S> {
         lock(&self.store).as_ref().is_some_and(|store| store.entries().is_some())
     }
 
+    /// Returns the damage that the store has seen.
+    pub(crate) fn damage(&self) -> Option<StoreError> {
+        lock(&self.store).as_ref()?.damage()
+    }
+
     /// Reads all entries of an entity that this node has claimed.
     pub(crate) async fn read_entries(&self, id: &EntityId, epoch: Epoch) -> Result<Vec<(Bytes, Bytes)>, StoreError> {
         let mut entries = Vec::<(Bytes, Bytes)>::new();
@@ -147,18 +127,23 @@ impl<S: ActorSystem> Committer<S> {
         }
     }
 
-    /// Writes changes at once, each with its edits.
-    pub(crate) async fn write(&self, changes: Vec<(Change, Vec<Edit>)>) -> Result<Vec<Saved>, StoreError> {
+    /// Writes changes at once, each with its edits. `removed` is the number of entries that these are known to remove.
+    pub(crate) async fn write(
+        &self,
+        changes: Vec<(Change, Vec<Edit>)>,
+        removed: usize,
+    ) -> Result<Vec<Saved>, StoreError> {
         if changes.iter().any(|(change, _)| change.record.remind_at.is_some()) {
             self.alarm.note_used();
         }
-        let has_edits = changes.iter().any(|(_, edits)| !edits.is_empty());
-        self.within_limit(|store| match store.entries() {
-            _ if !has_edits => store.save(changes.into_iter().map(|(change, _)| change).collect()),
+        let edits: usize = changes.iter().map(|(_, edits)| edits.len()).sum();
+        let limits = u32::try_from(edits.saturating_add(removed) / EDITS_PER_LIMIT + 1).unwrap_or(u32::MAX);
+        let written = self.request_within(self.timeout.saturating_mul(limits), |store| match store.entries() {
+            _ if edits == 0 => store.save(changes.into_iter().map(|(change, _)| change).collect()),
             Some(store) => store.save_with(changes),
             None => Box::pin(std::future::ready(Err(StoreError::new(NO_ENTRIES)))),
-        })
-        .await
+        });
+        written.await.inspect(|_| self.meter.has_answered())
     }
 
     /// Gives an entity up, after its changes are saved.
@@ -176,11 +161,26 @@ impl<S: ActorSystem> Committer<S> {
         let _ = receiver.await;
     }
 
-    /// Claims an entity, after earlier changes of it are saved.
+    /// Claims an entity, after earlier changes of it are saved. Tries again while its row is locked.
     pub(crate) async fn claim(self: &Arc<Self>, claim: Claim) -> Result<Claimed, StoreError> {
-        let (sender, receiver) = oneshot::channel();
-        self.add(|queue| queue.claims.push_back((claim, sender)));
-        receiver.await.unwrap_or_else(|_| Err(StoreError::new("the node is shutting down")))
+        let mut locked_since = None;
+        loop {
+            let (sender, receiver) = oneshot::channel();
+            self.add(|queue| queue.claims.push_back((claim.clone(), sender)));
+            let Ok(claimed) = receiver.await else { return Err(StoreError::new("the node is shutting down")) };
+            match &claimed {
+                Err(error)
+                    if error.locked().is_some()
+                        && locked_since.get_or_insert_with(Instant::now).elapsed() + LOCKED_PAUSE < self.timeout =>
+                {
+                    Box::pin(sleep(LOCKED_PAUSE)).await;
+                    continue;
+                }
+                Err(error) if self.is_open() => self.meter.not_loaded(&claim.id, error),
+                _ => {}
+            }
+            return claimed;
+        }
     }
 
     /// Claims several entities, without waiting for their earlier changes.
@@ -305,6 +305,9 @@ impl<S: ActorSystem> Committer<S> {
         let starts = {
             let mut queue = self.lock();
             add(&mut queue);
+            if mem::take(&mut queue.is_paused) {
+                self.added.notify_one();
+            }
             !mem::replace(&mut queue.is_running, true)
         };
         if starts {
@@ -325,15 +328,24 @@ impl<S: ActorSystem> Committer<S> {
         }
     }
 
-    async fn save_all(self: &Arc<Self>, changed: Vec<Arc<Activation<S>>>) {
+    async fn save_all(self: &Arc<Self>, changed: Vec<Arc<Activation<S>>>, postponed: &mut Postponed<S>) {
         let mut saving = Vec::with_capacity(changed.len());
         let mut unchanged = Vec::new();
         for activation in changed {
             let (write, replies) = activation.take();
             match write {
-                Some(Write { record, edits, revision, next_time }) => {
+                Some(Write { record, edits, removed, revision, next_time }) => {
                     let change = Change { id: activation.id.clone(), epoch: activation.epoch(), record };
-                    saving.push(Saving { change, edits, revision, next_time, activation, replies });
+                    saving.push(Saving {
+                        change,
+                        edits,
+                        removed,
+                        revision,
+                        next_time,
+                        activation,
+                        replies,
+                        locked_since: None,
+                    });
                 }
                 None => unchanged.push((activation, replies)),
             }
@@ -348,6 +360,11 @@ impl<S: ActorSystem> Committer<S> {
         if let Some(row) = saving.last() {
             self.lock().saved = Arc::downgrade(&row.activation);
         }
+        self.write_all(saving, postponed).await;
+        self.confirm_all(unconfirmed).await;
+    }
+
+    async fn write_all(self: &Arc<Self>, saving: Vec<Saving<S>>, postponed: &mut Postponed<S>) {
         let mut fenced = None;
         let mut batches = Batches::new(saving, Saving::length, self.timeout);
         while let Some((Batch { rows, was_sent }, given_up)) = batches.take() {
@@ -356,7 +373,8 @@ impl<S: ActorSystem> Committer<S> {
                 continue;
             }
             let changes = rows.iter().map(|row| (row.change.clone(), row.edits.clone())).collect();
-            match one_each(self.write(changes).await, rows.len()) {
+            let removed = rows.iter().map(|row| row.removed).sum();
+            match one_each(waiting_at_most(self.lock_wait(), self.write(changes, removed)).await, rows.len()) {
                 Ok(results) => {
                     let first = rows.iter().zip(&results).find(|(_, saved)| **saved == Saved::Fenced);
                     fenced = fenced.or(first.map(|(row, _)| row.activation.clone()));
@@ -366,10 +384,20 @@ impl<S: ActorSystem> Committer<S> {
                     }
                     batches.succeeded();
                 }
-                Err(error) => self.lose_all(batches.failed(rows, &error), &error, Outcome::Unknown),
+                Err(error) => {
+                    let Some(locked) = error.locked() else {
+                        self.lose_all(batches.failed(rows, &error), &error, Outcome::Unknown);
+                        continue;
+                    };
+                    let locked = batches.met_lock(Batch { rows, was_sent }, locked, |row| &row.change.id);
+                    if was_sent {
+                        self.lose_all(locked, &error, Outcome::Unknown);
+                    } else {
+                        self.lose_all(postponed.add(locked, self.timeout), &error, Outcome::NotExecuted);
+                    }
+                }
             }
         }
-        self.confirm_all(unconfirmed).await;
         if let Some(activation) = fenced {
             // Only to report the new owner.
             let _ = self.ask_for_owner(&activation).await;
@@ -382,16 +410,37 @@ impl<S: ActorSystem> Committer<S> {
             return;
         }
         let claims = unchanged.iter().map(|(activation, _)| Claim { id: activation.id.clone(), replaces: None });
-        let results = one_each(self.claim_now(claims.collect()).await, unchanged.len());
-        for (place, (activation, replies)) in unchanged.into_iter().enumerate() {
-            match results.as_ref().map(|results| results.get(place)) {
-                Ok(Some(claimed)) if self.still_owns(&activation, claimed) => {
+        let results = self.claim_each(claims.collect()).await;
+        for ((activation, replies), claimed) in unchanged.into_iter().zip(results) {
+            match claimed {
+                Ok(claimed) if self.still_owns(&activation, &claimed) => {
                     replies.into_iter().for_each(HeldReply::finish_confirmed);
                 }
                 Ok(_) => activation.lose(replies, TAKEN_OVER, Outcome::NotExecuted),
                 Err(error) => activation.lose(replies, &error.to_string(), Outcome::NotExecuted),
             }
         }
+    }
+
+    /// Claims entities in one request. One whose row is locked fails alone.
+    async fn claim_each(&self, claims: Vec<Claim>) -> Vec<Result<Claimed, StoreError>> {
+        let mut results = Vec::with_capacity(claims.len());
+        let mut batches = Batches::new(claims.into_iter().enumerate().collect(), |_| 0, self.timeout);
+        while let Some((batch, _)) = batches.take() {
+            let claims = batch.rows.iter().map(|(_, claim)| claim.clone()).collect();
+            match one_each(self.claim_now(claims).await, batch.rows.len()) {
+                Ok(claimed) => results.extend(batch.rows.iter().zip(claimed).map(|((at, _), it)| (*at, Ok(it)))),
+                Err(error) => {
+                    let failed = match error.locked() {
+                        Some(locked) => batches.met_lock(batch, locked, |(_, claim)| &claim.id),
+                        None => batch.rows,
+                    };
+                    results.extend(failed.into_iter().map(|(at, _)| (at, Err(error.clone()))));
+                }
+            }
+        }
+        results.sort_by_key(|(at, _)| *at);
+        results.into_iter().map(|(_, result)| result).collect()
     }
 
     /// Sends the replies that have waited for a batch. Returns the rows that were written.
@@ -422,15 +471,15 @@ impl<S: ActorSystem> Committer<S> {
             return;
         }
         let claim = |Saving { change, .. }: &Saving<S>| Claim { id: change.id.clone(), replaces: Some(change.epoch) };
-        let results = match one_each(self.claim_now(written.iter().map(claim).collect()).await, written.len()) {
-            Ok(results) => results,
-            Err(error) => return self.lose_all(written, &error, Outcome::NotExecuted),
-        };
-        for (Saving { change, activation, replies, .. }, claimed) in written.into_iter().zip(results) {
+        let results = self.claim_each(written.iter().map(claim).collect()).await;
+        for (row, claimed) in written.into_iter().zip(results) {
             match claimed {
                 // Another node may have had the entity in between, and then the state may be another.
-                Claimed::Won { epoch, record } if record.as_ref() == Some(&change.record) => activation.renew(epoch),
-                _ => activation.lose(replies, TAKEN_OVER, Outcome::NotExecuted),
+                Ok(Claimed::Won { epoch, record }) if record.as_ref() == Some(&row.change.record) => {
+                    row.activation.renew(epoch);
+                }
+                Ok(_) => row.activation.lose(row.replies, TAKEN_OVER, Outcome::NotExecuted),
+                Err(error) => self.lose_all(vec![row], &error, Outcome::NotExecuted),
             }
         }
     }
@@ -440,9 +489,14 @@ impl<S: ActorSystem> Committer<S> {
         released.sort_unstable_by(|left, right| right.cmp(left));
         released.dedup_by(|next, kept| next.0 == kept.0);
         for some in released.chunks(BATCH_MAX) {
-            // If this fails, the next owner takes the entities over.
-            if let Err(error) = self.within_limit(|store| store.release(some.to_vec())).await {
-                return tracing::debug!(error = %OneLine(error), "entities could not be released");
+            let mut batches = Batches::new(some.to_vec(), |_| 0, self.timeout);
+            while let Some((batch, _)) = batches.take() {
+                let request = self.within_limit(|store| store.release(batch.rows.clone()));
+                // If this fails, the next owner takes the entities over.
+                let Err(error) = waiting_at_most(self.timeout / 10, request).await else { continue };
+                tracing::debug!(error = %OneLine(&error), "entities could not be released");
+                let Some(locked) = error.locked() else { return };
+                batches.met_lock(batch, locked, |(id, _)| id);
             }
         }
     }
@@ -451,14 +505,17 @@ impl<S: ActorSystem> Committer<S> {
     async fn claim_all(&self, claims: Vec<Claiming>) -> usize {
         let (count, mut length) = (claims.len(), 0);
         let mut batches = Batches::new(claims, |_| 0, self.timeout);
-        while let Some((Batch { rows, .. }, given_up)) = batches.take() {
+        while let Some((Batch { rows, was_sent }, given_up)) = batches.take() {
             let (failed, error) = match given_up {
                 Some(error) => (rows, error),
                 None => {
                     let claims = rows.iter().map(|(claim, _)| claim.clone()).collect();
-                    match one_each(self.claim_now(claims).await, rows.len()) {
+                    match one_each(waiting_at_most(self.lock_wait(), self.claim_now(claims)).await, rows.len()) {
                         Ok(results) => {
                             batches.succeeded();
+                            if results.iter().any(|claimed| matches!(claimed, Claimed::Won { .. })) {
+                                self.meter.has_loaded();
+                            }
                             for ((_, sender), claimed) in rows.into_iter().zip(results) {
                                 if let Claimed::Won { record: Some(record), .. } = &claimed {
                                     length += record.bytes.len();
@@ -468,18 +525,24 @@ impl<S: ActorSystem> Committer<S> {
                             }
                             continue;
                         }
-                        Err(error) => (batches.failed(rows, &error), error),
+                        Err(error) => match error.locked() {
+                            Some(locked) => {
+                                (batches.met_lock(Batch { rows, was_sent }, locked, |(claim, _)| &claim.id), error)
+                            }
+                            None => (batches.failed(rows, &error), error),
+                        },
                     }
                 }
             };
-            for (claim, sender) in failed {
-                if self.is_open() {
-                    self.meter.not_loaded(&claim.id, &error);
-                }
+            for (_, sender) in failed {
                 let _ = sender.send(Err(error.clone()));
             }
         }
         (LENGTH_MAX / length.div_ceil(count.max(1)).max(1)).min(count * 4).clamp(*CLAIMS.start(), *CLAIMS.end())
+    }
+
+    fn lock_wait(&self) -> Duration {
+        LOCK_WAIT.min(self.timeout / 10)
     }
 
     async fn within_limit<T>(
@@ -493,12 +556,19 @@ impl<S: ActorSystem> Committer<S> {
         &self,
         request: impl for<'a> FnOnce(&'a dyn StateStore) -> BoxFuture<'a, Result<T, StoreError>>,
     ) -> Result<T, StoreError> {
+        self.request_within(self.timeout, request).await
+    }
+
+    async fn request_within<T>(
+        &self,
+        limit: Duration,
+        request: impl for<'a> FnOnce(&'a dyn StateStore) -> BoxFuture<'a, Result<T, StoreError>>,
+    ) -> Result<T, StoreError> {
         let store = actor_wire::lock(&self.store).clone();
         let store = store.ok_or_else(|| StoreError::new("the node is shutting down"))?;
-        let late =
-            || StoreError::new(format_args!("the store has not answered within {} ms", self.timeout.as_millis()));
-        let begun = Instant::now();
-        let result = timeout(self.timeout, request(&*store)).await.unwrap_or_else(|_| Err(late()));
+        let late = || StoreError::new(format_args!("the store has not answered within {} ms", limit.as_millis()));
+        let (begun, request) = (Instant::now(), waiting_at_most(self.timeout / 2, request(&*store)));
+        let result = timeout(limit, request).await.unwrap_or_else(|_| Err(late()));
         self.meter.count(begun, result.as_ref().err());
         result
     }
@@ -525,12 +595,6 @@ const TAKEN_OVER: &str = "another node has taken the entity over";
 const NO_ENTRIES: &str = "its tables are stored as entries, but this store has none: a wrapper of a store has to pass \
                           `StateStore::entries` on";
 
-impl<S: ActorSystem> Saving<S> {
-    fn length(&self) -> usize {
-        self.change.record.bytes.len() + self.edits.iter().map(Edit::length).sum::<usize>()
-    }
-}
-
 fn one_each<T>(results: Result<Vec<T>, StoreError>, count: usize) -> Result<Vec<T>, StoreError> {
     match results? {
         results if results.len() == count => Ok(results),
@@ -546,35 +610,46 @@ struct Running<S: ActorSystem> {
 
 async fn run<S: ActorSystem>(mut running: Running<S>) {
     let committer = running.committer.clone();
-    let mut claims_max = *CLAIMS.start();
+    let (mut claims_max, mut postponed) = (*CLAIMS.start(), Postponed::new());
     loop {
-        let (batches, released, claims, flushes, releasing) = {
+        if let Some((rows, held)) = postponed.take_due() {
+            committer.lock().put_back(held);
+            Box::pin(committer.write_all(rows, &mut postponed)).await;
+        }
+        let (batches, mut released, mut claims, flushes, releasing, pause) = {
             let mut queue = committer.lock();
-            let Queue { changed, released, claims, flushes, releasing, is_running, .. } = &mut *queue;
+            let Queue { changed, released, claims, flushes, releasing, is_running, is_paused, .. } = &mut *queue;
             let (flushes, releasing) = (mem::take(flushes), mem::take(releasing));
-            if changed.is_empty() && released.is_empty() && claims.is_empty() {
+            let is_idle = changed.is_empty() && released.is_empty() && claims.is_empty();
+            if is_idle && postponed.due().is_none() {
                 *is_running = false;
                 running.is_over = true;
                 break;
             }
+            *is_paused = is_idle;
             let claims = claims.drain(..claims.len().min(claims_max)).collect();
-            (changed.len().div_ceil(BATCH_MAX), mem::take(released), claims, flushes, releasing)
+            let pause = postponed.due().filter(|_| is_idle);
+            (changed.len().div_ceil(BATCH_MAX), mem::take(released), claims, flushes, releasing, pause)
         };
         // Releases and claims wait for the changes that were queued before them, but not for later ones.
         let mut saved = 0;
         for _ in 0..batches {
-            let batch: Vec<_> = {
+            let mut batch: Vec<_> = {
                 let changed = &mut committer.lock().changed;
                 changed.drain(..changed.len().min(BATCH_MAX)).collect()
             };
+            postponed.hold_changes(&mut batch);
             saved += batch.len();
-            committer.save_all(batch).await;
+            committer.save_all(batch, &mut postponed).await;
         }
-        drop(flushes);
+        let releasing = postponed.hold(&mut released, &mut claims, flushes, releasing);
         committer.release_all(released).await;
         drop(releasing);
         claims_max = committer.claim_all(claims).await;
         committer.gather(saved).await;
+        if let Some(end) = pause {
+            let _ = timeout_at(end, committer.added.notified()).await;
+        }
     }
     committer.emptied.notify_waiters();
 }

@@ -3,4 +3,5 @@
 pub(crate) mod batches;
 pub(crate) mod committer;
 pub(crate) mod probe;
+mod queue;
 pub(crate) mod sweep;

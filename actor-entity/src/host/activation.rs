@@ -226,7 +226,8 @@ impl<S: ActorSystem> Activation<S> {
     pub(crate) fn take(&self) -> (Option<Write>, Vec<HeldReply>) {
         let mut unsaved = self.lock();
         let Commit { record, replies } = unsaved.next.take().map(|next| *next).unwrap_or_default();
-        let plain = |record: Record| Write { next_time: record.remind_at, record, edits: Vec::new(), revision: 0 };
+        let plain =
+            |record: Record| Write { next_time: record.remind_at, record, edits: Vec::new(), removed: 0, revision: 0 };
         let write = unsaved.ledger.as_mut().and_then(|open| open.take_write()).or_else(|| record.map(plain));
         (write.filter(|_| !unsaved.is_lost), replies)
     }

@@ -97,7 +97,7 @@ where
         let record = record.unwrap_or_else(|| Record::deleted(&[], None));
         let (ledger, mut state) = Ledger::split(record.clone())?;
         let are_outside = ledger.as_ref().is_some_and(|ledger| ledger.tables.are_outside());
-        let mut ledger = ledger.map(|ledger| OpenLedger::new(ledger, state.clone(), self.rules));
+        let mut ledger = ledger.map(|ledger| OpenLedger::new(ledger, state.clone(), self.rules()));
         let (actor, notes) = if let Some(open) = ledger.as_mut().filter(|open| open.has_expired()) {
             open.delete(id, state.take().map(|state| record::results_in(&state.bytes)).unwrap_or_default());
             let (actor, _) = self.read(&Record::deleted(&[], None), Vec::new())?;
@@ -261,7 +261,7 @@ where
         let effects = update.as_ref().and_then(|update| update.effects.as_ref());
         let (posts, deletes) = effects.map_or((false, false), |effects| (!effects.posts.is_empty(), effects.deletes));
         let courier = &self.host.courier;
-        if activation.add(update, reply, self.host.rules, &|to| courier.stamp_of(to)) {
+        if activation.add(update, reply, self.host.rules(), &|to| courier.stamp_of(to)) {
             self.host.committer().save(activation.clone());
         }
         if posts {

@@ -68,7 +68,7 @@ pub struct Host<A: DistributedActor> {
     kind: Arc<str>,
     system: A::System,
     pub(crate) options: Entities<A>,
-    pub(crate) rules: Rules,
+    rules: Rules,
     placement: Arc<dyn Placement>,
     pub(crate) context: DecodeContext,
     pub(crate) courier: Arc<Courier<A::System>>,
@@ -193,6 +193,11 @@ where
 impl<A: DistributedActor> Host<A> {
     pub(crate) fn kind(&self) -> &str {
         &self.kind
+    }
+
+    /// A store may get its entries while the node runs, and other nodes then use them.
+    pub(crate) fn rules(&self) -> Rules {
+        Rules { has_entry_store: self.rules.has_entry_store || self.committer.has_entries(), ..self.rules }
     }
 
     pub(crate) fn alarm(&self) -> &Arc<Alarm> {
@@ -344,7 +349,8 @@ where
     }
 
     fn store_report(&self) -> StoreReport {
-        StoreReport { failing_posts: self.courier.failures.report(), ..self.committer.meter.report() }
+        let (failing_posts, damage) = (self.courier.failures.report(), self.committer.damage());
+        StoreReport { failing_posts, damage, ..self.committer.meter.report() }
     }
 
     fn search(&self, text: &str, limit: usize) -> Vec<EntityReport> {

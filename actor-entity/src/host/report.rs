@@ -14,6 +14,10 @@ use crate::{EntityId, StoreError};
 /// How many unreadable states are remembered, and for how long after the last attempt to read them.
 const UNREADABLE_MAX: usize = 10;
 const UNREADABLE_TIME: Duration = Duration::from_secs(600);
+/// A store counts as down when it has failed to load so many entities in a row, each within this time. A node that is
+/// not ready may get no calls, so the failures have to expire.
+const UNLOADED_MAX: usize = 8;
+const UNLOADED_TIME: Duration = Duration::from_secs(10);
 
 /// The state of a host's store. For actor systems.
 #[derive(Debug, Clone, Default)]
@@ -21,6 +25,8 @@ const UNREADABLE_TIME: Duration = Duration::from_secs(600);
 pub struct StoreReport {
     /// Why the store does not work; `None` while it does.
     pub outage: Option<StoreError>,
+    /// The damage that the store has seen in its data.
+    pub damage: Option<StoreError>,
     /// The number of requests in each latency bucket: see [`LATENCY_BOUNDS`].
     pub latencies: [u64; LATENCY_BUCKETS],
     /// The sum of all latencies, in seconds.
@@ -75,12 +81,18 @@ struct MeterState {
     report: StoreReport,
     answered_at: Instant,
     unreadable: VecDeque<(EntityId, Box<str>, Instant)>,
+    /// The latest entities that the store has failed to load since it has loaded one, the latest first.
+    unloaded: VecDeque<(EntityId, StoreError, Instant)>,
 }
 
 impl StoreMeter {
     pub(crate) fn new() -> Self {
-        let state =
-            MeterState { report: StoreReport::default(), answered_at: Instant::now(), unreadable: VecDeque::new() };
+        let state = MeterState {
+            report: StoreReport::default(),
+            answered_at: Instant::now(),
+            unreadable: VecDeque::new(),
+            unloaded: VecDeque::new(),
+        };
         let (unloaded_lines, unsaved_lines, state_lines) = Default::default();
         Self { state: Mutex::new(state), unloaded_lines, unsaved_lines, state_lines }
     }
@@ -88,7 +100,12 @@ impl StoreMeter {
     pub(crate) fn report(&self) -> StoreReport {
         let state = self.lock();
         let recent = state.unreadable.iter().filter(|(.., at)| at.elapsed() < UNREADABLE_TIME);
+        let unloaded = state.unloaded.get(UNLOADED_MAX - 1).filter(|(.., at)| at.elapsed() < UNLOADED_TIME);
+        let unloaded = unloaded.map(|(id, why, _)| {
+            StoreError::new(format_args!("it has failed to load {UNLOADED_MAX} entities in a row, such as {id}: {why}"))
+        });
         StoreReport {
+            outage: state.report.outage.clone().or(unloaded),
             unreadable: recent.map(|(id, why, _)| (id.clone(), why.clone())).collect(),
             ..state.report.clone()
         }
@@ -118,13 +135,26 @@ impl StoreMeter {
         let before = std::mem::replace(&mut self.lock().report.outage, outage.cloned());
         match (before, outage) {
             (None, Some(error)) => tracing::warn!(error = %OneLine(error), "the store of {kind} does not work"),
-            (Some(_), None) => tracing::info!("the store of {kind} works again"),
+            (Some(_), None) => {
+                self.has_loaded();
+                tracing::info!("the store of {kind} works again");
+            }
             _ => {}
         }
     }
 
+    pub(crate) fn has_loaded(&self) {
+        self.lock().unloaded.clear();
+    }
+
     /// Reports an entity for which the store has failed. It may have found the state damaged.
     pub(crate) fn not_loaded(&self, id: &EntityId, error: &StoreError) {
+        {
+            let unloaded = &mut self.lock().unloaded;
+            unloaded.retain(|(known, ..)| known != id);
+            unloaded.truncate(UNLOADED_MAX - 1);
+            unloaded.push_front((id.clone(), error.clone(), Instant::now()));
+        }
         if !self.has_outage()
             && let Some(line) = self.unloaded_lines.admit(error.to_string())
         {

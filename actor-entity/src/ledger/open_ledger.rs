@@ -7,7 +7,7 @@ use tokio::{sync::oneshot, time::Instant};
 
 use crate::{
     Edit, EntityId, Record,
-    collections::scope::TableChanges,
+    collections::{entry::Marker, scope::TableChanges},
     ledger::{
         Expiry, Ledger,
         posts::{
@@ -29,6 +29,8 @@ pub(crate) struct OpenLedger {
     rules: Rules,
     /// The edits of entries that belong to the next commit.
     edits: Vec<Edit>,
+    /// About how many entries these remove.
+    removed: usize,
     /// Rises with each change.
     revision: u64,
     /// The latest revisions that a commit has taken, and that is durable.
@@ -64,6 +66,8 @@ pub(crate) struct Update {
 pub(crate) struct Write {
     pub(crate) record: Record,
     pub(crate) edits: Vec<Edit>,
+    /// About how many entries the edits remove.
+    pub(crate) removed: usize,
     pub(crate) revision: u64,
     /// When the entity has something to do. Posts that are being sent do not count.
     pub(crate) next_time: Option<u64>,
@@ -94,7 +98,18 @@ impl OpenLedger {
         let inside = ledger.tables.inside.take_if(|_| rules.has_entry_store);
         let edits = inside.into_iter().flatten().map(|(key, value)| Edit::Put { key, value }).collect();
         let (waiters, confirmed_at) = (Vec::new(), Instant::now());
-        Box::new(Self { ledger, state, rules, edits, revision: 0, taken: 0, saved: 0, waiters, confirmed_at })
+        Box::new(Self {
+            ledger,
+            state,
+            rules,
+            edits,
+            removed: 0,
+            revision: 0,
+            taken: 0,
+            saved: 0,
+            waiters,
+            confirmed_at,
+        })
     }
 
     /// Adds what a method has changed. `is_other` says whether its state differs from the one before.
@@ -161,6 +176,9 @@ impl OpenLedger {
     }
 
     fn set_state(&mut self, state: Record, tables: Option<TableChanges>, renews: bool, edited: PostNumber) {
+        if tables.as_ref().is_some_and(|tables| tables.edits.iter().any(|edit| edit.removed().is_some())) {
+            self.removed += self.entry_count().saturating_sub(Marker::entries_in(&state.bytes));
+        }
         let Ledger { expiry, results, tables: stored, .. } = &mut self.ledger;
         (self.state, *results) = (Some(state), Results::default());
         *expiry = match *expiry {
@@ -180,9 +198,15 @@ impl OpenLedger {
     /// Deletes the state. `results` are those that were kept with it.
     pub(crate) fn delete(&mut self, id: &EntityId, results: Results) {
         self.revision += 1;
+        self.removed += self.entry_count();
         let clear = self.ledger.delete(id, results, self.revision);
         let clear = clear.or((!self.edits.is_empty()).then_some(Edit::Clear));
         (self.state, self.edits) = (None, clear.into_iter().collect());
+    }
+
+    /// Returns about how many entries the store keeps for the state.
+    fn entry_count(&self) -> usize {
+        self.state.as_ref().filter(|_| self.ledger.tables.are_outside()).map_or(0, |it| Marker::entries_in(&it.bytes))
     }
 
     /// Does what is due by the clock, except for reminders and the expiry.
@@ -284,6 +308,7 @@ impl OpenLedger {
         (std::mem::replace(&mut self.taken, self.revision) < self.revision).then(|| Write {
             record: self.ledger.join(state, lifetime),
             edits: std::mem::take(&mut self.edits),
+            removed: std::mem::take(&mut self.removed),
             revision: self.revision,
             next_time: self.ledger.next_time(state, lifetime),
         })

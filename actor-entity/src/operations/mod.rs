@@ -13,13 +13,16 @@ use serde::{Serialize, de::DeserializeOwned};
 use tokio::time::{Instant, sleep};
 
 use crate::{
-    Change, Edit, EntityId, Epoch, KeyRange, Record, Saved,
+    Change, Edit, EntityId, Epoch, KeyRange, Record, Saved, StoreError,
+    collections::entry::{Marker, parse_key},
+    commit::{batches::LENGTH_MAX, committer::EDITS_PER_LIMIT},
     host::{
         Host,
         entity_storage::{check_key, storage_error},
     },
     ledger::Ledger,
     operations::export::{deleted, from_json, to_json},
+    store::edit::successor,
 };
 
 /// How long a running method may go on.
@@ -72,7 +75,7 @@ where
 
     pub(crate) async fn import_state(&self, key: &str, json: &str) -> Result<(), SystemError> {
         let bad = |why| SystemError::BadArguments { method: "import_entity".into(), why };
-        let convert = |current| from_json(json, current, self.rules.has_entry_store).map_err(bad);
+        let convert = |current| from_json(json, current, self.rules().has_entry_store).map_err(bad);
         // Checked first, so that a bad import does not disturb the entity.
         let (record, edits) = convert(None)?;
         drop(self.read(&record, edits.into_iter().filter_map(entry_of).collect()).map_err(bad)?);
@@ -88,7 +91,7 @@ where
             row.release().await;
             return Ok(false);
         }
-        let replacement = deleted(&row.id, row.record.as_ref(), self.rules.has_entry_store);
+        let replacement = deleted(&row.id, row.record.as_ref(), self.rules().has_entry_store);
         row.replace(replacement).await.map(|()| true)
     }
 
@@ -125,8 +128,11 @@ impl<A: DistributedActor> ClaimedRow<'_, A> {
 
     async fn replace(self, (record, edits): (Record, Vec<Edit>)) -> Result<(), SystemError> {
         let (committer, actor) = (self.host.committer(), self.id.to_string().into());
+        let edits = self.stage(edits).await.map_err(|error| storage_error(&self.id, &error.to_string()))?;
+        // A failed attempt may have left as many entries as this one has.
+        let removed = self.record.iter().chain([&record]).map(|record| Marker::entries_in(&record.bytes)).sum();
         let (remind_at, change) = (record.remind_at, Change { id: self.id.clone(), epoch: self.epoch, record });
-        let written = committer.write(vec![(change, edits)]).await;
+        let written = committer.write(vec![(change, edits)], removed).await;
         committer.watched.doubt(self.id.key());
         match written.map(|results| results.first().copied()) {
             Ok(Some(Saved::Written)) => {}
@@ -139,6 +145,25 @@ impl<A: DistributedActor> ClaimedRow<'_, A> {
         committer.meter.was_read(&self.id, None);
         self.release().await;
         Ok(())
+    }
+
+    /// Writes the entries of a large import in parts, beside the current state. Returns the edits that remove all others.
+    ///
+    /// Imported collections have new numbers, and a load ignores entries that its record does not name. So the entity is
+    /// as before until its record is replaced. The next import or deletion removes what a failed one has left.
+    async fn stage(&self, edits: Vec<Edit>) -> Result<Vec<Edit>, StoreError> {
+        let parts = parts_of(edits.strip_prefix(&[Edit::Clear]).unwrap_or_default());
+        if parts.len() <= 1 {
+            return Ok(edits);
+        }
+        let record = self.record.clone().unwrap_or_else(|| Record::deleted(&[], None));
+        for part in parts {
+            let change = Change { id: self.id.clone(), epoch: self.epoch, record: record.clone() };
+            if self.host.committer().write(vec![(change, part.to_vec())], 0).await? != [Saved::Written] {
+                return Err(StoreError::new("another node has taken it over"));
+            }
+        }
+        Ok(removing_others(edits.into_iter().filter_map(entry_of).map(|(key, _)| key).collect()))
     }
 
     /// Releases the row and waits for that, so that a vacant one is gone when the operation returns.
@@ -158,4 +183,30 @@ impl<A: DistributedActor> Drop for ClaimedRow<'_, A> {
 
 fn entry_of(edit: Edit) -> Option<(Bytes, Bytes)> {
     if let Edit::Put { key, value } = edit { Some((key, value)) } else { None }
+}
+
+/// Divides edits into parts that a store writes well within its time limit.
+fn parts_of(mut edits: &[Edit]) -> Vec<&[Edit]> {
+    let mut parts = Vec::new();
+    while !edits.is_empty() {
+        let (mut count, mut length) = (0, 0);
+        while count < edits.len().min(EDITS_PER_LIMIT / 2) && length < LENGTH_MAX {
+            (count, length) = (count + 1, length + edits[count].length());
+        }
+        parts.extend(edits.split_off(..count));
+    }
+    parts
+}
+
+/// Returns the edits that remove all entries before, between and behind the collections of these keys.
+fn removing_others(mut keys: Vec<Bytes>) -> Vec<Edit> {
+    keys.sort_unstable();
+    let number = |key: &Bytes| parse_key(key).map(|(number, _)| number);
+    let (mut edits, mut from) = (Vec::new(), Bytes::new());
+    for collection in keys.chunk_by(|left, right| number(left) == number(right)) {
+        edits.push(Edit::Remove { from, to: collection[0].clone() });
+        from = successor(&collection[collection.len() - 1]).into();
+    }
+    edits.extend(Edit::Clear.removed().map(|(_, end)| Edit::Remove { from, to: Bytes::copy_from_slice(end) }));
+    edits
 }

@@ -308,6 +308,10 @@ impl StateStore for FormerKinds {
     fn is_shared(&self) -> bool {
         self.store.is_shared()
     }
+
+    fn damage(&self) -> Option<StoreError> {
+        self.store.damage()
+    }
 }
 
 impl EntryStore for FormerKinds {

@@ -17,7 +17,6 @@ pub(crate) fn key_of(id: &EntityId) -> Vec<u8> {
     [id.kind().as_bytes(), &[0], id.key().as_bytes()].concat()
 }
 
-#[cfg(feature = "etcd")]
 pub(crate) fn id_of(key: &[u8]) -> Option<EntityId> {
     let (kind, key) = std::str::from_utf8(key).ok()?.split_once('\0')?;
     Some(EntityId::new(kind, key))

@@ -8,6 +8,7 @@ pub(crate) mod etcd;
 #[cfg(feature = "file")]
 pub(crate) mod file;
 pub(crate) mod key_range;
+pub(crate) mod lock_wait;
 pub(crate) mod memory;
 #[cfg(feature = "postgres")]
 pub(crate) mod postgres;
@@ -122,6 +123,12 @@ pub trait StateStore: Send + Sync + 'static {
     /// Returns `false` if only this process can open the store, so that the nodes of a cluster cannot share it.
     fn is_shared(&self) -> bool {
         true
+    }
+
+    /// Returns the damage that the store has seen in its data, although it still works. The node reports it as a problem
+    /// of its health. Must not block.
+    fn damage(&self) -> Option<StoreError> {
+        None
     }
 }
 
@@ -291,6 +298,8 @@ pub(crate) const VACANT_PAGE_MAX: usize = 4096;
 #[error("{why}")]
 pub struct StoreError {
     why: Box<str>,
+    /// Set if the request has had no effect, because it met a lock. Has the locked rows, as far as they are known.
+    locked: Option<Arc<[EntityId]>>,
 }
 
 impl VacantPage {
@@ -305,7 +314,17 @@ impl VacantPage {
 impl StoreError {
     /// Creates an error with this description.
     pub fn new(why: impl Display) -> Self {
-        Self { why: why.to_string().into() }
+        Self { why: why.to_string().into(), locked: None }
+    }
+
+    /// Creates the error of a request that has had no effect, because another transaction has locked some rows.
+    #[cfg(feature = "postgres")]
+    pub(crate) fn of_lock(rows: Vec<EntityId>) -> Self {
+        Self { why: "another transaction has locked its row in the database".into(), locked: Some(rows.into()) }
+    }
+
+    pub(crate) fn locked(&self) -> Option<&[EntityId]> {
+        self.locked.as_deref()
     }
 }
 
@@ -408,5 +427,9 @@ impl<S: StateStore + ?Sized> StateStore for Arc<S> {
 
     fn is_shared(&self) -> bool {
         (**self).is_shared()
+    }
+
+    fn damage(&self) -> Option<StoreError> {
+        (**self).damage()
     }
 }

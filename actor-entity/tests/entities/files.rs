@@ -3,10 +3,14 @@
 mod backup;
 mod damage;
 mod entries;
+mod erasure;
 #[cfg(unix)]
 mod full_disk;
 mod migration;
 mod rows;
+mod salvage;
+#[cfg(target_os = "linux")]
+mod small_disk;
 
 use std::{
     io::{BufRead, BufReader},

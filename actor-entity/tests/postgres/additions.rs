@@ -14,7 +14,7 @@ use crate::{
     table::FIRST_TABLE,
 };
 
-const ADDITIONS: &str = include_str!("../../src/postgres_store/additions.sql");
+pub(crate) const ADDITIONS: &str = include_str!("../../src/postgres_store/additions.sql");
 const ROWS: &str = "SELECT count(*) FROM distributed_actor_entities WHERE kind = 'room'";
 
 /// The claim of the first release. Its result is the new epoch, if it has won.
@@ -180,4 +180,26 @@ async fn the_additions_are_in_the_schema_of_the_entities() {
             count
         );
     }
+}
+
+#[tokio::test]
+#[ignore = "needs a PostgreSQL server: see .ci/servers"]
+async fn a_dump_of_the_schema_alone_and_emptied_tables_take_new_keys() {
+    let (original, copy) = (Server::shared().database().await, Server::shared().database().await);
+    PostgresStore::connect(&original).await.unwrap();
+    let script = r#"pg_dump --schema-only "$1" | psql --quiet --set ON_ERROR_STOP=1 "$2" > /dev/null"#;
+    assert!(std::process::Command::new("sh").args(["-c", script, "sh", &original, &copy]).status().unwrap().success());
+    let administrator = client(&copy).await;
+    let role = "CREATE ROLE copier LOGIN; GRANT ALL ON ALL TABLES IN SCHEMA public TO copier;
+        REVOKE INSERT ON distributed_actor_removed FROM copier";
+    ask(&administrator, role).await;
+    let error = PostgresStore::connect(&format!("{copy} user=copier")).await.unwrap_err().to_string();
+    assert!(error.contains("missing row of `distributed_actor_removed`"), "{error}");
+
+    // Nodes of version 0.1.1 need the row, too.
+    let store = PostgresStore::connect(&copy).await.unwrap();
+    assert_eq!(ask(&administrator, "SELECT epoch FROM distributed_actor_removed").await, "0");
+    let first = take(&store).await;
+    ask(&administrator, "TRUNCATE distributed_actor_removed").await;
+    assert!(take(&store).await > first);
 }

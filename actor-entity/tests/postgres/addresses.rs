@@ -137,3 +137,33 @@ async fn the_roots_of_the_system_are_used() {
         .unwrap();
     assert!(String::from_utf8_lossy(&output.stdout).contains("has connected"), "{output:?}");
 }
+
+#[tokio::test]
+#[ignore = "needs a PostgreSQL server: see .ci/servers"]
+async fn the_last_value_of_a_parameter_counts_as_it_does_for_psql() {
+    let (server, empty) = (Server::shared(), tempfile::tempdir().unwrap());
+    let (database, port) = (server.create_database().await, server.port);
+    let (right, wrong) = (&*server.folder, empty.path().to_str().unwrap());
+    let [in_url, wrong_in_url] = [right, wrong].map(|host| host.replace('/', "%2F"));
+    let words = format!("user=postgres dbname={database}");
+    let cases = [
+        (format!("{words} host={wrong} port={port} host={right}"), true),
+        (format!("{words} host={right} port={port} host={wrong}"), false),
+        (format!("{words} host={right} port=1 port={port}"), true),
+        (format!("{words} host={right} port={port} port=1"), false),
+        (format!("{words} host={right},{right} host={wrong},{right} port={port}"), true),
+        (format!("{words} hostaddr=127.0.0.1 host={right} hostaddr='' port={port}"), true),
+        (format!("postgres://postgres@{wrong_in_url}:{port}/{database}?host={right}"), true),
+        (format!("postgres://postgres@{in_url}:{port}/{database}?host={wrong}"), false),
+        (format!("postgres://postgres@{in_url}:1/{database}?port={port}"), true),
+        (format!("postgres://postgres@{wrong_in_url},{in_url}/{database}?port={port}"), true),
+        (format!("postgres://nobody@/none?host={right}&port={port}&user=postgres&dbname={database}"), true),
+        (addresses(server, &database, "either", "localhost", "keepalives_count=3")[0].clone(), true),
+    ];
+    for (address, connects) in cases {
+        let store = PostgresStore::connect(&address).await;
+        assert_eq!(store.is_ok(), connects, "{address}: {store:?}");
+        let psql = Command::new("psql").args(["--no-password", "-c", "SELECT", &address]).output().unwrap();
+        assert_eq!(psql.status.success(), connects, "{address}: {psql:?}");
+    }
+}

@@ -4,6 +4,7 @@
 
 mod additions;
 mod addresses;
+mod entries;
 mod failover;
 mod health;
 mod histories;
@@ -13,8 +14,10 @@ mod history;
 #[path = "../entities/journal.rs"]
 #[allow(dead_code, reason = "the simulations use all of it")]
 mod journal;
+mod locks;
 mod pooling;
 mod processes;
+mod proxy;
 #[path = "../entities/removal.rs"]
 mod removal;
 mod server;

@@ -12,15 +12,16 @@ use crate::{
     server::{Server, ask, client, free_port, run, until},
 };
 
-/// Its arguments are the server's folder and port, and its own port.
+/// Its arguments are the server's host and port, and its own port. If the host is the server's folder, it has TLS.
 const PGBOUNCER: &str = r#"
     set -eu
     program=$(command -v pgbouncer || ls /usr/sbin/pgbouncer)
     folder=$(mktemp -d)
     cd "$folder"
     printf '%s\n' '[databases]' "* = host=$1 port=$2 user=postgres" '[pgbouncer]' listen_addr=127.0.0.1 "listen_port=$3" \
-        unix_socket_dir= auth_type=any pool_mode=transaction default_pool_size=6 server_round_robin=1 \
-        client_tls_sslmode=allow "client_tls_cert_file=$1/server.crt" "client_tls_key_file=$1/server.key" > settings.ini
+        unix_socket_dir= auth_type=any pool_mode=transaction default_pool_size=6 server_round_robin=1 > settings.ini
+    [ ! -d "$1" ] || printf '%s\n' client_tls_sslmode=allow "client_tls_cert_file=$1/server.crt" \
+        "client_tls_key_file=$1/server.key" >> settings.ini
     "$program" settings.ini > log 2>&1 &
     echo started
     cat > /dev/null
@@ -30,8 +31,17 @@ const PGBOUNCER: &str = r#"
 
 /// Starts PgBouncer in transaction mode. Returns the address of a database behind it.
 pub(crate) async fn pgbouncer(server: &Server, database: &str) -> (String, ChildStdin) {
+    start_pgbouncer(&server.folder, server.port, database).await
+}
+
+/// Starts PgBouncer in front of a port of this machine.
+pub(crate) async fn pgbouncer_at(port: u16, database: &str) -> (String, ChildStdin) {
+    start_pgbouncer("127.0.0.1", port, database).await
+}
+
+async fn start_pgbouncer(host: &str, server_port: u16, database: &str) -> (String, ChildStdin) {
     let port = free_port();
-    let (_, input) = run(PGBOUNCER, &[&server.folder, &server.port.to_string(), &port.to_string()]);
+    let (_, input) = run(PGBOUNCER, &[host, &server_port.to_string(), &port.to_string()]);
     let address = format!("postgres://postgres@127.0.0.1:{port}/{database}");
     client(&address).await;
     (address, input)

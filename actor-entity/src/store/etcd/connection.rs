@@ -8,7 +8,7 @@ use std::{error::Error, fmt::Write, sync::Arc};
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::{
-    HeaderMap, Request, Response,
+    HeaderMap, Request, Response, StatusCode,
     body::Incoming,
     client::conn::{http1, http2},
     header::{AUTHORIZATION, CONTENT_TYPE, HOST, HeaderValue, TE},
@@ -126,6 +126,11 @@ fn decode_json<M: Method>(response: &Response<Bytes>) -> Result<M::Response, Fai
         return serde_json::from_slice(response.body()).map_err(|_| unreadable(response));
     }
     let error: Value = serde_json::from_slice(response.body()).unwrap_or_default();
+    if response.status() == StatusCode::NOT_FOUND && error["code"].is_null() {
+        let why = "it has no JSON gateway (HTTP status 404), which `http://` needs: set `enable-grpc-gateway: true` in the \
+                   configuration file of etcd 3.4 or later, or use `https://`";
+        return Err(Failure::Broken(why.into()));
+    }
     let message = error["message"].as_str().or(error["error"].as_str()).ok_or_else(|| unreadable(response))?;
     Err(Failure::Refused(error["code"].as_u64().unwrap_or_default(), message.into()))
 }

@@ -41,6 +41,9 @@ pub(super) struct RangeRequest {
     #[prost(uint64, tag = "3")]
     #[serde(with = "as_text")]
     pub(super) limit: u64,
+    #[prost(bool, tag = "8")]
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(super) keys_only: bool,
 }
 
 /// A `PutRequest`, or without a value a `DeleteRangeRequest`.
@@ -64,9 +67,12 @@ pub(super) struct TxnRequest {
     pub(super) failure: Vec<RequestOp>,
 }
 
-/// The condition that a key was last written in a revision, or has a value.
+/// A condition on the revision in which a key was last written, or on its value.
 #[derive(Clone, Message, Serialize)]
 pub(super) struct Compare {
+    /// 0 for "equal", and 1 for "greater".
+    #[prost(int32, tag = "1")]
+    result: i32,
     #[prost(int32, tag = "2")]
     target: i32,
     #[prost(bytes = "vec", tag = "3")]
@@ -78,6 +84,27 @@ pub(super) struct Compare {
     #[prost(bytes = "vec", tag = "7")]
     #[serde(with = "as_base64", skip_serializing_if = "Vec::is_empty")]
     value: Vec<u8>,
+    /// If this is set, all keys up to it have to meet the condition.
+    #[prost(bytes = "vec", tag = "64")]
+    #[serde(with = "as_base64", skip_serializing_if = "Vec::is_empty")]
+    range_end: Vec<u8>,
+}
+
+/// What a condition compares.
+const MOD: i32 = 2;
+const VALUE: i32 = 3;
+
+impl TxnRequest {
+    /// Reads a range, unless all of its values are greater than this one.
+    pub(super) fn get_unless_above(key: Vec<u8>, range_end: Vec<u8>, value: Vec<u8>) -> Self {
+        let range = RangeRequest { key: key.clone(), range_end: range_end.clone(), ..RangeRequest::default() };
+        let compare = vec![Compare { result: 1, target: VALUE, key, mod_revision: None, value, range_end }];
+        Self {
+            compare,
+            success: Vec::new(),
+            failure: vec![RequestOp { request_range: Some(range), ..RequestOp::default() }],
+        }
+    }
 }
 
 #[derive(Clone, Message, Serialize)]
@@ -111,15 +138,13 @@ impl RequestOp {
 
     /// Runs `success` if the key was last written in this revision, and otherwise `failure`. A missing key has revision 0.
     pub(super) fn if_written_in(key: Vec<u8>, mod_revision: u64, success: Vec<Self>, failure: Vec<Self>) -> Self {
-        const MOD: i32 = 2;
-        let compare = vec![Compare { target: MOD, key, mod_revision: Some(mod_revision), value: Vec::new() }];
+        let compare = vec![Compare { target: MOD, key, mod_revision: Some(mod_revision), ..Compare::default() }];
         Self { request_txn: Some(TxnRequest { compare, success, failure }), ..Self::default() }
     }
 
     /// Deletes a key if it has this value, which is not empty.
     pub(super) fn delete_if(key: Vec<u8>, value: Vec<u8>) -> Self {
-        const VALUE: i32 = 3;
-        let compare = vec![Compare { target: VALUE, key: key.clone(), mod_revision: None, value }];
+        let compare = vec![Compare { target: VALUE, key: key.clone(), value, ..Compare::default() }];
         let request = TxnRequest { compare, success: vec![Self::delete(key)], failure: Vec::new() };
         Self { request_txn: Some(request), ..Self::default() }
     }

@@ -6,16 +6,21 @@
 //! |---|---|
 //! | `o`, id | the owner (16 bytes); the revision of this key is the epoch |
 //! | `s`, id | the state |
-//! | `d`, time (8 bytes), id | empty; marks a reminder, and is deleted once it is due and the state has another time |
+//! | `d`, time (8 bytes), id | empty; marks a reminder. The next change of the time deletes it, or else a reader who finds it due and outdated |
 
 mod connection;
 mod messages;
 mod options;
 mod servers;
 
-use std::{fmt, sync::Arc};
+use std::{
+    collections::{HashMap, HashSet},
+    fmt,
+    sync::{Arc, Mutex},
+};
 
 use actor_core::{BoxFuture, NodeId};
+use actor_wire::lock;
 use prost::Message;
 use tokio::task::JoinSet;
 
@@ -54,6 +59,8 @@ use crate::{
 pub struct EtcdStore {
     servers: Arc<Servers>,
     prefix: Arc<[u8]>,
+    /// The epoch and the time of the mark of each owned entity that has one. A transaction cannot look the time up.
+    marks: Arc<Mutex<HashMap<EntityId, (Epoch, u64)>>>,
 }
 
 const PREFIX: &str = "distributed-actor/";
@@ -70,8 +77,11 @@ const LENGTH_MAX: usize = 1 << 20;
 const STATE_LENGTH_MAX: usize = 1 << 25;
 /// Maximum number of marks that are read at once, each with its state.
 const MARKS_MAX: usize = 1024;
-/// Maximum number of rows that a listing reads at once. etcd sends their states, too.
+/// Maximum number of states that a listing reads at once.
 const LISTED_MAX: usize = 128;
+/// Maximum number of keys that a listing reads at once. Whatever the limit, etcd walks through all keys up to the end of
+/// the range, so a listing asks for few long pages.
+const KEYS_MAX: usize = 4096;
 
 impl EtcdStore {
     /// Connects to the servers of an etcd cluster.
@@ -95,7 +105,11 @@ impl EtcdStore {
         mut options: EtcdOptions,
     ) -> Result<Self, StoreError> {
         let endpoints = options.read_urls(servers)?;
-        let store = Self { servers: Arc::new(Servers::new(endpoints, options)), prefix: PREFIX.as_bytes().into() };
+        let store = Self {
+            servers: Arc::new(Servers::new(endpoints, options)),
+            prefix: PREFIX.as_bytes().into(),
+            marks: Arc::default(),
+        };
         store.servers.probe(&RangeRequest { key: store.key(DUE, &[]), ..RangeRequest::default() }).await?;
         Ok(store)
     }
@@ -103,7 +117,7 @@ impl EtcdStore {
     /// Keeps the entities under another prefix than `distributed-actor/`, so that several clusters can share the servers.
     #[must_use]
     pub fn prefix(mut self, prefix: &str) -> Self {
-        self.prefix = prefix.as_bytes().into();
+        (self.prefix, self.marks) = (prefix.as_bytes().into(), Arc::default());
         self
     }
 
@@ -165,7 +179,7 @@ impl EtcdStore {
         TxnRequest { compare: Vec::new(), success: rows, failure: unused.into_iter().collect() }
     }
 
-    /// Reads the first owners or states in a range.
+    /// Reads the first owners in a range, or the keys of the first states.
     async fn list(&self, what: u8, range: &KeyRange, limit: usize) -> Result<RangeResponse, StoreError> {
         let key_for = |key: &str| self.key(what, &key_of(&EntityId::new(&range.kind, key)));
         let first = key_for(&range.prefix);
@@ -175,7 +189,28 @@ impl EtcdStore {
         if key >= range_end {
             return Ok(RangeResponse::default());
         }
-        self.servers.ask(&RangeRequest { key, range_end, limit: limit.clamp(1, LISTED_MAX) as u64 }).await
+        self.servers.ask(&RangeRequest { key, range_end, limit: limit as u64, keys_only: what == STATE }).await
+    }
+
+    /// Returns which of some neighbouring states are those of deleted entities. These have version 0, so etcd sends the
+    /// states only if one of them has.
+    async fn deleted_among(&self, states: &[KeyValue]) -> Result<HashSet<Vec<u8>>, StoreError> {
+        let Some((first, last)) = states.first().zip(states.last()) else { return Ok(HashSet::new()) };
+        let request = TxnRequest::get_unless_above(first.key.clone(), successor(&last.key), 1_u32.to_be_bytes().into());
+        let ranges = self.servers.ask(&request).await?.responses.into_iter().filter_map(|it| it.response_range);
+        // A state that cannot be read is listed, so that an operator can replace it.
+        let is_deleted = |state: &KeyValue| read_record(&state.value).is_some_and(|it| it.as_deleted().is_some());
+        Ok(ranges.flat_map(|range| range.kvs).filter(is_deleted).map(|state| state.key).collect())
+    }
+
+    /// Notes the time of an owned entity's mark.
+    fn note_mark(&self, id: EntityId, epoch: Epoch, time: Option<u64>) {
+        let mut marks = lock(&self.marks);
+        match time {
+            Some(time) => drop(marks.insert(id, (epoch, time))),
+            None if marks.get(&id).is_some_and(|(known, _)| *known <= epoch) => drop(marks.remove(&id)),
+            None => {}
+        }
     }
 
     /// Returns the entity of an owner or a state.
@@ -193,7 +228,7 @@ impl EtcdStore {
     ) -> Result<DuePage, StoreError> {
         let key = after.map_or(self.key(DUE, &[]), |(time, id)| [self.mark(time, &key_of(&id)), vec![0]].concat());
         let (range_end, limit) = (self.mark(now.saturating_add(1), &[]), limit.clamp(1, MARKS_MAX) as u64);
-        let page = self.servers.ask(&RangeRequest { key, range_end, limit }).await?;
+        let page = self.servers.ask(&RangeRequest { key, range_end, limit, keys_only: false }).await?;
         let mut marks: Vec<_> =
             page.kvs.into_iter().filter_map(|mark| Some((self.read_mark(&mark.key)?, mark))).collect();
         let next = marks.last().filter(|_| page.more).map(|(position, _)| position.clone());
@@ -230,8 +265,15 @@ impl StateStore for EtcdStore {
                     None => free,
                 }
             });
-            let results = self.run(rows.collect()).await?;
-            results.into_iter().zip(&claims).map(|((revision, row), claim)| claimed(&claim.id, revision, row)).collect()
+            let results = self.run(rows.collect()).await?.into_iter().zip(claims);
+            let read = results.map(|((revision, row), Claim { id, .. })| {
+                let claimed = claimed(&id, revision, row)?;
+                if let Claimed::Won { epoch, record } = &claimed {
+                    self.note_mark(id, *epoch, record.as_ref().and_then(|record| record.remind_at));
+                }
+                Ok(claimed)
+            });
+            read.collect()
         })
     }
 
@@ -241,17 +283,22 @@ impl StateStore for EtcdStore {
                 let length = record.bytes.len();
                 return Err(StoreError::new(format_args!("the state of {id} is too large for etcd ({length} bytes)")));
             }
-            let rows = changes.into_iter().map(|Change { id, epoch, record }| {
-                let (id, mut value) = (key_of(&id), Vec::new());
-                write_record(&record, &mut value);
+            let rows = changes.iter().map(|Change { id, epoch, record }| {
+                let former = lock(&self.marks).get(id).map(|(_, at)| *at).filter(|at| Some(*at) != record.remind_at);
+                let (id, mut value) = (key_of(id), Vec::new());
+                write_record(record, &mut value);
                 let mut writes = vec![RequestOp::put(self.key(STATE, &id), value)];
-                // The marks of earlier times stay until `due_page` finds them.
                 writes.extend(record.remind_at.map(|at| RequestOp::put(self.mark(at, &id), Vec::new())));
+                writes.extend(former.map(|at| RequestOp::delete(self.mark(at, &id))));
                 RequestOp::if_written_in(self.key(OWNER, &id), epoch.get(), writes, Vec::new())
             });
-            let saved = |row: TxnResponse| if row.succeeded { Saved::Written } else { Saved::Fenced };
-            let results = self.run(rows.collect()).await?;
-            results.into_iter().map(|(_, row)| row.response_txn.map(saved).ok_or_else(unreadable)).collect()
+            let results = self.run(rows.collect()).await?.into_iter().zip(changes);
+            let read = results.map(|((_, row), Change { id, epoch, record })| {
+                let is_written = row.response_txn.ok_or_else(unreadable)?.succeeded;
+                self.note_mark(id, epoch, record.remind_at.filter(|_| is_written));
+                Ok(if is_written { Saved::Written } else { Saved::Fenced })
+            });
+            read.collect()
         })
     }
 
@@ -260,6 +307,7 @@ impl StateStore for EtcdStore {
             let mut vacant = Vec::new();
             write_record(&Record::deleted(&[], None), &mut vacant);
             let rows = held.iter().map(|(id, epoch)| {
+                self.note_mark(id.clone(), *epoch, None);
                 let [holder, state] = [OWNER, STATE].map(|kind| self.key(kind, &key_of(id)));
                 let deletes = vec![RequestOp::delete(holder.clone()), RequestOp::delete_if(state, vacant.clone())];
                 RequestOp::if_written_in(holder, epoch.get(), deletes, Vec::new())
@@ -297,17 +345,18 @@ impl StateStore for EtcdStore {
         Box::pin(async move {
             let (mut ids, mut has_more) = (Vec::new(), true);
             while has_more && ids.len() < limit {
-                let page = self.list(STATE, &range, limit - ids.len()).await?;
+                let page = self.list(STATE, &range, (limit - ids.len()).clamp(LISTED_MAX, KEYS_MAX)).await?;
                 has_more = page.more;
-                for state in &page.kvs {
-                    let id = self.id_in(state)?;
-                    range.after = Some(id.key().into());
-                    // A state that cannot be read is listed, so that an operator can replace it.
-                    ids.extend(
-                        read_record(&state.value).is_none_or(|state| state.as_deleted().is_none()).then_some(id),
-                    );
+                for states in page.kvs.chunks(LISTED_MAX) {
+                    let deleted = self.deleted_among(states).await?;
+                    for state in states {
+                        let id = self.id_in(state)?;
+                        range.after = Some(id.key().into());
+                        ids.extend((!deleted.contains(&state.key)).then_some(id));
+                    }
                 }
             }
+            ids.truncate(limit);
             Ok(ids)
         })
     }

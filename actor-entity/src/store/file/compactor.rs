@@ -18,7 +18,7 @@ const FIRST_PAUSE: Duration = Duration::from_secs(60);
 /// The pause between two segments, in which changes get their turn.
 pub(super) const SEGMENT_PAUSE: Duration = Duration::from_millis(2);
 
-/// A thread that compacts the log regularly, if something was deleted. It ends when this is dropped.
+/// A thread that regularly erases what was deleted. It ends when this is dropped.
 pub(super) struct Compactor {
     /// Takes a new period, or `None` to end.
     orders: Sender<Option<Duration>>,
@@ -45,20 +45,19 @@ impl Drop for Compactor {
 }
 
 fn run(table: &Mutex<Table>, orders: &Receiver<Option<Duration>>) {
-    // `until` is set during a compaction. Later deletions wait for the next one, so that each has an end.
-    let (mut period, mut pause, mut until) = (PERIOD, FIRST_PAUSE, None);
+    let (mut period, mut pause) = (PERIOD, FIRST_PAUSE);
     loop {
         match orders.recv_timeout(pause) {
             Ok(Some(new)) => (period, pause) = (new, pause.min(new)),
             Ok(None) | Err(RecvTimeoutError::Disconnected) => return,
             Err(RecvTimeoutError::Timeout) => {
                 let Ok(mut table) = lock(table) else { return };
-                let position = *until.get_or_insert(table.index().deleted_until());
-                let goes_on = table.clean_before(position).unwrap_or_else(|error| {
+                let goes_on = table.erase().unwrap_or_else(|error| {
+                    table.damage.note(&error);
                     tracing::error!(%error, "a `FileStore` cannot remove deleted data from the disk");
                     false
                 });
-                (pause, until) = if goes_on { (SEGMENT_PAUSE, until) } else { (period, None) };
+                pause = if goes_on { SEGMENT_PAUSE } else { period };
             }
         }
     }

@@ -5,11 +5,51 @@ use std::{
     fs::{self, File},
     io::{self, ErrorKind},
     path::{Path, PathBuf},
+    sync::{Arc, Mutex},
 };
+
+use actor_core::OneLine;
+use actor_wire::lock;
+
+use crate::StoreError;
+
+/// The latest damage that an open store has seen. Clones share it.
+#[derive(Clone, Default)]
+pub(super) struct Damage(Arc<Mutex<Option<StoreError>>>);
+
+impl Damage {
+    pub(super) fn get(&self) -> Option<StoreError> {
+        lock(&self.0).clone()
+    }
+
+    pub(super) fn set(&self, what: impl Display) {
+        let error = StoreError::new(what);
+        let before = lock(&self.0).replace(error.clone());
+        if before.as_ref() != Some(&error) {
+            tracing::error!(error = %OneLine(error), "a `FileStore` has seen damage");
+        }
+    }
+
+    /// Notes an error if it is about damage.
+    pub(super) fn note(&self, error: &io::Error) {
+        if is_damage(error) {
+            self.set(error);
+        }
+    }
+}
+
+pub(super) fn is_damage(error: &io::Error) -> bool {
+    error.kind() == ErrorKind::InvalidData
+}
+
+/// Returns `true` if a write has failed for lack of room.
+pub(super) fn is_full(error: &io::Error) -> bool {
+    matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded | ErrorKind::FileTooLarge)
+}
 
 /// Returns the error for a file whose content is not what was written.
 pub(super) fn damaged(path: &Path, why: impl Display) -> io::Error {
-    let advice = "the store's files were not changed; restore a backup";
+    let advice = "the store's files were not changed; restore a backup, or use `FileStore::salvage`";
     io::Error::new(ErrorKind::InvalidData, format!("the store is damaged: {} {why} ({advice})", path.display()))
 }
 

@@ -86,6 +86,14 @@ pub(super) struct Holder(pub(super) [u8; 24]);
 impl<'a> LogEntry<'a> {
     /// Reads the entry at the start of `fields`.
     pub(super) fn decode(fields: &mut Fields<'a>) -> Option<Self> {
+        let (action, id, state_length) = Self::decode_start(fields)?;
+        let holder = if action.is_edit() { Holder::default() } else { Holder(fields.array()?) };
+        let entry = Self { action, id, holder, state: fields.bytes(state_length)? };
+        (!action.is_edit() || entry.parts().is_some()).then_some(entry)
+    }
+
+    /// Reads the action, the id, and the length of the state.
+    pub(super) fn decode_start(fields: &mut Fields<'a>) -> Option<(Action, &'a [u8], u32)> {
         let action = match fields.u8()? {
             1 => Action::Replace,
             2 => Action::Hand,
@@ -96,10 +104,7 @@ impl<'a> LogEntry<'a> {
             _ => return None,
         };
         let (id_length, state_length) = (fields.u32()?, fields.u32()?);
-        let id = fields.bytes(id_length)?;
-        let holder = if action.is_edit() { Holder::default() } else { Holder(fields.array()?) };
-        let entry = Self { action, id, holder, state: fields.bytes(state_length)? };
-        (!action.is_edit() || entry.parts().is_some()).then_some(entry)
+        Some((action, fields.bytes(id_length)?, state_length))
     }
 
     /// Passes each entry of a frame to `visit`, with its position and its bytes.
@@ -139,6 +144,25 @@ impl<'a> LogEntry<'a> {
         };
         let state = [&(first.len() as u32).to_be_bytes(), first, second].concat();
         Some(LogEntry { action, id, holder: Holder::default(), state: &state }.encode())
+    }
+
+    /// Encodes the entry that keeps the highest epoch of the removed rows.
+    pub(super) fn floor(epoch: Option<Epoch>) -> Vec<u8> {
+        let holder = Holder::of(&Row { epoch, ..Row::default() });
+        LogEntry { action: Action::Floor, id: &[], holder, state: &[] }.encode()
+    }
+
+    /// Encodes an entry of the same `length` that has none of this one's data. A removal keeps its epoch.
+    pub(super) fn blank(self, length: usize) -> Vec<u8> {
+        if self.action == Action::Remove {
+            let state = vec![0; length - HEAD_LENGTH - size_of::<Holder>()];
+            return LogEntry { action: Action::Floor, id: &[], holder: self.holder, state: &state }.encode();
+        }
+        // A range that ends before it begins.
+        let mut state = vec![0; length - HEAD_LENGTH];
+        let first_length = (state.len() - size_of::<u32>()) as u32;
+        state[..size_of::<u32>()].copy_from_slice(&first_length.to_be_bytes());
+        LogEntry { action: Action::Erase, id: &[], holder: Holder::default(), state: &state }.encode()
     }
 
     /// Returns the two parts of an edit.

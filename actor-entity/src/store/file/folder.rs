@@ -5,8 +5,9 @@
 //!
 //! | file of format 2 | content |
 //! |---|---|
-//! | `lock` | empty; locked while the store is open |
+//! | `lock` | locked while the store is open; its blocks are the reserve (`reserve.rs`), and its content means nothing |
 //! | `data/version` | the line `distributed-actor FileStore, format 2`; format 1 starts with `FJL` |
+//! | `data/backup` | only in a backup, until its first change: a copy of `entity-log/head` |
 //! | `entity-log/<position>.log` | frames (`log.rs`) of entries (`entry.rs`); the name is the position of its first byte |
 //! | `entity-log/head` | the positions at which the log starts and up to which it is confirmed (8 bytes each), and their CRC-32 |
 //!
@@ -24,10 +25,14 @@ use fs4::fs_std::FileExt;
 use super::{
     disk::{at, damaged, optional, sync_folder},
     format_1,
-    log::{Log, Snapshot},
+    log::{HEAD, Log, Snapshot},
+    reserve::Reserve,
     table::{FRAME_LENGTH, Table},
 };
+use crate::collections::scope::random;
 
+pub(super) const LOG: &str = "entity-log";
+const BACKUP_MARK: &str = "backup";
 const VERSION_PREFIX: &str = "distributed-actor FileStore, format ";
 const VERSION: &[u8] = b"distributed-actor FileStore, format 2\n";
 
@@ -42,13 +47,8 @@ impl Folder {
     pub(super) fn lock(path: &Path) -> io::Result<Self> {
         // Files are opened by name later on, when the process may have another working directory.
         let path = std::path::absolute(path)?;
-        let missing = path.ancestors().take_while(|folder| !folder.exists()).count();
-        fs::create_dir_all(&path)?;
-        for parent in path.ancestors().skip(1).take(missing) {
-            // A process may be allowed to write to a folder that it cannot read, and so cannot sync.
-            sync_folder(parent).or_else(|e| if e.kind() == ErrorKind::PermissionDenied { Ok(()) } else { Err(e) })?;
-        }
-        let lock = File::create(path.join("lock"))?;
+        create_all(&path)?;
+        let lock = File::options().write(true).create(true).truncate(false).open(path.join("lock"))?;
         if !FileExt::try_lock_exclusive(&lock)? {
             let why = "it is already open; clone the `FileStore` instead of opening the folder again";
             return Err(io::Error::other(why));
@@ -63,7 +63,7 @@ impl Folder {
         let version = data.join("version");
         match optional(fs::read(&version), &version)?.as_deref() {
             Some(VERSION) => {}
-            None if exists(&log)? => return Err(damaged(&version, "is missing")),
+            None if exists(&log)? => return Err(damaged(&version, "is missing, as in a backup that has not finished")),
             Some(format_1::VERSION) if exists(&log)? => {
                 let (data, log) = (data.display(), log.display());
                 return Err(io::Error::other(format!(
@@ -88,29 +88,78 @@ impl Folder {
             fs::rename(&new_log, &log).map_err(at(&new_log))?;
         }
         sync_folder(&self.path)?;
-        let table = Table::open(&log)?;
+        let mut table = Table::open(&log, Reserve(self.lock.try_clone()?))?;
+        self.check_restore(&mut table)?;
         if let Err(error) = format_1::remove(&data) {
             tracing::warn!(%error, "the files that a `FileStore` was migrated from cannot be removed");
         }
         Ok(table)
     }
 
-    /// Copies a snapshot to a folder that is missing or empty. A copy that is interrupted is reported as damaged.
-    pub(super) fn back_up(snapshot: &Snapshot, path: &Path) -> io::Result<()> {
-        let is_empty = optional(fs::read_dir(path), path)?.map(|mut files| files.next().is_none());
-        if is_empty == Some(false) {
-            return Err(io::Error::other("the folder is not empty"));
+    /// Fails if the folder names a format other than this one. A version that is damaged names none.
+    pub(super) fn check_format(&self) -> io::Result<()> {
+        let version = fs::read(self.data().join("version")).unwrap_or_default();
+        let number = version.strip_prefix(VERSION_PREFIX.as_bytes()).map(<[u8]>::trim_ascii);
+        if number.is_some_and(|it| !it.is_empty() && it.iter().all(u8::is_ascii_digit) && it != b"2") {
+            return Err(io::Error::other("a later release has written it"));
         }
-        let folder = Self::lock(path)?;
-        // Fails if another backup was faster, whose files must stay.
-        fs::create_dir(folder.data())?;
-        let result = folder.write_version().and_then(|()| snapshot.copy(&folder.log()));
-        let result = result.and_then(|()| sync_folder(&folder.path));
+        Ok(())
+    }
+
+    /// Finds a backup that was copied over the files of a store. Their later changes would be read as its continuation.
+    fn check_restore(&self, table: &mut Table) -> io::Result<()> {
+        const ADVICE: &str = "restore a backup into an empty folder";
+        let (path, head) = (self.data().join(BACKUP_MARK), self.log().join(HEAD));
+        let (mark, (confirmed, later_frames)) = (optional(fs::read(&path), &path)?, table.log().opened);
+        let is_backup = mark.is_some() && mark == optional(fs::read(&head), &head)?;
+        if is_backup && later_frames > 0 {
+            return Err(io::Error::other(format!("a backup was copied over the files of a store; {ADVICE}")));
+        }
+        // Version 0.1.1 neither writes nor removes the mark, and after a power failure the head may lag.
+        let has_later_file = later_frames > 1 && table.log().segments().any(|it| it.start >= confirmed && it.start > 0);
+        if !is_backup && (mark.is_some() || has_later_file) {
+            let path = self.path.display();
+            table.damage.set(format_args!(
+                "if a backup was copied over the files in {path}, it is not in effect, because they have later changes; {ADVICE}"
+            ));
+        }
+        table.backup_mark = mark.map(|_| path);
+        Ok(())
+    }
+
+    /// Copies a snapshot to a folder that is missing or empty.
+    pub(super) fn back_up(snapshot: &Snapshot, path: &Path) -> io::Result<()> {
+        Self::fill(path, |log| snapshot.copy(log))
+    }
+
+    /// Makes a store of a folder that is missing or empty. `write` gets the empty folder of its log.
+    ///
+    /// The folder of the log comes first and the version last. No release opens what has only the former.
+    pub(super) fn fill(path: &Path, write: impl FnOnce(&Path) -> io::Result<()>) -> io::Result<()> {
+        let path = &std::path::absolute(path)?;
+        let is_empty = optional(fs::read_dir(path), path)?.map(|mut files| files.next().is_none());
+        // Both fail if another backup was faster, whose files must stay.
+        match is_empty {
+            Some(false) => return Err(io::Error::other("the folder is not empty")),
+            Some(true) => fs::create_dir(path.join(LOG))?,
+            None => create_with_log(path)?,
+        }
+        let result = Self::lock(path).and_then(|folder| {
+            sync_folder(path)?;
+            write(&folder.log())?;
+            let (data, mark) = (folder.data(), folder.data().join(BACKUP_MARK));
+            let head = fs::read(folder.log().join(HEAD))?;
+            fs::create_dir(&data).map_err(at(&data))?;
+            File::create(&mark)
+                .and_then(|mut it| it.write_all(&head).and_then(|()| it.sync_all()))
+                .map_err(at(&mark))?;
+            folder.write_version()
+        });
         if result.is_err() {
             // Gives the room back, and leaves nothing that looks like a backup.
-            let _ = fs::remove_dir_all(folder.log()).and(fs::remove_dir_all(folder.data()));
-            drop(folder);
+            let _ = fs::remove_dir_all(path.join("data"));
             let _ = fs::remove_file(path.join("lock"));
+            let _ = fs::remove_dir_all(path.join(LOG));
             if is_empty.is_none() {
                 let _ = fs::remove_dir(path);
             }
@@ -157,9 +206,34 @@ impl Folder {
         self.path.join("data")
     }
 
-    fn log(&self) -> PathBuf {
-        self.path.join("entity-log")
+    pub(super) fn log(&self) -> PathBuf {
+        self.path.join(LOG)
     }
+}
+
+/// Creates a folder and those above it, durably.
+fn create_all(path: &Path) -> io::Result<()> {
+    let missing = path.ancestors().take_while(|folder| !folder.exists()).count();
+    fs::create_dir_all(path)?;
+    path.ancestors().skip(1).take(missing).try_for_each(sync_parent)
+}
+
+/// Creates a folder with an empty one for its log in one step, because an empty folder would open as a new store.
+fn create_with_log(path: &Path) -> io::Result<()> {
+    let parent = path.parent().unwrap_or(path);
+    let new = parent.join(format!(".backup-{:016x}", random()));
+    create_all(parent)?;
+    let created =
+        fs::create_dir_all(new.join(LOG)).and_then(|()| sync_folder(&new)).and_then(|()| fs::rename(&new, path));
+    if created.is_err() {
+        let _ = fs::remove_dir_all(&new);
+    }
+    created.and_then(|()| sync_parent(parent))
+}
+
+/// A process may be allowed to write to a folder that it cannot read, and so cannot sync.
+fn sync_parent(parent: &Path) -> io::Result<()> {
+    sync_folder(parent).or_else(|error| if error.kind() == ErrorKind::PermissionDenied { Ok(()) } else { Err(error) })
 }
 
 impl Drop for Folder {

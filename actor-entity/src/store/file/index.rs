@@ -3,12 +3,15 @@
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap},
     hash::BuildHasher,
-    ops::Bound,
+    ops::{Bound, Range},
 };
 
 use indexmap::{IndexMap, map::RawEntryApiV1};
 
-use super::entry::{Action, Holder, LogEntry, RecordKind};
+use super::{
+    entry::{Action, Holder, LogEntry, RecordKind},
+    erasure::Deletions,
+};
 use crate::{
     DuePage, EntityId, Epoch, KeyRange, VacantPage,
     store::{edit::remove_range, encoded::NEVER, key_range::least},
@@ -20,7 +23,8 @@ pub(super) struct Index {
     /// The length of all entries that are still needed.
     live_length: u64,
     removed: Option<Epoch>,
-    deleted_until: u64,
+    /// The deleted data that the log may still have.
+    pub(super) deletions: Deletions,
 }
 
 /// The entities of one type.
@@ -53,6 +57,15 @@ pub(super) struct Place {
     pub(super) checksum: u32,
 }
 
+impl Place {
+    /// The place of a new row that the disk had no room for.
+    pub(super) const NOWHERE: Self = Self { position: u64::MAX, length: 0, checksum: 0 };
+
+    pub(super) fn is_nowhere(self) -> bool {
+        self.position == Self::NOWHERE.position
+    }
+}
+
 impl Index {
     /// Returns the slot of each id.
     pub(super) fn find<'a>(&self, ids: impl Iterator<Item = &'a [u8]>) -> Vec<Option<Slot>> {
@@ -76,9 +89,26 @@ impl Index {
         self.removed
     }
 
-    /// Returns the position behind the latest deletion. The log may have deleted data before that, and none behind.
-    pub(super) fn deleted_until(&self) -> u64 {
-        self.deleted_until
+    /// Returns `true` if an entry of the log is the latest version of a row, or of one of its entries.
+    pub(super) fn is_live(&self, entry: LogEntry<'_>, position: u64) -> bool {
+        let latest = match entry.action {
+            Action::Replace => self.slot(entry.id).map(|slot| slot.place),
+            Action::Put => self.entries(entry.id).zip(entry.parts()).and_then(|(all, (key, _))| all.get(key).copied()),
+            _ => None,
+        };
+        latest.is_some_and(|latest| latest.position == position)
+    }
+
+    /// Returns the places of all that is live in a range of the log. Looks at the whole index.
+    pub(super) fn live_in(&self, range: &Range<u64>) -> Vec<Place> {
+        let rows = self.kinds.values().flat_map(|kind| kind.rows.values()).map(|slot| slot.place);
+        let entries = self.kinds.values().flat_map(|kind| kind.entries.values()).flat_map(Entries::values).copied();
+        rows.chain(entries).filter(|place| range.contains(&place.position)).collect()
+    }
+
+    pub(super) fn slot(&self, id: &[u8]) -> Option<Slot> {
+        let (kind, key) = split(id);
+        self.kinds.get(kind)?.rows.get(&key).copied()
     }
 
     /// Returns where the entries of a row are.
@@ -90,22 +120,49 @@ impl Index {
     /// Applies a frame of the log. Returns `None` if it cannot be read.
     pub(super) fn apply(&mut self, position: u64, frame: &[u8]) -> Option<()> {
         LogEntry::each(position, frame, |entry, position, bytes| {
-            if matches!(entry.action, Action::Remove | Action::Floor) {
-                self.removed = self.removed.max(entry.holder.row().epoch);
-            }
-            let (name, key) = split(entry.id);
-            let kind = match self.kinds.get_mut(name) {
-                Some(kind) => kind,
-                None => self.kinds.entry(name.into()).or_default(),
-            };
-            let place = || Place { position, length: bytes.len() as u32, checksum: crc32fast::hash(bytes) };
-            let (freed, deletes) = kind.apply(entry, key, place);
-            let is_live = matches!(entry.action, Action::Replace | Action::Put);
-            self.live_length = self.live_length + if is_live { bytes.len() as u64 } else { 0 } - freed;
-            if deletes {
-                self.deleted_until = position + bytes.len() as u64;
-            }
+            self.apply_entry(entry, position, || Place {
+                position,
+                length: bytes.len() as u32,
+                checksum: crc32fast::hash(bytes),
+            });
         })
+    }
+
+    /// Applies a claim or a release that is not in the log. A row that is there stays, so that both have the same data.
+    pub(super) fn apply_unwritten(&mut self, bytes: &[u8]) {
+        LogEntry::each(0, bytes, |mut entry, _, _| {
+            if self.slot(entry.id).is_some_and(|slot| !slot.place.is_nowhere()) {
+                entry.action = Action::Hand;
+            }
+            self.apply_entry(entry, 0, || Place::NOWHERE);
+        });
+    }
+
+    fn apply_entry(&mut self, entry: LogEntry<'_>, position: u64, place: impl FnOnce() -> Place) {
+        if matches!(entry.action, Action::Remove | Action::Floor) {
+            self.removed = self.removed.max(entry.holder.row().epoch);
+        }
+        let (name, key) = split(entry.id);
+        let kind = match self.kinds.get_mut(name) {
+            Some(kind) => kind,
+            None => self.kinds.entry(name.into()).or_default(),
+        };
+        if let (Action::Erase, Some((from, to))) = (entry.action, entry.parts()) {
+            let range = (Bound::Included(from), Bound::Excluded(to.max(from)));
+            for (key, _) in kind.entries.get(&key).into_iter().flat_map(|all| all.range::<[u8], _>(range)) {
+                self.deletions.add_entry(entry.id, key, position);
+            }
+        }
+        let mut added = 0;
+        let (freed, deletes) = kind.apply(entry, key, || {
+            let place = place();
+            added = u64::from(place.length);
+            place
+        });
+        self.live_length = self.live_length + added - freed;
+        if deletes {
+            self.deletions.add_row(entry.id, position);
+        }
     }
 
     /// Returns the first entities in a range that have a state.
@@ -154,7 +211,7 @@ impl Index {
 }
 
 impl KindIndex {
-    /// Returns the length of what the entry has outdated, and whether it has deleted data.
+    /// Returns the length of what the entry has outdated, and whether it has deleted an entity.
     fn apply(&mut self, entry: LogEntry<'_>, key: Key, place: impl FnOnce() -> Place) -> (u64, bool) {
         let (first, second) = entry.parts().unwrap_or_default();
         match entry.action {
@@ -173,7 +230,7 @@ impl KindIndex {
             Action::Remove => {
                 let (old, entries) = (self.rows.swap_remove(&key), self.entries.remove(&key).unwrap_or_default());
                 self.move_reminder(entry.id, old.map_or(NEVER, |old| old.remind_at), NEVER);
-                // The key of an entity that was only read is not worth a compaction.
+                // The key of an entity that was only read is not worth erasing.
                 let deletes = !entries.is_empty() || old.is_none_or(|old| old.content != RecordKind::Nothing);
                 (length_of(entries.into_values().chain(old.map(|old| old.place))), deletes)
             }
@@ -185,7 +242,7 @@ impl KindIndex {
                 if entries.is_empty() {
                     self.entries.remove(&key);
                 }
-                (freed, freed > 0)
+                (freed, false)
             }
         }
     }

@@ -17,12 +17,14 @@ use std::{
     time::{Duration, Instant},
 };
 
-use super::disk::{Fields, at, damaged, numbered_files, read_at, required, sync_folder, write_at};
+use super::disk::{Fields, at, damaged, numbered_files, optional, read_at, required, sync_folder, write_at};
 
-const HEAD: &str = "head";
-const SUFFIX: &str = ".log";
+pub(super) const HEAD: &str = "head";
+/// A segment that is being written again. It is beside the log's folder, which has only whole ones.
+const REWRITTEN: &str = "segment.new";
+pub(super) const SUFFIX: &str = ".log";
 /// The length and the checksum in front of a frame's content.
-const FRAME_HEAD_LENGTH: usize = 8;
+pub(super) const FRAME_HEAD_LENGTH: usize = 8;
 /// The head is written before each confirmation, but synced only this often, so that a change waits for one sync. After
 /// a power failure it may lag, and the frames beyond it count if they are whole.
 const HEAD_SYNC_PERIOD: Duration = Duration::from_secs(1);
@@ -44,12 +46,14 @@ pub(super) struct Log {
     readers: HashMap<u64, File>,
     /// Each snapshot holds a clone.
     snapshots: Arc<()>,
+    /// How far the head has confirmed the log when that was opened, and how many frames followed.
+    pub(super) opened: (u64, usize),
 }
 
 impl Log {
-    /// Creates an empty log in a new folder.
+    /// Creates an empty log in a folder that is missing or empty.
     pub(super) fn create(folder: &Path) -> io::Result<Self> {
-        fs::create_dir(folder).map_err(at(folder))?;
+        fs::create_dir_all(folder).map_err(at(folder))?;
         let first = segment_path(folder, 0);
         File::create_new(&first).and_then(|file| file.sync_all()).map_err(at(&first))?;
         create_head(folder, 0..0)?;
@@ -62,6 +66,11 @@ impl Log {
         let confirmed = decode_head(&fs::read(&path).map_err(required(&path))?)
             .ok_or_else(|| damaged(&path, "does not match its checksum"))?;
         let head = File::options().write(true).open(&path).map_err(at(&path))?;
+        let mut unconfirmed = 0;
+        let mut visit = |position: u64, frame: &[u8]| {
+            unconfirmed += usize::from(position > confirmed.end);
+            visit(position, frame)
+        };
         let later = numbered_files(folder, SUFFIX)?.into_iter().map(|(start, _)| start);
         let (mut sealed, mut start) = (VecDeque::new(), confirmed.start);
         for next in later.filter(|start| *start > confirmed.start) {
@@ -78,6 +87,7 @@ impl Log {
             head_synced: None,
             readers: HashMap::new(),
             snapshots: Arc::new(()),
+            opened: (confirmed.end, unconfirmed),
         })
     }
 
@@ -134,7 +144,50 @@ impl Log {
     /// Returns the positions of the oldest segment, unless it is still written or a snapshot needs it.
     pub(super) fn removable(&self) -> Option<Range<u64>> {
         let end = self.sealed.get(1).copied().unwrap_or(self.last.start);
-        (Arc::strong_count(&self.snapshots) == 1).then_some(*self.sealed.front()?..end)
+        (!self.has_snapshot()).then_some(*self.sealed.front()?..end)
+    }
+
+    pub(super) fn has_snapshot(&self) -> bool {
+        Arc::strong_count(&self.snapshots) > 1
+    }
+
+    /// Returns the positions of each segment.
+    pub(super) fn segments(&self) -> impl Iterator<Item = Range<u64>> {
+        let starts = || self.sealed.iter().copied().chain([self.last.start]);
+        starts().zip(starts().skip(1).chain([self.last.end])).map(|(start, end)| start..end)
+    }
+
+    /// Passes the content of each frame of a segment to `edit`. If that has changed any, replaces the file in one step.
+    pub(super) fn rewrite(
+        &mut self,
+        positions: Range<u64>,
+        mut edit: impl FnMut(u64, &mut [u8]) -> Option<bool>,
+    ) -> io::Result<()> {
+        let (mut segment, mut bytes, mut has_changed) =
+            (Segment::open(&self.folder, positions.start)?, Vec::new(), false);
+        while segment.position < positions.end {
+            let position = segment.position;
+            segment.next_required()?;
+            let (frame_head, content) = segment.frame.split_at_mut(FRAME_HEAD_LENGTH);
+            if edit(position + FRAME_HEAD_LENGTH as u64, content).ok_or_else(|| unreadable(&segment.path))? {
+                frame_head.copy_from_slice(&encode_frame_head(position, content));
+                has_changed = true;
+            }
+            bytes.extend_from_slice(&segment.frame);
+        }
+        drop(segment);
+        if !has_changed {
+            return Ok(());
+        }
+        self.readers.remove(&positions.start);
+        self.writer.take_if(|_| positions.start == self.last.start);
+        let (new, path) = (self.folder.with_file_name(REWRITTEN), segment_path(&self.folder, positions.start));
+        let write = |mut file: File| file.write_all(&bytes).and_then(|()| file.sync_all());
+        if let Err(error) = File::create(&new).and_then(write).and_then(|()| fs::rename(&new, &path)) {
+            let _ = fs::remove_file(&new);
+            return Err(at(&new)(error));
+        }
+        sync_folder(&self.folder)
     }
 
     /// Passes each frame of a segment to `visit`.
@@ -148,7 +201,7 @@ impl Log {
         self.sealed.pop_front();
         self.readers.remove(&segment.start);
         let path = segment_path(&self.folder, segment.start);
-        fs::remove_file(&path).map_err(at(&path))
+        optional(fs::remove_file(&path), &path).map(drop)
     }
 
     /// Returns the log as it is now. No segment is removed while the snapshot exists.
@@ -200,6 +253,7 @@ impl Log {
         let writer = File::options().write(true).open(path).map_err(required(path))?;
         writer.set_len(length).and_then(|()| writer.sync_all()).map_err(at(path))?;
         sync_folder(&self.folder)?;
+        let _ = fs::remove_file(self.folder.with_file_name(REWRITTEN));
         for (_, removed) in numbered_files(&self.folder, SUFFIX)?.iter().filter(|(start, _)| *start < self.start()) {
             // The head that has given the segment up may not be durable yet.
             self.head.sync_data().map_err(at(&self.folder.join(HEAD)))?;
@@ -239,9 +293,8 @@ pub(super) struct Snapshot {
 }
 
 impl Snapshot {
-    /// Checks the frames, and copies them to a log in a new folder. The head comes last, so no part passes for the whole.
+    /// Checks the frames, and copies them to a log in an empty folder.
     pub(super) fn copy(&self, target: &Path) -> io::Result<()> {
-        fs::create_dir(target).map_err(at(target))?;
         for (&start, &end) in self.bounds.iter().zip(&self.bounds[1..]) {
             let path = segment_path(target, start);
             let mut copy = BufWriter::new(File::create_new(&path).map_err(at(&path))?);
@@ -277,8 +330,12 @@ fn read_frames(
             return Ok(position);
         }
         visit(position + FRAME_HEAD_LENGTH as u64, &segment.frame[FRAME_HEAD_LENGTH..])
-            .ok_or_else(|| damaged(&segment.path, "has an entry that cannot be read"))?;
+            .ok_or_else(|| unreadable(&segment.path))?;
     }
+}
+
+fn unreadable(path: &Path) -> io::Error {
+    damaged(path, "has an entry that cannot be read")
 }
 
 /// Reads a segment from its start.
@@ -337,7 +394,7 @@ fn segment_path(folder: &Path, start: u64) -> PathBuf {
 }
 
 /// The checksum covers the position, so a frame counts only where it was written.
-fn encode_frame_head(position: u64, content: &[u8]) -> [u8; FRAME_HEAD_LENGTH] {
+pub(super) fn encode_frame_head(position: u64, content: &[u8]) -> [u8; FRAME_HEAD_LENGTH] {
     let mut checksum = crc32fast::Hasher::new();
     checksum.update(&position.to_be_bytes());
     checksum.update(content);
@@ -357,7 +414,7 @@ fn encode_head(confirmed: Range<u64>) -> Vec<u8> {
     head
 }
 
-fn decode_head(head: &[u8]) -> Option<Range<u64>> {
+pub(super) fn decode_head(head: &[u8]) -> Option<Range<u64>> {
     let mut fields = Fields(head);
     let confirmed = fields.u64()?..fields.u64()?;
     (encode_head(confirmed.clone()) == head).then_some(confirmed)

@@ -15,14 +15,17 @@
 mod compactor;
 mod disk;
 mod entry;
+mod erasure;
 mod folder;
 mod format_1;
 mod index;
 mod log;
+mod reserve;
+mod salvage;
 mod table;
 
 use std::{
-    fmt,
+    fmt, io,
     path::Path,
     sync::{Arc, Mutex, MutexGuard},
     time::Duration,
@@ -31,8 +34,10 @@ use std::{
 use actor_core::{BoxFuture, NodeId};
 use bytes::Bytes;
 
+pub use self::salvage::Salvaged;
 use self::{
     compactor::{Compactor, SEGMENT_PAUSE},
+    disk::{Damage, is_damage},
     folder::Folder,
     table::Table,
 };
@@ -44,7 +49,7 @@ use crate::{
 /// Keeps entities in a folder. Needs no server.
 ///
 /// A change is durable when the disk has confirmed it. Changes that arrive in the meantime are written together. While
-/// the disk is full, changes fail. They succeed again as soon as there is room.
+/// the disk is full, entities can be read and deleted. Other changes fail until there is room.
 ///
 /// The folder belongs to one process. Clones share it, so several types of entities can be in one store.
 ///
@@ -64,6 +69,7 @@ pub struct FileStore {
 struct Files {
     compactor: Compactor,
     table: Arc<Mutex<Table>>,
+    damage: Damage,
     /// Keeps other processes out. Declared last, so that it is dropped last.
     _folder: Folder,
 }
@@ -75,32 +81,65 @@ impl FileStore {
     ///
     /// # Errors
     /// If another process, or another `FileStore`, has opened the folder, if it cannot be read, or if it is damaged. A
-    /// damaged store is left as it is.
+    /// damaged store is left as it is: see [`salvage`](Self::salvage).
     pub fn open(folder: impl AsRef<Path>) -> Result<Self, StoreError> {
         let path = folder.as_ref();
         let files = Folder::lock(path).and_then(|folder| {
-            let table = Arc::new(Mutex::new(folder.open()?));
-            Ok(Files { compactor: Compactor::start(table.clone())?, table, _folder: folder })
+            let table = folder.open()?;
+            let (damage, table) = (table.damage.clone(), Arc::new(Mutex::new(table)));
+            Ok(Files { compactor: Compactor::start(table.clone())?, table, damage, _folder: folder })
         });
         let files = files.map_err(|why| StoreError::new(format_args!("cannot open {}: {why}", path.display())))?;
         Ok(Self { files: Arc::new(files) })
     }
 
-    /// Copies the store to a folder that is missing or empty, while changes go on. [`open`](Self::open) opens the copy.
+    /// Copies what is intact of a damaged store to a folder that is missing or empty, and lists the rest.
     ///
-    /// The copy has all entities as they were at one moment, with every change that was confirmed before the call.
+    /// The damaged store must be closed, and stays as it is. This blocks, like [`open`](Self::open), which opens the copy.
+    ///
+    /// ```no_run
+    /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// let salvaged = actor_entity::FileStore::salvage("accounts", "accounts-salvaged")?;
+    /// println!("lost: {:?}; to be checked: {:?}", salvaged.lost, salvaged.doubtful);
+    /// # Ok(())
+    /// # }
+    /// ```
     ///
     /// # Errors
-    /// If the folder is not empty or cannot be written, or if the store is damaged. What was copied is then removed.
+    /// If `from` is open, is no store or is one of version 0.1.0, or if `to` is not empty or cannot be written.
+    pub fn salvage(from: impl AsRef<Path>, to: impl AsRef<Path>) -> Result<Salvaged, StoreError> {
+        let (from, to) = (from.as_ref(), to.as_ref());
+        salvage::salvage(from, to).map_err(|why| {
+            StoreError::new(format_args!("cannot salvage {} to {}: {why}", from.display(), to.display()))
+        })
+    }
+
+    /// Copies the store to a folder that is missing or empty, while changes go on. [`open`](Self::open) opens the copy.
+    ///
+    /// The copy has all entities as they were at one moment, with every change that was confirmed before the call. A copy
+    /// that was interrupted does not open. If outdated data is damaged, the store is [compacted](Self::compact) first.
+    ///
+    /// # Errors
+    /// If the folder is not empty or cannot be written, or if current data is damaged. What was copied is then
+    /// removed.
     ///
     /// # Cancel safety
     /// A backup that has begun runs to its end, and keeps the store open until then.
     pub async fn backup(&self, folder: impl AsRef<Path>) -> Result<(), StoreError> {
         let path = folder.as_ref().to_owned();
         self.run(move |files| {
-            let snapshot = files.lock()?.snapshot();
-            Folder::back_up(&snapshot, &path)
-                .map_err(|why| StoreError::new(format_args!("cannot back up to {}: {why}", path.display())))
+            let back_up = || {
+                let snapshot = files.lock()?.log().snapshot();
+                Folder::back_up(&snapshot, &path)
+            };
+            let result = match back_up() {
+                Err(error) if is_damage(&error) => {
+                    files.damage.note(&error);
+                    files.compact().map_err(|_| error).and_then(|()| back_up())
+                }
+                result => result,
+            };
+            result.map_err(|why| io::Error::other(format!("cannot back up to {}: {why}", path.display())))
         })
         .await
     }
@@ -110,22 +149,15 @@ impl FileStore {
     /// Waits for backups that are running.
     ///
     /// # Errors
-    /// If the disk is full, or the store is damaged. Nothing is lost.
+    /// If the disk is too full even with the store's reserve, or if current data is damaged. Nothing is lost.
     ///
     /// # Cancel safety
     /// A compaction that has begun runs to its end, and keeps the store open until then.
     pub async fn compact(&self) -> Result<(), StoreError> {
-        self.run(|files| {
-            let end = files.lock()?.end();
-            while files.lock()?.clean_before(end).map_err(StoreError::new)? {
-                std::thread::sleep(SEGMENT_PAUSE);
-            }
-            Ok(())
-        })
-        .await
+        self.run(Files::compact).await
     }
 
-    /// Sets how often the store [compacts](Self::compact) itself, if an entity or an entry was deleted since the last time.
+    /// Sets how often the store erases deleted entities and entries from its files. It rewrites only files that have some.
     ///
     /// The default is an hour. The first time is at most a minute after [`open`](Self::open). Clones share the setting.
     #[must_use]
@@ -137,16 +169,17 @@ impl FileStore {
     /// Runs `run` on a thread that may block.
     fn run<T: Send + 'static>(
         &self,
-        run: impl FnOnce(&Files) -> Result<T, StoreError> + Send + 'static,
+        run: impl FnOnce(&Files) -> io::Result<T> + Send + 'static,
     ) -> BoxFuture<'_, Result<T, StoreError>> {
         let files = self.files.clone();
-        Box::pin(async move { tokio::task::spawn_blocking(move || run(&files)).await.map_err(StoreError::new)? })
+        let run = move || run(&files).inspect_err(|error| files.damage.note(error)).map_err(StoreError::new);
+        Box::pin(async move { tokio::task::spawn_blocking(run).await.map_err(StoreError::new)? })
     }
 }
 
 impl StateStore for FileStore {
     fn claim(&self, owner: NodeId, claims: Vec<Claim>) -> BoxFuture<'_, Result<Vec<Claimed>, StoreError>> {
-        self.run(move |files| files.lock()?.claim(owner, claims).map_err(StoreError::new))
+        self.run(move |files| files.lock()?.claim(owner, claims))
     }
 
     fn save(&self, changes: Vec<Change>) -> BoxFuture<'_, Result<Vec<Saved>, StoreError>> {
@@ -154,7 +187,7 @@ impl StateStore for FileStore {
     }
 
     fn release(&self, held: Vec<(EntityId, Epoch)>) -> BoxFuture<'_, Result<(), StoreError>> {
-        self.run(move |files| files.lock()?.release(held).map_err(StoreError::new))
+        self.run(move |files| files.lock()?.release(held))
     }
 
     fn due(&self, now: u64, limit: usize) -> BoxFuture<'_, Result<Vec<EntityId>, StoreError>> {
@@ -187,13 +220,17 @@ impl StateStore for FileStore {
     fn is_shared(&self) -> bool {
         false
     }
+
+    fn damage(&self) -> Option<StoreError> {
+        self.files.damage.get()
+    }
 }
 
 impl EntryStore for FileStore {
     fn save_with(&self, changes: Vec<(Change, Vec<Edit>)>) -> BoxFuture<'_, Result<Vec<Saved>, StoreError>> {
         self.run(move |files| {
-            check_edits(&changes)?;
-            files.lock()?.save(changes).map_err(StoreError::new)
+            check_edits(&changes).map_err(io::Error::other)?;
+            files.lock()?.save(changes)
         })
     }
 
@@ -203,13 +240,21 @@ impl EntryStore for FileStore {
         epoch: Epoch,
         after: Option<Bytes>,
     ) -> BoxFuture<'_, Result<Option<EntryPage>, StoreError>> {
-        self.run(move |files| files.lock()?.read(&id, epoch, after.as_deref()).map_err(StoreError::new))
+        self.run(move |files| files.lock()?.read(&id, epoch, after.as_deref()))
     }
 }
 
 impl Files {
-    fn lock(&self) -> Result<MutexGuard<'_, Table>, StoreError> {
-        compactor::lock(&self.table).map_err(StoreError::new)
+    fn lock(&self) -> io::Result<MutexGuard<'_, Table>> {
+        compactor::lock(&self.table)
+    }
+
+    fn compact(&self) -> io::Result<()> {
+        let end = self.lock()?.log().end();
+        while self.lock()?.clean_before(end)? {
+            std::thread::sleep(SEGMENT_PAUSE);
+        }
+        Ok(())
     }
 }
 

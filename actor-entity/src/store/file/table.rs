@@ -1,19 +1,28 @@
 //! The rows of a `FileStore`: claims and changes become entries of the log, whose outdated ones are cleaned away.
 
-use std::{io, ops::Range, path::Path};
+use std::{
+    fs,
+    io::{self, ErrorKind},
+    mem,
+    ops::Range,
+    path::{Path, PathBuf},
+    time::{Duration, Instant},
+};
 
 use actor_core::NodeId;
 use bytes::Bytes;
 
 use super::{
-    disk::Fields,
+    disk::{Damage, Fields, is_damage, is_full, optional, sync_folder},
     entry::{Action, Holder, LogEntry, STATE_LENGTH_MAX},
+    erasure::Deletions,
     index::{Index, Place, Slot},
-    log::{Log, Snapshot},
+    log::Log,
+    reserve::Reserve,
 };
 use crate::{
     Change, Claim, Claimed, Edit, EntityId, EntryPage, Epoch, Saved,
-    store::{edit::page, encoded::key_of, row::Row},
+    store::{edit::page, encoded::key_of},
 };
 
 /// A frame takes entries until it has this length.
@@ -25,29 +34,63 @@ const CLEANING_PACE: u64 = 4;
 /// After cleaning has failed, it pauses until this many bytes were written.
 const CLEANING_PAUSE: u64 = 1 << 20;
 
+/// A full disk is cleaned once this share of the log is outdated. Until then, the reserve takes the deletions.
+const OUTDATED_SHARE: u64 = 32;
+/// How long one request may clean a full disk. The next one goes on.
+const ROOM_TIME_MAX: Duration = Duration::from_secs(1);
+/// The reserve is adjusted whenever this many bytes were written.
+const RESERVE_STEP: u64 = 1 << 16;
+
 pub(super) struct Table {
     log: Log,
     index: Index,
     /// The bytes that cleaning has copied ahead of its pace.
     cleaning_debt: u64,
+    reserve: Reserve,
+    /// The end of the log at which the reserve is adjusted next.
+    reserve_due: u64,
+    erasure: Option<Erasure>,
+    /// The file that says that the folder is an unchanged backup.
+    pub(super) backup_mark: Option<PathBuf>,
+    pub(super) damage: Damage,
+}
+
+/// A pass through the log that takes deleted data off the disk. Later deletions wait for the next one.
+struct Erasure {
+    deletions: Deletions,
+    /// The positions that are left.
+    left: Range<u64>,
+    /// The end of a damaged segment, which can only be cleaned away.
+    damaged_until: u64,
+}
+
+/// What a request may do if the disk is full.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Request {
+    /// A claim or a release, which may stay in memory. No owner outlives the open store, and each change has its epoch.
+    Holds,
+    /// A change that deletes, and may use the reserve.
+    Frees,
+    Saves,
 }
 
 impl Table {
-    pub(super) fn open(folder: &Path) -> io::Result<Self> {
+    pub(super) fn open(folder: &Path, reserve: Reserve) -> io::Result<Self> {
         let mut index = Index::default();
         let log = Log::open(folder, |position, frame| index.apply(position, frame))?;
-        Ok(Self { log, index, cleaning_debt: 0 })
+        let (erasure, backup_mark, damage) = Default::default();
+        Ok(Self { log, index, cleaning_debt: 0, reserve, reserve_due: 0, erasure, backup_mark, damage })
     }
 
     pub(super) fn claim(&mut self, owner: NodeId, claims: Vec<Claim>) -> io::Result<Vec<Claimed>> {
         let claims = claims.into_iter().map(|Claim { id, replaces }| (id, replaces));
         let removed = self.index.removed();
-        self.run(claims, |log, id, slot, replaces| {
+        self.run(Request::Holds, claims, |log, id, slot, replaces| {
             let mut row = holder(slot).row();
             let mut claimed = row.claim(owner, replaces, removed);
             let Claimed::Won { record, .. } = &mut claimed else { return Ok((claimed, None)) };
             let mut action = Action::Replace;
-            if let Some(slot) = slot {
+            if let Some(slot) = slot.filter(|slot| !slot.place.is_nowhere()) {
                 let bytes = read(log, slot.place)?;
                 (*record, action) = (LogEntry::decode(&mut Fields(&bytes)).and_then(LogEntry::record), Action::Hand);
             }
@@ -64,8 +107,12 @@ impl Table {
                 return Err(io::Error::other(format!("the state of {id} has {length} bytes, and the limit is 1 GiB")));
             }
         }
+        let frees = |(change, edits): &(Change, Vec<Edit>)| {
+            (change.record.as_deleted().is_some() || !edits.is_empty()) && edits.iter().all(|it| it.removed().is_some())
+        };
+        let request = if changes.iter().all(frees) { Request::Frees } else { Request::Saves };
         let changes = changes.into_iter().map(|(Change { id, epoch, record }, edits)| (id, (epoch, record, edits)));
-        self.run(changes, |_, id, slot, (epoch, record, edits)| {
+        self.run(request, changes, |_, id, slot, (epoch, record, edits)| {
             let mut row = holder(slot).row();
             let saved = row.save(epoch, record);
             // All of it goes into one frame, which is written whole or not at all.
@@ -88,14 +135,14 @@ impl Table {
         let entries = places.map(|(_, place)| {
             let bytes = Bytes::from(read(&mut self.log, *place)?);
             let parts = LogEntry::decode(&mut Fields(&bytes)).and_then(LogEntry::parts);
-            let (key, value) = parts.ok_or_else(|| io::Error::other("an entry of the log cannot be read"))?;
+            let (key, value) = parts.ok_or_else(unreadable)?;
             Ok((bytes.slice_ref(key), bytes.slice_ref(value)))
         });
         entries.collect::<io::Result<_>>().map(Some)
     }
 
     pub(super) fn release(&mut self, held: Vec<(EntityId, Epoch)>) -> io::Result<()> {
-        let results = self.run(held.into_iter(), |_, id, slot, epoch| {
+        let results = self.run(Request::Holds, held.into_iter(), |_, id, slot, epoch| {
             let mut row = holder(slot).row();
             let removes = row.epoch == Some(epoch) && slot.is_some_and(|slot| slot.content.is_vacant());
             let (is_released, action) = (row.release(epoch), if removes { Action::Remove } else { Action::Hand });
@@ -109,13 +156,8 @@ impl Table {
         &self.index
     }
 
-    pub(super) fn snapshot(&self) -> Snapshot {
-        self.log.snapshot()
-    }
-
-    /// Returns the position behind the last change.
-    pub(super) fn end(&self) -> u64 {
-        self.log.end()
+    pub(super) fn log(&self) -> &Log {
+        &self.log
     }
 
     /// Cleans the oldest segment away if it begins before `position`. Returns `false` if none does.
@@ -125,13 +167,54 @@ impl Table {
         if self.log.start() >= position {
             return Ok(false);
         }
-        self.log.seal_before(position)?;
-        self.log.removable().map(|segment| self.clean_segment(segment)).transpose().map(|_| true)
+        self.begin_change()?;
+        self.with_reserve(|table| {
+            table.log.seal_before(position)?;
+            table.log.removable().map(|segment| table.clean_segment(segment)).transpose().map(|_| true)
+        })
+    }
+
+    /// Takes one step of a pass that removes deleted data from the disk. Returns `false` if no step is left.
+    pub(super) fn erase(&mut self) -> io::Result<bool> {
+        let mut erasure = match self.erasure.take() {
+            Some(erasure) => erasure,
+            None if self.index.deletions.is_empty() => return Ok(false),
+            None => {
+                Erasure { deletions: mem::take(&mut self.index.deletions), left: 0..self.log.end(), damaged_until: 0 }
+            }
+        };
+        let goes_on = self.erase_segment(&mut erasure);
+        match goes_on {
+            Ok(true) => self.erasure = Some(erasure),
+            Ok(false) => {}
+            Err(_) => self.index.deletions.add_earlier(erasure.deletions),
+        }
+        goes_on
+    }
+
+    fn erase_segment(&mut self, Erasure { deletions, left, damaged_until }: &mut Erasure) -> io::Result<bool> {
+        // A backup must not mix segments from before and after a step.
+        if self.log.has_snapshot() || self.clean_before(if self.is_wasteful() { left.end } else { *damaged_until })? {
+            return Ok(true);
+        }
+        let segment = self.log.segments().find(|segment| segment.end > left.start && segment.start < left.end);
+        let Some(segment) = segment else { return Ok(false) };
+        let rewritten = self.with_reserve(|Self { log, index, .. }| {
+            log.rewrite(segment.clone(), |start, frame| deletions.blank(start, frame, |it, at| index.is_live(it, at)))
+        });
+        match rewritten {
+            Err(error) if is_damage(&error) => *damaged_until = segment.end,
+            Err(error) => return Err(error),
+            // The last segment may grow, and is not looked at again.
+            Ok(()) => left.start = segment.end,
+        }
+        Ok(left.start < left.end)
     }
 
     /// Lets `decide` turn each request into its result and an entry. Returns the results once the entries are durable.
     fn run<R, T>(
         &mut self,
+        kind: Request,
         requests: impl Iterator<Item = (EntityId, R)>,
         mut decide: impl FnMut(&mut Log, &[u8], Option<Slot>, R) -> io::Result<(T, Option<Vec<u8>>)>,
     ) -> io::Result<Vec<T>> {
@@ -143,9 +226,81 @@ impl Table {
             results.push(result);
             entries.extend(entry);
         }
-        let written = self.write(&entries)?;
-        self.clean(written);
+        if entries.is_empty() {
+            return Ok(results);
+        }
+        self.begin_change()?;
+        match self.write(&entries) {
+            Ok(written) => {
+                self.clean(written);
+                if self.log.end() >= self.reserve_due {
+                    self.adjust_reserve();
+                }
+            }
+            Err(error) if is_full(&error) => self.write_to_full_disk(kind, &entries, error)?,
+            Err(error) => return Err(error),
+        }
         Ok(results)
+    }
+
+    /// Makes a backup a store of its own, before its first change.
+    fn begin_change(&mut self) -> io::Result<()> {
+        if let Some(mark) = &self.backup_mark {
+            optional(fs::remove_file(mark), mark)?;
+            mark.parent().map(sync_folder).transpose()?;
+        }
+        self.backup_mark = None;
+        Ok(())
+    }
+
+    fn write_to_full_disk(&mut self, kind: Request, entries: &[Vec<u8>], error: io::Error) -> io::Result<()> {
+        match kind {
+            Request::Holds => entries.iter().for_each(|entry| self.index.apply_unwritten(entry)),
+            Request::Frees => {
+                self.with_reserve(|table| table.write(entries))?;
+                self.make_room();
+            }
+            // Cleaning does not help against a limit on the length of files.
+            Request::Saves if error.kind() != ErrorKind::FileTooLarge && self.make_room() => {
+                self.write(entries)?;
+            }
+            Request::Saves => return Err(error),
+        }
+        Ok(())
+    }
+
+    /// Runs `write`. If the disk is full, runs it again with the room of the reserve.
+    fn with_reserve<T>(&mut self, mut write: impl FnMut(&mut Self) -> io::Result<T>) -> io::Result<T> {
+        match write(self) {
+            Err(error) if is_full(&error) => self.reserve.give_up(),
+            result => return result,
+        }
+        // In a new segment, so that none outgrows the reserve.
+        let result = self.log.seal_before(u64::MAX).and_then(|()| write(self));
+        self.adjust_reserve();
+        result
+    }
+
+    /// Keeps room for a copy of any segment, and for the deletions after which a full disk is cleaned.
+    fn adjust_reserve(&mut self) {
+        let longest = self.log.segments().map(|segment| segment.end - segment.start).max().unwrap_or_default();
+        self.reserve.set(longest + self.log.length() / OUTDATED_SHARE + 2 * RESERVE_STEP);
+        self.reserve_due = self.log.end() + RESERVE_STEP;
+    }
+
+    /// Cleans the log on a full disk, if that frees enough. Returns `true` if the log has become shorter.
+    fn make_room(&mut self) -> bool {
+        let (begun, end, before) = (Instant::now(), self.log.end(), self.log.length());
+        while self.log.length() - self.index.live_length() >= (self.log.length() / OUTDATED_SHARE).max(RESERVE_STEP / 8)
+            && !self.log.has_snapshot()
+            && begun.elapsed() < ROOM_TIME_MAX
+            && self.clean_before(end).inspect_err(|error| self.damage.note(error)).unwrap_or(false)
+        {}
+        self.log.length() < before
+    }
+
+    fn is_wasteful(&self) -> bool {
+        self.log.length() > 2 * self.index.live_length()
     }
 
     /// Appends entries to the log, in as many frames as they need, and to the index. Returns their length.
@@ -169,12 +324,13 @@ impl Table {
     fn clean(&mut self, written: u64) {
         let mut allowance = (written * CLEANING_PACE).saturating_sub(self.cleaning_debt);
         self.cleaning_debt = self.cleaning_debt.saturating_sub(written * CLEANING_PACE);
-        while allowance > 0 && self.log.length() > 2 * self.index.live_length() {
+        while allowance > 0 && self.is_wasteful() {
             let Some(segment) = self.log.removable() else { return };
             let length = segment.end - segment.start;
-            match self.clean_segment(segment) {
+            match self.with_reserve(|table| table.clean_segment(segment.clone())) {
                 Ok(copied) => self.cleaning_debt = copied.saturating_sub(allowance),
                 Err(error) => {
+                    self.damage.note(&error);
                     tracing::error!(%error, "a `FileStore` cannot remove its outdated states");
                     self.cleaning_debt = length.max(CLEANING_PAUSE) * CLEANING_PACE;
                     return;
@@ -186,16 +342,27 @@ impl Table {
 
     /// Copies what is still needed of the oldest segment to the end of the log, and removes it. Returns the copy's length.
     fn clean_segment(&mut self, segment: Range<u64>) -> io::Result<u64> {
+        let (live, damage) = match self.scan_live(&segment) {
+            Err(error) if is_damage(&error) => (self.read_live(&segment)?, Some(error)),
+            live => (live?, None),
+        };
+        let copied = self.write(&live)?;
+        self.log.remove(segment.clone())?;
+        self.index.deletions.forget_before(segment.end);
+        if let Some(error) = damage {
+            self.damage.set(format_args!("only outdated data was hit, and it is removed now; check the disk: {error}"));
+        }
+        Ok(copied)
+    }
+
+    /// Returns the entries that are still needed of a segment.
+    fn scan_live(&self, segment: &Range<u64>) -> io::Result<Vec<Vec<u8>>> {
         let (mut live, mut has_removals) = (Vec::new(), false);
         self.log.scan(segment.clone(), |position, frame| {
             let mut rows = Vec::new();
             LogEntry::each(position, frame, |entry, position, bytes| match entry.action {
                 Action::Replace => rows.push((entry, position)),
-                Action::Put => {
-                    let latest =
-                        self.index.entries(entry.id).zip(entry.parts()).and_then(|(all, (key, _))| all.get(key));
-                    live.extend(latest.filter(|latest| latest.position == position).map(|_| bytes.to_vec()));
-                }
+                Action::Put => live.extend(self.index.is_live(entry, position).then(|| bytes.to_vec())),
                 Action::Remove | Action::Floor => has_removals = true,
                 Action::Hand | Action::Erase => {}
             })?;
@@ -205,13 +372,24 @@ impl Table {
             }
             Some(())
         })?;
-        if has_removals {
-            let holder = Holder::of(&Row { epoch: self.index.removed(), ..Row::default() });
-            live.push(LogEntry { action: Action::Floor, id: &[], holder, state: &[] }.encode());
-        }
-        let copied = self.write(&live)?;
-        self.log.remove(segment).map(|()| copied)
+        live.extend(has_removals.then(|| LogEntry::floor(self.index.removed())));
+        Ok(live)
     }
+
+    /// Returns the entries that are still needed of a damaged segment, if each matches its own checksum.
+    fn read_live(&mut self, segment: &Range<u64>) -> io::Result<Vec<Vec<u8>>> {
+        let mut live = vec![LogEntry::floor(self.index.removed())];
+        for place in self.index.live_in(segment) {
+            let bytes = read(&mut self.log, place)?;
+            let entry = LogEntry::decode(&mut Fields(&bytes)).ok_or_else(unreadable)?;
+            live.push(LogEntry { holder: holder(self.index.slot(entry.id)), ..entry }.encode());
+        }
+        Ok(live)
+    }
+}
+
+fn unreadable() -> io::Error {
+    io::Error::other("an entry of the log cannot be read")
 }
 
 fn read(log: &mut Log, place: Place) -> io::Result<Vec<u8>> {

@@ -1,10 +1,10 @@
 //! What the address of a database means.
 
-use std::{fmt::Write, net::IpAddr, path::PathBuf, time::Duration};
+use std::{collections::HashSet, fmt::Write, net::IpAddr, path::PathBuf, time::Duration};
 
 use tokio_postgres::Config;
 
-use super::parameters::{bad, parameters_of};
+use super::parameters::{Parameters, bad, parameters_of};
 use crate::{
     StoreError,
     store::tls::{Pem, TlsOptions, Verify},
@@ -50,18 +50,20 @@ impl Address {
     pub(super) fn parse(address: &str) -> Result<Self, StoreError> {
         let (mut names, mut ips, mut ports) = (Vec::new(), Vec::new(), Vec::new());
         let (mut ssl, mut password, mut others) = (Ssl::default(), None, String::new());
-        let mut may_show_hosts = true;
-        for (name, value) in parameters_of(address)? {
+        let mut parameters = parameters_of(address)?;
+        // If a password has `@` and `/`, a part of it is taken for the host.
+        let may_show_hosts = !parameters.iter().any(|(name, value)| name == "dbname" && value.contains(&b'@'));
+        keep_last(&mut parameters);
+        for (name, value) in parameters {
             if name == "password" {
                 password = Some(value);
                 continue;
             }
             let invalid = |expected: &str| bad(format_args!("`{name}` must be {expected}"));
             let value = String::from_utf8(value).map_err(|_| invalid("UTF-8"))?;
-            // If a password has `@` and `/`, a part of it is taken for the host.
-            may_show_hosts &= name != "dbname" || !value.contains('@');
             let file = || Some(PathBuf::from(&value)).filter(|_| !value.is_empty());
             match (&*name, &*value) {
+                ("host" | "hostaddr" | "port", "") | ("keepalives_count", "0") => {}
                 ("host", _) => names.extend(value.split(',').map(str::to_owned)),
                 ("hostaddr", _) => {
                     for ip in value.split(',') {
@@ -82,7 +84,8 @@ impl Address {
                 ("gssencmode", "disable" | "prefer") | ("target_session_attrs", "any" | "read-write" | "primary") => {}
                 ("target_session_attrs", _) => return Err(invalid("`read-write`, because the store writes")),
                 _ => {
-                    let _ = write!(others, "{name}='{}' ", value.replace('\\', r"\\").replace('\'', r"\'"));
+                    let known = if name == "keepalives_count" { "keepalives_retries" } else { &name };
+                    let _ = write!(others, "{known}='{}' ", value.replace('\\', r"\\").replace('\'', r"\'"));
                     others.parse::<Config>().map_err(|_| bad(format_args!("the value of `{name}` is not valid")))?;
                 }
             }
@@ -106,6 +109,14 @@ impl PostgresHost {
     pub(super) fn is_socket(&self) -> bool {
         cfg!(unix) && self.ip.is_none() && self.name.starts_with('/')
     }
+}
+
+/// Keeps the last value of each parameter, as `psql` does.
+fn keep_last(parameters: &mut Parameters) {
+    let mut later = HashSet::new();
+    parameters.reverse();
+    parameters.retain(|(name, _)| later.insert(name.clone()));
+    parameters.reverse();
 }
 
 fn hosts(names: &[String], ips: &[IpAddr], ports: &[u16], may_show: bool) -> Result<Vec<PostgresHost>, StoreError> {

@@ -35,8 +35,8 @@ pub(super) fn epoch_of(row: &Row) -> Result<Epoch, StoreError> {
     epoch.ok_or_else(damaged)
 }
 
-pub(super) fn owner_of(row: &Row) -> Result<Option<NodeId>, StoreError> {
-    let Some(owner) = column::<Option<&[u8]>>(row, 3)? else { return Ok(None) };
+pub(super) fn owner_of(row: &Row, position: usize) -> Result<Option<NodeId>, StoreError> {
+    let Some(owner) = column::<Option<&[u8]>>(row, position)? else { return Ok(None) };
     Ok(Some(NodeId::from_bits(u128::from_be_bytes(owner.try_into().map_err(|_| damaged())?))))
 }
 
@@ -45,6 +45,25 @@ pub(super) fn record_of(row: &Row) -> Result<Option<Record>, StoreError> {
     let version = u32::try_from(column::<i64>(row, 4)?).map_err(|_| damaged())?;
     let remind_at = column::<Option<i64>>(row, 5)?.map(i64::unsigned_abs);
     Ok(Some(Record { bytes: Bytes::copy_from_slice(bytes), version, remind_at }))
+}
+
+/// Reads the result of a statement that locks rows.
+pub(super) fn pairs_of(row: &Row) -> Result<Vec<(i64, i64)>, StoreError> {
+    let words = column::<Option<&str>>(row, 0)?.unwrap_or_default().split_whitespace();
+    let numbers = words.map(|word| word.parse().map_err(|_| damaged())).collect::<Result<Vec<i64>, _>>()?;
+    Ok(numbers.chunks_exact(2).map(|pair| (pair[0], pair[1])).collect())
+}
+
+/// Returns the rows whose numbers are set in pairs of a word and its bits.
+pub(super) fn chosen<'a, T>(rows: &'a [T], words: &[(i64, i64)]) -> Result<Vec<&'a T>, StoreError> {
+    let numbers =
+        |&(word, bits): &(i64, i64)| (0..64).filter(move |bit| bits >> bit & 1 == 1).map(move |bit| word << 6 | bit);
+    words.iter().flat_map(numbers).map(|number| position_of(number, rows.len()).map(|at| &rows[at])).collect()
+}
+
+/// Returns the position of the row with this number, of which the first is 1.
+pub(super) fn position_of(number: i64, count: usize) -> Result<usize, StoreError> {
+    usize::try_from(number).ok().and_then(|it| it.checked_sub(1)).filter(|at| *at < count).ok_or_else(damaged)
 }
 
 pub(super) fn column<'a, T: FromSql<'a>>(row: &'a Row, position: usize) -> Result<T, StoreError> {

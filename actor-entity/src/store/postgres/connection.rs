@@ -1,11 +1,20 @@
 //! One connection to a server.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    future::poll_fn,
+    pin::pin,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
 
 use actor_core::BoxFuture;
 use tokio::{sync::oneshot, task::JoinHandle, time::timeout};
 use tokio_postgres::{
-    Client, Config, Error, SimpleQueryMessage, Socket,
+    AsyncMessage, Client, Config, Error, SimpleQueryMessage, Socket,
+    error::Severity,
     tls::{MakeTlsConnect, TlsConnect},
 };
 
@@ -27,6 +36,10 @@ pub(super) struct Connection {
     /// The task ends soon after this is dropped, even if the server is silent.
     _is_needed: oneshot::Sender<()>,
     endpoint: Endpoint,
+    /// Set when the server has stopped waiting for a standby to confirm a commit.
+    has_skipped_standby: Arc<AtomicBool>,
+    /// The server's timeline, unless it has none.
+    pub(super) timeline: Option<u32>,
 }
 
 /// Opens a connection to the one host of a configuration.
@@ -45,14 +58,26 @@ where
         Box::pin(async move {
             let (client, mut connection) = config.connect(tls).await?;
             let (is_needed, is_dropped) = oneshot::channel();
+            let has_skipped_standby = Arc::new(AtomicBool::new(false));
+            let skipped = has_skipped_standby.clone();
             let task = tokio::spawn(async move {
+                let mut running = pin!(async {
+                    while let Some(Ok(message)) = poll_fn(|cx| connection.poll_message(cx)).await {
+                        // The warning has no code of its own, and its text may be translated.
+                        if matches!(message, AsyncMessage::Notice(it) if it.routine() == Some("SyncRepWaitForLSN")
+                            && it.parsed_severity() == Some(Severity::Warning))
+                        {
+                            skipped.store(true, Ordering::Release);
+                        }
+                    }
+                });
                 tokio::select! {
-                    _ = &mut connection => return,
+                    () = &mut running => return,
                     _ = is_dropped => {}
                 }
-                let _ = timeout(CLOSE_TIME_MAX, connection).await;
+                let _ = timeout(CLOSE_TIME_MAX, running).await;
             });
-            Ok(Connection { client, task, _is_needed: is_needed, endpoint })
+            Ok(Connection { client, task, _is_needed: is_needed, endpoint, has_skipped_standby, timeline: None })
         })
     })
 }
@@ -67,9 +92,16 @@ impl Connection {
         }))
     }
 
+    /// Returns `true` if a commit since the last call may be missing on the synchronous standby.
+    ///
+    /// The server reports such a commit as a success. Its warning comes before the end of the statement's result.
+    pub(super) fn has_skipped_standby(&self) -> bool {
+        self.has_skipped_standby.swap(false, Ordering::AcqRel)
+    }
+
     /// Cancels the running query, and waits until the connection is closed.
     pub(super) async fn cancel(self) {
-        let Self { client, mut task, _is_needed, endpoint } = self;
+        let Self { client, mut task, _is_needed, endpoint, .. } = self;
         let (token, mut client) = (client.cancel_token(), Some(client));
         let cancelling = async {
             loop {

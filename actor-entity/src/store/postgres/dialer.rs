@@ -23,6 +23,7 @@ use super::{
     cancel::Endpoint,
     connection::{Connection, Open, failed, open_with},
     connector::Connector,
+    statements::TIMELINE,
 };
 use crate::StoreError;
 
@@ -31,8 +32,10 @@ const HEAD_START: Duration = Duration::from_millis(250);
 /// The pause before a server is tried again while another one is silent. It may be a standby that is being promoted.
 const AGAIN_PAUSE: Duration = Duration::from_millis(500);
 
-/// The name of a log file begins with the timeline, which rises with each promotion.
-const TIMELINE: &str = "SELECT left(pg_walfile_name(pg_current_wal_lsn()), 8)";
+/// Standbys share this number with their primary. A new or upgraded cluster has another one, and begins at timeline 1.
+const SYSTEM: &str = "SELECT system_identifier FROM pg_control_system()";
+
+pub(super) const FORMER_PRIMARY: &str = "it is a former primary, which lacks the latest changes";
 
 pub(super) struct Dialer {
     address: Address,
@@ -41,10 +44,12 @@ pub(super) struct Dialer {
     latest: Mutex<Latest>,
 }
 
-/// The host of the latest connection.
+/// The server of the latest connection.
 #[derive(Clone, Copy, Default)]
 struct Latest {
     host: usize,
+    system: Option<i64>,
+    /// The highest timeline that was seen of that system.
     timeline: Option<u32>,
 }
 
@@ -62,8 +67,22 @@ impl Dialer {
         };
         let found = first_of(hosts.len(), |turn| Box::pin(self.clone().try_host((first + turn) % hosts.len()))).await;
         let (connection, latest) = found.map_err(|why| StoreError::new(format_args!("cannot connect to {why}")))?;
-        *self.latest() = latest;
+        let mut known = self.latest();
+        let timeline =
+            if known.system == latest.system { known.timeline.max(latest.timeline) } else { latest.timeline };
+        *known = Latest { timeline, ..latest };
         Ok(connection)
+    }
+
+    /// Returns `false` if a connection's timeline is not the latest one.
+    pub(super) fn is_current(&self, connection: &Connection) -> bool {
+        connection.timeline.is_none() || connection.timeline == self.latest().timeline
+    }
+
+    /// Notes that a proxy has led a connection to the server with this timeline.
+    pub(super) fn has_moved(&self, connection: &mut Connection, timeline: Option<u32>) {
+        let mut latest = self.latest();
+        (latest.timeline, connection.timeline) = (latest.timeline.max(timeline), timeline);
     }
 
     async fn try_host(self: Arc<Self>, number: usize) -> Result<(Connection, Latest), StoreError> {
@@ -78,22 +97,25 @@ impl Dialer {
     }
 
     async fn try_ip(self: Arc<Self>, number: usize, ip: Option<IpAddr>) -> Result<(Connection, Latest), StoreError> {
-        let connection = self.open(&self.address.hosts[number], ip).await?;
+        let mut connection = self.open(&self.address.hosts[number], ip).await?;
         let is_read_only = connection.ask("SHOW transaction_read_only").await.map_err(|error| failed(&error))?;
         if is_read_only.as_deref() == Some("on") {
             return Err(StoreError::new("it is a standby, or read-only"));
         }
-        let mut timeline = None;
-        if self.address.hosts.len() > 1 {
-            // Other databases that speak this protocol have no timeline.
-            let text = connection.ask(TIMELINE).await.ok().flatten();
-            timeline = text.and_then(|text| u32::from_str_radix(&text, 16).ok());
-        }
+        // Other databases that speak this protocol have neither.
+        let ask = async |query: &str| match connection.ask(query).await {
+            Err(error) if error.as_db_error().is_none() => Err(failed(&error)),
+            answer => Ok(answer.ok().flatten()),
+        };
+        let timeline = ask(&format!("SELECT {TIMELINE}")).await?.as_deref().and_then(timeline_of);
+        let system = ask(SYSTEM).await?.and_then(|text| text.parse().ok());
         let latest = *self.latest();
-        if number != latest.host && timeline.is_some() && timeline < latest.timeline {
-            return Err(StoreError::new("it is a former primary, which lacks the latest changes"));
+        let is_replaced = number == latest.host && system.zip(latest.system).is_some_and(|(new, old)| new != old);
+        if !is_replaced && timeline.is_some() && timeline < latest.timeline {
+            return Err(StoreError::new(FORMER_PRIMARY));
         }
-        Ok((connection, Latest { host: number, timeline }))
+        connection.timeline = timeline;
+        Ok((connection, Latest { host: number, system, timeline }))
     }
 
     async fn open(&self, host: &PostgresHost, ip: Option<IpAddr>) -> Result<Connection, StoreError> {
@@ -140,6 +162,10 @@ impl Dialer {
     fn latest(&self) -> MutexGuard<'_, Latest> {
         actor_wire::lock(&self.latest)
     }
+}
+
+pub(super) fn timeline_of(text: &str) -> Option<u32> {
+    u32::from_str_radix(text, 16).ok()
 }
 
 /// Returns the addresses to try. A Unix socket has one, which is `None`.

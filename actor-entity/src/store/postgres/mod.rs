@@ -12,28 +12,31 @@ mod pool;
 mod schema;
 mod statements;
 
-use std::{collections::HashMap, fmt, sync::Arc};
+use std::{fmt, sync::Arc, time::Duration};
 
 use actor_core::{BoxFuture, NodeId, OneLine};
 use bytes::Bytes;
 use tokio::time::timeout;
 use tokio_postgres::{
-    Row, Socket,
+    Socket,
     tls::{MakeTlsConnect, TlsConnect},
     types::Type,
 };
 
 use self::{
     address::Address,
-    columns::{column, columns, damaged, epoch_of, id_of, may_exist, number_of, owner_of, record_of, time_of},
+    columns::{
+        chosen, column, columns, epoch_of, id_of, may_exist, number_of, owner_of, position_of, record_of, time_of,
+    },
     connection::{Open, open_with},
     dialer::Dialer,
     edits::EditColumns,
     parameters::bad,
-    pool::Pool,
-    schema::Schema,
+    pool::{Failure, Pool, Value},
+    schema::{Schema, no_floor},
     statements::{
-        CLAIM, CLAIM_ABOVE_FLOOR, DUE, DUE_OF_KIND, HOLDERS, KEYS, READ, RELEASE, REMOVE, SAVE, SAVE_WITH, VACANT,
+        ADD_FLOOR, CLAIM, CLAIM_ABOVE_FLOOR, CLAIMS_MAX, DUE, DUE_OF_KIND, KEYS, LOAD, LOCKED, READ, RELEASE, REMOVE,
+        SAVE, SAVE_WITH, VACANT,
     },
 };
 use crate::{
@@ -42,8 +45,14 @@ use crate::{
     store::{
         DELETED, VACANT_PAGE_MAX, check_edits,
         edit::{PAGE_COUNT_MAX, PAGE_LENGTH, successor},
+        lock_wait::lock_wait,
     },
 };
+
+/// How long a statement waits for a locked row, unless its request has a time of its own.
+const LOCK_WAIT: Duration = Duration::from_secs(4);
+/// A removal gives up soon, because claims wait behind it.
+const REMOVAL_LOCK_WAIT: Duration = Duration::from_millis(200);
 
 /// Keeps entities in a PostgreSQL database, which all members of a cluster can share.
 ///
@@ -64,7 +73,7 @@ use crate::{
 #[derive(Clone)]
 pub struct PostgresStore {
     pool: Arc<Pool>,
-    schema: Schema,
+    schema: Arc<Schema>,
 }
 
 impl PostgresStore {
@@ -73,7 +82,7 @@ impl PostgresStore {
     /// The address is a URL such as `postgres://user:password@host/database?sslmode=verify-full`, or has the form
     /// `host=.. user=..`. It may name several hosts, of which the store uses the one that takes writes. The parameters
     /// `sslmode`, `sslrootcert`, `sslcert`, `sslkey` and `channel_binding` set TLS up, as they do for `psql`. The others
-    /// are those of `tokio_postgres::Config`.
+    /// are those of `tokio_postgres::Config`. Of a parameter that occurs twice, the last value counts.
     ///
     /// # Errors
     /// If the address is not valid, no server that takes writes can be reached, or the table can neither be used nor
@@ -109,53 +118,117 @@ impl PostgresStore {
             first.cancel().await;
             return Err(StoreError::new("the database has not answered; is `distributed_actor_entities` locked?"));
         };
-        Ok(Self { schema: schema?, pool: Arc::new(Pool::new(dialer, first)) })
+        Ok(Self { schema: Arc::new(schema?), pool: Arc::new(Pool::new(dialer, first)) })
+    }
+
+    /// Runs a statement that locks the rows of `ids`. `others` are its parameters from the fourth on.
+    async fn write(
+        &self,
+        statement: &str,
+        lock_wait: Duration,
+        ids: &[&EntityId],
+        others: &[Value<'_>],
+    ) -> Result<Vec<(i64, i64)>, Failure> {
+        // A `lock_timeout` of 0 means forever.
+        let milliseconds = lock_wait.as_millis().clamp(1, i32::MAX as u128).to_string();
+        let (kinds, keys) = columns(ids.iter().copied());
+        let first = [(&milliseconds as _, Type::TEXT), (&kinds as _, Type::TEXT_ARRAY), (&keys as _, Type::TEXT_ARRAY)];
+        self.pool.write(statement, &[&first[..], others].concat()).await
+    }
+
+    /// Returns the error of a statement. If that has met a lock, finds out which of its rows are locked.
+    async fn explain(&self, failure: Failure, ids: &[&EntityId]) -> StoreError {
+        let Failure::Locked = failure else { return failure.into() };
+        let words = self.write(LOCKED, Duration::ZERO, ids, &[]).await.unwrap_or_default();
+        StoreError::of_lock(chosen(ids, &words).unwrap_or_default().into_iter().map(|id| (*id).clone()).collect())
+    }
+
+    /// Runs a claim. Returns the number and the epoch of each row that it has won.
+    async fn take(&self, owner: NodeId, claims: &[(usize, Claim)]) -> Result<Vec<(i64, i64)>, StoreError> {
+        let ids: Vec<_> = claims.iter().map(|(_, claim)| &claim.id).collect();
+        let replaces: Vec<_> = claims.iter().map(|(_, claim)| claim.replaces.map_or(0, number_of)).collect();
+        let (owner, removes_rows) = (owner.to_bits().to_be_bytes().to_vec(), self.schema.removes_rows());
+        let values = [(&replaces as _, Type::INT8_ARRAY), (&owner as _, Type::BYTEA)];
+        let (statement, wait) = (if removes_rows { CLAIM_ABOVE_FLOOR } else { CLAIM }, wait());
+        let mut won = self.write(statement, wait, &ids, &values).await;
+        if removes_rows && matches!(won, Err(Failure::Null(_))) {
+            self.pool.query(ADD_FLOOR, &[]).await.map_err(|error| no_floor(&error))?;
+            won = self.write(statement, wait, &ids, &values).await;
+        }
+        match won {
+            Ok(won) => Ok(won),
+            Err(failure) => Err(self.explain(failure, &ids).await),
+        }
+    }
+
+    /// Claims rows, and then reads them. Sets the result of each, unless another node has released it in between.
+    async fn claim_some(
+        &self,
+        owner: NodeId,
+        claims: &[(usize, Claim)],
+        results: &mut [Option<Claimed>],
+    ) -> Result<(), StoreError> {
+        let mut won = vec![0; claims.len()];
+        for (number, epoch) in self.take(owner, claims).await? {
+            won[position_of(number, claims.len())?] = epoch;
+        }
+        let mut unread = Vec::new();
+        for ((position, claim), won) in claims.iter().zip(won) {
+            match Epoch::new(won.unsigned_abs()).filter(|_| won < 0) {
+                Some(epoch) => results[*position] = Some(Claimed::Won { epoch, record: None }),
+                None => unread.push((*position, &claim.id, won)),
+            }
+        }
+        if unread.is_empty() {
+            return Ok(());
+        }
+        let (kinds, keys) = columns(unread.iter().map(|(_, id, _)| *id));
+        let epochs: Vec<_> = unread.iter().map(|(.., won)| *won).collect();
+        let values =
+            [(&kinds as _, Type::TEXT_ARRAY), (&keys as _, Type::TEXT_ARRAY), (&epochs as _, Type::INT8_ARRAY)];
+        for row in &self.pool.query(LOAD, &values).await? {
+            let ((position, _, won), epoch) = (unread[position_of(column(row, 0)?, unread.len())?], epoch_of(row)?);
+            results[position] = if number_of(epoch) == won {
+                Some(Claimed::Won { epoch, record: record_of(row)? })
+            } else {
+                owner_of(row, 1)?.map(|owner| Claimed::Held { epoch, owner })
+            };
+        }
+        if epochs.iter().any(|won| *won > 0) {
+            self.schema.refresh(&self.pool).await;
+        }
+        Ok(())
     }
 
     /// Runs [`RELEASE`] or [`REMOVE`].
-    async fn give_up(&self, statement: &str, mut held: Vec<(EntityId, Epoch)>) -> Result<Vec<Row>, StoreError> {
-        held.retain(|(id, _)| may_exist(id));
-        held.sort_unstable();
-        let (kinds, keys) = columns(held.iter().map(|(id, _)| id));
-        let epochs: Vec<_> = held.iter().map(|(_, epoch)| number_of(*epoch)).collect();
-        let values = [
-            (&kinds as _, Type::TEXT_ARRAY),
-            (&keys as _, Type::TEXT_ARRAY),
-            (&epochs as _, Type::INT8_ARRAY),
-            (&DELETED as _, Type::BYTEA),
-        ];
-        self.pool.query(statement, &values).await
+    async fn give_up(
+        &self,
+        statement: &str,
+        lock_wait: Duration,
+        held: &[(EntityId, Epoch)],
+    ) -> Result<Vec<(i64, i64)>, Failure> {
+        let (ids, epochs): (Vec<_>, Vec<_>) = held.iter().map(|(id, epoch)| (id, number_of(*epoch))).unzip();
+        let values = [(&epochs as _, Type::INT8_ARRAY), (&DELETED as _, Type::BYTEA)];
+        self.write(statement, lock_wait, &ids, &values).await
     }
 }
 
 impl StateStore for PostgresStore {
-    fn claim(&self, owner: NodeId, mut claims: Vec<Claim>) -> BoxFuture<'_, Result<Vec<Claimed>, StoreError>> {
+    fn claim(&self, owner: NodeId, claims: Vec<Claim>) -> BoxFuture<'_, Result<Vec<Claimed>, StoreError>> {
         Box::pin(async move {
-            let ids: Vec<_> = claims.iter().map(|claim| claim.id.clone()).collect();
-            claims.sort_unstable_by(|left, right| left.id.cmp(&right.id));
-            let owner = owner.to_bits().to_be_bytes().to_vec();
-            let mut results = HashMap::with_capacity(claims.len());
-            // Repeated for entities that are released between the two statements.
+            let mut results = vec![None; claims.len()];
+            let mut claims: Vec<_> = claims.into_iter().enumerate().collect();
+            claims.sort_unstable_by(|(_, left), (_, right)| left.id.cmp(&right.id));
             while !claims.is_empty() {
-                let (kinds, keys) = columns(claims.iter().map(|claim| &claim.id));
-                let replaces: Vec<_> = claims.iter().map(|claim| claim.replaces.map_or(0, number_of)).collect();
-                let (kinds, keys) = ((&kinds as _, Type::TEXT_ARRAY), (&keys as _, Type::TEXT_ARRAY));
-                let values = [kinds, keys, (&replaces as _, Type::INT8_ARRAY), (&owner as _, Type::BYTEA)];
-                let statement = if self.schema.removes_rows { CLAIM_ABOVE_FLOOR } else { CLAIM };
-                let won = self.pool.query(statement, &values).await?;
-                let all_won = won.len() == claims.len();
-                let held = if all_won { Vec::new() } else { self.pool.query(HOLDERS, &values[..2]).await? };
-                for row in &won {
-                    results.insert(id_of(row)?, Claimed::Won { epoch: epoch_of(row)?, record: record_of(row)? });
+                if let Err(error) = self.claim_some(owner, &claims[..claims.len().min(CLAIMS_MAX)], &mut results).await
+                {
+                    // The error of a lock says that nothing has happened.
+                    let has_effects = results.iter().any(|it| matches!(it, Some(Claimed::Won { .. })));
+                    return Err(if has_effects { StoreError::new(error) } else { error });
                 }
-                for row in &held {
-                    if let (id, Some(owner)) = (id_of(row)?, owner_of(row)?) {
-                        results.entry(id).or_insert(Claimed::Held { epoch: epoch_of(row)?, owner });
-                    }
-                }
-                claims.retain(|claim| !results.contains_key(&claim.id));
+                claims.retain(|(position, _)| results[*position].is_none());
             }
-            ids.iter().map(|id| results.remove(id).ok_or_else(damaged)).collect()
+            Ok(results.into_iter().flatten().collect())
         })
     }
 
@@ -163,19 +236,23 @@ impl StateStore for PostgresStore {
         self.save_with(changes.into_iter().map(|change| (change, Vec::new())).collect())
     }
 
-    fn release(&self, held: Vec<(EntityId, Epoch)>) -> BoxFuture<'_, Result<(), StoreError>> {
+    fn release(&self, mut held: Vec<(EntityId, Epoch)>) -> BoxFuture<'_, Result<(), StoreError>> {
         Box::pin(async move {
-            let mut vacant = Vec::new();
-            for row in &self.give_up(RELEASE, held).await? {
-                if self.schema.removes_rows && column(row, 3)? {
-                    vacant.push((id_of(row)?, epoch_of(row)?));
+            held.retain(|(id, _)| may_exist(id));
+            held.sort_unstable();
+            let vacant: Vec<_> = match self.give_up(RELEASE, wait(), &held).await {
+                Ok(words) => chosen(&held, &words)?.into_iter().cloned().collect(),
+                Err(failure) => {
+                    let ids: Vec<_> = held.iter().map(|(id, _)| id).collect();
+                    return Err(self.explain(failure, &ids).await);
                 }
-            }
+            };
             // The rows are released either way, and `vacant` finds those that stay.
             if !vacant.is_empty()
-                && let Err(error) = self.give_up(REMOVE, vacant).await
+                && self.schema.removes_rows()
+                && let Err(failure) = self.give_up(REMOVE, REMOVAL_LOCK_WAIT, &vacant).await
             {
-                tracing::debug!(error = %OneLine(error), "vacant rows could not be removed");
+                tracing::debug!(error = %OneLine(StoreError::from(failure)), "vacant rows could not be removed");
             }
             Ok(())
         })
@@ -238,7 +315,7 @@ impl StateStore for PostgresStore {
     fn vacant(&self, kind: String, after: Option<String>) -> BoxFuture<'_, Result<VacantPage, StoreError>> {
         Box::pin(async move {
             let mut page = VacantPage::default();
-            if !self.schema.removes_rows {
+            if !self.schema.removes_rows() {
                 return Ok(page);
             }
             let values = [
@@ -249,7 +326,7 @@ impl StateStore for PostgresStore {
             ];
             for row in &self.pool.query(VACANT, &values).await? {
                 if column(row, 4)? {
-                    page.rows.push((id_of(row)?, epoch_of(row)?, owner_of(row)?));
+                    page.rows.push((id_of(row)?, epoch_of(row)?, owner_of(row, 3)?));
                 }
                 if column(row, 5)? {
                     page.next = Some(column(row, 1)?);
@@ -260,7 +337,7 @@ impl StateStore for PostgresStore {
     }
 
     fn entries(&self) -> Option<&dyn EntryStore> {
-        self.schema.has_entries.then_some(self)
+        self.schema.has_entries().then_some(self)
     }
 }
 
@@ -273,7 +350,7 @@ impl EntryStore for PostgresStore {
                 changes.into_iter().enumerate().filter(|(_, (change, _))| may_exist(&change.id)).collect();
             changes.sort_unstable_by(|(_, (left, _)), (_, (right, _))| left.id.cmp(&right.id));
             let records = || changes.iter().map(|(_, (change, _))| &change.record);
-            let (kinds, keys) = columns(changes.iter().map(|(_, (change, _))| &change.id));
+            let ids: Vec<_> = changes.iter().map(|(_, (change, _))| &change.id).collect();
             let epochs: Vec<_> = changes.iter().map(|(_, (change, _))| number_of(change.epoch)).collect();
             let states: Vec<_> = records().map(|record| &*record.bytes).collect();
             let versions: Vec<_> = records().map(|record| i64::from(record.version)).collect();
@@ -283,8 +360,6 @@ impl EntryStore for PostgresStore {
             let (EditColumns { removed, put }, firsts) = (&edits, edits.removed.1.iter().map(|first| &**first));
             let firsts: Vec<&[u8]> = firsts.collect();
             let values = [
-                (&kinds as _, Type::TEXT_ARRAY),
-                (&keys as _, Type::TEXT_ARRAY),
                 (&epochs as _, Type::INT8_ARRAY),
                 (&states as _, Type::BYTEA_ARRAY),
                 (&versions as _, Type::INT8_ARRAY),
@@ -296,11 +371,12 @@ impl EntryStore for PostgresStore {
                 (&put.1 as _, Type::BYTEA_ARRAY),
                 (&put.2 as _, Type::BYTEA_ARRAY),
             ];
-            let (statement, values) = if edits.is_empty() { (SAVE, &values[..6]) } else { (SAVE_WITH, &values[..]) };
-            let written = self.pool.query(statement, values).await?;
-            for row in &written {
-                let number = usize::try_from(column::<i64>(row, 0)?).map_err(|_| damaged())?;
-                let (position, _) = number.checked_sub(1).and_then(|number| changes.get(number)).ok_or_else(damaged)?;
+            let (statement, values) = if edits.is_empty() { (SAVE, &values[..4]) } else { (SAVE_WITH, &values[..]) };
+            let written = match self.write(statement, wait(), &ids, values).await {
+                Ok(words) => words,
+                Err(failure) => return Err(self.explain(failure, &ids).await),
+            };
+            for (position, _) in chosen(&changes, &written)? {
                 results[*position] = Saved::Written;
             }
             Ok(results)
@@ -333,6 +409,11 @@ impl EntryStore for PostgresStore {
             Ok((!rows.is_empty()).then_some(page))
         })
     }
+}
+
+/// Returns how long the running request may wait for a locked row.
+fn wait() -> Duration {
+    lock_wait().unwrap_or(LOCK_WAIT)
 }
 
 /// Returns the first text behind all that begin with `prefix`, if there is one.

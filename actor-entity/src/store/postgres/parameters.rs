@@ -8,10 +8,10 @@ use percent_encoding::percent_decode_str;
 
 use crate::StoreError;
 
-/// Names and values, in the order of the address.
+/// Names and values, in the order of the address. The parts of a URL come before its query.
 pub(super) type Parameters = Vec<(String, Vec<u8>)>;
 
-pub(super) const NAMES: [&str; 24] = [
+pub(super) const NAMES: [&str; 25] = [
     "application_name",
     "channel_binding",
     "connect_timeout",
@@ -20,6 +20,7 @@ pub(super) const NAMES: [&str; 24] = [
     "host",
     "hostaddr",
     "keepalives",
+    "keepalives_count",
     "keepalives_idle",
     "keepalives_interval",
     "keepalives_retries",
@@ -75,22 +76,20 @@ fn of_url(url: &str) -> Result<Parameters, StoreError> {
     };
     let (rest, query) = rest.split_once('?').unwrap_or((rest, ""));
     let (hosts, database) = rest.split_once('/').unwrap_or((rest, ""));
-    for host in hosts.split(',').filter(|_| !hosts.is_empty()) {
+    let (mut names, mut ports) = (Vec::new(), Vec::new());
+    for host in hosts.split(',') {
         let (host, port) = match host.strip_prefix('[').map(|host| host.split_once(']')) {
             Some(Some((host, port))) if port.is_empty() || port.starts_with(':') => (host, port.get(1..).unwrap_or("")),
             Some(_) => return Err(bad("`host` must have the form `[IPv6 address]:port`")),
             None => host.split_once(':').unwrap_or((host, "")),
         };
-        if !host.is_empty() {
-            add("host", host);
-        }
-        // `postgres://host?port=1` has one port.
-        if !port.is_empty() || hosts.contains(',') || query.split('&').any(|part| part.starts_with("host=")) {
-            add("port", port);
-        }
+        names.push(host);
+        ports.push(port);
     }
-    if !database.is_empty() {
-        add("dbname", database);
+    for (name, value) in [("host", &*names.join(",")), ("port", &ports.join(",")), ("dbname", database)] {
+        if !value.is_empty() {
+            add(name, value);
+        }
     }
     for part in query.split('&').filter(|part| !part.is_empty()) {
         let (name, value) = part.split_once('=').map_or((part, None), |(name, value)| (name, Some(value)));

@@ -18,13 +18,26 @@ use tokio_postgres::{
 };
 
 use super::{
+    columns::{damaged, pairs_of},
     connection::{Connection, failed},
-    dialer::Dialer,
+    dialer::{Dialer, FORMER_PRIMARY, timeline_of},
+    statements::TIMELINE,
 };
 use crate::StoreError;
 
 /// Maximum number of connections, including those whose query is being cancelled.
 const CONNECTIONS_MAX: usize = 4;
+
+pub(super) type Value<'a> = (&'a (dyn ToSql + Sync), Type);
+
+/// Why a statement has failed.
+pub(super) enum Failure {
+    /// It was rolled back, because it has waited for a lock for too long.
+    Locked,
+    /// It was rolled back, because a required value was null.
+    Null(StoreError),
+    Other(StoreError),
+}
 
 pub(super) struct Pool {
     dialer: Arc<Dialer>,
@@ -44,21 +57,27 @@ impl Pool {
         Self { dialer, idle, free: Arc::new(Semaphore::new(CONNECTIONS_MAX)) }
     }
 
+    /// Runs a statement that locks no rows.
+    pub(super) async fn query(&self, sql: &str, values: &[Value<'_>]) -> Result<Vec<Row>, StoreError> {
+        Ok(self.run(sql, values, false).await?)
+    }
+
+    /// Runs a statement that locks rows, and returns its pairs of numbers.
+    pub(super) async fn write(&self, sql: &str, values: &[Value<'_>]) -> Result<Vec<(i64, i64)>, Failure> {
+        Ok(pairs_of(self.run(sql, values, true).await?.first().ok_or_else(damaged)?)?)
+    }
+
     /// Runs a statement, and repeats it if the server has rolled it back because it got in the way of another.
     ///
     /// The statement leaves nothing behind in the session, which a proxy may pass to another client. If the future is
     /// dropped, the statement is cancelled.
-    pub(super) async fn query(
-        &self,
-        sql: &str,
-        values: &[(&(dyn ToSql + Sync), Type)],
-    ) -> Result<Vec<Row>, StoreError> {
+    async fn run(&self, sql: &str, values: &[Value<'_>], writes: bool) -> Result<Vec<Row>, Failure> {
         let mut pauses = Pauses::new(Duration::from_millis(1), Duration::from_millis(100));
         loop {
             let permit = self.free.clone().acquire_owned().await.map_err(StoreError::new)?;
             let (idle, failures) = {
                 let mut idle = self.lock();
-                idle.connections.retain(|connection| !connection.client.is_closed());
+                idle.connections.retain(|it| !it.client.is_closed() && self.dialer.is_current(it));
                 (idle.connections.pop(), idle.failures)
             };
             let connection = match idle {
@@ -66,11 +85,30 @@ impl Pool {
                 None => self.dialer.connect().await?,
             };
             let mut running = RunningQuery { pool: self, used: None };
-            let result = running.used.insert((connection, permit)).0.client.query_typed(sql, values).await;
-            running.end(result.as_ref().err().is_none_or(is_about_statement), failures);
+            let (connection, _) = running.used.insert((connection, permit));
+            // Behind a proxy, the server may be another one for each statement. So a write also returns its timeline.
+            let checked = (writes && connection.timeline.is_some()).then(|| format!("{sql}, {TIMELINE}"));
+            let result = connection.client.query_typed(checked.as_deref().unwrap_or(sql), values).await;
+            if let (Some(_), Ok([row])) = (checked, result.as_deref())
+                && let Some(timeline) = row.try_get(1).ok().and_then(timeline_of)
+                && Some(timeline) != connection.timeline
+            {
+                self.dialer.has_moved(connection, Some(timeline));
+            }
+            let (has_skipped_standby, is_current) =
+                (connection.has_skipped_standby(), self.dialer.is_current(connection));
+            running.end(is_current && result.as_ref().err().is_none_or(is_about_statement), failures);
             match result {
                 Err(error) if was_rolled_back(&error) => sleep(pauses.take()).await,
-                result => return result.map_err(|error| failed(&error)),
+                Err(error) => return Err(Failure::of(&error)),
+                Ok(_) if has_skipped_standby => {
+                    let why = "the database has committed, but its wait for the synchronous standby was cancelled";
+                    return Err(StoreError::new(why).into());
+                }
+                Ok(_) if !is_current => {
+                    return Err(StoreError::new(format_args!("the database cannot be used: {FORMER_PRIMARY}")).into());
+                }
+                Ok(value) => return Ok(value),
             }
         }
     }
@@ -87,6 +125,31 @@ impl Pool {
 
     fn lock(&self) -> MutexGuard<'_, Idle> {
         actor_wire::lock(&self.idle)
+    }
+}
+
+impl Failure {
+    fn of(error: &Error) -> Self {
+        match error.code() {
+            Some(&SqlState::LOCK_NOT_AVAILABLE) => Self::Locked,
+            Some(&SqlState::NOT_NULL_VIOLATION) => Self::Null(failed(error)),
+            _ => Self::Other(failed(error)),
+        }
+    }
+}
+
+impl From<StoreError> for Failure {
+    fn from(error: StoreError) -> Self {
+        Self::Other(error)
+    }
+}
+
+impl From<Failure> for StoreError {
+    fn from(failure: Failure) -> Self {
+        match failure {
+            Failure::Locked => Self::new("another transaction has locked a row or a table in the database"),
+            Failure::Null(error) | Failure::Other(error) => error,
+        }
     }
 }
 

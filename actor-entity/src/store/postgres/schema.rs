@@ -1,9 +1,15 @@
 //! Creates the tables, and finds out which of them the store's role can use.
 
+use std::sync::atomic::{AtomicBool, Ordering};
+
 use actor_core::OneLine;
 use tokio_postgres::error::SqlState;
 
-use super::connection::{Connection, failed};
+use super::{
+    connection::{Connection, failed},
+    pool::Pool,
+    statements::ADD_FLOOR,
+};
 use crate::StoreError;
 
 /// Times are in milliseconds since 1970. A row without an owner can be claimed by any node. Keys are in the order of their
@@ -43,11 +49,11 @@ const REMOVES: &str = "
         AND r.relnamespace = e.relnamespace
         AND t.tgrelid = e.oid AND t.tgname = 'distributed_actor_first_epoch' AND t.tgenabled IN ('O', 'A')";
 
-/// What the store can do beyond keeping rows.
-#[derive(Debug, Clone, Copy)]
+/// What the store can do beyond keeping rows. An administrator may add to that at any time.
+#[derive(Debug)]
 pub(super) struct Schema {
-    pub(super) has_entries: bool,
-    pub(super) removes_rows: bool,
+    has_entries: AtomicBool,
+    removes_rows: AtomicBool,
 }
 
 impl Schema {
@@ -59,8 +65,37 @@ impl Schema {
         let has_entries = add(connection, HAS_ENTRIES, blocks.next(), without).await?;
         let without = "deleted entities keep an empty row";
         let removes_rows = has_entries && add(connection, REMOVES, blocks.next(), without).await?;
-        Ok(Self { has_entries, removes_rows })
+        if removes_rows && connection.ask("SELECT 1 FROM distributed_actor_removed").await.is_ok_and(|it| it.is_none())
+        {
+            connection.ask(ADD_FLOOR).await.map_err(|error| no_floor(&failed(&error)))?;
+        }
+        Ok(Self { has_entries: has_entries.into(), removes_rows: removes_rows.into() })
     }
+
+    pub(super) fn has_entries(&self) -> bool {
+        self.has_entries.load(Ordering::Acquire)
+    }
+
+    pub(super) fn removes_rows(&self) -> bool {
+        self.removes_rows.load(Ordering::Acquire)
+    }
+
+    /// Looks for the additions again, if there were no entries. A state that was just loaded may have some.
+    pub(super) async fn refresh(&self, pool: &Pool) {
+        if !self.has_entries() && is_met(pool, HAS_ENTRIES).await {
+            self.removes_rows.fetch_or(is_met(pool, REMOVES).await, Ordering::AcqRel);
+            self.has_entries.store(true, Ordering::Release);
+        }
+    }
+}
+
+async fn is_met(pool: &Pool, check: &str) -> bool {
+    pool.query(check, &[]).await.is_ok_and(|rows| rows.first().is_some_and(|row| row.try_get(0).unwrap_or(false)))
+}
+
+pub(super) fn no_floor(error: &StoreError) -> StoreError {
+    let advice = "have an administrator run `additions.sql` of `PostgresStore`";
+    StoreError::new(format_args!("cannot add the missing row of `distributed_actor_removed`; {advice}: {error}"))
 }
 
 /// Creates the table if there is none. `CREATE IF NOT EXISTS` alone needs a right that the table's users need not have.

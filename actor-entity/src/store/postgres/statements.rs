@@ -1,25 +1,60 @@
 //! The SQL of the store. Each statement is a transaction of its own.
+//!
+//! A server sends a statement's rows before it commits, so their locks would wait for the client to read. That is why a
+//! statement that locks returns one short text, which the server's buffers take. It has pairs of numbers. Its first
+//! parameter is how long it may wait for a lock, and the next two are the kinds and keys of its rows.
 
-/// A condition that is always met, and makes the statement's commit wait for the disk. A setting of the session would
-/// not do: behind a proxy, each statement may run in another one.
+/// A condition that is always met, and sets up the statement's transaction. Settings of the session would not do: behind
+/// a proxy, each statement may run in another one.
+///
+/// The commit waits for the disk. If its wait for a standby is cancelled, only a warning says so, which must arrive.
 macro_rules! durably {
     () => {
-        "(SELECT CASE current_setting('synchronous_commit')
-            WHEN 'off' THEN set_config('synchronous_commit', 'on', true) ELSE 'on' END) = 'on'"
+        "(SELECT set_config('lock_timeout', $1, true) || set_config('client_min_messages', 'warning', true)
+            || CASE current_setting('synchronous_commit')
+                WHEN 'off' THEN set_config('synchronous_commit', 'on', true) ELSE 'on' END) <> ''"
+    };
+}
+
+/// Ends a statement with the numbers that a query finds, as pairs of `number / 64` and a bit for each `number % 64`.
+macro_rules! numbers_of {
+    ($rows:expr) => {
+        concat!(
+            "
+    SELECT (SELECT string_agg(word::text || ' ' || bits::text, ' ') FROM (
+        SELECT number >> 6 AS word, bit_or(1::bigint << (number & 63)::int) AS bits FROM ",
+            $rows,
+            " GROUP BY 1) words)"
+        )
+    };
+}
+
+/// The most claims in one statement, which keeps its result short.
+pub(super) const CLAIMS_MAX: usize = 1024;
+
+/// Ends a claim with the number and the epoch of each row that it has won. The epoch is negative if there is no state.
+macro_rules! won {
+    () => {
+        "
+        RETURNING kind, key, CASE WHEN state IS NULL THEN -epoch ELSE epoch END AS epoch
+    )
+    SELECT (SELECT string_agg(number::text || ' ' || epoch::text, ' ')
+        FROM won JOIN unnest($2::text[], $3::text[]) WITH ORDINALITY AS c (kind, key, number) USING (kind, key))"
     };
 }
 
 /// Inserts new rows. Takes over rows without an owner, and those whose epoch is the replaced one.
 pub(super) const CLAIM: &str = concat!(
     "
-    INSERT INTO distributed_actor_entities AS e (kind, key, epoch, owner)
-    SELECT kind, key, replaces + 1, $4 FROM unnest($1::text[], $2::text[], $3::bigint[]) AS c (kind, key, replaces)
-    WHERE ",
+    WITH won AS (
+        INSERT INTO distributed_actor_entities AS e (kind, key, epoch, owner)
+        SELECT kind, key, replaces + 1, $5 FROM unnest($2::text[], $3::text[], $4::bigint[]) AS c (kind, key, replaces)
+        WHERE ",
     durably!(),
     "
-    ON CONFLICT (kind, key) DO UPDATE SET epoch = e.epoch + 1, owner = excluded.owner
-    WHERE e.owner IS NULL OR e.epoch + 1 = excluded.epoch
-    RETURNING kind, key, epoch, state, version, remind_at"
+        ON CONFLICT (kind, key) DO UPDATE SET epoch = e.epoch + 1, owner = excluded.owner
+        WHERE e.owner IS NULL OR e.epoch + 1 = excluded.epoch",
+    won!()
 );
 
 /// Like [`CLAIM`], where rows are removed. New rows begin above the floor, whose lock keeps removals out meanwhile.
@@ -27,58 +62,83 @@ pub(super) const CLAIM: &str = concat!(
 /// The version of a row without a state means nothing. Here it carries the replaced epoch, and skips the trigger.
 pub(super) const CLAIM_ABOVE_FLOOR: &str = concat!(
     "
-    INSERT INTO distributed_actor_entities AS e (kind, key, epoch, owner, version)
-    SELECT kind, key, (SELECT epoch + 1 FROM distributed_actor_removed FOR SHARE), $4, replaces
-    FROM unnest($1::text[], $2::text[], $3::bigint[]) AS c (kind, key, replaces)
-    WHERE ",
+    WITH won AS (
+        INSERT INTO distributed_actor_entities AS e (kind, key, epoch, owner, version)
+        SELECT kind, key, (SELECT epoch + 1 FROM distributed_actor_removed FOR SHARE), $5, replaces
+        FROM unnest($2::text[], $3::text[], $4::bigint[]) AS c (kind, key, replaces)
+        WHERE ",
     durably!(),
     "
-    ON CONFLICT (kind, key) DO UPDATE SET epoch = e.epoch + 1, owner = excluded.owner
-    WHERE e.owner IS NULL OR e.epoch = excluded.version
-    RETURNING kind, key, epoch, state, version, remind_at"
+        ON CONFLICT (kind, key) DO UPDATE SET epoch = e.epoch + 1, owner = excluded.owner
+        WHERE e.owner IS NULL OR e.epoch = excluded.version",
+    won!()
 );
 
-pub(super) const HOLDERS: &str = "
-    SELECT e.kind, e.key, e.epoch, e.owner FROM distributed_actor_entities e
-    JOIN unnest($1::text[], $2::text[]) AS c (kind, key) ON e.kind = c.kind AND e.key = c.key";
+/// Follows a claim, and locks no row. Returns the holders, with the states of those that have the given epoch.
+pub(super) const LOAD: &str = "
+    SELECT c.number, e.owner, e.epoch, CASE WHEN e.epoch = c.epoch THEN e.state END, e.version, e.remind_at
+    FROM distributed_actor_entities e
+    JOIN unnest($1::text[], $2::text[], $3::bigint[]) WITH ORDINALITY AS c (kind, key, epoch, number)
+        ON e.kind = c.kind AND e.key = c.key";
+
+/// Finds the rows that another transaction has locked, without waiting. Its own locks need not be durable.
+pub(super) const LOCKED: &str = concat!(
+    "
+    WITH asked AS (
+        SELECT * FROM unnest($2::text[], $3::text[]) WITH ORDINALITY AS c (kind, key, number)
+        WHERE (SELECT set_config('lock_timeout', $1, true) || set_config('synchronous_commit', 'off', true)) <> ''
+    ), free AS (
+        SELECT number FROM distributed_actor_entities e JOIN asked USING (kind, key) FOR NO KEY UPDATE OF e SKIP LOCKED
+    ), held AS (
+        SELECT number FROM distributed_actor_entities JOIN asked USING (kind, key) EXCEPT SELECT number FROM free
+    )",
+    numbers_of!("held")
+);
 
 /// Writes the changes that pass the fence.
-macro_rules! save {
+macro_rules! saved {
     () => {
         concat!(
             "
-    UPDATE distributed_actor_entities e SET state = c.state, version = c.version, remind_at = c.remind_at
-    FROM unnest($1::text[], $2::text[], $3::bigint[], $4::bytea[], $5::bigint[], $6::bigint[])
-        WITH ORDINALITY AS c (kind, key, epoch, state, version, remind_at, number)
-    WHERE e.kind = c.kind AND e.key = c.key AND e.epoch = c.epoch AND ",
-            durably!()
+    WITH saved AS (
+        UPDATE distributed_actor_entities e SET state = c.state, version = c.version, remind_at = c.remind_at
+        FROM unnest($2::text[], $3::text[], $4::bigint[], $5::bytea[], $6::bigint[], $7::bigint[])
+            WITH ORDINALITY AS c (kind, key, epoch, state, version, remind_at, number)
+        WHERE e.kind = c.kind AND e.key = c.key AND e.epoch = c.epoch AND ",
+            durably!(),
+            "
+        RETURNING c.number, c.kind, c.key
+    )"
         )
     };
 }
 
-pub(super) const SAVE: &str = concat!(save!(), " RETURNING c.number");
+pub(super) const SAVE: &str = concat!(saved!(), numbers_of!("saved"));
 
 /// Each edit has the number of its change. No entry is both removed and put, because the order of those is undefined.
 /// `OFFSET 0` makes each range one look into the index, whatever the planner expects of it.
+///
+/// A `ctid` is unique only within a partition, so `tableoid` is compared, too. `IS TRUE` and the arrays make that a look
+/// into a hash table, however many entries there are.
 pub(super) const SAVE_WITH: &str = concat!(
-    "WITH saved AS (",
-    save!(),
-    " RETURNING c.number, c.kind, c.key
+    saved!(),
+    ", doomed AS (
+        SELECT found.* FROM unnest($8::bigint[], $9::bytea[], $10::bytea[]) AS r (number, first, behind)
+        JOIN saved s USING (number), LATERAL (
+            SELECT tableoid AS part, ctid AS place FROM distributed_actor_entries n
+            WHERE n.kind = s.kind AND n.key = s.key AND n.entry >= r.first AND n.entry < r.behind OFFSET 0
+        ) found
     ), removed AS (
-        DELETE FROM distributed_actor_entries WHERE ctid = ANY (ARRAY(
-            SELECT found.ctid FROM unnest($7::bigint[], $8::bytea[], $9::bytea[]) AS r (number, first, behind)
-            JOIN saved s USING (number), LATERAL (
-                SELECT ctid FROM distributed_actor_entries n
-                WHERE n.kind = s.kind AND n.key = s.key AND n.entry >= r.first AND n.entry < r.behind OFFSET 0
-            ) found
-        ))
+        DELETE FROM distributed_actor_entries WHERE ctid = ANY (ARRAY(SELECT place FROM doomed)) AND ((tableoid, ctid) IN (
+            SELECT * FROM unnest(ARRAY(SELECT part FROM doomed), ARRAY(SELECT place FROM doomed))
+        )) IS TRUE
     ), put AS (
         INSERT INTO distributed_actor_entries (kind, key, entry, value)
-        SELECT s.kind, s.key, p.entry, p.value FROM unnest($10::bigint[], $11::bytea[], $12::bytea[]) AS p (number, entry, value)
+        SELECT s.kind, s.key, p.entry, p.value FROM unnest($11::bigint[], $12::bytea[], $13::bytea[]) AS p (number, entry, value)
         JOIN saved s USING (number)
         ON CONFLICT (kind, key, entry) DO UPDATE SET value = excluded.value
-    )
-    SELECT number FROM saved"
+    )",
+    numbers_of!("saved")
 );
 
 /// Returns no row if the epoch is another, and one without an entry at the end.
@@ -96,32 +156,47 @@ macro_rules! is_vacant {
     };
 }
 
+/// Returns the released rows that are vacant.
 pub(super) const RELEASE: &str = concat!(
     "
-    UPDATE distributed_actor_entities e SET owner = NULL
-    FROM unnest($1::text[], $2::text[], $3::bigint[]) AS c (kind, key, epoch)
-    WHERE e.kind = c.kind AND e.key = c.key AND e.epoch = c.epoch AND ",
+    WITH released AS (
+        UPDATE distributed_actor_entities e SET owner = NULL
+        FROM unnest($2::text[], $3::text[], $4::bigint[]) WITH ORDINALITY AS c (kind, key, epoch, number)
+        WHERE e.kind = c.kind AND e.key = c.key AND e.epoch = c.epoch AND ",
     durably!(),
-    " RETURNING e.kind, e.key, e.epoch, ",
-    is_vacant!("$4")
+    "
+        RETURNING c.number, ",
+    is_vacant!("$5"),
+    " AS is_vacant
+    )",
+    numbers_of!("released WHERE is_vacant")
 );
 
-/// Raises the floor of the epochs first, which waits for running claims. It gives up soon, because the client of one of
-/// those may be frozen.
+/// Raises the floor of the epochs first, which waits for running claims.
 pub(super) const REMOVE: &str = concat!(
     "
     WITH raised AS (
-        UPDATE distributed_actor_removed SET epoch = greatest(epoch, (SELECT max(last) FROM unnest($3::bigint[]) last))
-        WHERE (SELECT set_config('lock_timeout', '200ms', true)) IS NOT NULL RETURNING epoch
+        UPDATE distributed_actor_removed SET epoch = greatest(epoch, (SELECT max(last) FROM unnest($4::bigint[]) last))
+        WHERE (SELECT set_config('lock_timeout', $1, true)) IS NOT NULL RETURNING epoch
     ), removed AS (
-        DELETE FROM distributed_actor_entities e USING unnest($1::text[], $2::text[], $3::bigint[]) AS c (kind, key, epoch)
+        DELETE FROM distributed_actor_entities e USING unnest($2::text[], $3::text[], $4::bigint[]) AS c (kind, key, epoch)
         WHERE EXISTS (SELECT FROM raised) AND e.kind = c.kind AND e.key = c.key AND e.epoch = c.epoch AND ",
-    is_vacant!("$4"),
+    is_vacant!("$5"),
     "
         RETURNING c.kind, c.key
+    ), emptied AS (
+        DELETE FROM distributed_actor_entries n USING removed r WHERE n.kind = r.kind AND n.key = r.key
     )
-    DELETE FROM distributed_actor_entries n USING removed r WHERE n.kind = r.kind AND n.key = r.key"
+    SELECT NULL::text"
 );
+
+/// Restores the row of the floor, which a dump of the schema alone lacks, and which `TRUNCATE` removes.
+pub(super) const ADD_FLOOR: &str = "
+    INSERT INTO distributed_actor_removed (epoch) SELECT (SELECT coalesce(max(epoch), 0) FROM distributed_actor_entities)
+    WHERE NOT EXISTS (SELECT FROM distributed_actor_removed) ON CONFLICT DO NOTHING";
+
+/// The name of a log file begins with the timeline, which rises with each promotion.
+pub(super) const TIMELINE: &str = "left(pg_walfile_name(pg_current_wal_lsn()), 8)";
 
 /// Looks at a limited number of rows, in the order of the primary key. Returns the vacant ones, and the last one.
 pub(super) const VACANT: &str = concat!(

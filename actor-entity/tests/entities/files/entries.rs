@@ -24,7 +24,7 @@ pub(super) async fn entries(store: &FileStore, key: &str) -> EntryPage {
     store.read(id(key), take(store, key).await.unwrap().0, None).await.unwrap().unwrap()
 }
 
-fn contains(folder: &Path, text: &str) -> bool {
+pub(super) fn contains(folder: &Path, text: &str) -> bool {
     // A compaction may remove a segment meanwhile.
     let mut contents = segments(folder).into_iter().filter_map(|path| fs::read(path).ok());
     contents.any(|content| content.windows(text.len()).any(|window| window == text.as_bytes()))

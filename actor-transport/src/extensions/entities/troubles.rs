@@ -26,6 +26,9 @@ pub(crate) fn store_problems(inner: &Inner) -> Vec<Problem> {
             let message = format!("the store of {kind} does not work: {error}");
             problems.push(Problem::new(ProblemKind::StoreDown, true, message));
         }
+        if let Some(damage) = report.damage {
+            problems.push(Problem::new(ProblemKind::StoreDamaged, false, format!("the store of {kind}: {damage}")));
+        }
         if let [first, others @ ..] = &*report.failing_posts {
             let more = if others.is_empty() { String::new() } else { format!(" (and at least {} more)", others.len()) };
             problems.push(Problem::new(ProblemKind::FailingPost, false, format!("{}{more}", describe_post(first))));

@@ -1,0 +1,141 @@
+//! What waits for a committer: for its turn, or for a row that another transaction has locked.
+
+use std::{
+    collections::{HashMap, VecDeque},
+    mem,
+    sync::{Arc, Weak},
+    time::Duration,
+};
+
+use actor_core::{ActorSystem, HeldReply};
+use tokio::{sync::oneshot, time::Instant};
+
+use crate::{Change, Claim, Claimed, Edit, EntityId, Epoch, StoreError, host::activation::Activation};
+
+/// The pause before a locked row is tried again.
+pub(super) const LOCKED_PAUSE: Duration = Duration::from_millis(250);
+
+pub(super) struct Queue<S: ActorSystem> {
+    pub(super) changed: VecDeque<Arc<Activation<S>>>,
+    pub(super) released: Vec<(EntityId, Epoch)>,
+    pub(super) claims: VecDeque<Claiming>,
+    /// Dropped when the changes that were queued before them are saved.
+    pub(super) flushes: Vec<oneshot::Sender<()>>,
+    /// Dropped when the entities in `released` are given up.
+    pub(super) releasing: Vec<oneshot::Sender<()>>,
+    pub(super) is_running: bool,
+    /// `true` while the task only waits for locked rows.
+    pub(super) is_paused: bool,
+    /// The entity that was saved last.
+    pub(super) saved: Weak<Activation<S>>,
+}
+
+pub(super) type Claiming = (Claim, oneshot::Sender<Result<Claimed, StoreError>>);
+
+/// A change, and the replies that wait for it.
+pub(super) struct Saving<S: ActorSystem> {
+    pub(super) change: Change,
+    pub(super) edits: Vec<Edit>,
+    /// See [`Write`](crate::ledger::open_ledger::Write).
+    pub(super) removed: usize,
+    pub(super) revision: u64,
+    pub(super) next_time: Option<u64>,
+    pub(super) activation: Arc<Activation<S>>,
+    pub(super) replies: Vec<HeldReply>,
+    pub(super) locked_since: Option<Instant>,
+}
+
+/// The changes whose rows are locked, and the requests that must not overtake them. Other entities go on meanwhile.
+pub(super) struct Postponed<S: ActorSystem> {
+    rows: HashMap<EntityId, Saving<S>>,
+    held: Queue<S>,
+    /// When the rows are tried again; `None` if there are none.
+    due: Option<Instant>,
+}
+
+impl<S: ActorSystem> Queue<S> {
+    pub(super) fn new() -> Self {
+        Self {
+            changed: VecDeque::new(),
+            released: Vec::new(),
+            claims: VecDeque::new(),
+            flushes: Vec::new(),
+            releasing: Vec::new(),
+            is_running: false,
+            is_paused: false,
+            saved: Weak::new(),
+        }
+    }
+
+    /// Queues requests that were held back, before all later ones.
+    pub(super) fn put_back(&mut self, held: Self) {
+        held.changed.into_iter().rev().for_each(|activation| self.changed.push_front(activation));
+        held.claims.into_iter().rev().for_each(|claim| self.claims.push_front(claim));
+        self.released.extend(held.released);
+        self.flushes.extend(held.flushes);
+        self.releasing.extend(held.releasing);
+    }
+}
+
+impl<S: ActorSystem> Saving<S> {
+    pub(super) fn length(&self) -> usize {
+        self.change.record.bytes.len() + self.edits.iter().map(Edit::length).sum::<usize>()
+    }
+}
+
+impl<S: ActorSystem> Postponed<S> {
+    pub(super) fn new() -> Self {
+        Self { rows: HashMap::new(), held: Queue::new(), due: None }
+    }
+
+    pub(super) fn due(&self) -> Option<Instant> {
+        self.due
+    }
+
+    /// Keeps changes for another attempt. Returns those that would then have waited for longer than `patience`.
+    pub(super) fn add(&mut self, rows: Vec<Saving<S>>, patience: Duration) -> Vec<Saving<S>> {
+        let (now, mut given_up) = (Instant::now(), Vec::new());
+        for mut row in rows {
+            if now + LOCKED_PAUSE - *row.locked_since.get_or_insert(now) < patience {
+                self.due.get_or_insert(now + LOCKED_PAUSE);
+                given_up.extend(self.rows.insert(row.change.id.clone(), row));
+            } else {
+                given_up.push(row);
+            }
+        }
+        given_up
+    }
+
+    /// Returns the changes and the requests that were held back for them, if it is time for another attempt.
+    pub(super) fn take_due(&mut self) -> Option<(Vec<Saving<S>>, Queue<S>)> {
+        self.due.take_if(|due| *due <= Instant::now())?;
+        Some((self.rows.drain().map(|(_, row)| row).collect(), mem::replace(&mut self.held, Queue::new())))
+    }
+
+    /// Holds back the activations that have a postponed change.
+    pub(super) fn hold_changes(&mut self, changed: &mut Vec<Arc<Activation<S>>>) {
+        if self.due.is_some() {
+            self.held.changed.extend(changed.extract_if(.., |activation| self.rows.contains_key(&activation.id)));
+        }
+    }
+
+    /// Holds back the other requests that wait for a postponed change. Returns what is left of `releasing`.
+    pub(super) fn hold(
+        &mut self,
+        released: &mut Vec<(EntityId, Epoch)>,
+        claims: &mut Vec<Claiming>,
+        flushes: Vec<oneshot::Sender<()>>,
+        mut releasing: Vec<oneshot::Sender<()>>,
+    ) -> Vec<oneshot::Sender<()>> {
+        if self.due.is_some() {
+            let (Self { rows, held, .. }, count) = (self, released.len());
+            held.released.extend(released.extract_if(.., |(id, _)| rows.contains_key(id)));
+            held.claims.extend(claims.extract_if(.., |(claim, _)| rows.contains_key(&claim.id)));
+            held.flushes.extend(flushes);
+            if released.len() < count {
+                held.releasing.append(&mut releasing);
+            }
+        }
+        releasing
+    }
+}
