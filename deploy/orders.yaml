@@ -1,4 +1,5 @@
 # Three nodes of the example `orders`. They need `certificates.yaml` and a password: see docs/deployment.md.
+# Needs Kubernetes 1.30 or later, for the `sleep` of `preStop`.
 apiVersion: v1
 kind: Service
 metadata:
@@ -29,8 +30,8 @@ spec:
   template:
     metadata: { labels: { app: orders } }
     spec:
-      # 5 s before SIGTERM, 10 s for requests, 10 s for calls of other nodes.
-      terminationGracePeriodSeconds: 30
+      # 5 s before SIGTERM, at most 44 s for the shutdown, and a margin.
+      terminationGracePeriodSeconds: 60
       securityContext: { runAsNonRoot: true, runAsUser: 1000, fsGroup: 1000 }
       containers:
         - name: orders
@@ -44,7 +45,7 @@ spec:
             - name: POD_IP
               valueFrom: { fieldRef: { fieldPath: status.podIP } }
             - { name: ORDERS_CLUSTER_NAME, value: orders }
-            # The wildcard in the certificate covers this name. It needs no entry in DNS.
+            # The wildcard in the certificate covers this name, and the program lets only such names join. It needs no entry in DNS.
             - { name: ORDERS_NAME, value: $(POD_NAME).orders.internal }
             - { name: ORDERS_LISTEN, value: "tls://0.0.0.0:5301" }
             - { name: ORDERS_ADVERTISE, value: "tls://$(POD_IP):5301" }

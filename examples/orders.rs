@@ -9,7 +9,9 @@
 
 use std::{env, error::Error, io, net::SocketAddr, process::ExitCode};
 
-use distributed_actor::{Context, Gateway, MemoryStore, Node, PostgresStore, distributed_actor, signal};
+use distributed_actor::{
+    Context, Gateway, MemoryStore, Node, PostgresStore, distributed_actor, security::operations_only_for, signal,
+};
 use serde::{Deserialize, Serialize};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
@@ -72,6 +74,8 @@ async fn run() -> Result<(), Box<dyn Error>> {
 
     // The environment replaces this address, and adds certificates and the other members.
     let builder = Node::builder().listen("tcp://127.0.0.1:0").join(None::<&str>).from_env("ORDERS")?;
+    // Other holders of a certificate may call, but neither join nor export, import or delete orders.
+    let builder = builder.authorize(operations_only_for(["*.orders.internal"]));
     let builder = match env::var("DATABASE_URL") {
         Ok(address) => builder.entities::<Order>(PostgresStore::connect(&address).await?),
         Err(_) => builder.entities::<Order>(MemoryStore::new()),

@@ -48,6 +48,7 @@ pub use self::{
             peers::PeerInfo,
             refused::{RefusedConnection, RefusedReason},
             transports::DefaultTransport,
+            trust::operations_only_for,
         },
         streams::{
             publisher::{Publisher, SlowSubscriber},

@@ -267,7 +267,8 @@ impl NodeBuilder {
     /// | `distributed_actor::Node::snapshot` | list the actors, entities, connections, problems and latest failures of this node |
     /// | `distributed_actor::Node::inspect` | see the calls, links and failures of one actor |
     ///
-    /// List what you allow. A hook that only excludes an actor's methods still lets peers stop that actor.
+    /// [`operations_only_for`](crate::operations_only_for) is a ready-made hook. In your own, list what you allow.
+    /// A hook that only excludes an actor's methods still lets peers stop that actor.
     ///
     /// Without a hook, peers may do everything, except for peers without a certificate on a transport that uses
     /// certificates: they may call methods, look up names and watch actors.

@@ -9,4 +9,5 @@ pub(crate) mod network;
 pub(crate) mod peers;
 pub(crate) mod refused;
 pub(crate) mod transports;
+pub(crate) mod trust;
 pub(crate) mod turns;

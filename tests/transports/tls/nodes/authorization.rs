@@ -143,3 +143,22 @@ async fn without_a_hook_strangers_may_call_and_watch_but_not_stop_link_or_start_
     member.lookup::<Vault>(server.address(), "vault").await.unwrap().stop().await;
     assert_eq!(ended.await, Terminated::Stopped);
 }
+
+#[tokio::test]
+async fn the_ready_made_hook_gives_clients_only_calls_and_operations_to_named_peers() {
+    let ca = authority();
+    let hook = actor_transport::operations_only_for(["*.orders.internal", "admin"]);
+    let server = serve(builder(ca.tls("server").unwrap()).authorize(hook)).await;
+    let named = [("admin", true), ("a.orders.internal", true), ("a.b.orders.internal", false), ("guest", false)];
+    for (name, is_named) in named {
+        let peer = builder(ca.tls(name).unwrap()).start().await.unwrap();
+        let vault: ActorRef<Vault> = peer.lookup(server.address(), "vault").await.unwrap();
+        assert_eq!(vault.look().await.unwrap(), 7);
+        let inspected = peer.inspect(vault.id()).await;
+        assert_eq!(matches!(inspected, Err(SystemError::Unauthorized { .. })), !is_named, "{name}: {inspected:?}");
+        if !is_named {
+            drop(vault.stop());
+            assert_eq!(vault.look().await.unwrap(), 7);
+        }
+    }
+}

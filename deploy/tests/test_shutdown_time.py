@@ -1,0 +1,51 @@
+"""Checks the time that the manual and the manifest allow for a shutdown against the limits in the code."""
+
+import math
+import re
+import unittest
+from pathlib import Path
+
+ROOT = Path(__file__).parents[2]
+DURATION = r"Duration::from_(secs|millis)\((\d+)\)"
+
+
+def durations(file):
+    """Returns the constants and the fields in a file that are set to a duration, in seconds."""
+    found = re.findall(rf"(\w+): (?:Duration = )?{DURATION}", (ROOT / file).read_text())
+    return {name: int(number) / (1 if unit == "secs" else 1000) for name, unit, number in reversed(found)}
+
+
+def number(file, pattern):
+    [found] = re.findall(pattern, (ROOT / file).read_text())
+    return int(found)
+
+
+def shutdown_time():
+    limits, steps = durations("actor-session/src/limits.rs"), durations("actor-transport/src/node/shutdown.rs")
+    # A goodbye's time is also the margin of each of the two rounds of hooks.
+    counts = {"SAVE_TIME_MIN": 1, "LAST_MESSAGES_TIME_MIN": 1, "GOODBYE_TIME": 4, "DRAIN_POLL": 2, "GOODBYE_POLL": 1}
+    return math.ceil(
+        durations("actor-gateway/src/server/listen.rs")["DRAIN_TIME_MAX"]
+        + durations("actor-transport/src/extensions/cluster/state.rs")["LEAVE_TIME_MAX"]
+        + limits["drain_time_max"]
+        + 2 * limits["hook_time_max"]
+        # This fails for a new constant, until it is counted above.
+        + sum(counts[name] * seconds for name, seconds in steps.items())
+    )
+
+
+class ShutdownTime(unittest.TestCase):
+    def test_the_manual_names_the_longest_shutdown(self):
+        self.assertEqual(number("docs/deployment.md", r"it takes at most (\d+) s"), shutdown_time())
+        steps = re.findall(r"\| (\d+) s \|$", (ROOT / "docs/deployment.md").read_text(), re.MULTILINE)
+        self.assertEqual(sum(map(int, steps)), shutdown_time())
+
+    def test_the_manifest_allows_the_pause_and_the_longest_shutdown(self):
+        grace = number("deploy/orders.yaml", r"terminationGracePeriodSeconds: (\d+)")
+        self.assertGreater(grace, number("deploy/orders.yaml", r"sleep: \{ seconds: (\d+)") + shutdown_time())
+        self.assertEqual(number("deploy/orders.yaml", r"at most (\d+) s for the shutdown"), shutdown_time())
+        self.assertEqual(number("docs/deployment.md", r"The manifest allows (\d+) s"), grace)
+
+
+if __name__ == "__main__":
+    unittest.main()
