@@ -2,8 +2,8 @@
 //!
 //!     cargo bench -p actor-gateway --bench live
 //!
-//! Each server is a process of its own, and each subscriber a connection of HTTP/1.1. Without `--bench`, as under
-//! `cargo test`, it does a tenth of the work.
+//! Each server is a process of its own, and each subscriber a connection of HTTP/1.1 or a WebSocket. Without `--bench`,
+//! as under `cargo test`, it does a tenth of the work. With the argument `ways`, it only compares these two ways.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a benchmark that cannot go on has failed")]
 
@@ -23,12 +23,16 @@ use axum::{
     serve::ListenerExt as _,
 };
 use distributed_actor::{Gateway, MemoryStore, Node, distributed_actor, gateway::Admission};
-use futures::{StreamExt as _, stream};
+use futures::{SinkExt as _, StreamExt as _, stream};
 use serde::{Deserialize, Serialize};
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
     net::{TcpListener, TcpStream},
     sync::{broadcast, mpsc},
+};
+use tokio_tungstenite::{
+    client_async_with_config,
+    tungstenite::{Message, protocol::WebSocketConfig},
 };
 
 static EVALUATIONS: AtomicU64 = AtomicU64::new(0);
@@ -91,7 +95,12 @@ async fn main() {
     let share = if std::env::args().any(|argument| argument == "--bench") { 1 } else { 10 };
     let (many, some, calls, rounds) = (10_000 / share, 1000 / share, 20_000 / share, 200 / share);
 
-    println!("| | gateway | axum with a broadcast channel | ratio |\n|---|---:|---:|---:|");
+    compare_ways(many, rounds / 20).await;
+    if std::env::args().any(|argument| argument == "ways") {
+        return;
+    }
+
+    println!("\n| | gateway | axum with a broadcast channel | ratio |\n|---|---:|---:|---:|");
     let (gateway, axum) = (Server::start("gateway"), Server::start("axum"));
     let mut subscribers = [Subscribers::open(&gateway, some).await, Subscribers::open(&axum, some).await];
     Client::connect(&gateway).await.post("counts").await;
@@ -135,6 +144,26 @@ async fn main() {
         ["a write to another entity", "a write to their entity"].iter().zip(alone.into_iter().zip(beside))
     {
         println!("| {name} | {:.0} | {:.0} | {:.2} |", alone * 1e6, beside * 1e6, beside / alone);
+    }
+}
+
+/// Prints what subscribers cost with server-sent events, and with a WebSocket each.
+async fn compare_ways(count: usize, rounds: usize) {
+    println!(
+        "| {count} subscribers | resident memory, MB | one change until the last has it, median, ms | evaluations | encodings |"
+    );
+    println!("|---|---:|---:|---:|---:|");
+    for (name, uses_socket) in [("server-sent events", false), ("WebSocket", true)] {
+        let mut gateway = Server::start("gateway");
+        gateway.uses_socket = uses_socket;
+        let (mut subscribers, mut times) = (Subscribers::open(&gateway, count).await, Vec::new());
+        subscribers.changer.post("counts").await;
+        for _ in 0..rounds {
+            times.push(subscribers.change().await);
+        }
+        let counts: [f64; 2] = serde_json::from_str(&subscribers.changer.post("counts").await).unwrap();
+        let ([evaluations, encodings], time) = (counts.map(|count| count / rounds as f64), percentile(times, 50) * 1e3);
+        println!("| {name} | {:.0} | {time:.2} | {evaluations} | {encodings} |", gateway.megabytes());
     }
 }
 
@@ -187,6 +216,8 @@ async fn serve(kind: &str) {
 struct Server {
     process: Child,
     address: SocketAddr,
+    /// `true` if subscribers come with WebSockets.
+    uses_socket: bool,
 }
 
 impl Server {
@@ -195,7 +226,7 @@ impl Server {
         let mut process =
             command.env("LIVE_SERVER", kind).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
         let address = BufReader::new(process.stdout.take().unwrap()).lines().next().unwrap().unwrap().parse().unwrap();
-        Self { process, address }
+        Self { process, address, uses_socket: false }
     }
 
     /// Returns the peak of its resident memory, which only Linux reports.
@@ -231,6 +262,36 @@ impl Client {
         self.stream.write_all(request.as_bytes()).await.unwrap();
     }
 
+    /// Subscribes to the topic, and reports when each value arrives.
+    async fn listen(mut self, arrived: mpsc::UnboundedSender<Instant>) {
+        self.send("GET", "topic", "text/event-stream").await;
+        let mut buffer = [0; 1024];
+        while let Ok(length @ 1..) = self.stream.read(&mut buffer).await {
+            if buffer[..length].windows(3).any(|end| end == b"\"\n\n") {
+                let _ = arrived.send(Instant::now());
+            }
+        }
+    }
+
+    /// Does the same over a WebSocket, as the generated client does.
+    async fn listen_by_socket(self, arrived: mpsc::UnboundedSender<Instant>) {
+        let config = Some(WebSocketConfig::default().read_buffer_size(1024));
+        let (mut socket, _) = client_async_with_config("ws://localhost/socket", self.stream, config).await.unwrap();
+        let subscribe = r#"{"id":1,"path":"/rooms/lobby/topic","headers":{"accept":"text/event-stream"}}"#;
+        socket.send(Message::text(subscribe)).await.unwrap();
+        let mut parts = 0;
+        while let Some(Ok(message)) = socket.next().await {
+            let message = message.into_data();
+            if message.windows(3).any(|end| end == b"\"\n\n") {
+                let _ = arrived.send(Instant::now());
+            }
+            parts += usize::from(message.starts_with(b"{\"id\":1,\"open\":true}"));
+            if parts == 8 && socket.send(Message::text(r#"{"id":1,"read":8}"#)).await.is_ok() {
+                parts = 0;
+            }
+        }
+    }
+
     /// Returns the body of the answer, which is short and arrives at once.
     async fn post(&mut self, method: &str) -> String {
         self.send("POST", method, "*/*").await;
@@ -256,16 +317,12 @@ impl Subscribers {
     async fn open(server: &Server, count: usize) -> Self {
         let (arrived, mut arrivals) = mpsc::unbounded_channel();
         for _ in 0..count {
-            let (mut client, arrived) = (Client::connect(server).await, arrived.clone());
-            client.send("GET", "topic", "text/event-stream").await;
-            tokio::spawn(async move {
-                let mut buffer = [0; 1024];
-                while let Ok(length @ 1..) = client.stream.read(&mut buffer).await {
-                    if buffer[..length].windows(3).any(|end| end == b"\"\n\n") {
-                        let _ = arrived.send(Instant::now());
-                    }
-                }
-            });
+            let (client, arrived) = (Client::connect(server).await, arrived.clone());
+            if server.uses_socket {
+                tokio::spawn(client.listen_by_socket(arrived));
+            } else {
+                tokio::spawn(client.listen(arrived));
+            }
             tokio::time::timeout(Duration::from_secs(60), arrivals.recv())
                 .await
                 .expect("a subscriber gets its first value");

@@ -1,6 +1,7 @@
 //! Calls a method for a client, whatever protocol the client speaks.
 
 use std::{
+    future::poll_fn,
     pin::Pin,
     task::{Context, Poll},
     time::Duration,
@@ -11,15 +12,12 @@ use actor_transport::{Encoded, NamedActor, WrittenArguments};
 use axum::http::StatusCode;
 use bytes::Bytes;
 use futures_util::{Stream, stream::BoxStream};
-use tokio::{
-    sync::watch,
-    time::{Instant, error::Elapsed},
-};
+use tokio::{sync::watch, time::error::Elapsed};
 use tonic::Code;
 
 use crate::{
     catalog::{
-        failure::{ErrorForm, Failure, expiry},
+        failure::{ErrorForm, Failure},
         options::Options,
     },
     http::json::FORMS,
@@ -28,7 +26,7 @@ use crate::{
 
 /// Waits for a future, but not longer than `time`. A future that never waits needs no timer, and most calls are one.
 pub(crate) async fn within<F: Future + Unpin>(time: Duration, mut future: F) -> Result<F::Output, Elapsed> {
-    let first = std::future::poll_fn(|cx| Poll::Ready(Pin::new(&mut future).poll(cx)));
+    let first = poll_fn(|cx| Poll::Ready(Pin::new(&mut future).poll(cx)));
     match first.await {
         Poll::Ready(output) => Ok(output),
         Poll::Pending => Box::pin(tokio::time::timeout(time, future)).await,
@@ -45,7 +43,7 @@ pub(crate) enum Form {
 
 /// Calls a method. Dropping the future cancels the call.
 ///
-/// Streams in both directions end when the gateway stops, or the admission expires.
+/// Streams in both directions end when the gateway stops. A call that reads a stream also ends with its lease.
 pub(crate) async fn call(
     shared: &Shared,
     actor: &NamedActor,
@@ -60,24 +58,27 @@ pub(crate) async fn call(
         let until_end = Box::pin(async {
             tokio::select! {
                 result = called => Ok(result),
-                end = end(shared, options.expires) => Err(Failure::from(end).with_outcome(Outcome::Unknown)),
+                () = shared.stopping() => Err(Failure::from(SystemError::ShuttingDown)),
+                end = poll_fn(|cx| options.lease.as_ref().map_or(Poll::Pending, |lease| lease.poll_end(cx))) => Err(end),
             }
         });
-        until_end.await?
+        until_end.await.map_err(|end| end.with_outcome(Outcome::Unknown))?
     } else {
         called.await
     };
     match result {
         Ok(mut result) => {
             if let Some(items) = result.streams.pop() {
-                result.streams.push(Box::pin(UntilEnd::new(items, shared, options.expires)));
+                result.streams.push(Box::pin(UntilEnd::new(items, shared)));
             }
             Ok(result)
         }
         Err(CallError::Actor(error)) => Err(Failure::of_method(error, error_form, options.style)),
         Err(CallError::System(error)) if OnceId::is_reused_key(&error) => {
             let why = "this `Idempotency-Key` was used before, with another method or other arguments";
-            Err(Failure::new(Code::InvalidArgument, why).with_http(StatusCode::UNPROCESSABLE_ENTITY))
+            Err(Failure::new(Code::InvalidArgument, why)
+                .named("key-reused")
+                .with_http(StatusCode::UNPROCESSABLE_ENTITY))
         }
         Err(CallError::System(SystemError::BadArguments { why, .. })) if is_json => {
             Err(Failure::new(Code::InvalidArgument, why))
@@ -105,37 +106,22 @@ pub(crate) fn try_call(
     async move { within(after, called).await.unwrap_or_else(late) }
 }
 
-/// Waits until the gateway stops or an admission expires. Returns the error with which streams end then.
-fn end(shared: &Shared, expires: Option<Instant>) -> BoxFuture<'static, SystemError> {
-    let stopping = shared.stopping();
-    match expires {
-        Some(at) => Box::pin(async move {
-            tokio::time::timeout_at(at, stopping).await.map_or_else(|_| expiry(), |()| SystemError::ShuttingDown)
-        }),
-        None => Box::pin(async move {
-            stopping.await;
-            SystemError::ShuttingDown
-        }),
-    }
-}
-
-/// The items of a stream, which fails when the gateway stops or the admission expires.
+/// The items of a stream, which fails when the gateway stops.
 pub(crate) struct UntilEnd<E> {
     /// `None` after that.
     items: Option<BoxStream<'static, Result<Bytes, E>>>,
     stop: watch::Receiver<bool>,
-    expires: Option<Instant>,
     /// Polling it takes a lock, so it only wakes a stream that waits.
-    end: BoxFuture<'static, SystemError>,
+    end: BoxFuture<'static, ()>,
 }
 
 impl<E> UntilEnd<E> {
-    pub(crate) fn new(items: BoxStream<'static, Result<Bytes, E>>, shared: &Shared, expires: Option<Instant>) -> Self {
+    pub(crate) fn new(items: BoxStream<'static, Result<Bytes, E>>, shared: &Shared) -> Self {
         let mut stop = shared.stop.subscribe();
         if *stop.borrow() {
             stop.mark_changed();
         }
-        Self { items: Some(items), stop, expires, end: end(shared, expires) }
+        Self { items: Some(items), stop, end: Box::pin(shared.stopping()) }
     }
 }
 
@@ -143,18 +129,15 @@ impl<E: From<SystemError>> Stream for UntilEnd<E> {
     type Item = Result<Bytes, E>;
 
     fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
-        let Self { items, stop, expires, end } = &mut *self;
+        let Self { items, stop, end } = &mut *self;
         let Some(open) = items else { return Poll::Ready(None) };
-        let error = if stop.has_changed().unwrap_or(true) {
-            SystemError::ShuttingDown
-        } else if expires.is_some_and(|expires| expires <= Instant::now()) {
-            expiry()
-        } else if let next @ Poll::Ready(_) = open.as_mut().poll_next(cx) {
-            return next;
-        } else {
-            std::task::ready!(end.as_mut().poll(cx))
-        };
+        if !stop.has_changed().unwrap_or(true) {
+            if let next @ Poll::Ready(_) = open.as_mut().poll_next(cx) {
+                return next;
+            }
+            std::task::ready!(end.as_mut().poll(cx));
+        }
         *items = None;
-        Poll::Ready(Some(Err(error.into())))
+        Poll::Ready(Some(Err(SystemError::ShuttingDown.into())))
     }
 }

@@ -4,6 +4,7 @@ use std::{
     fmt, io,
     net::{IpAddr, Ipv4Addr, SocketAddr},
     sync::Arc,
+    time::Duration,
 };
 
 use actor_core::{ActorRef, ActorSystem, AnyRef, MethodInfo, MethodList};
@@ -22,7 +23,7 @@ use crate::{
         hook::{HookThreads, hook},
         typescript,
     },
-    server::{self, service::GatewayService, settings::Settings, shared::Shared, tls::Tls},
+    server::{self, lease::Leases, service::GatewayService, settings::Settings, shared::Shared, tls::Tls},
 };
 
 /// Stands for an address that is not known.
@@ -52,7 +53,13 @@ impl Gateway {
     /// Creates a gateway to the actors of `node`. It does not keep the node open, and ends with it.
     #[must_use]
     pub fn new(node: &Node) -> Self {
-        let settings = Settings { body_max: 4 * 1024 * 1024, requests_max: 1000, ..Settings::default() };
+        let settings = Settings {
+            body_max: 4 * 1024 * 1024,
+            requests_max: 1000,
+            readmit_interval: Duration::from_secs(60),
+            socket_rate_max: 1000,
+            ..Settings::default()
+        };
         Self {
             node: node.unguarded(),
             settings,
@@ -127,11 +134,31 @@ impl Gateway {
         gateway
     }
 
+    /// Exposes only these methods of the actor or the entities that are exposed under `name`. Without a list, all
+    /// methods are exposed, also those that are meant for other actors. Several lists for one name add up.
+    ///
+    /// The other methods look to clients as if they did not exist, in all protocols and descriptions.
+    ///
+    /// # Examples
+    /// ```
+    /// use distributed_actor::{Gateway, Node};
+    ///
+    /// fn gateway(node: &Node) -> Gateway {
+    ///     Gateway::new(node).expose("shop").expose_methods("shop", ["list", "order"])
+    /// }
+    /// ```
+    #[must_use]
+    pub fn expose_methods(mut self, name: impl Into<String>, methods: impl IntoIterator<Item: Into<String>>) -> Self {
+        self.settings.access.methods.entry(name.into()).or_default().extend(methods.into_iter().map(Into::into));
+        self
+    }
+
     /// Sets the hook that admits each call, and says who makes it.
     ///
     /// The hook runs after [`bearer_token`](Self::bearer_token) and [`authorize`](Self::authorize), and before the actor is
     /// loaded. If it panics, or takes longer than a call may, the request is refused. It is not asked for descriptions
-    /// such as `/client.ts`. It runs on threads of its own, and should not block them.
+    /// such as `/client.ts`. It runs on threads of its own, and should not block them. It is
+    /// [asked again](Self::readmit_every) about streams that stay open.
     ///
     /// With a hook, no [header](Self::pass_header) sets the metadata `user`, and web pages of the gateway's own origin may
     /// call. Pages of the [allowed sites](Self::allow_origin) may send cookies.
@@ -153,6 +180,18 @@ impl Gateway {
     #[must_use]
     pub fn admit(mut self, admit: impl AsyncFn(&mut Admission) -> Result<(), Denied> + Send + Sync + 'static) -> Self {
         (self.settings.hook, self.settings.access.has_hook) = (Some(hook(admit)), true);
+        self
+    }
+
+    /// Sets the time after which the [hook](Self::admit) is asked again about each open stream, with the same request. The
+    /// default is one minute, and the least is a millisecond. With `Duration::MAX`, it is not asked again.
+    ///
+    /// The stream goes on undisturbed if the hook admits it with the same metadata. It ends with the hook's status if the
+    /// hook refuses, and with 401 if the metadata has changed. If the hook cannot decide (503), the stream ends the second
+    /// time in a row. An [expiry](Admission::expire_at) can only move closer.
+    #[must_use]
+    pub fn readmit_every(mut self, interval: Duration) -> Self {
+        self.settings.readmit_interval = interval.max(Duration::from_millis(1));
         self
     }
 
@@ -208,7 +247,8 @@ impl Gateway {
 
     /// Lets web pages of a site call, such as `https://app.example.com`. By default, no web page may.
     ///
-    /// `*` stands for all sites. Any page that a user opens can then call what the user's machine reaches.
+    /// `*` stands for all sites. Any page that a user opens can then call what the user's machine reaches. The
+    /// cookies of such a page are removed, so it cannot act as the user.
     #[must_use]
     pub fn allow_origin(mut self, origin: impl Into<String>) -> Self {
         self.settings.access.origins.push(origin.into().into());
@@ -282,6 +322,41 @@ impl Gateway {
         self
     }
 
+    /// Sets the maximum number of open streams of one user, which is the metadata `user`. Further ones are refused with 429.
+    /// The default is half of [`streams_max`](Self::streams_max), but at most 2,000.
+    #[must_use]
+    pub fn streams_per_user_max(mut self, streams: usize) -> Self {
+        self.settings.streams_per_user_max = Some(streams);
+        self
+    }
+
+    /// Sets how many messages are read from one WebSocket in a second. Further ones wait. The default is 1,000, and the
+    /// least is 1.
+    #[must_use]
+    pub fn socket_rate_max(mut self, messages: u32) -> Self {
+        self.settings.socket_rate_max = messages.max(1);
+        self
+    }
+
+    /// Lets the messages of a WebSocket have a header such as `x-tenant`. A generated client that has other `headers`
+    /// falls back to requests.
+    ///
+    /// No proxy sees the headers of a message, so do not name one that a proxy sets or removes.
+    #[must_use]
+    pub fn socket_header(mut self, name: &str) -> Self {
+        self.settings.socket_headers.push(name.to_ascii_lowercase().into());
+        self
+    }
+
+    /// Offers no WebSocket at `/socket`, so generated clients fall back to requests.
+    ///
+    /// Use this if a proxy or middleware has to see the path of each call. Of a socket, it sees only the handshake.
+    #[must_use]
+    pub fn without_socket(mut self) -> Self {
+        self.settings.has_no_socket = true;
+        self
+    }
+
     /// Starts to listen, and returns. The gateway then serves in the background, until the node is closed or
     /// [`GatewayHandle::stop`] is called. Dropping the handle does not stop it.
     ///
@@ -296,6 +371,7 @@ impl Gateway {
     ///   [exposed](Self::expose).
     /// - [`GatewayError::NoAdmission`] if other machines can reach the address, and entities are exposed without
     ///   [`admit`](Self::admit).
+    /// - [`GatewayError::UnknownMethod`] if a [listed method](Self::expose_methods) does not exist.
     ///
     /// # Panics
     /// Outside of a tokio runtime.
@@ -312,9 +388,9 @@ impl Gateway {
         let listener = TcpListener::bind(address).await.map_err(GatewayError::Listen)?;
         let address = listener.local_addr().map_err(GatewayError::Listen)?;
         let shared = self.start(address)?;
-        let (stop, stopping) = watch::channel(false);
+        let ((stop, stopping), leases) = (watch::channel(false), shared.leases.clone());
         let task = tokio::spawn(server::serve(listener, tls.clone(), shared, stopping));
-        Ok(GatewayHandle { address, stop, task, tls })
+        Ok(GatewayHandle { address, stop, task, leases, tls })
     }
 
     /// Returns the gateway as a tower service, for a server that also has other routes.
@@ -367,9 +443,26 @@ impl Gateway {
         }
         let hook = settings.hook.as_ref().map(HookThreads::start).transpose().map_err(GatewayError::Listen)?;
         let shared = Shared::new(node, settings, hook);
+        check_listed_methods(&shared)?;
         shared.catalog.check().map_err(|(service, why)| GatewayError::Contract { service, why })?;
         Ok(shared)
     }
+}
+
+/// Finds spelling mistakes in the lists of methods. One in a name would leave all methods of the actor exposed.
+fn check_listed_methods(shared: &Shared) -> Result<(), GatewayError> {
+    let Settings { exposed, references, access, .. } = &shared.settings;
+    for (name, listed) in &access.methods {
+        let is_exposed = references.contains_key(name) || exposed.as_ref().is_none_or(|names| names.contains(name));
+        // An actor may be registered later.
+        let known = shared.catalog.actor(name).map(|actor| actor.methods());
+        let exists =
+            |method: &str| known.as_ref().is_none_or(|all| all.iter().any(|(info, _)| info.method() == method));
+        if let Some(method) = listed.iter().find(|method| !is_exposed || !exists(method)) {
+            return Err(GatewayError::UnknownMethod { name: name.clone(), method: method.clone() });
+        }
+    }
+    Ok(())
 }
 
 impl fmt::Debug for Gateway {
@@ -387,6 +480,7 @@ pub struct GatewayHandle {
     address: SocketAddr,
     stop: watch::Sender<bool>,
     task: JoinHandle<()>,
+    leases: Arc<Leases>,
     #[cfg_attr(not(feature = "tls"), allow(dead_code, reason = "there is no certificate to renew"))]
     tls: Tls,
 }
@@ -396,6 +490,16 @@ impl GatewayHandle {
     #[must_use]
     pub fn address(&self) -> SocketAddr {
         self.address
+    }
+
+    /// Ends the open streams of a user at this gateway, and returns their number. Call it after the user has logged out or
+    /// lost a right. `user` is the metadata of that name.
+    ///
+    /// The streams take no further item from their actors, and fail with 401. Generated clients then subscribe again, so the
+    /// [hook](Gateway::admit) decides about each anew. Other gateways notice when they
+    /// [ask their hooks again](Gateway::readmit_every).
+    pub fn end_streams(&self, user: &str) -> usize {
+        self.leases.end(user)
     }
 
     /// Replaces the certificate of [`Gateway::tls`]. New connections get the new one, and open ones go on.
@@ -471,5 +575,13 @@ pub enum GatewayError {
     NoAdmission {
         /// The name under which they are exposed.
         name: String,
+    },
+    /// [`Gateway::expose_methods`] lists a method that the actor does not have, or a name that is not exposed.
+    #[error("`expose_methods` lists `{method}`, but nothing that is exposed as `{name}` has such a method")]
+    UnknownMethod {
+        /// The name of the actor, or of the type of entities.
+        name: String,
+        /// The method that is listed.
+        method: String,
     },
 }

@@ -27,7 +27,10 @@ pub use self::{
 /// Entry points for the fuzzer. Not for use by hand.
 #[doc(hidden)]
 pub mod __fuzz {
-    pub use crate::{grpc::protobuf::fuzz as protobuf, http::json::fuzz as json};
+    pub use crate::{
+        grpc::protobuf::fuzz as protobuf,
+        http::{json::fuzz as json, socket::fuzz as socket},
+    };
 }
 
 #[cfg(test)]

@@ -66,6 +66,9 @@ pub mod __private {
     pub use inventory;
 
     #[cfg(feature = "entities")]
+    pub use actor_entity::CursorError;
+
+    #[cfg(feature = "entities")]
     pub use crate::extensions::entities::live::shared::{LiveRequest, LiveSubscription, LiveValue};
     pub use crate::{
         builder::env::{DiscoveryFromEnv, TlsFiles, TlsFilesError, TransportFromEnv},

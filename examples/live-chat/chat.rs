@@ -48,7 +48,10 @@ impl Room {
 }
 
 pub(crate) fn routes(node: &Node) -> Result<Router, GatewayError> {
-    let gateway = Gateway::new(node).expose_entities::<Room>("rooms").admit(async |request: &mut Admission| {
+    // A method that is added later, perhaps for other actors, is not public until it is listed here.
+    let gateway =
+        Gateway::new(node).expose_entities::<Room>("rooms").expose_methods("rooms", ["say", "follow", "present"]);
+    let gateway = gateway.admit(async |request: &mut Admission| {
         // An application would look up a session here. This one takes the token for the user's name.
         let user = request.token().filter(|name| name.len() <= 24).ok_or(Denied::Unauthenticated)?.to_owned();
         request.set_metadata("user", user);

@@ -3,7 +3,7 @@ import { connect } from "./api/client.js"; // for the types: curl 127.0.0.1:8080
 const query = new URLSearchParams(location.search);
 const name = query.get("room") || "lobby";
 const user = (sessionStorage.user = query.get("user") || sessionStorage.user || `guest-${Math.ceil(Math.random() * 999)}`);
-const room = connect("/api", { token: user }).rooms(name);
+const room = connect("/api", { token: user, onConnection: (isOnline) => (find("offline").hidden = isOnline) }).rooms(name);
 
 const find = (id = "") => document.getElementById(id) ?? document.body;
 const show = (tag = "", className = "", textContent = "") => Object.assign(document.createElement(tag), { className, textContent });
@@ -26,6 +26,6 @@ const showLines = async () => {
   }
 };
 const showUsers = async () => {
-  for await (const users of room.present.live()) find("present").replaceChildren(...users.map((user) => show("li", tint(user), user)));
+  for await (const users of room.present.live({}, { onError: report })) find("present").replaceChildren(...users.map((user) => show("li", tint(user), user)));
 };
 Promise.all([showLines(), showUsers()]).catch(report);

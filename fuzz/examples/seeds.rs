@@ -28,6 +28,16 @@ const VALUE: &[u8] = b"\x0a\x0f\x08\x01\x12\x0b\x32\x09\x0a\x03\x1a\x01\x61\x0a\
 /// The body of a request to a gateway.
 const REQUEST: &str = r#"{"name": [-1.5e3, 18446744073709551616, true, false, null, {"a": "\u00e4\n"}], "Name": {}}"#;
 
+/// The messages of a client on a gateway's socket.
+const MESSAGES: [(&str, &str); 3] = [
+    (
+        "post",
+        "{\"id\":1,\"path\":\"/rooms/a%20b/say?x=1\",\"headers\":{\"authorization\":\"Bearer a\"}}\n{\"text\":\"hi\"}",
+    ),
+    ("read", "{\"id\":1,\"read\":8}\n"),
+    ("cancel", "{\"id\":1,\"cancel\":true}"),
+];
+
 type Seeds = Vec<(&'static str, Vec<u8>)>;
 
 fn main() -> Result<(), Box<dyn Error>> {
@@ -43,6 +53,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         ("record", actor_fuzz::record_seeds()),
         ("reply", replies()?),
         ("session", sessions()?),
+        ("socket", MESSAGES.map(|(name, text)| (name, text.into())).into()),
         ("store", actor_fuzz::store_seeds()),
         ("value", others()?),
     ] {

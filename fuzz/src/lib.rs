@@ -22,7 +22,7 @@ use actor_transport::Node;
 use tokio::runtime::Runtime;
 
 pub use actor_cluster::__fuzz::receive as cluster;
-pub use actor_gateway::__fuzz::{json, protobuf};
+pub use actor_gateway::__fuzz::{json, protobuf, socket};
 
 pub use self::{
     frame::frame,
@@ -39,7 +39,7 @@ pub use self::{
 pub type Target = (&'static str, fn(&[u8]));
 
 /// All targets, by the names of their binaries and corpora.
-pub const TARGETS: [Target; 13] = [
+pub const TARGETS: [Target; 14] = [
     ("cluster", cluster),
     ("decode", decode),
     ("frame", frame),
@@ -51,6 +51,7 @@ pub const TARGETS: [Target; 13] = [
     ("record", record),
     ("reply", reply),
     ("session", session),
+    ("socket", socket),
     ("store", store),
     ("value", value),
 ];

@@ -84,9 +84,10 @@ impl<M: Method<A>, A: Callable<System: LiveSystem> + ?Sized + 'static> Call<'_, 
 impl<A: DistributedActor> Context<A> {
     /// Returns the users who watch this entity: those with a [live value](Call::live), or who follow one of its logs.
     ///
-    /// A user is the metadata `user` of a subscription. Each is listed once, in alphabetical order. Live values of methods
-    /// with a context are evaluated again when the list changes. The list is not stored: after a move, it fills again as
-    /// the subscribers arrive. It is empty for an actor that is not an entity.
+    /// A user is the metadata `user` of a subscription. Each is listed once, in alphabetical order. A subscription does
+    /// not count while its method returns an error. Live values of methods that call this are evaluated again when the list
+    /// changes. The list is not stored: after a move, it fills again as the subscribers arrive. It is empty for an actor
+    /// that is not an entity.
     #[must_use]
     pub fn present(&self) -> Vec<String> {
         self.storage().map(|storage| storage.present()).unwrap_or_default()

@@ -86,11 +86,43 @@ impl<T> Log<T> {
         Ok(self.lines.range(skipped..).enumerate().map(move |(index, line)| (behind(index), line)))
     }
 
+    /// Returns the lines before a cursor, the newest first, each with the cursor before it.
+    ///
+    /// To page backwards, begin at [`end`](Self::end), and go on with the last cursor of each page. From that cursor,
+    /// [`after`](Self::after) and [`follow`](Self::follow) return the page's lines and all newer ones.
+    ///
+    /// # Errors
+    /// If the cursor belongs to another log. If all lines before it were removed, there are none.
+    ///
+    /// ```
+    /// use actor_entity::Log;
+    ///
+    /// let lines: Log<_> = (1..=5).collect();
+    /// let newest: Vec<_> = lines.before(lines.end())?.take(2).collect();
+    /// let older: Vec<_> = lines.before(newest[1].0)?.map(|(_, line)| *line).collect();
+    /// assert_eq!((newest[0].1, newest[1].1, older), (&5, &4, vec![3, 2, 1]));
+    /// # Ok::<(), actor_entity::CursorError>(())
+    /// ```
+    pub fn before(
+        &self,
+        cursor: Cursor,
+    ) -> Result<impl DoubleEndedIterator<Item = (Cursor, &T)> + ExactSizeIterator, CursorError> {
+        let count = match self.count_before(cursor) {
+            Err(CursorError::Truncated) => 0,
+            count => count?,
+        };
+        let before = move |index: usize| Cursor { log: self.id, position: self.first + index as u64 };
+        Ok(self.lines.range(..count).enumerate().rev().map(move |(index, line)| (before(index), line)))
+    }
+
     /// Returns a stream of the lines behind a cursor, and then of each new line once it is saved.
     ///
     /// Return it as `Streaming<(Cursor, T)>` from a method of an entity that takes `&self` and one `Cursor`, or an `Option`
     /// of one. The reader then gets each line once and in order: after an unload, a move or a crash, its node calls the
     /// method again with the cursor that it has reached. Any other stream of a log ends with an error then.
+    ///
+    /// A method that returns a `Result` may refuse its reader. It is called again after each commit and before new lines
+    /// are passed on, and the stream ends with `SystemError::Unauthorized` once it fails.
     ///
     /// The stream fails if [`after`](Self::after) would, or once it would skip removed lines. It does not keep an idle
     /// entity loaded. While a log has followers, it keeps an encoded copy of the lines from the oldest cursor on.

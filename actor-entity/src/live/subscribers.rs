@@ -6,12 +6,15 @@ use std::{
     sync::{Arc, Mutex, Weak},
 };
 
-use actor_core::BoxFuture;
+use actor_core::{BoxFuture, CallScope};
 use actor_wire::lock;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
 use crate::{Change, Epoch, Record};
+
+/// The methods that are noted as readers of who is present. With more, all methods count as readers.
+const READERS_MAX: usize = 64;
 
 /// Counts what has happened to an entity on one node. For actor systems.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -47,6 +50,7 @@ impl Watched {
             let watchers = Arc::new(Watchers {
                 progress,
                 users: Mutex::default(),
+                readers: Mutex::new(Some(Vec::new())),
                 left_at: Mutex::default(),
                 checking: Default::default(),
             });
@@ -87,6 +91,8 @@ pub(crate) struct Watchers {
     progress: watch::Sender<Option<Progress>>,
     /// The number of watches through which each user is present.
     users: Mutex<BTreeMap<Arc<str>, usize>>,
+    /// See [`Watch::readers`].
+    readers: Mutex<Option<Vec<String>>>,
     /// The row as this node has left it. `None` while the state is loaded, and if no subscriber has seen it.
     left_at: Mutex<Option<RowMark>>,
     /// Held during a check.
@@ -133,7 +139,18 @@ impl Watchers {
         self.compare(row, Some(row));
     }
 
+    /// Returns who is present. The running method, and those that wait for it, depend on that from now on.
     pub(crate) fn present(&self) -> Vec<String> {
+        let chain = CallScope::current().map(|scope| scope.to_links()).unwrap_or_default();
+        let unknown = chain.is_empty().then(String::new);
+        for method in chain.into_iter().map(|link| link.method).chain(unknown) {
+            let mut readers = lock(&self.readers);
+            match &mut *readers {
+                Some(known) if known.contains(&method) => {}
+                Some(known) if known.len() < READERS_MAX => known.push(method),
+                _ => *readers = None,
+            }
+        }
         lock(&self.users).keys().map(|user| (**user).into()).collect()
     }
 
@@ -168,6 +185,12 @@ impl Watch {
     /// Returns what has happened so far, or `None` if the entity no longer runs here.
     pub fn progress(&mut self) -> Option<Progress> {
         *self.progress.borrow_and_update()
+    }
+
+    /// Returns the names of the methods that have asked who is present, or `None` if any may have. An empty name stands
+    /// for a task that runs outside of a method.
+    pub fn readers(&self) -> Option<Vec<String>> {
+        lock(&self.watchers.readers).clone()
     }
 
     /// Waits until [`progress`](Self::progress) has something new.

@@ -8,6 +8,7 @@ use axum::{
     body::{Body, Bytes},
     http::{HeaderName, HeaderValue, Response, StatusCode, header},
 };
+use heck::ToKebabCase as _;
 use serde_json::json;
 use tonic::Code;
 
@@ -16,13 +17,6 @@ use crate::{
     catalog::{error_status::Statuses, relayed},
     http::json::{Layout, Style},
 };
-
-const EXPIRED: &str = "the admission of the request has expired";
-
-/// Returns the error with which a stream ends when its admission expires.
-pub(crate) fn expiry() -> SystemError {
-    SystemError::Unauthorized { why: EXPIRED.into() }
-}
 
 /// What is needed to report the errors of a method.
 #[derive(Default)]
@@ -44,6 +38,8 @@ pub(crate) struct Failure {
     pub(crate) code: Code,
     /// The status in HTTP, if it is not the usual one for the code.
     http: Option<StatusCode>,
+    /// The code that clients of HTTP read, if it says more than `code`.
+    name: Option<&'static str>,
     pub(crate) message: String,
     pub(crate) outcome: Outcome,
     pub(crate) headers: Vec<(HeaderName, HeaderValue)>,
@@ -62,7 +58,7 @@ impl Failure {
     /// Creates the error of a request that did not reach its method.
     pub(crate) fn new(code: Code, message: impl ToString) -> Self {
         let (message, outcome) = (message.to_string(), Outcome::NotExecuted);
-        Self { code, http: None, message, outcome, headers: Vec::new(), own: None }
+        Self { code, http: None, name: None, message, outcome, headers: Vec::new(), own: None }
     }
 
     /// Creates the error of a request with another HTTP method than those that are `allowed`.
@@ -72,7 +68,7 @@ impl Failure {
     }
 
     pub(crate) fn expired() -> Self {
-        Self::new(Code::Unauthenticated, EXPIRED)
+        Self::new(Code::Unauthenticated, "the admission of the request has expired").named("expired")
     }
 
     /// Creates the error of a method that ran, but whose result cannot be shown.
@@ -101,7 +97,7 @@ impl Failure {
 
     /// Reports the error that ends a stream, with the status that the application has chosen.
     pub(crate) fn of_stream(error: &SystemError, statuses: &Statuses) -> Self {
-        let is_ours = *error == SystemError::ShuttingDown || *error == expiry();
+        let is_ours = *error == SystemError::ShuttingDown;
         Self::from(error.clone()).with_status(if is_ours { None } else { statuses.of(error) })
     }
 
@@ -125,7 +121,11 @@ impl Failure {
                 Outcome::Executed => Code::Internal,
             },
         };
-        Self { outcome, ..Self::new(code, error) }
+        Self { outcome, name: name_of_cursor_error(error), ..Self::new(code, error) }
+    }
+
+    pub(crate) fn named(self, name: &'static str) -> Self {
+        Self { name: Some(name), ..self }
     }
 
     pub(crate) fn with_http(self, status: StatusCode) -> Self {
@@ -157,8 +157,24 @@ impl Failure {
 
     pub(crate) fn to_json(&self) -> String {
         // A `Value` would round the error's long integers.
-        let error = self.own.as_ref().map(|own| format!(r#""error":{},"#, own.json)).unwrap_or_default();
-        format!(r#"{{{error}"message":{},"outcome":"{}"}}"#, json!(self.message), self.outcome())
+        let error = match &self.own {
+            Some(own) => format!(r#""error":{}"#, own.json),
+            None => format!(r#""code":"{}""#, self.name()),
+        };
+        format!(r#"{{{error},"message":{},"outcome":"{}"}}"#, json!(self.message), self.outcome())
+    }
+
+    /// Returns the JSON for an event, which also has what a response has in its head.
+    pub(crate) fn to_event_json(&self) -> String {
+        let wait = self.headers.iter().find(|(name, _)| name == header::RETRY_AFTER);
+        let wait = wait.and_then(|(_, value)| value.to_str().ok()).map(|text| {
+            format!(r#""retryAfter":{},"#, text.parse::<u32>().map_or_else(|_| json!(text), |seconds| json!(seconds)))
+        });
+        format!(r#"{{"status":{},{}{}"#, self.status().as_u16(), wait.unwrap_or_default(), self.to_json().split_off(1))
+    }
+
+    fn name(&self) -> String {
+        self.name.map_or_else(|| format!("{:?}", self.code).to_kebab_case(), Into::into)
     }
 
     /// Returns `true` if a read may succeed when it is sent again.
@@ -186,6 +202,8 @@ impl Failure {
         let (status, mut response) = (self.status(), Response::new(Body::from(self.to_json())));
         *response.status_mut() = status;
         response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
+        // A browser would keep a 410 for its next user.
+        response.headers_mut().insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
         if status == StatusCode::UNAUTHORIZED {
             response.headers_mut().insert(header::WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
         }
@@ -194,12 +212,25 @@ impl Failure {
     }
 }
 
+/// Returns the code for a cursor from which a log cannot be followed. Between nodes, that error is only a text.
+#[cfg(feature = "entities")]
+fn name_of_cursor_error(error: &SystemError) -> Option<&'static str> {
+    use actor_transport::__private::CursorError;
+    let SystemError::BadArguments { why, .. } = error else { return None };
+    let names = [(CursorError::Truncated, "log-truncated"), (CursorError::OtherLog, "other-log")];
+    names.into_iter().find(|(known, _)| known.to_string() == **why).map(|(_, name)| name)
+}
+
+#[cfg(not(feature = "entities"))]
+fn name_of_cursor_error(_: &SystemError) -> Option<&'static str> {
+    None
+}
+
 /// Reports the error that ends a stream. The method that has returned the stream ran.
 impl From<SystemError> for Failure {
     fn from(error: SystemError) -> Self {
         let failure = match error {
             SystemError::ShuttingDown => Self::new(Code::Unavailable, "the server is shutting down"),
-            _ if error == expiry() => Self::expired(),
             _ => Self::of_system(&error),
         };
         failure.with_outcome(Outcome::Executed)

@@ -1,18 +1,25 @@
 //! What the headers of a request say about its call: the time, the trace, and who makes it.
 
-use std::{borrow::Cow, net::SocketAddr, time::Duration};
+use std::{borrow::Cow, net::SocketAddr, sync::Arc, time::Duration};
 
 use actor_core::{CallScope, IncomingCall, MethodInfo, Repeat, TraceParent};
 use actor_transport::NamedActor;
 use axum::http::{Extensions, HeaderMap};
-use tokio::time::Instant;
+use tokio::{sync::OwnedSemaphorePermit, time::Instant};
 use tonic::Code;
 
 use crate::{
     catalog::failure::Failure,
-    http::{admission::Admission, idempotency::Idempotency, json::Style},
-    server::{client::Client, shared::Shared},
+    http::{admission::Admission, idempotency::Idempotency, json::Style, readmission::Admitted},
+    server::{
+        client::Client,
+        lease::{Frames, Lease},
+        shared::Shared,
+    },
 };
+
+/// The header of a reply to a request whose idempotency key has had no effect.
+pub(crate) const KEY_IGNORED: (&str, &str) = ("idempotency-status", "ignored");
 
 /// The metadata that names the user.
 const USER: &str = "user";
@@ -29,7 +36,11 @@ pub(crate) struct Options {
     /// Set until it is known whose key it is. Without a user, it is that of the token.
     idempotency: Option<Box<(Idempotency, String)>>,
     repeat: Option<Repeat>,
-    pub(crate) expires: Option<Instant>,
+    /// `true` if the request has an idempotency key, but its actor is not an entity.
+    pub(crate) ignores_key: bool,
+    /// `true` if the request stays open. It gets a lease when it is admitted.
+    pub(crate) is_lasting: bool,
+    pub(crate) lease: Option<Lease>,
     pub(crate) style: Style,
     /// `true` if the method takes a stream. It runs for as long as the stream does.
     pub(crate) reads_stream: bool,
@@ -62,6 +73,8 @@ impl Options {
             }
         }
         options.read_trace(headers);
+        options.is_lasting = called.is_streaming;
+        options.ignores_key = !called.actor.id().is_entity() && headers.contains_key("idempotency-key");
         if called.actor.id().is_entity()
             && called.method.is_exclusive()
             && let Some(key) = Idempotency::read(headers)?
@@ -81,6 +94,7 @@ impl Options {
                 method: called.method,
                 metadata: Vec::new(),
                 expires: None,
+                is_repeated: false,
             })
         });
         Ok(options)
@@ -96,24 +110,39 @@ impl Options {
             admission: None,
             idempotency: None,
             repeat: None,
-            expires: None,
+            ignores_key: false,
+            is_lasting: false,
+            lease: None,
             style: shared.settings.style,
             reads_stream: false,
         }
     }
 
     /// Asks the hook whether the request may call the entity with this key, and who makes it.
-    pub(crate) async fn admit(&mut self, shared: &Shared, key: &str) -> Result<(), Failure> {
+    pub(crate) async fn admit(&mut self, shared: &Arc<Shared>, key: &str) -> Result<(), Failure> {
         let mut identity = Vec::new();
         if let Some((hook, mut request)) = shared.hook.as_ref().zip(self.admission.take()) {
             request.key = key.into();
             let time = self.timeout(shared).min(shared.node_settings().call_timeout);
-            let admitted = Box::pin(hook.ask(request, time)).await?;
-            (self.expires, identity) = (admitted.expires, admitted.metadata);
-            if self.expires.is_some_and(|expires| expires <= Instant::now()) {
+            let (ends, mut admitted) = (shared.leases.ends(), Box::pin(hook.ask(request, time)).await?);
+            if admitted.expires.is_some_and(|expires| expires <= Instant::now()) {
                 return Err(Failure::expired());
             }
-            identity.iter().try_for_each(|(key, value)| self.set_metadata(key, value))?;
+            admitted.metadata.iter().try_for_each(|(key, value)| self.set_metadata(key, value))?;
+            if self.is_lasting {
+                let mut lease = self.grant(shared, admitted.expires)?;
+                let mut admitted = Admitted::new(*admitted);
+                // The user may have logged out after the hook had looked, and before there was a lease to end.
+                if shared.leases.ends() != ends {
+                    Box::pin(admitted.ask(shared)).await?;
+                }
+                lease.keep(admitted.keep(shared.clone()));
+                self.lease = Some(lease);
+            } else {
+                identity = std::mem::take(&mut admitted.metadata);
+            }
+        } else if self.is_lasting {
+            self.lease = Some(self.grant(shared, None)?);
         }
         if let Some((key, token)) = self.idempotency.take().map(|sent| *sent) {
             identity.sort();
@@ -124,6 +153,18 @@ impl Options {
             }));
         }
         Ok(())
+    }
+
+    fn grant(&self, shared: &Shared, expires: Option<Instant>) -> Result<Lease, Failure> {
+        shared.leases.grant(self.user(), shared.settings.streams_per_user_max(), expires)
+    }
+
+    /// Returns the frames of the request's stream, for as long as its lease lasts.
+    pub(crate) fn hold(lease: Option<Lease>, frames: Frames, permit: OwnedSemaphorePermit) -> Frames {
+        match lease {
+            Some(lease) => lease.hold(frames, permit),
+            None => frames,
+        }
     }
 
     pub(crate) fn user(&self) -> Option<&str> {

@@ -74,11 +74,12 @@ pub(super) async fn run(
         let message = method.value.to_message(&result.body).map_err(bad_result)?.into();
         return if envelope.is_some() { unwrap(Some(Ok(message)), stream::empty().boxed()) } else { Ok(once(message)) };
     };
+    let items = items.map(move |item| item.map_err(|error| Failure::of_stream(&error, &shared.settings.statuses)));
+    let items = Options::hold(options.lease, items.boxed(), permit);
     let items = items.map(Some).chain(stream::iter([None])).filter_map(move |item| {
-        let _counted = &permit;
         let item = item.map(|item| match item {
             Ok(item) => method.value.to_message(&item).map(Bytes::from).map_err(bad_result),
-            Err(error) => Err(to_status(Failure::of_stream(&error, &shared.settings.statuses))),
+            Err(failure) => Err(to_status(failure)),
         });
         std::future::ready(bad_item().map(Err).or(item))
     });

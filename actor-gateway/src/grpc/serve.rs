@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use actor_core::BoxFuture;
-use axum::http::{Request, Response};
+use axum::http::{HeaderValue, Request, Response};
 use bytes::Bytes;
 use tonic::{
     Status, Streaming,
@@ -22,7 +22,7 @@ use crate::{
     catalog::{
         Target,
         failure::Failure,
-        options::{Called, Options},
+        options::{Called, KEY_IGNORED, Options},
     },
     grpc::{plain::Plain, pool::REFLECTION},
     server::shared::Shared,
@@ -43,13 +43,25 @@ pub(crate) async fn serve(shared: Arc<Shared>, client: Client, request: Request<
     if request.headers().get("grpc-encoding").is_some_and(|encoding| encoding == "gzip") {
         grpc = grpc.send_compressed(Gzip);
     }
-    match handler(shared, client, &request) {
-        Ok(handler) => grpc.streaming(Handler(Some(handler)), request).await,
+    let mut ignores_key = false;
+    match handler(shared, client, &request, &mut ignores_key) {
+        Ok(handler) => {
+            let mut response = grpc.streaming(Handler(Some(handler)), request).await;
+            if ignores_key {
+                response.headers_mut().insert(KEY_IGNORED.0, HeaderValue::from_static(KEY_IGNORED.1));
+            }
+            response
+        }
         Err(failure) => to_status(failure).into_http(),
     }
 }
 
-fn handler(shared: Arc<Shared>, client: Client, request: &Request<Body>) -> Result<Handle, Failure> {
+fn handler(
+    shared: Arc<Shared>,
+    client: Client,
+    request: &Request<Body>,
+    ignores_key: &mut bool,
+) -> Result<Handle, Failure> {
     let path = request.uri().path();
     Ok(match path {
         CHECK => Box::new(|messages| Box::pin(health::check(shared, client, messages))),
@@ -66,6 +78,7 @@ fn handler(shared: Arc<Shared>, client: Client, request: &Request<Body>) -> Resu
             let called =
                 Called { name: &service.name, actor, method: method.info, is_streaming: method.is_streaming() };
             let options = Options::read(&shared, &client, (request.headers(), request.extensions()), &called)?;
+            *ignores_key = options.ignores_key;
             let permit = shared.permit(method.is_streaming())?;
             Box::new(|messages| Box::pin(call::run(shared, target, options, messages, permit)))
         }

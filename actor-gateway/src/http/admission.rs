@@ -21,6 +21,7 @@ pub struct Admission {
     pub(crate) method: &'static MethodInfo,
     pub(crate) metadata: Vec<(String, String)>,
     pub(crate) expires: Option<Instant>,
+    pub(crate) is_repeated: bool,
 }
 
 impl Admission {
@@ -88,6 +89,13 @@ impl Admission {
     #[must_use]
     pub fn is_read(&self) -> bool {
         !self.method.is_exclusive()
+    }
+
+    /// Returns `true` if the request was admitted before, and its stream is still open: see
+    /// [`Gateway::readmit_every`](crate::Gateway::readmit_every). A hook that counts requests can skip these.
+    #[must_use]
+    pub fn is_repeated(&self) -> bool {
+        self.is_repeated
     }
 
     /// Sets a value that the method reads with `ctx.metadata(key)`. It replaces a passed header of that name.

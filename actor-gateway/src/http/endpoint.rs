@@ -5,12 +5,15 @@ use std::{
     sync::{Arc, PoisonError, RwLock},
 };
 
-use actor_core::{ActorId, MethodInfo, MethodSchema, MethodTypes, Schema, Shape};
+use actor_core::{ActorId, DecodeContext, MethodInfo, MethodSchema, MethodTypes, Schema, Shape};
 use actor_transport::{NamedActor, Node};
 
 use crate::{
     catalog::failure::ErrorForm,
-    http::json::{FORMS, JsonParameter, Layout},
+    http::{
+        hidden::Hidden,
+        json::{FORMS, JsonParameter, Layout},
+    },
 };
 
 /// Actors whose endpoints are kept. If there are more, all are forgotten, and made again when they are needed.
@@ -63,6 +66,10 @@ pub(crate) struct Endpoint {
     pub(crate) refusal: Option<&'static str>,
     /// The types in their human-readable forms, in which a stream is a list.
     pub(crate) schema: MethodSchema,
+    /// What the schema does not show of each parameter, of the value, and of the error.
+    pub(crate) hidden_in: Vec<Hidden>,
+    pub(crate) hidden_value: Arc<Hidden>,
+    pub(crate) hidden_error: Arc<Hidden>,
     pub(crate) parameters: Vec<JsonParameter>,
     /// For each parameter that is a stream, the node of its items.
     pub(crate) items_in: Vec<Option<u32>>,
@@ -103,9 +110,26 @@ impl Endpoint {
             (streams.count() > item_out.iter().len()).then_some("its result contains a stream inside another value")
         };
         let has_error = !matches!(compact.error().shape(0), Shape::Opaque(name) if **name == *"Never");
-        let error = ErrorForm::new(compact.error(), Layout::new(schema.error(), 0));
-        let value = Layout::new(schema.value(), item_out.unwrap_or(0));
-        Self { info, refusal, schema, parameters, items_in, item_out, value, has_error, error }
+        let context = DecodeContext::new(node.clone()).with_json(Some(&FORMS));
+        let hidden_in = schema.parameters().map(|(_, schema)| Hidden::find(schema, &context)).collect();
+        let [hidden_value, hidden_error] =
+            [schema.value(), schema.error()].map(|schema| Arc::new(Hidden::find(schema, &context)));
+        let error = ErrorForm::new(compact.error(), Layout::new(schema.error(), 0).with_hidden(&hidden_error));
+        let value = Layout::new(schema.value(), item_out.unwrap_or(0)).with_hidden(&hidden_value);
+        Self {
+            info,
+            refusal,
+            schema,
+            hidden_in,
+            hidden_value,
+            hidden_error,
+            parameters,
+            items_in,
+            item_out,
+            value,
+            has_error,
+            error,
+        }
     }
 
     pub(crate) fn takes_stream(&self) -> bool {

@@ -9,23 +9,29 @@ use std::{
 
 use axum::{
     body::{Body, Bytes, HttpBody},
-    http::{Response, header},
+    http::{Response, StatusCode, header},
     response::IntoResponse as _,
 };
-use futures_util::stream::BoxStream;
 use hyper::body::Frame;
-use tokio::{
-    sync::OwnedSemaphorePermit,
-    time::{Instant, Sleep, sleep},
-};
+use tokio::time::{Instant, Sleep, sleep};
 
-use crate::{catalog::failure::Failure, server::handover::Lasting};
+use crate::server::{handover::Lasting, lease::Frames};
 
 /// A comment is sent after this time, so that proxies and clients know that the stream is alive.
 const COMMENT_INTERVAL: Duration = Duration::from_secs(15);
 
-/// Events as they are sent, until a failure.
-pub(crate) type Frames = BoxStream<'static, Result<Bytes, Failure>>;
+/// The id of the last event of a stream that cannot go on. `EventSource` connects again after any end, and sends this id.
+pub(crate) const OVER: &str = "over";
+
+/// The kind of client that reads a stream.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Reader {
+    Plain,
+    /// It may come back after an error, and so needs to know the error's status.
+    Resuming,
+    /// It has sent `GET`, and may come back after any end.
+    EventSource,
+}
 
 /// Returns the event for a value. `id` and `json` are one line each.
 pub(crate) fn frame(id: Option<&str>, json: &str) -> Bytes {
@@ -37,20 +43,18 @@ pub(crate) fn frame(id: Option<&str>, json: &str) -> Bytes {
 pub(crate) struct Events {
     /// `None` after the end.
     frames: Option<Frames>,
-    /// `true` if the client may come back after an error. It then needs to know the error's status.
-    is_resumable: bool,
+    reader: Reader,
     comment: Pin<Box<Sleep>>,
-    _permit: Option<OwnedSemaphorePermit>,
 }
 
 impl Events {
-    pub(crate) fn respond(frames: Frames, is_resumable: bool, permit: Option<OwnedSemaphorePermit>) -> Response<Body> {
+    pub(crate) fn respond(frames: Frames, reader: Reader) -> Response<Body> {
         let comment = Box::pin(sleep(COMMENT_INTERVAL));
-        let events = Self { frames: Some(frames), is_resumable, comment, _permit: permit };
+        let events = Self { frames: Some(frames), reader, comment };
         let headers = [(header::CONTENT_TYPE, "text/event-stream"), (header::CACHE_CONTROL, "no-cache")];
         // nginx would otherwise hold events back.
         let mut response = (headers, [("x-accel-buffering", "no")], Body::new(events)).into_response();
-        if is_resumable {
+        if reader != Reader::Plain {
             response.extensions_mut().insert(Lasting);
         }
         response
@@ -58,15 +62,20 @@ impl Events {
 
     fn poll_bytes(&mut self, cx: &mut Context<'_>) -> Poll<Option<Bytes>> {
         let Some(frames) = &mut self.frames else { return Poll::Ready(None) };
+        let over = || if self.reader == Reader::EventSource { format!("id: {OVER}\n") } else { String::new() };
         let last = match frames.as_mut().poll_next(cx) {
             Poll::Ready(Some(Ok(frame))) => return Poll::Ready(Some(frame)),
-            Poll::Ready(Some(Err(failure))) if self.is_resumable => {
-                let fields = failure.to_json().split_off(1);
-                let retry = if failure.is_transient() { "retry: 250\n" } else { "" };
-                format!("event: error\n{retry}data: {{\"status\":{},{fields}\n\n", failure.status().as_u16())
+            Poll::Ready(Some(Err(failure))) if self.reader != Reader::Plain => {
+                // After a refusal, the client may have a new cookie. Otherwise, its next request is refused, too.
+                let advice = match failure.status() {
+                    _ if failure.is_transient() => "retry: 250\n".into(),
+                    StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => String::new(),
+                    _ => over(),
+                };
+                format!("event: error\n{advice}data: {}\n\n", failure.to_event_json())
             }
             Poll::Ready(Some(Err(failure))) => format!("event: error\ndata: {}\n\n", failure.to_json()),
-            Poll::Ready(None) => "event: end\ndata: null\n\n".into(),
+            Poll::Ready(None) => format!("event: end\n{}data: null\n\n", over()),
             Poll::Pending => {
                 ready!(self.comment.as_mut().poll(cx));
                 self.comment.as_mut().reset(Instant::now() + COMMENT_INTERVAL);

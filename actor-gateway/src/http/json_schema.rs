@@ -11,6 +11,7 @@ use crate::{
     catalog::names::pascal,
     http::{
         endpoint::Endpoint,
+        hidden::{Case, Form, Hidden},
         json::{Layout, Style},
     },
 };
@@ -26,6 +27,7 @@ pub(crate) struct Components {
 /// A type, and what was written at each of its nodes.
 struct Sampled<'a> {
     schema: &'a Schema,
+    hidden: &'a Hidden,
     fitting: Vec<Vec<&'a Value>>,
     others: Vec<Vec<&'a Value>>,
     /// The newtypes that are being described.
@@ -41,8 +43,10 @@ impl Components {
     /// Returns the JSON Schema of the object with a method's arguments.
     pub(crate) fn request(&mut self, endpoint: &Endpoint) -> Value {
         let mut properties = Map::new();
-        for ((name, schema), item) in endpoint.schema.parameters().zip(&endpoint.items_in) {
-            let value = self.describe(schema, item.unwrap_or(0));
+        for (((name, schema), item), hidden) in
+            endpoint.schema.parameters().zip(&endpoint.items_in).zip(&endpoint.hidden_in)
+        {
+            let value = self.describe(schema, hidden, item.unwrap_or(0));
             properties
                 .insert(name.into(), if item.is_some() { json!({ "type": "array", "items": value }) } else { value });
         }
@@ -51,45 +55,97 @@ impl Components {
         json!({ "type": "object", "properties": properties, "required": required })
     }
 
+    /// Returns the JSON Schema of a method's value, or of the items of its stream.
+    pub(crate) fn value(&mut self, endpoint: &Endpoint) -> Value {
+        self.describe(endpoint.schema.value(), &endpoint.hidden_value, endpoint.item_out.unwrap_or(0))
+    }
+
+    /// Returns the JSON Schema of a method's own error.
+    pub(crate) fn error(&mut self, endpoint: &Endpoint) -> Value {
+        self.describe(endpoint.schema.error(), &endpoint.hidden_error, 0)
+    }
+
     /// Returns the JSON Schema of the node `at`.
-    pub(crate) fn describe(&mut self, schema: &Schema, at: u32) -> Value {
+    fn describe(&mut self, schema: &Schema, hidden: &Hidden, at: u32) -> Value {
         let layout = Layout::new(schema, 0);
         let parse = |pieces: &Vec<u8>| serde_json::from_str(&layout.print(pieces, self.style).ok()?).ok();
         let samples: Vec<Value> = schema.samples().iter().filter_map(parse).collect();
         let none = vec![Vec::new(); schema.shapes().len()];
-        let mut ty = Sampled { schema, fitting: none.clone(), others: none, open: Vec::new() };
+        let mut ty = Sampled { schema, hidden, fitting: none.clone(), others: none, open: Vec::new() };
         samples.iter().for_each(|sample| ty.add(0, sample, self.style, 0));
         self.reference(&mut ty, at)
     }
 
     /// Returns the schema of a node, or a reference to it if its type has a name.
     fn reference(&mut self, ty: &mut Sampled<'_>, at: u32) -> Value {
+        if let Some(form) = ty.hidden.of_node(at) {
+            let name = ty.schema.type_name(at).unwrap_or_default();
+            let wrapper = ["core::option::Option<", "alloc::boxed::Box<"];
+            let name = wrapper.iter().fold(name, |name, start| {
+                name.strip_prefix(start).and_then(|name| name.strip_suffix('>')).unwrap_or(name)
+            });
+            return self.hidden(ty.hidden, form, name, &mut Vec::new());
+        }
         let name = match ty.schema.shape(at) {
             Shape::Struct(name, _) | Shape::Enum(name, _) if !name.is_empty() => name,
             Shape::Newtype(name, _) if ty.open.contains(&at) => name,
             _ => return self.schema(ty, at),
         };
         let key = (ty.schema.type_name(at).unwrap_or_default().to_owned(), name.clone());
+        self.component(key, name, |components| components.schema(ty, at))
+    }
+
+    /// Returns a reference to the component for a type, and describes the type if that is the first one.
+    fn component(&mut self, key: (String, Box<str>), name: &str, describe: impl FnOnce(&mut Self) -> Value) -> Value {
         if !self.names.contains_key(&key) {
             let name = unused(&pascal(name), |name| self.named.contains_key(name));
             self.names.insert(key.clone(), name.clone());
             self.named.insert(name.clone(), Value::Null);
-            let schema = self.schema(ty, at);
+            let schema = describe(self);
             self.named.insert(name, schema);
         }
         json!({ "$ref": format!("#/components/schemas/{}", self.names[&key]) })
     }
 
+    /// Returns the schema of a form inside the type with the full name `outer`. `open` are the forms around it.
+    ///
+    /// Only the outermost type has a known full name. Those inside it get components only if they contain themselves.
+    fn hidden(&mut self, hidden: &Hidden, at: usize, outer: &str, open: &mut Vec<usize>) -> Value {
+        let name = if let Form::Object(name, _) = hidden.form(at) { name.as_str() } else { "" };
+        let depth = open.iter().position(|known| *known == at);
+        let is_outermost = open.first().is_none_or(|first| *first == at);
+        open.push(at);
+        let schema = if depth.is_some() || (is_outermost && !name.is_empty()) {
+            let key = if is_outermost { name.into() } else { format!("{name} {}", at - open[0]).into() };
+            let name = if name.is_empty() { "Nested" } else { name };
+            self.component((outer.into(), key), name, |components| components.form(hidden, at, outer, open))
+        } else {
+            self.form(hidden, at, outer, open)
+        };
+        open.pop();
+        schema
+    }
+
+    fn form(&mut self, hidden: &Hidden, at: usize, outer: &str, open: &mut Vec<usize>) -> Value {
+        let mut part = |at: &usize| self.hidden(hidden, *at, outer, open);
+        match hidden.form(at) {
+            Form::Any => json!({}),
+            // serde could not read an integer as text here.
+            Form::Plain(shape) => plain(shape, Style::default()),
+            Form::Nullable(inner) => json!({ "anyOf": [part(inner), { "type": "null" }] }),
+            Form::List(element) => json!({ "type": "array", "items": part(element) }),
+            Form::Map(value) => json!({ "type": "object", "additionalProperties": part(value) }),
+            Form::Tuple(parts) => tuple(parts.iter().map(part).collect()),
+            Form::Object(_, cases) => choice("oneOf", cases.iter().map(|one| case(one, &mut part)).collect()),
+            Form::Enum(all) => {
+                variants(all.iter().map(|(name, content)| (&**name, content.as_ref().map(&mut part))).collect())
+            }
+        }
+    }
+
     fn schema(&mut self, ty: &mut Sampled<'_>, at: u32) -> Value {
         let schema = ty.schema;
         let read = match schema.shape(at) {
-            Shape::Unit => json!({ "type": "null" }),
-            Shape::Bool => json!({ "type": "boolean" }),
-            Shape::F32 | Shape::F64 => {
-                json!({ "anyOf": [{ "type": "number" }, { "enum": ["NaN", "Infinity", "-Infinity"] }] })
-            }
-            Shape::Char => json!({ "type": "string", "minLength": 1, "maxLength": 1 }),
-            Shape::String => json!({ "type": "string" }),
             shape if is_bytes(schema, shape) => json!({ "type": "string", "contentEncoding": "base64" }),
             Shape::Option(inner) => json!({ "anyOf": [self.reference(ty, *inner), { "type": "null" }] }),
             Shape::Newtype(_, inner) => {
@@ -110,19 +166,14 @@ impl Components {
             Shape::Struct(_, fields) => self.fields(ty, at, fields),
             Shape::Enum(_, variants) => self.variants(ty, variants),
             Shape::Opaque(name) => json!({ "description": format!("`{name}`, as serde_json writes it.") }),
-            shape => integer(shape, self.style).unwrap_or_else(|| json!({})),
+            shape => plain(shape, self.style),
         };
         let written = kinds(&ty.others[at as usize]);
         choice("anyOf", [read].into_iter().chain(written).collect())
     }
 
     fn tuple(&mut self, ty: &mut Sampled<'_>, parts: &[u32]) -> Value {
-        let items: Vec<_> = parts.iter().map(|part| self.reference(ty, *part)).collect();
-        let mut tuple = json!({ "type": "array", "minItems": parts.len(), "maxItems": parts.len() });
-        if !items.is_empty() {
-            tuple["prefixItems"] = items.into();
-        }
-        tuple
+        tuple(parts.iter().map(|part| self.reference(ty, *part)).collect())
     }
 
     fn fields(&mut self, ty: &mut Sampled<'_>, at: u32, fields: &[Member]) -> Value {
@@ -131,7 +182,7 @@ impl Components {
         for field in fields {
             let (name, mut schema) = (ty.schema.own_name(at, field), self.reference(ty, field.node()));
             let written = samples.iter().filter(|sample| sample.contains_key(name)).count();
-            if field.is_required() && written == samples.len() {
+            if (field.is_required() || ty.hidden.is_required(at, name)) && written == samples.len() {
                 required.push(name);
             } else if field.is_required() && written == 0 {
                 schema["writeOnly"] = true.into();
@@ -152,16 +203,9 @@ impl Components {
         json!({ "type": "object", "properties": properties, "required": required })
     }
 
-    fn variants(&mut self, ty: &mut Sampled<'_>, variants: &[Member]) -> Value {
-        let (plain, others): (Vec<_>, Vec<_>) =
-            variants.iter().partition(|variant| *ty.schema.shape(variant.node()) == Shape::Unit);
-        let plain: Vec<_> = plain.into_iter().map(Member::name).collect();
-        let mut choices = Vec::from_iter((!plain.is_empty()).then(|| json!({ "type": "string", "enum": plain })));
-        for variant in others {
-            let (name, content) = (variant.name(), self.reference(ty, variant.node()));
-            choices.push(json!({ "type": "object", "properties": { name: content }, "required": [name] }));
-        }
-        choice("oneOf", choices)
+    fn variants(&mut self, ty: &mut Sampled<'_>, all: &[Member]) -> Value {
+        let mut content = |node| (*ty.schema.shape(node) != Shape::Unit).then(|| self.reference(ty, node));
+        variants(all.iter().map(|variant| (variant.name(), content(variant.node()))).collect())
     }
 }
 
@@ -198,6 +242,51 @@ impl<'a> Sampled<'a> {
         noted[at as usize].push(value);
         parts.into_iter().flatten().for_each(|(at, value)| self.add(at, value, style, depth + 1));
     }
+}
+
+/// Returns the schema of a shape without parts.
+fn plain(shape: &Shape, style: Style) -> Value {
+    match shape {
+        Shape::Unit => json!({ "type": "null" }),
+        Shape::Bool => json!({ "type": "boolean" }),
+        Shape::F32 | Shape::F64 => {
+            json!({ "anyOf": [{ "type": "number" }, { "enum": ["NaN", "Infinity", "-Infinity"] }] })
+        }
+        Shape::Char => json!({ "type": "string", "minLength": 1, "maxLength": 1 }),
+        Shape::String => json!({ "type": "string" }),
+        _ => integer(shape, style).unwrap_or_else(|| json!({})),
+    }
+}
+
+fn tuple(items: Vec<Value>) -> Value {
+    let mut tuple = json!({ "type": "array", "minItems": items.len(), "maxItems": items.len() });
+    if !items.is_empty() {
+        tuple["prefixItems"] = items.into();
+    }
+    tuple
+}
+
+/// Returns the schema of an enum without a tag, from the names of its variants and the schemas of their contents.
+fn variants(all: Vec<(&str, Option<Value>)>) -> Value {
+    let plain: Vec<_> = all.iter().filter(|(_, content)| content.is_none()).map(|(name, _)| *name).collect();
+    let plain = (!plain.is_empty()).then(|| json!({ "type": "string", "enum": plain }));
+    let object =
+        |name: &str, content: Value| json!({ "type": "object", "properties": { name: content }, "required": [name] });
+    let others = all.into_iter().filter_map(|(name, content)| Some(object(name, content?)));
+    choice("oneOf", plain.into_iter().chain(others).collect())
+}
+
+fn case(Case { tags, fields, rest }: &Case, part: &mut impl FnMut(&usize) -> Value) -> Value {
+    let tagged = tags.iter().map(|(tag, variant)| (tag.clone(), json!({ "type": "string", "enum": [variant] })));
+    let properties: Map<_, _> =
+        tagged.chain(fields.iter().map(|field| (field.name.clone(), part(&field.form)))).collect();
+    let required = fields.iter().filter(|field| field.is_required).map(|field| &field.name);
+    let required: Vec<_> = tags.iter().map(|(tag, _)| tag).chain(required).collect();
+    let mut object = json!({ "type": "object", "properties": properties, "required": required });
+    if let Some(rest) = rest {
+        object["additionalProperties"] = part(rest);
+    }
+    object
 }
 
 fn integer(shape: &Shape, style: Style) -> Option<Value> {

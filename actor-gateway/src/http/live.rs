@@ -12,16 +12,14 @@ use futures_util::{StreamExt as _, stream};
 
 use crate::{
     call::{Form, UntilEnd, try_call},
-    catalog::entities::Entities,
-    catalog::{failure::Failure, options::Options},
-    http::{
-        endpoint::Endpoint,
-        events::{Frames, frame},
-    },
-    server::shared::Shared,
+    catalog::{entities::Entities, failure::Failure, options::Options},
+    http::{endpoint::Endpoint, events::frame},
+    server::{lease::Frames, shared::Shared},
 };
 
 /// Subscribes to a method. The first event is left out if it is the client's last one, which had the id `seen`.
+///
+/// An error of the method ends the stream, unless the client `goes_on` after it.
 pub(crate) async fn subscribe(
     shared: &Arc<Shared>,
     (entities, entity): (&Entities, ActorId),
@@ -29,8 +27,9 @@ pub(crate) async fn subscribe(
     arguments: Bytes,
     options: Options,
     seen: Option<&str>,
+    goes_on: bool,
 ) -> Result<Frames, Failure> {
-    let (expires, timeout, user) = (options.expires, options.timeout(shared), options.user().map(Into::into));
+    let (timeout, user) = (options.timeout(shared), options.user().map(Into::into));
     let (options, asker) = options.for_sharing(shared, LiveRequest::is_personal(endpoint.info))?;
     let form = format!("{:p} {} {asker}\n", Arc::as_ptr(shared), options.style.is_marked);
     let request =
@@ -46,17 +45,26 @@ pub(crate) async fn subscribe(
     };
     let subscribed = shared.node.subscribe_live(request, Box::new(evaluate)).await;
     let (first, subscription) = subscribed.map_err(|error| Failure::of_system(&error))?;
-    let first = event(&first)?;
-    let first = Some(first).filter(|first| seen.is_none_or(|id| !first.starts_with(format!("id: {id}\n").as_bytes())));
-    let later = stream::unfold(subscription, |mut subscription| async move {
+    let first = Some(event(&first, goes_on)?).filter(|_| seen.is_none_or(|id| id.as_bytes() != first.bytes));
+    let later = stream::unfold(subscription, move |mut subscription| async move {
         let next = subscription.next().await.map_err(Failure::from);
-        Some((next.and_then(|value| event(&value)), subscription))
+        Some((next.and_then(|value| event(&value, goes_on)), subscription))
     });
-    Ok(UntilEnd::new(stream::iter(first.map(Ok)).chain(later).boxed(), shared, expires).boxed())
+    Ok(UntilEnd::new(stream::iter(first.map(Ok)).chain(later).boxed(), shared).boxed())
 }
 
-fn event(value: &LiveValue) -> Result<Bytes, Failure> {
-    value.attached.downcast_ref::<Failure>().map_or_else(|| Ok(value.bytes.clone()), |failure| Err(failure.clone()))
+/// What is attached to a [`LiveValue`], whose bytes are the id of the event.
+struct Event {
+    frame: Bytes,
+    failure: Option<Failure>,
+}
+
+fn event(value: &LiveValue, goes_on: bool) -> Result<Bytes, Failure> {
+    match value.attached.downcast_ref() {
+        Some(Event { failure: Some(failure), .. }) if !goes_on || failure.own.is_none() => Err(failure.clone()),
+        Some(Event { frame, .. }) => Ok(frame.clone()),
+        None => Err(Failure::bad_result("it is not an event")),
+    }
 }
 
 struct Query {
@@ -70,18 +78,28 @@ impl Query {
     async fn evaluate(self: Arc<Self>, actor: NamedActor) -> Result<LiveValue, actor_core::SystemError> {
         let Self { shared, endpoint, arguments, options } = &*self;
         let (arguments, form) = (Encoded::new(arguments.clone(), Vec::new()), Form::Json);
-        let json = match try_call(shared, &actor, endpoint.info, arguments, form, options).await {
-            Ok(result) => endpoint.value.print(&result.body, options.style).map_err(Failure::bad_result),
-            Err(CallError::Actor(error)) => Err(Failure::of_method(error, &endpoint.error, options.style)),
+        let (style, layout) = (options.style, &endpoint.value);
+        let printed = match try_call(shared, &actor, endpoint.info, arguments, form, options).await {
+            Ok(result) => (layout.print(&result.body, style))
+                .map(|json| (id(layout.print_sorted(&result.body, style).as_ref().unwrap_or(&json)), json))
+                .map_err(Failure::bad_result),
+            Err(CallError::Actor(error)) => Err(Failure::of_method(error, &endpoint.error, style)),
             Err(CallError::System(error)) => return Err(error),
         };
-        Ok(match json {
-            Ok(json) => {
-                // All gateways compute one id, so a client that reconnects through another gets no value twice.
-                let id = stable_hash(&[json.as_bytes()]);
-                LiveValue { bytes: frame(Some(&format!("{id:016x}")), &json), attached: Box::new(()) }
+        let (id, event) = match printed {
+            Ok((id, json)) => (id.clone(), Event { frame: frame(Some(&id), &json), failure: None }),
+            Err(failure) => {
+                let json = failure.to_event_json();
+                let id = id(&json);
+                let frame = [b"event: failure\n", &frame(Some(&id), &json)[..]].concat().into();
+                (id, Event { frame, failure: Some(failure) })
             }
-            Err(failure) => LiveValue { bytes: failure.to_json().into(), attached: Box::new(failure) },
-        })
+        };
+        Ok(LiveValue { bytes: id.into(), is_error: event.failure.is_some(), attached: Box::new(event) })
     }
+}
+
+/// All gateways compute one id for a value, so a client that reconnects through another gets no value twice.
+fn id(json: &str) -> String {
+    format!("{:016x}", stable_hash(&[json.as_bytes()]))
 }

@@ -3,6 +3,7 @@
 pub(crate) mod admission;
 pub(crate) mod endpoint;
 pub(crate) mod events;
+pub(crate) mod hidden;
 pub(crate) mod hook;
 pub(crate) mod idempotency;
 pub(crate) mod json;
@@ -11,7 +12,9 @@ pub(crate) mod json_schema;
 pub(crate) mod live;
 pub(crate) mod openapi;
 pub(crate) mod query;
+pub(crate) mod readmission;
 mod serve;
+pub(crate) mod socket;
 pub(crate) mod typescript;
 
 pub(crate) use self::serve::{list, serve};

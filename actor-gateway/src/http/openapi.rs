@@ -24,6 +24,7 @@ pub(crate) fn document(listed: &[Listed], settings: &Settings) -> Value {
     let failure = json!({
         "type": "object",
         "properties": {
+            "code": { "type": "string" },
             "message": { "type": "string" },
             "outcome": { "type": "string", "enum": ["not-executed", "unknown", "executed"] },
         },
@@ -35,11 +36,12 @@ pub(crate) fn document(listed: &[Listed], settings: &Settings) -> Value {
         let method = endpoint.info.method();
         let last_word = actor.rsplit(['/', '.', ':']).find(|word| !word.is_empty()).unwrap_or_default();
         let id = unused(&(pascal(last_word) + &pascal(method)), |id| ids.contains(id));
-        let mut operation = operation(endpoint, !settings.statuses.is_empty(), &mut components);
+        let takes_key = *is_entity && endpoint.info.is_exclusive() && endpoint.item_out.is_none();
+        let mut operation = operation(endpoint, !settings.statuses.is_empty(), takes_key, &mut components);
         (operation["operationId"], operation["tags"]) = (json!(id), json!([actor]));
         ids.insert(id.clone());
         let text = |name, place| json!({ "name": name, "in": place, "required": place == "path", "schema": { "type": "string" } });
-        if *is_entity && endpoint.info.is_exclusive() && endpoint.item_out.is_none() {
+        if takes_key {
             operation["parameters"] = json!([text("Idempotency-Key", "header")]);
         }
         let mut item = json!({ "post": operation });
@@ -107,18 +109,21 @@ fn read(post: &Value, endpoint: &Endpoint, id: &str) -> Value {
 }
 
 /// `has_statuses` is `true` if the method's own error may come with any status.
-fn operation(endpoint: &Endpoint, has_statuses: bool, components: &mut Components) -> Value {
+fn operation(endpoint: &Endpoint, has_statuses: bool, takes_key: bool, components: &mut Components) -> Value {
     let request = components.request(endpoint);
 
     let content = if endpoint.item_out.is_some() { "text/event-stream" } else { "application/json" };
-    let value = components.describe(endpoint.schema.value(), endpoint.item_out.unwrap_or(0));
+    let value = components.value(endpoint);
     let response = |description: &str, content: &str, schema: Value| json!({ "description": description, "content": { content: { "schema": schema } } });
     let mut responses = json!({ "200": response("The result.", content, value) });
     let mut failure = json!({ "$ref": "#/components/schemas/Failure" });
     if endpoint.has_error {
-        let error = json!({ "error": components.describe(endpoint.schema.error(), 0) });
-        let own = json!({ "allOf": [failure, { "type": "object", "properties": error, "required": ["error"] }] });
-        responses["422"] = response("The method has failed with an error of its own.", "application/json", own);
+        let error = json!({ "error": components.error(endpoint) });
+        let (required, or) =
+            if takes_key { (&[][..], ", or the idempotency key was reused") } else { (&["error"][..], "") };
+        let own = json!({ "allOf": [failure, { "type": "object", "properties": error, "required": required }] });
+        responses["422"] =
+            response(&format!("The method has failed with an error of its own{or}."), "application/json", own);
         if has_statuses {
             failure = json!({ "allOf": [failure, { "type": "object", "properties": error }] });
         }

@@ -18,15 +18,18 @@ use crate::{
     catalog::{
         entities::{self, Entities, KEY_LENGTH_MAX},
         failure::Failure,
-        options::{Called, Options},
+        options::{Called, KEY_IGNORED, Options},
     },
     http::{
         endpoint::{Endpoint, Listed},
-        events::{Events, Frames, frame},
+        events::{Events, OVER, Reader, frame},
         json::{self, Style},
         openapi, query, typescript,
     },
-    server::shared::{BODY_TIME_MAX, Shared},
+    server::{
+        lease::Frames,
+        shared::{BODY_TIME_MAX, Shared},
+    },
 };
 
 const JSON: &str = "application/json";
@@ -46,12 +49,13 @@ pub(crate) async fn serve(shared: &Arc<Shared>, client: &Client, request: Reques
     let sent = head.uri.path().strip_prefix('/').unwrap_or_default();
     let (path, is_get) = (percent_decode_str(sent).decode_utf8_lossy(), matches!(head.method, Verb::GET | Verb::HEAD));
     let is_document = matches!(&*path, "openapi.json" | "client.ts" | "client.js" | "livez" | "readyz");
+    let mut ignores_key = false;
     let answer = if is_document || path.ends_with(".proto") {
         if is_get { describe(shared, client, &path) } else { Err(Failure::wrong_verb("GET, HEAD")) }
     } else {
         match find(shared, client, &path, sent) {
             Ok(target) if head.method == Verb::POST || (is_get && target.takes_get()) => {
-                answer(shared, client, target, &head, body).await
+                answer(shared, client, target, (&head, body), &mut ignores_key).await
             }
             Ok(target) if target.takes_get() => Err(Failure::wrong_verb("GET, HEAD, POST")),
             Err(failure) if head.method == Verb::POST || failure.code == Code::InvalidArgument => Err(failure),
@@ -59,11 +63,16 @@ pub(crate) async fn serve(shared: &Arc<Shared>, client: &Client, request: Reques
             _ => Err(Failure::wrong_verb("POST")),
         }
     };
-    answer.unwrap_or_else(|failure| match failure.is_transient() && is_get && wants_events(&head.headers) {
-        // `EventSource` gives up after any other status than 200.
-        true => Events::respond(stream::iter([Err(failure)]).boxed(), true, None),
-        false => failure.to_response(),
-    })
+    let mut response =
+        answer.unwrap_or_else(|failure| match failure.is_transient() && is_get && wants_events(&head.headers) {
+            // `EventSource` gives up after any other status than 200.
+            true => Events::respond(stream::iter([Err(failure)]).boxed(), Reader::EventSource),
+            false => failure.to_response(),
+        });
+    if ignores_key {
+        response.headers_mut().insert(KEY_IGNORED.0, HeaderValue::from_static(KEY_IGNORED.1));
+    }
+    response
 }
 
 /// Returns a description of what the client can call.
@@ -77,7 +86,8 @@ fn describe(shared: &Shared, client: &Client, path: &str) -> Result<Response<Bod
             ("text/plain", file.ok_or_else(not_found)?)
         }
     };
-    Ok(([(header::CONTENT_TYPE, content)], text).into_response())
+    // Each client sees its own methods.
+    Ok(([(header::CONTENT_TYPE, content), (header::CACHE_CONTROL, "no-store")], text).into_response())
 }
 
 fn not_found() -> Failure {
@@ -150,13 +160,17 @@ async fn answer(
     shared: &Arc<Shared>,
     client: &Client,
     target: Target<'_>,
-    head: &Parts,
-    body: Body,
+    (head, body): (&Parts, Body),
+    ignores_key: &mut bool,
 ) -> Result<Response<Body>, Failure> {
     let Target { name, mut actor, entity, endpoint } = target;
     let is_get = head.method != Verb::POST;
     if is_get {
         shared.settings.access.check_read(&head.headers)?;
+        if head.headers.get("last-event-id").is_some_and(|id| id == OVER) {
+            // With this status, `EventSource` does not connect again.
+            return Ok((StatusCode::NO_CONTENT, [(header::CACHE_CONTROL, "no-store")]).into_response());
+        }
     }
     let is_live = entity.is_some() && endpoint.item_out.is_none() && wants_events(&head.headers);
     if is_live && !endpoint.is_read() {
@@ -166,6 +180,8 @@ async fn answer(
     let called = Called { name, actor: &actor, method: endpoint.info, is_streaming: endpoint.item_out.is_some() };
     let mut options = Options::read(shared, client, (&head.headers, &head.extensions), &called)?;
     options.reads_stream = endpoint.takes_stream();
+    options.is_lasting |= is_live;
+    *ignores_key = options.ignores_key;
     options.style.is_marked = accepted(&head.headers).ends_with(b"; numbers=marked");
     let permit = shared.permit(is_live || endpoint.item_out.is_some())?;
     options.admit(shared, entity.as_ref().map_or("", |(_, key)| key)).await?;
@@ -183,12 +199,25 @@ async fn answer(
     // The call may wait for long.
     drop(body);
 
+    let reader = match entity.is_some() || options.style.is_marked {
+        _ if is_get => Reader::EventSource,
+        true => Reader::Resuming,
+        false => Reader::Plain,
+    };
     #[cfg(feature = "entities")]
     if let (true, Some((entities, _))) = (is_live, &entity) {
-        let entity = (*entities, actor.id());
-        let frames =
-            crate::http::live::subscribe(shared, entity, &endpoint, arguments.into(), options, seen.as_deref());
-        return Ok(Events::respond(Box::pin(frames).await?, true, Some(permit)));
+        let (entity, lease) = ((*entities, actor.id()), options.lease.take());
+        let goes_on = accepted(&head.headers).starts_with(b"text/event-stream; errors=events");
+        let frames = crate::http::live::subscribe(
+            shared,
+            entity,
+            &endpoint,
+            arguments.into(),
+            options,
+            seen.as_deref(),
+            goes_on,
+        );
+        return Ok(Events::respond(Options::hold(lease, Box::pin(frames).await?, permit), reader));
     }
     let arguments = Encoded::new(arguments.into(), Vec::new());
     let mut result = call(shared, &actor, (endpoint.info, &endpoint.error), arguments, Form::Json, &options).await?;
@@ -204,8 +233,8 @@ async fn answer(
             Ok(response)
         }
         (Some(items), Some(_)) => {
-            let is_resumable = entity.is_some() || options.style.is_marked;
-            Ok(Events::respond(frames(items, shared.clone(), endpoint, options.style), is_resumable, Some(permit)))
+            let frames = frames(items, shared.clone(), endpoint, options.style);
+            Ok(Events::respond(Options::hold(options.lease, frames, permit), reader))
         }
         _ => Err(Failure::bad_result("it contains a stream inside another value")),
     }

@@ -1,13 +1,14 @@
 //! What the gateway knows of a client, and what the client may do.
 
 use std::{
+    collections::{BTreeMap, BTreeSet},
     fmt,
     net::{Ipv4Addr, SocketAddr},
     sync::Arc,
 };
 
 use actor_core::{CallScope, MethodInfo, NodeId, Peer, catch_panic};
-use axum::http::{HeaderMap, Method as Verb, Request, header};
+use axum::http::{HeaderMap, HeaderValue, Method as Verb, Request, header};
 use tonic::Code;
 
 use crate::{catalog::failure::Failure, http::query};
@@ -72,6 +73,8 @@ pub(crate) struct Access {
     /// One of them is needed, if there are any.
     pub(crate) tokens: Vec<Box<str>>,
     pub(crate) authorize: Option<Authorize>,
+    /// The methods that are exposed, for the names that have such a list.
+    pub(crate) methods: BTreeMap<String, BTreeSet<String>>,
     /// The web sites whose pages may call.
     pub(crate) origins: Vec<Box<str>>,
     /// `true` if a hook admits requests.
@@ -92,6 +95,9 @@ impl Access {
 
     /// Returns `true` if the client may call the method. If it may not, it does not learn of the method either.
     pub(crate) fn allows(&self, client: &Client, actor: &str, method: &MethodInfo) -> bool {
+        if self.methods.get(actor).is_some_and(|listed| !listed.contains(method.method())) {
+            return false;
+        }
         let Some(authorize) = &self.authorize else { return true };
         catch_panic(|| authorize(client, actor, method)).unwrap_or(false)
     }
@@ -102,18 +108,29 @@ impl Access {
         let origin = String::from_utf8_lossy(origin.as_bytes());
         // Any site can give its own name the gateway's address. Its pages then look like the gateway's own, but have no
         // credentials. So this alone does not admit them to a gateway that asks for none.
-        let host = headers.get(header::HOST).and_then(|host| host.to_str().ok());
-        let is_own = match headers.get("sec-fetch-site") {
-            Some(site) => site == "same-origin",
-            None => origin.split_once("://").is_some_and(|(_, own)| Some(own) == host),
-        };
-        if (is_own && (self.has_hook || self.is_mounted))
+        if (is_own(headers, &origin) && (self.has_hook || self.is_mounted))
             || self.origins.iter().any(|known| **known == *"*")
             || self.lists(origin.as_bytes())
         {
             return Ok(());
         }
-        Err(Failure::new(Code::PermissionDenied, format_args!("the gateway is closed to web pages of {origin}")))
+        let mut why = format!("the gateway is closed to web pages of {origin}");
+        let host = headers.get(header::HOST).and_then(|host| host.to_str().ok());
+        let name = origin.split_once("://").and_then(|(_, own)| own.rsplit_once(':')).map(|(name, _)| name);
+        if name.is_some() && name == host {
+            why += ": the header `Host` has no port, so have the proxy pass it on (in nginx, with `proxy_set_header Host \
+                    $host:$server_port` in place of `include proxy_params`), or name the site with `allow_origin`";
+        } else {
+            why += ": name the site with `allow_origin`, or have a proxy pass the header `Host` on";
+        }
+        Err(Failure::new(Code::PermissionDenied, why).named("foreign-origin"))
+    }
+
+    /// Returns `true` for a page that any site could have made: one that only `*` or `null` admits.
+    pub(crate) fn is_stranger(&self, headers: &HeaderMap) -> bool {
+        headers.get(header::ORIGIN).map(HeaderValue::as_bytes).is_some_and(|origin| {
+            origin == b"null" || !(self.lists(origin) || is_own(headers, &String::from_utf8_lossy(origin)))
+        })
     }
 
     /// Returns `true` for a site that is allowed by its name.
@@ -130,7 +147,8 @@ impl Access {
         let is_renamed = name.contains('.') && !name.ends_with(".localhost") && name.parse::<Ipv4Addr>().is_err();
         let is_open = !self.has_hook && self.tokens.is_empty();
         if !headers.contains_key(header::ORIGIN) && (is_foreign || (is_renamed && is_open)) {
-            return Err(Failure::new(Code::PermissionDenied, "the gateway is closed to web pages of other sites"));
+            let failure = Failure::new(Code::PermissionDenied, "the gateway is closed to web pages of other sites");
+            return Err(failure.named("foreign-origin"));
         }
         Ok(())
     }
@@ -140,6 +158,32 @@ impl Access {
         let is_host = |host: &str| !host.is_empty() && host.is_ascii() && !host.contains(['/', '*', '?', '#', ' ']);
         let is_site = |site: &str| site.split_once("://").is_some_and(|(_, host)| is_host(host.trim_end_matches('/')));
         self.origins.iter().map(|site| &**site).find(|site| !matches!(*site, "*" | "null") && !is_site(site))
+    }
+}
+
+/// Removes the credentials that a browser adds by itself, and what middleware may have made of them.
+pub(crate) fn forget_cookies<B>(request: &mut Request<B>) {
+    let starts = |name, start: &str| {
+        let value = request.headers().get(name).and_then(|value| value.as_bytes().get(..start.len()));
+        value.is_some_and(|value| value.eq_ignore_ascii_case(start.as_bytes()))
+    };
+    // These types need a preflight, whose answer has not allowed the browser's credentials.
+    let is_explicit = starts(header::AUTHORIZATION, "bearer ")
+        || ["application/json", "application/grpc"].iter().any(|start| starts(header::CONTENT_TYPE, start));
+    let had_password = !is_explicit && request.headers_mut().remove(header::AUTHORIZATION).is_some();
+    if request.headers_mut().remove(header::COOKIE).is_some() || had_password {
+        let upgrade = std::mem::take(request.extensions_mut()).remove::<hyper::upgrade::OnUpgrade>();
+        upgrade.map(|upgrade| request.extensions_mut().insert(upgrade));
+    }
+}
+
+/// Returns `true` if a page has the origin of the gateway itself.
+fn is_own(headers: &HeaderMap, origin: &str) -> bool {
+    let host = headers.get(header::HOST).and_then(|host| host.to_str().ok());
+    match (headers.get("sec-fetch-site"), origin.split_once("://").zip(host)) {
+        (Some(site), _) => site == "same-origin",
+        (None, Some(((scheme, _), host))) => is_same_site(&format!("{scheme}://{host}"), origin),
+        (None, None) => false,
     }
 }
 

@@ -30,7 +30,7 @@ use crate::{
     server::{
         handover::{Handover, send_rest},
         router::Router,
-        shared::Shared,
+        shared::{DRAIN_TIME_MAX, Shared},
         tls::Tls,
     },
 };
@@ -38,17 +38,12 @@ use crate::{
 /// The time between two checks for idle connections. The headers of a request have at least so long to arrive.
 const HEADER_TIME_MAX: Duration = Duration::from_secs(60);
 
-/// Requests in flight may take this long after the gateway was stopped.
-const DRAIN_TIME_MAX: Duration = Duration::from_secs(10);
-/// Connections that are open at the same time, besides one for each stream.
-const CONNECTIONS_MAX: usize = 10_000;
-
 type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
 /// Serves connections until the gateway is stopped, or its node is closed.
 pub(crate) async fn serve(listener: TcpListener, tls: Tls, shared: Arc<Shared>, mut stop: watch::Receiver<bool>) {
-    let connections_max = CONNECTIONS_MAX.saturating_add(shared.settings.streams_max()).min(1 << 24);
-    let connections = Arc::new(Semaphore::new(connections_max));
+    let connections_max = shared.settings.connections_max();
+    let connections = Arc::new(Semaphore::new(connections_max as usize));
     // Connections check whether they are idle when it changes, and end when its sender is dropped.
     let open = watch::Sender::new(());
     let failure_lines = actor_core::LogLimit::default();
@@ -89,7 +84,8 @@ pub(crate) async fn serve(listener: TcpListener, tls: Tls, shared: Arc<Shared>, 
     }
     shared.stop.send_replace(true);
     drop((listener, open));
-    let _ = connections.acquire_many(connections_max as u32).await;
+    let _ = connections.acquire_many(connections_max).await;
+    shared.sockets_closed().await;
 }
 
 async fn connection(stream: TcpStream, address: SocketAddr, tls: &Tls, requests: Router, checks: watch::Receiver<()>) {
@@ -155,7 +151,7 @@ async fn serve_requests<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
             None => response,
         })
     });
-    let mut connection = std::pin::pin!(builder.serve_connection(TokioIo::new(stream), service));
+    let mut connection = std::pin::pin!(builder.serve_connection_with_upgrades(TokioIo::new(stream), service));
     let mut at_last_check = None;
     loop {
         tokio::select! {

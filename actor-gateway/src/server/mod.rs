@@ -2,6 +2,7 @@
 
 pub(crate) mod client;
 pub(crate) mod handover;
+pub(crate) mod lease;
 mod listen;
 pub(crate) mod router;
 pub(crate) mod service;

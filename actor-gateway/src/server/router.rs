@@ -12,7 +12,13 @@ use tonic_web::GrpcWebLayer;
 use tower::{Layer as _, ServiceExt as _, service_fn};
 use tower_http::cors::{AllowHeaders, AllowOrigin, CorsLayer};
 
-use crate::{Client, catalog::failure::Failure, grpc, http, server::shared::Shared};
+use crate::{
+    Client,
+    catalog::failure::Failure,
+    grpc,
+    http::{self, socket},
+    server::{client::forget_cookies, shared::Shared},
+};
 
 /// Answers the requests of one connection.
 #[derive(Clone)]
@@ -41,15 +47,18 @@ impl Router {
     }
 
     /// Answers a web page, or the browser that asks which requests the page may make.
-    async fn answer_page(self, request: Request<Body>) -> Response<Body> {
+    async fn answer_page(self, mut request: Request<Body>) -> Response<Body> {
         if let Err(failure) = self.shared.settings.access.check_site(request.headers()) {
             return failure.to_response();
         }
         let access = &self.shared.settings.access;
+        if access.is_stranger(request.headers()) {
+            forget_cookies(&mut request);
+        }
         // Cookies and any headers are for the hook. A site that only `*` admits gets neither.
         let is_trusted =
             access.has_hook && request.headers().get(header::ORIGIN).is_some_and(|site| access.lists(site.as_bytes()));
-        let exposed = ["grpc-status", "grpc-message", "grpc-status-details-bin", "outcome", "*"];
+        let exposed = ["grpc-status", "grpc-message", "grpc-status-details-bin", "outcome", "idempotency-status", "*"];
         let cors = CorsLayer::new()
             .allow_origin(AllowOrigin::mirror_request())
             .allow_headers(AllowHeaders::mirror_request())
@@ -83,6 +92,9 @@ impl Router {
 
     async fn route(self, request: Request<Body>) -> Response<Body> {
         let Self { shared, client } = self;
+        if socket::is_asked(&shared, &request) {
+            return socket::accept(shared, client, request).unwrap_or_else(|failure| failure.to_response());
+        }
         let client = client.with_token(&request);
         let content = request.headers().get(header::CONTENT_TYPE).map_or(&[][..], HeaderValue::as_bytes);
         let essence = content.split(|byte| *byte == b';').next().unwrap_or_default().trim_ascii();

@@ -40,6 +40,12 @@ impl GatewayService {
     pub fn stop(&self) {
         self.0.stop.send_replace(true);
     }
+
+    /// Ends the open streams of a user, and returns their number: see
+    /// [`GatewayHandle::end_streams`](crate::GatewayHandle::end_streams).
+    pub fn end_streams(&self, user: &str) -> usize {
+        self.0.leases.end(user)
+    }
 }
 
 impl<B: HttpBody<Data = Bytes, Error: Into<BoxError>> + Send + 'static> tower::Service<Request<B>> for GatewayService {

@@ -3,6 +3,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
+    time::Duration,
 };
 
 use actor_core::AnyRef;
@@ -29,6 +30,15 @@ pub(crate) struct Settings {
     pub(crate) requests_max: usize,
     /// `None` for the default, which depends on `requests_max`.
     pub(crate) streams_max: Option<usize>,
+    /// `None` for the default, which depends on `streams_max`.
+    pub(crate) streams_per_user_max: Option<usize>,
+    /// The time after which the hook is asked again about an open stream.
+    pub(crate) readmit_interval: Duration,
+    pub(crate) has_no_socket: bool,
+    /// The messages that are read from one socket in a second. It is at least 1.
+    pub(crate) socket_rate_max: u32,
+    /// The headers that the messages of a socket may have besides the usual ones, in lower case.
+    pub(crate) socket_headers: Vec<Box<str>>,
     pub(crate) statuses: Statuses,
     pub(crate) style: Style,
     pub(crate) access: Access,
@@ -40,6 +50,15 @@ pub(crate) struct Settings {
 impl Settings {
     pub(crate) fn streams_max(&self) -> usize {
         self.streams_max.unwrap_or(self.requests_max.max(10_000))
+    }
+
+    pub(crate) fn streams_per_user_max(&self) -> usize {
+        self.streams_per_user_max.unwrap_or(self.streams_max().div_ceil(2).min(2000))
+    }
+
+    /// Returns the number of connections that may be open at the same time. As many sockets may be.
+    pub(crate) fn connections_max(&self) -> u32 {
+        self.streams_max().saturating_add(10_000).min(1 << 24) as u32
     }
 }
 

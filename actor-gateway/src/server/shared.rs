@@ -2,7 +2,7 @@
 
 use std::{any::Any, sync::Arc, time::Duration};
 
-use actor_core::ActorSystem as _;
+use actor_core::{ActorSystem as _, SystemError};
 use actor_transport::__private::ErrorJudge;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tonic::Code;
@@ -10,11 +10,13 @@ use tonic::Code;
 use crate::{
     catalog::{Catalog, failure::Failure},
     http::{endpoint::Endpoints, hook::HookThreads},
-    server::settings::Settings,
+    server::{lease::Leases, settings::Settings},
 };
 
 /// The rest of a request that is not a stream has to arrive within this time.
 pub(crate) const BODY_TIME_MAX: Duration = Duration::from_secs(30);
+/// Requests in flight may take this long after the gateway was stopped.
+pub(crate) const DRAIN_TIME_MAX: Duration = Duration::from_secs(10);
 
 /// What all connections share.
 pub(crate) struct Shared {
@@ -27,6 +29,8 @@ pub(crate) struct Shared {
     pub(crate) hook: Option<HookThreads>,
     /// `true` once the gateway stops.
     pub(crate) stop: watch::Sender<bool>,
+    pub(crate) leases: Arc<Leases>,
+    sockets: Arc<Semaphore>,
     requests: Arc<Semaphore>,
     streams: Arc<Semaphore>,
 }
@@ -39,8 +43,9 @@ impl Shared {
             let statuses = settings.statuses.clone();
             Arc::new(move |error: &dyn Any| Some(Box::new(statuses.of(error)?) as Box<dyn Any + Send>)) as ErrorJudge
         });
-        let (endpoints, stop) = Default::default();
-        Arc::new(Self { node, catalog, endpoints, settings, judge, hook, stop, requests, streams })
+        let (endpoints, stop, leases) = Default::default();
+        let sockets = Arc::new(Semaphore::new(settings.connections_max() as usize));
+        Arc::new(Self { node, catalog, endpoints, settings, judge, hook, stop, leases, sockets, requests, streams })
     }
 
     pub(crate) fn node_settings(&self) -> &actor_core::Settings {
@@ -54,8 +59,25 @@ impl Shared {
         } else {
             (&self.requests, self.settings.requests_max, "requests")
         };
-        let full = |_| Failure::new(Code::ResourceExhausted, format_args!("the gateway serves {limit} {what} already"));
+        let full = |_| {
+            let failure = Failure::new(Code::ResourceExhausted, format!("the gateway serves {limit} {what} already"));
+            if is_stream { failure.named("too-many-streams") } else { failure }
+        };
         permits.clone().try_acquire_owned().map_err(full)
+    }
+
+    /// Counts a socket, until the permit is dropped.
+    pub(crate) fn socket_permit(&self) -> Result<OwnedSemaphorePermit, Failure> {
+        if *self.stop.borrow() {
+            return Err(Failure::of_system(&SystemError::ShuttingDown));
+        }
+        let full = |_| Failure::new(Code::ResourceExhausted, "the gateway has too many sockets");
+        self.sockets.clone().try_acquire_owned().map_err(full)
+    }
+
+    /// Waits until all sockets are closed.
+    pub(crate) async fn sockets_closed(&self) {
+        let _ = self.sockets.acquire_many(self.settings.connections_max()).await;
     }
 
     /// Waits until the gateway stops.

@@ -240,7 +240,10 @@ async fn fields_that_are_left_out_have_their_defaults() {
     }
     let (status, error) = post(address, "/shop/order", json!({ "order": { "count": 2 } })).await;
     assert_eq!(status, StatusCode::BAD_REQUEST);
-    assert_eq!(error, json!({ "message": "`order.item`: it is missing", "outcome": "not-executed" }));
+    assert_eq!(
+        error,
+        json!({ "code": "invalid-argument", "message": "`order.item`: it is missing", "outcome": "not-executed" })
+    );
 }
 
 #[tokio::test]

@@ -266,7 +266,7 @@ async fn open_streams_end_with_a_last_event_when_the_gateway_stops() {
         (Channel::to(web).await.grpc("Quiet").await, web.begin(Request::post("/desk/endless"), "").await);
     // At the limit for requests in flight, the streams would be cut off instead.
     let ((), quiet, busy, grpc) = tokio::join!(gateway.stop(), Answer::of(quiet), Answer::of(busy), Answer::of(grpc));
-    let last = "event: error\ndata: {\"message\":\"the server is shutting down\",\"outcome\":\"executed\"}\n\n";
+    let last = "event: error\ndata: {\"code\":\"unavailable\",\"message\":\"the server is shutting down\",\"outcome\":\"executed\"}\n\n";
     assert_eq!(quiet.text(), last);
     assert!(busy.text().ends_with(last));
     assert_eq!(grpc.headers["grpc-status"], "14");

@@ -1,10 +1,12 @@
 //! Prints results, errors and the items of streams.
 
-use std::fmt::Display;
+use std::{fmt::Display, sync::Arc};
 
 use actor_core::{__json::Piece, Schema, Shape};
 use base64::{display::Base64Display, engine::general_purpose::STANDARD};
 use serde::Serialize;
+
+use crate::http::hidden::{Case, Form, Hidden};
 
 /// Arrays and objects may be nested this deep.
 const DEPTH_MAX: usize = 512;
@@ -22,7 +24,13 @@ const EXACT_MAX: u128 = 1 << 53;
 
 /// What the pieces of a value do not tell. For most types, that is nothing.
 #[derive(Default)]
-pub(crate) struct Layout(Option<(Schema, u32)>);
+pub(crate) struct Layout {
+    /// The type, and the node of the values.
+    root: Option<(Schema, u32)>,
+    hidden: Option<Arc<Hidden>>,
+    /// The nodes of maps and sets whose order means nothing.
+    unordered: Vec<u32>,
+}
 
 /// Where in its type a value is.
 #[derive(Clone, Copy, PartialEq)]
@@ -32,28 +40,61 @@ enum Position {
     /// Inside a type without a fixed structure. serde reads those from a buffer, so they could not read base64 or numbers
     /// as text again.
     Buffered,
+    /// Inside such a type, at a form that was found out.
+    Hidden(usize),
 }
 
 impl Layout {
     /// Returns the layout of the values at the node `root`.
     pub(crate) fn new(schema: &Schema, root: u32) -> Self {
+        let nodes = 0..schema.shapes().len() as u32;
+        let unordered: Vec<_> = nodes.filter(|node| is_unordered(schema, *node)).collect();
         let matters = |shape: &Shape| matches!(shape, Shape::Opaque(_) | Shape::Map(..));
-        Self(schema.shapes().iter().any(matters).then(|| (schema.clone(), root)))
+        let matters = !unordered.is_empty() || schema.shapes().iter().any(matters);
+        Self { root: matters.then(|| (schema.clone(), root)), hidden: None, unordered }
+    }
+
+    pub(crate) fn with_hidden(self, hidden: &Arc<Hidden>) -> Self {
+        Self { hidden: Some(hidden.clone()), ..self }
     }
 
     /// Returns the JSON of one value, on one line.
     pub(crate) fn print(&self, pieces: &[u8], style: Style) -> Result<String, String> {
-        let (schema, root) =
-            self.0.as_ref().map_or((None, Position::Unknown), |(schema, at)| (Some(schema), Position::At(*at)));
-        let mut printer = Printer { schema, style, input: pieces, out: Vec::with_capacity(pieces.len() + 16) };
-        printer.value(root, 0)?;
+        self.print_with(pieces, style, false)
+    }
+
+    /// Returns a text that is the same for values that differ only in the order of hash maps and hash sets. Returns `None`
+    /// if the type has none.
+    #[cfg_attr(not(feature = "entities"), allow(dead_code, reason = "only live values are compared"))]
+    pub(crate) fn print_sorted(&self, pieces: &[u8], style: Style) -> Option<String> {
+        let has_opaque = self.root.as_ref()?.0.shapes().iter().any(|shape| matches!(shape, Shape::Opaque(_)));
+        (has_opaque || !self.unordered.is_empty()).then(|| self.print_with(pieces, style, true).ok())?
+    }
+
+    fn print_with(&self, pieces: &[u8], style: Style, sorts: bool) -> Result<String, String> {
+        let mut printer =
+            Printer { layout: self, style, sorts, input: pieces, out: Vec::with_capacity(pieces.len() + 16) };
+        printer.value(self.root.as_ref().map_or(Position::Unknown, |(_, at)| Position::At(*at)), 0)?;
         String::from_utf8(printer.out).map_err(|error| error.to_string())
     }
 }
 
+/// Returns `true` for a hash set, and for a map that is not known to have an order. JSON promises none for objects.
+fn is_unordered(schema: &Schema, node: u32) -> bool {
+    let mut types = schema.type_name(node).unwrap_or_default().split('<').filter_map(|path| path.rsplit("::").next());
+    let name = types.find(|name| !matches!(*name, "Option" | "Box" | "Arc")).unwrap_or_default();
+    match schema.shape(node) {
+        Shape::Map(..) => !["BTree", "Index", "Linked"].iter().any(|start| name.starts_with(start)),
+        Shape::List(_) => name.ends_with("HashSet") && !name.starts_with("Linked"),
+        _ => false,
+    }
+}
+
 struct Printer<'a> {
-    schema: Option<&'a Schema>,
+    layout: &'a Layout,
     style: Style,
+    /// `true` if the parts of maps and sets without an order are sorted.
+    sorts: bool,
     input: &'a [u8],
     out: Vec<u8>,
 }
@@ -67,11 +108,14 @@ impl<'a> Printer<'a> {
         if depth > DEPTH_MAX {
             return Err("the value is nested too deeply");
         }
-        let (shape, inside) = self.shape(place);
+        let place = self.resolve(place);
+        let ((shape, inside), form) = (self.shape(place), self.form(place));
+        let sorts = self.sorts && matches!(place, Position::At(node) if self.layout.unordered.contains(&node));
         let is_buffered = inside == Position::Buffered;
         let has_texts = self.style.has_long_integers_as_text && !is_buffered;
         // All integers of a `serde_json::Value` have 64 bits.
-        let is_big = |size: u128| self.style.is_marked && (!is_buffered || size >= EXACT_MAX);
+        let is_big =
+            |size: u128| self.style.is_marked && (!is_buffered || matches!(form, Form::Plain(_)) || size >= EXACT_MAX);
         match Piece::take(&mut self.input).ok_or(INCOMPLETE)? {
             Piece::Null => self.put(()),
             Piece::Bool(value) => self.put(value),
@@ -91,7 +135,12 @@ impl<'a> Printer<'a> {
             Piece::Bytes(bytes) => self.quote(Base64Display::new(bytes, &STANDARD)),
             // In JSON, a line break can only be white space.
             Piece::Verbatim(json) => self.out.extend(json.bytes().filter(|byte| !b"\r\n".contains(byte))),
-            Piece::List => self.parts(b"[]", |printer, index| {
+            Piece::List => self.parts(b"[]", sorts, |printer, index| {
+                let inside = match form {
+                    Form::List(element) => Position::Hidden(*element),
+                    Form::Tuple(parts) => parts.get(index).copied().map_or(inside, Position::Hidden),
+                    _ => inside,
+                };
                 let at = match shape {
                     Shape::List(element) => Some(element),
                     Shape::Tuple(parts) => parts.get(index),
@@ -99,7 +148,10 @@ impl<'a> Printer<'a> {
                 };
                 printer.value(at.copied().map_or(inside, Position::At), depth + 1)
             })?,
-            Piece::Object => self.parts(b"{}", |printer, _| {
+            Piece::Object | Piece::Map if matches!(form, Form::Object(..) | Form::Enum(_)) && has_names(self.input) => {
+                self.hidden_object(form, depth + 1)?;
+            }
+            Piece::Object => self.parts(b"{}", false, |printer, _| {
                 let Some(Piece::Text(name)) = Piece::take(&mut printer.input) else { return Err(INCOMPLETE) };
                 let members = if let Shape::Struct(_, all) | Shape::Enum(_, all) = shape { &all[..] } else { &[] };
                 let member = members.iter().find(|member| member.names().any(|known| known == name));
@@ -107,22 +159,50 @@ impl<'a> Printer<'a> {
                 printer.out.push(b':');
                 printer.value(member.map_or(inside, |member| Position::At(member.node())), depth + 1)
             })?,
-            Piece::Map => match shape {
-                Shape::Map(key, value) => self.map(Position::At(*key), Position::At(*value), depth + 1)?,
-                _ => self.map(inside, inside, depth + 1)?,
+            Piece::Map => match (shape, form) {
+                (Shape::Map(key, value), _) => {
+                    self.map(Position::At(*key), &|_| Position::At(*value), sorts, depth + 1)?
+                }
+                (_, Form::Map(value)) => self.map(inside, &|_| Position::Hidden(*value), self.sorts, depth + 1)?,
+                _ => self.map(inside, &|_| inside, self.sorts && is_buffered, depth + 1)?,
             },
             Piece::End => return Err(INCOMPLETE),
         }
         Ok(())
     }
 
+    /// Prints an object whose form was found out. Its tags say which fields it has.
+    fn hidden_object(&mut self, form: &Form, depth: usize) -> Printed {
+        let case =
+            if let Form::Object(_, cases) = form { cases.iter().find(|case| has_tags(self.input, case)) } else { None };
+        let value = |name: &str| match (case, form) {
+            (Some(case), _) => {
+                case.fields.iter().find(|field| field.name == name).map(|field| field.form).or(case.rest)
+            }
+            (_, Form::Enum(variants)) => variants.iter().find(|(known, _)| known == name)?.1,
+            _ => None,
+        };
+        self.map(
+            Position::Buffered,
+            &|name| value(name).map_or(Position::Buffered, Position::Hidden),
+            self.sorts,
+            depth,
+        )
+    }
+
     /// Prints an object. If a key cannot be a text, which serde_json refuses, prints an array of pairs.
-    fn map(&mut self, key: Position, value: Position, depth: usize) -> Printed {
+    fn map(&mut self, key: Position, value: &dyn Fn(&str) -> Position, sorts: bool, depth: usize) -> Printed {
         let is_compound = |shape: &Shape| {
             matches!(shape, Shape::Bytes | Shape::List(_) | Shape::Map(..) | Shape::Tuple(_) | Shape::Struct(..))
         };
-        let has_names = if Piece::is_end(self.input) { !is_compound(self.shape(key).0) } else { has_names(self.input) };
-        self.parts(if has_names { b"{}" } else { b"[]" }, |printer, _| {
+        let has_names = if Piece::is_end(self.input) {
+            !is_compound(self.shape(self.resolve(key)).0)
+        } else {
+            has_names(self.input)
+        };
+        self.parts(if has_names { b"{}" } else { b"[]" }, sorts, |printer, _| {
+            let value =
+                value(if let Some(Piece::Text(name)) = Piece::take(&mut { printer.input }) { name } else { "" });
             if !has_names {
                 printer.out.push(b'[');
             }
@@ -144,33 +224,62 @@ impl<'a> Printer<'a> {
         })
     }
 
-    fn parts(&mut self, brackets: &[u8; 2], mut part: impl FnMut(&mut Self, usize) -> Printed) -> Printed {
+    fn parts(&mut self, brackets: &[u8; 2], sorts: bool, mut part: impl FnMut(&mut Self, usize) -> Printed) -> Printed {
         self.out.push(brackets[0]);
-        let mut index = 0;
+        let (mut index, start, mut sorted) = (0, self.out.len(), Vec::new());
         while !Piece::is_end(self.input) {
-            if index > 0 {
+            if index > 0 && !sorts {
                 self.out.push(b',');
             }
             part(self, index)?;
             index += 1;
+            if sorts {
+                sorted.push(self.out.split_off(start));
+            }
+        }
+        if sorts {
+            sorted.sort_unstable();
+            self.out.extend(sorted.join(&b','));
         }
         Piece::take(&mut self.input);
         self.out.push(brackets[1]);
         Ok(())
     }
 
-    /// Returns the shape at a place, without options and newtypes, and the place of parts that the shape does not have.
-    fn shape(&self, place: Position) -> (&'a Shape, Position) {
-        let (Some(schema), Position::At(mut at)) = (self.schema, place) else { return (&Shape::Unit, place) };
+    /// Returns the place of a value without the options and newtypes around it.
+    fn resolve(&self, mut place: Position) -> Position {
+        let Some((schema, _)) = &self.layout.root else { return place };
         // A newtype may contain an option of itself.
-        for _ in schema.shapes() {
-            match schema.shape(at) {
-                Shape::Option(inner) | Shape::Newtype(_, inner) => at = *inner,
-                Shape::Opaque(_) => return (&Shape::Unit, Position::Buffered),
-                shape => return (shape, Position::Unknown),
-            }
+        for _ in 0..=schema.shapes().len() {
+            let hidden = |at| self.layout.hidden.as_ref()?.of_node(at);
+            place = match (place, self.form(place)) {
+                (Position::At(at), _) => match (hidden(at), schema.shape(at)) {
+                    (Some(form), _) => Position::Hidden(form),
+                    (_, Shape::Option(inner) | Shape::Newtype(_, inner)) => Position::At(*inner),
+                    (_, Shape::Opaque(_)) => Position::Buffered,
+                    _ => return place,
+                },
+                (_, Form::Nullable(inner)) => Position::Hidden(*inner),
+                _ => return place,
+            };
         }
-        (&Shape::Unit, Position::Unknown)
+        Position::Unknown
+    }
+
+    /// Returns the shape at a place, and the place of parts that the shape does not have.
+    fn shape(&self, place: Position) -> (&'a Shape, Position) {
+        match (&self.layout.root, place) {
+            (Some((schema, _)), Position::At(at)) => (schema.shape(at), Position::Unknown),
+            (_, Position::Hidden(_)) => (&Shape::Unit, Position::Buffered),
+            _ => (&Shape::Unit, place),
+        }
+    }
+
+    fn form(&self, place: Position) -> &'a Form {
+        match (&self.layout.hidden, place) {
+            (Some(hidden), Position::Hidden(at)) => hidden.form(at),
+            _ => &Form::Any,
+        }
     }
 
     /// JSON has no numbers that are not finite. They are written as Protocol Buffers do.
@@ -194,6 +303,20 @@ impl<'a> Printer<'a> {
         // Writing these types to a vector cannot fail.
         let _ = serde_json::to_writer(&mut self.out, &value);
     }
+}
+
+/// Returns `true` if the entries at the front of `input` have the tags of a case.
+fn has_tags(input: &[u8], case: &Case) -> bool {
+    case.tags.iter().all(|(tag, variant)| {
+        let mut input = input;
+        while let (Some(Piece::Text(name)), Some(mut value)) = (Piece::take(&mut input), Piece::take_value(&mut input))
+        {
+            if name == tag {
+                return Piece::take(&mut value) == Some(Piece::Text(variant));
+            }
+        }
+        false
+    })
 }
 
 /// Returns `true` if all keys of the entries at the front of `input` can be texts.

@@ -27,7 +27,7 @@ pub(crate) fn client(listed: &[Listed]) -> String {
     for methods in actors(listed) {
         let Listed { name, is_keyed, .. } = &methods[0];
         let members: String = methods.iter().map(|method| member(method, &mut components)).collect();
-        api += &format!("  {}{}: {{\n{members}  }};\n", json!(name), if *is_keyed { "(key: string)" } else { "" });
+        api += &format!("  {}{}: {{\n{members}  }};\n", property(name), if *is_keyed { "(key: string)" } else { "" });
     }
     let types = components.named.iter().filter(|(_, schema)| !schema.is_null());
     let types: String = types.map(|(name, schema)| format!("export type {name} = {};\n\n", type_of(schema))).collect();
@@ -68,7 +68,8 @@ fn actors(listed: &[Listed]) -> impl Iterator<Item = &[Listed]> {
 fn table(listed: &[Listed]) -> Value {
     let row = |methods: &[Listed]| {
         let Listed { name, is_keyed, .. } = &methods[0];
-        let kinds: Vec<_> = methods.iter().map(|method| [method.endpoint.info.method(), kind(method)]).collect();
+        let kinds: Vec<_> =
+            methods.iter().map(|method| json!([method.endpoint.info.method(), kind(method), order(method)])).collect();
         json!([name, openapi::path(name), is_keyed, kinds])
     };
     actors(listed).map(row).collect()
@@ -85,10 +86,21 @@ fn kind(Listed { is_keyed, is_entity, endpoint, .. }: &Listed) -> &'static str {
     }
 }
 
+/// Says whether a call waits for earlier calls of its entity, and whether later ones wait for it.
+fn order(Listed { is_entity, endpoint, .. }: &Listed) -> &'static str {
+    match endpoint.is_read() {
+        _ if !is_entity => "free",
+        // Its reply may wait for a later call.
+        _ if endpoint.info.result().contains("Delegated") => "waits",
+        true => "shared",
+        false => "alone",
+    }
+}
+
 fn member(method: &Listed, components: &mut Components) -> String {
     let endpoint: &Endpoint = &method.endpoint;
     let arguments = type_of(&components.request(endpoint));
-    let value = type_of(&components.describe(endpoint.schema.value(), endpoint.item_out.unwrap_or(0)));
+    let value = type_of(&components.value(endpoint));
     let ty = match kind(method) {
         "follow" | "stream" => format!("Callable<{arguments}, AsyncGenerator<{value}, void>>"),
         "read" => format!("Watchable<{arguments}, {value}>"),
@@ -96,8 +108,13 @@ fn member(method: &Listed, components: &mut Components) -> String {
     };
     let mut docs = endpoint.info.docs().trim().to_owned();
     if endpoint.has_error {
-        let error = type_of(&components.describe(endpoint.schema.error(), 0));
+        let error = type_of(&components.error(endpoint));
         docs += &format!("\n@throws A `GatewayError` whose `error` is `{error}`.");
     }
-    format!("{}    {}: {ty};\n", comment(docs.trim()), json!(endpoint.info.method()))
+    format!("{}    {}: {ty};\n", comment(docs.trim()), property(endpoint.info.method()))
+}
+
+/// Returns the name of an actor or a method in the client. An object with `then` would be taken for a promise.
+fn property(name: &str) -> Value {
+    json!(if name == "then" { "then$" } else { name })
 }

@@ -42,6 +42,9 @@ fn object(schema: &Value) -> String {
     let fields = fields.iter().map(|(name, field)| {
         format!(" {}{}: {};", json!(name), if is_required(name) { "" } else { "?" }, type_of(field))
     });
+    // The type of such a signature has to include those of all fields.
+    let rest = schema["additionalProperties"].is_object().then(|| " [key: string]: unknown;".into());
+    let fields = fields.chain(rest);
     format!("{{{} }}", fields.collect::<String>())
 }
 

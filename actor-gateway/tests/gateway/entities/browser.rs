@@ -121,7 +121,7 @@ impl Cluster {
     }
 }
 
-async fn until(mut is_so: impl AsyncFnMut() -> bool) {
+pub(super) async fn until(mut is_so: impl AsyncFnMut() -> bool) {
     soon(async {
         while !is_so().await {
             tokio::time::sleep(Duration::from_millis(20)).await;
@@ -131,14 +131,14 @@ async fn until(mut is_so: impl AsyncFnMut() -> bool) {
 }
 
 /// Chromium, driven through its DevTools protocol. It ends with its input.
-struct Browser {
+pub(super) struct Browser {
     process: Child,
     output: BufReader<ChildStdout>,
     _profile: tempfile::TempDir,
 }
 
 impl Browser {
-    fn start() -> Self {
+    pub(super) fn start() -> Self {
         let (profile, program) =
             (tempfile::tempdir().unwrap(), std::env::var("CHROMIUM").unwrap_or_else(|_| "chromium".into()));
         let mut command = Command::new("sh");
@@ -156,7 +156,7 @@ impl Browser {
         Self { output: BufReader::new(process.stdout.take().unwrap()), process, _profile: profile }
     }
 
-    async fn ask(&mut self, page: Option<&Value>, method: &str, params: Value) -> Value {
+    pub(super) async fn ask(&mut self, page: Option<&Value>, method: &str, params: Value) -> Value {
         let mut request = json!({ "id": 1, "method": method, "params": params });
         page.inspect(|page| request["sessionId"] = (*page).clone());
         self.process.stdin.as_mut().unwrap().write_all(format!("{request}\0").as_bytes()).await.unwrap();
@@ -172,7 +172,7 @@ impl Browser {
     }
 
     /// Opens the chat, and waits until the page shows who is there.
-    async fn open(&mut self, url: String) -> Value {
+    pub(super) async fn open(&mut self, url: String) -> Value {
         let target = self.ask(None, "Target.createTarget", json!({ "url": url, "newWindow": true })).await;
         let attach = json!({ "targetId": target["targetId"], "flatten": true });
         let page = self.ask(None, "Target.attachToTarget", attach).await["sessionId"].take();
@@ -180,14 +180,19 @@ impl Browser {
         page
     }
 
-    async fn run(&mut self, page: &Value, script: &str) -> Value {
+    pub(super) async fn run(&mut self, page: &Value, script: &str) -> Value {
         let result =
             self.ask(Some(page), "Runtime.evaluate", json!({ "expression": script, "returnByValue": true })).await;
         assert_eq!(result["exceptionDetails"], Value::Null);
         result["result"]["value"].clone()
     }
 
-    async fn texts(&mut self, page: &Value, selector: &str) -> Vec<String> {
+    pub(super) async fn close(mut self) {
+        self.ask(None, "Browser.close", json!({})).await;
+        soon(self.process.wait()).await.unwrap();
+    }
+
+    pub(super) async fn texts(&mut self, page: &Value, selector: &str) -> Vec<String> {
         let script = format!("[...document.querySelectorAll('{selector}')].map((element) => element.textContent)");
         serde_json::from_value(self.run(page, &script).await).unwrap_or_default()
     }
@@ -302,8 +307,7 @@ async fn two_pages_see_every_line_once_and_in_order_while_processes_are_killed()
     assert_eq!(chat.browser.run(&chat.pages[1], "heard").await, json!(lines));
     let late = chat.browser.open(format!("http://{}/?user=carla", fronts[0])).await;
     until(async || chat.browser.texts(&late, "#lines p").await == lines).await;
-    chat.browser.ask(None, "Browser.close", json!({})).await;
-    soon(chat.browser.process.wait()).await.unwrap();
+    chat.browser.close().await;
 }
 
 #[tokio::test]

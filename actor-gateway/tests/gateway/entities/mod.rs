@@ -6,8 +6,12 @@ mod by_key;
 mod follow;
 mod live;
 mod retries;
+mod socket;
 mod statuses;
+mod tabs;
+mod team;
 mod typescript;
+mod users;
 
 use std::{
     collections::{BTreeMap, HashMap},

@@ -1,10 +1,22 @@
 //! The generated client.
 
-use std::path::Path;
+use std::{
+    net::SocketAddr,
+    path::Path,
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering},
+    },
+};
 
+use axum::{Router, extract, response::Html, routing::get};
 use hyper::Request;
+use tokio::{
+    net::{TcpListener, TcpStream},
+    sync::watch,
+};
 
-use super::{ask, gateway, members, node};
+use super::{ask, gateway, members, node, team};
 use crate::{
     clients::{packages, run},
     web::Web,
@@ -45,4 +57,55 @@ async fn the_client_is_typed_retries_once_reconnects_and_keeps_integers_whole() 
         assert_eq!(printed.as_deref(), Ok("all as expected\n"), "{key}");
         std::fs::write(folder.join("client.js"), ask(webs[0], Request::get("/client.js"), "").await.1).unwrap();
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Node.js: see .ci/servers"]
+async fn the_client_keeps_its_order_and_goes_on_or_reports_with_a_socket_and_without() {
+    let node = &team::nodes(false).await[0];
+    let ([front, control], folder) = (proxy(Web::of(team::gateway(node)).await.0).await, packages("gateway-teams"));
+    std::fs::write(folder.join("client.ts"), team::gateway(node).typescript()).unwrap();
+    std::fs::write(folder.join("teams.ts"), include_str!("../../clients/teams.ts")).unwrap();
+    compile(&folder, &["teams.ts"]).await;
+    for socket in [true, false] {
+        let program =
+            format!("await (await import('./teams.js')).check('http://{front}', 'http://{control}', {socket})");
+        let arguments = ["--experimental-websocket", "--input-type=module", "-e", &program];
+        let printed =
+            tokio::time::timeout(std::time::Duration::from_secs(180), run(&folder, "node", &arguments)).await.unwrap();
+        assert_eq!(printed.as_deref(), Ok("all as expected\n"), "{socket}");
+    }
+}
+
+/// Starts a proxy, and a server that switches it `off` and `on`, has it `cut` its connections, and returns their count.
+async fn proxy(gateway: SocketAddr) -> [SocketAddr; 2] {
+    let [front, control] =
+        [TcpListener::bind("127.0.0.1:0").await.unwrap(), TcpListener::bind("127.0.0.1:0").await.unwrap()];
+    let addresses = [&front, &control].map(|listener| listener.local_addr().unwrap());
+    let (is_on, count) = (watch::Sender::new(true), Arc::new(AtomicUsize::new(0)));
+    let (switch, counted) = (is_on.clone(), count.clone());
+    let order = move |extract::Path(order): extract::Path<String>| {
+        if order != "count" {
+            switch.send_replace(order != "off");
+        }
+        std::future::ready(counted.load(Ordering::Relaxed).to_string())
+    };
+    tokio::spawn(
+        axum::serve(control, Router::new().route("/proxy/{order}", get(order)).fallback(Html("a page"))).into_future(),
+    );
+    tokio::spawn(async move {
+        while let Ok((mut client, _)) = front.accept().await {
+            let (mut is_on, mut server) = (is_on.subscribe(), TcpStream::connect(gateway).await.unwrap());
+            count.fetch_add(1, Ordering::Relaxed);
+            if *is_on.borrow() {
+                tokio::spawn(async move {
+                    tokio::select! {
+                        _ = is_on.changed() => {}
+                        _ = tokio::io::copy_bidirectional(&mut client, &mut server) => {}
+                    }
+                });
+            }
+        }
+    });
+    addresses
 }

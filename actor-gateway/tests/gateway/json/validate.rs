@@ -2,7 +2,8 @@
 
 use serde_json::Value;
 
-/// Returns `true` if `value` fits `schema`. Unlike in JSON Schema, an object may have only the listed properties.
+/// Returns `true` if `value` fits `schema`. Unlike in JSON Schema, an object may have only the listed properties,
+/// unless its schema describes the others.
 pub(super) fn fits(document: &Value, schema: &Value, value: &Value) -> bool {
     let fits = |schema: &Value, value: &Value| fits(document, schema, value);
     let fitting = |choices: &Value| choices.as_array().unwrap().iter().filter(|choice| fits(choice, value)).count();
@@ -32,8 +33,10 @@ pub(super) fn fits(document: &Value, schema: &Value, value: &Value) -> bool {
         "maxItems" | "maxLength" => compared(rule, length) <= 0.0,
         "items" => elements.iter().all(|element| fits(rule, element)),
         "prefixItems" => rule.as_array().unwrap().iter().zip(elements).all(|(rule, element)| fits(rule, element)),
-        "properties" => entries.all(|(name, value)| rule.get(name).is_some_and(|rule| fits(rule, value))),
-        "additionalProperties" => entries.all(|(_, value)| fits(rule, value)),
+        "properties" | "additionalProperties" => entries.all(|(name, value)| {
+            let rule = schema["properties"].get(name).or(schema.get("additionalProperties"));
+            rule.is_some_and(|rule| fits(rule, value))
+        }),
         "required" => rule.as_array().unwrap().iter().all(|name| value.get(name.as_str().unwrap()).is_some()),
         "contentEncoding" | "description" | "format" | "pattern" | "readOnly" | "writeOnly" => true,
         other => panic!("the keyword `{other}` is not known"),

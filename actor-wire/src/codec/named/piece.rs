@@ -68,7 +68,7 @@ impl<'a> Piece<'a> {
         }
     }
 
-    /// Appends a piece of a request. Those that JSON text does not have are written as `Null`.
+    /// Appends a piece of a request. Those that JSON text does not have are written as `Null`, except small indexes.
     pub fn put(self, out: &mut Vec<u8>) {
         match self {
             Self::Bool(value) => out.push(if value { tag::TRUE } else { tag::FALSE }),
@@ -81,6 +81,7 @@ impl<'a> Piece<'a> {
                 out.push(tag::VERBATIM);
                 Self::Text(number).put(out);
             }
+            Self::Unsigned(number @ ..0x80, false) => out.extend([tag::U8, number as u8]),
             Self::List => out.push(tag::LIST),
             Self::Object => out.push(tag::MAP),
             Self::End => out.push(tag::END),

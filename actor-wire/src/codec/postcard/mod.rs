@@ -43,8 +43,9 @@ use super::{
     Codec, CodecError, DecodeContext, EncodeBuffer,
     context::Scope,
     erased::{Slot, Subject, UserType},
-    named::{self, MARK},
+    named::{self, Dialect, MARK, Writer},
     schema::{self, Schema},
+    trial::Trial,
 };
 
 /// The serialization requirement for serde types that own their data.
@@ -247,6 +248,17 @@ fn decode_other(
         Some(written) => context.scope(|| schema::read(slot, written, input, context.limits(), context.memory())),
         None => deserializer::deserialize_into(slot, input, context),
     }
+}
+
+/// Reads a made-up value of the type, and writes it as the pieces of JSON.
+pub(super) fn echo(ty: UserType, mut value: Bytes, context: &DecodeContext) -> Result<Bytes, CodecError> {
+    let mut writer = Writer::appending(Vec::new(), Dialect::Gateway);
+    let mut done = Ok(());
+    (ty.with_slot)(&mut |slot| {
+        done = named::deserialize(slot, &mut value, context, None)
+            .and_then(|()| Trial::run(|| slot.write(&mut writer)).map_err(CodecError::new));
+    });
+    done.map(|()| writer.bytes.into())
 }
 
 #[cold]

@@ -2,10 +2,11 @@
 
 use std::{collections::HashSet, fmt};
 
+use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::notes::Note;
-use crate::codec::source::NOWHERE;
+use crate::codec::{CodecError, DecodeContext, erased::UserType, postcard::echo, source::NOWHERE};
 
 /// The largest number of nodes that a peer's schema may have. Comparing and reading take time for each.
 const NODES_MAX: usize = 4096;
@@ -28,6 +29,9 @@ pub struct Schema {
     /// `None` if the schema is from a release before 0.1.2, or from another codec.
     #[serde(skip)]
     pub(super) notes: Option<Vec<(u32, Note)>>,
+    /// The type, if it is one of this process.
+    #[serde(skip)]
+    pub(in crate::codec) ty: Option<UserType>,
 }
 
 /// What the shape of a node does not say about its `Deserialize`.
@@ -145,7 +149,7 @@ impl Schema {
     }
 
     pub(super) fn of(nodes: Vec<Shape>) -> Self {
-        Self { nodes, findings: Vec::new(), quirks: Vec::new(), samples: Vec::new(), notes: None }
+        Self { nodes, findings: Vec::new(), quirks: Vec::new(), samples: Vec::new(), notes: None, ty: None }
     }
 
     /// Returns one node. The whole value is at 0.
@@ -200,6 +204,15 @@ impl Schema {
     #[must_use]
     pub fn samples(&self) -> &[Vec<u8>] {
         &self.samples
+    }
+
+    /// Reads a value of the type, and writes it as the pieces of JSON. So a gateway can try what the type accepts.
+    ///
+    /// # Errors
+    /// If the type refuses the value, or is not one of this process.
+    #[doc(hidden)]
+    pub fn echo(&self, value: Bytes, context: &DecodeContext) -> Result<Bytes, CodecError> {
+        echo(self.ty.ok_or_else(|| CodecError::new("the type is not known"))?, value, context)
     }
 
     /// Returns `true` if the enum at `node` reads unknown variants, as with `#[serde(other)]`, in a schema for a gateway.

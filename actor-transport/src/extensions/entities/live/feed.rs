@@ -19,7 +19,7 @@ use tokio::{
 };
 
 use super::{
-    watch::{Notice, Opening, Update, handler, open},
+    watch::{Notice, Opening, Update, handlers, open},
     weak_table::WeakTable,
 };
 use crate::{
@@ -45,7 +45,7 @@ pub(crate) struct Feeds(WeakTable<ActorId, Feed>);
 
 impl Extension for Feeds {
     fn operations(&self) -> Vec<Handler> {
-        vec![handler()]
+        handlers()
     }
 }
 
@@ -78,25 +78,21 @@ pub(super) struct State {
     pub(super) place: Option<Place<Node>>,
     pub(super) progress: Progress,
     pub(super) checked: u64,
+    /// The methods that have asked who is present. `None` if any may have.
+    readers: Option<Arc<[String]>>,
     /// Why the last attempt to watch has failed.
     pub(super) error: Option<SystemError>,
 }
 
-/// One subscriber's use of a feed. Its user is present until this is dropped.
+/// One subscriber's use of a feed.
 pub(super) struct Visit {
     pub(super) feed: Arc<Feed>,
-    user: Option<Arc<str>>,
     /// What is read after this check is at least as new as all that the subscriber can have seen before.
     pub(super) check: u64,
 }
 
 impl Visit {
-    pub(super) fn begin(
-        inner: &Arc<Inner>,
-        entity: ActorId,
-        method: &MethodInfo,
-        user: Option<Arc<str>>,
-    ) -> Result<Self, SystemError> {
+    pub(super) fn begin(inner: &Arc<Inner>, entity: ActorId, method: &MethodInfo) -> Result<Self, SystemError> {
         let (route, mut task) = (Entities::of(inner).known(&entity)?, None);
         let is_running = |feed: &Feed| feed.state.has_changed().is_ok();
         let feed = Feeds::of(inner).0.get_or_add(entity, is_running, || {
@@ -105,25 +101,29 @@ impl Visit {
             task = Some(Watching { inner: inner.clone(), route, wishes: Sender::clone(&wishes), states, shifted });
             Feed { wishes, state, shifts }
         });
-        let mut check = 0;
-        feed.wishes.send_modify(|wishes| {
-            wishes.methods.insert(method.hash());
-            user.iter().for_each(|user| wishes.count(user, 1));
-            wishes.check += 1;
-            check = wishes.check;
-        });
+        feed.wishes.send_if_modified(|wishes| wishes.methods.insert(method.hash()));
+        let check = feed.ask_check();
         if let Some(task) = task {
             inner.clone().run_until_closed(|_| async move { _ = before(pin!(task.states.closed()), task.run()).await });
         }
-        Ok(Self { feed, user, check })
+        Ok(Self { feed, check })
     }
 }
 
-impl Drop for Visit {
-    fn drop(&mut self) {
-        if let Some(user) = &self.user {
-            self.feed.wishes.send_modify(|wishes| wishes.count(user, -1));
-        }
+impl Feed {
+    /// Asks for a check, and returns its number. When it is done, the entity knows the users who have come before.
+    pub(super) fn ask_check(&self) -> u64 {
+        let mut check = 0;
+        self.wishes.send_modify(|wishes| {
+            wishes.check += 1;
+            check = wishes.check;
+        });
+        check
+    }
+
+    /// Counts one reason more, or one less, for which a user is present.
+    pub(super) fn count(&self, user: &Arc<str>, more: isize) {
+        self.wishes.send_modify(|wishes| wishes.count(user, more));
     }
 }
 
@@ -149,6 +149,16 @@ impl Wishes {
 }
 
 impl State {
+    /// Returns `true` if the result of a method may depend on who is present.
+    pub(super) fn is_reader(&self, method: &MethodInfo) -> bool {
+        // The methods of a protocol and of its actor share only the end of their names.
+        let is_its = |name: &String| match name.rsplit("::").next() {
+            Some("") => method.is_async() || method.result().contains("Delegated"),
+            last => name == method.name() || last == Some(method.method()),
+        };
+        self.readers.as_ref().map_or(method.uses_context(), |readers| readers.iter().any(is_its))
+    }
+
     /// Returns why a feed has ended.
     pub(super) fn end(&self) -> SystemError {
         self.error.clone().filter(|error| !is_transient(error)).unwrap_or(SystemError::ShuttingDown)
@@ -205,9 +215,10 @@ impl Watching {
         loop {
             match select(pin!(notices.next()), pin!(views.changed())).await {
                 Either::Left((notice, _)) => {
-                    let Some(Notice { progress, checked }) = notice.transpose()? else { return Ok(()) };
+                    let Some(Notice { progress, checked, readers }) = notice.transpose()? else { return Ok(()) };
                     if checked > 0 {
-                        self.publish(State { session, place: Some(place.clone()), progress, checked, error: None });
+                        let (place, readers) = (Some(place.clone()), readers.map(Into::into));
+                        self.publish(State { session, place, progress, checked, readers, error: None });
                     }
                 }
                 Either::Right((changed, _)) => {

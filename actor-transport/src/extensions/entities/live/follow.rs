@@ -1,23 +1,30 @@
 //! Follows a log through unloads, moves and crashes: calls its method again, with the cursor that the reader has reached.
 
-use std::{pin::pin, sync::Arc};
+use std::{any::TypeId, collections::VecDeque, pin::pin, sync::Arc};
 
 use actor_core::{
-    BoxFuture, CallError, CallResult, Callable, Followed, Method, Pauses, Postcard, Query, Reply, SystemError, ThrownOf,
+    BoxFuture, CallError, CallResult, Callable, Followed, Method, Never, Pauses, Postcard, Query, Reply, SystemError,
+    ThrownOf,
 };
 use actor_entity::{Cursor, Follower, UNLOADED};
-use futures_util::stream;
+use futures_util::{FutureExt as _, stream};
 use serde::{Serialize, de::DeserializeOwned};
 use tokio::{
     sync::watch::Receiver,
     time::{sleep, timeout},
 };
 
-use super::feed::{State, USER, Visit, is_transient};
+use super::{
+    audience::Audience,
+    feed::{State, USER, Visit, is_transient},
+};
 use crate::{
     Streaming,
     node::{Node, runtimes::before},
 };
+
+/// The lines that are passed on after one call of a method that may refuse its reader.
+const LINES_TOGETHER: usize = 256;
 
 type Entries<T> = Streaming<(Cursor, T)>;
 
@@ -44,20 +51,38 @@ impl<T: Send + 'static, C: CursorParameter> Followed<Node, C> for Entries<T> {
     {
         Box::pin(async move {
             let user = query.metadata().find_map(|(key, value)| (key == USER).then(|| Arc::from(value)));
-            let visit = Visit::begin(&query.system().inner, *query.actor(), M::INFO, user)?;
+            let visit = Visit::begin(&query.system().inner, *query.actor(), M::INFO)?;
             let (time, shifts) = (query.timeout(), visit.feed.shifts.clone());
-            let mut reader = Reader { query, visit, shifts, opened_at: State::default(), error: None };
-            let Ok(first) = timeout(time, Box::pin(reader.open())).await else {
+            let set_cursor = |query: &mut Query<M, A>, cursor: Cursor| {
+                if let Some(argument) = query.cursor().and_then(|any| any.downcast_mut::<C>()) {
+                    *argument = cursor.into();
+                }
+            };
+            let opened_at = State::default();
+            let mut reader = Reader { query, set_cursor, visit, shifts, opened_at, accepted_at: 0, error: None };
+            let opening = async {
+                let (entries, feed) = (reader.open().await?, &reader.visit.feed);
+                // The user is present only once the method has accepted it.
+                let seat = user.map(|user| Audience::new(feed.clone(), true).join(user));
+                if seat.is_some() {
+                    let check = feed.ask_check();
+                    drop(feed.state.clone().wait_for(|state| state.checked >= check).await);
+                }
+                Ok::<_, CallError<_>>((entries, seat))
+            };
+            let Ok(opened) = timeout(time, Box::pin(opening)).await else {
                 return Err(reader.error.take().unwrap_or_else(|| reader.shifts.borrow().late(time)).into());
             };
-            Ok(Streaming::from_results(stream::unfold((reader, first?), |(mut reader, mut entries)| async move {
-                let next = reader.next(&mut entries).await?;
-                if let (Ok((cursor, _)), Some(argument)) =
-                    (&next, reader.query.cursor().and_then(|any| any.downcast_mut::<C>()))
-                {
-                    *argument = (*cursor).into();
-                }
-                Some((next, (reader, entries)))
+            let (entries, seat) = opened?;
+            let open = Some((reader, entries, VecDeque::new(), seat));
+            Ok(Streaming::from_results(stream::unfold(open, |open| async move {
+                let (mut reader, mut entries, mut accepted, seat) = open?;
+                let next = match TypeId::of::<ThrownOf<M, A>>() == TypeId::of::<Never>() {
+                    true => reader.next(&mut entries).await?,
+                    false => Box::pin(reader.next_accepted(&mut entries, &mut accepted)).await?,
+                };
+                let open = next.is_ok().then_some((reader, entries, accepted, seat));
+                Some((next, open))
             })))
         })
     }
@@ -65,15 +90,18 @@ impl<T: Send + 'static, C: CursorParameter> Followed<Node, C> for Entries<T> {
 
 struct Reader<M: Method<A>, A: Callable + ?Sized> {
     query: Query<M, A>,
+    set_cursor: fn(&mut Query<M, A>, Cursor),
     visit: Visit,
     shifts: Receiver<State>,
-    /// What was known of the entity before the latest call.
+    /// What was known of the entity before the call that has returned the stream.
     opened_at: State,
+    /// The number of commits before the latest call.
+    accepted_at: u64,
     /// Why that has failed.
     error: Option<SystemError>,
 }
 
-impl<T, M, A> Reader<M, A>
+impl<T: Send + 'static, M, A> Reader<M, A>
 where
     M: Method<A, Reply: Reply<Postcard, Value = Entries<T>>>,
     A: Callable<System = Node> + ?Sized + 'static,
@@ -85,6 +113,7 @@ where
             let ready = states.wait_for(|state| state.checked >= check).await.map(|state| state.clone());
             self.opened_at = ready.map_err(|_| states.borrow().end())?;
             let (Some(place), session) = (self.opened_at.place.take(), self.opened_at.session) else { continue };
+            self.accepted_at = self.opened_at.progress.commits;
             let mut moved = pin!(async { drop(self.shifts.wait_for(|now| now.session != session).await) });
             match before(moved.as_mut(), self.query.call_at(&place)).await {
                 Some(Err(CallError::System(error))) if is_transient(&error) => {
@@ -98,12 +127,52 @@ where
         }
     }
 
-    async fn next(&mut self, entries: &mut Entries<T>) -> Option<Result<(Cursor, T), SystemError>> {
+    /// Returns the next line, unless the method refuses the reader in the state that has this line, or in a later one.
+    async fn next_accepted(&mut self, entries: &mut Entries<T>, accepted: &mut VecDeque<Line<T>>) -> Option<Line<T>> {
+        while accepted.is_empty() {
+            match self.read(entries, true).await {
+                Read::Line(Ok(line)) => accepted.push_back(Ok(line)),
+                Read::Line(error) => return Some(error),
+                Read::End => return None,
+                Read::Commit => {}
+            }
+            while (1..LINES_TOGETHER).contains(&accepted.len())
+                && let Some(Some(line)) = entries.next().now_or_never()
+            {
+                let Ok((cursor, _)) = line else {
+                    // It is dealt with after the lines before it.
+                    *entries = Streaming::from_results(stream::iter([line]));
+                    break;
+                };
+                (self.set_cursor)(&mut self.query, cursor);
+                accepted.push_back(line);
+            }
+            // The stream that is open stays, because it may have lines that the log has dropped.
+            let opened_at = self.opened_at.clone();
+            if let Err(error) = self.reopen().await {
+                return Some(Err(error));
+            }
+            self.opened_at = opened_at;
+        }
+        accepted.pop_front()
+    }
+
+    async fn next(&mut self, entries: &mut Entries<T>) -> Option<Line<T>> {
+        if let Read::Line(line) = self.read(entries, false).await { Some(line) } else { None }
+    }
+
+    async fn read(&mut self, entries: &mut Entries<T>, heeds_commits: bool) -> Read<T> {
         loop {
-            let State { session, progress, .. } = self.opened_at;
+            let (State { session, progress, .. }, accepted_at) = (&self.opened_at, self.accepted_at);
+            let (session, progress) = (*session, *progress);
             let is_stale = move |now: &State| now.session != session || now.progress.doubts != progress.doubts;
-            let stale = async { drop(self.shifts.wait_for(is_stale).await) };
-            let read = before(pin!(stale), entries.next()).await;
+            let mut changes = if heeds_commits { self.visit.feed.state.clone() } else { self.shifts.clone() };
+            let is_changed = |now: &State| is_stale(now) || (heeds_commits && now.progress.commits != accepted_at);
+            let mut is_commit = false;
+            let read = {
+                let changed = async { is_commit = changes.wait_for(is_changed).await.is_ok_and(|now| !is_stale(&now)) };
+                before(pin!(changed), entries.next()).await
+            };
             match read {
                 // A call would load the entity. Nothing is added before another call has done so.
                 Some(Some(Err(error))) if error == UNLOADED => {
@@ -111,17 +180,39 @@ where
                     drop(self.shifts.wait_for(|now| is_stale(now) || is_loaded_again(now)).await);
                 }
                 Some(Some(Err(error))) if is_transient(&error) => sleep(Pauses::OF_CALLS.peek()).await,
-                Some(next) => return next,
+                Some(Some(line)) => {
+                    if let Ok((cursor, _)) = &line {
+                        (self.set_cursor)(&mut self.query, *cursor);
+                    }
+                    return Read::Line(line);
+                }
+                Some(None) => return Read::End,
+                None if is_commit => return Read::Commit,
                 None => {}
             }
-            *entries = match Box::pin(self.open()).await {
+            *entries = match self.reopen().await {
                 Ok(entries) => entries,
-                Err(CallError::System(error)) => return Some(Err(error)),
-                Err(CallError::Actor(_)) => {
-                    let text = format!("`{}` has failed when it was called to resume its stream", M::INFO.name());
-                    return Some(Err(SystemError::Opaque { text: text.into() }));
-                }
+                Err(error) => return Read::Line(Err(error)),
             };
         }
     }
+
+    async fn reopen(&mut self) -> Result<Entries<T>, SystemError> {
+        Box::pin(self.open()).await.map_err(|error| match error {
+            CallError::System(error) => error,
+            CallError::Actor(_) => {
+                let why = format!("`{}` has failed when it was called to resume its stream", M::INFO.name());
+                SystemError::Unauthorized { why: why.into() }
+            }
+        })
+    }
+}
+
+type Line<T> = Result<(Cursor, T), SystemError>;
+
+enum Read<T> {
+    Line(Line<T>),
+    End,
+    /// The entity has changed, and there is no new line yet.
+    Commit,
 }

@@ -4,6 +4,7 @@
 //! present (`watch.rs`, `feed.rs`). The subscribers' node then reads the entity with an ordinary call, once for all equal
 //! subscriptions (`shared.rs`). So versions, permissions and commits work as for any call.
 
+mod audience;
 pub(crate) mod feed;
 mod follow;
 pub(crate) mod shared;

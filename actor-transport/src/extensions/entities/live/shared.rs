@@ -5,11 +5,12 @@ use std::{any::Any, fmt, pin::pin, sync::Arc, time::Duration};
 use actor_core::{ActorId, BoxFuture, MethodInfo, Pauses, Place, SystemError};
 use bytes::Bytes;
 use tokio::{
-    sync::watch::{Receiver, Sender, channel},
+    sync::watch::{Receiver, Sender, channel, error::RecvError},
     time::{sleep, timeout},
 };
 
 use super::{
+    audience::{Audience, Seat},
     feed::{Feed, Visit, is_transient},
     weak_table::WeakTable,
 };
@@ -42,6 +43,8 @@ impl LiveRequest {
 pub struct LiveValue {
     /// The encoded result. Subscribers are notified when it changes.
     pub bytes: Bytes,
+    /// `true` for an error of the method. Its subscribers are not present meanwhile.
+    pub is_error: bool,
     /// What else they need.
     pub attached: Box<dyn Any + Send + Sync>,
 }
@@ -64,6 +67,7 @@ impl Extension for Queries {}
 struct SharedQuery {
     /// Keeps the address in the key from being used again.
     _feed: Arc<Feed>,
+    audience: Arc<Audience>,
     latest: Receiver<Latest>,
     /// Apart from the value, so that a new subscriber wakes no others.
     status: Receiver<Status>,
@@ -85,7 +89,7 @@ pub struct LiveSubscription {
     latest: Receiver<Latest>,
     last: Arc<LiveValue>,
     _query: Arc<SharedQuery>,
-    _visit: Visit,
+    _seat: Option<Seat>,
 }
 
 impl Node {
@@ -97,28 +101,41 @@ impl Node {
         evaluate: Evaluate,
     ) -> Result<(Arc<LiveValue>, LiveSubscription), SystemError> {
         let LiveRequest { entity, method, key, user, timeout: time } = request;
-        let visit = Visit::begin(&self.inner, entity, method, user)?;
+        let visit = Visit::begin(&self.inner, entity, method)?;
         let key = (Arc::as_ptr(&visit.feed) as usize, method.hash(), key);
         let is_running =
             |query: &SharedQuery| query.latest.has_changed().is_ok() && !matches!(*query.latest.borrow(), Some(Err(_)));
         let query = Queries::of(&self.inner).0.get_or_add(key, is_running, || {
             let ((values, latest), (statuses, status)) = (channel(None), channel(Status::default()));
-            let task = Evaluating { feed: visit.feed.clone(), method, first_check: visit.check, values, statuses };
+            let (feed, audience) = (visit.feed.clone(), Audience::new(visit.feed.clone(), false));
+            let task =
+                Evaluating { feed, audience: audience.clone(), method, first_check: visit.check, values, statuses };
             self.inner.clone().run_until_closed(|_| async move {
                 if let Some(error) = before(pin!(task.values.closed()), task.run(evaluate)).await {
+                    task.audience.set_present(false);
                     task.values.send_replace(Some(Err(error)));
                 }
             });
-            SharedQuery { _feed: visit.feed.clone(), latest, status }
+            SharedQuery { _feed: visit.feed.clone(), audience, latest, status }
         });
-        let mut status = query.status.clone();
-        let is_checked =
-            timeout(time, status.wait_for(|status| status.checked >= visit.check)).await.map(|now| now.is_ok());
+        let (mut status, mut seat) = (query.status.clone(), None);
+        let checking = async {
+            // An older value could admit a user whom the method refuses by now.
+            status.wait_for(|status| status.checked >= visit.check).await?;
+            seat = user.map(|user| query.audience.join(user));
+            if seat.is_some() && matches!(&*query.latest.borrow(), Some(Ok(value)) if !value.is_error) {
+                // The first value already shows its user as present.
+                let check = visit.feed.ask_check();
+                status.wait_for(|status| status.checked >= check).await?;
+            }
+            Ok::<_, RecvError>(())
+        };
+        let is_checked = timeout(time, checking).await.map(|now| now.is_ok());
         let late = |_| query.status.borrow().error.clone().unwrap_or_else(|| visit.feed.state.borrow().late(time));
         let (is_checked, mut latest) = (is_checked.map_err(late)?, query.latest.clone());
         let first = latest.borrow_and_update().clone().filter(|first| is_checked || first.is_err());
         let first = first.unwrap_or(Err(SystemError::ShuttingDown))?;
-        Ok((first.clone(), LiveSubscription { latest, last: first, _query: query, _visit: visit }))
+        Ok((first.clone(), LiveSubscription { latest, last: first, _query: query, _seat: seat }))
     }
 }
 
@@ -147,6 +164,7 @@ impl fmt::Debug for LiveSubscription {
 /// The task of a query.
 struct Evaluating {
     feed: Arc<Feed>,
+    audience: Arc<Audience>,
     method: &'static MethodInfo,
     first_check: u64,
     values: Sender<Latest>,
@@ -157,19 +175,24 @@ impl Evaluating {
     /// Evaluates the method after each change, one evaluation at a time. Returns why that has to end.
     async fn run(&self, mut evaluate: Evaluate) -> SystemError {
         let (mut states, mut shifts) = (self.feed.state.clone(), self.feed.shifts.clone());
-        let (mut evaluated, mut pauses) = (None, Pauses::OF_CALLS);
+        let (mut evaluated, mut visits, mut left_at, mut pauses) = (None, 0, None, Pauses::OF_CALLS);
         while states.has_changed().is_ok() {
             let state = states.borrow_and_update().clone();
             let Some(place) = state.place.as_ref().filter(|_| state.checked >= self.first_check) else {
                 let _ = states.changed().await;
                 continue;
             };
-            let visits = self.method.uses_context().then_some(state.progress.visits);
-            let version = Some((state.session, state.progress.commits, state.progress.doubts, visits));
-            if evaluated != version {
+            let version = Some((state.session, state.progress.commits, state.progress.doubts));
+            if evaluated != version || (visits != state.progress.visits && state.is_reader(self.method)) {
                 let mut moved = pin!(async { drop(shifts.wait_for(|now| now.session != state.session).await) });
                 match before(moved.as_mut(), evaluate(place)).await {
-                    Some(Ok(value)) => self.publish(value),
+                    Some(Ok(value)) => {
+                        // A method that refuses users because they are present would have them come and go forever.
+                        if self.audience.set_present(!value.is_error && left_at != version) && value.is_error {
+                            left_at = version;
+                        }
+                        self.publish(value);
+                    }
                     Some(Err(error)) if !is_transient(&error) => return error,
                     Some(Err(error)) => {
                         self.statuses.send_modify(|status| status.error = Some(error));
@@ -178,7 +201,7 @@ impl Evaluating {
                     }
                     None => continue,
                 }
-                (evaluated, pauses) = (version, Pauses::OF_CALLS);
+                (evaluated, visits, pauses) = (version, state.progress.visits, Pauses::OF_CALLS);
             }
             self.statuses.send_replace(Status { checked: state.checked, error: None });
             let _ = states.changed().await;

@@ -149,7 +149,7 @@ impl Encoder {
             Err(error) => Err(error.to_string()),
             _ if passed.iter().any(|passed| !matches!(passed, Passed::Actor { .. })) => Err("it holds a stream".into()),
             // They keep the actors alive that the value refers to.
-            Ok(()) => Ok(LiveValue { bytes: buffer.into_bytes(), attached: Box::new(Mutex::new(passed)) }),
+            Ok(()) => Ok(LiveValue { bytes: buffer.into_bytes(), is_error, attached: Box::new(Mutex::new(passed)) }),
         };
     }
 }

@@ -9,10 +9,11 @@ use actor_core::{
 use actor_entity::{EntityId, Progress};
 use bytes::Bytes;
 use futures_util::{
+    TryStreamExt as _,
     future::{Either, select},
     stream,
 };
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use crate::{
     Streaming,
@@ -37,6 +38,8 @@ use crate::{
 
 /// A peer may watch an entity if it may call a method that it subscribes to.
 static WATCH: Permission = Permission::new("distributed_actor::Node::watch_entity");
+/// The same, with notices that say which methods depend on who is present. Version 0.1.1 does not have it.
+static WATCH_READERS: Permission = Permission::new("distributed_actor::Node::watch_readers");
 
 /// The users that may be present at one entity through one node, and the bytes of each name.
 const USERS_MAX: usize = 100_000;
@@ -54,7 +57,10 @@ struct Request {
 }
 
 /// The entity's number on its node, and the notices.
-type Answer = (u64, Streaming<Notice>);
+type Answer<N = Notice> = (u64, Streaming<N>);
+
+/// A notice without its readers.
+type ShortNotice = (Progress, u64);
 
 /// From the subscribers' node. Each is answered with a notice.
 #[derive(Default, Serialize, Deserialize)]
@@ -71,6 +77,8 @@ pub(super) struct Notice {
     pub(super) progress: Progress,
     /// The latest check that is done.
     pub(super) checked: u64,
+    /// The methods that have asked who is present. `None` if any may have.
+    pub(super) readers: Option<Vec<String>>,
 }
 
 /// Returns the methods and the updates for one attempt to watch.
@@ -85,37 +93,63 @@ pub(super) async fn open(
     let call = RemoteCall::new(inner.settings.call_timeout);
     let (node, id, asked) = (Node::without_guard(inner.clone()), route.id.clone(), call.clone());
     let open = move |to| {
-        let (node, id, call, (methods, updates)) = (node.clone(), id.clone(), asked.clone(), opening());
+        let (node, id, call, opening) = (node.clone(), id.clone(), asked.clone(), opening.clone());
         Ok(async move {
             let Destination::Actor(actor) = to else {
-                return watch(&node.inner, &id, updates).map(|(entity, notices)| (Place::Here(entity), notices));
+                return watch(&node.inner, &id, opening().1).map(|(entity, notices)| (Place::Here(entity), notices));
             };
-            let request = Request { kind: id.kind().into(), key: id.key().into(), methods, updates };
-            let (number, notices) = ask(&node, ActorId::new(actor.node(), NODE_INSTANCE), request, call).await?;
+            let request = || {
+                let (mut methods, updates) = opening();
+                methods.truncate(METHODS_MAX);
+                Request { kind: id.kind().into(), key: id.key().into(), methods, updates }
+            };
+            let host = ActorId::new(actor.node(), NODE_INSTANCE);
+            let (number, notices) = match ask(&node, (host, &WATCH_READERS), request(), call.clone()).await {
+                Err(SystemError::UnknownMethod { .. }) => {
+                    let (number, notices) = ask::<ShortNotice>(&node, (host, &WATCH), request(), call).await?;
+                    let notices = notices.map_ok(|(progress, checked)| Notice { progress, checked, readers: None });
+                    (number, Streaming::from_results(notices))
+                }
+                answer => answer?,
+            };
             Ok((Place::There(ActorId::new(actor.node(), number)), notices))
         })
     };
     ask_at_entity(inner, route.id.clone(), &call, open).await
 }
 
-async fn ask(node: &Node, host: ActorId, mut request: Request, call: RemoteCall) -> Result<Answer, SystemError> {
+async fn ask<N: Serialize + DeserializeOwned + Send + 'static>(
+    node: &Node,
+    (host, operation): (ActorId, &'static Permission),
+    request: Request,
+    call: RemoteCall,
+) -> Result<Answer<N>, SystemError> {
     let mut arguments = NodeEncoder::default();
-    request.methods.truncate(METHODS_MAX);
     arguments.record_argument(&request)?;
-    let answer = node.remote_call::<As<Answer, false>>(&host, WATCH.info(), arguments, call).await;
+    let answer = node.remote_call::<As<Answer<N>, false>>(&host, operation.info(), arguments, call).await;
     answer.map_err(|error| match error.into() {
-        // So a node of version 0.1.0 refuses an operation that it does not have.
+        // So a node of an earlier version refuses an operation that it does not have.
         SystemError::UnknownConstructor { .. } => SystemError::UnknownMethod { method: WATCH.info().name().into() },
         error => error,
     })
 }
 
-pub(crate) fn handler() -> Handler {
-    let serve = |link: &Arc<Link>, body: &Bytes, reply: NodeReply| match serve(link, body) {
+pub(crate) fn handlers() -> Vec<Handler> {
+    let whole = |link: &Arc<Link>, body: &Bytes, reply: NodeReply| match serve(link, body) {
         Ok(answer) => reply.on_return(&answer),
         Err(error) => reply.fail(error),
     };
-    Handler { name: WATCH.info().name(), serve: Box::new(serve) }
+    let short = |link: &Arc<Link>, body: &Bytes, reply: NodeReply| match serve(link, body) {
+        Ok((number, notices)) => {
+            let notices = Streaming::from_results(notices.map_ok(|notice| (notice.progress, notice.checked)));
+            reply.on_return::<Answer<ShortNotice>>(&(number, notices));
+        }
+        Err(error) => reply.fail(error),
+    };
+    vec![
+        Handler { name: WATCH_READERS.info().name(), serve: Box::new(whole) },
+        Handler { name: WATCH.info().name(), serve: Box::new(short) },
+    ]
 }
 
 fn serve(link: &Arc<Link>, body: &Bytes) -> Result<Answer, SystemError> {
@@ -151,7 +185,7 @@ fn watch(
             checked = update.check;
         }
         let notice = match count {
-            ..=USERS_MAX => Ok(Notice { progress: watch.progress()?, checked }),
+            ..=USERS_MAX => Ok(Notice { progress: watch.progress()?, checked, readers: watch.readers() }),
             _ => Err(SystemError::Overloaded { what: format!("more than {USERS_MAX} users are present").into() }),
         };
         Some((notice, (watch, updates, checked)))

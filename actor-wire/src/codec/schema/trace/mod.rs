@@ -60,7 +60,7 @@ pub(in crate::codec) fn trace(ty: UserType, with_defaults: bool) -> Schema {
         notes.extend(outline(ty, &tracer).map(|hash| (0, Note::Outline(hash))));
         tracer.note(ty, &schema, &copies, &mut notes);
     }
-    Schema { notes: Some(notes), ..schema }
+    Schema { notes: Some(notes), ty: Some(ty), ..schema }
 }
 
 /// Returns a hash of the structure of a type with structs that read no names, which are given lists to see their fields.

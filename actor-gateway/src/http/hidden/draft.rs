@@ -1,0 +1,384 @@
+//! A made-up value, which is changed until its type accepts it.
+
+use actor_core::{__json::Piece, DecodeContext, Schema, Shape, catch_panic};
+use serde_json::Value;
+
+use crate::http::json::{Layout, Style};
+
+/// The values that are tried for one type.
+const TRIALS_MAX: usize = 50_000;
+const DEPTH_MAX: usize = 32;
+const TUPLE_LENGTH_MAX: usize = 32;
+/// The variants and fields that are told by their index, which is one byte.
+pub(super) const INDEXES: std::ops::Range<u8> = 0..128;
+
+#[rustfmt::skip]
+const TEXTS: [&str; 14] = [
+    "a", "1", "", "00000000-0000-0000-0000-000000000000", "2020-01-01T00:00:00Z", "2020-01-01T00:00:00", "2020-01-01",
+    "00:00:00", "127.0.0.1", "::1", "127.0.0.1:1", "http://a.b/", "a@b.c", "1.0.0",
+];
+
+/// JSON, and the indexes that serde accepts in place of the names of fields and variants.
+#[derive(Clone, Default, PartialEq)]
+pub(super) enum Json {
+    #[default]
+    Null,
+    True,
+    Number(&'static str),
+    Index(u8),
+    Text(String),
+    List(Vec<Json>),
+    Object(Vec<(Json, Json)>),
+}
+
+/// What the type makes of the whole draft.
+#[derive(PartialEq)]
+pub(super) enum Verdict {
+    /// With what it writes again, or `null` if it writes nothing.
+    Accepted(Value),
+    /// With the path of a field that is missing, or that occurs twice.
+    Missing(String),
+    Twice(String),
+    Refused(String),
+}
+
+/// What the type expects at one place.
+#[derive(PartialEq)]
+pub(super) enum Expected {
+    Any,
+    Plain(Shape),
+    List,
+    Map,
+    Tuple(usize),
+    /// With serde's words for it, such as `struct Point`.
+    Object(String),
+    /// With a text that tells it from other enums.
+    Enum(String),
+    /// The tag of an internally tagged enum.
+    Tag,
+    /// Most types with an impl of their own take a text.
+    Other,
+}
+
+/// A value with one place that is being worked on. All before that place is valid, but what follows it may be missing.
+pub(super) struct Draft<'a> {
+    schema: &'a Schema,
+    context: &'a DecodeContext,
+    root: Json,
+    /// The positions that lead to the place.
+    path: Vec<usize>,
+    trials: usize,
+    /// The types around the place that are being filled.
+    open: Vec<String>,
+}
+
+impl<'a> Draft<'a> {
+    pub(super) fn new(schema: &'a Schema, context: &'a DecodeContext) -> Self {
+        Self { schema, context, root: Json::Null, path: Vec::new(), trials: 0, open: Vec::new() }
+    }
+
+    pub(super) fn is_exhausted(&self) -> bool {
+        self.trials > TRIALS_MAX
+    }
+
+    pub(super) fn here(&mut self) -> &mut Json {
+        self.path.iter().fold(&mut self.root, |json, at| match json {
+            Json::List(parts) => &mut parts[*at],
+            Json::Object(entries) => &mut entries[*at].1,
+            other => other,
+        })
+    }
+
+    /// Returns the entries of the object at the place.
+    pub(super) fn entries(&mut self) -> Vec<(Json, Json)> {
+        if let Json::Object(entries) = self.here() { entries.clone() } else { Vec::new() }
+    }
+
+    /// Appends a part to the list or the object at the place, and returns its position.
+    pub(super) fn push(&mut self, key: Json, value: Json) -> usize {
+        match self.here() {
+            Json::List(parts) => (parts.len(), parts.push(value)).0,
+            Json::Object(entries) => (entries.len(), entries.push((key, value))).0,
+            _ => 0,
+        }
+    }
+
+    /// Works on a part of the value at the place.
+    pub(super) fn at<T>(&mut self, position: usize, work: impl FnOnce(&mut Self) -> T) -> T {
+        self.step(Some(position));
+        let result = work(self);
+        self.step(None);
+        result
+    }
+
+    /// Moves the place to one of its parts, or back.
+    pub(super) fn step(&mut self, to: Option<usize>) {
+        match to {
+            Some(position) => self.path.push(position),
+            None => drop(self.path.pop()),
+        }
+    }
+
+    pub(super) fn judge(&mut self) -> Verdict {
+        self.trials += 1;
+        if self.is_exhausted() || self.path.len() > DEPTH_MAX {
+            return Verdict::Refused(String::new());
+        }
+        let mut pieces = Vec::new();
+        Piece::Text("").put(&mut pieces);
+        self.root.put(&mut pieces);
+        let error = match catch_panic(|| self.schema.echo(pieces.into(), self.context)) {
+            Ok(Ok(pieces)) => {
+                let json = Layout::default().print(&pieces, Style::default()).unwrap_or_default();
+                return Verdict::Accepted(serde_json::from_str(&json).unwrap_or_default());
+            }
+            Ok(Err(error)) => error.to_string(),
+            Err(_) => return Verdict::Refused(String::new()),
+        };
+        match error.strip_prefix('`').and_then(|error| error.split_once("`: ")) {
+            Some((path, "it is missing")) => Verdict::Missing(path.into()),
+            Some((path, "it occurs twice")) => Verdict::Twice(path.into()),
+            Some((_, why)) => Verdict::Refused(why.into()),
+            // It was read, and cannot be written.
+            None => Verdict::Accepted(Value::Null),
+        }
+    }
+
+    fn judge_with(&mut self, value: Json) -> Verdict {
+        *self.here() = value;
+        self.judge()
+    }
+
+    /// Puts a value at the place. Returns `true` if the type finds nothing wrong but what is missing.
+    pub(super) fn accepts(&mut self, value: Json) -> bool {
+        match self.judge_with(value) {
+            Verdict::Accepted(_) | Verdict::Missing(_) => true,
+            Verdict::Refused(why) => why.starts_with("invalid length "),
+            Verdict::Twice(_) => false,
+        }
+    }
+
+    /// Returns what the type writes for the value at the place.
+    pub(super) fn written(&mut self) -> Option<Value> {
+        let Verdict::Accepted(mut written) = self.judge() else { return None };
+        let mut json = &self.root;
+        for at in &self.path {
+            (json, written) = match (json, written) {
+                (Json::List(parts), Value::Array(all)) => (&parts[*at], all.into_iter().nth(*at)?),
+                (Json::Object(entries), Value::Object(mut all)) => {
+                    let (key, part) = &entries[*at];
+                    // The index of a variant, or of a map's only key, is written as a name.
+                    (part, if let Some(name) = key.as_text() { all.remove(name)? } else { all.into_iter().next()?.1 })
+                }
+                _ => return None,
+            };
+        }
+        Some(written)
+    }
+
+    /// Finds out what the type expects at the place, from how it refuses other values.
+    pub(super) fn expected(&mut self) -> Expected {
+        let wrong = [Json::True, Json::Number("0.5")].into_iter().find(|wrong| !self.accepts(wrong.clone()));
+        let Some(Verdict::Refused(why)) = wrong.map(|_| self.judge()) else { return Expected::Any };
+        let Some((_, what)) = why.split_once(", expected ") else { return Expected::Other };
+        let starts = |words: &[&str]| words.iter().any(|start| what.starts_with(start));
+        match what {
+            "a sequence" => Expected::List,
+            "a map" => Expected::Map,
+            "variant identifier" if self.accepts(Json::Index(0)) && !self.accepts(Json::variant(0)) => Expected::Tag,
+            "variant identifier" | "string or map" => match self.judge_with(Json::Text("?".into())) {
+                Verdict::Refused(variants) => Expected::Enum(variants),
+                _ => Expected::Enum(String::new()),
+            },
+            _ if starts(&["struct ", "internally tagged enum ", "adjacently tagged enum "]) => {
+                Expected::Object(what.into())
+            }
+            _ if starts(&["a tuple", "an array", "tuple "]) => {
+                let Verdict::Refused(why) = self.judge_with(Json::List(Vec::new())) else { return Expected::Other };
+                let length = why.rsplit(' ').find_map(|word| word.parse().ok());
+                length.filter(|length| *length <= TUPLE_LENGTH_MAX).map_or(Expected::Other, Expected::Tuple)
+            }
+            _ => plain(what).map_or(Expected::Other, Expected::Plain),
+        }
+    }
+
+    /// Puts a valid value at the place. Returns `false` if none was found.
+    pub(super) fn fill(&mut self) -> bool {
+        self.accepts(Json::Null) || self.fill_some()
+    }
+
+    /// Does that with another value than `null`, if there is one.
+    pub(super) fn fill_some(&mut self) -> bool {
+        let expected = self.expected();
+        self.fill_as(&expected)
+    }
+
+    pub(super) fn fill_as(&mut self, expected: &Expected) -> bool {
+        match expected {
+            Expected::Any | Expected::Plain(Shape::Bool) => self.accepts(Json::True),
+            Expected::Plain(Shape::Unit) => self.accepts(Json::Null),
+            Expected::List => self.accepts(Json::List(Vec::new())),
+            Expected::Map => self.accepts(Json::Object(Vec::new())),
+            Expected::Tag => self.accepts(Json::Index(0)),
+            Expected::Tuple(length) => {
+                *self.here() = Json::List(Vec::new());
+                (0..*length).all(|_| self.push_valid(Json::Null))
+            }
+            // Inside itself, a type has to come to an end.
+            Expected::Object(name) | Expected::Enum(name)
+                if self.open.iter().filter(|open| *open == name).count() > 1 =>
+            {
+                false
+            }
+            Expected::Object(name) | Expected::Enum(name) => {
+                self.open.push(name.clone());
+                let is_filled = match expected {
+                    Expected::Object(_) => self.accepts(Json::Object(Vec::new())) && self.complete(),
+                    _ => INDEXES.map_while(|index| self.fill_variant(index)).any(|is_filled| is_filled),
+                };
+                self.open.pop();
+                is_filled
+            }
+            Expected::Plain(_) | Expected::Other => {
+                let numbers = [Json::Number("1"), Json::Number("0")];
+                numbers.into_iter().chain(TEXTS.map(|text| Json::Text(text.into()))).any(|value| self.accepts(value))
+            }
+        }
+    }
+
+    /// Puts a variant of an enum without a tag at the place. Returns `None` if there is none with this index.
+    pub(super) fn fill_variant(&mut self, index: u8) -> Option<bool> {
+        (!self.lacks_variant(Json::variant(index))).then(|| self.at(0, Self::fill))
+    }
+
+    fn lacks_variant(&mut self, variant: Json) -> bool {
+        matches!(self.judge_with(variant), Verdict::Refused(why) if why.is_empty() || why.contains("variant index"))
+    }
+
+    /// Puts one element or entry with a valid value into the list or the map at the place.
+    pub(super) fn fill_part(&mut self, is_map: bool) -> bool {
+        let keys = TEXTS.map(|text| Json::Text(text.into())).into_iter().chain([Json::Index(0)]);
+        keys.take(if is_map { usize::MAX } else { 1 }).any(|key| {
+            *self.here() = if is_map { Json::Object(Vec::new()) } else { Json::List(Vec::new()) };
+            self.push_valid(key)
+        })
+    }
+
+    pub(super) fn push_valid(&mut self, key: Json) -> bool {
+        let position = self.push(key, Json::Null);
+        self.at(position, Self::fill)
+    }
+
+    /// Adds the fields that are missing to the object at the place.
+    fn complete(&mut self) -> bool {
+        while let Some((position, expected)) = self.add_missing() {
+            if let Some(tag) = self.as_tag(&expected) {
+                let before = self.here().clone();
+                let attempt = |index| {
+                    *self.here() = before.clone();
+                    self.choose(position, tag(index)).then(|| self.complete())
+                };
+                return INDEXES.map_while(attempt).any(|is_complete| is_complete);
+            }
+            if !self.at(position, |draft| draft.accepts(Json::Null) || draft.fill_as(&expected)) {
+                return false;
+            }
+        }
+        let object = self.here().clone();
+        self.accepts(object)
+    }
+
+    /// Adds the next field that is missing to the object at the place, without a valid value. Returns its position, and
+    /// what is expected there.
+    pub(super) fn add_missing(&mut self) -> Option<(usize, Expected)> {
+        let missing = self.judge();
+        let Verdict::Missing(path) = &missing else { return None };
+        let (name, before) = (Json::Text(path.rsplit('.').next()?.into()), self.entries());
+        if before.iter().any(|(known, _)| *known == name) {
+            return None;
+        }
+        let position = self.push(name, Json::True);
+        // An object around this one may be the one that misses it.
+        let is_unread = |verdict: Verdict| {
+            verdict == missing || matches!(verdict, Verdict::Refused(why) if why.starts_with("unknown field"))
+        };
+        if self.at(position, |draft| {
+            [Json::True, Json::Number("0.5")].into_iter().all(|value| is_unread(draft.judge_with(value)))
+        }) {
+            *self.here() = Json::Object(before);
+            return None;
+        }
+        Some((position, self.at(position, Self::expected)))
+    }
+
+    /// Returns how to write the variant with an index, if the field that was just added is a tag.
+    pub(super) fn as_tag(&mut self, expected: &Expected) -> Option<fn(u8) -> Json> {
+        match expected {
+            Expected::Tag => Some(Json::Index),
+            // It looks like any other enum, but is the first field of its type.
+            Expected::Enum(_) if self.entries().len() == 1 => {
+                let object = self.here().clone();
+                let is_tag = matches!(self.expected(), Expected::Object(name) if name.starts_with("adjacently "));
+                *self.here() = object;
+                is_tag.then_some(Json::variant)
+            }
+            _ => None,
+        }
+    }
+
+    /// Sets a tag of the object at the place. Returns `false` if there is no such variant.
+    pub(super) fn choose(&mut self, position: usize, variant: Json) -> bool {
+        !self.at(position, |draft| draft.lacks_variant(variant))
+    }
+}
+
+impl Json {
+    fn variant(index: u8) -> Self {
+        Self::Object(vec![(Self::Index(index), Self::Null)])
+    }
+
+    pub(super) fn as_text(&self) -> Option<&str> {
+        if let Self::Text(text) = self { Some(text) } else { None }
+    }
+
+    fn put(&self, out: &mut Vec<u8>) {
+        match self {
+            Self::Null => Piece::Null.put(out),
+            Self::True => Piece::Bool(true).put(out),
+            Self::Number(number) => Piece::Verbatim(number).put(out),
+            Self::Index(index) => Piece::Unsigned((*index).into(), false).put(out),
+            Self::Text(text) => Piece::Text(text).put(out),
+            Self::List(parts) => {
+                Piece::List.put(out);
+                parts.iter().for_each(|part| part.put(out));
+                Piece::End.put(out);
+            }
+            Self::Object(entries) => {
+                Piece::Object.put(out);
+                entries.iter().flat_map(|(key, value)| [key, value]).for_each(|part| part.put(out));
+                Piece::End.put(out);
+            }
+        }
+    }
+}
+
+/// Returns the shape for the words with which one of serde's own impls says what it expects.
+fn plain(expected: &str) -> Option<Shape> {
+    Some(match expected.strip_prefix("a nonzero ").unwrap_or(expected) {
+        "a boolean" => Shape::Bool,
+        "a string" => Shape::String,
+        "a character" => Shape::Char,
+        "u8" => Shape::U8,
+        "u16" => Shape::U16,
+        "u32" => Shape::U32,
+        "u64" | "usize" => Shape::U64,
+        "i8" => Shape::I8,
+        "i16" => Shape::I16,
+        "i32" => Shape::I32,
+        "i64" | "isize" => Shape::I64,
+        "f32" => Shape::F32,
+        "f64" => Shape::F64,
+        unit if unit == "unit" || unit.starts_with("unit struct") => Shape::Unit,
+        _ => return None,
+    })
+}

@@ -1,0 +1,278 @@
+//! Goes through all variants and fields of a type, in a draft that is valid everywhere else.
+
+use actor_core::{DecodeContext, Schema, Shape};
+use serde_json::Value;
+
+use super::{
+    Case, Field, Form, Hidden,
+    draft::{Draft, Expected, INDEXES, Json, Verdict},
+};
+
+/// Returns what can be found out about the hidden parts of a type.
+pub(super) fn explore(schema: &Schema, context: &DecodeContext) -> Hidden {
+    let (draft, seen) = (Draft::new(schema, context), vec![false; schema.shapes().len()]);
+    let mut explorer = Explorer { schema, draft, found: Hidden::default(), seen, open: Vec::new() };
+    if explorer.has_news(0) {
+        explorer.walk(0);
+    }
+    explorer.found
+}
+
+struct Explorer<'a> {
+    schema: &'a Schema,
+    draft: Draft<'a>,
+    found: Hidden,
+    /// The nodes of the schema that were visited.
+    seen: Vec<bool>,
+    /// The named types around the place, and their forms.
+    open: Vec<(String, usize)>,
+}
+
+impl Explorer<'_> {
+    /// Follows the schema from a node to those that hide their structure.
+    fn walk(&mut self, node: u32) {
+        self.seen[node as usize] = true;
+        if is_hidden(self.schema, node) {
+            let form = self.form_of_some();
+            if !self.draft.is_exhausted() && !matches!(self.found.form(form), Form::Any | Form::Plain(_)) {
+                self.found.by_node.insert(node, form);
+            }
+            return;
+        }
+        let shape = self.schema.shape(node);
+        for (index, part) in parts(shape).into_iter().enumerate() {
+            if !self.has_news(part) {
+                continue;
+            }
+            let position = match shape {
+                Shape::List(_) | Shape::Map(..) => self.draft.fill_part(matches!(shape, Shape::Map(..))).then_some(0),
+                Shape::Tuple(_) => self.draft.fill_some().then_some(index),
+                Shape::Enum(_, variants) => {
+                    *self.draft.here() = Json::Object(vec![(Json::Text(variants[index].name().into()), Json::Null)]);
+                    Some(0)
+                }
+                Shape::Struct(_, fields) if self.draft.fill_some() => {
+                    let required = self.names();
+                    self.found.required.insert(node, required);
+                    Some(self.position_of(self.schema.own_name(node, &fields[index])))
+                }
+                Shape::Struct(..) => None,
+                _ => return self.walk(part),
+            };
+            position.into_iter().for_each(|position| self.at(position, |explorer| explorer.walk(part)));
+        }
+    }
+
+    /// Returns `true` if a node leads to one that hides its structure, through nodes that were not visited.
+    fn has_news(&self, node: u32) -> bool {
+        let (mut seen, mut next) = (self.seen.clone(), vec![node]);
+        while let Some(node) = next.pop() {
+            if seen.get_mut(node as usize).is_some_and(|seen| !std::mem::replace(seen, true)) {
+                if is_hidden(self.schema, node) {
+                    return true;
+                }
+                next.extend(parts(self.schema.shape(node)));
+            }
+        }
+        false
+    }
+
+    /// Works on a part of the value at the place, and then puts it back as it was.
+    fn at<T>(&mut self, position: usize, work: impl FnOnce(&mut Self) -> T) -> T {
+        let before = self.draft.here().clone();
+        self.draft.step(Some(position));
+        let result = work(self);
+        self.draft.step(None);
+        *self.draft.here() = before;
+        result
+    }
+
+    fn add(&mut self, form: Form) -> usize {
+        self.found.forms.push(form);
+        self.found.forms.len() - 1
+    }
+
+    /// Finds out the form at the place.
+    fn form(&mut self) -> usize {
+        let is_nullable = self.draft.accepts(Json::Null);
+        let form = self.form_of_some();
+        // The form of a type that contains itself is not known yet.
+        let is_open = self.open.iter().any(|(_, open)| *open == form);
+        let has_null = !is_open && matches!(self.found.form(form), Form::Any | Form::Plain(Shape::Unit));
+        if is_nullable && !has_null { self.add(Form::Nullable(form)) } else { form }
+    }
+
+    fn form_of_some(&mut self) -> usize {
+        let expected = self.draft.expected();
+        let name = match &expected {
+            Expected::Object(name) | Expected::Enum(name) if !name.starts_with("struct variant") => name.clone(),
+            _ => String::new(),
+        };
+        if let Some((_, form)) = self.open.iter().find(|(open, _)| !name.is_empty() && *open == name) {
+            return *form;
+        }
+        let at = self.add(Form::Any);
+        self.open.push((name, at));
+        let form = self.form_as(expected);
+        self.open.pop();
+        self.found.forms[at] = form.unwrap_or(Form::Any);
+        at
+    }
+
+    fn form_as(&mut self, expected: Expected) -> Option<Form> {
+        if matches!(expected, Expected::Any | Expected::Tag) || !self.draft.fill_as(&expected) {
+            return None;
+        }
+        // A type may write something else than it reads.
+        Some(match (expected, self.draft.written()) {
+            (Expected::List, None | Some(Value::Array(_))) => Form::List(self.form_of_part(false)),
+            (Expected::Map, None | Some(Value::Object(_))) => Form::Map(self.form_of_part(true)),
+            (Expected::Tuple(length), None | Some(Value::Array(_))) => {
+                Form::Tuple((0..length).map(|position| self.at(position, Self::form)).collect())
+            }
+            (Expected::Object(name), None | Some(Value::Object(_))) => {
+                let (mut cases, name) = (Vec::new(), name.rsplit(' ').next().filter(|name| !name.contains("::")));
+                *self.draft.here() = Json::Object(Vec::new());
+                self.cases(&[], &mut cases)?;
+                Form::Object(name.filter(|name| *name != "variant").unwrap_or_default().into(), cases)
+            }
+            (Expected::Enum(_), _) => Form::Enum(self.variants()?),
+            (Expected::Plain(shape), written) if written.as_ref().is_none_or(|written| fits(&shape, written)) => {
+                Form::Plain(shape)
+            }
+            (Expected::Other, Some(Value::String(_))) if self.draft.here().as_text().is_some() => {
+                Form::Plain(Shape::String)
+            }
+            _ => return None,
+        })
+    }
+
+    fn form_of_part(&mut self, is_map: bool) -> usize {
+        if self.draft.fill_part(is_map) { self.at(0, Self::form) } else { self.add(Form::Any) }
+    }
+
+    /// Returns the variants of an enum without a tag.
+    fn variants(&mut self) -> Option<Vec<(String, Option<usize>)>> {
+        let mut variants = Vec::new();
+        for index in INDEXES {
+            let Some(is_filled) = self.draft.fill_variant(index) else { return Some(variants) };
+            let (name, has_content) = match self.draft.written().filter(|_| is_filled)? {
+                Value::String(name) => (name, false),
+                Value::Object(variant) if variant.len() == 1 => (variant.into_iter().next()?.0, true),
+                _ => return None,
+            };
+            // With `#[serde(other)]`, all further indexes stand for the last variant.
+            if variants.iter().any(|(known, _)| *known == name) {
+                return Some(variants);
+            }
+            variants.push((name, has_content.then(|| self.at(0, Self::form))));
+        }
+        None
+    }
+
+    /// Completes the object at the place with each choice for its further tags, and adds a case for each. `tags` are the
+    /// names of the tags so far. Returns `Some(false)` if the first case was known.
+    fn cases(&mut self, tags: &[String], cases: &mut Vec<Case>) -> Option<bool> {
+        while let Some((position, expected)) = self.draft.add_missing() {
+            let Some(tag) = self.draft.as_tag(&expected) else {
+                self.draft.at(position, Draft::fill).then_some(())?;
+                continue;
+            };
+            let (before, tags) = (self.draft.here().clone(), [tags, &self.names()[position..]].concat());
+            for index in INDEXES {
+                *self.draft.here() = before.clone();
+                if !self.draft.choose(position, tag(index)) || !self.cases(&tags, cases)? {
+                    return Some(index > 0);
+                }
+            }
+            return None;
+        }
+        let Value::Object(written) = self.draft.written()? else { return None };
+        let value = |name: &String| Some((name.clone(), written.get(name)?.as_str()?.into()));
+        let mut case = Case { tags: tags.iter().map(value).collect::<Option<_>>()?, ..Case::default() };
+        if cases.iter().any(|known| known.tags == case.tags) {
+            return Some(false);
+        }
+        let (required, object) = (self.names(), self.draft.here().clone());
+        let mut known = tags.to_vec();
+        for name in [required.clone(), self.names_by_index(), written.keys().cloned().collect()].concat() {
+            if !known.contains(&name) {
+                let position = self.position_of(&name);
+                let (form, is_required) =
+                    (self.at(position, Self::form), required.contains(&name) && written.contains_key(&name));
+                // An adjacently tagged variant without content takes `null` for it, and never writes that.
+                if written.contains_key(&name) || !matches!(self.found.form(form), Form::Plain(Shape::Unit)) {
+                    case.fields.push(Field { name: name.clone(), form, is_required });
+                }
+                known.push(name);
+                *self.draft.here() = object.clone();
+            }
+        }
+        let position = self.position_of("?");
+        if self.draft.at(position, |draft| draft.fill() && draft.written().is_some()) {
+            case.rest = Some(self.at(position, Self::form));
+        }
+        cases.push(case);
+        Some(true)
+    }
+
+    /// Returns the names of the fields that the object at the place also takes by their indexes. A field that occurs twice
+    /// is refused with its name. That also shows those which are neither required nor written.
+    fn names_by_index(&mut self) -> Vec<String> {
+        let object = self.draft.here().clone();
+        let name = |index| {
+            self.draft.push(Json::Index(index), Json::Null);
+            if !matches!(self.draft.judge(), Verdict::Twice(_)) {
+                *self.draft.here() = object.clone();
+                self.draft.push_valid(Json::Index(index));
+                self.draft.push(Json::Index(index), Json::Null);
+            }
+            let verdict = self.draft.judge();
+            *self.draft.here() = object.clone();
+            let Verdict::Twice(path) = verdict else { return None };
+            path.rsplit('.').next().map(String::from)
+        };
+        INDEXES.map_while(name).collect()
+    }
+
+    /// Returns the names of the fields that the object at the place has.
+    fn names(&mut self) -> Vec<String> {
+        self.draft.entries().iter().map(|(key, _)| key.as_text().unwrap_or_default().into()).collect()
+    }
+
+    /// Returns the position of a field in the object at the place, and adds it if it is not there.
+    fn position_of(&mut self, name: &str) -> usize {
+        let position = self.names().iter().position(|known| known == name);
+        position.unwrap_or_else(|| self.draft.push(Json::Text(name.into()), Json::Null))
+    }
+}
+
+fn is_hidden(schema: &Schema, node: u32) -> bool {
+    let is_opaque = |node| matches!(schema.shape(node), Shape::Opaque(name) if **name != *"Never");
+    match schema.shape(node) {
+        // An adjacently tagged enum is read as a struct whose content has the type of the whole.
+        Shape::Struct(_, fields) => fields
+            .iter()
+            .any(|field| is_opaque(field.node()) && schema.type_name(field.node()) == schema.type_name(node)),
+        _ => is_opaque(node),
+    }
+}
+
+/// Returns the nodes of the values in a shape.
+fn parts(shape: &Shape) -> Vec<u32> {
+    match shape {
+        Shape::Option(part) | Shape::Newtype(_, part) | Shape::List(part) | Shape::Map(_, part) => vec![*part],
+        Shape::Tuple(parts) => parts.clone(),
+        Shape::Struct(_, members) | Shape::Enum(_, members) => members.iter().map(|member| member.node()).collect(),
+        _ => Vec::new(),
+    }
+}
+
+fn fits(shape: &Shape, written: &Value) -> bool {
+    match shape {
+        Shape::Unit => written.is_null(),
+        Shape::Bool => written.is_boolean(),
+        Shape::Char | Shape::String => written.is_string(),
+        _ => written.is_number(),
+    }
+}

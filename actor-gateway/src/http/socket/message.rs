@@ -1,0 +1,124 @@
+//! The messages of the socket: one line of JSON, followed by a body.
+
+use std::collections::BTreeMap;
+
+use axum::http::{HeaderMap, HeaderName, HeaderValue, Uri, uri::PathAndQuery};
+use bytes::Bytes;
+use serde::Deserialize;
+use serde_json::json;
+
+/// The first line of a client's message has at most this many bytes, and this many headers.
+pub(super) const HEAD_LENGTH_MAX: usize = 64 * 1024;
+const HEADERS_MAX: usize = 100;
+
+/// A message of a client, about the request with the id that comes with it.
+#[derive(Debug, PartialEq)]
+pub(super) enum Order {
+    /// Begins a request.
+    Post(Box<Post>),
+    /// The client has read this many more parts of a stream.
+    Read(u32),
+    Cancel,
+}
+
+#[derive(Debug, PartialEq)]
+pub(super) struct Post {
+    pub(super) path: Uri,
+    pub(super) headers: HeaderMap,
+    pub(super) body: Bytes,
+}
+
+/// Why a client's socket is closed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub(super) enum Violation {
+    #[error("the first line of a message is too long, or has too many headers")]
+    LongHead,
+    #[error(
+        "a message has to be text that begins with a line of JSON, with `id` and one of `path`, `read` and `cancel`"
+    )]
+    Malformed,
+    #[error("the path or a header of a request is invalid")]
+    Request,
+    #[error("the id is that of a request that is still open")]
+    IdInUse,
+}
+
+#[derive(Deserialize)]
+struct Head {
+    id: u64,
+    path: Option<String>,
+    #[serde(default)]
+    headers: BTreeMap<String, String>,
+    read: Option<u32>,
+    #[serde(default)]
+    cancel: bool,
+}
+
+/// Reads a message of a client.
+pub(super) fn parse(mut message: Bytes) -> Result<(u64, Order), Violation> {
+    let length = message.iter().take(HEAD_LENGTH_MAX).position(|byte| *byte == b'\n');
+    let head = message.split_to(length.map_or(message.len(), |length| length + 1));
+    if head.len() > HEAD_LENGTH_MAX {
+        return Err(Violation::LongHead);
+    }
+    let Head { id, path, headers, read, cancel } = serde_json::from_slice(&head).map_err(|_| Violation::Malformed)?;
+    let order = match (path, read, cancel) {
+        _ if headers.len() > HEADERS_MAX => return Err(Violation::LongHead),
+        (Some(path), None, false) => {
+            let path = PathAndQuery::try_from(path).ok().filter(|path| path.as_str().starts_with('/'));
+            let header = |(name, value): (String, String)| {
+                HeaderName::try_from(name).ok().zip(HeaderValue::try_from(value).ok())
+            };
+            let (path, headers) = path.zip(headers.into_iter().map(header).collect()).ok_or(Violation::Request)?;
+            Order::Post(Box::new(Post { path: path.into(), headers, body: message }))
+        }
+        (None, Some(count), false) => Order::Read(count),
+        (None, None, true) => Order::Cancel,
+        _ => return Err(Violation::Malformed),
+    };
+    Ok((id, order))
+}
+
+/// Returns the message with the head of an answer. Unless the answer `is_open`, `body` is all of its body.
+pub(super) fn answer(id: u64, (status, headers): (u16, &HeaderMap), is_open: bool, body: &[u8]) -> Vec<u8> {
+    let headers = headers.iter().filter_map(|(name, value)| Some((name.as_str(), value.to_str().ok()?)));
+    let head = json!({ "id": id, "status": status, "headers": BTreeMap::from_iter(headers), "open": is_open });
+    [head.to_string().as_bytes(), b"\n", body].concat()
+}
+
+/// Returns the message with a part of a stream.
+pub(super) fn part(id: u64, body: &[u8]) -> Vec<u8> {
+    [format!("{{\"id\":{id},\"open\":true}}\n").as_bytes(), body].concat()
+}
+
+/// Returns the message that ends a stream.
+pub(super) fn end(id: u64) -> Vec<u8> {
+    format!("{{\"id\":{id},\"open\":false}}\n").into()
+}
+
+/// Shows a page that its socket is alive. Pages do not see pings.
+pub(super) const HEARTBEAT: &str = "{}\n";
+
+/// Reads `data` as a message of a client, and writes it again.
+///
+/// # Panics
+/// If the message that is written has another meaning.
+pub fn fuzz(data: &[u8]) {
+    let Ok((id, order)) = parse(Bytes::copy_from_slice(data)) else { return };
+    let (head, body) = match &order {
+        Order::Post(post) => {
+            assert!(data.ends_with(&post.body) && post.path.path().starts_with('/'));
+            // Names that differ only in their case cannot be written again.
+            if post.headers.len() > post.headers.keys_len() {
+                return;
+            }
+            let text = |value: &HeaderValue| String::from_utf8_lossy(value.as_bytes()).into_owned();
+            let headers = BTreeMap::from_iter(post.headers.iter().map(|(name, value)| (name.as_str(), text(value))));
+            (json!({ "id": id, "path": post.path.to_string(), "headers": headers }), &post.body[..])
+        }
+        Order::Read(count) => (json!({ "id": id, "read": count }), &[][..]),
+        Order::Cancel => (json!({ "id": id, "cancel": true }), &[][..]),
+    };
+    let again = parse([head.to_string().as_bytes(), b"\n", body].concat().into());
+    assert!(again == Ok((id, order)) || again == Err(Violation::LongHead), "{again:?}");
+}

@@ -1,0 +1,177 @@
+//! The right of a client to an open stream. It ends even while the client does not read.
+
+use std::{
+    collections::HashMap,
+    pin::Pin,
+    sync::{
+        Arc, Mutex, Weak,
+        atomic::{AtomicU64, Ordering},
+    },
+    task::{Context, Poll, Waker},
+};
+
+use actor_core::Outcome;
+use actor_wire::lock;
+use axum::http::StatusCode;
+use bytes::Bytes;
+use futures_util::{Stream, StreamExt as _, stream::BoxStream};
+use tokio::{sync::OwnedSemaphorePermit, task::AbortHandle, time::Instant};
+use tonic::Code;
+
+use crate::catalog::failure::Failure;
+
+/// The items of a stream as they are sent, until a failure.
+pub(crate) type Frames = BoxStream<'static, Result<Bytes, Failure>>;
+
+/// The leases of each user.
+#[derive(Default)]
+pub(crate) struct Leases {
+    /// By user, and by the address of the slot.
+    open: Mutex<HashMap<Arc<str>, Slots>>,
+    /// Counts the calls of [`end`](Self::end).
+    ends: AtomicU64,
+}
+
+type Slots = HashMap<usize, Weak<Slot>>;
+
+impl Leases {
+    /// Grants a lease until `expires`, unless the user has `limit` of them.
+    pub(crate) fn grant(
+        self: &Arc<Self>,
+        user: Option<&str>,
+        limit: usize,
+        expires: Option<Instant>,
+    ) -> Result<Lease, Failure> {
+        let user = user.map(|user| (self.clone(), Arc::from(user)));
+        let slot = Arc::new(Slot { user, state: Mutex::default() });
+        if let Some((_, user)) = &slot.user {
+            let mut open = lock(&self.open);
+            if open.get(user).map_or(0, HashMap::len) >= limit {
+                let why = format!("the user has {limit} open streams already (see `Gateway::streams_per_user_max`)");
+                let failure = Failure::new(Code::ResourceExhausted, why).named("too-many-streams");
+                return Err(failure.with_http(StatusCode::TOO_MANY_REQUESTS));
+            }
+            open.entry(user.clone()).or_default().insert(slot.address(), Arc::downgrade(&slot));
+        }
+        Ok(Lease { slot, expires, keeper: None })
+    }
+
+    /// Ends all leases of a user, and returns their number.
+    pub(crate) fn end(&self, user: &str) -> usize {
+        self.ends.fetch_add(1, Ordering::SeqCst);
+        let slots = lock(&self.open).remove(user).unwrap_or_default();
+        slots.values().filter_map(Weak::upgrade).for_each(|slot| slot.end(Failure::expired()));
+        slots.len()
+    }
+
+    /// Returns a number that changes whenever a user's leases are ended.
+    pub(crate) fn ends(&self) -> u64 {
+        self.ends.load(Ordering::SeqCst)
+    }
+}
+
+/// One client's stream, which fails when the lease ends.
+pub(crate) struct Lease {
+    slot: Arc<Slot>,
+    expires: Option<Instant>,
+    keeper: Option<AbortHandle>,
+}
+
+struct Slot {
+    user: Option<(Arc<Leases>, Arc<str>)>,
+    state: Mutex<State>,
+}
+
+#[derive(Default)]
+struct State {
+    /// Taken out while it is polled, because it may run code that ends leases.
+    held: Option<Held>,
+    end: Option<Box<Failure>>,
+    is_reported: bool,
+    waker: Option<Waker>,
+}
+
+type Held = (Frames, OwnedSemaphorePermit);
+
+impl Lease {
+    /// Ends the lease with the failure that `keep` returns. That runs on a task of its own.
+    pub(crate) fn keep(&mut self, keep: impl Future<Output = Failure> + Send + 'static) {
+        let slot = self.slot.clone();
+        self.keeper = Some(tokio::spawn(futures_util::FutureExt::map(keep, move |end| slot.end(end))).abort_handle());
+    }
+
+    /// Returns the frames for as long as the lease lasts. At its end, they and the permit are dropped at once.
+    pub(crate) fn hold(self, frames: Frames, permit: OwnedSemaphorePermit) -> Frames {
+        self.slot.put((frames, permit));
+        self.boxed()
+    }
+
+    /// Waits until the lease ends.
+    pub(crate) fn poll_end(&self, cx: &mut Context<'_>) -> Poll<Failure> {
+        let mut state = lock(&self.slot.state);
+        state.waker = Some(cx.waker().clone());
+        state.end.as_deref().cloned().map_or(Poll::Pending, Poll::Ready)
+    }
+}
+
+impl Stream for Lease {
+    type Item = Result<Bytes, Failure>;
+
+    fn poll_next(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
+        // The keeper's task may be late.
+        if self.expires.is_some_and(|expires| expires <= Instant::now()) {
+            self.slot.end(Failure::expired());
+        }
+        let held = lock(&self.slot.state).held.take();
+        if let Some(mut held) = held {
+            let next = held.0.poll_next_unpin(cx);
+            if self.slot.put(held) && next.is_ready() {
+                return next;
+            }
+        }
+        let end = std::task::ready!(self.poll_end(cx));
+        let is_reported = std::mem::replace(&mut lock(&self.slot.state).is_reported, true);
+        Poll::Ready((!is_reported).then_some(Err(end)))
+    }
+}
+
+impl Drop for Lease {
+    fn drop(&mut self) {
+        self.keeper.iter().for_each(AbortHandle::abort);
+        self.slot.unlist();
+        let _held = lock(&self.slot.state).held.take();
+    }
+}
+
+impl Slot {
+    /// Keeps a stream. Returns `false`, and drops it, if the lease has ended.
+    fn put(&self, held: Held) -> bool {
+        let mut state = lock(&self.state);
+        if state.end.is_none() {
+            state.held = Some(held);
+        }
+        state.end.is_none()
+    }
+
+    fn end(&self, failure: Failure) {
+        self.unlist();
+        let (_held, waker) = {
+            let mut state = lock(&self.state);
+            state.end.get_or_insert_with(|| Box::new(failure.with_outcome(Outcome::Executed)));
+            (state.held.take(), state.waker.take())
+        };
+        waker.into_iter().for_each(Waker::wake);
+    }
+
+    fn unlist(&self) {
+        let Some((leases, user)) = &self.user else { return };
+        let mut open = lock(&leases.open);
+        if open.get_mut(user).is_some_and(|slots| slots.remove(&self.address()).is_some() && slots.is_empty()) {
+            open.remove(user);
+        }
+    }
+
+    fn address(&self) -> usize {
+        std::ptr::from_ref(self).addr()
+    }
+}

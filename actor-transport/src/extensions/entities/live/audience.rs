@@ -1,0 +1,63 @@
+//! The users of one query. They are present while its method accepts them.
+
+use std::{
+    collections::HashMap,
+    sync::{Arc, Mutex},
+};
+
+use actor_wire::lock;
+
+use super::feed::Feed;
+
+pub(super) struct Audience {
+    feed: Arc<Feed>,
+    seats: Mutex<Seats>,
+}
+
+struct Seats {
+    /// The number of subscriptions of each user.
+    users: HashMap<Arc<str>, usize>,
+    are_present: bool,
+}
+
+/// One subscription of a user, until this is dropped.
+pub(super) struct Seat {
+    audience: Arc<Audience>,
+    user: Arc<str>,
+}
+
+impl Audience {
+    pub(super) fn new(feed: Arc<Feed>, are_present: bool) -> Arc<Self> {
+        Arc::new(Self { feed, seats: Mutex::new(Seats { users: HashMap::new(), are_present }) })
+    }
+
+    pub(super) fn join(self: &Arc<Self>, user: Arc<str>) -> Seat {
+        let mut seats = lock(&self.seats);
+        let count = seats.users.entry(user.clone()).or_default();
+        *count += 1;
+        if *count == 1 && seats.are_present {
+            self.feed.count(&user, 1);
+        }
+        Seat { audience: self.clone(), user }
+    }
+
+    /// Sets whether the users are present. Returns `true` if they were.
+    pub(super) fn set_present(&self, are_present: bool) -> bool {
+        let mut seats = lock(&self.seats);
+        if seats.are_present != are_present {
+            seats.users.keys().for_each(|user| self.feed.count(user, if are_present { 1 } else { -1 }));
+        }
+        std::mem::replace(&mut seats.are_present, are_present)
+    }
+}
+
+impl Drop for Seat {
+    fn drop(&mut self) {
+        let mut seats = lock(&self.audience.seats);
+        let Some(count) = seats.users.get_mut(&self.user) else { return };
+        *count -= 1;
+        if *count == 0 && seats.users.remove(&self.user).is_some() && seats.are_present {
+            self.audience.feed.count(&self.user, -1);
+        }
+    }
+}
