@@ -33,7 +33,9 @@
 //! # }
 //! ```
 //!
-//! This page introduces the concepts, one after the other. The repository has a manual (`docs/`) and more examples.
+//! The core of this crate is that macro, the runtime that runs the actors, and the transports between nodes.
+//! [Features](#features) add the rest. This page introduces the concepts, one after the other. The repository has a
+//! manual (`docs/`) and more examples.
 //!
 //! - [Actors](#actors)
 //! - [References](#references)
@@ -41,9 +43,9 @@
 //! - [Deadlines and one-way messages](#deadlines-and-one-way-messages)
 //! - [Lifecycle](#lifecycle)
 //! - [Several nodes](#several-nodes)
+//! - [Testing](#testing)
 //! - [Clusters](#clusters)
 //! - [Supervision](#supervision)
-//! - [Testing](#testing)
 //! - [Features](#features)
 //!
 //! # Actors
@@ -141,7 +143,8 @@
 //! # Deadlines and one-way messages
 //!
 //! No call waits forever: it has 10 s unless you choose another [`timeout`](Call::timeout). Calls that a method makes
-//! never get more time than the method has left. To cancel a call, drop it.
+//! never get more time than the method has left. To cancel a call, drop it. If the caller is on another node, an `async fn`
+//! then ends at its next await, unless it is marked `#[distributed(complete)]`.
 //!
 //! [`cast`](Call::cast) and [`send`](Call::send) turn a call into a one-way message, which has no reply.
 //!
@@ -165,8 +168,7 @@
 //! # Lifecycle
 //!
 //! The runtime calls methods under `#[on_start]`, `#[on_stop]` and `#[on_terminated]`. A `#[ctx]` parameter gives a
-//! method its
-//! [`Context`]: the actor's own reference, its caller, timers, and more.
+//! method its [`Context`]: the actor's own reference, its caller, timers, and more.
 //!
 //! ```
 //! # use std::time::Duration;
@@ -206,7 +208,7 @@
 //! # Several nodes
 //!
 //! A node is reached by its address. The scheme selects the transport: `tcp://`, `unix://`, `tls://`, `quic://`,
-//! `ws://`, `wss://` or `mem://`. A node can have several at once, and [your own](transport::Transport).
+//! `ws://`, `wss://`, `nats://` or `mem://`. A node can have several at once, and [your own](transport::Transport).
 //!
 //! [`Node::lookup`] finds an actor that another node has registered. [`Node::spawn_on`] starts one there:
 //!
@@ -241,6 +243,40 @@
 //! ```
 //!
 //! Plain TCP is for one machine. Between machines, use certificates: see [`security`].
+//!
+//! # Testing
+//!
+//! An actor is a struct, so a test can call its methods directly. `actor_testkit::remote(actor)` returns a reference
+//! whose calls are encoded and sent as between machines, but in memory.
+//!
+//! The crate `actor-testkit` also simulates a network in virtual time. A test can cut connections, lose replies and crash
+//! nodes, and it runs the same way each time.
+//!
+//! ```
+//! use std::time::Duration;
+//!
+//! use actor_testkit::Network;
+//! # use distributed_actor::{ActorRef, CallError, Outcome, distributed_actor};
+//! # struct Counter(u64);
+//! # #[distributed_actor]
+//! # impl Counter {
+//! #     #[distributed]
+//! #     fn add(&mut self, n: u64) -> u64 { self.0 += n; self.0 }
+//! # }
+//!
+//! # #[tokio::main(flavor = "current_thread", start_paused = true)]
+//! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+//! let network = Network::seeded(7);
+//! let [server, client] = network.nodes().await;
+//! let counter = server.spawn(Counter(0));
+//! let remote: ActorRef<Counter> = client.resolve(counter.id())?;
+//!
+//! network.partition(&server, &client);
+//! let result = remote.add(1).timeout(Duration::from_secs(1)).await;
+//! assert!(result.is_err()); // takes no time at all
+//! # Ok(())
+//! # }
+//! ```
 //!
 //! # Clusters
 //!
@@ -298,37 +334,6 @@
 //! # }
 //! ```
 //!
-//! # Testing
-//!
-//! The crate `actor-testkit` simulates a network in virtual time. A test can cut connections, lose replies and crash
-//! nodes, and it runs the same way each time.
-//!
-//! ```
-//! use std::time::Duration;
-//!
-//! use actor_testkit::Network;
-//! # use distributed_actor::{ActorRef, CallError, Outcome, distributed_actor};
-//! # struct Counter(u64);
-//! # #[distributed_actor]
-//! # impl Counter {
-//! #     #[distributed]
-//! #     fn add(&mut self, n: u64) -> u64 { self.0 += n; self.0 }
-//! # }
-//!
-//! # #[tokio::main(flavor = "current_thread", start_paused = true)]
-//! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-//! let network = Network::seeded(7);
-//! let [server, client] = network.nodes().await;
-//! let counter = server.spawn(Counter(0));
-//! let remote: ActorRef<Counter> = client.resolve(counter.id())?;
-//!
-//! network.partition(&server, &client);
-//! let result = remote.add(1).timeout(Duration::from_secs(1)).await;
-//! assert!(result.is_err()); // takes no time at all
-//! # Ok(())
-//! # }
-//! ```
-//!
 //! # Features
 //!
 //! | feature | enables |
@@ -345,12 +350,12 @@
 //! | `postgres`, `etcd` | [`PostgresStore`], [`EtcdStore`]: stores that the members of a cluster share |
 //! | `gateway` | [`gateway`]: calls from other languages, with gRPC, or with HTTP and JSON, and calls of gRPC services |
 //! | `console` | [`Console`]: a live page for the whole cluster, with metrics and JSON |
-//! | `supervision` | [`supervision`] |
-//! | `protobuf` | [`system::Protobuf`]: messages of `prost` as the requirement of an actor system of your own |
+//! | `supervision` | [`supervision`]: supervisors, which restart actors that have crashed |
+//! | `protobuf` | [`system::Protobuf`]: messages of `prost` as the encoding of an actor system of your own |
 //! | `metrics` | `Node::publish_metrics`: figures for any exporter of the `metrics` crate |
 //! | `process` | [`process`]: async functions with typed mailboxes and selective receive |
 //! | `signal` | [`signal::wait_for_exit`]; comes with `cluster` |
-//! | `shared-secret` | `NodeBuilder::shared_secret` |
+//! | `shared-secret` | `NodeBuilder::shared_secret`: nodes prove that they know the same secret |
 //! | `development-ca` | [`security::DevelopmentCa`], certificates for development and tests |
 #![cfg_attr(docsrs, feature(doc_cfg))]
 

@@ -17,7 +17,7 @@ const SOURCES_MAX: usize = 65_536;
 ///
 /// A caller receives it in place of an error type without `Serialize` and `Deserialize`, and inside an `io::Error`, an
 /// `anyhow::Error` or a `Box<dyn Error + Send + Sync>`. Its [`source`](Error::source)s have the texts of the original's.
-/// `{:#}` prints all of them on one line.
+/// `{:#}` prints all of them on one line. Of more than 128 causes, it keeps the first ones and the root.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "Flat", into = "Flat")]
 pub struct TextError {

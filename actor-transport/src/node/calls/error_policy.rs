@@ -9,6 +9,8 @@ use std::{
 ///
 /// All others reach the caller as [`SystemError::Opaque`](actor_core::SystemError::Opaque), with the text of an error
 /// that is a `String`, or else with the name of its type.
+///
+/// An error that serde cannot encode, such as an `anyhow::Error`, counts as a `TextError` here.
 #[derive(Debug, Clone, Default)]
 #[non_exhaustive]
 pub enum ErrorPolicy {
