@@ -1,4 +1,5 @@
-//! Runs the programs of the manual as doc tests.
+//! Runs the programs of the manual as doc tests, with all features. `.ci/pages` compiles each of them with only the
+//! features that its page names.
 
 #![cfg(doctest)]
 
