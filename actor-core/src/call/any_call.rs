@@ -13,10 +13,11 @@ use super::{
 };
 use crate::{
     ActorSystem, Arguments, CallResult, Callable, FailureOf, InvocationDecoder, Method, MethodInfo, MethodTypes,
-    RemoteCall, Reply, SystemError,
+    RemoteCall, SystemError,
     system::{
         Enqueued, Job, LocalActor, OpenCall, Refused,
         any_result::{AnyResult, Awaited, ResultSlot},
+        encoding::record_arguments,
         method::types_of,
     },
 };
@@ -108,8 +109,7 @@ impl<M: Method<A>, A: ?Sized + Callable<System = S>, S: ActorSystem> AnyCall<S> 
 
     fn record(&self, encoder: &mut S::Encoder) -> Result<(), S::Error> {
         let Some(args) = &self.exchange.args else { return Err(SystemError::Cancelled.into()) };
-        args.record(encoder)?;
-        M::Reply::record_types(encoder)
+        record_arguments::<M, A>(args, encoder)
     }
 
     fn send<'a>(&self, system: &'a S, id: &'a S::ActorId, encoder: S::Encoder, call: RemoteCall) -> Awaited<'a, S> {

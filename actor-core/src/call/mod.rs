@@ -44,9 +44,8 @@ use tokio::task::coop;
 use tracing::Span;
 
 use crate::{
-    ActorSystem, Arguments, BoxFuture, CallError, CallResult, CallScope, Callable, Delegated, ErrorType, FailureOf,
-    InvocationEncoder, Method, MethodInfo, Outcome, Reply, RequirementOf, Settings, SystemError, Target, ThrownOf,
-    TraceParent,
+    ActorSystem, BoxFuture, CallError, CallResult, CallScope, Callable, Delegated, ErrorType, FailureOf, Method,
+    MethodInfo, Outcome, Reply, RequirementOf, Settings, SystemError, Target, ThrownOf, TraceParent,
     call::{
         any_call::TypedCall,
         delegated::ReplySource,
@@ -64,7 +63,7 @@ use crate::{
     scheduler::{home::note_caller, yielding::may_exceed_budget},
     system::{
         any_result::{Awaited, ResultSlot, untyped},
-        encoding::name_method,
+        encoding::{record_arguments, record_with},
         method::Unopened,
     },
 };
@@ -486,20 +485,12 @@ fn task_has_budget(cx: &mut TaskContext<'_>) -> bool {
     }
 }
 
-/// Records an invocation in the order that [`InvocationEncoder`] specifies.
+/// Records an invocation of `M`.
 pub(crate) fn record<M: Method<A>, A: ?Sized + Callable>(
     target: &Target<A>,
     args: &M::Args,
 ) -> Result<<A::System as ActorSystem>::Encoder, FailureOf<A>> {
-    let mut encoder = target.system().make_invocation_encoder_for(target.id(), M::INFO);
-    if let Err(error) = args.record(&mut encoder) {
-        return Err(name_method(error, M::INFO));
-    }
-    M::Reply::record_types(&mut encoder)?;
-    match encoder.done() {
-        Ok(()) => Ok(encoder),
-        Err(error) => Err(name_method(error, M::INFO)),
-    }
+    record_with(target.system(), target.id(), M::INFO, &mut |encoder| record_arguments::<M, A>(args, encoder))
 }
 
 impl<T: Send + 'static> Delegated<T> {

@@ -23,11 +23,11 @@ use super::{
     target::Callee,
 };
 use crate::{
-    ActorSystem, CallSide, ErrorType, InvocationEncoder, MethodInfo, Outcome, RemoteCall, SystemError, SystemFailure,
+    ActorSystem, CallSide, ErrorType, MethodInfo, Outcome, RemoteCall, SystemError, SystemFailure,
     system::{
         AnyLocalActor,
         any_result::{AnyResult, Awaited, AwaitedResult},
-        encoding::name_method,
+        encoding::record_with,
     },
 };
 
@@ -140,7 +140,8 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
             Ok(opened) => opened,
             Err(error) => return self.failed(error.into()),
         };
-        let encoder = record(self.call, system, id, info).inspect_err(|_| drop(self.options.take_span()))?;
+        let encoder = record_with(system, id, info, &mut |encoder| self.call.record(encoder));
+        let encoder = encoder.inspect_err(|_| drop(self.options.take_span()))?;
         let timeout = opened.timeout;
         *self.reply =
             Some(limit_call(system, timeout, self.call.send(system, id, encoder, RemoteCall::of(opened, *types))));
@@ -211,20 +212,6 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
 
     fn failed(&self, error: S::Error) -> Ended<S> {
         Poll::Ready(Err(counted(self.callee, self.method.info, error)))
-    }
-}
-
-/// Records an invocation in the order that [`InvocationEncoder`] specifies.
-pub(crate) fn record<S: ActorSystem>(
-    call: &dyn AnyCall<S>,
-    system: &S,
-    id: &S::ActorId,
-    method: &'static MethodInfo,
-) -> Result<S::Encoder, S::Error> {
-    let mut encoder = system.make_invocation_encoder_for(id, method);
-    match call.record(&mut encoder).and_then(|()| encoder.done()) {
-        Ok(()) => Ok(encoder),
-        Err(error) => Err(name_method(error, method)),
     }
 }
 

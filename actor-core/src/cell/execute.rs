@@ -6,9 +6,8 @@ use actor_wire::decode_with;
 
 use super::{held::Access, spare::Reused};
 use crate::{
-    ActorSystem, Arguments, Callable, CancelToken, DecoderOf, DistributedActor, Entry, FailureOf, HandlerOf,
-    IncomingCall, InvocationEncoder, Method, MethodInfo, MethodTypes, OnceReply, Permit, Reply, ResultHandler,
-    SystemError,
+    ActorSystem, Callable, CancelToken, DecoderOf, DistributedActor, Entry, FailureOf, HandlerOf, IncomingCall, Method,
+    MethodInfo, MethodTypes, OnceReply, Permit, Reply, ResultHandler, SystemError,
     call::{
         any_call::{AnyCall, MethodFacts, TypedCall},
         direct::{Exchange, Recipient, may_begin_now},
@@ -21,6 +20,7 @@ use crate::{
     system::{
         Job, LocalActor, Ticket,
         any_result::{AnyResult, ResultSlot},
+        encoding::record_arguments,
         method::types_of,
     },
 };
@@ -72,9 +72,7 @@ fn record<A: DistributedActor, M: Method<A>>(
     encoder: &mut <A::System as ActorSystem>::Encoder,
 ) -> Result<(), FailureOf<A>> {
     let Some(Some(args)) = args.downcast_mut::<Option<M::Args>>() else { return Err(SystemError::Cancelled.into()) };
-    args.record(encoder)?;
-    M::Reply::record_types(encoder)?;
-    encoder.done()
+    record_arguments::<M, A>(args, encoder)
 }
 
 fn shared_job<A: DistributedActor, M: Method<A>>(args: &mut dyn Any, receiver: &mut dyn Any) -> Option<Box<Job<A>>> {

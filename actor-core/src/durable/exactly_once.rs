@@ -29,12 +29,14 @@ use crate::{
         once::{self, OnceTicket},
         overdue::limit_call,
         parts::{CallParts, Opened},
-        progress::record,
         reply_cell::ReplyCell,
         result_to::Receiver,
         target::Callee,
     },
-    system::any_result::{AnyResult, ResultSlot},
+    system::{
+        any_result::{AnyResult, ResultSlot},
+        encoding::record_with,
+    },
 };
 
 /// A call that takes effect once, however often it has to be sent: see [`Call::exactly_once`].
@@ -237,7 +239,7 @@ async fn repeat_untyped<S: ActorSystem>(
             call_here(repeated, method, system, pending.id(), opened.clone()).await
         } else {
             let call = repeated.call();
-            let encoder = record(call, system, id, method.info)?;
+            let encoder = record_with(system, id, method.info, &mut |encoder| call.record(encoder))?;
             let once = Some(pending.id());
             let reply =
                 call.send(system, id, encoder, RemoteCall { once, ..RemoteCall::of(opened.clone(), method.types) });

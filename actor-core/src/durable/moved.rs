@@ -8,7 +8,7 @@ use crate::{
     ActorSystem, DeadLetter, DistributedActor, MethodInfo, RemoteCall, SystemError,
     call::parts::{CallParts, Opened},
     cell::{actor_cell::ActorCell, implementation::entry},
-    system::{Envelope, report},
+    system::{Envelope, encoding::record_with, report},
 };
 
 /// Forwards a one-way message. A call fails with `moved`, and its caller sends it again.
@@ -40,9 +40,9 @@ fn forward<A: DistributedActor>(
         let sent = match entry::<A>(method) {
             Some(entry) => {
                 let call = RemoteCall::of(Opened { deadline, timeout, parent, trace }, entry.types);
-                let mut encoder = system.make_invocation_encoder_for(&id, method);
-                match (entry.record)(&mut *args, &mut encoder) {
-                    Ok(()) => system.remote_call_void(&id, method, encoder, call).await,
+                let recorded = record_with(&system, &id, method, &mut |encoder| (entry.record)(&mut *args, encoder));
+                match recorded {
+                    Ok(encoder) => system.remote_call_void(&id, method, encoder, call).await,
                     Err(error) => Err(error),
                 }
             }

@@ -1,10 +1,13 @@
-//! Turns failures to encode into the errors that callers expect of every actor system.
+//! Records invocations and encodes results, with the errors that callers expect of every actor system.
 
 use std::any::Any;
 
 use bytes::Bytes;
 
-use crate::{Codec, CodecError, EncodeBuffer, MethodInfo, SystemError, SystemFailure, catch_panic};
+use crate::{
+    ActorSystem, Arguments, Callable, Codec, CodecError, EncodeBuffer, FailureOf, InvocationEncoder, Method,
+    MethodInfo, Reply, SystemError, SystemFailure, catch_panic,
+};
 
 /// Encodes the result of `method`, or its own error, under the requirement `Q`. For a
 /// [`ResultHandler`](crate::ResultHandler).
@@ -29,9 +32,36 @@ fn encode_with(
     Err(SystemError::BadReply { method: method.into(), why: why.into() })
 }
 
+/// Records an invocation in the order that [`InvocationEncoder`] specifies. `arguments` calls [`record_arguments`].
+#[inline]
+pub(crate) fn record_with<S: ActorSystem>(
+    system: &S,
+    id: &S::ActorId,
+    method: &'static MethodInfo,
+    arguments: RecordWith<'_, S>,
+) -> Result<S::Encoder, S::Error> {
+    let mut encoder = system.make_invocation_encoder_for(id, method);
+    match arguments(&mut encoder).and_then(|()| encoder.done()) {
+        Ok(()) => Ok(encoder),
+        Err(error) => Err(name_method(error, method)),
+    }
+}
+
+type RecordWith<'a, S> = &'a mut dyn FnMut(&mut <S as ActorSystem>::Encoder) -> Result<(), <S as ActorSystem>::Error>;
+
+/// Records the arguments of `M`, and the types of its results.
+#[inline(always)]
+pub(crate) fn record_arguments<M: Method<A>, A: ?Sized + Callable>(
+    args: &M::Args,
+    encoder: &mut <A::System as ActorSystem>::Encoder,
+) -> Result<(), FailureOf<A>> {
+    args.record(encoder)?;
+    M::Reply::record_types(encoder)
+}
+
 /// Fills in the method of an encoder's `Unencodable`, because encoders need not know it.
 #[cold]
-pub(crate) fn name_method<F: SystemFailure>(mut error: F, called: &MethodInfo) -> F {
+fn name_method<F: SystemFailure>(mut error: F, called: &MethodInfo) -> F {
     if let Some(SystemError::Unencodable { method, .. }) = (&mut error as &mut dyn Any).downcast_mut() {
         *method = called.name().into();
     }

@@ -1,0 +1,79 @@
+//! The handles to an actor that systems, proxies and methods hold.
+//!
+//! Their methods are in `lifecycle/context.rs`, `call/target.rs`, `cell/local_actor.rs` and `cell/any_local.rs`.
+
+use std::{
+    any::Any,
+    sync::{Arc, Mutex, OnceLock, Weak},
+};
+
+use super::{AnyLocalActor, LocalActor};
+use crate::{ActorSystem, CallScope, Callable, CancelToken, ExitReason, Hold, IdOf, Presence};
+
+/// The context of a running method: its actor, its system and its caller.
+///
+/// A method gets it through a `#[ctx] ctx: &Context<Self>` parameter.
+///
+#[doc = include_str!("../examples/context.md")]
+pub struct Context<A: ?Sized + Callable> {
+    pub(crate) system: A::System,
+    pub(crate) id: IdOf<A>,
+    pub(crate) me: WeakLocal<A>,
+    /// The running call. Set only if its method uses the context.
+    pub(crate) scope: Option<CallScope>,
+    /// State that the contexts of all calls share. Created when it is needed, and for the first call with a context of
+    /// its own.
+    pub(crate) shared: OnceLock<Arc<SharedContext<A::System>>>,
+    /// `true` for the context that is dropped with the actor's state.
+    pub(crate) is_own: bool,
+    /// `true` if the actor may move to another node, as entities do.
+    pub(crate) can_move: bool,
+    /// `true` while the method under `#[on_start]` is put off.
+    pub(crate) is_unstarted: bool,
+    /// `true` in a unit test, where no actor runs.
+    pub(crate) is_detached: bool,
+}
+
+pub(crate) struct SharedContext<S: ActorSystem> {
+    /// The child actors, which this list keeps alive.
+    pub(crate) children: Mutex<Vec<AnyLocal<S>>>,
+    /// The exit reason, if the actor ends itself.
+    pub(crate) exit: Mutex<Option<ExitReason>>,
+    /// The last value passed to `want_restart`.
+    pub(crate) wants_restart: Mutex<Option<bool>>,
+    /// Tokens of monitors and timers, which end with the actor.
+    /// `None` once the state has ended.
+    pub(crate) tokens: Mutex<Option<Vec<CancelToken>>>,
+    /// What only the contexts of entities have.
+    pub(crate) entity: OnceLock<Box<dyn Any + Send + Sync>>,
+}
+
+/// The actor that a proxy calls: its id, its system and, if it lives in this process, its local handle.
+pub struct Target<A: ?Sized + Callable>(pub(crate) TargetPlace<A>);
+
+/// Only two words long, because there may be many references to local actors. The local actor knows the rest.
+pub(crate) enum TargetPlace<A: ?Sized + Callable> {
+    Local(Local<A>),
+    Remote(Arc<RemoteTarget<A>>),
+}
+
+pub(crate) struct RemoteTarget<A: ?Sized + Callable> {
+    pub(crate) id: IdOf<A>,
+    pub(crate) system: A::System,
+    #[allow(dead_code, reason = "it is there to be dropped")]
+    pub(crate) hold: Option<Hold>,
+    /// The local handle of an actor that can move, and may run here at times.
+    pub(crate) home: Option<(Local<A>, Arc<Presence>)>,
+}
+
+/// A reference to an actor in this process. Keeps the actor alive.
+pub struct Local<A: ?Sized + Callable>(pub(crate) Arc<dyn LocalActor<A>>);
+
+/// A weak reference to an actor in this process. Does not keep the actor alive.
+pub struct WeakLocal<A: ?Sized + Callable>(pub(crate) Weak<dyn LocalActor<A>>);
+
+/// A reference to an actor of any type on this system. Keeps the actor alive.
+pub struct AnyLocal<S: ActorSystem>(pub(crate) Arc<dyn AnyLocalActor<S>>);
+
+/// A weak reference to an actor of any type on this system. Does not keep the actor alive.
+pub struct WeakAnyLocal<S: ActorSystem>(pub(crate) Weak<dyn AnyLocalActor<S>>);
