@@ -378,7 +378,7 @@ fn plain(expected: &str) -> Option<Shape> {
         "i64" | "isize" => Shape::I64,
         "f32" => Shape::F32,
         "f64" => Shape::F64,
-        unit if unit == "unit" || unit.starts_with("unit struct") => Shape::Unit,
+        unit if unit == "unit" || unit.starts_with("unit struct") || unit.starts_with("unit variant") => Shape::Unit,
         _ => return None,
     })
 }

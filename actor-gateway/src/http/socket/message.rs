@@ -65,7 +65,7 @@ pub(super) fn parse(mut message: Bytes) -> Result<(u64, Order), Violation> {
     let order = match (path, read, cancel) {
         _ if headers.len() > HEADERS_MAX => return Err(Violation::LongHead),
         (Some(path), None, false) => {
-            let path = PathAndQuery::try_from(path).ok().filter(|path| path.as_str().starts_with('/'));
+            let path = path.starts_with('/').then(|| PathAndQuery::try_from(path).ok()).flatten();
             let header = |(name, value): (String, String)| {
                 HeaderName::try_from(name).ok().zip(HeaderValue::try_from(value).ok())
             };
