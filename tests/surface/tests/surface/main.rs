@@ -1,6 +1,8 @@
 //! Programs as users write them.
 
 mod borrowing;
+mod in_memory;
+mod messages;
 mod protocols;
 mod released;
 mod shop;
