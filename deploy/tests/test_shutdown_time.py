@@ -25,7 +25,7 @@ def shutdown_time():
     # A goodbye's time is also the margin of each of the two rounds of hooks.
     counts = {"SAVE_TIME_MIN": 1, "LAST_MESSAGES_TIME_MIN": 1, "GOODBYE_TIME": 4, "DRAIN_POLL": 2, "GOODBYE_POLL": 1}
     return math.ceil(
-        durations("actor-gateway/src/server/listen.rs")["DRAIN_TIME_MAX"]
+        durations("actor-gateway/src/server/shared.rs")["DRAIN_TIME_MAX"]
         + durations("actor-transport/src/extensions/cluster/state.rs")["LEAVE_TIME_MAX"]
         + limits["drain_time_max"]
         + 2 * limits["hook_time_max"]

@@ -122,9 +122,8 @@ fn panics_in_methods_drop_serialize_and_deserialize_stay_with_their_call() {
         client.shutdown().await;
         drop(client);
         // In each round: two in methods, one in each of four codecs, one in Drop, and four where the senders of the two
-        // unreadable values read them back in both encodings. Besides, `Deserialize` panics once for each of three
-        // methods and once for the encoder, when they look at the structure of the type.
-        scene.invariants.expect_panics(ROUNDS * 11 + 4);
+        // unreadable values read them back in both encodings. Panics at made-up values do not reach the hook.
+        scene.invariants.expect_panics(ROUNDS * 11);
         scene.end().await;
     });
 }

@@ -99,11 +99,15 @@ mod tests {
     #[tokio::test]
     async fn a_budget_of_its_own_is_full_and_leaves_that_of_the_task_as_it_was() {
         assert!(knows_full_budget());
+        let left = {
+            let _restore = take_unit();
+            spend(1000) + 1
+        };
         spend(120);
         for _ in 0..3 {
             with_budget(&mut || assert_eq!(spend(1000), 127));
             without_budget(&mut || assert_eq!(spend(1000), 1000));
         }
-        assert_eq!(spend(1000), 8);
+        assert_eq!(spend(1000), left - 120);
     }
 }

@@ -51,17 +51,23 @@ fn values_with_names_that_wait_for_the_hello_are_refused_and_the_others_are_sent
 #[test]
 fn a_waiting_call_gets_the_compact_bytes_of_a_value_whose_structure_is_unknown() {
     #[derive(serde::Serialize, serde::Deserialize)]
-    #[serde(tag = "t", content = "c")]
-    enum Step {
-        Up(u8),
+    #[serde(try_from = "u16")]
+    struct Year(u16);
+    impl TryFrom<u16> for Year {
+        type Error = &'static str;
+        fn try_from(year: u16) -> Result<Self, Self::Error> {
+            if (1900..2100).contains(&year) { Ok(Self(year)) } else { Err("not a year") }
+        }
     }
     let limits = Limits::default();
     let mut pair = Pair::unattached(limits.clone(), limits.clone());
     let mut message = EncodeBuffer::new();
-    <Postcard as actor_wire::Codec<_>>::encode(&Step::Up(7), &mut message).unwrap();
+    <Postcard as actor_wire::Codec<_>>::encode(&(Year(2000), 7_u8), &mut message).unwrap();
     assert!(Postcard::check_compact(&message).is_err());
-    pair.client.session.call(pair.now, &outgoing(pair.now, 1), message).unwrap();
+    let call = pair.client.session.call(pair.now, &outgoing(pair.now, 1), message).unwrap();
     pair.attach(&limits, &limits);
+    let polled = pair.poll(call);
+    assert!(polled.is_pending(), "{polled:?}");
     pair.client_sends(usize::MAX);
-    assert_eq!(pair.received().unwrap().1.body, [0, 7][..]);
+    assert_eq!(pair.received().unwrap().1.body, [0xd0, 0x0f, 7][..]);
 }
