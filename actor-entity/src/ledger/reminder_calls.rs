@@ -88,12 +88,18 @@ where
 
     /// Finds out whether any entity of the type will ever be due. Most types have none, and need no regular looks.
     async fn probe(&self) -> Option<()> {
-        let host = self.open()?;
-        let page = host.committer().due(host.kind(), i64::MAX as u64, None, 1).await.ok()?;
-        if page.ids.iter().any(|id| id.kind() == host.kind()) {
-            host.alarm().note_used();
+        let (mut after, mut limit) = (None, 1);
+        loop {
+            let host = self.open()?;
+            let page = host.committer().due(host.kind(), i64::MAX as u64, after, limit).await.ok()?;
+            if page.ids.iter().any(|id| id.kind() == host.kind()) {
+                host.alarm().note_used();
+                return Some(());
+            }
+            // A store that keeps all kinds in one order may return an empty page that is not the last.
+            let Some(next) = page.next else { return Some(()) };
+            (after, limit) = (Some(next), PAGE);
         }
-        Some(())
     }
 
     /// Reads each due entity once, and has its reminders called, unless another member does that.
