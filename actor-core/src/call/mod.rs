@@ -33,6 +33,7 @@ pub(crate) mod wire_form;
 use std::{
     borrow::Cow,
     fmt,
+    mem::ManuallyDrop,
     pin::Pin,
     sync::Arc,
     task::{Context as TaskContext, Poll},
@@ -470,19 +471,21 @@ pub fn has_budget(cx: &mut TaskContext<'_>) -> bool {
     }
 }
 
-#[inline]
+#[cfg_attr(not(debug_assertions), inline(always))]
 fn task_has_budget(cx: &mut TaskContext<'_>) -> bool {
     note_caller(cx.waker());
-    if !coop::has_budget_remaining() && may_exceed_budget() {
-        return true;
+    if !coop::has_budget_remaining() {
+        return goes_on_without_budget(cx);
     }
-    match coop::poll_proceed(cx) {
-        Poll::Ready(budget) => {
-            budget.made_progress();
-            true
-        }
-        Poll::Pending => false,
-    }
+    // Dropping the unit would give it back.
+    let _unit = ManuallyDrop::new(coop::poll_proceed(cx));
+    true
+}
+
+/// Returns `true` if a task that has used up its budget may make one more call. Otherwise tokio wakes it again.
+#[inline(never)]
+fn goes_on_without_budget(cx: &mut TaskContext<'_>) -> bool {
+    may_exceed_budget() || coop::poll_proceed(cx).is_ready()
 }
 
 /// Records an invocation of `M`.

@@ -215,7 +215,7 @@ pub(crate) fn notice_yield<R>(poll: impl FnOnce() -> R) -> (R, bool) {
 }
 
 /// Runs `run` as a part of a method.
-#[inline]
+#[cfg_attr(not(debug_assertions), inline(always))]
 pub(crate) fn as_method<R>(run: impl FnOnce() -> R) -> R {
     let mode = MODE.get();
     let _restore = RestoreMode(mode);

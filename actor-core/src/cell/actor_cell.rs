@@ -316,11 +316,17 @@ impl<A: DistributedActor> ActorCell<A> {
         self.owner().is_some_and(|owner| owner.may_return())
     }
 
-    #[inline]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     pub(crate) fn give_back(&self, state: Box<CellState<A>>) {
         if let Some(state) = self.mailbox.restore(state) {
-            self.schedule(state, None);
+            self.go_on_later(state);
         }
+    }
+
+    /// Schedules an actor for which work has arrived while a caller had its state.
+    #[inline(never)]
+    fn go_on_later(&self, state: Box<CellState<A>>) {
+        self.schedule(state, None);
     }
 }
 

@@ -69,6 +69,14 @@ impl<A: DistributedActor> LocalActor<A, Context<A>> for ActorCell<A> {
     }
 
     fn enqueue(&self, job: Envelope<A>, EnqueueMode { inline, full }: EnqueueMode) -> Enqueued<A::System> {
+        // A message that finds room needs no ticket.
+        let job = match job {
+            Envelope::Message(_) if !inline => match self.send_plain(job, WhenFull::Fail) {
+                Some(job) => job,
+                None => return Ok(None),
+            },
+            job => job,
+        };
         let excess = self.excess(full);
         let judged = match job.method() {
             Some(method) if inline && is_home(self.system.settings()) => {
@@ -88,18 +96,7 @@ impl<A: DistributedActor> LocalActor<A, Context<A>> for ActorCell<A> {
 
     fn send(&self, message: Envelope<A>, full: WhenFull) -> Option<Box<SystemError>> {
         self.note_call(|| message.method());
-        if let Some(state) = self.mailbox.take_for_later() {
-            self.schedule(state, Some(message));
-            return None;
-        }
-        let message = match self.mailbox.send(message, || self.excess(full)) {
-            Sent::Start(state) => {
-                self.schedule(state, None);
-                return None;
-            }
-            Sent::Queued => return None,
-            Sent::NotPlain(message) => message,
-        };
+        let message = self.send_plain(message, full)?;
         self.enqueue(message, EnqueueMode { inline: false, full }).err().map(|refused| Box::new(refused.error))
     }
 
@@ -169,11 +166,9 @@ impl<A: DistributedActor> ActorCell<A> {
             }
         } else {
             let StateParts { actor, context, .. } = &mut **state;
-            let run = &mut || run(actor, context);
-            let mut run = || as_method(|| catch_panic(|| without_budget(run))).inspect_err(|_| note_panic(method));
             match callee_span(self.system.settings(), method, &self.id, None, || open().ok()?.trace) {
-                None => run(),
-                Some(span) => run_in(&span, run),
+                None => run_unscoped(method, || run(actor, context)),
+                Some(span) => run_in(span, method, &mut || run(actor, context)),
             }
         };
         if let Some(started) = started {
@@ -354,6 +349,21 @@ impl<A: DistributedActor> ActorCell<A> {
 
 /// Jobs that wait in the mailbox.
 impl<A: DistributedActor> ActorCell<A> {
+    /// Queues a message that needs nothing but its turn. Returns any other.
+    #[cfg_attr(not(debug_assertions), inline(always))]
+    fn send_plain(&self, message: Envelope<A>, full: WhenFull) -> Option<Envelope<A>> {
+        if let Some(state) = self.mailbox.take_for_later() {
+            self.schedule(state, Some(message));
+            return None;
+        }
+        match self.mailbox.send(message, || self.excess(full)) {
+            Sent::Start(state) => self.schedule(state, None),
+            Sent::Queued => {}
+            Sent::NotPlain(message) => return Some(message),
+        }
+        None
+    }
+
     /// Applies `policy` to a job that found the mailbox full.
     fn overflowed(&self, job: Envelope<A>, policy: &Overflow<A>) -> Enqueued<A::System> {
         let full = || SystemError::Overloaded { what: format!("the mailbox of actor {} is full", self.id).into() };
@@ -445,11 +455,22 @@ impl<A: DistributedActor> ActorCell<A> {
     }
 }
 
+/// Runs a `fn` that needs no scope.
+#[inline(always)]
+fn run_unscoped(method: &'static MethodInfo, run: impl FnMut()) -> Result<(), Option<Box<str>>> {
+    let ran = as_method(|| catch_panic(|| without_budget(run)));
+    if ran.is_err() {
+        note_panic(method);
+    }
+    ran
+}
+
 /// Few programs want spans, so the code for them is kept apart.
 #[cold]
 #[inline(never)]
-fn run_in<R>(span: &Span, run: impl FnOnce() -> R) -> R {
-    span.in_scope(run)
+fn run_in(span: Span, method: &'static MethodInfo, run: &mut dyn FnMut()) -> Result<(), Option<Box<str>>> {
+    let _entered = span.entered();
+    run_unscoped(method, run)
 }
 
 /// Returns `true` if `job` descends from a running call.

@@ -28,7 +28,7 @@ thread_local! {
 
 /// Runs `run` without a limit.
 #[inline(always)]
-pub(crate) fn without_budget(run: &mut dyn FnMut()) {
+pub(crate) fn without_budget(mut run: impl FnMut()) {
     now_or_never(coop::unconstrained(poll_fn(|_| {
         run();
         Poll::Ready(())
@@ -36,14 +36,18 @@ pub(crate) fn without_budget(run: &mut dyn FnMut()) {
 }
 
 /// Runs `run` with a budget of its own. It shares the task's budget if this thread has not seen a full one.
+#[inline(always)]
 pub(crate) fn with_budget(run: &mut dyn FnMut()) {
     let mut full = FULL.take();
     if full.is_none() {
         return run();
     }
-    without_budget(&mut || {
+    without_budget(|| {
         drop(full.take().map(ManuallyDrop::into_inner));
-        FULL.set(take_unit().map(ManuallyDrop::new));
+        // The budget is full now, so this is ready.
+        if let Poll::Ready(unit) = coop::poll_proceed(&mut Context::from_waker(Waker::noop())) {
+            FULL.set(Some(ManuallyDrop::new(unit)));
+        }
         run();
     });
 }
@@ -106,7 +110,7 @@ mod tests {
         spend(120);
         for _ in 0..3 {
             with_budget(&mut || assert_eq!(spend(1000), 127));
-            without_budget(&mut || assert_eq!(spend(1000), 1000));
+            without_budget(|| assert_eq!(spend(1000), 1000));
         }
         assert_eq!(spend(1000), left - 120);
     }
