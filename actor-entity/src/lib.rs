@@ -36,10 +36,11 @@ pub use self::{
     },
     ledger::posts::delivery::{Attempt, Delivery, Receipt, RunPost},
     live::subscribers::{Progress, Watch},
+    operations::copy::copy_store,
     record::kind::{former_kind_of, kind_of},
     store::{
-        Change, Claim, Claimed, DuePage, EntityId, EntryPage, EntryStore, Epoch, Record, Saved, StateStore, StoreError,
-        VacantPage, edit::Edit, key_range::KeyRange, memory::MemoryStore,
+        Change, Claim, Claimed, DuePage, EntityId, EntryPage, EntryStore, Epoch, Inventory, Record, Saved, StateStore,
+        StoreError, VacantPage, edit::Edit, key_range::KeyRange, memory::MemoryStore,
     },
 };
 
@@ -47,4 +48,10 @@ pub use self::{
 #[doc(hidden)]
 pub mod __fuzz {
     pub use crate::record::fuzz::Records;
+}
+
+/// What the stores of the testkit need. Not for use by hand.
+#[doc(hidden)]
+pub mod __testkit {
+    pub use crate::store::versions::as_part_of_request;
 }

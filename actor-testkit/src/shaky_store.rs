@@ -12,8 +12,8 @@ use std::{
 
 use actor_core::{BoxFuture, NodeId};
 use actor_entity::{
-    Change, Claim, Claimed, DuePage, Edit, Entities, EntityId, EntryPage, EntryStore, Epoch, KeyRange, MemoryStore,
-    Saved, StateStore, StoreError, VacantPage,
+    __testkit::as_part_of_request, Change, Claim, Claimed, DuePage, Edit, Entities, EntityId, EntryPage, EntryStore,
+    Epoch, Inventory, KeyRange, MemoryStore, Saved, StateStore, StoreError, VacantPage,
 };
 use actor_wire::lock;
 use bytes::Bytes;
@@ -124,6 +124,10 @@ impl ShakyStore {
         self.store.entries().ok_or_else(|| StoreError::new("the store behind the line has no entries"))
     }
 
+    fn inner_inventory(&self) -> Result<&dyn Inventory, StoreError> {
+        self.store.inventory().ok_or_else(|| StoreError::new("the store behind the line has no inventory"))
+    }
+
     /// Sends a request. Like a real one, it goes on if its sender gives up.
     fn send<T: Send + 'static>(
         &self,
@@ -138,7 +142,7 @@ impl ShakyStore {
             3..=9 => (400, true),
             luck => (1 + luck % 8, true),
         };
-        let line = self.line.clone();
+        let (line, request) = (self.line.clone(), as_part_of_request(request));
         let sent = tokio::spawn(async move {
             sleep(Duration::from_millis(delay)).await;
             loop {
@@ -210,6 +214,10 @@ impl StateStore for ShakyStore {
         self.store.entries().map(|_| self as _)
     }
 
+    fn inventory(&self) -> Option<&dyn Inventory> {
+        self.store.inventory().map(|_| self as _)
+    }
+
     fn is_shared(&self) -> bool {
         self.store.is_shared()
     }
@@ -235,6 +243,18 @@ impl EntryStore for ShakyStore {
     ) -> BoxFuture<'_, Result<Option<EntryPage>, StoreError>> {
         let me = self.clone();
         self.send(async move { me.inner_entries()?.read(id, epoch, after).await })
+    }
+}
+
+impl Inventory for ShakyStore {
+    fn kinds(&self) -> BoxFuture<'_, Result<Vec<String>, StoreError>> {
+        let me = self.clone();
+        self.send(async move { me.inner_inventory()?.kinds().await })
+    }
+
+    fn rows(&self, after: Option<EntityId>) -> BoxFuture<'_, Result<Vec<EntityId>, StoreError>> {
+        let me = self.clone();
+        self.send(async move { me.inner_inventory()?.rows(after).await })
     }
 }
 

@@ -44,6 +44,8 @@ pub enum ProblemKind {
     Other,
     /// A store has seen damage in its data, and still works.
     StoreDamaged,
+    /// A store has states under a name that no type of entities has, as after a type was renamed.
+    UnclaimedStates,
 }
 
 impl Problem {
@@ -69,6 +71,7 @@ impl ProblemKind {
         Self::StoreDamaged,
         Self::SharedStore,
         Self::UnreadableState,
+        Self::UnclaimedStates,
         Self::FailingPost,
         Self::MemberUnreachable,
         Self::MemberDead,
@@ -94,6 +97,7 @@ impl ProblemKind {
             Self::StoreDamaged => ("store_damaged", "the store is damaged"),
             Self::SharedStore => ("shared_store", "another cluster uses the same store"),
             Self::UnreadableState => ("unreadable_state", "the state of an entity cannot be read"),
+            Self::UnclaimedStates => ("unclaimed_states", "the store has states that no type of entities claims"),
             Self::FailingPost => ("failing_post", "a post keeps failing"),
             Self::MemberUnreachable => ("member_unreachable", "a member cannot be reached"),
             Self::MemberDead => ("member_dead", "a member is dead"),

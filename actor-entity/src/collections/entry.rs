@@ -6,6 +6,10 @@
 //! An entry's key is the collection's number and a slot, which in a log is the position. A line of a log is a record of
 //! version 1 or 2. An entry of a table is the length of its key's record (4 bytes), that record, and the record of its
 //! value.
+//!
+//! Each run of a log has an entry, too. Its key is the number, 8 bytes `ff` and the run's start, and its value is the mark
+//! (4 bytes). If a line or a value contains logs, a note for them follows the record of the line or of the key, if that
+//! has version 1. Version 0.1.1 ignores both: see `lineage.rs` and `plain.rs`.
 
 use bytes::Bytes;
 
@@ -72,6 +76,31 @@ pub(crate) fn parse_key(key: &[u8]) -> Option<(u64, u64)> {
 
 pub(crate) fn remove(number: u64, slots: std::ops::Range<u64>) -> Edit {
     Edit::Remove { from: key(number, slots.start), to: key(number, slots.end) }
+}
+
+/// Returns the edit that removes a whole collection.
+pub(crate) fn remove_all(number: u64) -> Edit {
+    Edit::Remove { from: key(number, 0), to: run_key(number, u64::MAX) }
+}
+
+/// Returns the key of the run that begins behind `start` lines.
+pub(crate) fn run_key(number: u64, start: u64) -> Bytes {
+    [number, u64::MAX, start].map(u64::to_be_bytes).concat().into()
+}
+
+/// Returns the number of a run's log and its start, and its mark.
+pub(crate) fn parse_run(key: &[u8], value: &[u8]) -> Option<((u64, u64), u32)> {
+    let ([number, [0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff], start], []) = key.as_chunks() else { return None };
+    Some(((u64::from_be_bytes(*number), u64::from_be_bytes(*start)), u32::from_be_bytes(value.try_into().ok()?)))
+}
+
+pub(crate) fn put_run(number: u64, start: u64, mark: u32) -> Edit {
+    Edit::Put { key: run_key(number, start), value: Bytes::copy_from_slice(&mark.to_be_bytes()) }
+}
+
+/// Returns the edit that removes the runs before the one with this start.
+pub(crate) fn remove_runs(number: u64, start: u64) -> Edit {
+    Edit::Remove { from: run_key(number, 0), to: run_key(number, start) }
 }
 
 /// Returns the value of a table's entry, from the records of its key and its value.

@@ -17,8 +17,11 @@ use serde::{
 
 use super::{
     cursor::{Cursor, CursorError},
+    entries::Entries,
     entry::Marker,
     follower::{Follower, Tail},
+    lineage::Lineage,
+    plain,
     scope::{self, Link},
 };
 
@@ -39,30 +42,35 @@ use super::{
 /// ```
 pub struct Log<T> {
     lines: VecDeque<T>,
-    /// Tells its cursors from those of other logs. It is 0 until there is a line.
-    id: u64,
-    /// The number of lines that were removed.
-    first: u64,
+    lineage: Lineage,
+    /// `true` if the next line belongs to the latest run.
+    has_run: bool,
     /// The number of lines that a stand-in stands for.
     unread: usize,
-    /// The stored entries, and the positions that they have.
-    stored: Mutex<(Option<Link>, Range<u64>)>,
+    stored: Mutex<(Option<Link>, Stored)>,
     tail: Tail<T>,
+}
+
+/// What the stored entries of a log contain.
+struct Stored {
+    positions: Range<u64>,
+    /// The start of the first run.
+    first_run: Option<u64>,
 }
 
 impl<T> Log<T> {
     /// Creates an empty log.
     #[must_use]
     pub const fn new() -> Self {
-        Self { lines: VecDeque::new(), id: 0, first: 0, unread: 0, stored: Mutex::new((None, 0..0)), tail: Tail::new() }
+        let stored = Mutex::new((None, Stored { positions: 0..0, first_run: None }));
+        Self { lines: VecDeque::new(), lineage: Lineage::new(), has_run: false, unread: 0, stored, tail: Tail::new() }
     }
 
     /// Appends a line, and returns the cursor behind it.
     pub fn push(&mut self, line: T) -> Cursor {
-        if self.id == 0 {
-            self.id = scope::random();
-        }
-        let cursor = Cursor { log: self.id, position: self.positions().end + 1 };
+        let end = self.positions().end;
+        self.has_run = self.has_run || self.lineage.begin_run(end);
+        let cursor = self.lineage.cursor(end + 1);
         self.tail.push(cursor, &line, self.lines.len() + 1);
         self.lines.push_back(line);
         cursor
@@ -70,19 +78,20 @@ impl<T> Log<T> {
 
     /// Returns the cursor behind the newest line.
     pub fn end(&self) -> Cursor {
-        Cursor { log: self.id, position: self.positions().end }
+        self.lineage.cursor(self.positions().end)
     }
 
     /// Returns the lines behind a cursor, the oldest first, each with the cursor behind it.
     ///
     /// # Errors
-    /// If the cursor belongs to another log, or if lines behind it were removed. [`Cursor::START`] never fails.
+    /// If the cursor belongs to another log, if lines behind it were removed, or if the store was restored to a time
+    /// before its line. [`Cursor::START`] never fails.
     pub fn after(
         &self,
         cursor: Cursor,
     ) -> Result<impl DoubleEndedIterator<Item = (Cursor, &T)> + ExactSizeIterator, CursorError> {
         let skipped = self.count_before(cursor)?;
-        let behind = move |index: usize| Cursor { log: self.id, position: self.first + (skipped + index) as u64 + 1 };
+        let behind = move |index: usize| self.lineage.cursor(self.lineage.first + (skipped + index) as u64 + 1);
         Ok(self.lines.range(skipped..).enumerate().map(move |(index, line)| (behind(index), line)))
     }
 
@@ -111,7 +120,7 @@ impl<T> Log<T> {
             Err(CursorError::Truncated) => 0,
             count => count?,
         };
-        let before = move |index: usize| Cursor { log: self.id, position: self.first + index as u64 };
+        let before = move |index: usize| self.lineage.cursor(self.lineage.first + index as u64);
         Ok(self.lines.range(..count).enumerate().rev().map(move |(index, line)| (before(index), line)))
     }
 
@@ -150,7 +159,7 @@ impl<T> Log<T> {
     pub fn truncate(&mut self, count: usize) {
         let removed = self.lines.len().saturating_sub(count);
         self.lines.drain(..removed);
-        self.first += removed as u64;
+        self.lineage.remove_lines(removed as u64);
     }
 
     /// Removes the lines before a cursor, if it has any left.
@@ -197,36 +206,60 @@ impl<T> Log<T> {
     }
 
     fn positions(&self) -> Range<u64> {
-        self.first..self.first + self.lines.len() as u64
+        self.lineage.first..self.lineage.first + self.lines.len() as u64
     }
 
     fn count_before(&self, cursor: Cursor) -> Result<usize, CursorError> {
-        match cursor {
-            Cursor::START => Ok(0),
-            Cursor { log, position } if log != self.id || position > self.positions().end => Err(CursorError::OtherLog),
-            Cursor { position, .. } => Ok(position.checked_sub(self.first).ok_or(CursorError::Truncated)? as usize),
+        self.lineage.count_before(cursor, self.positions().end)
+    }
+
+    /// Creates the log that was serialized as this list.
+    fn from_plain(lines: Vec<T>) -> Self {
+        match plain::noted_lineage(lines.len() as u64) {
+            Some(lineage) => Self { lines: lines.into(), lineage, ..Self::new() },
+            None => lines.into_iter().collect(),
         }
+    }
+}
+
+impl<T: Serialize + DeserializeOwned> Log<T> {
+    /// Hands over what differs from the stored entries, or everything if the log `is_new`.
+    fn write(&self, entries: &mut Entries<'_>, stored: &mut Stored, is_new: bool) -> Result<(), Box<str>> {
+        let (now, runs) = (self.positions(), &self.lineage.runs);
+        let first_run = runs.front().map(|(start, _)| *start);
+        let mut before = std::mem::replace(stored, Stored { positions: now.clone(), first_run });
+        if is_new {
+            before = Stored { positions: 0..0, first_run };
+        }
+        if before.positions.start < now.start.min(before.positions.end) {
+            entries.remove_lines(before.positions.start..now.start);
+        }
+        if let Some(start) = first_run.filter(|start| before.first_run.is_some_and(|before| before < *start)) {
+            entries.remove_runs_before(start);
+        }
+        for (start, mark) in runs.range(self.lineage.runs_before(before.positions.end)..) {
+            entries.put_run(*start, *mark);
+        }
+        let (start, stale) = (before.positions.end.max(now.start), entries.take_stale());
+        let mut former = entries.take_former_lines(&self.lines, now.start)?;
+        for position in stale.range(now.start..start).copied().chain(start..now.end) {
+            entries.put_line(position, &self.lines[(position - now.start) as usize], former.remove(&position))?;
+        }
+        Ok(())
     }
 }
 
 impl<T: Serialize + DeserializeOwned> Serialize for Log<T> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let number = {
-            let ((link, stored), now) = (&mut *lock(&self.stored), self.positions());
-            scope::write(link, |entries, is_new| {
-                let before = std::mem::replace(stored, now.clone());
-                let before = if is_new { now.start..now.start } else { before };
-                if before.start < now.start.min(before.end) {
-                    entries.remove(before.start..now.start);
-                }
-                let start = before.end.max(now.start);
-                let added = self.lines.range((start - now.start) as usize..);
-                (start..).zip(added).try_for_each(|(position, line)| entries.put_line(position, line))
-            })
+            let (link, stored) = &mut *lock(&self.stored);
+            scope::write(link, |entries, is_new| self.write(entries, stored, is_new))
         };
-        let Some(number) = number.map_err(ser::Error::custom)? else { return self.lines.serialize(serializer) };
-        let marker = Marker { number, count: self.len() as u64, log: Some((self.id, self.first)) };
-        serializer.serialize_bytes(&marker.to_bytes())
+        let (count, Lineage { id, first, .. }) = (self.len() as u64, &self.lineage);
+        let Some(number) = number.map_err(ser::Error::custom)? else {
+            return self.lines.serialize(serializer).inspect(|_| plain::was_written(count, &self.lineage));
+        };
+        serializer.serialize_bytes(&Marker { number, count, log: Some((*id, *first)) }.to_bytes())
     }
 }
 
@@ -235,7 +268,7 @@ impl<'de, T: DeserializeOwned> Deserialize<'de> for Log<T> {
         if scope::is_open() {
             deserializer.deserialize_any(StoredLog(PhantomData))
         } else {
-            Vec::deserialize(deserializer).map(Self::from_iter)
+            Vec::deserialize(deserializer).map(Self::from_plain)
         }
     }
 }
@@ -251,7 +284,8 @@ impl<'de, T: DeserializeOwned> Visitor<'de> for StoredLog<T> {
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, lines: A) -> Result<Log<T>, A::Error> {
-        Vec::deserialize(SeqAccessDeserializer::new(lines)).map(Log::from_iter)
+        scope::found_plain();
+        Vec::deserialize(SeqAccessDeserializer::new(lines)).map(Log::from_plain)
     }
 
     fn visit_bytes<E: de::Error>(self, bytes: &[u8]) -> Result<Log<T>, E> {
@@ -260,10 +294,13 @@ impl<'de, T: DeserializeOwned> Visitor<'de> for StoredLog<T> {
         };
         let end = first.checked_add(count).filter(|end| *end <= i64::MAX as u64);
         let (mut lines, end) = (VecDeque::new(), end.ok_or_else(|| E::custom("the log is damaged"))?);
+        let mut lineage = Lineage { id, first, runs: VecDeque::new() };
         let link = scope::read(marker, |entries, slots| {
+            lineage.runs = entries.runs();
+            lineage.runs.retain(|(start, _)| *start < end);
             for ((slot, line), position) in slots.into_iter().zip(first..) {
                 lines.push_back(if slot == position {
-                    entries.read_line(&line)
+                    entries.read_line(slot, &line)
                 } else {
                     Err("a line is missing".into())
                 }?);
@@ -272,7 +309,8 @@ impl<'de, T: DeserializeOwned> Visitor<'de> for StoredLog<T> {
         });
         let link = link.map_err(E::custom)?;
         let unread = if link.is_stand_in() { count as usize } else { 0 };
-        Ok(Log { lines, id, first, unread, stored: Mutex::new((Some(link), first..end)), tail: Tail::new() })
+        let stored = Stored { positions: first..end, first_run: lineage.runs.front().map(|(start, _)| *start) };
+        Ok(Log { lines, lineage, has_run: false, unread, stored: Mutex::new((Some(link), stored)), tail: Tail::new() })
     }
 }
 
@@ -282,10 +320,10 @@ impl<T> Default for Log<T> {
     }
 }
 
-/// A clone has the same cursors. In a state, it is written whole.
+/// A clone has the same cursors for the lines that it shares. In a state, it is written whole.
 impl<T: Clone> Clone for Log<T> {
     fn clone(&self) -> Self {
-        Self { lines: self.lines.clone(), id: self.id, first: self.first, ..Self::new() }
+        Self { lines: self.lines.clone(), lineage: self.lineage.clone(), ..Self::new() }
     }
 }
 

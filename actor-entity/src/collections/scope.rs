@@ -6,21 +6,22 @@ use std::{
     cell::RefCell,
     collections::{BTreeMap, HashMap},
     hash::{BuildHasher, RandomState},
-    ops::Range,
     sync::{
         LazyLock,
         atomic::{AtomicU64, Ordering},
     },
 };
 
-use actor_core::DecodeContext;
 use bytes::Bytes;
-use serde::{Serialize, de::DeserializeOwned};
 
-use super::entry::{self, Marker};
+use super::{
+    entries::{Entries, Former},
+    entry::{self, Marker},
+    plain,
+};
 use crate::{
     Edit,
-    record::{self, KnownTables, Notes},
+    record::{self, KnownTables, Notes, Replaced},
 };
 
 thread_local! {
@@ -45,23 +46,53 @@ pub(super) struct Link {
     instance: Option<u64>,
 }
 
-pub(super) struct Scope {
-    known: KnownTables,
+/// How the type of a state differs from the one that has stored it.
+pub(crate) struct Upgrade<'a> {
     /// The fields that need not be kept.
-    removed: Vec<Box<str>>,
-    /// The stored entries while a state is read, and `None` while it is written.
-    stored: Option<BTreeMap<(u64, u64), Bytes>>,
+    pub(crate) removed: &'a [Box<str>],
+    pub(crate) migrates: bool,
+}
+
+#[derive(Default)]
+pub(super) struct Scope {
+    pub(super) known: KnownTables,
+    /// See [`Upgrade`].
+    pub(super) removed: Vec<Box<str>>,
+    pub(super) migrates: bool,
+    mode: Mode,
+    /// The stored marks of runs, by their logs and starts.
+    pub(super) runs: BTreeMap<(u64, u64), u32>,
+    /// `true` if a collection was read from a map or a list.
+    has_plain: bool,
     /// The instance that was written under each number.
     written: HashMap<u64, Option<u64>>,
-    edits: Vec<(u64, Edit)>,
+    /// The new collections that have to be written again, with the entries whose place they have taken.
+    heirs: HashMap<u64, Former>,
+    /// The prints of the values under new keys, each behind the number of its table.
+    pub(super) added: Vec<(u64, u64)>,
+    /// The prints of the removed values that have unknown fields, with the name of one.
+    pub(super) forgotten: HashMap<u64, String>,
+    pub(super) edits: Vec<(u64, Edit)>,
     /// A collection hands its changes over once, so another attempt to write the state must fail, too.
     error: Option<Box<str>>,
 }
 
-/// Runs `read`, in which collections find their entries.
+#[derive(Default)]
+enum Mode {
+    /// A state is read, and these are its entries.
+    Loading(BTreeMap<(u64, u64), Bytes>),
+    /// A value is read without the entries of its collections.
+    Looking,
+    #[default]
+    Saving,
+}
+
+/// Runs `read`, which reads this record, and in which collections find their entries.
 pub(crate) fn loading<A>(
+    record: &Bytes,
     numbers: &[u64],
     entries: impl IntoIterator<Item = (Bytes, Bytes)>,
+    Upgrade { removed, migrates }: Upgrade<'_>,
     read: impl FnOnce() -> Result<(A, Notes), Box<str>>,
 ) -> Result<(A, Notes), Box<str>> {
     let known = KnownTables {
@@ -69,10 +100,19 @@ pub(crate) fn loading<A>(
         numbers: numbers.into(),
         ..KnownTables::default()
     };
-    let stored = entries.into_iter().filter_map(|(key, value)| Some((entry::parse_key(&key)?, value))).collect();
-    let (read, scope) = Scope::new(known, &[], Some(stored)).run(read);
+    let (mut stored, mut runs) = (Vec::new(), BTreeMap::new());
+    for (key, value) in entries {
+        runs.extend(entry::parse_run(&key, &value));
+        stored.extend(entry::parse_key(&key).map(|key| (key, value)));
+    }
+    let scope = Scope { runs, migrates, ..Scope::new(known, removed, Mode::Loading(stored.into_iter().collect())) };
+    let (read, scope) = plain::reading(record.clone(), Bytes::new(), || scope.run(read));
     let (state, mut notes) = read?;
-    notes.tables = scope.map(|scope| Box::new(scope.known)).filter(|known| !known.numbers.is_empty());
+    if let Some(Scope { mut known, has_plain, .. }) = scope {
+        let may_lose = !known.unread.is_empty() || (has_plain && notes.unknown_field().is_some());
+        known.record = may_lose.then(|| record.clone());
+        notes.tables = (may_lose || !known.numbers.is_empty()).then(|| Box::new(known));
+    }
     Ok((state, notes))
 }
 
@@ -80,13 +120,17 @@ pub(crate) fn loading<A>(
 pub(crate) fn saving(
     notes: &mut Notes,
     removed: &[Box<str>],
-    write: impl FnOnce(&mut Notes) -> Result<Bytes, Box<str>>,
+    write: impl Fn(&mut Notes) -> Result<Bytes, Box<str>>,
 ) -> Result<(Bytes, Option<TableChanges>), Box<str>> {
     let known = notes.tables.take().map(|known| *known).unwrap_or_default();
-    let (bytes, scope) = Scope::new(known, removed, None).run(|| write(notes));
-    let Some(Scope { mut known, written, edits, error, .. }) = scope.filter(|scope| scope.known.home != 0) else {
-        return Ok((bytes?, None));
-    };
+    let (mut bytes, mut scope) = Scope::new(known, removed, Mode::Saving).run(|| write(notes));
+    // The place of a collection is known only when the state is written.
+    if let Some(again) = scope.take_if(|scope| bytes.as_ref().is_ok_and(|bytes| scope.find_heirs(bytes))) {
+        (bytes, scope) = again.run(|| write(notes));
+    }
+    let Some(scope) = scope.filter(|scope| scope.known.home != 0) else { return Ok((bytes?, None)) };
+    scope.check_moves()?;
+    let Scope { mut known, written, edits, error, .. } = scope;
     let bytes = error.map_or(bytes, Err)?;
     let before = std::mem::take(&mut known.numbers);
     let is_known = |number: &u64| written.contains_key(number) || before.binary_search(number).is_ok();
@@ -94,12 +138,13 @@ pub(crate) fn saving(
     numbers.sort_unstable();
     numbers.dedup();
     let is_kept = |number: &u64| numbers.binary_search(number).is_ok();
-    let gone = before.iter().filter(|number| !is_kept(number)).map(|number| entry::remove(*number, 0..u64::MAX));
+    let gone = before.iter().filter(|number| !is_kept(number)).map(|number| entry::remove_all(*number));
     let edits = gone.chain(edits.into_iter().filter(|(number, _)| is_kept(number)).map(|(_, edit)| edit)).collect();
     if numbers != before {
         known.unread.retain(|(number, _), _| is_kept(number));
     }
     known.numbers.clone_from(&numbers);
+    known.record = (!known.unread.is_empty()).then(|| bytes.clone());
     notes.tables = Some(Box::new(known));
     Ok((bytes, Some(TableChanges { numbers, edits })))
 }
@@ -107,6 +152,16 @@ pub(crate) fn saving(
 /// Returns `true` if a collection that is read now may find a marker in its place.
 pub(super) fn is_open() -> bool {
     CURRENT.try_with(|current| current.borrow().is_some()).unwrap_or(false)
+}
+
+/// Notes that a collection is read from a map or a list.
+pub(super) fn found_plain() {
+    with_scope(|scope| scope.has_plain = true);
+}
+
+/// Runs `read`, in which each marker is read as an empty stand-in, and is written back as it was.
+pub(super) fn with_stand_ins<R>(read: impl FnOnce() -> R) -> R {
+    Scope::new(KnownTables::default(), &[], Mode::Looking).run(read).0
 }
 
 /// Hands over the changes of a collection. Returns its number, or `None` if it has to be written as a plain one.
@@ -118,7 +173,7 @@ pub(super) fn write(
 ) -> Result<Option<u64>, Box<str>> {
     let written = with_scope(|scope| {
         let own = link.filter(|link| link.home == scope.known.home);
-        if scope.stored.is_some() || own.is_some_and(|link| link.instance.is_none()) {
+        if !matches!(scope.mode, Mode::Saving) || own.is_some_and(|link| link.instance.is_none()) {
             return Ok(own.map(|link| link.number));
         }
         let kept = own.filter(|link| match scope.written.get(&link.number) {
@@ -131,7 +186,9 @@ pub(super) fn write(
         let new = || Link { home: scope.known.home, number: random(), instance: Some(unique()) };
         let Link { number, instance, .. } = *link.insert(kept.unwrap_or_else(new));
         scope.written.insert(number, instance);
-        let written = write(&mut Entries { scope, number }, kept.is_none());
+        let former = scope.heirs.remove(&number);
+        let is_new = kept.is_none() || former.is_some();
+        let written = write(&mut Entries { scope, number, former: former.unwrap_or_default() }, is_new);
         written.map(|()| Some(number)).map_err(|why| scope.error.get_or_insert(why).clone())
     });
     written.unwrap_or(Ok(None))
@@ -144,13 +201,13 @@ pub(super) fn read(
 ) -> Result<Link, Box<str>> {
     let link = with_scope(|scope| {
         let (home, number) = (scope.known.home, marker.number);
-        let Some(stored) = &scope.stored else { return Ok(Link { home, number, instance: None }) };
+        let Mode::Loading(stored) = &scope.mode else { return Ok(Link { home, number, instance: None }) };
         let slots = stored.range((number, 0)..=(number, u64::MAX));
         let slots: Vec<_> = slots.map(|((_, slot), value)| (*slot, value.clone())).collect();
         if slots.len() as u64 != marker.count {
             return Err(format!("it has {} entries, but the store has {} of them", marker.count, slots.len()).into());
         }
-        read(&mut Entries { scope, number }, slots)?;
+        read(&mut Entries { scope, number, former: Former::default() }, slots)?;
         Ok(Link { home, number, instance: Some(unique()) })
     });
     link.unwrap_or_else(|| Err("its entries are in a store".into()))
@@ -162,65 +219,44 @@ impl Link {
     }
 }
 
-/// The entries of one collection.
-pub(super) struct Entries<'a> {
-    scope: &'a mut Scope,
-    number: u64,
-}
-
-impl Entries<'_> {
-    pub(super) fn read_line<T: DeserializeOwned>(&self, bytes: &[u8]) -> Result<T, Box<str>> {
-        Ok(decode(bytes)?.0)
-    }
-
-    pub(super) fn read_pair<K: DeserializeOwned, V: DeserializeOwned>(
-        &mut self,
-        slot: u64,
-        pair: &Bytes,
-    ) -> Result<(K, V), Box<str>> {
-        let (key, value) = entry::split_pair(pair).ok_or("an entry is damaged")?;
-        let ((key, _), (read, has_unread)) = (decode(key)?, decode(value)?);
-        if has_unread {
-            self.scope.known.unread.insert((self.number, slot), pair.slice_ref(value));
-        }
-        Ok((key, read))
-    }
-
-    pub(super) fn put_line<T: Serialize + DeserializeOwned>(&mut self, slot: u64, line: &T) -> Result<(), Box<str>> {
-        let value = record::encode(line, &mut Notes::default(), &[], &context())?;
-        self.scope.edits.push((self.number, Edit::Put { key: entry::key(self.number, slot), value }));
-        Ok(())
-    }
-
-    /// Writes an entry of a table, with the stored fields of its value that this program does not know.
-    pub(super) fn put_pair<K, V>(&mut self, slot: u64, key: &K, value: &V) -> Result<(), Box<str>>
-    where
-        K: Serialize + DeserializeOwned,
-        V: Serialize + DeserializeOwned,
-    {
-        let (Scope { known, removed, edits, .. }, context) = (&mut *self.scope, context());
-        let before = known.unread.get_mut(&(self.number, slot));
-        let notes = before.as_ref().map(|before| record::decode::<V>(before, removed, &context)).transpose()?;
-        let value = record::encode(value, &mut notes.map(|(_, notes)| notes).unwrap_or_default(), removed, &context)?;
-        let pair = entry::pair(&record::encode(key, &mut Notes::default(), &[], &context)?, &value);
-        if let Some(before) = before {
-            *before = value;
-        }
-        edits.push((self.number, Edit::Put { key: entry::key(self.number, slot), value: pair }));
-        Ok(())
-    }
-
-    pub(super) fn remove(&mut self, slots: Range<u64>) {
-        if slots.end - slots.start == 1 {
-            self.scope.known.unread.remove(&(self.number, slots.start));
-        }
-        self.scope.edits.push((self.number, entry::remove(self.number, slots)));
-    }
-}
-
 impl Scope {
-    fn new(known: KnownTables, removed: &[Box<str>], stored: Option<BTreeMap<(u64, u64), Bytes>>) -> Self {
-        Self { known, removed: removed.into(), stored, written: HashMap::new(), edits: Vec::new(), error: None }
+    fn new(known: KnownTables, removed: &[Box<str>], mode: Mode) -> Self {
+        Self { known, removed: removed.into(), mode, ..Self::default() }
+    }
+
+    /// Finds the stored entries that the new collections in `record` take the place of. Returns `true` if there are some.
+    fn find_heirs(&mut self, record: &[u8]) -> bool {
+        let Self { known, written, heirs, edits, added, .. } = self;
+        let is_new = |number: &u64| written.contains_key(number) && known.numbers.binary_search(number).is_err();
+        let Some(before) = known.record.as_ref().filter(|_| written.keys().any(is_new)) else { return false };
+        for (marker, replaced) in record::replaced(before, record) {
+            let Some(new) = Marker::parse(marker).filter(|marker| is_new(&marker.number)) else { continue };
+            let former = match (replaced, new.log.is_some()) {
+                (Replaced::Map(pairs), false) => Former {
+                    entries: pairs.iter().map(|(key, value)| (0, entry::pair(key, value))).collect(),
+                    others: 0,
+                },
+                (Replaced::List(lines), true) => Former { entries: (0..).zip(lines).collect(), others: 0 },
+                (Replaced::Binary(old), is_log) => {
+                    let is_gone = |old: &Marker| old.log.is_some() == is_log && !written.contains_key(&old.number);
+                    let Some(Marker { number, count, .. }) = Marker::parse(old).filter(is_gone) else { continue };
+                    let unread = known.unread.range((number, 0)..(number, u64::MAX));
+                    let entries: Vec<_> = unread.map(|((_, slot), entry)| (*slot, entry.clone())).collect();
+                    Former { others: (count as usize).saturating_sub(entries.len()), entries }
+                }
+                _ => continue,
+            };
+            heirs.extend((!former.entries.is_empty()).then_some((new.number, former)));
+        }
+        edits.retain(|(number, _)| !heirs.contains_key(number));
+        added.retain(|(number, _)| !heirs.contains_key(number));
+        !heirs.is_empty()
+    }
+
+    /// Returns the error for a value with unknown fields that has moved to another key, which would lose them.
+    fn check_moves(&self) -> Result<(), Box<str>> {
+        let moved = self.added.iter().find_map(|(_, print)| self.forgotten.get(print));
+        moved.map_or(Ok(()), |name| Err(record::lost(name, "the value that has it was moved")))
     }
 
     fn run<R>(self, run: impl FnOnce() -> R) -> (R, Option<Self>) {
@@ -244,15 +280,6 @@ impl Drop for Restore {
     fn drop(&mut self) {
         CURRENT.set(self.0.take());
     }
-}
-
-fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<(T, bool), Box<str>> {
-    record::decode_entry(bytes, &context()).map_err(|why| format!("an entry cannot be read: {why}").into())
-}
-
-/// Returns the context in which the state is read or written.
-fn context() -> DecodeContext {
-    DecodeContext::current().unwrap_or_else(|| DecodeContext::new(()))
 }
 
 fn unique() -> u64 {

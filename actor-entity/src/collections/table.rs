@@ -247,15 +247,21 @@ impl<K: Ord + Serialize + DeserializeOwned, V: Serialize + DeserializeOwned> Ser
             let Changes { link, changed, removed } = &mut *lock(&self.changes);
             scope::write(link, |entries, is_new| {
                 let (changed, removed) = (std::mem::take(changed), std::mem::take(removed));
-                if is_new {
-                    return self
-                        .entries
-                        .iter()
-                        .try_for_each(|(key, (slot, value))| entries.put_pair(*slot, key, value));
+                for slot in removed.into_iter().filter(|_| !is_new) {
+                    entries.remove_pair(slot);
                 }
-                removed.into_iter().for_each(|slot| entries.remove(slot..slot + 1));
-                let mut changed = changed.iter().filter_map(|key| self.entries.get_key_value(key));
-                changed.try_for_each(|(key, (slot, value))| entries.put_pair(*slot, key, value))
+                let (mut former, stale) = (entries.take_former_pairs::<K>(), entries.take_stale());
+                let mut put =
+                    |(key, (slot, value)): (&K, &(u64, V))| entries.put_pair(*slot, key, value, former.remove(key));
+                if is_new || !stale.is_empty() {
+                    let is_due =
+                        |(key, (slot, _)): &(&K, &(u64, V))| is_new || stale.contains(slot) || changed.contains(key);
+                    self.entries.iter().filter(is_due).try_for_each(&mut put)?;
+                } else {
+                    changed.iter().filter_map(|key| self.entries.get_key_value(key)).try_for_each(&mut put)?;
+                }
+                former.values().for_each(|pair| entries.forget_pair::<V>(pair));
+                Ok(())
             })
         };
         let Some(number) = number.map_err(ser::Error::custom)? else { return serializer.collect_map(self) };
@@ -284,6 +290,7 @@ impl<'de, K: Ord + DeserializeOwned, V: DeserializeOwned> Visitor<'de> for Store
     }
 
     fn visit_map<A: MapAccess<'de>>(self, entries: A) -> Result<Table<K, V>, A::Error> {
+        scope::found_plain();
         BTreeMap::deserialize(MapAccessDeserializer::new(entries)).map(Table::from_iter)
     }
 

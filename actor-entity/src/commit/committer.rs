@@ -13,7 +13,7 @@ use actor_wire::lock;
 use bytes::Bytes;
 use tokio::{
     sync::{Notify, oneshot},
-    time::{Instant, sleep, timeout, timeout_at},
+    time::{Instant, sleep, timeout},
 };
 
 use crate::{
@@ -22,18 +22,22 @@ use crate::{
     commit::{
         batches::{Batch, Batches, LENGTH_MAX},
         queue::{Claiming, LOCKED_PAUSE, Postponed, Queue, Saving},
+        task::{Running, run},
     },
     host::{activation::Activation, report::StoreMeter},
     ledger::{open_ledger::Write, reminders::Alarm},
     live::subscribers::Watched,
-    store::lock_wait::waiting_at_most,
+    store::{
+        lock_wait::waiting_at_most,
+        versions::{RowVersion, with_versions},
+    },
 };
 
 /// Maximum number of entities in one batch.
 pub(crate) const BATCH_MAX: usize = 4096;
 /// The least and the greatest number of entities that are loaded at once. The length of their states is not known
 /// before, so the number begins low, and rises while they turn out to be short.
-const CLAIMS: RangeInclusive<usize> = 64..=1024;
+pub(super) const CLAIMS: RangeInclusive<usize> = 64..=1024;
 /// After a commit of so many entities, the next one waits for other tasks, at most this often.
 const GATHERED_MIN: usize = 64;
 const YIELDS_MAX: usize = 20;
@@ -57,9 +61,9 @@ pub(crate) struct Committer<S: ActorSystem> {
     /// Set for the reminders that are saved.
     alarm: Arc<Alarm>,
     /// Notified when nothing is left to do.
-    emptied: Notify,
+    pub(super) emptied: Notify,
     /// Wakes the task while it only waits for locked rows.
-    added: Notify,
+    pub(super) added: Notify,
 }
 
 impl<S: ActorSystem> Committer<S> {
@@ -163,6 +167,14 @@ impl<S: ActorSystem> Committer<S> {
 
     /// Claims an entity, after earlier changes of it are saved. Tries again while its row is locked.
     pub(crate) async fn claim(self: &Arc<Self>, claim: Claim) -> Result<Claimed, StoreError> {
+        self.claim_with_version(claim).await.map(|(claimed, _)| claimed)
+    }
+
+    /// Does what [`claim`](Self::claim) does. Also returns the version of a row that was won, if the store has versions.
+    pub(crate) async fn claim_with_version(
+        self: &Arc<Self>,
+        claim: Claim,
+    ) -> Result<(Claimed, Option<RowVersion>), StoreError> {
         let mut locked_since = None;
         loop {
             let (sender, receiver) = oneshot::channel();
@@ -210,18 +222,20 @@ impl<S: ActorSystem> Committer<S> {
     pub(crate) async fn check(self: &Arc<Self>, kind: &str) -> Result<(), StoreError> {
         let saved = self.lock().saved.upgrade();
         match saved.filter(|activation| !activation.is_lost()) {
-            Some(activation) => self.ask_for_owner(&activation).await,
+            Some(activation) => self.ask_for_owner(&activation).await.map(drop),
             None => self.due(kind, 0, None, 1).await.map(|_| self.meter.has_answered()),
         }
     }
 
-    async fn ask_for_owner(self: &Arc<Self>, activation: &Activation<S>) -> Result<(), StoreError> {
+    /// Returns `true` if the activation is still the owner.
+    async fn ask_for_owner(self: &Arc<Self>, activation: &Activation<S>) -> Result<bool, StoreError> {
         for claimed in self.claim_now(vec![Claim { id: activation.id.clone(), replaces: None }]).await? {
             if !self.still_owns(activation, &claimed) {
                 self.lock().saved = Weak::new();
+                return Ok(false);
             }
         }
-        Ok(())
+        Ok(true)
     }
 
     /// Checks that the store can be written, with a row that is no entity's.
@@ -279,6 +293,14 @@ impl<S: ActorSystem> Committer<S> {
         self.request(|store| store.keys(range, limit)).await
     }
 
+    pub(crate) async fn kinds(&self) -> Result<Option<Vec<String>>, StoreError> {
+        self.request(|store| match store.inventory() {
+            Some(inventory) => Box::pin(async { inventory.kinds().await.map(Some) }),
+            None => Box::pin(std::future::ready(Ok(None))),
+        })
+        .await
+    }
+
     pub(crate) async fn vacant(&self, kind: &str, after: Option<String>) -> Result<VacantPage, StoreError> {
         self.request(|store| store.vacant(kind.into(), after)).await
     }
@@ -319,7 +341,7 @@ impl<S: ActorSystem> Committer<S> {
 
     /// Lets the work that a large commit has released run, so that its changes share the next one. Otherwise that would
     /// write the rows that have changed meanwhile, and most of them again soon after.
-    async fn gather(&self, saved: usize) {
+    pub(super) async fn gather(&self, saved: usize) {
         for _ in 0..YIELDS_MAX {
             if saved < GATHERED_MIN || self.lock().changed.len() >= saved {
                 return;
@@ -328,7 +350,7 @@ impl<S: ActorSystem> Committer<S> {
         }
     }
 
-    async fn save_all(self: &Arc<Self>, changed: Vec<Arc<Activation<S>>>, postponed: &mut Postponed<S>) {
+    pub(super) async fn save_all(self: &Arc<Self>, changed: Vec<Arc<Activation<S>>>, postponed: &mut Postponed<S>) {
         let mut saving = Vec::with_capacity(changed.len());
         let mut unchanged = Vec::new();
         for activation in changed {
@@ -364,7 +386,7 @@ impl<S: ActorSystem> Committer<S> {
         self.confirm_all(unconfirmed).await;
     }
 
-    async fn write_all(self: &Arc<Self>, saving: Vec<Saving<S>>, postponed: &mut Postponed<S>) {
+    pub(super) async fn write_all(self: &Arc<Self>, saving: Vec<Saving<S>>, postponed: &mut Postponed<S>) {
         let mut fenced = None;
         let mut batches = Batches::new(saving, Saving::length, self.timeout);
         while let Some((Batch { rows, was_sent }, given_up)) = batches.take() {
@@ -374,14 +396,17 @@ impl<S: ActorSystem> Committer<S> {
             }
             let changes = rows.iter().map(|row| (row.change.clone(), row.edits.clone())).collect();
             let removed = rows.iter().map(|row| row.removed).sum();
-            match one_each(waiting_at_most(self.lock_wait(), self.write(changes, removed)).await, rows.len()) {
+            let bases: Vec<_> = rows.iter().map(|row| (row.change.id.clone(), row.activation.version())).collect();
+            let request = waiting_at_most(self.lock_wait(), self.write(changes, removed));
+            let (results, versions) = with_versions(bases, request).await;
+            match one_each(results, rows.len()) {
                 Ok(results) => {
+                    rows.iter().zip(versions).for_each(|(row, version)| row.activation.set_version(version));
                     let first = rows.iter().zip(&results).find(|(_, saved)| **saved == Saved::Fenced);
                     fenced = fenced.or(first.map(|(row, _)| row.activation.clone()));
-                    let written = self.reply(rows, results, was_sent);
-                    if was_sent {
-                        self.renew(written).await;
-                    }
+                    let mut written = self.reply(rows, results, was_sent);
+                    written.retain(|row| was_sent || (!row.edits.is_empty() && row.activation.version().is_none()));
+                    self.renew(written).await;
                     batches.succeeded();
                 }
                 Err(error) => {
@@ -398,9 +423,11 @@ impl<S: ActorSystem> Committer<S> {
                 }
             }
         }
-        if let Some(activation) = fenced {
-            // Only to report the new owner.
-            let _ = self.ask_for_owner(&activation).await;
+        // Only to report the new owner, or that there is none.
+        if let Some(activation) = fenced
+            && self.ask_for_owner(&activation).await == Ok(true)
+        {
+            self.meter.not_saved(1, WENT_BACK);
         }
     }
 
@@ -451,7 +478,8 @@ impl<S: ActorSystem> Committer<S> {
                 Saved::Written => written.push(row),
                 Saved::Fenced => {
                     let outcome = if was_sent { Outcome::Unknown } else { Outcome::NotExecuted };
-                    row.activation.lose(row.replies, TAKEN_OVER, outcome);
+                    row.activation.lose(row.replies, FENCED, outcome);
+                    self.watched.doubt(row.change.id.key());
                 }
             }
         }
@@ -466,7 +494,10 @@ impl<S: ActorSystem> Committer<S> {
 
     /// Gives new epochs to entities whose change was sent twice. The failed request may still arrive at the store, and
     /// must not overwrite a later change.
-    async fn renew(&self, written: Vec<Saving<S>>) {
+    ///
+    /// A store without versions needs this after each change of entries. If it goes back to a time before that change,
+    /// it has an earlier epoch, and so fences the next one.
+    async fn renew(self: &Arc<Self>, written: Vec<Saving<S>>) {
         if written.is_empty() {
             return;
         }
@@ -476,15 +507,18 @@ impl<S: ActorSystem> Committer<S> {
             match claimed {
                 // Another node may have had the entity in between, and then the state may be another.
                 Ok(Claimed::Won { epoch, record }) if record.as_ref() == Some(&row.change.record) => {
-                    row.activation.renew(epoch);
+                    if !row.activation.renew(epoch) {
+                        // Its own release has named the former epoch.
+                        self.release(row.change.id, epoch);
+                    }
                 }
-                Ok(_) => row.activation.lose(row.replies, TAKEN_OVER, Outcome::NotExecuted),
+                Ok(_) => row.activation.lose(row.replies, FENCED, Outcome::NotExecuted),
                 Err(error) => self.lose_all(vec![row], &error, Outcome::NotExecuted),
             }
         }
     }
 
-    async fn release_all(&self, mut released: Vec<(EntityId, Epoch)>) {
+    pub(super) async fn release_all(&self, mut released: Vec<(EntityId, Epoch)>) {
         // An entity may be released twice. Only its latest epoch counts.
         released.sort_unstable_by(|left, right| right.cmp(left));
         released.dedup_by(|next, kept| next.0 == kept.0);
@@ -502,7 +536,7 @@ impl<S: ActorSystem> Committer<S> {
     }
 
     /// Returns how many entities may be claimed next.
-    async fn claim_all(&self, claims: Vec<Claiming>) -> usize {
+    pub(super) async fn claim_all(&self, claims: Vec<Claiming>) -> usize {
         let (count, mut length) = (claims.len(), 0);
         let mut batches = Batches::new(claims, |_| 0, self.timeout);
         while let Some((Batch { rows, was_sent }, given_up)) = batches.take() {
@@ -510,18 +544,21 @@ impl<S: ActorSystem> Committer<S> {
                 Some(error) => (rows, error),
                 None => {
                     let claims = rows.iter().map(|(claim, _)| claim.clone()).collect();
-                    match one_each(waiting_at_most(self.lock_wait(), self.claim_now(claims)).await, rows.len()) {
+                    let ids = rows.iter().map(|(claim, _)| (claim.id.clone(), None)).collect();
+                    let request = waiting_at_most(self.lock_wait(), self.claim_now(claims));
+                    let (results, versions) = with_versions(ids, request).await;
+                    match one_each(results, rows.len()) {
                         Ok(results) => {
                             batches.succeeded();
                             if results.iter().any(|claimed| matches!(claimed, Claimed::Won { .. })) {
                                 self.meter.has_loaded();
                             }
-                            for ((_, sender), claimed) in rows.into_iter().zip(results) {
+                            for (((_, sender), claimed), version) in rows.into_iter().zip(results).zip(versions) {
                                 if let Claimed::Won { record: Some(record), .. } = &claimed {
                                     length += record.bytes.len();
                                 }
                                 // The entity may have given up.
-                                let _ = sender.send(Ok(claimed));
+                                let _ = sender.send(Ok((claimed, version)));
                             }
                             continue;
                         }
@@ -586,12 +623,15 @@ impl<S: ActorSystem> Committer<S> {
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, Queue<S>> {
+    pub(super) fn lock(&self) -> MutexGuard<'_, Queue<S>> {
         actor_wire::lock(&self.queue)
     }
 }
 
 const TAKEN_OVER: &str = "another node has taken the entity over";
+const FENCED: &str = "another node has taken the entity over, or the store has gone back to an earlier state of it";
+const WENT_BACK: &str =
+    "the store has lost confirmed changes, as after a restore or the promotion of a standby that lags";
 const NO_ENTRIES: &str = "its tables are stored as entries, but this store has none: a wrapper of a store has to pass \
                           `StateStore::entries` on";
 
@@ -599,77 +639,5 @@ fn one_each<T>(results: Result<Vec<T>, StoreError>, count: usize) -> Result<Vec<
     match results? {
         results if results.len() == count => Ok(results),
         _ => Err(StoreError::new("the store has not answered for each entity")),
-    }
-}
-
-/// Stands for the committer's task. If that is dropped before its end, all requests fail.
-struct Running<S: ActorSystem> {
-    committer: Arc<Committer<S>>,
-    is_over: bool,
-}
-
-async fn run<S: ActorSystem>(mut running: Running<S>) {
-    let committer = running.committer.clone();
-    let (mut claims_max, mut postponed) = (*CLAIMS.start(), Postponed::new());
-    loop {
-        if let Some((rows, held)) = postponed.take_due() {
-            committer.lock().put_back(held);
-            Box::pin(committer.write_all(rows, &mut postponed)).await;
-        }
-        let (batches, mut released, mut claims, flushes, releasing, pause) = {
-            let mut queue = committer.lock();
-            let Queue { changed, released, claims, flushes, releasing, is_running, is_paused, .. } = &mut *queue;
-            let (flushes, releasing) = (mem::take(flushes), mem::take(releasing));
-            let is_idle = changed.is_empty() && released.is_empty() && claims.is_empty();
-            if is_idle && postponed.due().is_none() {
-                *is_running = false;
-                running.is_over = true;
-                break;
-            }
-            *is_paused = is_idle;
-            let claims = claims.drain(..claims.len().min(claims_max)).collect();
-            let pause = postponed.due().filter(|_| is_idle);
-            (changed.len().div_ceil(BATCH_MAX), mem::take(released), claims, flushes, releasing, pause)
-        };
-        // Releases and claims wait for the changes that were queued before them, but not for later ones.
-        let mut saved = 0;
-        for _ in 0..batches {
-            let mut batch: Vec<_> = {
-                let changed = &mut committer.lock().changed;
-                changed.drain(..changed.len().min(BATCH_MAX)).collect()
-            };
-            postponed.hold_changes(&mut batch);
-            saved += batch.len();
-            committer.save_all(batch, &mut postponed).await;
-        }
-        let releasing = postponed.hold(&mut released, &mut claims, flushes, releasing);
-        committer.release_all(released).await;
-        drop(releasing);
-        claims_max = committer.claim_all(claims).await;
-        committer.gather(saved).await;
-        if let Some(end) = pause {
-            let _ = timeout_at(end, committer.added.notified()).await;
-        }
-    }
-    committer.emptied.notify_waiters();
-}
-
-impl<S: ActorSystem> Drop for Running<S> {
-    fn drop(&mut self) {
-        if self.is_over {
-            return;
-        }
-        let (changed, _claims) = {
-            let mut queue = self.committer.lock();
-            queue.is_running = false;
-            queue.flushes.clear();
-            queue.releasing.clear();
-            (mem::take(&mut queue.changed), mem::take(&mut queue.claims))
-        };
-        for activation in changed {
-            let (_, replies) = activation.take();
-            activation.lose(replies, "the node is shutting down", Outcome::NotExecuted);
-        }
-        self.committer.emptied.notify_waiters();
     }
 }

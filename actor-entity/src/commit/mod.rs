@@ -2,6 +2,8 @@
 
 pub(crate) mod batches;
 pub(crate) mod committer;
+pub(crate) mod kinds;
 pub(crate) mod probe;
 mod queue;
 pub(crate) mod sweep;
+mod task;

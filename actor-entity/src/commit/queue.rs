@@ -10,7 +10,10 @@ use std::{
 use actor_core::{ActorSystem, HeldReply};
 use tokio::{sync::oneshot, time::Instant};
 
-use crate::{Change, Claim, Claimed, Edit, EntityId, Epoch, StoreError, host::activation::Activation};
+use crate::{
+    Change, Claim, Claimed, Edit, EntityId, Epoch, StoreError, host::activation::Activation,
+    store::versions::RowVersion,
+};
 
 /// The pause before a locked row is tried again.
 pub(super) const LOCKED_PAUSE: Duration = Duration::from_millis(250);
@@ -30,7 +33,7 @@ pub(super) struct Queue<S: ActorSystem> {
     pub(super) saved: Weak<Activation<S>>,
 }
 
-pub(super) type Claiming = (Claim, oneshot::Sender<Result<Claimed, StoreError>>);
+pub(super) type Claiming = (Claim, oneshot::Sender<Result<(Claimed, Option<RowVersion>), StoreError>>);
 
 /// A change, and the replies that wait for it.
 pub(super) struct Saving<S: ActorSystem> {

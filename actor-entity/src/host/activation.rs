@@ -18,6 +18,7 @@ use crate::{
         posts::marks::{Marks, Verdict},
     },
     record::Notes,
+    store::versions::RowVersion,
 };
 
 /// A loaded entity. It ends when the entity is unloaded, or when a change could not be saved.
@@ -31,6 +32,8 @@ pub(crate) struct Activation<S: ActorSystem> {
 
 struct Unsaved {
     epoch: Epoch,
+    /// The version of the row after the latest commit; `None` if the store has no versions.
+    version: Option<RowVersion>,
     /// The [`digest`] of the latest state. A method that does not change it causes no write.
     latest: u64,
     /// The length of the latest state.
@@ -47,6 +50,8 @@ struct Unsaved {
     is_lost: bool,
     /// `true` once the entity has moved, and only finishes its waiting calls here.
     is_leaving: bool,
+    /// `true` once the entity is unloaded, and gives its row up.
+    is_released: bool,
 }
 
 #[derive(Default)]
@@ -70,6 +75,7 @@ impl<S: ActorSystem> Activation<S> {
         let Stored { state, has_state, notes, ledger } = stored;
         let unsaved = Unsaved {
             epoch,
+            version: None,
             latest: digest(state.as_ref()),
             length: state.as_ref().filter(|_| has_state).map_or(0, length),
             next: None,
@@ -78,6 +84,7 @@ impl<S: ActorSystem> Activation<S> {
             is_lost: false,
             is_over: false,
             is_leaving: false,
+            is_released: false,
         };
         let notes = (!notes.is_empty()).then(|| Box::new(notes));
         Arc::new(Self { id, actor, unsaved: Mutex::new(unsaved), notes: Mutex::new(notes) })
@@ -96,9 +103,26 @@ impl<S: ActorSystem> Activation<S> {
         EntityReport { id: self.id.clone(), bytes, reminder: self.with_notes(|notes| notes.reminders.first()) }
     }
 
-    /// Continues in an epoch that this node has claimed again.
-    pub(crate) fn renew(&self, epoch: Epoch) {
-        self.lock().epoch = epoch;
+    /// Continues in an epoch that this node has claimed again. Returns `false` if the row was given up meanwhile.
+    pub(crate) fn renew(&self, epoch: Epoch) -> bool {
+        let mut unsaved = self.lock();
+        unsaved.epoch = epoch;
+        !unsaved.is_released
+    }
+
+    /// Returns the epoch in which the row has to be given up.
+    pub(crate) fn release(&self) -> Epoch {
+        let mut unsaved = self.lock();
+        unsaved.is_released = true;
+        unsaved.epoch
+    }
+
+    pub(crate) fn version(&self) -> Option<RowVersion> {
+        self.lock().version
+    }
+
+    pub(crate) fn set_version(&self, version: Option<RowVersion>) {
+        self.lock().version = version;
     }
 
     /// Reads or changes what is saved with the state.

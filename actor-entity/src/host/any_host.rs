@@ -9,6 +9,12 @@ pub trait AnyHost<S: ActorSystem>: Send + Sync {
     /// Returns the name of the type, under which its entities are stored.
     fn kind(&self) -> &str;
 
+    /// Returns `true` if the host finds the states that are stored under this name.
+    #[doc(hidden)]
+    fn reads_kind(&self, kind: &str) -> bool {
+        self.kind() == kind
+    }
+
     /// Returns the entity with this key, whether it is loaded or not. Returns `None` only while the host is dropped.
     fn entity(&self, key: &str) -> Option<AnyLocal<S>>;
 

@@ -16,6 +16,7 @@ use tokio::time::Instant;
 
 use crate::{
     Claim, EntityId, Epoch, Record, StoreError,
+    collections::plain::creating,
     host::{
         Entity, Host, Loaded,
         activation::{Activation, Stored},
@@ -28,6 +29,7 @@ use crate::{
     },
     live::subscribers::RowMark,
     record::{self, Notes},
+    store::versions::RowVersion,
 };
 
 /// Maximum length of a key. Databases limit what an index can contain, and one bad key would fail a whole batch.
@@ -58,7 +60,10 @@ where
     }
 
     /// Claims an entity, if this node may run it.
-    pub(crate) async fn claim_here(&self, id: &EntityId) -> Result<(Epoch, Option<Record>), SystemError> {
+    pub(crate) async fn claim_here(
+        &self,
+        id: &EntityId,
+    ) -> Result<(Epoch, Option<Record>, Option<RowVersion>), SystemError> {
         let has_moved =
             || SystemError::WrongNode { actor: id.to_string().into(), why: "it has moved to another node".into() };
         if !self.placement().is_here(id) {
@@ -83,14 +88,13 @@ where
         // This runs the user's `Default` and `Deserialize`.
         let read = catch_panic(|| match &state {
             Some(state) => self.options.read(state, &tables.numbers, entries, &self.context),
-            None => Ok((A::default(), Notes::with_results(results))),
+            None => Ok((creating(A::default), Notes::with_results(results))),
         });
         read.unwrap_or_else(|_| Err("reading its state panicked".into()))
     }
 
     /// Reads a row that this node has claimed. Deletes its state if that has expired.
     async fn open(&self, id: &EntityId, epoch: Epoch, record: Option<Record>) -> Result<(A, Stored), Box<str>> {
-        let is_stored = record.is_some();
         if record.as_ref().is_some_and(|record| record.remind_at.is_some()) {
             self.alarm().note_used();
         }
@@ -110,16 +114,16 @@ where
         };
         ledger.iter_mut().for_each(|open| open.check_time(record.remind_at));
         let has_state = state.is_some();
-        // Hooks run on such an entity without a call that creates it, and its default may differ each time.
-        if !has_state && (is_stored || A::HAS_ON_START) {
+        // The entity stays new while it has this state. Its default may differ each time.
+        if !has_state {
             state = self.plain(&actor);
         }
         Ok((actor, Stored { state, has_state, notes, ledger }))
     }
 
-    /// Returns the record of a state without notes, and with its collections in it.
+    /// Returns a record by which a state is compared with another one. It has no notes, and contains its collections.
     fn plain(&self, state: &A) -> Option<Record> {
-        let bytes = catch_panic(|| record::encode(state, &mut Notes::default(), &[], &self.context)).ok()?.ok()?;
+        let bytes = catch_panic(|| self.context.scope(|| record::unchecked(state))).ok()??;
         Some(Record { bytes, version: 0, remind_at: None })
     }
 }
@@ -140,7 +144,7 @@ where
             self.is_loading.store(true, Ordering::SeqCst);
         }
         let asked_at = Instant::now();
-        let (epoch, record) = host.claim_here(id).await?;
+        let (epoch, record, version) = host.claim_here(id).await?;
         let row = RowMark::of(epoch, record.as_ref());
         let opened = host.open(id, epoch, record).await;
         host.committer().meter.was_read(id, opened.as_ref().err().map(|why| &**why));
@@ -150,6 +154,7 @@ where
         })?;
         let has_ledger = stored.ledger.is_some();
         let activation = Activation::new(id.clone(), epoch, actor.erase().downgrade(), stored);
+        activation.set_version(version);
         self.presence.confirm(asked_at.into_std());
         self.presence.note_call();
         self.unused_checks.store(0, Ordering::Relaxed);
@@ -198,11 +203,11 @@ where
             entities.try_for_each(|post| check_key(post.to.name()))?;
         }
         let renews = reply.is_mutating() || effects.as_ref().is_some_and(|effects| effects.replied.is_some());
-        let is_initial = || {
-            let Some(plain) = host.plain(state) else { return false };
-            activation.is_initial(&plain) || host.plain(&A::default()) == Some(plain)
-        };
-        let stays_new = !reply.is_mutating()
+        let is_initial = || host.plain(state).is_some_and(|plain| activation.is_initial(&plain));
+        // A method may post only while `is_new`, and must not do so twice.
+        let has_acted =
+            reply.is_mutating() && effects.as_ref().is_some_and(|it| !it.posts.is_empty() || it.expires_at.is_some());
+        let stays_new = !has_acted
             && !activation.has_state()
             && activation.with_notes(|notes| notes.reminders.is_empty())
             && is_initial();
@@ -320,7 +325,7 @@ where
             if activation.flush() {
                 self.host.committer().save(activation.clone());
             }
-            self.host.committer().release(activation.id.clone(), activation.epoch());
+            self.host.committer().release(activation.id.clone(), activation.release());
             self.host.was_unloaded();
             if activation.is_lost() {
                 self.host.watch_store();

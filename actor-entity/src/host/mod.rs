@@ -36,7 +36,7 @@ use tokio::{
 use crate::{
     Claim, Claimed, Delivery, Entities, EntityId, EntityReport, Epoch, KeyRange, Placement, Receipt, Record, RunPost,
     StoreError, StoreReport,
-    commit::{committer::Committer, probe::StoreProbe, sweep::sweep_regularly},
+    commit::{committer::Committer, kinds::list_kinds_regularly, probe::StoreProbe, sweep::sweep_regularly},
     host::{
         activation::Activation,
         any_host::AnyHost,
@@ -50,7 +50,7 @@ use crate::{
         reminders::Alarm,
     },
     live::subscribers::Watch,
-    store::actor_id,
+    store::{actor_id, versions::RowVersion},
 };
 
 /// How long a former owner may insist that it runs an entity. Then the entity is taken over.
@@ -125,6 +125,7 @@ where
         }
         let sweeping = sweep_regularly(Arc::downgrade(&committer), Arc::downgrade(&placement), kind_of::<A>().into());
         drop(system.execute(Box::pin(sweeping)));
+        drop(system.execute(Box::pin(list_kinds_regularly(Arc::downgrade(&committer), kind_of::<A>()))));
         Arc::new_cyclic(|me| Self {
             me: me.clone(),
             kind: kind_of::<A>().into(),
@@ -159,14 +160,14 @@ where
     }
 
     /// Makes this node the owner of an entity, and reads its state.
-    pub(crate) async fn claim(&self, id: &EntityId) -> Result<(Epoch, Option<Record>), StoreError> {
+    pub(crate) async fn claim(&self, id: &EntityId) -> Result<(Epoch, Option<Record>, Option<RowVersion>), StoreError> {
         let (mut replaces, mut pauses) = (None, PAUSES);
         let patience_ends = Instant::now() + LET_GO_TIME_MAX;
         loop {
-            let claimed = self.committer.claim(Claim { id: id.clone(), replaces }).await;
+            let claimed = self.committer.claim_with_version(Claim { id: id.clone(), replaces }).await;
             let (epoch, owner) = match claimed.inspect_err(|_| self.watch_store())? {
-                Claimed::Won { epoch, record } => return Ok((epoch, record)),
-                Claimed::Held { epoch, owner } => (epoch, owner),
+                (Claimed::Won { epoch, record }, version) => return Ok((epoch, record, version)),
+                (Claimed::Held { epoch, owner }, _) => (epoch, owner),
             };
             let lets_go = owner == self.node || self.placement.lets_go(id, owner).await;
             replaces = (lets_go || Instant::now() >= patience_ends).then_some(epoch);
@@ -329,6 +330,10 @@ where
 {
     fn kind(&self) -> &str {
         &self.kind
+    }
+
+    fn reads_kind(&self, kind: &str) -> bool {
+        *self.kind == *kind || self.options.former_kinds.contains(&kind)
     }
 
     fn entity(&self, key: &str) -> Option<AnyLocal<A::System>> {

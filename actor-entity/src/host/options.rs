@@ -8,7 +8,7 @@ use serde::de::DeserializeOwned;
 
 use crate::{
     Record, StateStore,
-    collections::scope::{self, TableChanges},
+    collections::scope::{self, TableChanges, Upgrade},
     record::{self, Notes},
 };
 
@@ -35,6 +35,8 @@ pub struct Entities<A> {
     version: u32,
     migrations: BTreeMap<u32, Migration<A>>,
     removed_fields: Vec<Box<str>>,
+    /// The other kinds under which the host looks for states.
+    pub(crate) former_kinds: Vec<&'static str>,
 }
 
 type Migration<A> = Box<dyn Fn(&[u8], &DecodeContext) -> Result<(A, Notes), Box<str>> + Send + Sync>;
@@ -53,6 +55,7 @@ impl<A> Entities<A> {
             version: 1,
             migrations: BTreeMap::new(),
             removed_fields: Vec::new(),
+            former_kinds: Vec::new(),
         }
     }
 
@@ -101,6 +104,7 @@ impl<A> Entities<A> {
     /// entities stay forever.
     ///
     /// Reads and reminders do not extend the time. An entity that was stored without it gets it with its next change.
+    /// An import counts as a change.
     /// [`Context::expire_after`](actor_core::Context::expire_after) sets another time for one entity.
     #[must_use]
     pub fn expire_after(mut self, time: Duration) -> Self {
@@ -129,8 +133,8 @@ impl<A> Entities<A> {
     /// Deletes a field that the state's type no longer has, with the next change of each entity.
     ///
     /// Otherwise a stored field that this program does not know is kept, because a newer program may have written it.
-    /// `name` is the name that the field was stored under, in the state or in any struct within it. A struct that has a
-    /// field of this name is not affected.
+    /// `name` is the name that the field was stored under, in the state or in any struct within it, also in its tables
+    /// and logs. A struct that has a field of this name is not affected.
     ///
     /// ```
     /// # use actor_entity::{Entities, MemoryStore};
@@ -195,7 +199,8 @@ impl<A: serde::Serialize + DeserializeOwned> Entities<A> {
         context: &DecodeContext,
     ) -> Result<(A, Notes), Box<str>> {
         let version = record.version;
-        let read = scope::loading(tables, entries, || match self.migrations.get(&version) {
+        let upgrade = Upgrade { removed: &self.removed_fields, migrates: version != self.version };
+        let read = scope::loading(&record.bytes, tables, entries, upgrade, || match self.migrations.get(&version) {
             _ if version == self.version => record::decode(&record.bytes, &self.removed_fields, context),
             Some(migrate) => migrate(&record.bytes, context),
             None => Err(format!("this program reads version {}", self.version).into()),

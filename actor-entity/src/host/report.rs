@@ -39,6 +39,9 @@ pub struct StoreReport {
     pub unreadable: Vec<(EntityId, Box<str>)>,
     /// The posts of the host's entities that fail, at most 100. Those with the most attempts come first.
     pub failing_posts: Vec<FailingPost>,
+    /// The kinds of which the store had states when the host last looked, which it does every hour.
+    #[doc(hidden)]
+    pub kinds: Vec<String>,
 }
 
 /// A post that has failed, and will be tried again. For actor systems.
@@ -141,6 +144,10 @@ impl StoreMeter {
             }
             _ => {}
         }
+    }
+
+    pub(crate) fn set_kinds(&self, kinds: Vec<String>) {
+        self.lock().report.kinds = kinds;
     }
 
     pub(crate) fn has_loaded(&self) {

@@ -74,7 +74,7 @@ pub(crate) struct Tables {
     pub(crate) numbers: Vec<u64>,
     /// The entries, unless the store keeps them.
     pub(crate) inside: Option<BTreeMap<Bytes, Bytes>>,
-    /// Rises with each edit, so that equal records have equal entries.
+    /// Random for each edit, so that equal records have equal entries, even after a restore.
     pub(crate) edited: PostNumber,
 }
 

@@ -7,7 +7,10 @@ use tokio::{sync::oneshot, time::Instant};
 
 use crate::{
     Edit, EntityId, Record,
-    collections::{entry::Marker, scope::TableChanges},
+    collections::{
+        entry::Marker,
+        scope::{TableChanges, random},
+    },
     ledger::{
         Expiry, Ledger,
         posts::{
@@ -132,7 +135,7 @@ impl OpenLedger {
         }
         let has_changed = match state {
             Ok(state) => {
-                self.set_state(state, tables, renews, PostNumber(epoch, revision));
+                self.set_state(state, tables, renews, PostNumber(random(), revision));
                 has_changed
             }
             Err(results) if deletes => {

@@ -3,6 +3,8 @@
 //! Each operation unloads the entity, and claims its row as a load would. That fences every former owner, and works
 //! without reading the state. Calls wait at the entity's gate meanwhile, and then load the new state.
 
+mod collections;
+pub(crate) mod copy;
 pub(crate) mod export;
 
 use std::{sync::atomic::Ordering, time::Duration};
@@ -14,7 +16,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::{
     Change, Edit, EntityId, Epoch, KeyRange, Record, Saved, StoreError,
-    collections::entry::{Marker, parse_key},
+    collections::entry::Marker,
     commit::{batches::LENGTH_MAX, committer::EDITS_PER_LIMIT},
     host::{
         Host,
@@ -75,7 +77,7 @@ where
 
     pub(crate) async fn import_state(&self, key: &str, json: &str) -> Result<(), SystemError> {
         let bad = |why| SystemError::BadArguments { method: "import_entity".into(), why };
-        let convert = |current| from_json(json, current, self.rules().has_entry_store).map_err(bad);
+        let convert = |current| from_json(json, current, self.rules()).map_err(bad);
         // Checked first, so that a bad import does not disturb the entity.
         let (record, edits) = convert(None)?;
         drop(self.read(&record, edits.into_iter().filter_map(entry_of).collect()).map_err(bad)?);
@@ -115,7 +117,7 @@ where
             }
             sleep(pauses.take()).await;
         }
-        let (epoch, record) = self.claim_here(&id).await?;
+        let (epoch, record, _) = self.claim_here(&id).await?;
         Ok(ClaimedRow { host: self, id, epoch, record, is_released: false, _turn: turn })
     }
 }
@@ -201,7 +203,7 @@ fn parts_of(mut edits: &[Edit]) -> Vec<&[Edit]> {
 /// Returns the edits that remove all entries before, between and behind the collections of these keys.
 fn removing_others(mut keys: Vec<Bytes>) -> Vec<Edit> {
     keys.sort_unstable();
-    let number = |key: &Bytes| parse_key(key).map(|(number, _)| number);
+    let number = |key: &Bytes| key.first_chunk::<8>().copied();
     let (mut edits, mut from) = (Vec::new(), Bytes::new());
     for collection in keys.chunk_by(|left, right| number(left) == number(right)) {
         edits.push(Edit::Remove { from, to: collection[0].clone() });

@@ -17,8 +17,8 @@ use actor_core::{__macro::implements_protocols, BoxFuture, DistributedActor, Nod
 use bytes::Bytes;
 
 use crate::{
-    Change, Claim, Claimed, DuePage, Edit, Entities, EntityId, EntryPage, EntryStore, Epoch, KeyRange, Record, Saved,
-    StateStore, StoreError, VacantPage, kind_of,
+    Change, Claim, Claimed, DuePage, Edit, Entities, EntityId, EntryPage, EntryStore, Epoch, Inventory, KeyRange,
+    Record, Saved, StateStore, StoreError, VacantPage, kind_of,
 };
 
 /// The end of a copy. The kind of its original stands before it, behind a zero byte.
@@ -35,6 +35,7 @@ impl<A: DistributedActor> Entities<A> {
         if implements_protocols::<A>() && former != Some(path) && kind != path {
             formers.push(Former { kind: path, gets_copies: false });
         }
+        self.former_kinds = formers.iter().map(|former| former.kind).collect();
         if !formers.is_empty() {
             let (owner, copies) = Default::default();
             let wrap = |store| Arc::new(FormerKinds { store, kind, formers, owner, copies }) as _;
@@ -303,6 +304,10 @@ impl StateStore for FormerKinds {
     /// A copy has to contain the whole state.
     fn entries(&self) -> Option<&dyn EntryStore> {
         self.store.entries().filter(|_| self.formers.iter().all(|former| !former.gets_copies)).map(|_| self as _)
+    }
+
+    fn inventory(&self) -> Option<&dyn Inventory> {
+        self.store.inventory()
     }
 
     fn is_shared(&self) -> bool {

@@ -206,7 +206,7 @@ impl Json {
         pairs.collect()
     }
 
-    fn as_tagged(&self) -> Option<(&str, &Self)> {
+    pub(crate) fn as_tagged(&self) -> Option<(&str, &Self)> {
         match self {
             Self::Object(fields) if fields.len() == 1 && fields[0].0.starts_with('$') => {
                 Some((&fields[0].0, &fields[0].1))

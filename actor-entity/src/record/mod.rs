@@ -13,12 +13,16 @@ pub(crate) mod json;
 mod kept;
 pub(crate) mod kind;
 mod patch;
+mod places;
 mod reader;
 mod sections;
 mod survey;
 mod writer;
 
-use std::{any::type_name, collections::HashMap};
+use std::{
+    any::type_name,
+    collections::{BTreeMap, BTreeSet, HashMap},
+};
 
 use actor_core::{DecodeContext, EntityNames, NameTable, catch_panic};
 use bytes::Bytes;
@@ -27,12 +31,16 @@ use serde::{Serialize, de::DeserializeOwned};
 use self::{
     compare::{compare, unreadable},
     fault::Fault,
-    format::{Dialect, Value},
+    format::{Dialect, UNUSED, Value},
     kept::{Reading, UnknownFields},
     patch::would_lose,
     reader::{Unread, read},
     sections::Sections,
     writer::{Written, survey, write},
+};
+pub(crate) use self::{
+    places::{Replaced, replaced},
+    survey::print_of,
 };
 use crate::ledger::{reminders::Reminders, results::Results};
 
@@ -58,8 +66,12 @@ pub(crate) struct KnownTables {
     pub(crate) home: u64,
     /// The numbers of the collections, in order.
     pub(crate) numbers: Vec<u64>,
-    /// The stored values that may have fields which this program does not know, by collection and slot.
-    pub(crate) unread: HashMap<(u64, u64), Bytes>,
+    /// The stored entries that may have fields which this program does not know, by collection and slot.
+    pub(crate) unread: BTreeMap<(u64, u64), Bytes>,
+    /// The slots that may have fields which were removed, by collection. The next change writes them again.
+    pub(crate) stale: HashMap<u64, BTreeSet<u64>>,
+    /// The latest record of the state, while a new collection could lose unknown fields of what it replaces.
+    pub(crate) record: Option<Bytes>,
 }
 
 impl Notes {
@@ -69,6 +81,11 @@ impl Notes {
 
     pub(crate) fn is_empty(&self) -> bool {
         self.results.is_empty() && self.reminders.is_empty() && self.kept.is_none() && self.tables.is_none()
+    }
+
+    /// Returns the name of a stored field that this program does not know, if there is one.
+    pub(crate) fn unknown_field(&self) -> Option<String> {
+        self.kept.as_ref().map(|kept| kept.name().unwrap_or_else(|| "?".into()))
     }
 }
 
@@ -143,6 +160,44 @@ fn encode_in<A: Serialize + DeserializeOwned>(
 
 fn write_note<T: Serialize>(note: &T, is_empty: bool) -> Result<Option<Written>, Fault> {
     (!is_empty).then(|| write(note, Dialect::Original, CAPACITY)).transpose()
+}
+
+/// Encodes a value only to compare it with another one. It is not read back.
+pub(crate) fn unchecked<T: Serialize>(value: &T) -> Option<Bytes> {
+    Some(write_any(value)?.bytes.into())
+}
+
+/// Returns a hash of a value, for which the order of its maps and lists does not count.
+pub(crate) fn print<T: Serialize>(value: &T) -> Option<u64> {
+    Some(write_any(value)?.print)
+}
+
+fn write_any<T: Serialize>(value: &T) -> Option<Written> {
+    let write = |dialect| EntityNames::collect(|| write(value, dialect, CAPACITY)).0.ok();
+    write(Dialect::Compact).or_else(|| write(Dialect::Readable))
+}
+
+/// Returns the error for a change that would lose an unknown field.
+pub(crate) fn lost(name: &str, why: &str) -> Box<str> {
+    would_lose(name, why).to_string().into()
+}
+
+/// Appends a note to a record of version 1, whose readers ignore what follows it. Version 2 cannot have one.
+pub(crate) fn with_note(record: Bytes, note: Option<&[u8]>) -> Bytes {
+    match note {
+        Some(note) if record.first() != Some(&UNUSED) => [&record, note].concat().into(),
+        _ => record,
+    }
+}
+
+/// Returns the note behind a record. It is empty if there is none.
+pub(crate) fn note_of(mut record: &[u8]) -> &[u8] {
+    if record.first() != Some(&UNUSED) && Value::take(&mut record).is_ok() { record } else { &[] }
+}
+
+/// Returns the encoded state in a record.
+pub(crate) fn state_in(record: &[u8]) -> Option<&[u8]> {
+    Some(Sections::parse(record).ok()?.state.bytes)
 }
 
 /// Decodes a state. The notes keep the stored fields that `A` does not have, except for the `removed` ones.

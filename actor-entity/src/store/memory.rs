@@ -11,13 +11,15 @@ use actor_core::{BoxFuture, NodeId};
 use bytes::Bytes;
 
 use crate::{
-    Change, Claim, Claimed, DuePage, Edit, EntityId, EntryPage, EntryStore, Epoch, KeyRange, Record, Saved, StateStore,
-    StoreError, VacantPage,
+    Change, Claim, Claimed, DuePage, Edit, EntityId, EntryPage, EntryStore, Epoch, Inventory, KeyRange, Record, Saved,
+    StateStore, StoreError, VacantPage,
+    record::print_of,
     store::{
-        check_edits,
+        INVENTORY_PAGE_MAX, check_edits,
         edit::{page, remove_range},
         key_range::least,
         row::Row,
+        versions::{RowVersion, Versions, version_of},
     },
 };
 
@@ -88,15 +90,22 @@ impl StateStore for MemoryStore {
     fn claim(&self, owner: NodeId, claims: Vec<Claim>) -> BoxFuture<'_, Result<Vec<Claimed>, StoreError>> {
         Box::pin(async move {
             let Content { rows, removed, .. } = &mut *self.lock();
-            let claim = |Claim { id, replaces }| rows.entry(id).or_default().claim(owner, replaces, *removed);
+            let versions = Versions::current();
+            let claim = |Claim { id, replaces }| {
+                let claimed = rows.entry(id.clone()).or_default().claim(owner, replaces, *removed);
+                if let Claimed::Won { record, .. } = &claimed {
+                    versions.found(&id, version(record.as_ref()));
+                }
+                claimed
+            };
             Ok(claims.into_iter().map(claim).collect())
         })
     }
 
     fn save(&self, changes: Vec<Change>) -> BoxFuture<'_, Result<Vec<Saved>, StoreError>> {
         Box::pin(async move {
-            let mut content = self.lock();
-            Ok(changes.into_iter().map(|change| content.save(change)).collect())
+            let (mut content, versions) = (self.lock(), Versions::current());
+            Ok(changes.into_iter().map(|change| content.save(change, &versions)).collect())
         })
     }
 
@@ -139,7 +148,6 @@ impl StateStore for MemoryStore {
     fn keys(&self, range: KeyRange, limit: usize) -> BoxFuture<'_, Result<Vec<EntityId>, StoreError>> {
         Box::pin(async move {
             let content = self.lock();
-            let has_state = |row: &Row| row.record.as_ref().is_some_and(|record| record.as_deleted().is_none());
             let ids = content.rows_in(&range).filter(|(_, row)| has_state(row)).map(|(id, _)| id);
             Ok(least(ids, limit).into_iter().cloned().collect())
         })
@@ -156,14 +164,36 @@ impl StateStore for MemoryStore {
     fn entries(&self) -> Option<&dyn EntryStore> {
         Some(self)
     }
+
+    fn inventory(&self) -> Option<&dyn Inventory> {
+        Some(self)
+    }
+}
+
+impl Inventory for MemoryStore {
+    fn kinds(&self) -> BoxFuture<'_, Result<Vec<String>, StoreError>> {
+        Box::pin(async move {
+            let content = self.lock();
+            let kinds = content.rows.iter().filter(|(_, row)| has_state(row)).map(|(id, _)| id.kind());
+            Ok(kinds.collect::<BTreeSet<_>>().into_iter().map(String::from).collect())
+        })
+    }
+
+    fn rows(&self, after: Option<EntityId>) -> BoxFuture<'_, Result<Vec<EntityId>, StoreError>> {
+        Box::pin(async move {
+            let content = self.lock();
+            let later = content.rows.keys().filter(|id| Some(*id) > after.as_ref());
+            Ok(least(later, INVENTORY_PAGE_MAX).into_iter().cloned().collect())
+        })
+    }
 }
 
 impl EntryStore for MemoryStore {
     fn save_with(&self, changes: Vec<(Change, Vec<Edit>)>) -> BoxFuture<'_, Result<Vec<Saved>, StoreError>> {
         Box::pin(async move {
             check_edits(&changes)?;
-            let mut content = self.lock();
-            Ok(changes.into_iter().map(|(change, edits)| content.save_with(change, edits)).collect())
+            let (mut content, versions) = (self.lock(), Versions::current());
+            Ok(changes.into_iter().map(|(change, edits)| content.save_with(change, edits, &versions)).collect())
         })
     }
 
@@ -180,6 +210,14 @@ impl EntryStore for MemoryStore {
             Ok(is_owner.then(|| entries.map(|(key, value)| (key.clone(), value.clone())).collect()))
         })
     }
+}
+
+fn version(record: Option<&Record>) -> RowVersion {
+    version_of(print_of(record.map_or(&[], |record| &record.bytes)))
+}
+
+fn has_state(row: &Row) -> bool {
+    row.record.as_ref().is_some_and(|record| record.as_deleted().is_none())
 }
 
 fn is_vacant(row: &Row) -> bool {
@@ -201,9 +239,9 @@ impl Content {
         }
     }
 
-    fn save_with(&mut self, change: Change, edits: Vec<Edit>) -> Saved {
+    fn save_with(&mut self, change: Change, edits: Vec<Edit>, versions: &Versions) -> Saved {
         let id = change.id.clone();
-        let saved = self.save(change);
+        let saved = self.save(change, versions);
         if saved == Saved::Written && !edits.is_empty() {
             let entries = self.entries.entry(id).or_default();
             for edit in edits {
@@ -217,10 +255,17 @@ impl Content {
         saved
     }
 
-    fn save(&mut self, Change { id, epoch, record }: Change) -> Saved {
+    fn save(&mut self, Change { id, epoch, record }: Change, versions: &Versions) -> Saved {
         let Some(row) = self.rows.get_mut(&id) else { return Saved::Fenced };
-        let before = row.remind_at();
+        let (before, stored, new) = (row.remind_at(), version(row.record.as_ref()), version(Some(&record)));
+        // A change may be sent again after its answer was lost.
+        if versions.base(&id).is_some_and(|base| stored != base && stored != new) {
+            return Saved::Fenced;
+        }
         let saved = row.save(epoch, record);
+        if saved == Saved::Written {
+            versions.written(&id, new);
+        }
         if row.remind_at() != before {
             let times = self.reminders.entry(id.kind().into()).or_default();
             if let Some(at) = before {

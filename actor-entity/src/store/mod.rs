@@ -15,6 +15,7 @@ pub(crate) mod postgres;
 pub(crate) mod row;
 #[cfg(any(feature = "etcd", feature = "postgres"))]
 mod tls;
+pub(crate) mod versions;
 
 use std::{
     fmt::{self, Display},
@@ -120,6 +121,13 @@ pub trait StateStore: Send + Sync + 'static {
         None
     }
 
+    /// Returns the lists of all that the store contains, if it has them.
+    ///
+    /// Without them, the store cannot be [copied](crate::copy_store), and states that no type claims may go unnoticed.
+    fn inventory(&self) -> Option<&dyn Inventory> {
+        None
+    }
+
     /// Returns `false` if only this process can open the store, so that the nodes of a cluster cannot share it.
     fn is_shared(&self) -> bool {
         true
@@ -157,6 +165,26 @@ pub trait EntryStore: Send + Sync {
         after: Option<Bytes>,
     ) -> BoxFuture<'_, Result<Option<EntryPage>, StoreError>>;
 }
+
+/// Lists what a [`StateStore`] contains, of all kinds.
+pub trait Inventory: Send + Sync {
+    /// Returns the kinds of which an entity has a state, as [`StateStore::keys`] would list it, in any order.
+    ///
+    /// # Errors
+    /// If the store cannot be reached.
+    fn kinds(&self) -> BoxFuture<'_, Result<Vec<String>, StoreError>>;
+
+    /// Returns a page of the rows behind `after`, in an order of the store's choice. An empty page is the end.
+    ///
+    /// Includes each row that has a record, also that of a deleted entity. Rows without a record may be left out.
+    ///
+    /// # Errors
+    /// If the store cannot be reached.
+    fn rows(&self, after: Option<EntityId>) -> BoxFuture<'_, Result<Vec<EntityId>, StoreError>>;
+}
+
+/// How many rows a page of an [`Inventory`] has, unless the store needs shorter ones.
+pub(crate) const INVENTORY_PAGE_MAX: usize = 1 << 16;
 
 /// The keys and values of some entries: see [`EntryStore::read`].
 pub type EntryPage = Vec<(Bytes, Bytes)>;
@@ -268,7 +296,7 @@ impl Record {
 pub enum Saved {
     /// The change is durable.
     Written,
-    /// The entity has another epoch, and so another owner. Nothing was changed.
+    /// The entity has another owner, or the store has gone back to an earlier state of it. Nothing was changed.
     Fenced,
 }
 
@@ -423,6 +451,10 @@ impl<S: StateStore + ?Sized> StateStore for Arc<S> {
 
     fn entries(&self) -> Option<&dyn EntryStore> {
         (**self).entries()
+    }
+
+    fn inventory(&self) -> Option<&dyn Inventory> {
+        (**self).inventory()
     }
 
     fn is_shared(&self) -> bool {

@@ -121,6 +121,11 @@ async fn stored(store: &Tripwire) -> Result<Room, String> {
     room
 }
 
+/// Counts the stored entries, except those that mark the runs of logs.
+async fn rows_and_lines(store: &Tripwire, kind: &str, key: &str) -> usize {
+    store.steal(kind, key).await.1.iter().filter(|(key, _)| key.len() != 24).count()
+}
+
 fn insert(name: &str, age: u32) -> Step {
     Step::Insert(name.into(), age)
 }
@@ -160,7 +165,7 @@ async fn any_steps_are_stored_as_they_were_made_with_and_without_entries() {
             }
             node.close();
             assert_eq!(stored(&store).await.as_ref(), Ok(&expected), "seed {seed}");
-            let outside = whole.steal("Room", "lobby").await.1.len();
+            let outside = rows_and_lines(&whole, "Room", "lobby").await;
             assert_eq!(outside, if seed % 3 == 0 { 0 } else { expected.entries() }, "seed {seed}");
         }
     }
@@ -334,7 +339,7 @@ async fn versions_of_a_program_keep_what_they_do_not_know_and_entries_migrate() 
     assert_eq!(Newer::run_in(store.clone()).await, r#"{"books":{"1":{"pages":10,"stars":1}},"visits":[1,2]}"#);
     assert_eq!(Older::run_in(store.clone()).await, r#"{"books":{"1":{"pages":11}}}"#);
     assert_eq!(Newer::run_in(store.clone()).await, r#"{"books":{"1":{"pages":11,"stars":2}},"visits":[1,2,2]}"#);
-    assert_eq!(store.steal("Shelf", "1").await.1.len(), 4);
+    assert_eq!(rows_and_lines(&store, "Shelf", "1").await, 4);
     Older::run_in(Entities::new(store.clone()).remove_field("visits")).await;
     assert_eq!(store.steal("Shelf", "1").await.1.len(), 1);
 

@@ -4,6 +4,7 @@
 
 mod bank;
 mod batches;
+mod chats;
 mod cluster;
 mod collections;
 mod effects;
@@ -27,8 +28,11 @@ mod post_simulation;
 mod post_versions;
 mod posts;
 mod purses;
+mod refactorings;
 mod references;
 mod reminders;
+mod restorable;
+mod restores;
 mod shaky;
 mod simulation;
 mod stores;

@@ -30,11 +30,14 @@ async fn any_actor_gets_the_latest_provided_value_and_a_missing_one_is_named() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_entity_is_new_until_a_method_may_have_changed_it() {
+async fn an_entity_is_new_until_a_method_has_changed_it() {
     let store = MemoryStore::new();
     let node = purses(store.clone()).await;
     assert_eq!(purse(&node, "anna").is_new().await, Ok(true));
     purse(&node, "anna").add(0).await.unwrap();
+    assert_eq!(purse(&node, "anna").is_new().await, Ok(true));
+    purse(&node, "anna").add(1).await.unwrap();
+    purse(&node, "anna").add(-1).await.unwrap();
     assert_eq!(purse(&node, "anna").is_new().await, Ok(false));
     node.shutdown().await;
     assert_eq!(purse(&purses(store).await, "anna").is_new().await, Ok(false));

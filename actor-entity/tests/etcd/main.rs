@@ -3,9 +3,13 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test that cannot go on has failed")]
 
 mod access;
+#[path = "../entities/chats.rs"]
+#[allow(dead_code, reason = "the tests of entities use all of it")]
+mod chats;
 mod limits;
 #[path = "../entities/removal.rs"]
 mod removal;
+mod restores;
 mod rows;
 mod servers;
 

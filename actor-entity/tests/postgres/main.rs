@@ -4,6 +4,9 @@
 
 mod additions;
 mod addresses;
+#[path = "../entities/chats.rs"]
+#[allow(dead_code, reason = "the tests of entities use all of it")]
+mod chats;
 mod entries;
 mod failover;
 mod health;
@@ -20,6 +23,7 @@ mod processes;
 mod proxy;
 #[path = "../entities/removal.rs"]
 mod removal;
+mod restores;
 mod server;
 mod shop;
 mod table;

@@ -5,7 +5,7 @@
 //! | key, after the prefix | value |
 //! |---|---|
 //! | `o`, id | the owner (16 bytes); the revision of this key is the epoch |
-//! | `s`, id | the state |
+//! | `s`, id | the state; the revision of this key is the row's version |
 //! | `d`, time (8 bytes), id | empty; marks a reminder. The next change of the time deletes it, or else a reader who finds it due and outdated |
 
 mod connection;
@@ -30,10 +30,12 @@ use self::{
     servers::Servers,
 };
 use crate::{
-    Change, Claim, Claimed, DuePage, EntityId, Epoch, KeyRange, Record, Saved, StateStore, StoreError, VacantPage,
+    Change, Claim, Claimed, DuePage, EntityId, Epoch, Inventory, KeyRange, Record, Saved, StateStore, StoreError,
+    VacantPage,
     store::{
         edit::successor,
         encoded::{id_of, key_of, read_record, write_record},
+        versions::{RowVersion, Versions, version_of},
     },
 };
 
@@ -192,6 +194,21 @@ impl EtcdStore {
         self.servers.ask(&RangeRequest { key, range_end, limit: limit as u64, keys_only: what == STATE }).await
     }
 
+    /// Returns the first entities with a record, of any kind, whose encoded ids are not before `from`.
+    async fn states_from(&self, from: &[u8], limit: usize) -> Result<Vec<EntityId>, StoreError> {
+        let (mut key, range_end) = (self.key(STATE, from), self.key(STATE + 1, &[]));
+        loop {
+            let request = RangeRequest { key, range_end: range_end.clone(), limit: limit as u64, keys_only: true };
+            let page = self.servers.ask(&request).await?;
+            // Another prefix may begin with this one and an `s`.
+            let ids: Vec<_> = page.kvs.iter().filter_map(|state| self.id_in(state).ok()).collect();
+            match page.kvs.last() {
+                Some(last) if ids.is_empty() && page.more => key = successor(&last.key),
+                _ => return Ok(ids),
+            }
+        }
+    }
+
     /// Returns which of some neighbouring states are those of deleted entities. These have version 0, so etcd sends the
     /// states only if one of them has.
     async fn deleted_among(&self, states: &[KeyValue]) -> Result<HashSet<Vec<u8>>, StoreError> {
@@ -267,8 +284,9 @@ impl StateStore for EtcdStore {
             });
             let results = self.run(rows.collect()).await?.into_iter().zip(claims);
             let read = results.map(|((revision, row), Claim { id, .. })| {
-                let claimed = claimed(&id, revision, row)?;
+                let (claimed, written_in) = claimed(&id, revision, row)?;
                 if let Claimed::Won { epoch, record } = &claimed {
+                    Versions::current().found(&id, version(written_in));
                     self.note_mark(id, *epoch, record.as_ref().and_then(|record| record.remind_at));
                 }
                 Ok(claimed)
@@ -283,18 +301,26 @@ impl StateStore for EtcdStore {
                 let length = record.bytes.len();
                 return Err(StoreError::new(format_args!("the state of {id} is too large for etcd ({length} bytes)")));
             }
+            let versions = Versions::current();
             let rows = changes.iter().map(|Change { id, epoch, record }| {
+                let base = versions.base(id);
                 let former = lock(&self.marks).get(id).map(|(_, at)| *at).filter(|at| Some(*at) != record.remind_at);
                 let (id, mut value) = (key_of(id), Vec::new());
                 write_record(record, &mut value);
                 let mut writes = vec![RequestOp::put(self.key(STATE, &id), value)];
                 writes.extend(record.remind_at.map(|at| RequestOp::put(self.mark(at, &id), Vec::new())));
                 writes.extend(former.map(|at| RequestOp::delete(self.mark(at, &id))));
+                if let Some(base) = base {
+                    let (state, written_in) = (self.key(STATE, &id), base.get() - 1);
+                    writes =
+                        vec![RequestOp::if_written_in(state.clone(), written_in, writes, vec![RequestOp::get(state)])];
+                }
                 RequestOp::if_written_in(self.key(OWNER, &id), epoch.get(), writes, Vec::new())
             });
             let results = self.run(rows.collect()).await?.into_iter().zip(changes);
-            let read = results.map(|((_, row), Change { id, epoch, record })| {
-                let is_written = row.response_txn.ok_or_else(unreadable)?.succeeded;
+            let read = results.map(|((revision, row), Change { id, epoch, record })| {
+                let written_in = saved(&record, revision, row)?;
+                let is_written = written_in.inspect(|revision| versions.written(&id, version(*revision))).is_some();
                 self.note_mark(id, epoch, record.remind_at.filter(|_| is_written));
                 Ok(if is_written { Saved::Written } else { Saved::Fenced })
             });
@@ -378,22 +404,68 @@ impl StateStore for EtcdStore {
             Ok(VacantPage { rows, next })
         })
     }
+
+    fn inventory(&self) -> Option<&dyn Inventory> {
+        Some(self)
+    }
 }
 
-/// Reads the result of a claim, which was made in `revision`.
-fn claimed(id: &EntityId, revision: u64, row: ResponseOp) -> Result<Claimed, StoreError> {
+impl Inventory for EtcdStore {
+    fn kinds(&self) -> BoxFuture<'_, Result<Vec<String>, StoreError>> {
+        Box::pin(async move {
+            let (mut kinds, mut from) = (Vec::new(), Vec::new());
+            while let Some(first) = self.states_from(&from, 1).await?.pop() {
+                // In a key, a zero byte follows the kind.
+                from = [first.kind().as_bytes(), &[1]].concat();
+                let states = self.keys(KeyRange::new(first.kind(), ""), 1).await?;
+                kinds.extend(states.first().map(|id| id.kind().to_owned()));
+            }
+            Ok(kinds)
+        })
+    }
+
+    fn rows(&self, after: Option<EntityId>) -> BoxFuture<'_, Result<Vec<EntityId>, StoreError>> {
+        let from = after.map(|id| successor(&key_of(&id))).unwrap_or_default();
+        Box::pin(async move { self.states_from(&from, KEYS_MAX).await })
+    }
+}
+
+/// Returns the version of a row whose state was written in this revision, which is 0 if it has none.
+fn version(revision: u64) -> RowVersion {
+    version_of(revision.saturating_add(1))
+}
+
+/// Reads the result of a change, which was made in `revision`. Returns the revision of the state, unless it was fenced.
+fn saved(record: &Record, revision: u64, row: ResponseOp) -> Result<Option<u64>, StoreError> {
+    let mut row = row.response_txn.ok_or_else(unreadable)?;
+    match row.responses.pop() {
+        Some(last) if last.response_txn.is_some() => saved(record, revision, last),
+        _ if row.succeeded => Ok(Some(revision)),
+        // A change may be sent again after its answer was lost.
+        Some(last) => {
+            let own = found(last)?.filter(|state| read_record(&state.value).as_ref() == Some(record));
+            Ok(own.map(|state| state.mod_revision))
+        }
+        None => Ok(None),
+    }
+}
+
+/// Reads the result of a claim, which was made in `revision`. Also returns the revision of a state that it has won.
+fn claimed(id: &EntityId, revision: u64, row: ResponseOp) -> Result<(Claimed, u64), StoreError> {
     let mut row = row.response_txn.ok_or_else(unreadable)?;
     let last = row.responses.pop().ok_or_else(unreadable)?;
     let damaged = |what| StoreError::new(format_args!("the {what} of {id} in etcd is damaged"));
     if last.response_txn.is_some() {
         claimed(id, revision, last)
     } else if row.succeeded {
-        let record = found(last)?.map(|state| read_record(&state.value).ok_or_else(|| damaged("state"))).transpose()?;
-        Ok(Claimed::Won { epoch: Epoch::new(revision).ok_or_else(unreadable)?, record })
+        let state = found(last)?;
+        let written_in = state.as_ref().map_or(0, |state| state.mod_revision);
+        let record = state.map(|state| read_record(&state.value).ok_or_else(|| damaged("state"))).transpose()?;
+        Ok((Claimed::Won { epoch: Epoch::new(revision).ok_or_else(unreadable)?, record }, written_in))
     } else {
         let holder = found(last)?.ok_or_else(unreadable)?;
         let owner = NodeId::from_bits(u128::from_be_bytes(holder.value.try_into().map_err(|_| damaged("owner"))?));
-        Ok(Claimed::Held { epoch: Epoch::new(holder.mod_revision).ok_or_else(unreadable)?, owner })
+        Ok((Claimed::Held { epoch: Epoch::new(holder.mod_revision).ok_or_else(unreadable)?, owner }, 0))
     }
 }
 

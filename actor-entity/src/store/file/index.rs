@@ -14,7 +14,7 @@ use super::{
 };
 use crate::{
     DuePage, EntityId, Epoch, KeyRange, VacantPage,
-    store::{edit::remove_range, encoded::NEVER, key_range::least},
+    store::{INVENTORY_PAGE_MAX, edit::remove_range, encoded::NEVER, key_range::least},
 };
 
 #[derive(Default)]
@@ -179,6 +179,25 @@ impl Index {
             let row = slot.holder.row();
             Some((EntityId::new(&range.kind, &key.text()), row.epoch?, row.owner))
         }))
+    }
+
+    /// Returns the kinds of which an entity has a state.
+    pub(super) fn kinds(&self) -> Vec<String> {
+        let has_state = |kind: &KindIndex| kind.rows.values().any(|slot| slot.content == RecordKind::State);
+        let kinds = self.kinds.iter().filter(|(_, kind)| has_state(kind));
+        kinds.map(|(name, _)| String::from_utf8_lossy(name).into()).collect()
+    }
+
+    /// Returns the next rows of the first kind that has some behind `after`.
+    pub(super) fn rows(&self, after: Option<&EntityId>) -> Vec<EntityId> {
+        let kinds = self.kinds.keys().map(|name| String::from_utf8_lossy(name));
+        let mut pages = kinds.filter(|kind| after.is_none_or(|after| **kind >= *after.kind())).map(|kind| {
+            let after = after.filter(|after| after.kind() == kind).map(|after| after.key().into());
+            let range = KeyRange { after, ..KeyRange::new(&kind, "") };
+            let keys = least(self.rows_from(&range).map(|(key, _)| key), INVENTORY_PAGE_MAX);
+            keys.into_iter().map(|key| EntityId::new(&kind, &key.text())).collect::<Vec<_>>()
+        });
+        pages.find(|page| !page.is_empty()).unwrap_or_default()
     }
 
     fn rows_from(&self, range: &KeyRange) -> impl Iterator<Item = (&Key, &Slot)> {

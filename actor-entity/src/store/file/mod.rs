@@ -42,8 +42,13 @@ use self::{
     table::Table,
 };
 use crate::{
-    Change, Claim, Claimed, DuePage, Edit, EntityId, EntryPage, EntryStore, Epoch, KeyRange, Saved, StateStore,
-    StoreError, VacantPage, store::check_edits,
+    Change, Claim, Claimed, DuePage, Edit, EntityId, EntryPage, EntryStore, Epoch, Inventory, KeyRange, Saved,
+    StateStore, StoreError, VacantPage,
+    collections::scope::random,
+    store::{
+        check_edits,
+        versions::{RowVersion, Versions, version_of},
+    },
 };
 
 /// Keeps entities in a folder. Needs no server.
@@ -70,6 +75,8 @@ struct Files {
     compactor: Compactor,
     table: Arc<Mutex<Table>>,
     damage: Damage,
+    /// The version of all rows. An open folder never goes back, but a wrapper may turn to one that was restored.
+    version: RowVersion,
     /// Keeps other processes out. Declared last, so that it is dropped last.
     _folder: Folder,
 }
@@ -87,7 +94,13 @@ impl FileStore {
         let files = Folder::lock(path).and_then(|folder| {
             let table = folder.open()?;
             let (damage, table) = (table.damage.clone(), Arc::new(Mutex::new(table)));
-            Ok(Files { compactor: Compactor::start(table.clone())?, table, damage, _folder: folder })
+            Ok(Files {
+                compactor: Compactor::start(table.clone())?,
+                table,
+                damage,
+                version: version_of(random()),
+                _folder: folder,
+            })
         });
         let files = files.map_err(|why| StoreError::new(format_args!("cannot open {}: {why}", path.display())))?;
         Ok(Self { files: Arc::new(files) })
@@ -179,7 +192,11 @@ impl FileStore {
 
 impl StateStore for FileStore {
     fn claim(&self, owner: NodeId, claims: Vec<Claim>) -> BoxFuture<'_, Result<Vec<Claimed>, StoreError>> {
-        self.run(move |files| files.lock()?.claim(owner, claims))
+        let versions = Versions::current();
+        self.run(move |files| {
+            claims.iter().for_each(|claim| versions.found(&claim.id, files.version));
+            files.lock()?.claim(owner, claims)
+        })
     }
 
     fn save(&self, changes: Vec<Change>) -> BoxFuture<'_, Result<Vec<Saved>, StoreError>> {
@@ -217,6 +234,10 @@ impl StateStore for FileStore {
         Some(self)
     }
 
+    fn inventory(&self) -> Option<&dyn Inventory> {
+        Some(self)
+    }
+
     fn is_shared(&self) -> bool {
         false
     }
@@ -228,9 +249,15 @@ impl StateStore for FileStore {
 
 impl EntryStore for FileStore {
     fn save_with(&self, changes: Vec<(Change, Vec<Edit>)>) -> BoxFuture<'_, Result<Vec<Saved>, StoreError>> {
+        let versions = Versions::current();
         self.run(move |files| {
             check_edits(&changes).map_err(io::Error::other)?;
-            files.lock()?.save(changes)
+            let builds_on = |id: &EntityId| {
+                let is_own = versions.base(id).is_none_or(|base| base == files.version);
+                versions.written(id, files.version);
+                is_own
+            };
+            files.lock()?.save(changes, builds_on)
         })
     }
 
@@ -241,6 +268,16 @@ impl EntryStore for FileStore {
         after: Option<Bytes>,
     ) -> BoxFuture<'_, Result<Option<EntryPage>, StoreError>> {
         self.run(move |files| files.lock()?.read(&id, epoch, after.as_deref()))
+    }
+}
+
+impl Inventory for FileStore {
+    fn kinds(&self) -> BoxFuture<'_, Result<Vec<String>, StoreError>> {
+        self.run(|files| Ok(files.lock()?.index().kinds()))
+    }
+
+    fn rows(&self, after: Option<EntityId>) -> BoxFuture<'_, Result<Vec<EntityId>, StoreError>> {
+        self.run(move |files| Ok(files.lock()?.index().rows(after.as_ref())))
     }
 }
 

@@ -98,7 +98,12 @@ impl Table {
         })
     }
 
-    pub(super) fn save(&mut self, changes: Vec<(Change, Vec<Edit>)>) -> io::Result<Vec<Saved>> {
+    /// `builds_on` returns `false` for a change that was made to a row of another folder.
+    pub(super) fn save(
+        &mut self,
+        changes: Vec<(Change, Vec<Edit>)>,
+        builds_on: impl Fn(&EntityId) -> bool,
+    ) -> io::Result<Vec<Saved>> {
         for (Change { id, record, .. }, edits) in &changes {
             let overhead = EDIT_OVERHEAD + id.kind().len() + id.key().len();
             let length_of = |edit: &Edit| overhead + edit.removed().map_or(edit.length(), |(a, b)| a.len() + b.len());
@@ -111,8 +116,12 @@ impl Table {
             (change.record.as_deleted().is_some() || !edits.is_empty()) && edits.iter().all(|it| it.removed().is_some())
         };
         let request = if changes.iter().all(frees) { Request::Frees } else { Request::Saves };
-        let changes = changes.into_iter().map(|(Change { id, epoch, record }, edits)| (id, (epoch, record, edits)));
-        self.run(request, changes, |_, id, slot, (epoch, record, edits)| {
+        let changes = changes.into_iter().map(|(Change { id, epoch, record }, edits)| {
+            let change = builds_on(&id).then_some((epoch, record, edits));
+            (id, change)
+        });
+        self.run(request, changes, |_, id, slot, change| {
+            let Some((epoch, record, edits)) = change else { return Ok((Saved::Fenced, None)) };
             let mut row = holder(slot).row();
             let saved = row.save(epoch, record);
             // All of it goes into one frame, which is written whole or not at all.

@@ -2,10 +2,14 @@
 
 use actor_core::NodeId;
 use bytes::Bytes;
+use sha2::{Digest, Sha256};
 use tokio_postgres::{Row, types::FromSql};
 
 use super::connection::failed;
-use crate::{EntityId, Epoch, Record, StoreError};
+use crate::{
+    EntityId, Epoch, Record, StoreError,
+    store::versions::{RowVersion, version_of},
+};
 
 /// Returns `false` for an id that no row can have, and for which the server would refuse a whole statement.
 pub(super) fn may_exist(id: &EntityId) -> bool {
@@ -45,6 +49,12 @@ pub(super) fn record_of(row: &Row) -> Result<Option<Record>, StoreError> {
     let version = u32::try_from(column::<i64>(row, 4)?).map_err(|_| damaged())?;
     let remind_at = column::<Option<i64>>(row, 5)?.map(i64::unsigned_abs);
     Ok(Some(Record { bytes: Bytes::copy_from_slice(bytes), version, remind_at }))
+}
+
+/// Returns the version of a row: the start of the hash of its state, which the server computes in the same way.
+pub(super) fn version(record: Option<&Record>) -> RowVersion {
+    let hash = Sha256::digest(record.map_or(&[][..], |record| &record.bytes));
+    version_of(hash.first_chunk().copied().map_or(0, u64::from_be_bytes))
 }
 
 /// Reads the result of a statement that locks rows.

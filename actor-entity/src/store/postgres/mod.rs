@@ -27,6 +27,7 @@ use self::{
     address::Address,
     columns::{
         chosen, column, columns, epoch_of, id_of, may_exist, number_of, owner_of, position_of, record_of, time_of,
+        version,
     },
     connection::{Open, open_with},
     dialer::Dialer,
@@ -35,17 +36,18 @@ use self::{
     pool::{Failure, Pool, Value},
     schema::{Schema, no_floor},
     statements::{
-        ADD_FLOOR, CLAIM, CLAIM_ABOVE_FLOOR, CLAIMS_MAX, DUE, DUE_OF_KIND, KEYS, LOAD, LOCKED, READ, RELEASE, REMOVE,
-        SAVE, SAVE_WITH, VACANT,
+        ADD_FLOOR, CLAIM, CLAIM_ABOVE_FLOOR, CLAIMS_MAX, DUE, DUE_OF_KIND, KEYS, KINDS, LOAD, LOCKED, READ, RELEASE,
+        REMOVE, ROWS, SAVE, SAVE_WITH, VACANT,
     },
 };
 use crate::{
-    Change, Claim, Claimed, DuePage, Edit, EntityId, EntryPage, EntryStore, Epoch, KeyRange, Saved, StateStore,
-    StoreError, VacantPage,
+    Change, Claim, Claimed, DuePage, Edit, EntityId, EntryPage, EntryStore, Epoch, Inventory, KeyRange, Saved,
+    StateStore, StoreError, VacantPage,
     store::{
-        DELETED, VACANT_PAGE_MAX, check_edits,
+        DELETED, INVENTORY_PAGE_MAX, VACANT_PAGE_MAX, check_edits,
         edit::{PAGE_COUNT_MAX, PAGE_LENGTH, successor},
         lock_wait::lock_wait,
+        versions::Versions,
     },
 };
 
@@ -216,7 +218,7 @@ impl PostgresStore {
 impl StateStore for PostgresStore {
     fn claim(&self, owner: NodeId, claims: Vec<Claim>) -> BoxFuture<'_, Result<Vec<Claimed>, StoreError>> {
         Box::pin(async move {
-            let mut results = vec![None; claims.len()];
+            let (mut results, versions) = (vec![None; claims.len()], Versions::current());
             let mut claims: Vec<_> = claims.into_iter().enumerate().collect();
             claims.sort_unstable_by(|(_, left), (_, right)| left.id.cmp(&right.id));
             while !claims.is_empty() {
@@ -225,6 +227,11 @@ impl StateStore for PostgresStore {
                     // The error of a lock says that nothing has happened.
                     let has_effects = results.iter().any(|it| matches!(it, Some(Claimed::Won { .. })));
                     return Err(if has_effects { StoreError::new(error) } else { error });
+                }
+                for (position, Claim { id, .. }) in &claims {
+                    if let Some(Claimed::Won { record, .. }) = &results[*position] {
+                        versions.found(id, version(record.as_ref()));
+                    }
                 }
                 claims.retain(|(position, _)| results[*position].is_none());
             }
@@ -339,6 +346,27 @@ impl StateStore for PostgresStore {
     fn entries(&self) -> Option<&dyn EntryStore> {
         self.schema.has_entries().then_some(self)
     }
+
+    fn inventory(&self) -> Option<&dyn Inventory> {
+        Some(self)
+    }
+}
+
+impl Inventory for PostgresStore {
+    fn kinds(&self) -> BoxFuture<'_, Result<Vec<String>, StoreError>> {
+        Box::pin(async move {
+            self.pool.query(KINDS, &[(&DELETED, Type::BYTEA)]).await?.iter().map(|row| column(row, 0)).collect()
+        })
+    }
+
+    fn rows(&self, after: Option<EntityId>) -> BoxFuture<'_, Result<Vec<EntityId>, StoreError>> {
+        Box::pin(async move {
+            let (kind, key) = after.as_ref().map(|id| (id.kind(), id.key())).unzip();
+            let limit = INVENTORY_PAGE_MAX as i64;
+            let values = [(&kind as _, Type::TEXT), (&key as _, Type::TEXT), (&limit as _, Type::INT8)];
+            self.pool.query(ROWS, &values).await?.iter().map(id_of).collect()
+        })
+    }
 }
 
 impl EntryStore for PostgresStore {
@@ -353,8 +381,10 @@ impl EntryStore for PostgresStore {
             let ids: Vec<_> = changes.iter().map(|(_, (change, _))| &change.id).collect();
             let epochs: Vec<_> = changes.iter().map(|(_, (change, _))| number_of(change.epoch)).collect();
             let states: Vec<_> = records().map(|record| &*record.bytes).collect();
-            let versions: Vec<_> = records().map(|record| i64::from(record.version)).collect();
+            let type_versions: Vec<_> = records().map(|record| i64::from(record.version)).collect();
             let reminders: Vec<_> = records().map(|record| record.remind_at.map(time_of)).collect();
+            let versions = Versions::current();
+            let bases: Vec<_> = ids.iter().map(|id| Some(versions.base(id)?.get().to_be_bytes().to_vec())).collect();
             let mut edits = EditColumns::default();
             changes.iter().zip(1..).for_each(|((_, (_, of_change)), number)| edits.add(number, of_change));
             let (EditColumns { removed, put }, firsts) = (&edits, edits.removed.1.iter().map(|first| &**first));
@@ -362,8 +392,9 @@ impl EntryStore for PostgresStore {
             let values = [
                 (&epochs as _, Type::INT8_ARRAY),
                 (&states as _, Type::BYTEA_ARRAY),
-                (&versions as _, Type::INT8_ARRAY),
+                (&type_versions as _, Type::INT8_ARRAY),
                 (&reminders as _, Type::INT8_ARRAY),
+                (&bases as _, Type::BYTEA_ARRAY),
                 (&removed.0 as _, Type::INT8_ARRAY),
                 (&firsts as _, Type::BYTEA_ARRAY),
                 (&removed.2 as _, Type::BYTEA_ARRAY),
@@ -371,12 +402,13 @@ impl EntryStore for PostgresStore {
                 (&put.1 as _, Type::BYTEA_ARRAY),
                 (&put.2 as _, Type::BYTEA_ARRAY),
             ];
-            let (statement, values) = if edits.is_empty() { (SAVE, &values[..4]) } else { (SAVE_WITH, &values[..]) };
+            let (statement, values) = if edits.is_empty() { (SAVE, &values[..5]) } else { (SAVE_WITH, &values[..]) };
             let written = match self.write(statement, wait(), &ids, values).await {
                 Ok(words) => words,
                 Err(failure) => return Err(self.explain(failure, &ids).await),
             };
-            for (position, _) in chosen(&changes, &written)? {
+            for (position, (Change { id, record, .. }, _)) in chosen(&changes, &written)? {
+                versions.written(id, version(Some(record)));
                 results[*position] = Saved::Written;
             }
             Ok(results)

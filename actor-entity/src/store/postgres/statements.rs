@@ -95,16 +95,18 @@ pub(super) const LOCKED: &str = concat!(
     numbers_of!("held")
 );
 
-/// Writes the changes that pass the fence.
+/// Writes the changes that pass the fence, and whose rows have the states that they build on. A change may be sent again
+/// after its answer was lost, so its own state will do, too.
 macro_rules! saved {
     () => {
         concat!(
             "
     WITH saved AS (
         UPDATE distributed_actor_entities e SET state = c.state, version = c.version, remind_at = c.remind_at
-        FROM unnest($2::text[], $3::text[], $4::bigint[], $5::bytea[], $6::bigint[], $7::bigint[])
-            WITH ORDINALITY AS c (kind, key, epoch, state, version, remind_at, number)
-        WHERE e.kind = c.kind AND e.key = c.key AND e.epoch = c.epoch AND ",
+        FROM unnest($2::text[], $3::text[], $4::bigint[], $5::bytea[], $6::bigint[], $7::bigint[], $8::bytea[])
+            WITH ORDINALITY AS c (kind, key, epoch, state, version, remind_at, base, number)
+        WHERE e.kind = c.kind AND e.key = c.key AND e.epoch = c.epoch
+            AND (c.base IS NULL OR c.base = substring(sha256(coalesce(e.state, '')) FOR 8) OR e.state = c.state) AND ",
             durably!(),
             "
         RETURNING c.number, c.kind, c.key
@@ -123,7 +125,7 @@ pub(super) const SAVE: &str = concat!(saved!(), numbers_of!("saved"));
 pub(super) const SAVE_WITH: &str = concat!(
     saved!(),
     ", doomed AS (
-        SELECT found.* FROM unnest($8::bigint[], $9::bytea[], $10::bytea[]) AS r (number, first, behind)
+        SELECT found.* FROM unnest($9::bigint[], $10::bytea[], $11::bytea[]) AS r (number, first, behind)
         JOIN saved s USING (number), LATERAL (
             SELECT tableoid AS part, ctid AS place FROM distributed_actor_entries n
             WHERE n.kind = s.kind AND n.key = s.key AND n.entry >= r.first AND n.entry < r.behind OFFSET 0
@@ -134,7 +136,7 @@ pub(super) const SAVE_WITH: &str = concat!(
         )) IS TRUE
     ), put AS (
         INSERT INTO distributed_actor_entries (kind, key, entry, value)
-        SELECT s.kind, s.key, p.entry, p.value FROM unnest($11::bigint[], $12::bytea[], $13::bytea[]) AS p (number, entry, value)
+        SELECT s.kind, s.key, p.entry, p.value FROM unnest($12::bigint[], $13::bytea[], $14::bytea[]) AS p (number, entry, value)
         JOIN saved s USING (number)
         ON CONFLICT (kind, key, entry) DO UPDATE SET value = excluded.value
     )",
@@ -215,6 +217,23 @@ pub(super) const KEYS: &str = r#"
     WHERE kind = $1 AND key COLLATE "C" >= $2 AND ($3 IS NULL OR key COLLATE "C" > $3) AND ($4 IS NULL OR key COLLATE "C" < $4)
         AND state IS NOT NULL AND (version <> 0 OR substring(state FOR length($6)) <> $6)
     ORDER BY key COLLATE "C" LIMIT $5"#;
+
+/// Jumps from each kind to the next one in the primary key, and looks for its first state.
+pub(super) const KINDS: &str = "
+    WITH RECURSIVE kinds (kind) AS (
+        SELECT min(kind) FROM distributed_actor_entities
+        UNION ALL
+        SELECT (SELECT min(kind) FROM distributed_actor_entities e WHERE e.kind > kinds.kind) FROM kinds WHERE kind IS NOT NULL
+    )
+    SELECT kind FROM kinds, LATERAL (
+        SELECT FROM distributed_actor_entities e
+        WHERE e.kind = kinds.kind AND state IS NOT NULL AND (version <> 0 OR substring(state FOR length($1)) <> $1)
+        ORDER BY key LIMIT 1
+    ) first";
+
+pub(super) const ROWS: &str = "
+    SELECT kind, key FROM distributed_actor_entities
+    WHERE ($1 IS NULL OR (kind, key) > ($1, $2)) AND state IS NOT NULL ORDER BY kind, key LIMIT $3";
 
 pub(super) const DUE: &str = "
     SELECT kind, key FROM distributed_actor_entities WHERE remind_at <= $1 ORDER BY remind_at LIMIT $2";

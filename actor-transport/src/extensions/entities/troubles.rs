@@ -1,12 +1,12 @@
 //! Reports the problems of stores.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use actor_core::{NodeId, OneLine};
 use actor_entity::EntityId;
 use actor_wire::{lock, now};
 
-use super::{listing::describe_post, table::Entities};
+use super::{listing::describe_post, names::label, table::Entities};
 use crate::{
     extensions::cluster::{member::short_id, state::board},
     health::{Problem, ProblemKind},
@@ -17,9 +17,11 @@ use crate::{
 const NEWS_TIME: Duration = Duration::from_secs(1);
 /// How long another cluster is reported after it last took an entity.
 const STRANGER_TIME: Duration = Duration::from_secs(600);
+/// By this time after its start, a node knows the members of its cluster and the kinds in its stores.
+const SETTLING_TIME: Duration = Duration::from_secs(10);
 
 pub(crate) fn store_problems(inner: &Inner) -> Vec<Problem> {
-    let mut problems = Vec::new();
+    let mut problems = unclaimed_states(inner);
     for hosted in &*Entities::of(inner).hosts() {
         let (kind, report) = (hosted.host.kind(), hosted.host.store_report());
         if let Some(error) = report.outage {
@@ -43,6 +45,34 @@ pub(crate) fn store_problems(inner: &Inner) -> Vec<Problem> {
         }
     }
     problems
+}
+
+/// Logs the states that no type claims, for programs that do not look at their health.
+pub(crate) async fn log_unclaimed_states(inner: Arc<Inner>) {
+    tokio::time::sleep(SETTLING_TIME).await;
+    for problem in unclaimed_states(&inner) {
+        tracing::warn!("{problem}");
+    }
+}
+
+/// Returns a problem for each kind in this node's stores that neither it nor another member hosts.
+fn unclaimed_states(inner: &Inner) -> Vec<Problem> {
+    let (hosts, view) = (Entities::of(inner).hosts(), board(inner).view());
+    let mut kinds: BTreeSet<_> = hosts.iter().flat_map(|hosted| hosted.host.store_report().kinds).collect();
+    kinds.retain(|kind| {
+        let (is_hosted, label) = (hosts.iter().any(|hosted| hosted.host.reads_kind(kind)), label(kind));
+        !is_hosted && !view.members().iter().any(|member| member.labels().contains_key(&label))
+    });
+    let problem = |kind: &String| {
+        let is_path = |name: &&str| name.rsplit_once("::").is_some_and(|(_, last)| last == kind);
+        let advice = match hosts.iter().map(|hosted| hosted.host.kind()).find(is_path) {
+            Some(path) => format!("a type that has moved to another module finds them without `name = \"{path}\"`"),
+            None => format!("a type that was renamed finds them with `#[distributed_actor(name = \"{kind}\")]`"),
+        };
+        let message = format!("the store has states of `{kind}`, but no member hosts a type of that name; {advice}");
+        Problem::new(ProblemKind::UnclaimedStates, false, message)
+    };
+    kinds.iter().map(problem).collect()
 }
 
 /// Reports a node that has taken a loaded entity, if it is not of this cluster.

@@ -8,6 +8,7 @@ use actor_entity::{AnyHost, EntityId, former_kind_of};
 use super::{
     names::refused,
     table::{Entities, HostedType},
+    troubles::log_unclaimed_states,
 };
 use crate::{
     extensions::cluster::{Member, state::board},
@@ -62,6 +63,7 @@ impl EntityTypes {
         if !hosts.is_empty() {
             Entities::of(inner).host_types(hosts);
             inner.clone().run_until_closed(follow_members);
+            inner.clone().run_until_closed(log_unclaimed_states);
         }
         Ok(())
     }

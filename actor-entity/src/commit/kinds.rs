@@ -1,0 +1,43 @@
+//! Finds out which kinds have states in a store, so that the node can report those that no type claims.
+
+use std::{sync::Weak, time::Duration};
+
+use actor_core::{ActorSystem, OneLine};
+use tokio::time::sleep;
+
+use crate::{KeyRange, StoreError, commit::committer::Committer};
+
+const PERIOD: Duration = Duration::from_secs(3600);
+const PAUSE_AFTER_ERROR: Duration = Duration::from_secs(60);
+/// What the kinds of the library's own rows begin with. No type has such a name by default.
+pub(crate) const OWN_KINDS: &str = "distributed-actor";
+
+/// Lists the kinds for the host of `kind`, at once and then regularly. Ends with the committer.
+pub(crate) async fn list_kinds_regularly<S: ActorSystem>(committer: Weak<Committer<S>>, kind: &str) {
+    while let Some(committer) = committer.upgrade().filter(|committer| committer.is_open()) {
+        let pause = match list_kinds(&committer, kind).await {
+            Ok(mut kinds) => {
+                kinds.retain(|kind| !kind.starts_with(OWN_KINDS));
+                committer.meter.set_kinds(kinds);
+                PERIOD
+            }
+            Err(error) => {
+                tracing::debug!(error = %OneLine(error), "cannot list the kinds in the store of {kind}");
+                PAUSE_AFTER_ERROR
+            }
+        };
+        drop(committer);
+        sleep(pause).await;
+    }
+}
+
+async fn list_kinds<S: ActorSystem>(committer: &Committer<S>, kind: &str) -> Result<Vec<String>, StoreError> {
+    if let Some(kinds) = committer.kinds().await? {
+        return Ok(kinds);
+    }
+    // Without an inventory, only one mistake is found: a moved type that has its former path as its name.
+    let Some((_, name)) = kind.rsplit_once("::") else { return Ok(Vec::new()) };
+    // Such a store may have no listings either.
+    let first = committer.keys(KeyRange::new(name, ""), 1).await.unwrap_or_default();
+    Ok(first.iter().map(|id| id.kind().into()).collect())
+}

@@ -1,0 +1,199 @@
+//! Turns tables and logs into JSON and back, with what their cursors need.
+//!
+//! An export has that in `"cursors"`, under a hash of the place and the lines of each log, or of the entry that contains
+//! the log. So a log whose lines were edited is imported as a new one, and refuses the cursors of the old lines.
+
+use std::{
+    cell::RefCell,
+    collections::{BTreeMap, HashMap, VecDeque},
+};
+
+use actor_core::Postcard;
+use base64::{Engine as _, engine::general_purpose::STANDARD};
+use bytes::Bytes;
+use sha2::{Digest, Sha256};
+
+use crate::{
+    Edit,
+    collections::{
+        cursor::{random_id, random_mark},
+        entry::{self, Marker},
+        lineage::Lineage,
+        scope::random,
+    },
+    record::{
+        json::{Json, malformed, record_of, state_of},
+        note_of, with_note,
+    },
+};
+
+/// The hash of a place in a state, or of a value.
+type Hash = [u8; 32];
+/// What the cursors of a collection need, by the hashes of values.
+type Notes = Vec<(Hash, Vec<u8>)>;
+
+/// The collections of a state that is exported.
+pub(super) struct Exported<'a> {
+    entries: &'a BTreeMap<Bytes, Bytes>,
+    /// Those of each collection that was shown.
+    notes: RefCell<Vec<Notes>>,
+}
+
+impl<'a> Exported<'a> {
+    pub(super) fn new(entries: &'a BTreeMap<Bytes, Bytes>) -> Self {
+        Self { entries, notes: RefCell::default() }
+    }
+
+    /// Returns the JSON of the next collection in the state.
+    pub(super) fn show(&self, Marker { number, count, log }: Marker) -> Result<Json, Box<str>> {
+        let plain = |record: &[u8]| state_of(record, &|_| Ok(None));
+        let (mut values, mut notes) = (Vec::new(), Vec::new());
+        for (_, value) in self.entries.range(entry::key(number, 0)..entry::key(number, u64::MAX)) {
+            let (json, note) = match log {
+                Some(_) => (plain(value)?, note_of(value)),
+                None => {
+                    let (key, value) = entry::split_pair(value).ok_or("an entry is damaged")?;
+                    (Json::List(vec![plain(key)?, plain(value)?]), note_of(key))
+                }
+            };
+            notes.extend((!note.is_empty()).then(|| (hash_of(&json), note.to_vec())));
+            values.push(json);
+        }
+        if values.len() as u64 != count {
+            return Err(format!("a collection has {count} entries, but the store has {} of them", values.len()).into());
+        }
+        let values = Json::List(values);
+        if let Some((id @ 1.., first)) = log {
+            let runs = self.entries.range(entry::run_key(number, 0)..entry::run_key(number, u64::MAX));
+            let runs =
+                runs.filter_map(|(key, value)| entry::parse_run(key, value)).map(|((_, start), mark)| (start, mark));
+            let lineage = postcard::to_extend(&Lineage { id, first, runs: runs.collect() }, Vec::new());
+            notes.extend(lineage.ok().map(|lineage| (hash_of(&values), lineage)));
+        }
+        self.notes.borrow_mut().push(notes);
+        Ok(Json::tagged(if log.is_some() { "$log" } else { "$table" }, values))
+    }
+
+    /// Returns the value of `"cursors"` for the state whose collections were shown, if it needs one.
+    pub(super) fn cursors(&self, state: &Json) -> Option<Json> {
+        let mut fields = BTreeMap::new();
+        for (place, notes) in places_in(state).into_iter().zip(self.notes.take()) {
+            fields
+                .extend(notes.into_iter().map(|(hash, note)| (name(&place, &hash), Json::Text(STANDARD.encode(note)))));
+        }
+        (!fields.is_empty()).then(|| Json::Object(fields.into_iter().collect()))
+    }
+}
+
+/// The collections of a state that is imported.
+pub(super) struct Imported {
+    places: VecDeque<Hash>,
+    notes: HashMap<String, Vec<u8>>,
+}
+
+impl Imported {
+    pub(super) fn new(state: &Json, cursors: Option<&Json>) -> Result<Self, Box<str>> {
+        let note = |(name, note): &(String, Json)| match note {
+            Json::Text(note) => Some((name.clone(), STANDARD.decode(note).ok()?)),
+            _ => None,
+        };
+        let notes = match cursors {
+            Some(Json::Object(fields)) => fields.iter().map(note).collect(),
+            Some(_) => None,
+            None => Some(HashMap::new()),
+        };
+        Ok(Self { places: places_in(state).into(), notes: notes.ok_or_else(|| malformed("cursors"))? })
+    }
+
+    /// Adds the entries of the next collection in the state to `edits`.
+    pub(super) fn take(&mut self, tag: &str, json: &Json, edits: &mut Vec<Edit>) -> Result<Marker, Box<str>> {
+        let ("$log" | "$table", Json::List(values)) = (tag, json) else { return Err(malformed(tag)) };
+        let (place, number, count) = (self.places.pop_front().unwrap_or_default(), random(), values.len() as u64);
+        let note = |value: &Json| {
+            let notes = Some(&self.notes).filter(|notes| !notes.is_empty())?;
+            notes.get(&name(&place, &hash_of(value))).map(Vec::as_slice)
+        };
+        let lineage = match (tag, note(json)) {
+            ("$log", Some(note)) => {
+                let lineage = Postcard::read_own::<Lineage>(note).ok();
+                let lineage = lineage.filter(|lineage| lineage.id != 0 && lineage.fits(count));
+                Some(lineage.ok_or_else(|| malformed("cursors"))?)
+            }
+            ("$log", None) => Some(new_lineage(count)),
+            _ => None,
+        };
+        let plain =
+            |json| record_of(json, (&Default::default(), &Default::default()), &mut |tag, _| Err(malformed(tag)));
+        for (slot, json) in (lineage.as_ref().map_or(0, |lineage| lineage.first)..).zip(values) {
+            let value = match json {
+                _ if lineage.is_some() => with_note(plain(json)?, note(json)),
+                Json::List(pair) if pair.len() == 2 => {
+                    entry::pair(&with_note(plain(&pair[0])?, note(json)), &plain(&pair[1])?)
+                }
+                _ => return Err(malformed(tag)),
+            };
+            edits.push(Edit::Put { key: entry::key(number, slot), value });
+        }
+        let runs = lineage.iter().flat_map(|lineage| &lineage.runs);
+        edits.extend(runs.map(|(start, mark)| entry::put_run(number, *start, *mark)));
+        Ok(Marker { number, count, log: lineage.map(|lineage| (lineage.id, lineage.first)) })
+    }
+}
+
+fn new_lineage(count: u64) -> Lineage {
+    if count == 0 {
+        return Lineage::default();
+    }
+    let id = random_id();
+    Lineage { id, first: 0, runs: [(0, random_mark(id))].into() }
+}
+
+/// Returns the places of the collections in a state, in their order.
+fn places_in(state: &Json) -> Vec<Hash> {
+    fn visit(json: &Json, place: &Sha256, places: &mut Vec<Hash>) {
+        let mut enter = |step: &[u8], part: &Json| {
+            if matches!(part, Json::List(_) | Json::Object(_)) {
+                visit(part, &place.clone().chain_update(step).chain_update([0xff]), places);
+            }
+        };
+        match json {
+            _ if matches!(json.as_tagged(), Some(("$log" | "$table", _))) => {
+                places.push(place.clone().finalize().into())
+            }
+            Json::List(parts) => (0_u64..).zip(parts).for_each(|(index, part)| enter(&index.to_be_bytes(), part)),
+            Json::Object(fields) => fields.iter().for_each(|(name, part)| enter(name.as_bytes(), part)),
+            Json::Scalar(_) | Json::Text(_) => {}
+        }
+    }
+    let mut places = Vec::new();
+    visit(state, &Sha256::new(), &mut places);
+    places
+}
+
+/// Returns the hash of a value. The order of fields does not count, because tools for JSON may sort them.
+fn hash_of(json: &Json) -> Hash {
+    fn add(json: &Json, hash: &mut Sha256) {
+        match json {
+            Json::Scalar(value) => hash.update(format!("{value},")),
+            Json::Text(text) => hash.update(format!("\"{}:{text}", text.len())),
+            Json::List(parts) => {
+                hash.update(format!("[{}:", parts.len()));
+                parts.iter().for_each(|part| add(part, hash));
+            }
+            Json::Object(fields) => {
+                hash.update(format!("{{{}:", fields.len()));
+                for (name, part) in fields.iter().map(|(name, part)| (name, part)).collect::<BTreeMap<_, _>>() {
+                    hash.update(format!("{}:{name}", name.len()));
+                    add(part, hash);
+                }
+            }
+        }
+    }
+    let mut hash = Sha256::new();
+    add(json, &mut hash);
+    hash.finalize().into()
+}
+
+fn name(place: &Hash, value: &Hash) -> String {
+    STANDARD.encode(&Sha256::new_with_prefix(place).chain_update(value).finalize()[..12])
+}

@@ -1,0 +1,66 @@
+//! Finds what a state has had in the places of its new collections.
+
+use std::collections::HashMap;
+
+use bytes::Bytes;
+
+use super::{
+    format::{Head, Value, with_stack_for},
+    item::Item,
+    sections::Sections,
+};
+
+/// A value that a byte string has replaced. Each of its parts is a record of its own.
+pub(crate) enum Replaced<'a> {
+    Binary(&'a [u8]),
+    Map(Vec<(Bytes, Bytes)>),
+    List(Vec<Bytes>),
+}
+
+/// Returns the byte strings in the record `after` that have another value in their place in the record `before`.
+pub(crate) fn replaced<'a>(before: &'a [u8], after: &'a [u8]) -> Vec<(&'a [u8], Replaced<'a>)> {
+    let (Ok(before), Ok(after)) = (Sections::parse(before), Sections::parse(after)) else { return Vec::new() };
+    let record = |part: &Item<'_>| {
+        let (state, names) = (Value { bytes: part.bytes, depth: 0 }, before.names.clone());
+        Sections { dialect: before.dialect, state, results: None, reminders: None, names }.to_bytes()
+    };
+    let mut found = Vec::new();
+    with_stack_for(before.state.depth.max(after.state.depth), || {
+        let (Ok(old), Ok(new)) = (Item::parse(before.state, &[]), Item::parse(after.state, &[])) else { return };
+        compare(&old, &new, &mut |old, bytes| {
+            let replaced = match old.head {
+                Head::Binary(old) => Replaced::Binary(old),
+                Head::Map(_) => Replaced::Map(old.entries().map(|(key, value)| (record(key), record(value))).collect()),
+                Head::List(_) => Replaced::List(old.parts.iter().map(record).collect()),
+                _ => return,
+            };
+            found.push((bytes, replaced));
+        });
+    });
+    found
+}
+
+fn compare<'a>(old: &Item<'a>, new: &Item<'a>, found: &mut dyn FnMut(&Item<'a>, &'a [u8])) {
+    match (old.head, new.head) {
+        _ if old.bytes == new.bytes => {}
+        (_, Head::Binary(bytes)) => found(old, bytes),
+        (Head::Map(_), Head::Map(_)) => {
+            let values: HashMap<_, _> = old.entries().map(|(key, value)| (key.bytes, value)).collect();
+            for (key, new) in new.entries() {
+                values.get(key.bytes).inspect(|old| compare(old, new, found));
+            }
+        }
+        (Head::List(_), Head::List(_)) | (Head::Some, Head::Some) => {
+            // An element is known by its first field, or else by its position, unless some have gone.
+            let anchors: HashMap<_, _> = old.parts.iter().filter_map(|old| Some((old.anchor()?, old))).collect();
+            for (position, part) in new.parts.iter().enumerate() {
+                let (anchor, in_place) = (part.anchor(), old.parts.get(position));
+                let origin = (in_place.filter(|old| anchor.is_some() && old.anchor() == anchor))
+                    .or_else(|| anchors.get(&anchor?).copied())
+                    .or(in_place.filter(|_| new.parts.len() >= old.parts.len()));
+                origin.inspect(|old| compare(old, part, found));
+            }
+        }
+        _ => {}
+    }
+}
