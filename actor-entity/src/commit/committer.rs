@@ -12,7 +12,7 @@ use actor_core::{ActorSystem, BoxFuture, HeldReply, NodeId, OneLine, Outcome, yi
 use actor_wire::lock;
 use bytes::Bytes;
 use tokio::{
-    sync::{Notify, oneshot},
+    sync::{Notify, RwLock, oneshot},
     time::{Instant, sleep, timeout},
 };
 
@@ -21,6 +21,7 @@ use crate::{
     VacantPage,
     commit::{
         batches::{Batch, Batches, LENGTH_MAX},
+        kinds::OWN_KINDS,
         queue::{Claiming, LOCKED_PAUSE, Postponed, Queue, Saving},
         task::{Running, run},
     },
@@ -64,6 +65,8 @@ pub(crate) struct Committer<S: ActorSystem> {
     pub(super) emptied: Notify,
     /// Wakes the task while it only waits for locked rows.
     pub(super) added: Notify,
+    /// Set when the node shuts down. Requests that no entity waits for hold it while they run.
+    is_ending: RwLock<bool>,
 }
 
 impl<S: ActorSystem> Committer<S> {
@@ -87,6 +90,7 @@ impl<S: ActorSystem> Committer<S> {
             alarm: Arc::new(alarm),
             emptied: Notify::new(),
             added: Notify::new(),
+            is_ending: RwLock::new(false),
         })
     }
 
@@ -240,7 +244,11 @@ impl<S: ActorSystem> Committer<S> {
 
     /// Checks that the store can be written, with a row that is no entity's.
     pub(crate) async fn probe(&self) -> Result<(), StoreError> {
-        let (id, mut replaces) = (EntityId::new("distributed-actor", "probe"), None);
+        let is_ending = self.is_ending.read().await;
+        if *is_ending {
+            return Ok(());
+        }
+        let (id, mut replaces) = (EntityId::new(OWN_KINDS, "probe"), None);
         for _ in 0..2 {
             match self.claim_now(vec![Claim { id: id.clone(), replaces }]).await?.pop() {
                 Some(Claimed::Held { epoch, .. }) => replaces = Some(epoch),
@@ -284,7 +292,10 @@ impl<S: ActorSystem> Committer<S> {
         after: Option<(u64, EntityId)>,
         limit: usize,
     ) -> Result<DuePage, StoreError> {
-        let kind = kind.to_owned();
+        let (kind, is_ending) = (kind.to_owned(), self.is_ending.read().await);
+        if *is_ending {
+            return Ok(DuePage::default());
+        }
         // Looks for reminders never pause, and must not put off the check.
         self.request(|store| Box::pin(async move { store.due_of_kind(&kind, now, after, limit).await })).await
     }
@@ -293,7 +304,12 @@ impl<S: ActorSystem> Committer<S> {
         self.request(|store| store.keys(range, limit)).await
     }
 
+    /// Returns the kinds that have states, or `None` if the store has no inventory.
     pub(crate) async fn kinds(&self) -> Result<Option<Vec<String>>, StoreError> {
+        let is_ending = self.is_ending.read().await;
+        if *is_ending {
+            return Ok(Some(Vec::new()));
+        }
         self.request(|store| match store.inventory() {
             Some(inventory) => Box::pin(async { inventory.kinds().await.map(Some) }),
             None => Box::pin(std::future::ready(Ok(None))),
@@ -309,6 +325,14 @@ impl<S: ActorSystem> Committer<S> {
     pub(crate) fn close(&self) {
         let store = actor_wire::lock(&self.store).take();
         drop(store);
+    }
+
+    /// Waits for running probes and looks for kinds or reminders, and allows no more. They would keep a store of this
+    /// process open beyond the node's shutdown.
+    pub(crate) async fn end_checks(&self) {
+        if lock(&self.store).as_ref().is_some_and(|store| !store.is_shared()) {
+            *self.is_ending.write().await = true;
+        }
     }
 
     /// Waits until nothing is queued.

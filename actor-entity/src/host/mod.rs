@@ -302,6 +302,7 @@ impl<A: DistributedActor> Host<A> {
             let _ = timeout(UNLOAD_PAUSE, all_unloaded).await;
         }
         self.committer.all_done().await;
+        self.committer.end_checks().await;
     }
 }
 

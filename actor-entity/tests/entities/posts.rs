@@ -198,7 +198,7 @@ async fn entities_that_post_to_each_other_and_to_themselves_do_not_deadlock() {
 async fn a_receiver_that_is_down_for_three_hours_holds_up_no_other() {
     let store = Tripwire::default();
     let node = purses(store.clone()).await;
-    purse(&node, "ben").add(0).await.unwrap();
+    purse(&node, "ben").note("stored".into()).await.unwrap();
     node.shutdown().await;
     let mut change = store.steal("Purse", "ben").await.0.unwrap();
     let intact = change.record.clone();

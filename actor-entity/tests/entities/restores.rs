@@ -22,7 +22,11 @@ async fn a_change_to_a_row_that_has_gone_back_in_time_fails_and_the_entity_goes_
     for store in [Restorable::default(), Restorable::without_versions()] {
         let back_up = async || {
             let (store, backup) = (store.clone(), store.backup());
-            async move || store.restore(&backup)
+            async move || {
+                // A store without versions is claimed again after the reply.
+                sleep(Duration::from_millis(10)).await;
+                store.restore(&backup);
+            }
         };
         survives_a_restore(Shaky::over(store.clone()), back_up).await;
     }
@@ -81,6 +85,14 @@ async fn a_whole_store_is_copied_and_no_state_is_replaced() {
         assert_eq!(copy_store(&from, &to).await, Ok(1));
         assert_eq!(after(&chat(to.clone()).await.1, None, cursor).await, Ok(vec![5200]));
         assert!(copy_store(&to, &from).await.unwrap_err().to_string().contains("`StateStore::inventory`"));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_folder_opens_again_after_a_node_that_was_shut_down_at_once() {
+    let folder = tempfile::tempdir().unwrap();
+    for _ in 0..20 {
+        chat(FileStore::open(folder.path()).unwrap()).await.0.shutdown().await;
     }
 }
 
