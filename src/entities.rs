@@ -3,8 +3,8 @@ pub use actor_core::{OnReply, Posting};
 pub use actor_entity::PostgresStore;
 pub use actor_entity::{
     Change, Claim, Claimed, Cursor, CursorError, DuePage, Edit, Entities, EntityId, EntryPage, EntryStore, Epoch,
-    FileStore, Inventory, KeyRange, Log, MemoryStore, Record, Salvaged, Saved, StateStore, StoreError, Table,
-    TableEntry, VacantPage, copy_store,
+    FileStore, Inventory, KeyRange, Log, MemoryStore, OpenPost, PostStage, Record, Salvaged, Saved, StateStore,
+    StoreError, Table, TableEntry, VacantPage, copy_store,
 };
 #[cfg(feature = "etcd")]
 pub use actor_entity::{EtcdOptions, EtcdStore};

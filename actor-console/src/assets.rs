@@ -20,7 +20,7 @@ const ASSETS: &[Asset] = assets! {
     "text/javascript; charset=utf-8":
         "main.js" "attention.js" "data.js" "dom.js" "format.js" "layout.js" "parts.js" "server.js"
         "views/actors.js" "views/calls.js" "views/entities.js" "views/failures.js" "views/methods.js" "views/nodes.js"
-        "views/overview.js" "views/stored.js" "views/stuck.js" "views/supervision.js";
+        "views/overview.js" "views/posts.js" "views/stored.js" "views/stuck.js" "views/supervision.js";
 };
 
 /// Returns the file at a path. `/` is the page itself.

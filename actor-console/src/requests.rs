@@ -49,7 +49,7 @@ impl Requests {
         headers.insert("cross-origin-resource-policy", HeaderValue::from_static("same-origin"));
         headers.insert("referrer-policy", HeaderValue::from_static("no-referrer"));
         if answer.status == StatusCode::METHOD_NOT_ALLOWED {
-            let is_state = request.uri().path() == "/api/entities/state";
+            let is_state = matches!(request.uri().path(), "/api/entities/state" | "/api/entities/posts");
             headers.insert(ALLOW, HeaderValue::from_static(if is_state { "GET, PUT, DELETE" } else { "GET, POST" }));
         }
         response
@@ -89,6 +89,10 @@ impl Requests {
             #[cfg(feature = "entities")]
             (_, ["api", "entities", "state"]) => {
                 crate::stored::state(&self.collector.node, self.permissions, request, body).await
+            }
+            #[cfg(feature = "entities")]
+            (_, ["api", "entities", "posts"]) => {
+                crate::stored::posts(&self.collector.node, self.permissions, request).await
             }
             (true, ["api", "actors", id]) => json(StatusCode::OK, &self.collector.node.inspect(&parse(id)?).await?),
             (false, ["api", "actors", id, "stop"]) if *request.method() == Method::POST => self.stop(&parse(id)?),

@@ -1,4 +1,4 @@
-//! Answers requests about the stored states of entities.
+//! Answers requests about the stored states and the open posts of entities.
 
 use std::time::Duration;
 
@@ -44,11 +44,7 @@ pub(crate) async fn state(
     request: &Request<()>,
     body: Incoming,
 ) -> Result<Answer, Answer> {
-    match *request.method() {
-        Method::GET | Method::HEAD => check(permissions.may_read_entities, "read")?,
-        Method::PUT | Method::DELETE => check(permissions.may_change_entities, "change")?,
-        ref other => return Err(error(StatusCode::METHOD_NOT_ALLOWED, &format!("{other} is not possible here"))),
-    }
+    check_method(permissions, request.method())?;
     let (entities, key) = (node.stored_entities(&required(request, "type")?), required(request, "key")?);
     let done = match *request.method() {
         Method::PUT => entities.import(&key, &text(body).await?).await.map(|()| json!({ "imported": key })),
@@ -62,6 +58,33 @@ pub(crate) async fn state(
         }
     };
     json(StatusCode::OK, &done?)
+}
+
+/// Lists the open posts of the entity with `type` and `key`, retries them, or drops the one with `id`.
+///
+/// Without a key, it lists the entities that have posts under way.
+pub(crate) async fn posts(node: &Node, permissions: Permissions, request: &Request<()>) -> Result<Answer, Answer> {
+    check_method(permissions, request.method())?;
+    let (entities, key) = (node.stored_entities(&required(request, "type")?), || required(request, "key"));
+    let answer = match *request.method() {
+        Method::PUT => entities.retry_posts(&key()?).await.map(|()| json!({ "retried": true })),
+        Method::DELETE => {
+            entities.drop_posts(&key()?, [required(request, "id")?]).await.map(|count| json!({ "dropped": count }))
+        }
+        _ => match parameter(request, "key")? {
+            Some(key) => entities.posts(&key).await.map(|posts| json!({ "posts": posts })),
+            None => entities.senders().await.map(|keys| json!({ "senders": keys })),
+        },
+    };
+    json(StatusCode::OK, &answer?)
+}
+
+fn check_method(permissions: Permissions, method: &Method) -> Result<(), Answer> {
+    match *method {
+        Method::GET | Method::HEAD => check(permissions.may_read_entities, "read"),
+        Method::PUT | Method::DELETE => check(permissions.may_change_entities, "change"),
+        ref other => Err(error(StatusCode::METHOD_NOT_ALLOWED, &format!("{other} is not possible here"))),
+    }
 }
 
 fn check(is_allowed: bool, verb: &str) -> Result<(), Answer> {

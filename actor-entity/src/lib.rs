@@ -34,7 +34,10 @@ pub use self::{
         placement::Placement,
         report::{EntityReport, FailingPost, StoreReport},
     },
-    ledger::posts::delivery::{Attempt, Delivery, Receipt, RunPost},
+    ledger::posts::{
+        delivery::{Attempt, Delivery, Receipt, RunPost},
+        listing::{OpenPost, PostStage},
+    },
     live::subscribers::{Progress, Watch},
     operations::copy::copy_store,
     record::kind::{former_kind_of, kind_of},

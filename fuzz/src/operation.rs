@@ -17,7 +17,7 @@ use bytes::BytesMut;
 use transport_memory::MemoryTransport;
 
 /// The operations that are called like methods. The first byte of an input selects one.
-pub const OPERATIONS: [&str; 17] = [
+pub const OPERATIONS: [&str; 22] = [
     "lookup",
     "stop",
     "link",
@@ -35,6 +35,11 @@ pub const OPERATIONS: [&str; 17] = [
     "import_entity",
     "delete_entity",
     "watch_entity",
+    "long_post",
+    "post_senders",
+    "open_posts",
+    "retry_posts",
+    "drop_posts",
 ];
 
 const PEER: NodeId = NodeId::from_bits(7);

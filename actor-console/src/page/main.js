@@ -12,6 +12,7 @@ import * as failures from "./views/failures.js";
 import * as methods from "./views/methods.js";
 import * as nodes from "./views/nodes.js";
 import * as overview from "./views/overview.js";
+import * as posts from "./views/posts.js";
 import * as stored from "./views/stored.js";
 import * as stuck from "./views/stuck.js";
 import * as supervision from "./views/supervision.js";
@@ -126,6 +127,9 @@ document.addEventListener("submit", async (event) => {
   if ("signIn" in event.target.dataset) {
     signIn(values.get("token"));
     refresh();
+  } else if (event.target.dataset.posts) {
+    await posts.submit(event.target, route());
+    refresh({ all: false });
   } else if (event.target.dataset.stored) {
     await stored.submit(event.target, event.submitter, route());
     refresh({ all: false });

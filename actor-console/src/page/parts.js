@@ -44,6 +44,9 @@ export function stateLink(cluster, type, key) {
   return cluster.report.may_read_entities ? h("a", { href: `#/entities/state?${new URLSearchParams({ type, key })}` }, text) : text;
 }
 
+/** A link to the open posts of an entity. Without a key, it leads to the entities that have some. */
+export const postsLink = (type, key, text) => h("a", { href: `#/entities/posts?${new URLSearchParams(key === null ? { type } : { type, key })}` }, text);
+
 /** Entities, each with its node, its size and its next reminder. */
 export function entityTable(cluster, entities) {
   const reminder = ({ reminder, remind_at: at }) => [reminder, h("span", { class: "muted" }, at > cluster.at ? ` in ${duration(at - cluster.at)}` : ", due now")];

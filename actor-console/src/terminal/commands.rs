@@ -1,4 +1,4 @@
-//! The commands that list, export, import and delete stored entities.
+//! The commands that list, export, import and delete stored entities, and that see to their posts.
 
 use std::{
     error::Error,
@@ -19,6 +19,10 @@ enum Action<'a> {
     Export { key: &'a str },
     Import { key: &'a str, file: Option<&'a str> },
     Delete { key: &'a str },
+    Senders,
+    Posts { key: &'a str },
+    Retry { key: &'a str },
+    Drop { key: &'a str, ids: Vec<&'a str> },
 }
 
 impl<'a> Command<'a> {
@@ -31,6 +35,10 @@ impl<'a> Command<'a> {
             ["import", kind, key] => (kind, Action::Import { key, file: None }),
             ["import", kind, key, file] => (kind, Action::Import { key, file: Some(file) }),
             ["delete", kind, key] => (kind, Action::Delete { key }),
+            ["posts", kind] => (kind, Action::Senders),
+            ["posts", kind, key] => (kind, Action::Posts { key }),
+            ["retry", kind, key] => (kind, Action::Retry { key }),
+            ["drop", kind, key, _, ..] => (kind, Action::Drop { key, ids: words[3..].into() }),
             _ => return None,
         };
         Some(Self { kind, action })
@@ -46,8 +54,7 @@ impl<'a> Command<'a> {
                 while written.is_ok()
                     && let Some(key) = keys.next().await.transpose()?
                 {
-                    let is_plain = !key.starts_with('"') && !key.contains(char::is_control);
-                    written = writeln!(out, "{}", if is_plain { key } else { quoted(&key) });
+                    written = writeln!(out, "{}", as_line(key));
                 }
             }
             Action::Export { key } => {
@@ -66,6 +73,25 @@ impl<'a> Command<'a> {
                     false => writeln!(out, "{} had no state", name(key)),
                 };
             }
+            Action::Senders => {
+                written = entities.senders().await?.into_iter().try_for_each(|key| writeln!(out, "{}", as_line(key)));
+            }
+            Action::Posts { key } => {
+                let lines =
+                    entities.posts(key).await?.iter().map(serde_json::to_string).collect::<Result<Vec<_>, _>>()?;
+                written = lines.iter().try_for_each(|line| writeln!(out, "{}", without_controls(line)));
+            }
+            Action::Retry { key } => {
+                entities.retry_posts(key).await?;
+                written = writeln!(out, "retrying the posts of {}", name(key));
+            }
+            Action::Drop { key, ids } => {
+                let count = entities.drop_posts(key, &ids).await?;
+                if count == 0 {
+                    return Err(format!("{} has no such open post", name(key)).into());
+                }
+                written = writeln!(out, "dropped {count} of {} posts of {}", ids.len(), name(key));
+            }
         }
         match written.and_then(|()| out.flush()) {
             // A reader such as `head` has seen enough.
@@ -73,6 +99,11 @@ impl<'a> Command<'a> {
             _ => Ok(()),
         }
     }
+}
+
+/// Returns a key as it is, or quoted if it has control characters.
+fn as_line(key: String) -> String {
+    if key.starts_with('"') || key.contains(char::is_control) { quoted(&key) } else { key }
 }
 
 /// Returns a text as a string of JSON.

@@ -22,6 +22,9 @@ commands, in place of a view:
   export <type> <key>         prints a state as JSON
   import <type> <key> [file]  replaces a state with the JSON in the file or the input
   delete <type> <key>         deletes a state
+  posts <type> [key]          lists the entities with posts under way, or the open posts of one as lines of JSON
+  retry <type> <key>          tries its failing posts again now
+  drop <type> <key> <id>..    gives up the posts with these ids
 
 options:
   --cluster <name>      the name of the cluster

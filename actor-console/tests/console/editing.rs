@@ -97,6 +97,11 @@ async fn a_user_finds_edits_and_deletes_an_entity_and_sees_failing_posts() {
         assert!(row.as_str().unwrap().contains(part), "{row}");
     }
 
+    let drop = "await click('a', 'open posts'); await find('h1', 'Open posts'); await click('button', 'Retry now');
+        const row = (await find('tr', 'sending')).textContent;
+        await click('button', 'Drop'); await find('strong', 'No open posts'); location.hash = '#/entities'; return row";
+    assert!(tab.run(drop).await.as_str().unwrap().contains("<i id=owned>receiver"));
+
     let open = "await click('td.name > a', 'Note'); await find('h1', 'Stored'); await find('td a', 'sender');
         (await find('input[name=prefix]')).value = '<b'; await click('button', 'List');
         await find('form[data-key*=prefix]'); await find('td a', '<b');

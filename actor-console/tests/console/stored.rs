@@ -51,6 +51,8 @@ pub(crate) async fn notes(build: impl Fn(NodeBuilder) -> NodeBuilder) -> [Node; 
     [one, two]
 }
 
+const POSTS: &str = "/api/entities/posts?type=Note&key=a";
+
 fn state(key: &str) -> String {
     format!("/api/entities/state?type=Note&key={}", utf8_percent_encode(key, NON_ALPHANUMERIC))
 }
@@ -89,6 +91,14 @@ async fn a_console_lists_exports_imports_and_deletes_entities() {
         assert!(answer.status == status && answer.body.contains(cause), "{line}: {} {}", answer.status, answer.body);
     }
     assert_eq!(one.entity::<Note>("").read().await, Ok((String::new(), u64::MAX)));
+
+    one.entity::<Note>("a").post_in_vain().await.unwrap();
+    assert_eq!(get(console.address(), "/api/entities/posts?type=Note").await.json(), json!({ "senders": ["a"] }));
+    let id = get(console.address(), POSTS).await.json()["posts"][0]["id"].as_str().unwrap().to_owned();
+    assert_eq!(send(format!("PUT {POSTS}"), "").await.status, 200);
+    assert_eq!(send(format!("DELETE {POSTS}"), "").await.status, 400);
+    assert_eq!(send(format!("DELETE {POSTS}&id={id}"), "").await.json(), json!({ "dropped": 1 }));
+    assert_eq!(get(console.address(), POSTS).await.json(), json!({ "posts": [] }));
 }
 
 #[tokio::test]
@@ -99,9 +109,14 @@ async fn entities_are_safe_from_a_console_without_permission_from_other_sites_an
     let outsider = Node::builder().name("outsider").start().await.unwrap();
     outsider.connect(one.address()).await.unwrap();
     one.entity::<Note>("a").write("kept".into(), 1).await.unwrap();
-    let reads = ["GET /api/entities/keys?type=Note".to_owned(), format!("GET {}", state("a"))];
-    let changes = [format!("PUT {}", state("a")), format!("DELETE {}", state("a"))];
-    let (all, open) = ([reads.clone(), changes.clone()].concat(), Console::builder().allow_changing_entities());
+    let reads = ["GET /api/entities/keys?type=Note".to_owned(), format!("GET {}", state("a")), format!("GET {POSTS}")];
+    let changes = [
+        format!("PUT {}", state("a")),
+        format!("DELETE {}", state("a")),
+        format!("PUT {POSTS}"),
+        format!("DELETE {POSTS}&id=1"),
+    ];
+    let (all, open) = ([&reads[..], &changes].concat(), Console::builder().allow_changing_entities());
     for (builder, node, header, lines, cause) in [
         (Console::builder().allow_stopping(), &one, "Accept: */*", &reads[..], "allow_reading_entities"),
         (Console::builder().allow_stopping(), &one, "Accept: */*", &changes, "allow_changing_entities"),

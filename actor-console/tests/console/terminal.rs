@@ -98,6 +98,15 @@ async fn the_terminal_lists_exports_imports_and_deletes_entities_and_shows_faili
         assert!(["sender", "refuse", "has failed"].iter().all(|word| text.contains(word)), "{text}");
         assert!(!text.contains('\x1b'), "{text}");
     }
+    assert_eq!(run(&["posts", "Note"]).await.unwrap(), "\"\\u001b[2Jsender\"\n");
+    let post: serde_json::Value =
+        serde_json::from_str(&run(&["posts", "Note", "\x1b[2Jsender"]).await.unwrap()).unwrap();
+    assert!(post["stage"] == "sending" && post["error"].as_str().unwrap().contains("panicked"), "{post}");
+    assert!(run(&["retry", "Note", "\x1b[2Jsender"]).await.unwrap().starts_with("retrying"));
+    let drop = ["drop", "Note", "\x1b[2Jsender", post["id"].as_str().unwrap()];
+    assert!(run(&drop).await.unwrap().starts_with("dropped 1 of 1"));
+    assert!(run(&drop).await.unwrap_err().contains("no such open post"));
+    assert_eq!(run(&["posts", "Note"]).await.unwrap(), "");
 }
 
 #[tokio::test]

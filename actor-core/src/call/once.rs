@@ -12,7 +12,7 @@ use bytes::{Buf, Bytes};
 use serde::{Deserialize, Serialize};
 
 use super::{reply_cell::ReplyReceiver, wire_form::Refusal};
-use crate::{DecodeContext, MethodTypes, Outcome, SystemError};
+use crate::{CallScope, DecodeContext, MethodTypes, Outcome, SystemError};
 
 /// Identifies a call that is to take effect once.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -29,6 +29,18 @@ pub struct OnceId {
 const REUSED: &[u8] = b"\xffreused!";
 
 impl OnceId {
+    /// The key of the metadata that names the owner of an idempotency key, in a call without a `user`.
+    #[doc(hidden)]
+    pub const OWNER: &str = "idempotency-owner";
+
+    /// Returns the user whose limits a call's result counts for. It is empty for the program's own calls.
+    pub(crate) fn user_in(scope: Option<&CallScope>) -> Box<str> {
+        scope
+            .and_then(|scope| scope.metadata_value("user").or_else(|| scope.metadata_value(Self::OWNER)))
+            .unwrap_or_default()
+            .into()
+    }
+
     /// Returns the id of a call with a key of its caller's choice. `fingerprint` stands for its method and arguments.
     ///
     /// Such an id reports all other numbers of its caller as over. So a node that knows nothing of keys also refuses a
@@ -172,7 +184,10 @@ fn hash_of(value: &impl Hash) -> u64 {
 
 /// Returns `true` if a caller repeats a call that has failed like this.
 pub(crate) fn is_transient(error: &SystemError) -> bool {
-    matches!(error, SystemError::Overloaded { .. } | SystemError::Storage { .. }) || error.may_have_moved()
+    match error {
+        SystemError::Overloaded { .. } => Refusal::of(error).is_none(),
+        error => matches!(error, SystemError::Storage { .. }) || error.may_have_moved(),
+    }
 }
 
 /// Stands in place of the hash of a structure, before the text of a stored failure.
@@ -237,13 +252,21 @@ impl OnceReply {
 
     /// Returns the result as the sender of a post keeps it, and the types of its method.
     pub(crate) fn to_posted(&self) -> Option<(Bytes, MethodTypes)> {
-        let lost = |error| [&[LOST], failure_in_words(&error).as_bytes()].concat().into();
+        let lost = |error| Self::lost(&failure_in_words(&error));
         let result = self.result().filter(|_| self.wants_result)?.unwrap_or_else(lost);
         Some((result, lock(&self.state).types?))
     }
 
+    /// Returns what the sender keeps of a post that has run without a result.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn lost(why: &str) -> Bytes {
+        [&[LOST], why.as_bytes()].concat().into()
+    }
+
     /// Splits the result of a post like [`split`](Self::split), or says why there is none.
-    pub(crate) fn split_posted(result: Bytes) -> Result<(bool, Bytes), String> {
+    #[doc(hidden)]
+    pub fn split_posted(result: Bytes) -> Result<(bool, Bytes), String> {
         match &result[..] {
             [LOST, why @ ..] => Err(String::from_utf8_lossy(why).into()),
             _ => Ok(Self::split(result)),

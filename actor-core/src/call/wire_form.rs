@@ -6,7 +6,7 @@
 //! |---|---|
 //! | metadata, the id of a call that takes effect once, the mark of a call in JSON | links at the end of the chain of calls, in this order |
 //! | the id of a post | the first link of the chain |
-//! | a [`Refusal`] | `BadArguments` with a fixed reason |
+//! | a [`Refusal`] | `BadArguments` or `Overloaded` with a fixed reason |
 //! | [`StoreNews`] | the look-up of a name that no actor can have |
 
 use serde::{Deserialize, Serialize};
@@ -120,6 +120,8 @@ pub enum Refusal {
     ReusedKey,
     /// The call is in JSON, and has to be sent again with its types.
     NeedsTypes,
+    /// The entity keeps no further idempotency key of the call's user.
+    TooManyKeys,
 }
 
 impl Refusal {
@@ -130,6 +132,7 @@ impl Refusal {
             SystemError::BadArguments { why, .. } if **why == *Self::ReusedKey.reason() => Some(Self::ReusedKey),
             // A decoder that gives this reason adds the place in the value.
             SystemError::BadArguments { why, .. } if why.contains(Self::NeedsTypes.reason()) => Some(Self::NeedsTypes),
+            SystemError::Overloaded { what } if **what == *Self::TooManyKeys.reason() => Some(Self::TooManyKeys),
             _ => None,
         }
     }
@@ -137,7 +140,10 @@ impl Refusal {
     /// Returns the error of a call of `method`.
     #[must_use]
     pub fn error(self, method: &str) -> SystemError {
-        SystemError::BadArguments { method: method.into(), why: self.reason().into() }
+        match self {
+            Self::TooManyKeys => SystemError::Overloaded { what: self.reason().into() },
+            _ => SystemError::BadArguments { method: method.into(), why: self.reason().into() },
+        }
     }
 
     /// Returns the reason in words, for a decoder that refuses an argument.
@@ -146,6 +152,7 @@ impl Refusal {
         match self {
             Self::ReusedKey => "its idempotency key was used before, with other arguments or for another method",
             Self::NeedsTypes => "this node does not take the call in JSON",
+            Self::TooManyKeys => "the entity has as many idempotency keys of this user as `Entities::keys_max` allows",
         }
     }
 }
@@ -204,7 +211,7 @@ mod tests {
 
     #[test]
     fn refusals_and_news_are_read_as_they_were_written() {
-        for refusal in [Refusal::ReusedKey, Refusal::NeedsTypes] {
+        for refusal in [Refusal::ReusedKey, Refusal::NeedsTypes, Refusal::TooManyKeys] {
             assert_eq!(Refusal::of(&refusal.error("m")), Some(refusal));
         }
         assert_eq!(Refusal::of(&SystemError::BadArguments { method: "m".into(), why: "too long".into() }), None);

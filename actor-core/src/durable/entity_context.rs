@@ -95,7 +95,8 @@ impl<A: DistributedActor> Context<A> {
     ///
     /// The method fails and changes nothing if the receiver is neither an entity nor a service, if an argument contains
     /// a stream or a reference to an ordinary actor, or if the entity would have more than 1,000 open posts or 1 MiB of
-    /// their arguments. `#[on_stop]` cannot post, because nothing is saved after it.
+    /// their arguments. For reply methods and methods that a post has called, the limits are a million posts and
+    /// 256 MiB. `#[on_stop]` cannot post, because nothing is saved after it.
     ///
     /// # Panics
     /// If this actor is not an entity.
@@ -117,7 +118,8 @@ impl<A: DistributedActor> Context<A> {
 
     /// Returns the id of the [post](Self::post) that has called the running method, and `None` for other calls.
     ///
-    /// The id is the same in each attempt, and no other post has it. Pass it to other systems as an idempotency key.
+    /// The id is the same in each attempt, and no other post has it, even after a store was restored from a backup. Pass
+    /// it to other systems as an idempotency key.
     pub fn post_id(&self) -> Option<String> {
         self.scope.as_ref()?.parent()?.post_id()
     }
@@ -212,6 +214,9 @@ where
     ///
     /// For `#[on_reply] fn charged(&mut self, cents: u64, result: R)`, write `.then(Self::reply_charged(cents))`.
     ///
+    /// If the post has run but has no result, as when its `Delegated` reply has failed, the reply method does not run.
+    /// That is logged as an error.
+    ///
     /// The running method fails and changes nothing if the result contains a stream, which cannot be stored.
     pub fn then(self, reply: OnReply<A, R>) -> Self {
         let OnReply { method, types, record, .. } = reply;
@@ -263,7 +268,8 @@ impl Post {
     #[doc(hidden)]
     #[cfg(feature = "keys")]
     pub fn is<M: Method<B>, B: Callable<System: EntitySystem> + ?Sized>(&self, call: &Call<'_, M, B>) -> bool {
-        let print = |args: &M::Args| super::fingerprint::fingerprint(M::INFO, args).ok();
+        let print =
+            |args: &M::Args| super::fingerprint::fingerprint(M::INFO, &|is_json| arguments::encode(args, is_json)).ok();
         let own = self.arguments::<B::System, M::Args>(call.target.system()).as_ref().and_then(print);
         address_of(call.target).as_ref() == Some(&self.to)
             && self.call.signature.hash == M::INFO.hash()

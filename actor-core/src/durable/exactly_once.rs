@@ -16,12 +16,12 @@ use bytes::Bytes;
 
 use super::arguments;
 #[cfg(feature = "keys")]
-use super::fingerprint::{fingerprint, stable_hash};
+use super::fingerprint::{fingerprint, of_other_versions, stable_hash};
 use crate::{
     ActorSystem, Arguments, BoxFuture, Call, CallError, CallResult, Callable, Codec, CodecError, DecodeContext,
-    EncodeBuffer, EntityNames, FailureOf, InvocationDecoder, Method, NameTable, Never, OnceId, OnceKey, OnceReply,
-    Outcome, Pauses, RemoteCall, Repeat, Reply, RequirementOf, ResultHandler, SpawnSystem, SystemError, SystemFailure,
-    Target,
+    EncodeBuffer, EntityNames, FailureOf, InvocationDecoder, Method, MethodInfo, NameTable, Never, OnceId, OnceKey,
+    OnceReply, Outcome, Pauses, RemoteCall, Repeat, Reply, RequirementOf, ResultHandler, SpawnSystem, SystemError,
+    SystemFailure, Target,
     call::{
         self, CallOptions,
         any_call::{AnyCall, MethodFacts, TypedCall},
@@ -102,11 +102,12 @@ impl<M: Method<A>, A: ?Sized + Callable> ExactlyOnce<'_, M, A> {
     /// Identifies the call by an idempotency key, such as the id of a request, so that any caller can repeat it.
     ///
     /// All calls of one entity with this key have one effect and return the same result, through any node and across
-    /// crashes. An entity keeps its keys for 24 hours, but only the latest 1,000, with 256 KiB of results. A method with
-    /// `&self` changes nothing, so its key is not kept.
+    /// crashes. An entity keeps each key for 24 hours. If it had no room for the result, a repetition does not run, and
+    /// fails with [`SystemError::BadReply`]. A method with `&self` changes nothing, so its key is not kept.
     ///
     /// The call fails with [`SystemError::BadArguments`] if the key is empty, if the actor is not an entity, or if the
     /// key was used for another method or with other arguments. The order of a map or a `HashSet` does not count there.
+    /// It fails with [`SystemError::Overloaded`] if the entity has a million keys of its user: see `Entities::keys_max`.
     ///
     /// Needs the feature `entities`.
     #[cfg(feature = "keys")]
@@ -178,9 +179,9 @@ async fn repeat<M: Method<A>, A: ?Sized + Callable>(
 /// A call that keeps its arguments, for code that does not know their types.
 trait Repeatable<S: ActorSystem>: Send {
     fn call(&mut self) -> &mut dyn AnyCall<S>;
-    /// Returns a hash of the method and the arguments.
+    /// Encodes the arguments for a fingerprint.
     #[cfg(feature = "keys")]
-    fn fingerprint(&self) -> Result<u64, CodecError>;
+    fn encode(&self, is_json: bool) -> Result<Bytes, CodecError>;
     /// Queues the method with a copy of the arguments. Its result is recorded in `once`.
     fn enqueue_copy(&self, once: Arc<OnceReply>, parts: Box<CallParts>) -> Result<(), S::Error>;
 }
@@ -197,9 +198,9 @@ impl<M: Method<A>, A: ?Sized + Callable> Repeatable<A::System> for Repeated<'_, 
     }
 
     #[cfg(feature = "keys")]
-    fn fingerprint(&self) -> Result<u64, CodecError> {
+    fn encode(&self, is_json: bool) -> Result<Bytes, CodecError> {
         let Some(args) = &self.call.exchange.args else { return Err(CodecError::new("the call has ended")) };
-        fingerprint(M::INFO, args)
+        arguments::encode(args, is_json)
     }
 
     fn enqueue_copy(&self, once: Arc<OnceReply>, parts: Box<CallParts>) -> Result<(), FailureOf<A>> {
@@ -230,8 +231,11 @@ async fn repeat_untyped<S: ActorSystem>(
     let Callee { system, id, .. } = callee;
     let opened = options.open(system)?;
     let mut deadline = opened.deadline.unwrap_or_else(now);
-    let given = by.map(|by| given_id(by, callee, method.info.name(), repeated)).transpose()?;
-    let (pending, mut pauses) = (UnansweredCall::new(system, id, given), Pauses::OF_CALLS);
+    let given = by.map(|by| given_id(by, callee, method.info, repeated)).transpose()?;
+    #[cfg_attr(not(feature = "keys"), expect(unused_mut))]
+    let (mut pending, mut pauses) = (UnansweredCall::new(system, id, given), Pauses::OF_CALLS);
+    #[cfg(feature = "keys")]
+    let mut fingerprints = None;
     let (mut may_have_run, mut of_store) = (false, None);
     loop {
         let begun = now();
@@ -252,6 +256,16 @@ async fn repeat_untyped<S: ActorSystem>(
             deadline = deadline.min(begun + REPEAT_TIME_MAX);
         }
         let known = (&error as &dyn Any).downcast_ref::<SystemError>();
+        // Another version of the program may have made the same call.
+        #[cfg(feature = "keys")]
+        if let Some(Repeat::Key(key)) = by
+            && known.is_some_and(OnceId::is_reused_key)
+            && let Some(fingerprint) =
+                fingerprints.get_or_insert_with(|| of_other_versions(method.info, &|it| repeated.encode(it))).pop()
+        {
+            pending.own = OnceId::of_key(key, fingerprint);
+            continue;
+        }
         if let Some(SystemError::Storage { actor, why, .. }) = known {
             of_store = Some((actor.clone(), why.clone()));
         }
@@ -281,10 +295,10 @@ async fn repeat_untyped<S: ActorSystem>(
 fn given_id<S: ActorSystem>(
     by: Repeat,
     callee: Callee<'_, S>,
-    method: &str,
+    method: &MethodInfo,
     #[cfg_attr(not(feature = "keys"), expect(unused_variables))] call: &dyn Repeatable<S>,
 ) -> Result<OnceId, SystemError> {
-    let refused = |why: &str| Err(SystemError::BadArguments { method: method.into(), why: why.into() });
+    let refused = |why: &str| Err(SystemError::BadArguments { method: method.name().into(), why: why.into() });
     match by {
         _ if !callee.system.stores_results(callee.id) => {
             refused("it has an idempotency key, but only entities keep those")
@@ -294,9 +308,9 @@ fn given_id<S: ActorSystem>(
         #[cfg(feature = "keys")]
         Repeat::Key(OnceKey::EMPTY) => refused("its idempotency key is empty"),
         #[cfg(feature = "keys")]
-        Repeat::Key(key) => match call.fingerprint() {
+        Repeat::Key(key) => match fingerprint(method, &|is_json| call.encode(is_json)) {
             Ok(fingerprint) => Ok(OnceId::of_key(key, fingerprint)),
-            Err(error) => Err(unencodable(method, &error)),
+            Err(error) => Err(unencodable(method.name(), &error)),
         },
         #[cfg(not(feature = "keys"))]
         Repeat::Key(_) => refused("idempotency keys need the feature `entities`"),

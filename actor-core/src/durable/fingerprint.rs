@@ -1,22 +1,75 @@
 //! Hashes of idempotency keys and of arguments. Only programs with entities or a gateway compile SHA-256.
 
 use actor_wire::Piece;
+use bytes::Bytes;
 use sha2::{Digest, Sha256};
 
-use super::arguments::encode;
-use crate::{Arguments, CodecError, MethodInfo};
+use crate::{CodecError, MethodInfo};
+
+/// How many parameters a later version of a method may have added.
+const ADDED_MAX: usize = 2;
+/// Of how many fields without a value each combination is left out.
+const FIELDS_MAX: usize = 4;
+/// Maximum number of fingerprints that are tried. Each costs a call.
+const TRIED_MAX: usize = 32;
+/// `None` in the encoding with names.
+const NONE: &[u8] = &[1];
+
+/// Encodes the arguments of a call: as the pieces of JSON if it gets `true`.
+pub(super) type Encode<'a> = &'a dyn Fn(bool) -> Result<Bytes, CodecError>;
 
 /// Returns a hash of a method and its arguments, which is the same on every node. The order of a map or a set does not
 /// count.
-pub(super) fn fingerprint<Q: 'static, Args: Arguments<Q>>(
-    method: &MethodInfo,
-    arguments: &Args,
-) -> Result<u64, CodecError> {
-    let bytes = match encode(arguments, true).ok().and_then(|pieces| with_sorted_maps(&pieces)) {
-        Some(sorted) => sorted.into(),
-        None => encode(arguments, false)?,
+pub(super) fn fingerprint(method: &MethodInfo, encode: Encode<'_>) -> Result<u64, CodecError> {
+    let bytes = match encode(true).ok().and_then(|pieces| with_sorted_maps(&pieces, &mut |_| true)) {
+        Some(sorted) => sorted.concat().into(),
+        None => encode(false)?,
     };
-    Ok(stable_hash(&[method.actor().as_bytes(), method.method().as_bytes(), &bytes]))
+    Ok(hash_of(method, &bytes))
+}
+
+/// Returns the fingerprints that other versions of the program give the same call, the likeliest last. These versions
+/// lack parameters or fields that have no value here, or have further parameters without a value.
+pub(super) fn of_other_versions(method: &MethodInfo, encode: Encode<'_>) -> Vec<u64> {
+    let (Ok(pieces), mut fields, mut found) = (encode(true), Vec::<Vec<u8>>::new(), Vec::new()) else {
+        return Vec::new();
+    };
+    with_sorted_maps(&pieces, &mut |name| {
+        if !fields.iter().any(|known| known == name) {
+            fields.push(name.into());
+        }
+        true
+    });
+    // New fields mostly stand last.
+    let fields = &fields[fields.len().saturating_sub(FIELDS_MAX)..];
+    let mut empty = Vec::new();
+    [Piece::Object, Piece::End].into_iter().for_each(|piece| piece.put(&mut empty));
+    let mut add = |values: &[Vec<u8>]| {
+        let hash = hash_of(method, &values.concat());
+        if !found.contains(&hash) {
+            found.push(hash);
+        }
+    };
+    for left_out in 0..1_usize << fields.len() {
+        let mut is_kept =
+            |name: &[u8]| fields.iter().rev().position(|field| field == name).is_none_or(|at| left_out >> at & 1 == 0);
+        let Some(mut values) = with_sorted_maps(&pieces, &mut is_kept) else { return Vec::new() };
+        let mut longer = values.clone();
+        add(&values);
+        while values.pop_if(|value| value == NONE || *value == empty).is_some() {
+            add(&values);
+        }
+        for _ in 0..if left_out == 0 { ADDED_MAX } else { 0 } {
+            longer.push(NONE.into());
+            add(&longer);
+        }
+    }
+    // The first is that of this version.
+    found.into_iter().skip(1).take(TRIED_MAX).rev().collect()
+}
+
+fn hash_of(method: &MethodInfo, arguments: &[u8]) -> u64 {
+    stable_hash(&[method.actor().as_bytes(), method.method().as_bytes(), arguments])
 }
 
 /// Returns 64 bits of a hash that is the same in every program, and that no input can be chosen for.
@@ -30,8 +83,9 @@ pub fn stable_hash(parts: &[&[u8]]) -> u64 {
     hash.finalize().first_chunk().copied().map_or(0, u64::from_be_bytes)
 }
 
-/// Sorts the entries of all maps among these pieces of JSON.
-fn with_sorted_maps(mut pieces: &[u8]) -> Option<Vec<u8>> {
+/// Returns the values among these pieces of JSON, with the entries of all maps sorted. `is_kept` is asked about the name
+/// of each field without a value.
+fn with_sorted_maps(mut pieces: &[u8], is_kept: &mut dyn FnMut(&[u8]) -> bool) -> Option<Vec<Vec<u8>>> {
     // The finished parts of the open list or map, and those of the ones around it.
     let (mut parts, mut outer) = (Vec::<Vec<u8>>::new(), Vec::new());
     while !pieces.is_empty() {
@@ -44,7 +98,10 @@ fn with_sorted_maps(mut pieces: &[u8]) -> Option<Vec<u8>> {
                 let (kind, head, around) = outer.pop()?;
                 let mut inner = std::mem::replace(&mut parts, around);
                 if kind != Piece::List {
-                    inner = inner.chunks(2).map(<[_]>::concat).collect();
+                    let counts = |entry: &&[Vec<u8>]| {
+                        kind == Piece::Map || entry.get(1).is_none_or(|value| value != NONE) || is_kept(&entry[0])
+                    };
+                    inner = inner.chunks(2).filter(counts).map(<[_]>::concat).collect();
                     inner.sort_unstable();
                 }
                 parts.push([head, &inner.concat(), taken].concat());
@@ -52,5 +109,5 @@ fn with_sorted_maps(mut pieces: &[u8]) -> Option<Vec<u8>> {
             _ => parts.push(taken.into()),
         }
     }
-    outer.is_empty().then(|| parts.concat())
+    outer.is_empty().then_some(parts)
 }

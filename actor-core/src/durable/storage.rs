@@ -58,6 +58,19 @@ pub trait Storage<A: DistributedActor>: Send + Sync + 'static {
     /// Stores the result of a call together with the state that is saved next.
     fn keep_result(&self, call: OnceId, result: Bytes);
 
+    /// Does what [`keep_result`](Self::keep_result) does, and counts the result for a user. The user is empty for the
+    /// program's own calls.
+    fn keep_result_of(&self, user: &str, call: OnceId, result: Bytes) {
+        let _ = user;
+        self.keep_result(call, result);
+    }
+
+    /// Returns `false` if no further result of this user can be kept. The call is then refused.
+    fn has_room_for(&self, user: &str, call: OnceId) -> bool {
+        let _ = (user, call);
+        true
+    }
+
     /// Returns the key of an entity. Methods of an actor with a key can have [effects](HeldReply::take_effects).
     fn key(&self) -> Option<Arc<str>> {
         None

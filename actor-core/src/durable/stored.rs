@@ -23,12 +23,13 @@ use super::{
 };
 use crate::{
     ActorSystem, BoxFuture, Context, DecodeContext, DistributedActor, Exit, ExitReason, IdOf, Local, MethodInfo, Never,
-    OnceReply, Outcome, Presence, SpawnOptions, SystemError, WeakLocal,
+    OnceId, OnceReply, Outcome, Presence, SpawnOptions, SystemError, WeakLocal,
     call::surroundings::as_unloading,
     call::{
         enqueue::Stop,
         parts::Purpose,
         reply_cell::{ReplyCell, ReplyReceiver},
+        wire_form::Refusal,
     },
     cell::actor_cell::{ActorCell, CellState, JobEnd, PendingMethod, StateOwner},
     lifecycle::hooks,
@@ -220,11 +221,12 @@ fn saves_after<A: DistributedActor>(cell: &Arc<ActorCell<A>>, mail: Envelope<A>)
     let mut job = mail.into_job();
     let (method, kind, call) = (job.method, job.kind, job.call.take());
     let once = call.as_ref().and_then(|call| call.once.clone());
+    let user = OnceId::user_in(once.as_ref().and(call.as_ref()).and_then(|call| call.parent.as_ref()));
     let answer = match call.as_ref().and_then(|call| call.answer.clone()) {
         Some(answer) => answer,
         None => Arc::new(DeadLetterOnFailure { cell: cell.clone(), method }),
     };
-    let work = Saving { job: Some(job), answer, once, cell: cell.clone(), purpose };
+    let work = Saving { job: Some(job), answer, once, user, cell: cell.clone(), purpose };
     Envelope::Job(Job::new(method, kind, call, work))
 }
 
@@ -301,6 +303,8 @@ struct Saving<A: DistributedActor> {
     answer: Arc<dyn ReplyReceiver>,
     /// Set for a call that is to take effect once.
     once: Option<Arc<OnceReply>>,
+    /// The user of such a call.
+    user: Box<str>,
     cell: Arc<ActorCell<A>>,
     purpose: Purpose,
 }
@@ -329,12 +333,20 @@ impl<A: DistributedActor> Saving<A> {
             stored.storage.save(None, HeldReply::new(self.answer.clone(), &stored.presence));
             return None;
         }
+        if let Some(once) = &self.once
+            && let Some(method) = self.job.as_ref().and_then(|job| job.method)
+            && stored.guards(method)
+            && !stored.storage.has_room_for(&self.user, once.id())
+        {
+            self.answer.fail(Refusal::TooManyKeys.error(method.name()));
+            return None;
+        }
         self.job.take()
     }
 
     /// Called when a method, or other work on the state, has returned.
     fn save(&self, method: Option<&'static MethodInfo>, actor: &A, context: &Context<A>, mut change: OpenChange) {
-        let Self { answer, once, cell, purpose, .. } = self;
+        let Self { answer, once, user, cell, purpose, .. } = self;
         let Some(stored) = Stored::of(cell) else { return answer.release() };
         let mut effects = EntityPart::of(context).and_then(EntityPart::take_effects);
         if let Some((once, method)) = once.as_ref().zip(method)
@@ -358,7 +370,7 @@ impl<A: DistributedActor> Saving<A> {
             && let Some(once) = once.as_ref().filter(|once| once.mark.is_none())
             && let Some(result) = once.to_stored(&DecodeContext::new(cell.system.clone()))
         {
-            stored.storage.keep_result(once.id(), result);
+            stored.storage.keep_result_of(user, once.id(), result);
         }
         let mut reply = HeldReply::new(answer.clone(), &stored.presence);
         (reply.change, reply.reports_change) = (change, may_have_changed && *purpose != Purpose::Timer);
@@ -379,7 +391,8 @@ impl<A: DistributedActor> Work<A> for Saving<A> {
     fn begin<'a>(&mut self, actor: &'a mut A, context: &'a Context<A>) -> BoxFuture<'a, ()> {
         let job = self.take();
         let (answer, once, cell) = (self.answer.clone(), self.once.clone(), self.cell.clone());
-        let saving = Self { job: None, answer, once, cell, purpose: self.purpose };
+        let saving =
+            Self { job: None, answer, once, user: std::mem::take(&mut self.user), cell, purpose: self.purpose };
         Box::pin(async move {
             let Some(mut job) = job else { return };
             let mut change = OpenChange::default();

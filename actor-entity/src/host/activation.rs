@@ -16,6 +16,7 @@ use crate::{
         Ledger,
         open_ledger::{OpenLedger, Rules, Update, Write},
         posts::marks::{Marks, Verdict},
+        results::NewResult,
     },
     record::Notes,
     store::versions::RowVersion,
@@ -42,6 +43,8 @@ struct Unsaved {
     next: Option<Box<Commit>>,
     /// `None` until the entity has one. From then on, it provides what is written.
     ledger: Option<Box<OpenLedger>>,
+    /// The result of the method that has just returned, until its change is added.
+    result: Option<Box<NewResult>>,
     /// `false` while the entity is new.
     has_state: bool,
     /// `true` once no more changes are taken. Earlier ones are still saved.
@@ -80,6 +83,7 @@ impl<S: ActorSystem> Activation<S> {
             length: state.as_ref().filter(|_| has_state).map_or(0, length),
             next: None,
             ledger,
+            result: None,
             has_state,
             is_lost: false,
             is_over: false,
@@ -174,6 +178,15 @@ impl<S: ActorSystem> Activation<S> {
         self.lock().latest == digest(Some(state))
     }
 
+    /// Keeps a result for the change that is added next. It is saved with that, or not at all.
+    pub(crate) fn keep_result(&self, result: NewResult) {
+        self.lock().result = Some(Box::new(result));
+    }
+
+    pub(crate) fn take_result(&self) -> Option<Box<NewResult>> {
+        self.lock().result.take()
+    }
+
     /// Adds a reply, and what its method may have changed. Returns `true` if the activation has to be queued.
     ///
     /// `stamp_of` returns the latest stamp of a receiver.
@@ -184,7 +197,7 @@ impl<S: ActorSystem> Activation<S> {
         rules: Rules,
         stamp_of: &dyn Fn(&PostAddress) -> PostNumber,
     ) -> bool {
-        let latest = update.as_ref().and_then(|update| update.state.as_ref().ok());
+        let latest = update.as_ref().and_then(|update| update.state.as_ref());
         let latest = latest.map(|state| (digest(Some(state)), length(state)));
         let mut unsaved = self.lock();
         if !unsaved.is_running() {
@@ -199,6 +212,7 @@ impl<S: ActorSystem> Activation<S> {
                 let (epoch, deletes, before) = (unsaved.epoch.get(), update.deletes(), unsaved.ledger.take());
                 let is_first = before.is_none();
                 let mut open = before.unwrap_or_else(|| OpenLedger::new(Ledger::default(), None, rules));
+                open.set_may_be_long(rules.may_be_long);
                 let updated = open.update(&self.id, update, is_other || is_first, (epoch, stamp_of));
                 unsaved.ledger = (updated.is_ok() || !is_first).then_some(open);
                 if let Err(error) = updated {
@@ -211,7 +225,7 @@ impl<S: ActorSystem> Activation<S> {
                     (unsaved.is_over, unsaved.has_state, unsaved.length) = (true, false, 0);
                 }
             }
-            Some(update) => record = update.state.ok().filter(|_| is_other),
+            Some(update) => record = update.state.filter(|_| is_other),
             None => {}
         }
         if let Some((digest, length)) = latest {

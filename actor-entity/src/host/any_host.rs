@@ -2,7 +2,7 @@
 
 use actor_core::{ActorSystem, AnyLocal, BoxFuture, NodeId, SystemError};
 
-use crate::{Delivery, EntityId, EntityReport, KeyRange, Receipt, RunPost, StoreReport, Watch};
+use crate::{Delivery, EntityId, EntityReport, KeyRange, OpenPost, Receipt, RunPost, StoreReport, Watch};
 
 /// A [`Host`](crate::Host) without its type.
 pub trait AnyHost<S: ActorSystem>: Send + Sync {
@@ -96,6 +96,30 @@ pub trait AnyHost<S: ActorSystem>: Send + Sync {
 
     /// Deletes an entity that runs here. Returns `false` if it had no state.
     fn delete<'a>(&'a self, key: &'a str) -> BoxFuture<'a, Result<bool, SystemError>> {
+        Box::pin(std::future::ready(Err(SystemError::UnknownName { name: key.into() })))
+    }
+
+    /// Returns the keys of the stored entities that have posts under way.
+    fn senders(&self) -> BoxFuture<'_, Result<Vec<String>, SystemError>> {
+        Box::pin(std::future::ready(Err(SystemError::UnknownName { name: self.kind().into() })))
+    }
+
+    /// Returns the open posts of an entity that runs here.
+    fn posts<'a>(&'a self, key: &'a str) -> BoxFuture<'a, Result<Vec<OpenPost>, SystemError>> {
+        Box::pin(std::future::ready(Err(SystemError::UnknownName { name: key.into() })))
+    }
+
+    /// Ends the pauses of the failing posts of an entity that runs here.
+    ///
+    /// # Errors
+    /// If no entity can have this key.
+    fn retry_posts(&self, key: &str) -> Result<(), SystemError> {
+        Err(SystemError::UnknownName { name: key.into() })
+    }
+
+    /// Removes open posts of an entity that runs here. Returns how many of them there were.
+    fn drop_posts<'a>(&'a self, key: &'a str, ids: &'a [String]) -> BoxFuture<'a, Result<usize, SystemError>> {
+        let _ = ids;
         Box::pin(std::future::ready(Err(SystemError::UnknownName { name: key.into() })))
     }
 

@@ -22,10 +22,11 @@ use crate::{
         activation::{Activation, Stored},
     },
     ledger::{
-        Ledger,
+        Ledger, Tables,
         open_ledger::{OpenLedger, Update},
         posts::{marks::Verdict, receive::Receiving},
         reminders::{Tried, milliseconds},
+        results::{NewResult, User},
     },
     live::subscribers::RowMark,
     record::{self, Notes},
@@ -34,6 +35,9 @@ use crate::{
 
 /// Maximum length of a key. Databases limit what an index can contain, and one bad key would fail a whole batch.
 const KEY_LENGTH_MAX: usize = 1024;
+/// The default of `Entities::keys_max`, with entries and without.
+const KEYS_MAX: usize = 1_000_000;
+const ROW_KEYS_MAX: usize = 10_000;
 
 impl<A> Host<A>
 where
@@ -80,15 +84,18 @@ where
         self.claim(id).await.map_err(|error| if self.placement().is_here(id) { failed(error) } else { has_moved() })
     }
 
-    /// Reads the state of a row. `entries` are those that the store has for it.
-    pub(crate) fn read(&self, record: &Record, entries: Vec<(Bytes, Bytes)>) -> Result<(A, Notes), Box<str>> {
-        let (ledger, state) = Ledger::split(record.clone())?;
-        let Ledger { tables, results, .. } = ledger.unwrap_or_default();
-        let entries = tables.inside.map_or(entries, |inside| inside.into_iter().collect());
+    /// Reads a state. `entries` are those that the store has for its tables.
+    pub(crate) fn read(
+        &self,
+        state: Option<&Record>,
+        tables: &Tables,
+        entries: Vec<(Bytes, Bytes)>,
+    ) -> Result<(A, Notes), Box<str>> {
+        let entries = tables.inside.as_ref().map_or(entries, |inside| inside.clone().into_iter().collect());
         // This runs the user's `Default` and `Deserialize`.
-        let read = catch_panic(|| match &state {
+        let read = catch_panic(|| match state {
             Some(state) => self.options.read(state, &tables.numbers, entries, &self.context),
-            None => Ok((creating(A::default), Notes::with_results(results))),
+            None => Ok((creating(A::default), Notes::default())),
         });
         read.unwrap_or_else(|_| Err("reading its state panicked".into()))
     }
@@ -99,19 +106,20 @@ where
             self.alarm().note_used();
         }
         let record = record.unwrap_or_else(|| Record::deleted(&[], None));
-        let (ledger, mut state) = Ledger::split(record.clone())?;
-        let are_outside = ledger.as_ref().is_some_and(|ledger| ledger.tables.are_outside());
-        let mut ledger = ledger.map(|ledger| OpenLedger::new(ledger, state.clone(), self.rules()));
-        let (actor, notes) = if let Some(open) = ledger.as_mut().filter(|open| open.has_expired()) {
-            open.delete(id, state.take().map(|state| record::results_in(&state.bytes)).unwrap_or_default());
-            let (actor, _) = self.read(&Record::deleted(&[], None), Vec::new())?;
-            (actor, Notes::with_results(open.ledger.results.clone()))
-        } else if are_outside {
-            let entries = Box::pin(self.committer().read_entries(id, epoch)).await;
-            self.read(&record, entries.map_err(|error| error.to_string())?)?
-        } else {
-            self.read(&record, Vec::new())?
-        };
+        let ((mut ledger, mut state), rules) = (Ledger::split(record.clone())?, self.latest_rules());
+        let has_expired = ledger.as_ref().is_some_and(|ledger| rules.has_expired(ledger));
+        let mut entries = Vec::new();
+        if let Some(ledger) = ledger.as_mut().filter(|it| it.is_long() || (it.tables.are_outside() && !has_expired)) {
+            entries = Box::pin(self.committer().read_entries(id, epoch)).await.map_err(|error| error.to_string())?;
+            ledger.read_entries(&mut entries)?;
+        }
+        let (no_tables, kept) = (Tables::default(), state.as_ref().filter(|_| !has_expired));
+        let (actor, notes) = self.read(kept, ledger.as_ref().map_or(&no_tables, |ledger| &ledger.tables), entries)?;
+        let mut ledger = ledger.map(|ledger| OpenLedger::new(ledger, state.clone(), rules));
+        if let Some(open) = ledger.as_mut().filter(|_| has_expired) {
+            open.delete(id);
+            state = None;
+        }
         ledger.iter_mut().for_each(|open| open.check_time(record.remind_at));
         let has_state = state.is_some();
         // The entity stays new while it has this state. Its default may differ each time.
@@ -173,7 +181,11 @@ where
     /// Sends the posts that are due, and saves what has changed in the ledger.
     fn tend(&self, activation: &Arc<Activation<A::System>>) {
         let courier = &self.host.courier;
-        activation.change_ledger(|open, epoch| open.tend(epoch, &|to| courier.stamp_of(to)));
+        let may_be_long = self.host.rules().may_be_long;
+        activation.change_ledger(|open, epoch| {
+            open.set_may_be_long(may_be_long);
+            open.tend(epoch, &|to| courier.stamp_of(to));
+        });
         if activation.flush() {
             self.host.committer().save(activation.clone());
         }
@@ -211,18 +223,16 @@ where
             && !activation.has_state()
             && activation.with_notes(|notes| notes.reminders.is_empty())
             && is_initial();
-        let mut update = Update { state: Err(Default::default()), effects, tables: None, renews };
+        let update = Update { state: None, result: activation.take_result(), effects, tables: None, renews };
+        if stays_new || update.deletes() {
+            return Ok(update);
+        }
         activation.with_notes(|notes| {
-            if stays_new || update.deletes() {
-                notes.results.remove_old();
-                update.state = Err(notes.results.clone());
-                return Ok(update);
-            }
             let (record, tables) = host.options.write(state, notes, &host.context).map_err(|why| {
                 host.committer().meter.bad_state(&self.id, &why, "written");
                 storage_error(&self.id, &format!("its state cannot be written: {why}"))
             })?;
-            Ok(Update { state: Ok(record), tables, ..update })
+            Ok(Update { state: Some(record), tables, ..update })
         })
     }
 }
@@ -278,13 +288,24 @@ where
     }
 
     fn result_of(&self, call: OnceId) -> Option<Bytes> {
-        self.activation()?.with_notes(|notes| notes.results.get(call))
+        self.activation()?.with_ledger(|open| open.ledger.results.get(call))?
     }
 
     fn keep_result(&self, call: OnceId, result: Bytes) {
-        if let Some(loaded) = &*self.lock() {
-            loaded.activation.with_notes(|notes| notes.results.add(call, result));
+        self.keep_result_of("", call, result);
+    }
+
+    fn keep_result_of(&self, user: &str, call: OnceId, result: Bytes) {
+        if let Some(activation) = self.activation() {
+            activation.keep_result(NewResult { user: User::named(user), call, result });
         }
+    }
+
+    fn has_room_for(&self, user: &str, call: OnceId) -> bool {
+        let default = || if self.host.rules().has_entry_store { KEYS_MAX } else { ROW_KEYS_MAX };
+        let (user, count_max) = (User::named(user), self.host.options.keys_max.unwrap_or_else(default));
+        self.activation().and_then(|it| it.with_ledger(|open| open.ledger.results.has_room(user, call, count_max)))
+            != Some(false)
     }
 
     fn set_reminder(&self, name: &str, at: Option<SystemTime>) {
@@ -321,6 +342,11 @@ where
             if let Some(watchers) = self.host.committer().watched.get(self.id.key()) {
                 let row = RowMark { epoch: activation.epoch(), has_state: activation.has_state() };
                 watchers.unloaded(row, activation.is_lost());
+            }
+            // The next owner may be a former version that has joined just now.
+            if activation.with_ledger(|open| open.ledger.is_long()) == Some(true) {
+                let may_be_long = self.host.latest_rules().may_be_long;
+                activation.with_ledger(|open| open.set_may_be_long(may_be_long));
             }
             if activation.flush() {
                 self.host.committer().save(activation.clone());

@@ -34,8 +34,8 @@ use tokio::{
 };
 
 use crate::{
-    Claim, Claimed, Delivery, Entities, EntityId, EntityReport, Epoch, KeyRange, Placement, Receipt, Record, RunPost,
-    StoreError, StoreReport,
+    Claim, Claimed, Delivery, Entities, EntityId, EntityReport, Epoch, KeyRange, OpenPost, Placement, Receipt, Record,
+    RunPost, StoreError, StoreReport,
     commit::{committer::Committer, kinds::list_kinds_regularly, probe::StoreProbe, sweep::sweep_regularly},
     host::{
         activation::Activation,
@@ -45,11 +45,13 @@ use crate::{
     },
     kind_of,
     ledger::{
+        former_hosts::FormerHosts,
         open_ledger::Rules,
         posts::{courier::Courier, receive::receive},
         reminders::Alarm,
     },
     live::subscribers::Watch,
+    operations::way_back::shorten_all,
     store::{actor_id, versions::RowVersion},
 };
 
@@ -69,6 +71,7 @@ pub struct Host<A: DistributedActor> {
     system: A::System,
     pub(crate) options: Entities<A>,
     rules: Rules,
+    former_hosts: FormerHosts,
     placement: Arc<dyn Placement>,
     pub(crate) context: DecodeContext,
     pub(crate) courier: Arc<Courier<A::System>>,
@@ -116,7 +119,7 @@ where
         );
         let milliseconds = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
         let (lifetime, clock_ahead) = (options.expire_after.map(milliseconds), milliseconds(options.clock_ahead));
-        let rules = Rules { lifetime, has_entry_store: committer.has_entries(), clock_ahead };
+        let rules = Rules { lifetime, has_entry_store: committer.has_entries(), may_be_long: false, clock_ahead };
         let store_watch = StoreProbe::new(&committer, placement.clone(), kind_of::<A>().into());
         // A store of this process alone does not go away by itself.
         if is_shared {
@@ -134,6 +137,7 @@ where
             system,
             options,
             rules,
+            former_hosts: FormerHosts::new(),
             placement,
             committer,
             gates: Gates::default(),
@@ -198,7 +202,14 @@ impl<A: DistributedActor> Host<A> {
 
     /// A store may get its entries while the node runs, and other nodes then use them.
     pub(crate) fn rules(&self) -> Rules {
-        Rules { has_entry_store: self.rules.has_entry_store || self.committer.has_entries(), ..self.rules }
+        let has_entry_store = self.rules.has_entry_store || self.committer.has_entries();
+        Rules { has_entry_store, may_be_long: has_entry_store && !self.former_hosts.are_near(), ..self.rules }
+    }
+
+    /// Returns the [`rules`](Self::rules) for the members of this moment.
+    pub(crate) fn latest_rules(&self) -> Rules {
+        self.former_hosts.note(self.placement.has_former_hosts(&self.kind));
+        self.rules()
     }
 
     pub(crate) fn alarm(&self) -> &Arc<Alarm> {
@@ -368,8 +379,20 @@ where
     fn rebalance(&self) {
         self.alarm().doubt();
         let entities: Vec<_> = lock(&self.known).values().filter_map(|known| known.entity.upgrade()).collect();
+        let may_be_long = self.latest_rules().may_be_long;
         for entity in entities {
+            if let Some(activation) = entity.activation()
+                && activation.change_ledger(|open, _| open.set_may_be_long(may_be_long)).is_some()
+                && !may_be_long
+                && activation.flush()
+            {
+                self.committer.save(activation);
+            }
             entity.rebalance();
+        }
+        if self.former_hosts.take_return() && self.rules().has_entry_store {
+            let shortening = shorten_all(self.me.clone());
+            drop(self.system.execute(Box::pin(async move { shortening.await.unwrap_or_default() })));
         }
     }
 
@@ -432,6 +455,22 @@ where
 
     fn delete<'a>(&'a self, key: &'a str) -> BoxFuture<'a, Result<bool, SystemError>> {
         Box::pin(self.delete_state(key))
+    }
+
+    fn senders(&self) -> BoxFuture<'_, Result<Vec<String>, SystemError>> {
+        Box::pin(self.list_senders())
+    }
+
+    fn posts<'a>(&'a self, key: &'a str) -> BoxFuture<'a, Result<Vec<OpenPost>, SystemError>> {
+        Box::pin(self.list_posts(key))
+    }
+
+    fn retry_posts(&self, key: &str) -> Result<(), SystemError> {
+        self.retry_posts_of(key)
+    }
+
+    fn drop_posts<'a>(&'a self, key: &'a str, ids: &'a [String]) -> BoxFuture<'a, Result<usize, SystemError>> {
+        Box::pin(self.drop_posts_of(key, ids))
     }
 
     fn save_all(&self) -> BoxFuture<'_, ()> {

@@ -28,6 +28,8 @@ pub struct Entities<A> {
     pub(crate) store: Option<Arc<dyn StateStore>>,
     pub(crate) idle: Duration,
     pub(crate) loaded_max: usize,
+    /// `None` for the default, which depends on the store.
+    pub(crate) keys_max: Option<usize>,
     pub(crate) store_timeout: Duration,
     pub(crate) stale_max: Duration,
     pub(crate) expire_after: Option<Duration>,
@@ -48,6 +50,7 @@ impl<A> Entities<A> {
             store: Some(Arc::new(store)),
             idle: Duration::from_secs(120),
             loaded_max: 100_000,
+            keys_max: None,
             store_timeout: Duration::from_secs(5),
             stale_max: Duration::from_secs(2),
             expire_after: None,
@@ -77,6 +80,17 @@ impl<A> Entities<A> {
     #[must_use]
     pub fn loaded_max(mut self, count: usize) -> Self {
         self.loaded_max = count.max(1);
+        self
+    }
+
+    /// Limits how many idempotency keys an entity keeps for one user, at least 1.
+    ///
+    /// The user is the call's metadata `user`, and the program's own calls count as one user. A call with a further key
+    /// fails with `Overloaded` until older keys have ended. The default is a million. It is 10,000 in a store without
+    /// [entries](StateStore::entries), where each change writes all keys.
+    #[must_use]
+    pub fn keys_max(mut self, count: usize) -> Self {
+        self.keys_max = Some(count.max(1));
         self
     }
 

@@ -1,7 +1,9 @@
-//! What a row has beside the state and its notes: posts, marks, an expiry, and the list of its tables.
+//! What a row has beside the state and its reminders: posts, marks, results of calls, an expiry, and the list of its tables.
 //!
 //! The ledger is written before the encoded state, and only if it has something. It changes without a method running, and
 //! is encoded once for each commit.
+//!
+//! # A short ledger
 //!
 //! A record with a ledger is `c1 03`, the ledger, and a record of version 1 or 2. Without a state, it is `c1 04 03` and
 //! the ledger. The ledger is postcard, so **the order of the fields of its types is a stored format**:
@@ -18,15 +20,24 @@
 //! | reminder | optional: the time of the state's next reminder |
 //!
 //! The number of a post or an edit is `(epoch: u64, count: u64)`. Times are milliseconds since 1970. While a lane has
-//! work, the row's `remind_at` is 0.
+//! work, the row's `remind_at` is 0. If there is a state, the results of calls stand in its section `results`.
+//!
+//! # A long ledger
+//!
+//! Its posts, marks, signatures and results are [entries](journal) of the store, so that a change writes only its own. The
+//! record has `05` in place of `03`, and these fields: the number of the entries, a random number that changes with them,
+//! the count of confirmations, the expiry, the tables and the reminder. Version 0.1.1 refuses such a record. So the ledger
+//! stays in the row while [such a host](former_hosts) is near, and in a store without entries.
 
+pub(crate) mod former_hosts;
+pub(crate) mod journal;
 pub(crate) mod open_ledger;
 pub(crate) mod posts;
 pub(crate) mod reminder_calls;
 pub(crate) mod reminders;
 pub(crate) mod results;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 
 use actor_core::{PostAddress, PostNumber, Postcard};
 use bytes::Bytes;
@@ -34,30 +45,38 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Edit, EntityId, Record,
+    collections::scope::random,
     ledger::{
+        journal::{Entry, Journal, Part},
         posts::{
             marks::Marks,
             outbox::Outbox,
             signatures::{Signatures, Values},
         },
-        results::Results,
+        results::{KeptResults, Results},
     },
+    record::{put_results, take_results},
     store::edit::remove_range,
 };
 
-/// The first bytes of a record with a ledger. Programs that do not know its format refuse it.
-const HEAD: [u8; 2] = [0xc1, FORMAT];
-const FORMAT: u8 = 3;
+/// The first byte of a record with a ledger. The next one is its format, and programs that do not know that refuse it.
+const HEAD: u8 = 0xc1;
+const SHORT: u8 = 3;
+const LONG: u8 = 5;
+const DAMAGED: &str = "its posts or tables cannot be read: the record is damaged";
+/// A ledger becomes entries above the second number of bytes, and returns to its row at the first.
+const SHORT_BYTES: (usize, usize) = (256, 1024);
 
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Debug, Default)]
 pub(crate) struct Ledger {
     pub(crate) outbox: Outbox,
     pub(crate) marks: Marks,
     pub(crate) signatures: Signatures,
     pub(crate) expiry: Option<Expiry>,
-    /// The results of calls, while there is no state to keep them with.
-    pub(crate) results: Results,
+    pub(crate) results: KeptResults,
     pub(crate) tables: Tables,
+    /// Set for a long ledger: the number of its entries, and the number that changes with them.
+    entries: Option<(u64, u64)>,
 }
 
 /// When an entity is deleted. Times are milliseconds since 1970.
@@ -80,44 +99,159 @@ pub(crate) struct Tables {
 
 impl Ledger {
     /// Splits a record into its ledger, if it has one, and the record of its state, if it has that.
+    ///
+    /// A [long](Self::is_long) ledger is incomplete until it [has read its entries](Self::read_entries).
     pub(crate) fn split(record: Record) -> Result<(Option<Self>, Option<Record>), Box<str>> {
-        let (encoded, has_state) = match (record.as_deleted(), record.bytes.strip_prefix(&HEAD)) {
+        let (format, encoded, has_state) = match (record.as_deleted(), &record.bytes[..]) {
             (Some([]), _) => return Ok((None, None)),
-            (Some([FORMAT, encoded @ ..]), _) => (encoded, false),
+            (Some([format @ (SHORT | LONG), encoded @ ..]), _) => (*format, encoded, false),
             (Some([format, ..]), _) => {
                 return Err(format!("its record has format {format}, which a newer program has written").into());
             }
-            (None, Some(encoded)) => (encoded, true),
-            (None, None) => return Ok((None, Some(record))),
+            (None, [HEAD, format @ (SHORT | LONG), encoded @ ..]) => (*format, encoded, true),
+            (None, _) => {
+                let Some((bytes, results)) = take_results(&record.bytes) else { return Ok((None, Some(record))) };
+                let mut ledger = Self::default();
+                ledger.results.read_list(results);
+                return Ok((Some(ledger), Some(Record { bytes, ..record })));
+            }
         };
-        let damaged = || Box::from("its posts or tables cannot be read: the record is damaged");
-        let ((mut ledger, remind_at), rest): ((Self, _), _) = Postcard::take_own(encoded).map_err(|_| damaged())?;
-        let is_described = |values: &Values| ledger.signatures.find(values.structure).is_some();
-        if rest.is_empty() == has_state || !ledger.outbox.values().chain(ledger.marks.values()).all(is_described) {
-            return Err(damaged());
+        let parsed = if format == SHORT { Self::parse_short(encoded) } else { Self::parse_long(encoded) };
+        let (mut ledger, remind_at, rest) = parsed.filter(|(.., rest)| rest.is_empty() != has_state).ok_or(DAMAGED)?;
+        let mut bytes = record.bytes.slice_ref(rest);
+        if format == SHORT
+            && let Some((without, results)) = take_results(rest)
+        {
+            ledger.results.read_list(results);
+            bytes = without;
         }
-        ledger.marks.loaded();
-        let state =
-            has_state.then(|| Record { bytes: record.bytes.slice_ref(rest), version: record.version, remind_at });
-        Ok((Some(ledger), state))
+        Ok((Some(ledger), has_state.then_some(Record { bytes, version: record.version, remind_at })))
     }
 
-    /// Returns the record of a whole row. `lifetime` is how long the host keeps an entity that does not change.
-    pub(crate) fn join(&mut self, state: Option<&Record>, lifetime: Option<u64>) -> Record {
-        if self.is_empty() {
-            return state.cloned().unwrap_or_else(|| Record::deleted(&[], None));
+    fn parse_short(encoded: &[u8]) -> Option<(Self, Option<u64>, &[u8])> {
+        let ((outbox, marks, signatures, expiry, results, tables, remind_at), rest) =
+            Postcard::take_own(encoded).ok()?;
+        let mut ledger = Self { outbox, marks, signatures, expiry, tables, ..Self::default() };
+        ledger.results.read_list(Results::from_stateless(results));
+        ledger.loaded().then_some((ledger, remind_at, rest))
+    }
+
+    fn parse_long(encoded: &[u8]) -> Option<(Self, Option<u64>, &[u8])> {
+        let ((entries, confirmed, expiry, tables, remind_at), rest) = Postcard::take_own(encoded).ok()?;
+        let mut ledger = Self { expiry, tables, entries: Some(entries), ..Self::default() };
+        ledger.marks.confirmed = confirmed;
+        Some((ledger, remind_at, rest))
+    }
+
+    /// Returns `true` if the store keeps parts of the ledger as entries.
+    pub(crate) fn is_long(&self) -> bool {
+        self.entries.is_some()
+    }
+
+    /// Completes a long ledger. Removes its entries from all those of its entity.
+    pub(crate) fn read_entries(&mut self, entries: &mut Vec<(Bytes, Bytes)>) -> Result<(), Box<str>> {
+        let Some((count, _)) = self.entries else { return Ok(()) };
+        let (own, mut receivers) = (entries.partition_point(|(key, _)| Entry::is_key(key)), HashMap::new());
+        if own as u64 != count {
+            return Err(format!("its posts and results are {count} entries, but the store has {own} of them").into());
         }
-        let Self { outbox, marks, signatures, .. } = self;
+        for (key, value) in entries.drain(..own) {
+            let read = Entry::parse(&key, &value).and_then(|entry| match entry.part {
+                Part::Signature => self.signatures.read_entry(&entry),
+                Part::Lane | Part::Post | Part::Reply | Part::Delayed => self.outbox.read_entry(&entry, &mut receivers),
+                Part::Mark | Part::PostResult => self.marks.read_entry(&entry),
+                Part::CallResult => self.results.read_entry(&entry),
+            });
+            read.ok_or(DAMAGED)?;
+        }
+        self.journals().into_iter().for_each(|journal| journal.set_on(true));
+        self.loaded().then_some(()).ok_or_else(|| DAMAGED.into())
+    }
+
+    /// Returns `false` if the method of some values is missing.
+    fn loaded(&mut self) -> bool {
+        self.outbox.loaded();
+        self.marks.loaded();
+        let is_described = |values: &Values| self.signatures.find(values.structure).is_some();
+        self.outbox.values().chain(self.marks.values()).all(is_described)
+    }
+
+    /// Returns the record of a whole row, and adds the edits of the ledger's entries to those of the collections.
+    ///
+    /// `lifetime` is how long the host keeps an entity that does not change.
+    pub(crate) fn write(
+        &mut self,
+        state: Option<&Record>,
+        lifetime: Option<u64>,
+        may_be_long: bool,
+        edits: &mut Vec<Edit>,
+    ) -> Record {
+        let (was_long, before) = (self.is_long(), edits.len());
+        let is_long = may_be_long && self.weighs_more_than(if was_long { SHORT_BYTES.0 } else { SHORT_BYTES.1 });
+        if was_long {
+            edits.iter_mut().for_each(journal::spare);
+        }
+        if is_long != was_long {
+            self.journals().into_iter().for_each(|journal| journal.set_on(is_long));
+            // Also before the first entries, in case an earlier version has replaced a record that it could not read.
+            edits.push(journal::remove_all());
+        }
+        if !is_long {
+            self.entries = None;
+            return self.join(state, lifetime);
+        }
+        if !was_long {
+            self.outbox.put_entries();
+            self.marks.put_entries();
+            self.signatures.put_entries();
+            self.results.put_entries();
+        }
+        self.journals().into_iter().for_each(|journal| journal.take(edits));
+        let edited = self.entries.filter(|_| edits.len() == before).map_or_else(random, |(_, edited)| edited);
+        self.entries = Some((self.entry_count() as u64, edited));
+        let reminder = state.and_then(|state| state.remind_at);
+        let fields = (self.entries.unwrap_or_default(), self.marks.confirmed, self.expiry, &self.tables, reminder);
+        with_head(LONG, &fields, state, self.remind_at(state, lifetime))
+    }
+
+    /// Returns the record of a whole row with a short ledger.
+    pub(crate) fn join(&mut self, state: Option<&Record>, lifetime: Option<u64>) -> Record {
+        let (mut results, mut with_results) = (self.results.to_list(), None);
+        if let Some(state) = state.filter(|_| !results.is_empty())
+            && let Some(bytes) = put_results(&state.bytes, &results)
+        {
+            (with_results, results) = (Some(Record { bytes, ..*state }), Results::default());
+        }
+        let Self { outbox, marks, signatures, expiry, tables, .. } = self;
         signatures.retain(|structure| outbox.values().chain(marks.values()).any(|it| it.structure == structure));
-        let remind_at = self.remind_at(state, lifetime);
-        let mut bytes = Vec::with_capacity(512 + state.map_or(0, |state| state.bytes.len()));
-        bytes.extend(HEAD);
-        // It consists of numbers, texts and collections of a known length, so encoding it cannot fail.
-        let mut bytes =
-            postcard::to_extend(&(&*self, state.and_then(|state| state.remind_at)), bytes).unwrap_or_default();
-        let Some(state) = state else { return Record::deleted(&bytes[1..], remind_at) };
-        bytes.extend_from_slice(&state.bytes);
-        Record { bytes: bytes.into(), version: state.version, remind_at }
+        if outbox.is_empty() && marks.is_empty() && expiry.is_none() && results.is_empty() && tables.numbers.is_empty()
+        {
+            return with_results.or_else(|| state.cloned()).unwrap_or_else(|| Record::deleted(&[], None));
+        }
+        let (results, reminder) = (results.into_stateless(), state.and_then(|state| state.remind_at));
+        let fields = (&self.outbox, &self.marks, &self.signatures, self.expiry, results, &self.tables, reminder);
+        with_head(SHORT, &fields, with_results.as_ref().or(state), self.remind_at(state, lifetime))
+    }
+
+    /// Returns how many entries the store has for the ledger.
+    pub(crate) fn stored_entries(&self) -> usize {
+        self.entries.map_or(0, |(count, _)| count as usize)
+    }
+
+    fn entry_count(&self) -> usize {
+        self.outbox.entry_count() + self.marks.entry_count() + self.signatures.entry_count() + self.results.len()
+    }
+
+    fn weighs_more_than(&self, limit: usize) -> bool {
+        let mut sum = 0;
+        self.outbox.weights().chain(self.marks.weights()).chain(self.results.weights()).any(|weight| {
+            sum += weight;
+            sum > limit
+        })
+    }
+
+    fn journals(&mut self) -> [&mut Journal; 4] {
+        [&mut self.outbox.journal, &mut self.marks.journal, &mut self.signatures.journal, &mut self.results.journal]
     }
 
     /// Returns when the store has to report the row as due. With open posts that is always, whatever the clocks say.
@@ -128,10 +262,13 @@ impl Ledger {
     /// Returns the next time at which something has to be done.
     pub(crate) fn next_time(&self, state: Option<&Record>, lifetime: Option<u64>) -> Option<u64> {
         let reminder = state.and_then(|state| state.remind_at);
-        [reminder, self.outbox.next_time(), self.expires_at(lifetime), self.results.ends_at()]
-            .into_iter()
-            .flatten()
-            .min()
+        let results = self.results.ends_at().filter(|_| self.waits_for_results(state));
+        [reminder, self.outbox.next_time(), self.expires_at(lifetime), results].into_iter().flatten().min()
+    }
+
+    /// Returns `true` if the entity is loaded to remove its results. A few beside a state wait for its next change.
+    pub(crate) fn waits_for_results(&self, state: Option<&Record>) -> bool {
+        state.is_none() || self.is_long()
     }
 
     pub(crate) fn expires_at(&self, lifetime: Option<u64>) -> Option<u64> {
@@ -142,20 +279,26 @@ impl Ledger {
     }
 
     /// Removes all that ends with the state. Returns the edit that removes the entries, if the store has some.
-    pub(crate) fn delete(&mut self, id: &EntityId, mut results: Results, revision: u64) -> Option<Edit> {
+    pub(crate) fn delete(&mut self, id: &EntityId, revision: u64) -> Option<Edit> {
         // Its posts to itself may be on their way, so they have to count as run.
         if let Some(last) = self.outbox.forget_self(&PostAddress::entity(id.kind(), id.key()), revision) {
             self.marks.add(id.actor_id().node().to_bits(), last, None, revision);
         }
-        results.remove_data();
-        (self.results, self.expiry) = (results, None);
+        self.results.remove_data();
+        self.expiry = None;
         std::mem::take(&mut self.tables).are_outside().then_some(Edit::Clear)
     }
+}
 
-    fn is_empty(&self) -> bool {
-        let Self { outbox, marks, signatures: _, expiry, results, tables } = self;
-        outbox.is_empty() && marks.is_empty() && expiry.is_none() && results.is_empty() && tables.numbers.is_empty()
-    }
+/// Returns the record with these fields of a ledger.
+fn with_head(format: u8, fields: &impl Serialize, state: Option<&Record>, remind_at: Option<u64>) -> Record {
+    let mut bytes = Vec::with_capacity(512 + state.map_or(0, |state| state.bytes.len()));
+    bytes.extend([HEAD, format]);
+    // They consist of numbers, texts and collections of a known length, so encoding them cannot fail.
+    let mut bytes = postcard::to_extend(fields, bytes).unwrap_or_default();
+    let Some(state) = state else { return Record::deleted(&bytes[1..], remind_at) };
+    bytes.extend_from_slice(&state.bytes);
+    Record { bytes: bytes.into(), version: state.version, remind_at }
 }
 
 impl Tables {

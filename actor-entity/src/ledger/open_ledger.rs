@@ -15,15 +15,21 @@ use crate::{
         Expiry, Ledger,
         posts::{
             delivery::{Delivery, Receipt},
-            outbox::{Numbering, Unsent},
+            lane::Unsent,
+            outbox::Numbering,
         },
         reminders::milliseconds,
-        results::Results,
+        results::NewResult,
     },
 };
 
 /// For so long after the store has confirmed the owner, a row that is due only for its posts needs no further check.
 const CONFIRMED_TIME: Duration = Duration::from_secs(2);
+/// That time while this owner has open posts, which explain why the row is due.
+const POSTING_TIME: Duration = Duration::from_secs(60);
+/// How many bytes of results are kept as entries, and in a row.
+const RESULT_BYTES_MAX: usize = 32 << 20;
+const ROW_RESULT_BYTES_MAX: usize = 256 * 1024;
 
 pub(crate) struct OpenLedger {
     pub(crate) ledger: Ledger,
@@ -51,14 +57,18 @@ pub(crate) struct Rules {
     pub(crate) lifetime: Option<u64>,
     /// `false` if entries have to be kept inside the record.
     pub(crate) has_entry_store: bool,
+    /// `false` if the whole ledger has to be kept inside the record.
+    pub(crate) may_be_long: bool,
     /// By how many milliseconds the host's clock is ahead of the calendar.
     pub(crate) clock_ahead: u64,
 }
 
 /// All that a method has changed.
 pub(crate) struct Update {
-    /// The state, or else the results that have to be kept without one.
-    pub(crate) state: Result<Record, Results>,
+    /// `None` if the entity is deleted, or stays new.
+    pub(crate) state: Option<Record>,
+    /// Set for a call that is to take effect once.
+    pub(crate) result: Option<Box<NewResult>>,
     pub(crate) effects: Option<Box<Effects>>,
     pub(crate) tables: Option<TableChanges>,
     /// `true` if the method starts the entity's lifetime again.
@@ -80,6 +90,10 @@ impl Rules {
     pub(crate) fn now(self) -> u64 {
         milliseconds(actor_core::calendar_time()) + self.clock_ahead
     }
+
+    pub(crate) fn has_expired(self, ledger: &Ledger) -> bool {
+        ledger.expires_at(self.lifetime).is_some_and(|at| at <= self.now())
+    }
 }
 
 impl Update {
@@ -89,8 +103,8 @@ impl Update {
 
     /// Returns `true` if more has to be saved than a state.
     pub(crate) fn needs_ledger(&self, rules: Rules) -> bool {
-        let of_state = self.state.as_ref().map_or_else(|results| !results.is_empty(), |_| rules.lifetime.is_some());
-        of_state || self.effects.is_some() || self.tables.is_some()
+        let expires = self.state.is_some() && rules.lifetime.is_some();
+        expires || self.result.is_some() || self.effects.is_some() || self.tables.is_some()
     }
 }
 
@@ -122,29 +136,33 @@ impl OpenLedger {
     pub(crate) fn update(
         &mut self,
         id: &EntityId,
-        Update { state, effects, tables, renews }: Update,
+        Update { state, result, effects, tables, renews }: Update,
         is_other: bool,
         (epoch, stamp_of): (u64, &dyn Fn(&PostAddress) -> PostNumber),
     ) -> Result<(), SystemError> {
         let (revision, expiry, deletes) =
             (self.revision + 1, self.ledger.expiry, effects.as_ref().is_some_and(|it| it.deletes));
-        let has_changed =
-            is_other || effects.is_some() || tables.as_ref().is_some_and(|tables| !tables.edits.is_empty());
+        let has_edits = tables.as_ref().is_some_and(|tables| !tables.edits.is_empty());
+        let has_changed = is_other || result.is_some() || effects.is_some() || has_edits;
         if let Some(effects) = effects {
-            self.add_effects(*effects, &Numbering { epoch, revision, stamp_of })?;
+            self.add_effects(*effects, &Numbering { epoch, revision, now: self.rules.now(), stamp_of })?;
+        }
+        if let Some(result) = result {
+            let bytes_max = if self.rules.may_be_long { RESULT_BYTES_MAX } else { ROW_RESULT_BYTES_MAX };
+            self.ledger.results.add(*result, bytes_max);
         }
         let has_changed = match state {
-            Ok(state) => {
+            Some(state) => {
                 self.set_state(state, tables, renews, PostNumber(random(), revision));
                 has_changed
             }
-            Err(results) if deletes => {
-                self.delete(id, results);
+            None if deletes => {
+                self.delete(id);
                 true
             }
-            Err(results) => {
+            None => {
                 self.ledger.expiry = None;
-                std::mem::replace(&mut self.ledger.results, results) != self.ledger.results || has_changed
+                has_changed
             }
         };
         if has_changed || self.ledger.expiry != expiry {
@@ -169,7 +187,7 @@ impl OpenLedger {
         let on_own_clock = |at| milliseconds(at).saturating_add(rules.clock_ahead).min(i64::MAX as u64);
         for post in effects.posts {
             let unsent = Unsent { call: signatures.add(post.call), reply: post.reply.map(|it| signatures.add(it)) };
-            match post.at.map(on_own_clock).filter(|at| *at > rules.now()) {
+            match post.at.map(on_own_clock).filter(|at| *at > numbering.now) {
                 Some(at) => outbox.delay(at, post.to, unsent),
                 None => outbox.add(post.to, unsent, numbering),
             }
@@ -182,8 +200,8 @@ impl OpenLedger {
         if tables.as_ref().is_some_and(|tables| tables.edits.iter().any(|edit| edit.removed().is_some())) {
             self.removed += self.entry_count().saturating_sub(Marker::entries_in(&state.bytes));
         }
-        let Ledger { expiry, results, tables: stored, .. } = &mut self.ledger;
-        (self.state, *results) = (Some(state), Results::default());
+        let Ledger { expiry, tables: stored, .. } = &mut self.ledger;
+        self.state = Some(state);
         *expiry = match *expiry {
             Some(Expiry::At(_)) => *expiry,
             _ if self.rules.lifetime.is_none() => None,
@@ -198,11 +216,11 @@ impl OpenLedger {
         if self.rules.has_entry_store { self.edits.extend(edits) } else { stored.edit_inside(edits) }
     }
 
-    /// Deletes the state. `results` are those that were kept with it.
-    pub(crate) fn delete(&mut self, id: &EntityId, results: Results) {
+    /// Deletes the state.
+    pub(crate) fn delete(&mut self, id: &EntityId) {
         self.revision += 1;
         self.removed += self.entry_count();
-        let clear = self.ledger.delete(id, results, self.revision);
+        let clear = self.ledger.delete(id, self.revision);
         let clear = clear.or((!self.edits.is_empty()).then_some(Edit::Clear));
         (self.state, self.edits) = (None, clear.into_iter().collect());
     }
@@ -214,11 +232,28 @@ impl OpenLedger {
 
     /// Does what is due by the clock, except for reminders and the expiry.
     pub(crate) fn tend(&mut self, epoch: u64, stamp_of: &dyn Fn(&PostAddress) -> PostNumber) {
-        let numbering = Numbering { epoch, revision: self.revision + 1, stamp_of };
-        if self.ledger.outbox.release_due(self.rules.now(), &numbering) {
+        let numbering = Numbering { epoch, revision: self.revision + 1, now: self.rules.now(), stamp_of };
+        let has_removed =
+            self.ledger.waits_for_results(self.state.as_ref()) && self.ledger.results.remove_ended(usize::MAX);
+        // The store reports a row as due that is not, so it may have been restored. Only a write shows that.
+        let is_doubted = !self.is_confirmed()
+            && self.ledger.remind_at(self.state.as_ref(), self.rules.lifetime).is_none_or(|at| at > numbering.now);
+        if self.ledger.outbox.release_due(&numbering) || has_removed || is_doubted {
             self.revision += 1;
         }
         self.confirmed_at = Instant::now();
+    }
+
+    /// Sets whether the ledger may have entries. If it must no longer, it has to be written again.
+    pub(crate) fn set_may_be_long(&mut self, may_be_long: bool) {
+        self.rules.may_be_long = may_be_long && self.rules.has_entry_store;
+        self.revision += u64::from(self.ledger.is_long() && !may_be_long);
+    }
+
+    /// Has the row written again, and returns that revision.
+    pub(crate) fn rewrite(&mut self) -> u64 {
+        self.revision += 1;
+        self.revision
     }
 
     /// Has the ledger written again if the row is due at another time than it should be, as after a new lifetime.
@@ -227,7 +262,7 @@ impl OpenLedger {
     }
 
     pub(crate) fn has_expired(&self) -> bool {
-        self.ledger.expires_at(self.rules.lifetime).is_some_and(|at| at <= self.rules.now())
+        self.rules.has_expired(&self.ledger)
     }
 
     pub(crate) fn is_confirmed(&self) -> bool {
@@ -237,7 +272,8 @@ impl OpenLedger {
     /// Returns `true` if the row can be due only for posts that are being sent.
     pub(crate) fn is_only_posting(&self) -> bool {
         let next_time = self.ledger.next_time(self.state.as_ref(), self.rules.lifetime);
-        self.is_confirmed() && next_time.is_none_or(|at| at > self.rules.now())
+        let time = if self.ledger.outbox.has_work() { POSTING_TIME } else { CONFIRMED_TIME };
+        self.confirmed_at.elapsed() < time && next_time.is_none_or(|at| at > self.rules.now())
     }
 
     /// Returns what a lane has to send, and the revision that has to be durable before.
@@ -255,17 +291,16 @@ impl OpenLedger {
     /// Removes the posts that have run. Returns `true` if the lane has changed.
     pub(crate) fn take_receipt(&mut self, to: &PostAddress, receipt: &Receipt) -> bool {
         let Ledger { outbox, signatures, .. } = &mut self.ledger;
-        outbox.lane(to).is_some_and(|lane| lane.take_receipt(receipt, to.kind().is_some(), signatures))
-            && self.touch(to)
+        outbox.take_receipt(to, receipt, signatures) && self.touch(to)
     }
 
     /// Notes that a receiver has taken a confirmation. Returns `true` if the lane has changed.
     pub(crate) fn confirmed(&mut self, to: &PostAddress, done: PostNumber) -> bool {
-        self.ledger.outbox.lane(to).is_some_and(|lane| lane.confirmed(done)) && self.touch(to)
+        self.ledger.outbox.confirmed(to, done) && self.touch(to)
     }
 
     /// Has a lane saved before it is sent again. Returns `false` if there is no such lane.
-    pub(crate) fn touch(&mut self, to: &PostAddress) -> bool {
+    fn touch(&mut self, to: &PostAddress) -> bool {
         self.revision += 1;
         self.ledger.outbox.lane(to).map(|lane| lane.revision = self.revision).is_some()
     }
@@ -279,16 +314,9 @@ impl OpenLedger {
         replies
     }
 
-    pub(crate) fn is_next_reply(&mut self, to: &PostAddress, number: PostNumber) -> bool {
-        self.ledger.outbox.lane(to).is_some_and(|lane| lane.is_next_reply(number))
-    }
-
     /// Takes a sender's confirmation. Returns the revision without its mark, if there was one.
     pub(crate) fn confirm(&mut self, sender: u128, done: PostNumber, epoch: u64) -> Option<u64> {
-        self.ledger.marks.confirm(sender, done, epoch).then(|| {
-            self.revision += 1;
-            self.revision
-        })
+        self.ledger.marks.confirm(sender, done, epoch).then(|| self.rewrite())
     }
 
     /// Returns what a sender's posts have done, and the revision that has to be durable before the sender learns it.
@@ -307,11 +335,17 @@ impl OpenLedger {
 
     /// Returns what has to be written, if anything has changed since the last commit took it.
     pub(crate) fn take_write(&mut self) -> Option<Write> {
-        let (state, lifetime) = (self.state.as_ref(), self.rules.lifetime);
-        (std::mem::replace(&mut self.taken, self.revision) < self.revision).then(|| Write {
-            record: self.ledger.join(state, lifetime),
-            edits: std::mem::take(&mut self.edits),
-            removed: std::mem::take(&mut self.removed),
+        if std::mem::replace(&mut self.taken, self.revision) == self.revision {
+            return None;
+        }
+        let (state, Rules { lifetime, may_be_long, .. }) = (self.state.as_ref(), self.rules);
+        let (mut edits, before) = (std::mem::take(&mut self.edits), self.ledger.stored_entries());
+        let record = self.ledger.write(state, lifetime, may_be_long, &mut edits);
+        let removed = std::mem::take(&mut self.removed) + if self.ledger.is_long() { 0 } else { before };
+        Some(Write {
+            record,
+            edits,
+            removed,
             revision: self.revision,
             next_time: self.ledger.next_time(state, lifetime),
         })

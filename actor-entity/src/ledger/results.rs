@@ -1,34 +1,99 @@
 //! The results of calls that are to take effect once, in case their callers ask again.
+//!
+//! A call is remembered for its whole time. If results take too much room, only their data is removed, beginning with the
+//! oldest of the user who has the most. A repetition of such a call fails, and does not run.
 
-use std::time::{Duration, UNIX_EPOCH};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::{Duration, UNIX_EPOCH},
+};
 
-use actor_core::{OnceId, calendar_time};
+use actor_core::{__json::stable_hash, OnceId, calendar_time};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
+use super::journal::{Entry, Journal, Part};
+
 /// No call lasts longer than this. Then its caller cannot ask again, whatever has become of it.
 const CALL_TIME_MAX: Duration = Duration::from_secs(60 * 60);
-/// How long the result of a call with a key is kept, and how many such results, with how many bytes.
+/// How long the result of a call with a key is kept.
 const KEY_TIME: Duration = Duration::from_secs(24 * 60 * 60);
-const KEYS_MAX: usize = 1000;
-const KEYED_BYTES_MAX: usize = 256 * 1024;
 /// The length of a stored `()`: the hash of its type, and the byte that tells it from an error.
 const UNIT_LENGTH: usize = 9;
+/// A result up to this length takes less room than its id, and always stays.
+const SHORT_LENGTH: usize = 32;
+/// What a result takes in a row beside its bytes.
+const OVERHEAD: usize = 64;
+/// How many results that have ended are removed with one change.
+const REMOVED_MAX: usize = 8;
 
-/// The results that callers may still ask for.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Results(Vec<Kept>);
+/// The section `results` of a record.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Results(Vec<Listed>);
 
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-struct Kept {
+#[derive(Debug, Serialize, Deserialize)]
+struct Listed {
     caller: u64,
     number: u64,
-    /// The caller's calls with lower numbers are over.
     #[serde(default)]
+    oldest: u64,
+    at: u64,
+    result: Bytes,
+    #[serde(default, skip_serializing_if = "User::is_program")]
+    user: User,
+}
+
+/// A result in the ledger of an entity without a state: the fields of [`Listed`] without the user.
+pub(crate) type Stateless = (u64, u64, u64, u64, Bytes);
+
+/// The hash of a user's name, or 0 for the program itself.
+#[derive(Debug, Default, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(transparent)]
+pub(crate) struct User(u64);
+
+/// The result of a call that has just run.
+pub(crate) struct NewResult {
+    pub(crate) user: User,
+    pub(crate) call: OnceId,
+    pub(crate) result: Bytes,
+}
+
+/// The results that callers may still ask for.
+#[derive(Debug, Default)]
+pub(crate) struct KeptResults {
+    by_id: BTreeMap<Id, Kept>,
+    /// By the time at which they end, and then in the order of their calls.
+    by_end: BTreeMap<(u64, u64), Id>,
+    shares: BTreeMap<User, Share>,
+    /// The results whose data may be removed, in the same order for each user.
+    long: BTreeMap<(User, u64, u64), Id>,
+    /// The users that have such results, by the bytes of these.
+    by_bytes: BTreeSet<(usize, User)>,
+    bytes: usize,
+    added: u64,
+    pub(crate) journal: Journal,
+}
+
+/// The caller, and the number of its call.
+type Id = (u64, u64);
+
+#[derive(Debug, Serialize, Deserialize)]
+struct Kept {
+    /// The caller's calls with lower numbers are over.
     oldest: u64,
     /// When the call took effect, in seconds since 1970.
     at: u64,
+    user: User,
     result: Bytes,
+    #[serde(skip)]
+    order: u64,
+}
+
+/// What counts for the limits of one user.
+#[derive(Debug, Default)]
+struct Share {
+    count: usize,
+    bytes: usize,
 }
 
 impl Results {
@@ -36,65 +101,191 @@ impl Results {
         self.0.is_empty()
     }
 
+    pub(crate) fn from_stateless(results: Vec<Stateless>) -> Self {
+        let listed =
+            |(caller, number, oldest, at, result)| Listed { caller, number, oldest, at, result, user: User::UNKNOWN };
+        Self(results.into_iter().map(listed).collect())
+    }
+
+    pub(crate) fn into_stateless(self) -> Vec<Stateless> {
+        self.0.into_iter().map(|it| (it.caller, it.number, it.oldest, it.at, it.result)).collect()
+    }
+}
+
+impl User {
+    /// Stands for the users that a row does not name, so that their keys take no other user's room.
+    const UNKNOWN: Self = Self(1);
+
+    pub(crate) fn named(name: &str) -> Self {
+        Self(if name.is_empty() { 0 } else { stable_hash(&[name.as_bytes()]) })
+    }
+
+    fn is_program(&self) -> bool {
+        self.0 == 0
+    }
+
+    /// Returns `false` for the numbered calls of the program, of which each caller has only a few.
+    fn is_limited_in(self, has_key: bool) -> bool {
+        has_key || !self.is_program()
+    }
+}
+
+impl KeptResults {
+    pub(crate) fn len(&self) -> usize {
+        self.by_id.len()
+    }
+
+    /// Returns about how many bytes each result takes in a row.
+    pub(crate) fn weights(&self) -> impl Iterator<Item = usize> {
+        self.by_id.values().map(|kept| OVERHEAD + kept.result.len())
+    }
+
     /// Returns the result of a call. It is empty for a late attempt of a call that is over.
     pub(crate) fn get(&self, call: OnceId) -> Option<Bytes> {
-        let of_caller =
-            || self.0.iter().filter(|kept| kept.caller == call.caller && !(call.has_key() && kept.ends_at() <= now()));
-        match of_caller().find(|kept| kept.number == call.number) {
-            Some(kept) => Some(kept.result.clone()),
+        let of_caller = || self.of_caller(call.caller).filter(|(_, kept)| !(call.has_key() && kept.ends_at() <= now()));
+        match of_caller().find(|((_, number), _)| *number == call.number) {
+            Some((_, kept)) => Some(kept.result.clone()),
             None if call.has_key() => of_caller().next().map(|_| OnceId::reused_key()),
-            None => of_caller().any(|kept| call.number < kept.oldest).then(Bytes::new),
+            None => of_caller().any(|(_, kept)| call.number < kept.oldest).then(Bytes::new),
         }
+    }
+
+    /// Returns `false` if the call would give its user more than `count_max` results.
+    pub(crate) fn has_room(&mut self, user: User, call: OnceId, count_max: usize) -> bool {
+        let count = |results: &Self| results.shares.get(&user).map_or(0, |share| share.count);
+        if count(self) < count_max || !user.is_limited_in(call.has_key()) {
+            return true;
+        }
+        while count(self) >= count_max && self.remove_ended(1) {}
+        count(self) < count_max || self.of_caller(call.caller).any(|((_, number), _)| *number < call.oldest)
     }
 
     /// Adds a result, and removes those that are no longer needed. With each call, its caller tells which these are.
-    pub(crate) fn add(&mut self, call: OnceId, result: Bytes) {
-        let now = now();
-        self.0.retain(|kept| kept.ends_at() > now && (kept.caller != call.caller || kept.number >= call.oldest));
-        if call.has_key() {
-            self.make_room(result.len());
+    pub(crate) fn add(&mut self, NewResult { user, call, result }: NewResult, bytes_max: usize) {
+        self.remove_ended(REMOVED_MAX);
+        let is_over = |(_, number): &Id| *number < call.oldest || *number == call.number;
+        for id in self.of_caller(call.caller).map(|(id, _)| *id).filter(is_over).collect::<Vec<_>>() {
+            self.remove(id);
         }
-        self.0.push(Kept { caller: call.caller, number: call.number, oldest: call.oldest, at: now, result });
+        let kept = Kept { oldest: call.oldest, at: now(), user, result, order: 0 };
+        while kept.long_bytes() > 0
+            && self.bytes + kept.long_bytes() > bytes_max
+            && let Some(&(_, most)) = self.by_bytes.last()
+            && let Some((_, &id)) = self.long.range((most, 0, 0)..).next()
+        {
+            self.empty(id);
+        }
+        self.insert((call.caller, call.number), kept);
     }
 
-    /// Removes the results that no caller can ask for any more.
-    pub(crate) fn remove_old(&mut self) {
-        let now = now();
-        self.0.retain(|kept| kept.ends_at() > now);
+    /// Removes at most `count` results that no caller can ask for any more. Returns `true` if there were some.
+    pub(crate) fn remove_ended(&mut self, count: usize) -> bool {
+        if self.by_end.is_empty() {
+            return false;
+        }
+        let ended: Vec<_> = self.by_end.range(..=(now(), u64::MAX)).take(count).map(|(_, id)| *id).collect();
+        for id in &ended {
+            self.remove(*id);
+        }
+        !ended.is_empty()
     }
 
     /// Removes the users' data, but not the ids: a call that is repeated must not run again.
     pub(crate) fn remove_data(&mut self) {
-        self.0.iter_mut().filter(|kept| kept.result.len() > UNIT_LENGTH).for_each(|kept| kept.result = Bytes::new());
+        let with_data = self.by_id.iter().filter(|(_, kept)| kept.result.len() > UNIT_LENGTH);
+        with_data.map(|(id, _)| *id).collect::<Vec<_>>().into_iter().for_each(|id| self.empty(id));
     }
 
     /// Returns when the last result is no longer needed, in milliseconds since 1970.
     pub(crate) fn ends_at(&self) -> Option<u64> {
-        self.0.iter().map(|kept| kept.ends_at().saturating_mul(1000).min(i64::MAX as u64)).max()
+        self.by_end.last_key_value().map(|((end, _), _)| end.saturating_mul(1000).min(i64::MAX as u64))
     }
 
-    /// Removes the oldest results of calls with keys, so that another one fits.
-    fn make_room(&mut self, length: usize) {
-        let keyed = || self.0.iter().filter(|kept| kept.has_key());
-        let (mut count, mut bytes) =
-            (keyed().count() + 1, keyed().map(|kept| kept.result.len()).sum::<usize>() + length);
-        self.0.retain(|kept| {
-            let is_removed = kept.has_key() && (count > KEYS_MAX || bytes > KEYED_BYTES_MAX);
-            if is_removed {
-                (count, bytes) = (count - 1, bytes - kept.result.len());
-            }
-            !is_removed
-        });
+    /// Returns the results as a row has them.
+    pub(crate) fn to_list(&self) -> Results {
+        let listed = |&(caller, number): &Id| {
+            let Kept { oldest, at, user, result, .. } = self.by_id.get(&(caller, number))?;
+            Some(Listed { caller, number, oldest: *oldest, at: *at, result: result.clone(), user: *user })
+        };
+        Results(self.by_end.values().filter_map(listed).collect())
+    }
+
+    pub(crate) fn read_list(&mut self, results: Results) {
+        for Listed { caller, number, oldest, at, result, user } in results.0 {
+            self.insert((caller, number), Kept { oldest, at, user, result, order: 0 });
+        }
+    }
+
+    pub(crate) fn put_entries(&mut self) {
+        self.by_id.iter().for_each(|(id, kept)| self.journal.put(Part::CallResult, &[id.0, id.1], kept));
+    }
+
+    pub(crate) fn read_entry(&mut self, entry: &Entry<'_>) -> Option<()> {
+        let [caller, number] = entry.numbers[..] else { return None };
+        self.insert((caller, number), entry.value()?);
+        Some(())
+    }
+
+    fn of_caller(&self, caller: u64) -> impl Iterator<Item = (&Id, &Kept)> {
+        self.by_id.range((caller, 0)..=(caller, u64::MAX))
+    }
+
+    fn empty(&mut self, id: Id) {
+        if let Some(kept) = self.remove(id) {
+            self.insert(id, Kept { result: Bytes::new(), ..kept });
+        }
+    }
+
+    fn insert(&mut self, id: Id, mut kept: Kept) {
+        self.remove(id);
+        self.added += 1;
+        kept.order = self.added;
+        self.by_end.insert((kept.ends_at(), kept.order), id);
+        if kept.long_bytes() > 0 {
+            self.long.insert((kept.user, kept.ends_at(), kept.order), id);
+        }
+        self.change_share(&kept, |sum, part| sum + part);
+        self.journal.put(Part::CallResult, &[id.0, id.1], &kept);
+        self.by_id.insert(id, kept);
+    }
+
+    fn remove(&mut self, id: Id) -> Option<Kept> {
+        let kept = self.by_id.remove(&id)?;
+        self.by_end.remove(&(kept.ends_at(), kept.order));
+        self.long.remove(&(kept.user, kept.ends_at(), kept.order));
+        self.change_share(&kept, |sum, part| sum - part);
+        self.journal.remove(Part::CallResult, &[id.0, id.1]);
+        Some(kept)
+    }
+
+    fn change_share(&mut self, kept: &Kept, change: fn(usize, usize) -> usize) {
+        if !kept.user.is_limited_in(kept.has_key()) {
+            return;
+        }
+        let share = self.shares.entry(kept.user).or_default();
+        self.by_bytes.remove(&(share.bytes, kept.user));
+        (share.count, share.bytes) = (change(share.count, 1), change(share.bytes, kept.long_bytes()));
+        self.bytes = change(self.bytes, kept.long_bytes());
+        self.by_bytes.extend((share.bytes > 0).then_some((share.bytes, kept.user)));
+        if share.count == 0 {
+            self.shares.remove(&kept.user);
+        }
     }
 }
 
 impl Kept {
     fn has_key(&self) -> bool {
-        OnceId { caller: self.caller, number: self.number, oldest: self.oldest }.has_key()
+        OnceId { caller: 0, number: 0, oldest: self.oldest }.has_key()
     }
 
     fn ends_at(&self) -> u64 {
         self.at.saturating_add(if self.has_key() { KEY_TIME } else { 2 * CALL_TIME_MAX }.as_secs())
+    }
+
+    /// Returns the length of the result if it may be removed for room, and otherwise 0.
+    fn long_bytes(&self) -> usize {
+        let length = self.result.len();
+        if length > SHORT_LENGTH && self.user.is_limited_in(self.has_key()) { length } else { 0 }
     }
 }
 
@@ -108,13 +299,14 @@ mod tests {
 
     #[test]
     fn a_result_is_kept_until_its_caller_has_it() {
-        let mut results = Results::default();
+        let mut results = KeptResults::default();
         let call = |caller, number, oldest| OnceId { caller, number, oldest };
-        results.add(call(1, 1, 1), "a".into());
-        results.add(call(1, 2, 1), "b".into());
-        results.add(call(2, 1, 1), "c".into());
+        let new = |call, result: &'static str| NewResult { user: User(0), call, result: result.into() };
+        results.add(new(call(1, 1, 1), "a"), 0);
+        results.add(new(call(1, 2, 1), "b"), 0);
+        results.add(new(call(2, 1, 1), "c"), 0);
         assert_eq!(results.get(call(1, 1, 1)), Some("a".into()));
-        results.add(call(1, 3, 2), "d".into());
+        results.add(new(call(1, 3, 2), "d"), 0);
         assert_eq!(results.get(call(1, 1, 1)), Some(Bytes::new()), "a late attempt must not run");
         assert_eq!(results.get(call(1, 4, 2)), None);
         assert_eq!(results.get(call(3, 1, 1)), None);

@@ -122,8 +122,7 @@ impl Imported {
             ("$log", None) => Some(new_lineage(count)),
             _ => None,
         };
-        let plain =
-            |json| record_of(json, (&Default::default(), &Default::default()), &mut |tag, _| Err(malformed(tag)));
+        let plain = |json| record_of(json, &Default::default(), &mut |tag, _| Err(malformed(tag)));
         for (slot, json) in (lineage.as_ref().map_or(0, |lineage| lineage.first)..).zip(values) {
             let value = match json {
                 _ if lineage.is_some() => with_note(plain(json)?, note(json)),

@@ -8,7 +8,7 @@ use crate::{
     collections::scope::random,
     commit::{batches::LENGTH_MAX, kinds::OWN_KINDS},
     ledger::Ledger,
-    operations::parts_of,
+    operations::{entry_of, parts_of},
 };
 
 /// How many rows are claimed at once. Their records are in memory together.
@@ -142,7 +142,9 @@ async fn entries_of(store: &dyn StateStore, row: &Row) -> Result<Vec<Edit>, Stor
 fn with_entries(record: Record, edits: Vec<Edit>) -> Result<Record, Box<str>> {
     let (remind_at, (ledger, state)) = (record.remind_at, Ledger::split(record)?);
     let mut ledger = ledger.unwrap_or_default();
-    ledger.tables.edit_inside(edits);
+    let mut entries = edits.into_iter().filter_map(entry_of).collect();
+    ledger.read_entries(&mut entries)?;
+    ledger.tables.inside.get_or_insert_default().extend(entries);
     Ok(Record { remind_at, ..ledger.join(state.as_ref(), None) })
 }
 

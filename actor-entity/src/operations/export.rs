@@ -2,27 +2,53 @@
 //!
 //! The JSON is `{"version": 1, "state": .., "reminders": {"name": time}}`, with `"expires_at"` if the entity has set
 //! that. Times are milliseconds since 1970. A table is `{"$table": [[key, value], ..]}`, and a log is
-//! `{"$log": [line, ..]}`. `collections.rs` describes `"cursors"`.
-//! Posts, marks and stored results are not a part of it: they stay as the row has them, so that
-//! no call runs twice or gets lost.
+//! `{"$log": [line, ..]}`. `collections.rs` describes `"cursors"`. An entity with open posts or marks also has
+//! [`"posts"`](super::exported_posts), and only that if it has no state. The stored results of calls are not a part of it:
+//! they stay as the row has them.
 
 use bytes::Bytes;
 
+use super::{
+    Contents,
+    collections::{Exported, Imported},
+    exported_posts::{self, Posts},
+};
 use crate::{
-    Edit, EntityId, Record,
+    Edit, Record,
     collections::entry::Marker,
-    ledger::{Expiry, Ledger, Tables, open_ledger::Rules, reminders::Reminders, results::Results},
-    operations::collections::{Exported, Imported},
-    record::{
-        json::{Json, record_of, reminders_of, state_of},
-        results_in,
-    },
+    ledger::{Expiry, Ledger, Tables, reminders::Reminders},
+    record::json::{Json, record_of, reminders_of, state_of},
 };
 
-/// Returns the JSON of a row. `entries` are those that the store has for it.
-pub(crate) fn to_json(record: &Record, entries: &[(Bytes, Bytes)]) -> Result<String, Box<str>> {
-    let (ledger, state) = Ledger::split(record.clone())?;
-    let (Ledger { tables, expiry, .. }, state) = (ledger.unwrap_or_default(), state.ok_or("the entity has no state")?);
+/// What an import consists of.
+pub(super) struct Import {
+    /// `None` if it has only posts.
+    pub(super) state: Option<Record>,
+    pub(super) tables: Tables,
+    /// The edits of the entries of `tables`.
+    pub(super) edits: Vec<Edit>,
+    pub(super) expires_at: Option<u64>,
+    pub(super) posts: Option<Posts>,
+}
+
+/// Returns the JSON of a row, or `None` if it has neither a state nor open posts.
+pub(super) fn to_json(key: &str, Contents { ledger, state, entries }: Contents) -> Result<Option<String>, Box<str>> {
+    let posts = exported_posts::to_json(key, &ledger).map(|posts| ("posts".into(), posts));
+    let mut fields = match state {
+        Some(state) => fields_of(&state, ledger, &entries)?,
+        None if ledger.outbox.count() > 0 => Vec::new(),
+        None => return Ok(None),
+    };
+    fields.extend(posts);
+    let mut out = String::new();
+    Json::Object(fields).print(0, &mut out).map(|()| Some(out))
+}
+
+fn fields_of(
+    state: &Record,
+    Ledger { tables, expiry, .. }: Ledger,
+    entries: &[(Bytes, Bytes)],
+) -> Result<Vec<(String, Json)>, Box<str>> {
     let entries = tables.inside.unwrap_or_else(|| entries.iter().cloned().collect());
     let collections = Exported::new(&entries);
     let show = |bytes: &[u8]| {
@@ -40,21 +66,25 @@ pub(crate) fn to_json(record: &Record, entries: &[(Bytes, Bytes)]) -> Result<Str
     if let Some(Expiry::At(at)) = expiry {
         fields.push(("expires_at".into(), time(at)));
     }
-    let mut out = String::new();
-    Json::Object(fields).print(0, &mut out).map(|()| out)
+    Ok(fields)
 }
 
-/// Returns the row for some JSON, and the edits of its entries. `current` is the row that it replaces.
-pub(crate) fn from_json(json: &str, current: Option<&Record>, rules: Rules) -> Result<(Record, Vec<Edit>), Box<str>> {
+pub(super) fn from_json(json: &str, has_entry_store: bool) -> Result<Import, Box<str>> {
     let json: Json = serde_json::from_str(json).map_err(|error| format!("it is not JSON: {error}"))?;
     let Json::Object(fields) = &json else { return Err("it has to be an object, as an export is".into()) };
-    if let Some((name, _)) =
-        fields.iter().find(|(name, _)| !["version", "state", "reminders", "cursors", "expires_at"].contains(&&**name))
+    if let Some((name, _)) = fields
+        .iter()
+        .find(|(name, _)| !["version", "state", "reminders", "cursors", "expires_at", "posts"].contains(&&**name))
     {
         return Err(format!(
-            "it has `{name}`, but an export has only `version`, `state`, `reminders`, `cursors` and `expires_at`"
+            "it has `{name}`, but an export has only `version`, `state`, `reminders`, `cursors`, `expires_at` and `posts`"
         )
         .into());
+    }
+    let posts = json.get("posts").map(|posts| Posts::from_json(posts).ok_or("its `posts` are not those of an export"));
+    let posts = posts.transpose()?;
+    if posts.is_some() && fields.len() == 1 {
+        return Ok(Import { state: None, tables: Tables::default(), edits: Vec::new(), expires_at: None, posts });
     }
     let version = json.get("version").and_then(Json::as_u64).and_then(|version| u32::try_from(version).ok());
     let (version, state) =
@@ -67,7 +97,6 @@ pub(crate) fn from_json(json: &str, current: Option<&Record>, rules: Rules) -> R
         Some(_) => return Err("`reminders` has to be an object".into()),
         None => {}
     }
-    let (mut ledger, results) = remains(current);
     let (mut tables, mut edits) = (Tables::default(), vec![Edit::Clear]);
     let mut collections = Imported::new(state, json.get("cursors"))?;
     let mut take = |tag: &str, value: &Json| {
@@ -75,31 +104,13 @@ pub(crate) fn from_json(json: &str, current: Option<&Record>, rules: Rules) -> R
         tables.numbers.push(marker.number);
         Ok(marker.to_bytes())
     };
-    let state =
-        Record { bytes: record_of(state, (&results, &reminders), &mut take)?, version, remind_at: reminders.next()? };
+    let state = Record { bytes: record_of(state, &reminders, &mut take)?, version, remind_at: reminders.next()? };
     tables.numbers.sort_unstable();
-    if !rules.has_entry_store {
+    if !has_entry_store {
         tables.edit_inside(std::mem::take(&mut edits));
     }
-    let renewed = rules.lifetime.map(|_| Expiry::Since(rules.now()));
-    let expiry = json.get("expires_at").map(time_of).transpose()?.map(Expiry::At).or(renewed);
-    (ledger.tables, ledger.results, ledger.expiry) = (tables, Results::default(), expiry);
-    Ok((ledger.join(Some(&state), rules.lifetime), edits))
-}
-
-/// Returns the row of an entity after it is deleted, and the edits of its entries. `current` need not be readable.
-pub(crate) fn deleted(id: &EntityId, current: Option<&Record>, has_entry_store: bool) -> (Record, Vec<Edit>) {
-    let (mut ledger, results) = remains(current);
-    ledger.delete(id, results, 0);
-    (ledger.join(None, None), Vec::from_iter(has_entry_store.then_some(Edit::Clear)))
-}
-
-/// Returns the ledger and the results of a row, as far as they can be read.
-fn remains(record: Option<&Record>) -> (Ledger, Results) {
-    let (ledger, state) = record.and_then(|record| Ledger::split(record.clone()).ok()).unwrap_or_default();
-    let ledger = ledger.unwrap_or_default();
-    let results = state.map_or_else(|| ledger.results.clone(), |state| results_in(&state.bytes));
-    (ledger, results)
+    let expires_at = json.get("expires_at").map(time_of).transpose()?;
+    Ok(Import { state: Some(state), tables, edits, expires_at, posts })
 }
 
 fn time_of(json: &Json) -> Result<u64, Box<str>> {

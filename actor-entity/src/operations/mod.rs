@@ -5,11 +5,14 @@
 
 mod collections;
 pub(crate) mod copy;
-pub(crate) mod export;
+mod export;
+mod exported_posts;
+mod posts;
+pub(crate) mod way_back;
 
 use std::{sync::atomic::Ordering, time::Duration};
 
-use actor_core::{ActorId, ActorSystem, DistributedActor, Outcome, Pauses, SystemError};
+use actor_core::{ActorId, ActorSystem, DistributedActor, OneLine, Outcome, Pauses, SystemError};
 use bytes::Bytes;
 use serde::{Serialize, de::DeserializeOwned};
 use tokio::time::{Instant, sleep};
@@ -22,8 +25,8 @@ use crate::{
         Host,
         entity_storage::{check_key, storage_error},
     },
-    ledger::Ledger,
-    operations::export::{deleted, from_json, to_json},
+    ledger::{Expiry, Ledger},
+    operations::export::{Import, from_json, to_json},
     store::edit::successor,
 };
 
@@ -39,6 +42,15 @@ struct ClaimedRow<'a, A: DistributedActor> {
     record: Option<Record>,
     is_released: bool,
     _turn: tokio::sync::OwnedMutexGuard<()>,
+}
+
+/// What a row has.
+#[derive(Default)]
+struct Contents {
+    ledger: Ledger,
+    state: Option<Record>,
+    /// The entries of the state's tables, if they were asked for.
+    entries: Vec<(Bytes, Bytes)>,
 }
 
 /// What happens to a method that runs for too long.
@@ -61,29 +73,34 @@ where
     pub(crate) async fn export_state(&self, key: &str) -> Result<Option<String>, SystemError> {
         let row = self.take_row(key, SlowMethod::GoesOn).await?;
         let failed = |why: &str| storage_error(&row.id, &format!("its state cannot be exported: {why}"));
-        let mut json = None;
-        if let Some(record) = row.state() {
-            let (ledger, _) = Ledger::split(record.clone()).map_err(|why| failed(&why))?;
-            let mut entries = Vec::new();
-            if ledger.is_some_and(|ledger| ledger.tables.are_outside()) {
-                let read = self.committer().read_entries(&row.id, row.epoch).await;
-                entries = read.map_err(|error| failed(&error.to_string()))?;
-            }
-            json = Some(to_json(record, &entries).map_err(|why| failed(&why))?);
-        }
+        let json = row.read(true).await?.and_then(|contents| to_json(key, contents)).map_err(|why| failed(&why))?;
         row.release().await;
         Ok(json)
     }
 
     pub(crate) async fn import_state(&self, key: &str, json: &str) -> Result<(), SystemError> {
-        let bad = |why| SystemError::BadArguments { method: "import_entity".into(), why };
-        let convert = |current| from_json(json, current, self.rules()).map_err(bad);
+        let (bad, rules) = (|why| SystemError::BadArguments { method: "import_entity".into(), why }, self.rules());
         // Checked first, so that a bad import does not disturb the entity.
-        let (record, edits) = convert(None)?;
-        drop(self.read(&record, edits.into_iter().filter_map(entry_of).collect()).map_err(bad)?);
+        let Import { state, tables, edits, expires_at, posts } = from_json(json, rules.has_entry_store).map_err(bad)?;
+        drop(self.read(state.as_ref(), &tables, edits.iter().cloned().filter_map(entry_of).collect()).map_err(bad)?);
         let row = self.take_row(key, SlowMethod::Ends).await?;
-        let replacement = convert(row.record.as_ref())?;
-        row.replace(replacement).await
+        let Contents { mut ledger, .. } = row.read(false).await?.unwrap_or_default();
+        // An entity that is here already has these posts, or has sent them since. A copy must not send them again.
+        let is_new = row.state().is_none() && ledger.outbox.count() == 0;
+        match posts {
+            Some(posts) if is_new && posts.sender == key => posts.add_to(&mut ledger),
+            _ if state.is_none() => {
+                return Err(bad("it has only posts, which need their own key and a new entity".into()));
+            }
+            Some(posts) if posts.count() > 0 => {
+                let (entity, count) = (OneLine(&row.id), posts.count());
+                tracing::warn!(%entity, count, "an import has left out its open posts: the entity exists, or has another key");
+            }
+            _ => {}
+        }
+        let renewed = rules.lifetime.filter(|_| state.is_some()).map(|_| Expiry::Since(rules.now()));
+        (ledger.tables, ledger.expiry) = (tables, expires_at.map(Expiry::At).or(renewed));
+        row.replace(ledger, state, edits).await
     }
 
     /// Returns `false` if the entity had no state.
@@ -93,8 +110,11 @@ where
             row.release().await;
             return Ok(false);
         }
-        let replacement = deleted(&row.id, row.record.as_ref(), self.rules().has_entry_store);
-        row.replace(replacement).await.map(|()| true)
+        let Contents { mut ledger, .. } = row.read(false).await?.unwrap_or_default();
+        ledger.delete(&row.id, 0);
+        row.replace(ledger, None, Vec::from_iter(self.rules().has_entry_store.then_some(Edit::Clear)))
+            .await
+            .map(|()| true)
     }
 
     /// Unloads an entity and claims its row. The entity is not loaded until the result is dropped.
@@ -128,9 +148,27 @@ impl<A: DistributedActor> ClaimedRow<'_, A> {
         self.record.as_ref().filter(|record| record.as_deleted().is_none())
     }
 
-    async fn replace(self, (record, edits): (Record, Vec<Edit>)) -> Result<(), SystemError> {
+    /// Reads the row. The outer error is the store's, and the inner one says why the row cannot be read.
+    async fn read(&self, with_tables: bool) -> Result<Result<Contents, Box<str>>, SystemError> {
+        let (mut ledger, state) = match self.record.clone().map(Ledger::split) {
+            Some(Ok((ledger, state))) => (ledger.unwrap_or_default(), state),
+            Some(Err(why)) => return Ok(Err(why)),
+            None => return Ok(Ok(Contents::default())),
+        };
+        let mut entries = Vec::new();
+        if ledger.is_long() || (with_tables && ledger.tables.are_outside()) {
+            let read = self.host.committer().read_entries(&self.id, self.epoch).await;
+            entries = read.map_err(|error| storage_error(&self.id, &error.to_string()))?;
+        }
+        Ok(ledger.read_entries(&mut entries).map(|()| Contents { ledger, state, entries }))
+    }
+
+    /// Writes the row. `edits` are those of the state's tables.
+    async fn replace(self, mut ledger: Ledger, state: Option<Record>, edits: Vec<Edit>) -> Result<(), SystemError> {
         let (committer, actor) = (self.host.committer(), self.id.to_string().into());
-        let edits = self.stage(edits).await.map_err(|error| storage_error(&self.id, &error.to_string()))?;
+        let mut edits = self.stage(edits).await.map_err(|error| storage_error(&self.id, &error.to_string()))?;
+        let rules = self.host.latest_rules();
+        let record = ledger.write(state.as_ref(), rules.lifetime, rules.may_be_long, &mut edits);
         // A failed attempt may have left as many entries as this one has.
         let removed = self.record.iter().chain([&record]).map(|record| Marker::entries_in(&record.bytes)).sum();
         let (remind_at, change) = (record.remind_at, Change { id: self.id.clone(), epoch: self.epoch, record });

@@ -28,7 +28,7 @@ impl Records {
     pub fn rewrite_ledger(bytes: &[u8]) -> Option<Bytes> {
         let row = Record { bytes: Bytes::copy_from_slice(bytes), version: 0, remind_at: None };
         let (ledger, state) = Ledger::split(row).ok()?;
-        Some(ledger?.join(state.as_ref(), None).bytes)
+        Some(ledger.filter(|ledger| !ledger.is_long())?.join(state.as_ref(), None).bytes)
     }
 
     /// Writes the next record.

@@ -25,7 +25,7 @@ use super::{
     sections::Sections,
     writer::{Written, write},
 };
-use crate::ledger::{reminders::Reminders, results::Results};
+use crate::ledger::reminders::Reminders;
 
 /// Deeper values could not be imported again, because `serde_json` refuses them.
 const DEPTH_MAX: usize = 120;
@@ -70,11 +70,7 @@ pub(crate) fn reminders_of(record: &[u8]) -> Result<Reminders, Box<str>> {
 }
 
 /// Returns the record of a state.
-pub(crate) fn record_of(
-    state: &Json,
-    (results, reminders): (&Results, &Reminders),
-    take: TakeTagged<'_>,
-) -> Result<Bytes, Box<str>> {
+pub(crate) fn record_of(state: &Json, reminders: &Reminders, take: TakeTagged<'_>) -> Result<Bytes, Box<str>> {
     let (dialect, names, state) = match state.as_tagged() {
         Some(("$record", Json::List(parts))) => match &parts[..] {
             [Json::Text(dialect), names, state] if dialect == "compact" => (Dialect::Compact, bytes_of(names)?, state),
@@ -91,10 +87,9 @@ pub(crate) fn record_of(
     }
     let mut bytes = Vec::new();
     put_json(state, take, &mut bytes)?;
-    let results = (!results.is_empty()).then(|| write(results, Dialect::Original, 0)).transpose().map_err(text)?;
     let reminders =
         (!reminders.is_empty()).then(|| write(reminders, Dialect::Original, 0)).transpose().map_err(text)?;
-    let (results, reminders) = (results.as_ref().map(Written::value), reminders.as_ref().map(Written::value));
+    let (results, reminders) = (None, reminders.as_ref().map(Written::value));
     let state = Value::take(&mut &*bytes).map_err(text)?;
     Ok(Sections { dialect, state, results, reminders, names: table }.to_bytes())
 }

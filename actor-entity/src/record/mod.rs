@@ -52,7 +52,8 @@ const CAPACITY: usize = 256;
 /// What is saved in the same write as an entity's state, and is not a part of it.
 #[derive(Debug, Default)]
 pub(crate) struct Notes {
-    pub(crate) results: Results,
+    /// Empty for a loaded entity, whose ledger has taken them.
+    results: Results,
     pub(crate) reminders: Reminders,
     /// The stored fields that this program does not know.
     kept: Option<Box<UnknownFields>>,
@@ -75,10 +76,6 @@ pub(crate) struct KnownTables {
 }
 
 impl Notes {
-    pub(crate) fn with_results(results: Results) -> Self {
-        Self { results, ..Self::default() }
-    }
-
     pub(crate) fn is_empty(&self) -> bool {
         self.results.is_empty() && self.reminders.is_empty() && self.kept.is_none() && self.tables.is_none()
     }
@@ -227,9 +224,21 @@ pub(crate) fn decode_entry<A: DeserializeOwned>(bytes: &[u8], context: &DecodeCo
     Ok((value, has_unread))
 }
 
-/// Returns the results in a record whose state may not be readable.
-pub(crate) fn results_in(bytes: &[u8]) -> Results {
-    Sections::parse(bytes).and_then(|sections| read_note(sections.results)).unwrap_or_default()
+/// Returns a record without its results, and these. Returns `None` if it has none, or is damaged.
+pub(crate) fn take_results(bytes: &[u8]) -> Option<(Bytes, Results)> {
+    // Most records have only their state.
+    if bytes.first() == Some(&rmp::Marker::FixMap(1).to_u8()) {
+        return None;
+    }
+    let mut sections = Sections::parse(bytes).ok()?;
+    let results = read_note(Some(sections.results.take()?)).ok()?;
+    Some((sections.to_bytes(), results))
+}
+
+/// Returns a record with these results. Returns `None` if it is damaged.
+pub(crate) fn put_results(bytes: &[u8], results: &Results) -> Option<Bytes> {
+    let results = write(results, Dialect::Original, CAPACITY).ok()?;
+    Some(Sections { results: Some(results.value()), ..Sections::parse(bytes).ok()? }.to_bytes())
 }
 
 fn decode_with<A: DeserializeOwned>(

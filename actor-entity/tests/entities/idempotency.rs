@@ -6,13 +6,15 @@ use std::{
 };
 
 use actor_testkit::Network;
-use distributed_actor::{CallError, Node, Outcome, SystemError, distributed_actor};
+use distributed_actor::{CallError, Node, Outcome, SystemError, distributed_actor, entities::Entities};
 use serde::{Deserialize, Serialize};
 
 use crate::{
     purses::{Purse, Teller, purse, purses, read},
     tripwire::Tripwire,
 };
+
+const HOUR: Duration = Duration::from_secs(60 * 60);
 
 fn check_refused<T: std::fmt::Debug>(result: Result<T, CallError>, cause: &str) {
     let CallError::System(error) = result.unwrap_err();
@@ -97,24 +99,83 @@ async fn the_order_of_a_hash_set_does_not_count() {
     }
 }
 
+/// Returns the number of the call that has used a key.
+async fn wrap(node: &Node, user: &str, key: u32, length: usize) -> Result<u32, SystemError> {
+    let basket = node.entity::<Basket>("1");
+    Ok(basket.wrap(length).metadata("user", user).exactly_once().key(format!("{user} {key}")).await?.0)
+}
+
+async fn baskets(store: impl Into<Entities<Basket>>) -> Node {
+    Node::builder().entities::<Basket>(store).start().await.unwrap()
+}
+
 #[tokio::test(start_paused = true)]
-async fn keys_are_kept_for_a_day_and_only_the_latest() {
+async fn every_key_is_kept_for_a_day_and_a_change_writes_only_its_own() {
     let store = Tripwire::default();
-    let node = Node::builder().entities::<Basket>(store.clone()).start().await.unwrap();
-    let call =
-        async |entity, key, length| node.entity::<Basket>(entity).wrap(length).exactly_once().key(key).await.unwrap().0;
-    for key in 0..1000 {
-        call("many", key, 0).await;
+    let node = baskets(store.clone()).await;
+    for key in 0..1200 {
+        wrap(&node, "anna", key, if key < 40 { 10_000 } else { 0 }).await.unwrap();
     }
-    assert_eq!(call("many", 0, 0).await, 1);
-    call("many", 1000, 0).await;
-    assert_eq!((call("many", 1, 0).await, call("many", 0, 0).await), (2, 1002));
-    for key in 0..10 {
-        call("long", key, 100_000).await;
+    node.close();
+    tokio::time::sleep(23 * HOUR).await;
+    let node = baskets(store.clone()).await;
+    store.seen(|seen| seen.bytes = 0);
+    assert_eq!((wrap(&node, "anna", 0, 10_000).await, wrap(&node, "anna", 40, 0).await), (Ok(1), Ok(41)));
+    assert_eq!(wrap(&node, "anna", 1200, 0).await, Ok(1201));
+    assert!(store.seen(|seen| seen.bytes) < 200, "{} bytes", store.seen(|seen| seen.bytes));
+    node.close();
+    tokio::time::sleep(2 * HOUR).await;
+    let node = baskets(store.clone()).await;
+    assert_eq!(wrap(&node, "anna", 0, 1).await, Ok(1202));
+    assert_eq!(wrap(&node, "anna", 1200, 0).await, Ok(1201));
+    assert_eq!(store.steal("Basket", "1").await.1, [], "two keys lie in the row");
+}
+
+#[tokio::test(start_paused = true)]
+async fn results_of_the_user_with_the_most_go_first_and_their_calls_do_not_run_again() {
+    for (store, length) in [(Tripwire::default().without_entries(), 10_000), (Tripwire::default(), 1_200_000)] {
+        let node = baskets(store.clone()).await;
+        wrap(&node, "anna", 0, length).await.unwrap();
+        for key in 0..30 {
+            wrap(&node, "ben", key, length).await.unwrap();
+        }
+        assert!(store.record("1").bytes.len() < 260 * 1024);
+        node.close();
+        let node = baskets(store).await;
+        let error = wrap(&node, "ben", 0, length).await.unwrap_err();
+        assert!(error.outcome() == Outcome::Executed && error.to_string().contains("no longer stored"), "{error}");
+        assert_eq!((wrap(&node, "anna", 0, length).await, wrap(&node, "ben", 29, length).await), (Ok(1), Ok(31)));
+        assert_eq!(wrap(&node, "anna", 1, 0).await, Ok(32));
     }
-    assert!(store.record("long").bytes.len() < 256 * 1024);
-    tokio::time::sleep(Duration::from_secs(23 * 60 * 60)).await;
-    assert_eq!(call("long", 9, 100_000).await, 10);
-    tokio::time::sleep(Duration::from_secs(2 * 60 * 60)).await;
-    assert_eq!(call("long", 9, 1).await, 11);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_limit_on_keys_refuses_only_its_user_at_once_and_until_a_key_ends() {
+    for store in [Tripwire::default(), Tripwire::default().without_entries()] {
+        let network = Network::seeded(1);
+        let baskets = Entities::<Basket>::new(store).keys_max(30);
+        let (host, client) = (network.node_with(|node| node.entities(baskets)).await, network.node().await);
+        client.connect(host.address()).await.unwrap();
+        for key in 0..30 {
+            wrap(&client, "ben", key, 0).await.unwrap();
+        }
+        client.close();
+        let client = network.node().await;
+        client.connect(host.address()).await.unwrap();
+        for node in [&host, &client] {
+            let begun = tokio::time::Instant::now();
+            let error = wrap(node, "ben", 30, 0).await.unwrap_err();
+            assert!(matches!(&error, SystemError::Overloaded { what } if what.contains("keys_max")), "{error}");
+            assert!(begun.elapsed() < Duration::from_secs(1));
+            assert_eq!((wrap(node, "ben", 0, 0).await, wrap(node, "anna", 0, 0).await), (Ok(1), Ok(31)));
+        }
+        [host, client].iter().for_each(Node::close);
+    }
+    let store = Tripwire::default();
+    for (hours, is_ok, key) in [(0, true, 0), (23, false, 1), (2, true, 1)] {
+        tokio::time::sleep(hours * HOUR).await;
+        let node = baskets(Entities::new(store.clone()).keys_max(1)).await;
+        assert_eq!(wrap(&node, "ben", key, 0).await.is_ok(), is_ok);
+        node.close();
+    }
 }

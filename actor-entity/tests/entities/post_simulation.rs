@@ -1,14 +1,20 @@
-//! Purses pay each other while members fail, the store fails, and clocks are a day apart. `ENTITY_SEEDS` sets the number
-//! of runs, and `ENTITY_FIRST_SEED` the first one.
+//! Purses pay each other while members fail, the store fails, and clocks are a day apart. Or while queues are full, members
+//! are upgraded, and stores are restored. `ENTITY_SEEDS` sets the number of runs, and `ENTITY_FIRST_SEED` the first one.
 
-use std::time::Duration;
+use std::{sync::atomic::Ordering, time::Duration};
 
 use actor_testkit::Network;
-use distributed_actor::{Node, NodeBuilder, entities::StateStore};
+use distributed_actor::{
+    Node, NodeBuilder,
+    entities::{Entities, StateStore},
+};
 use tokio::time::sleep;
 
 use crate::{
-    purses::{Purse, purse, read},
+    post_queues::as_former,
+    posts::settled,
+    purses::{Faults, Order, Purse, order, purse, read},
+    restorable::Restorable,
     shaky::{Line, Shaky},
     tripwire::until,
 };
@@ -19,9 +25,18 @@ const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
 #[test]
 fn every_post_takes_effect_once_and_in_order_whatever_fails() {
+    for_seeds(6, run);
+}
+
+#[test]
+fn every_post_runs_despite_full_queues_upgrades_and_restores() {
+    for_seeds(4, run_for_years);
+}
+
+fn for_seeds(count: u64, run: impl AsyncFn(u64)) {
     let number = |name, default| std::env::var(name).map_or(default, |text| text.parse().unwrap());
     let first: u64 = number("ENTITY_FIRST_SEED", 0);
-    for seed in first..first + number("ENTITY_SEEDS", 6) {
+    for seed in first..first + number("ENTITY_SEEDS", count) {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().start_paused(true).build().unwrap();
         runtime.block_on(run(seed));
     }
@@ -85,6 +100,88 @@ async fn run(seed: u64) {
     sleep(Duration::from_secs(2)).await;
     check(seed, &nodes[0]).await;
     store.check();
+    nodes.iter().for_each(Node::close);
+}
+
+/// Orders have a store of their own. Either that alone is restored, under running nodes, or both are while no node runs.
+async fn run_for_years(seed: u64) {
+    let (network, faults, mut random) = (Network::seeded(seed), Faults::default(), Random(seed));
+    network.latency(Duration::from_millis(1));
+    network.jitter(Duration::from_millis(3));
+    let own = if random.below(2) == 0 { Restorable::default() } else { Restorable::without_versions() };
+    let (store, is_whole, idle) =
+        (Restorable::default(), seed.is_multiple_of(2), Duration::from_millis([500, 60_000][random.below(2)]));
+    let member = |is_former: bool| {
+        let (purses, orders) =
+            (Entities::<Purse>::new(store.clone()).idle(idle), Entities::<Order>::new(own.clone()).idle(idle));
+        let faults = faults.clone();
+        move |builder: NodeBuilder| {
+            let builder =
+                builder.join(["sim://node0", "sim://node1"]).provide(faults).entities(purses).entities(orders);
+            if is_former { as_former(builder) } else { builder }
+        }
+    };
+    let (mut nodes, upgrades) = (Vec::new(), random.below(2) == 0);
+    for _ in 0..MEMBERS {
+        nodes.push(network.node_with(member(upgrades)).await);
+    }
+    all_see(&nodes).await;
+    // Each text with the round in which it was posted, and whether its caller knows that.
+    let (mut texts, mut backups) = (Vec::new(), None);
+    for round in 0..3 {
+        // While deposits fail, queues grow beyond a row, or up to their limit.
+        faults.in_deposit.store(random.below(2) == 0, Ordering::Relaxed);
+        let (from, to) = (random.below(PURSES).to_string(), random.below(PURSES).to_string());
+        let count = if seed % 8 == 3 && round == 0 { 1000 } else { 1 + random.below(40) as u64 };
+        let _ = purse(&nodes[0], &from).pay(to, count).timeout(Duration::from_secs(1)).await;
+        for number in 0..6 {
+            pay(&nodes, &mut random);
+            let (sender, text) =
+                (order(&nodes[random.below(MEMBERS)], &random.below(2).to_string()), format!("{round} {number}"));
+            let is_known = sender.tell("board".into(), text.clone()).timeout(Duration::from_secs(5)).await.is_ok();
+            texts.push((text, round, is_known));
+            sleep(Duration::from_millis(random.below(4) as u64)).await;
+        }
+        match &backups {
+            None => backups = Some((store.backup(), own.backup())),
+            Some((of_purses, of_orders)) if round == 1 && is_whole => {
+                nodes.iter().for_each(|node| network.crash(node));
+                sleep(Duration::from_secs(1)).await;
+                store.restore(of_purses);
+                own.restore(of_orders);
+                for node in &mut nodes {
+                    *node = network.restart_with(node, member(upgrades)).await;
+                }
+            }
+            Some((_, of_orders)) if round == 1 => {
+                own.restore(of_orders);
+                sleep(Duration::from_millis(5)).await;
+            }
+            Some(_) => {}
+        }
+        if random.below(2) == 0 {
+            nodes[round].shutdown().await;
+        }
+        network.crash(&nodes[round]);
+        nodes[round] = network.restart_with(&nodes[round], member(false)).await;
+        all_see(&nodes).await;
+    }
+    faults.in_deposit.store(false, Ordering::Relaxed);
+    sleep(Duration::from_secs(6)).await;
+    settled(&own).await;
+    settled(&store).await;
+    sleep(Duration::from_secs(2)).await;
+    check(seed, &nodes[0]).await;
+    let notes = read(&nodes[0], "board").await.notes;
+    for (text, round, is_known) in texts {
+        let runs = match round {
+            // It may be open in the backup, although it has run.
+            0 if !is_whole => usize::from(is_known)..=2,
+            1 => 0..=usize::from(!is_whole),
+            _ => usize::from(is_known)..=1,
+        };
+        assert!(runs.contains(&notes.iter().filter(|note| **note == text).count()), "seed {seed}: {text} in {notes:?}");
+    }
     nodes.iter().for_each(Node::close);
 }
 

@@ -96,6 +96,85 @@ mod new {
     }
 }
 
+/// The same type in two modules. The second one has added a parameter and a field.
+mod moved {
+    macro_rules! shelf {
+        ($module:ident $(, $added:ident)?) => {
+            pub(super) mod $module {
+                use distributed_actor::{Context, distributed_actor};
+                use serde::{Deserialize, Serialize};
+
+                #[derive(Default, Serialize, Deserialize)]
+                pub(crate) struct Book {
+                    pub(crate) title: Option<String>,
+                    $(pub(crate) $added: Option<u8>,)?
+                }
+
+                #[derive(Default, Serialize, Deserialize)]
+                pub(crate) struct Shelf(u32);
+
+                #[distributed_actor]
+                impl Shelf {
+                    #[distributed]
+                    pub(crate) fn put(&mut self, _book: Book, _row: Option<u8> $(, $added: Option<u8>)?) -> u32 {
+                        $(let _ = $added;)?
+                        self.0 += 1;
+                        self.0
+                    }
+
+                    #[distributed]
+                    pub(crate) fn lend(&mut self, #[ctx] ctx: &Context<Self>) {
+                        $(let $added = None;)?
+                        ctx.post(ctx.entity::<Shelf>("far").put(Book::default(), None $(, $added)?)).then(Self::reply_lent());
+                    }
+
+                    #[on_reply]
+                    fn lent(&mut self, count: u32) {
+                        self.0 += 100 * count;
+                    }
+                }
+            }
+        };
+    }
+    shelf!(before);
+    shelf!(after, added);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_type_that_moves_to_another_module_keeps_its_states_and_its_open_posts() {
+    use moved::{after, before};
+    let store = Tripwire::default();
+    let node = Node::builder().entities::<before::Shelf>(store.clone()).start().await.unwrap();
+    node.entity::<before::Shelf>("far").put(before::Book::default(), None).await.unwrap();
+    store.trip(1, false);
+    node.entity::<before::Shelf>("near").lend().await.unwrap();
+    node.close();
+    store.seen(|seen| seen.trip = None);
+    let node = Node::builder().entities::<after::Shelf>(store.clone()).start().await.unwrap();
+    crate::posts::settled(&store).await;
+    assert_eq!(node.entity::<after::Shelf>("near").put(after::Book::default(), None, None).await, Ok(201));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_key_survives_an_upgrade_that_adds_an_optional_parameter_and_an_optional_field() {
+    use moved::{after, before};
+    let store = Tripwire::default();
+    let node = Node::builder().entities::<before::Shelf>(store.clone()).start().await.unwrap();
+    let shelf = node.entity::<before::Shelf>("1");
+    assert_eq!(shelf.put(before::Book::default(), None).exactly_once().key("a").await, Ok(1));
+    assert_eq!(shelf.put(before::Book::default(), Some(1)).exactly_once().key("b").await, Ok(2));
+    node.shutdown().await;
+    let node = Node::builder().entities::<after::Shelf>(store).start().await.unwrap();
+    let shelf = node.entity::<after::Shelf>("1");
+    let put = |key, field, row, added| {
+        shelf.put(after::Book { title: None, added: field }, row, added).exactly_once().key(key)
+    };
+    assert_eq!((put("a", None, None, None).await, put("b", None, Some(1), None).await), (Ok(1), Ok(2)));
+    for other in [put("a", Some(1), None, None), put("a", None, None, Some(1)), put("b", None, None, Some(1))] {
+        assert!(other.await.unwrap_err().to_string().contains("used before"));
+    }
+}
+
 async fn old_node(store: &Tripwire) -> Node {
     Node::builder().entities::<old::Depot>(store.clone()).start().await.unwrap()
 }

@@ -20,12 +20,12 @@ const SECOND: Duration = Duration::from_secs(1);
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// Waits until no entity has anything left to do now.
-async fn settled(store: &impl StateStore) {
+pub(crate) async fn settled(store: &impl StateStore) {
     until("all posts end", async || store.due(1, 1).await.unwrap().is_empty()).await;
 }
 
 /// Checks that each payment from one purse to another has arrived and was answered, once and in order.
-async fn check_paid(node: &Node, from: &str, to: &str, count: u64) {
+pub(crate) async fn check_paid(node: &Node, from: &str, to: &str, count: u64) {
     let (sender, receiver) = (read(node, from).await, read(node, to).await);
     let counts = [sender.sent.get(to), receiver.received.get(from), sender.answered.get(to)];
     assert_eq!(counts.map(|count| count.copied().unwrap_or(0)), [count; 3]);

@@ -10,7 +10,7 @@ use std::{
 };
 
 use distributed_actor::{
-    ActorRef, Context, Node, NodeBuilder, Streaming, distributed_actor,
+    ActorRef, Context, Delegated, Node, NodeBuilder, Streaming, distributed_actor,
     entities::{Entities, StateStore},
 };
 use serde::{Deserialize, Serialize};
@@ -41,6 +41,11 @@ impl Faults {
             std::panic::resume_unwind(Box::new("expected by the test"));
         }
     }
+}
+
+impl Purse {
+    /// The length with which the reply of `echo` fails.
+    pub(crate) const FAILS: usize = 13;
 }
 
 #[distributed_actor]
@@ -84,6 +89,29 @@ impl Purse {
     pub(crate) fn add(&mut self, cents: i64) -> i64 {
         self.cents += cents;
         self.cents
+    }
+
+    /// Counts its call, and posts as many as the first of `counts` says, which answer with the next count.
+    #[distributed]
+    pub(crate) fn spread(&mut self, #[ctx] ctx: &Context<Self>, to: String, counts: Vec<u32>) {
+        self.cents += 1;
+        let Some((count, rest)) = counts.split_first() else { return };
+        let other = ctx.entity::<Purse>(to);
+        for _ in 0..*count {
+            ctx.post(other.spread(ctx.key().into(), rest.into()));
+        }
+    }
+
+    /// Counts its call, and returns a text of this length.
+    #[distributed]
+    fn echo(&mut self, _pad: String, length: usize) -> Delegated<String> {
+        self.cents += 1;
+        Delegated::new(async move {
+            if length == Self::FAILS {
+                std::panic::resume_unwind(Box::new("expected by the test"));
+            }
+            "x".repeat(length)
+        })
     }
 
     /// Only reads, and posts all the same.
@@ -238,6 +266,7 @@ pub(crate) enum Stage {
 #[derive(Default, Serialize, Deserialize)]
 pub(crate) struct Order {
     pub(crate) stage: Stage,
+    answers: Vec<usize>,
 }
 
 #[distributed_actor]
@@ -268,6 +297,29 @@ impl Order {
     }
 
     #[distributed]
+    pub(crate) fn tell(&mut self, #[ctx] ctx: &Context<Self>, to: String, text: String) {
+        ctx.post(ctx.entity::<Purse>(to).note(text));
+    }
+
+    /// Posts a call with `pad` bytes for each of the lengths, which its result has.
+    #[distributed]
+    pub(crate) fn ask(&mut self, #[ctx] ctx: &Context<Self>, to: String, pad: usize, lengths: Vec<usize>) {
+        for length in lengths {
+            ctx.post(ctx.entity::<Purse>(&to).echo("x".repeat(pad), length)).then(Self::reply_answered());
+        }
+    }
+
+    #[on_reply]
+    fn answered(&mut self, text: String) {
+        self.answers.push(text.len());
+    }
+
+    #[distributed]
+    pub(crate) fn answers(&self) -> Vec<usize> {
+        self.answers.clone()
+    }
+
+    #[distributed]
     pub(crate) async fn ask_bank(&self, #[ctx] ctx: &Context<Self>) -> bool {
         ctx.service::<dyn Bank>("bank").charge(ctx.key().into(), 1).await.is_ok()
     }
@@ -286,6 +338,15 @@ pub(crate) fn shop(builder: NodeBuilder, store: &(impl StateStore + Clone)) -> N
 
 pub(crate) async fn purses(store: impl Into<Entities<Purse>>) -> Node {
     Node::builder().entities::<Purse>(store).start().await.unwrap()
+}
+
+/// Starts a node that hosts no purses, so that posts to them stay open.
+pub(crate) async fn orders(store: impl Into<Entities<Order>>) -> Node {
+    Node::builder().entities::<Order>(store).start().await.unwrap()
+}
+
+pub(crate) fn order(node: &Node, key: &str) -> ActorRef<Order> {
+    node.entity(key)
 }
 
 pub(crate) fn purse(node: &Node, key: &str) -> ActorRef<Purse> {

@@ -33,6 +33,10 @@ pub(crate) struct Seen {
     pub(crate) trip: Option<(usize, bool)>,
     /// If set, the next read of entries loses its row to another node.
     pub(crate) steals_at_read: bool,
+    /// If set, writes never end.
+    pub(crate) is_stalled: bool,
+    /// If set, no entity is due, so that none is loaded without a call.
+    pub(crate) hides_due: bool,
 }
 
 impl Tripwire {
@@ -71,6 +75,9 @@ impl Tripwire {
 
     async fn write(&self, changes: Vec<(Change, Vec<Edit>)>) -> Result<Vec<Saved>, StoreError> {
         sleep(Duration::from_millis(1)).await;
+        if self.seen(|seen| seen.is_stalled) {
+            std::future::pending::<()>().await;
+        }
         let trip = self.seen(|seen| {
             seen.writes += 1;
             seen.trip.take_if(|(number, _)| *number < seen.writes).map(|(_, is_made)| is_made)
@@ -105,7 +112,7 @@ impl StateStore for Tripwire {
     }
 
     fn due(&self, now: u64, limit: usize) -> BoxFuture<'_, Result<Vec<EntityId>, StoreError>> {
-        self.store.due(now, limit)
+        if self.seen(|seen| seen.hides_due) { Box::pin(async { Ok(Vec::new()) }) } else { self.store.due(now, limit) }
     }
 
     fn entries(&self) -> Option<&dyn EntryStore> {

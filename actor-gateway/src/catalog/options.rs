@@ -2,7 +2,7 @@
 
 use std::{borrow::Cow, net::SocketAddr, sync::Arc, time::Duration};
 
-use actor_core::{CallScope, IncomingCall, MethodInfo, Repeat, TraceParent};
+use actor_core::{CallScope, IncomingCall, MethodInfo, OnceId, OnceKey, Repeat, TraceParent};
 use actor_transport::NamedActor;
 use axum::http::{Extensions, HeaderMap};
 use tokio::{sync::OwnedSemaphorePermit, time::Instant};
@@ -146,11 +146,19 @@ impl Options {
         }
         if let Some((key, token)) = self.idempotency.take().map(|sent| *sent) {
             identity.sort();
-            self.repeat = Some(key.of_user(&match self.user() {
+            let owner = match self.user() {
                 Some(user) => format!("user {user}"),
                 None if identity.is_empty() => format!("token {token}"),
                 None => format!("{identity:?}"),
-            }));
+            };
+            self.repeat = Some(key.of_user(&owner));
+            // So that the entity counts this client's keys apart from those of others.
+            let name = || OnceKey::scoped(&owner, OnceId::OWNER).to_bits().to_string();
+            if self.user().is_none()
+                && let Ok(scope) = self.scope.clone().and_metadata(OnceId::OWNER, &name())
+            {
+                self.scope = scope;
+            }
         }
         Ok(())
     }

@@ -9,7 +9,7 @@ use serde::{Serialize, de::DeserializeOwned};
 use super::NodeBuilder;
 use crate::{
     extensions::entities::{
-        names::{POOLED, PRIVATE, label},
+        names::{FORMAT_LABEL, POOLED, PRIVATE, label},
         owners::Owners,
         types::EntityType,
     },
@@ -52,6 +52,6 @@ impl NodeBuilder {
                 Host::<A>::new(&node, inner.id, options, Arc::new(Owners(inner.clone())))
             }),
         });
-        self.label(label(kind_of::<A>()), store)
+        self.label(label(kind_of::<A>()), store).label(FORMAT_LABEL.0, FORMAT_LABEL.1)
     }
 }

@@ -261,9 +261,9 @@ impl NodeBuilder {
     /// | `distributed_actor::Node::remind` | as a member, have the due reminders of entities called |
     /// | `distributed_actor::Node::post` | deliver the posts of its entities; the hook also sees each of their methods |
     /// | `distributed_actor::Node::entity_keys` | list the keys of all stored entities |
-    /// | `distributed_actor::Node::export_entity` | read the whole state of any entity |
-    /// | `distributed_actor::Node::import_entity` | replace the state of any entity |
-    /// | `distributed_actor::Node::delete_entity` | delete any entity |
+    /// | `distributed_actor::Node::export_entity` | read the whole state and the open posts of any entity |
+    /// | `distributed_actor::Node::import_entity` | replace the state of any entity, and retry or import its posts |
+    /// | `distributed_actor::Node::delete_entity` | delete any entity, and drop its open posts |
     /// | `distributed_actor::Node::snapshot` | list the actors, entities, connections, problems and latest failures of this node |
     /// | `distributed_actor::Node::inspect` | see the calls, links and failures of one actor |
     ///

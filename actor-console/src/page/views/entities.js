@@ -3,14 +3,15 @@
 import { quantile } from "../data.js";
 import { h } from "../dom.js";
 import { count, duration, plural, short } from "../format.js";
-import { empty, entityTable, nodeLink, panel, stateLink, table } from "../parts.js";
+import { empty, entityTable, nodeLink, panel, postsLink, stateLink, table } from "../parts.js";
 import { get } from "../server.js";
+import * as posts from "./posts.js";
 import * as stored from "./stored.js";
 
-export const load = (to) => to.id ? stored.load(to) : get(`/api/entities?search=${encodeURIComponent(to.options.get("search") ?? "")}`);
+export const load = (to) => to.id ? (to.id === "posts" ? posts : stored).load(to) : get(`/api/entities?search=${encodeURIComponent(to.options.get("search") ?? "")}`);
 
 export function show(cluster, to, loaded) {
-  if (to.id) return stored.show(cluster, to, loaded);
+  if (to.id) return (to.id === "posts" ? posts : stored).show(cluster, to, loaded);
   const search = to.options.get("search") ?? "";
   const types = Map.groupBy(cluster.all("entities"), (type) => type.name);
   if (!types.size) return { title: "Entities", body: panel(null, null, empty("No entities", "No node hosts a type of entities.")) };
@@ -34,7 +35,7 @@ export function show(cluster, to, loaded) {
 function failingPosts(cluster) {
   const row = (store, post) => h("tr", null,
     h("td", { class: "name" }, stateLink(cluster, store.entity_type, post.key), h("span", { class: "sub" }, short(store.entity_type), " on ", nodeLink(cluster, store.node))),
-    h("td", { class: "key" }, post.receiver), h("td", { class: "name" }, post.method), h("td", { class: "right" }, count(post.attempts)), h("td", { class: "reason" }, post.error));
+    h("td", { class: "key" }, post.receiver, cluster.report.may_read_entities && h("span", { class: "sub" }, postsLink(store.entity_type, post.key, "open posts"))), h("td", { class: "name" }, post.method), h("td", { class: "right" }, count(post.attempts)), h("td", { class: "reason" }, post.error));
   const rows = cluster.all("stores").flatMap((store) => store.failing_posts.map((post) => row(store, post)));
   return rows.length > 0 && panel("Posts that keep failing", null, table([["Sender"], ["Receiver"], ["Method"], ["Attempts", "right"], ["Latest error"]], rows));
 }

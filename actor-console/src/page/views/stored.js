@@ -2,7 +2,7 @@
 
 import { h } from "../dom.js";
 import { short } from "../format.js";
-import { empty, panel, stateLink, table } from "../parts.js";
+import { empty, panel, postsLink, stateLink, table } from "../parts.js";
 import { SignInNeeded, request } from "../server.js";
 
 /** An entity may have to finish a method first. */
@@ -55,7 +55,7 @@ function keys(cluster, type, options, loaded) {
     : page.keys.length ? table([["Key"]], page.keys.map((key) => h("tr", null, h("td", { class: "name" }, stateLink(cluster, type, key))))) : empty("No such entity is stored", "");
   return {
     title: `Stored entities of ${short(type)}`,
-    summary: "In the order of their keys, whether they are loaded or not.",
+    summary: ["In the order of their keys, whether they are loaded or not · ", postsLink(type, null, "posts under way")],
     tools: h("form", { class: "controls", "data-stored": "keys", "data-key": `${options}` },
       h("input", { name: "prefix", value: prefix, placeholder: "The start of a key", "aria-label": "The start of a key", autocomplete: "off" }),
       h("button", { class: "button" }, "List"), h("button", { class: "button", value: "open" }, "Open this key")),
@@ -71,7 +71,7 @@ function state(cluster, type, options, loaded) {
     changes && h("div", { class: "controls" }, h("button", { class: "button", value: "import" }, "Import"), h("button", { class: "button bad", value: "delete" }, "Delete")));
   return {
     title: `${short(type)} “${options.get("key") ?? ""}”`,
-    summary: ["Its stored state when this page was opened · ", h("a", { class: "muted", href: keysLink({ type }) }, "all keys")],
+    summary: ["Its stored state when this page was opened · ", h("a", { class: "muted", href: keysLink({ type }) }, "all keys"), " · ", postsLink(type, options.get("key") ?? "", "open posts")],
     body: panel(null, null, form ?? empty("Loading …", "")),
   };
 }

@@ -7,8 +7,8 @@ use std::{
 };
 
 use actor_core::{
-    ActorSystem, AnyLocal, BoxFuture, DistributedActor, Outcome, Pauses, PostAddress, PostNumber, StoredValues,
-    SystemError,
+    ActorSystem, AnyLocal, BoxFuture, DistributedActor, OnceReply, Outcome, Pauses, PostAddress, PostNumber,
+    StoredValues, SystemError,
 };
 use actor_wire::lock;
 use tokio::{
@@ -17,9 +17,9 @@ use tokio::{
 };
 
 use super::{
-    delivery::{Delivery, Receipt, Refusal},
+    delivery::{Delivery, Receipt, Refusal, post_id},
     failures::{Failures, Way},
-    outbox::Step,
+    lane::Step,
 };
 use crate::{EntityId, Placement, commit::committer::Committer, host::activation::Activation};
 
@@ -29,7 +29,7 @@ const REST_TIME: Duration = Duration::from_millis(50);
 const SERVICE_PAUSE: Duration = Duration::from_millis(20);
 /// How many lanes of one host send posts to one receiver at once. The others wait in turn.
 const SENDING_MAX: usize = 256;
-/// The pauses for a receiver with too many marks, and after how long that counts as a failure.
+/// The pauses for a receiver with too many results, and after how long that counts as a failure.
 const BUSY_PAUSES: Pauses = Pauses::new(Duration::from_millis(5), Duration::from_millis(200));
 const BUSY_TIME_MAX: Duration = Duration::from_secs(10);
 /// How often a lane that pauses checks whether its activation has ended.
@@ -94,12 +94,13 @@ impl<S: ActorSystem> Courier<S> {
     pub(crate) fn start(self: &Arc<Self>, activation: &Arc<Activation<S>>) {
         let mut ways = Vec::new();
         activation.with_ledger(|open| {
-            for (to, lane) in open.ledger.outbox.lanes() {
+            for to in open.ledger.outbox.take_stirred() {
+                let Some(lane) = open.ledger.outbox.lane(&to) else { continue };
                 let way = |is_reply| Way { sender: activation.id.clone(), receiver: to.clone(), is_reply };
                 if lane.starts() {
                     ways.push(way(false));
                 }
-                if lane.has_replies() && !std::mem::replace(&mut lane.is_replying, true) {
+                if lane.starts_replying() {
                     ways.push(way(true));
                 }
             }
@@ -121,7 +122,12 @@ impl<S: ActorSystem> Courier<S> {
     pub(crate) fn take_late_receipts(&self, activation: &Activation<S>) {
         let late = lock(&self.late).remove(&activation.id);
         for (to, receipt) in late.into_iter().flatten() {
-            activation.change_ledger(|open, _| open.take_receipt(&to, &receipt));
+            // If the post is not there, the receipt may be from before a restore.
+            activation.change_ledger(|open, _| {
+                let is_open =
+                    open.ledger.outbox.lane(&to).zip(receipt.ran).is_some_and(|(lane, ran)| lane.has_post(ran));
+                is_open && open.take_receipt(&to, &receipt)
+            });
         }
     }
 
@@ -162,10 +168,6 @@ impl<S: ActorSystem> Courier<S> {
                 Some(done) => open.confirmed(to, done),
                 None => open.take_receipt(to, &receipt),
             });
-            if first.is_some() && receipt.refusal.is_none() && taken == Some(false) {
-                // Only a former owner gets a receipt without a result. It finds that out when it saves.
-                activation.change_ledger(|open, _| open.touch(to));
-            }
             if first.is_some() && receipt.ran >= first {
                 self.failures.succeeded(way);
             }
@@ -185,7 +187,7 @@ impl<S: ActorSystem> Courier<S> {
                 Some(Refusal::Busy) => {
                     let (since, pauses) = busy.get_or_insert((Instant::now(), BUSY_PAUSES));
                     if since.elapsed() > BUSY_TIME_MAX {
-                        self.failures.failed(way, &method(), "too many other senders have posts in flight", true);
+                        self.failures.failed(way, &method(), "the receiver has too many results to confirm", true);
                     }
                     sleep(pauses.take()).await;
                     activation.is_running().then_some(())?;
@@ -195,12 +197,13 @@ impl<S: ActorSystem> Courier<S> {
             busy = None;
             if taken.is_none() {
                 receipt.refusal = None;
-                self.keep_late(way, receipt);
+                // The store that has refused a change may have been restored, and the receiver's with it.
+                if !activation.is_lost() || to.kind().is_none() {
+                    self.keep_late(way, receipt);
+                }
                 return None;
             }
-            if !receipt.results.is_empty() {
-                self.start(activation);
-            }
+            self.start(activation);
         }
     }
 
@@ -253,12 +256,18 @@ impl<S: ActorSystem> Courier<S> {
             if replies.is_empty() {
                 return Some(());
             }
+            let lost = |(_, _, result): &Answered| OnceReply::split_posted(result.bytes.clone()).err();
+            if lost(&replies[0]).is_some() {
+                let lost: Vec<_> = replies.iter().map_while(|answered| Some((answered, lost(answered)?))).collect();
+                self.leave_out(activation, way, &lost).await?;
+                continue;
+            }
             let (actor, mut calls) = (activation.actor().filter(|_| activation.is_running())?, Vec::new());
-            for answered in &replies {
+            for answered in replies.iter().take_while(|answered| lost(answered).is_none()) {
                 let (activation, to, number) = (activation.clone(), way.receiver.clone(), answered.0);
                 let is_next = move || {
                     activation.is_running()
-                        && activation.with_ledger(|open| open.is_next_reply(&to, number)) == Some(true)
+                        && activation.with_ledger(|open| open.ledger.outbox.begins_reply(&to, number)) == Some(true)
                 };
                 calls.push((self.call_reply)(&actor, answered, Box::new(is_next)));
                 if calls.last().is_some_and(Result::is_err) {
@@ -277,6 +286,21 @@ impl<S: ActorSystem> Courier<S> {
                 }
             }
         }
+    }
+
+    /// Removes and reports posts that have run without a result, each with the reason.
+    async fn leave_out(&self, activation: &Arc<Activation<S>>, way: &Way, lost: &[(&Answered, String)]) -> Option<()> {
+        let revision = activation.change_ledger(|open, _| {
+            lost.iter().for_each(|((number, ..), _)| open.ledger.outbox.remove(&way.receiver, *number));
+            open.rewrite()
+        })?;
+        // A former owner also finds results missing.
+        self.committer.saved(activation, revision).await.then_some(())?;
+        for ((number, own, _), why) in lost {
+            let id = post_id(activation.id.actor_id().node().to_bits(), *number);
+            self.failures.has_lost(way, &id, &own.signature.name(), why);
+        }
+        Some(())
     }
 
     /// Waits until a lane that has failed may try again. Returns `None` if the activation ends meanwhile.

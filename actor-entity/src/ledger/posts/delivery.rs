@@ -52,7 +52,7 @@ pub struct Receipt {
 pub(crate) enum Refusal {
     /// The stamp is older than a mark that the receiver has forgotten.
     Stale,
-    /// The receiver has too many marks.
+    /// The receiver has too many results of this sender. In version 0.1.1, those of all senders count, and their marks.
     Busy,
     Failed {
         why: Box<str>,
@@ -82,6 +82,16 @@ impl Delivery {
     /// Maximum number of posts in one delivery.
     pub(crate) const POSTS_MAX: usize = 256;
 
+    /// Removes the posts that would make the encoded delivery longer than about `length`, except for the first one.
+    pub fn shorten(&mut self, length: usize) {
+        let mut sum = 0;
+        let fits = |post: &&SentPost| {
+            sum += postcard::experimental::serialized_size(post).unwrap_or(0);
+            sum <= length
+        };
+        self.posts.truncate(self.posts.iter().take_while(fits).count().max(1));
+    }
+
     /// Runs the first post on an ordinary actor, which keeps no marks.
     ///
     /// # Errors
@@ -105,8 +115,7 @@ impl Attempt<'_> {
     /// Returns the post's id, which is the same in each attempt.
     #[must_use]
     pub fn id(&self) -> String {
-        let PostNumber(epoch, count) = self.post.number;
-        format!("{:032x}-{epoch}-{count}", self.sender)
+        post_id(self.sender, self.post.number)
     }
 
     /// Returns the method and its arguments.
@@ -114,4 +123,8 @@ impl Attempt<'_> {
     pub fn call(&self) -> &StoredValues {
         &self.post.call
     }
+}
+
+pub(crate) fn post_id(sender: u128, PostNumber(epoch, count): PostNumber) -> String {
+    format!("{sender:032x}-{epoch}-{count}")
 }

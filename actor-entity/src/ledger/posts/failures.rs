@@ -3,7 +3,7 @@
 //! They are kept outside of their senders, because a reply method that panics ends its entity's activation.
 
 use std::{
-    collections::HashMap,
+    collections::{HashMap, VecDeque},
     sync::{Mutex, MutexGuard},
     time::Duration,
 };
@@ -21,6 +21,8 @@ const PASSING_ATTEMPTS: u32 = 5;
 /// A failure is forgotten if no attempt follows for this long. Its sender has then moved.
 const SILENCE_MAX: Duration = Duration::from_secs(90);
 const REPORTED_MAX: usize = 100;
+/// How long a post without a result is reported.
+const LOST_TIME: Duration = Duration::from_secs(600);
 
 /// The posts of one sender to one receiver, or their reply methods.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -33,6 +35,8 @@ pub(crate) struct Way {
 #[derive(Default)]
 pub(crate) struct Failures {
     by_way: Mutex<HashMap<Way, Failure>>,
+    /// The latest posts whose reply methods were left out.
+    lost: Mutex<VecDeque<(FailingPost, Instant)>>,
     lines: LogLimit,
 }
 
@@ -47,6 +51,28 @@ impl Failures {
     /// Returns the time of the next attempt, if the last one has failed.
     pub(crate) fn again_at(&self, way: &Way) -> Option<Instant> {
         Some(self.lock().get(way)?.again_at)
+    }
+
+    /// Returns the number of attempts that have failed in a row, and the last error.
+    pub(crate) fn latest(&self, way: &Way) -> Option<(u32, Box<str>)> {
+        self.lock().get(way).map(|failure| (failure.report.attempts, failure.report.error.clone()))
+    }
+
+    /// Ends the pauses of a sender's posts.
+    pub(crate) fn retry(&self, sender: &EntityId) {
+        for (_, failure) in self.lock().iter_mut().filter(|(way, _)| way.sender == *sender) {
+            (failure.again_at, failure.pauses) = (Instant::now(), PAUSES);
+        }
+    }
+
+    /// Reports a post that has run without a result, so that its reply method never runs.
+    pub(crate) fn has_lost(&self, way: &Way, id: &str, method: &str, why: &str) {
+        let (sender, receiver) = (way.sender.clone(), way.receiver.to_string());
+        tracing::error!(id, method = %OneLine(method), error = %OneLine(why), "a post of {} to {} has no result, so its reply method does not run", OneLine(&sender), OneLine(&receiver));
+        let error = format!("the reply method does not run, and is not tried again: {why}").into();
+        let mut lost = actor_wire::lock(&self.lost);
+        lost.truncate(REPORTED_MAX - 1);
+        lost.push_front((FailingPost { sender, receiver, method: method.into(), attempts: 1, error }, Instant::now()));
     }
 
     pub(crate) fn succeeded(&self, way: &Way) {
@@ -85,6 +111,8 @@ impl Failures {
         let (now, mut by_way) = (Instant::now(), self.lock());
         by_way.retain(|_, failure| failure.is_recent(now));
         let mut reports: Vec<_> = by_way.values().filter(|it| it.is_reported).map(|it| &it.report).collect();
+        let lost = actor_wire::lock(&self.lost);
+        reports.extend(lost.iter().filter(|(_, at)| now < *at + LOST_TIME).map(|(report, _)| report));
         reports.sort_unstable_by_key(|report| (u32::MAX - report.attempts, &report.sender, &report.receiver));
         reports.into_iter().take(REPORTED_MAX).cloned().collect()
     }

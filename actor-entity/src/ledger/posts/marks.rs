@@ -12,12 +12,12 @@ use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
 use super::signatures::Values;
+use crate::ledger::journal::{Entry, Journal, Part};
 
-/// Limits on the saved marks and on the bytes of their results, which keep them below 64 KiB. Further posts wait.
-const OPEN_MAX: usize = 1000;
+/// How many bytes of results are kept for one sender. Its further posts wait until it has confirmed these.
 const RESULT_BYTES_MAX: usize = 24 * 1024;
-/// What a result takes beside its bytes.
-const RESULT_OVERHEAD: usize = 32;
+/// What a mark takes in a row, and a result beside its bytes.
+const OVERHEAD: usize = 32;
 /// How many confirmed marks are remembered at least and at most, and for how long in between.
 const RECENT_MIN: usize = 32;
 const RECENT_MAX: usize = 16 * 1024;
@@ -27,18 +27,22 @@ const RECENT_TIME: Duration = Duration::from_secs(2);
 pub(crate) struct Marks {
     open: BTreeMap<Sender, Mark>,
     /// The count at the latest confirmation.
-    confirmed: PostNumber,
+    pub(crate) confirmed: PostNumber,
     #[serde(skip)]
-    result_bytes: usize,
+    result_count: usize,
     #[serde(skip)]
     recent: Recent,
+    #[serde(skip)]
+    pub(crate) journal: Journal,
 }
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Mark {
     /// The sender's posts up to this one have run.
-    last: PostNumber,
+    pub(crate) last: PostNumber,
     pub(crate) results: Vec<(PostNumber, Values)>,
+    #[serde(skip)]
+    result_bytes: usize,
     /// The revision of the ledger that has this mark.
     #[serde(skip)]
     pub(crate) revision: u64,
@@ -80,6 +84,7 @@ pub(crate) enum Verdict {
     Early,
     /// It may have run, and its mark may be forgotten.
     Stale,
+    /// Its sender has to confirm earlier results first.
     Busy,
 }
 
@@ -87,7 +92,10 @@ impl Marks {
     /// Called when the marks were read from the store.
     pub(crate) fn loaded(&mut self) {
         self.recent.forgotten = self.confirmed;
-        self.result_bytes = self.values().map(weight).sum();
+        self.result_count = self.values().count();
+        for mark in self.open.values_mut() {
+            mark.result_bytes = mark.results.iter().map(|(_, result)| weight(result)).sum();
+        }
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -96,6 +104,15 @@ impl Marks {
 
     pub(crate) fn values(&self) -> impl Iterator<Item = &Values> {
         self.open.values().flat_map(|mark| &mark.results).map(|(_, result)| result)
+    }
+
+    /// Returns about how many bytes each part takes in a row.
+    pub(crate) fn weights(&self) -> impl Iterator<Item = usize> {
+        self.open.values().map(|mark| OVERHEAD + mark.result_bytes)
+    }
+
+    pub(crate) fn all(&self) -> impl Iterator<Item = (u128, &Mark)> {
+        self.open.iter().map(|(sender, mark)| (sender.0, mark))
     }
 
     pub(crate) fn open(&self, sender: u128) -> Option<&Mark> {
@@ -113,42 +130,72 @@ impl Marks {
     }
 
     pub(crate) fn verdict(&self, post: &PostMark) -> Verdict {
-        let is_full = || {
-            self.result_bytes > RESULT_BYTES_MAX || (self.open.len() >= OPEN_MAX && self.open(post.sender).is_none())
-        };
         match self.last(post.sender) {
             Some(last) if post.number <= last => Verdict::HasRun,
             None if post.stamp < self.recent.forgotten => Verdict::Stale,
             last if last < post.previous => Verdict::Early,
-            _ if is_full() => Verdict::Busy,
+            _ if self.open(post.sender).is_some_and(|mark| mark.result_bytes > RESULT_BYTES_MAX) => Verdict::Busy,
             _ => Verdict::Runs,
         }
     }
 
     /// Notes that a sender's posts up to this one have run.
     pub(crate) fn add(&mut self, sender: u128, number: PostNumber, result: Option<Values>, revision: u64) {
-        self.result_bytes += result.as_ref().map_or(0, weight);
         let mark = self.open.entry(Sender(sender)).or_default();
         (mark.last, mark.revision) = (mark.last.max(number), revision);
-        mark.results.extend(result.map(|result| (number, result)));
+        self.journal.put(Part::Mark, &key(sender), &mark.last);
+        if let Some(result) = result {
+            (self.result_count, mark.result_bytes) = (self.result_count + 1, mark.result_bytes + weight(&result));
+            self.journal.put(Part::PostResult, &result_key(sender, number), &result);
+            mark.results.push((number, result));
+        }
     }
 
     /// Removes what a sender needs no longer, because it has removed its posts up to `done`. Returns `true` if there was
     /// something.
     pub(crate) fn confirm(&mut self, sender: u128, done: PostNumber, epoch: u64) -> bool {
         let Some(mark) = self.open.get_mut(&Sender(sender)) else { return false };
-        let taken = mark.results.extract_if(.., |(number, _)| *number <= done);
-        let freed: usize = taken.map(|(_, result)| weight(&result)).sum();
-        self.result_bytes -= freed;
+        let before = self.result_count;
+        for (number, result) in mark.results.extract_if(.., |(number, _)| *number <= done) {
+            (self.result_count, mark.result_bytes) = (self.result_count - 1, mark.result_bytes - weight(&result));
+            self.journal.remove(Part::PostResult, &result_key(sender, number));
+        }
         let last = mark.last;
         if last > done {
-            return freed > 0;
+            return self.result_count < before;
         }
         self.open.remove(&Sender(sender));
+        self.journal.remove(Part::Mark, &key(sender));
         let PostNumber(epoch, count) = self.stamp(epoch);
         self.confirmed = PostNumber(epoch, count + 1);
         self.recent.add(sender, last, self.confirmed);
         true
+    }
+
+    pub(crate) fn entry_count(&self) -> usize {
+        self.open.len() + self.result_count
+    }
+
+    pub(crate) fn put_entries(&mut self) {
+        for (Sender(sender), mark) in &self.open {
+            self.journal.put(Part::Mark, &key(*sender), &mark.last);
+            for (number, result) in &mark.results {
+                self.journal.put(Part::PostResult, &result_key(*sender, *number), result);
+            }
+        }
+    }
+
+    pub(crate) fn read_entry(&mut self, entry: &Entry<'_>) -> Option<()> {
+        let ([high, low], rest) = entry.numbers.split_first_chunk()?;
+        let sender = Sender(u128::from(*high) << 64 | u128::from(*low));
+        match (entry.part, rest) {
+            (Part::Mark, []) => drop(self.open.insert(sender, Mark { last: entry.value()?, ..Mark::default() })),
+            (Part::PostResult, &[epoch, count]) => {
+                self.open.get_mut(&sender)?.results.push((PostNumber(epoch, count), entry.value()?));
+            }
+            _ => return None,
+        }
+        Some(())
     }
 }
 
@@ -171,5 +218,14 @@ impl Recent {
 }
 
 fn weight(result: &Values) -> usize {
-    result.bytes.len() + RESULT_OVERHEAD
+    result.bytes.len() + OVERHEAD
+}
+
+fn key(sender: u128) -> [u64; 2] {
+    [(sender >> 64) as u64, sender as u64]
+}
+
+fn result_key(sender: u128, PostNumber(epoch, count): PostNumber) -> [u64; 4] {
+    let [high, low] = key(sender);
+    [high, low, epoch, count]
 }

@@ -9,12 +9,16 @@
 //! is older than the confirmation of its mark. A receiver that has forgotten a mark refuses all stamps from before its
 //! confirmation, and returns a new one. The owner of the sender saves that and sends again. A former owner cannot save.
 //!
-//! Times decide only when something is tried again or forgotten, and never whether a post runs.
+//! Times decide only when something is tried again or forgotten, and never whether a post runs. The one exception
+//! follows a restore of the sender's store: see [numbers].
 
 pub(crate) mod courier;
 pub(crate) mod delivery;
 pub(crate) mod failures;
+pub(crate) mod lane;
+pub(crate) mod listing;
 pub(crate) mod marks;
+pub(crate) mod numbers;
 pub(crate) mod outbox;
 pub(crate) mod receive;
 pub(crate) mod signatures;

@@ -1,169 +1,291 @@
 //! The open posts of a sender, in one lane for each receiver.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, HashMap};
 
-use actor_core::{PostAddress, PostNumber, StoredValues, SystemError};
-use serde::{Deserialize, Serialize, Serializer, ser::SerializeMap};
+use actor_core::{OnceReply, PostAddress, PostNumber, SystemError};
+use serde::{Deserialize, Deserializer, Serialize, Serializer, ser::SerializeMap};
 
 use super::{
-    delivery::{Delivery, Receipt, Refusal, SentPost},
+    delivery::{Receipt, Refusal},
+    lane::{Lane, Step, Unsent},
+    numbers::Numbers,
     signatures::{Signatures, Values},
 };
+use crate::ledger::journal::{Entry, Journal, Part};
 
 /// Maximum number of open posts, and of the bytes of their arguments.
-const COUNT_MAX: usize = 1000;
-const BYTES_MAX: usize = 1 << 20;
-/// A method that a post has called may exceed the limits by this factor. Otherwise, two entities at their limits could
-/// wait for each other forever.
-const HEADROOM: usize = 4;
-/// A delivery ends with the post that exceeds so many bytes.
-const DELIVERY_BYTES: usize = 256 * 1024;
+const LIMITS: (usize, usize) = (1000, 1 << 20);
+/// The limits for a method that a post or its result has called. Its end makes room, here or at the post's sender, so
+/// these only stop a program that posts without end.
+const POSTED_LIMITS: (usize, usize) = (1_000_000, 256 << 20);
+/// What a lane or a post takes in a row beside its address and its values.
+const OVERHEAD: usize = 32;
+/// Why a post has no result if its receiver has none. The receiver removes it only after the sender has confirmed it.
+const NO_RESULT: &str = "the call took effect before the sender's store was restored, and its result is gone";
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Outbox {
     /// Boxed, so that a new lane does not move the others.
     #[serde(serialize_with = "without_empty_lanes")]
     lanes: BTreeMap<PostAddress, Box<Lane>>,
-    /// The posts that wait for their time, in milliseconds since 1970. They have no number yet.
-    delayed: Vec<(u64, PostAddress, Unsent)>,
+    #[serde(serialize_with = "delayed_as_list", deserialize_with = "delayed_from_list")]
+    delayed: Delayed,
     #[serde(skip)]
-    last: PostNumber,
+    numbers: Numbers,
+    /// The number of posts and replies, and the bytes of their arguments.
+    #[serde(skip)]
+    used: (usize, usize),
+    /// The last slot of a lane or a delayed post.
+    #[serde(skip)]
+    slot: u64,
+    /// The lanes that may need a task.
+    #[serde(skip)]
+    stirred: Vec<PostAddress>,
+    /// The lane whose reply method was begun last.
+    #[serde(skip)]
+    replying: Option<PostAddress>,
+    #[serde(skip)]
+    pub(crate) journal: Journal,
 }
 
-#[derive(Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Lane {
-    posts: VecDeque<(PostNumber, Unsent)>,
-    /// The posts that have run, with the arguments of their reply methods and their results.
-    replies: VecDeque<(PostNumber, Values, Values)>,
-    stamp: PostNumber,
-    /// The last post that was removed, until the receiver has taken the confirmation.
-    done: Option<PostNumber>,
-    /// The revision of the ledger that has to be saved before this lane is sent.
-    #[serde(skip)]
-    pub(crate) revision: u64,
-    #[serde(skip)]
-    sending: Sending,
-    #[serde(skip)]
-    pub(crate) is_replying: bool,
-}
-
-/// Whether a task sends the lane.
-#[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
-enum Sending {
-    #[default]
-    No,
-    Yes,
-    /// Its posts have run by this revision. Its confirmation waits for a new post to go with.
-    Rests(u64),
-}
-
-/// What the task that sends a lane does next.
-pub(crate) enum Step {
-    Send {
-        has_posts: bool,
-        owes_confirmation: bool,
-    },
-    /// It ends, and the lane rests at this revision.
-    Rest(u64),
-}
-
-#[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct Unsent {
-    pub(crate) call: Values,
-    pub(crate) reply: Option<Values>,
-}
+/// The posts that wait for their time, by that time in milliseconds since 1970, and a slot. They have no number yet.
+type Delayed = BTreeMap<(u64, u64), (PostAddress, Unsent)>;
 
 /// What a new post is numbered and stamped with.
 pub(crate) struct Numbering<'a> {
     pub(crate) epoch: u64,
     pub(crate) revision: u64,
+    /// The time, in milliseconds since 1970.
+    pub(crate) now: u64,
     /// Returns the latest stamp that this node has from a receiver.
     pub(crate) stamp_of: &'a dyn Fn(&PostAddress) -> PostNumber,
 }
 
+/// Where an open post is.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Place<'a> {
+    Lane(PostNumber),
+    /// It has run, and has this result.
+    Replies(PostNumber, &'a Values),
+    /// It waits for this time, in this slot.
+    Delayed(u64, u64),
+}
+
+/// An open post: its receiver, its place, its call unless it has run, and the arguments of its reply method.
+pub(crate) type Open<'a> = (&'a PostAddress, Place<'a>, Option<&'a Values>, Option<&'a Values>);
+
 impl Outbox {
+    /// Called when the posts were read from the store.
+    pub(crate) fn loaded(&mut self) {
+        let lengths = self.all().map(|(.., call, reply)| call.into_iter().chain(reply).map(|it| it.bytes.len()).sum());
+        self.used = lengths.fold((0, 0), |(count, bytes), length: usize| (count + 1, bytes + length));
+        let slots = self.lanes.values().map(|lane| lane.slot).chain(self.delayed.keys().map(|(_, slot)| *slot));
+        self.slot = slots.max().unwrap_or(0);
+        for lane in self.lanes.values_mut() {
+            lane.numbers().for_each(|number| self.numbers.note(number));
+            if lane.slot == 0 {
+                self.slot += 1;
+                lane.slot = self.slot;
+            }
+        }
+        self.stirred = self.lanes.keys().cloned().collect();
+        self.stirred.clone().iter().for_each(|to| self.tidy(to));
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.delayed.is_empty() && !self.has_work()
     }
 
+    /// Returns the number of open posts.
+    pub(crate) fn count(&self) -> usize {
+        self.used.0
+    }
+
     /// Returns `true` if something has to be sent or run now.
     pub(crate) fn has_work(&self) -> bool {
-        self.lanes.values().any(|lane| !lane.is_empty())
+        self.used.0 > self.delayed.len() || self.lanes.values().any(|lane| !lane.is_empty())
     }
 
     pub(crate) fn next_time(&self) -> Option<u64> {
-        self.delayed.iter().map(|(at, ..)| *at).min()
+        self.delayed.first_key_value().map(|((at, _), _)| *at)
+    }
+
+    /// Returns all open posts, those of each receiver in order, and the delayed ones last.
+    pub(crate) fn all(&self) -> impl Iterator<Item = Open<'_>> {
+        let in_lanes = self.lanes.iter().flat_map(|(to, lane)| {
+            let replies =
+                lane.replies.iter().map(move |(it, own, result)| (to, Place::Replies(*it, result), None, Some(own)));
+            let posts =
+                lane.posts.iter().map(move |(it, post)| (to, Place::Lane(*it), Some(&post.call), post.reply.as_ref()));
+            replies.chain(posts)
+        });
+        let delayed = self.delayed.iter();
+        in_lanes.chain(
+            delayed.map(|(&(at, slot), (to, it))| (to, Place::Delayed(at, slot), Some(&it.call), it.reply.as_ref())),
+        )
     }
 
     pub(crate) fn values(&self) -> impl Iterator<Item = &Values> {
-        let replies = self.lanes.values().flat_map(|lane| &lane.replies).flat_map(|(_, own, result)| [own, result]);
-        self.unsent().flat_map(|post| post.reply.iter().chain([&post.call])).chain(replies)
+        self.all().flat_map(|(_, place, call, reply)| {
+            let result = if let Place::Replies(_, result) = place { Some(result) } else { None };
+            [call, reply, result].into_iter().flatten()
+        })
     }
 
-    fn unsent(&self) -> impl Iterator<Item = &Unsent> {
-        let in_lanes = self.lanes.values().flat_map(|lane| &lane.posts).map(|(_, post)| post);
-        in_lanes.chain(self.delayed.iter().map(|(.., post)| post))
+    /// Returns about how many bytes each part takes in a row.
+    pub(crate) fn weights(&self) -> impl Iterator<Item = usize> {
+        let addresses = self.lanes.keys().chain(self.delayed.values().map(|(to, _)| to));
+        addresses.map(|to| OVERHEAD + to.name().len()).chain(self.values().map(|it| OVERHEAD / 2 + it.bytes.len()))
     }
 
     /// Checks that there is room for `count` more posts with so many bytes.
     pub(crate) fn check_room(&self, count: usize, bytes: usize, is_posted: bool) -> Result<(), SystemError> {
-        let replies = self.lanes.values().flat_map(|lane| &lane.replies).map(|(_, own, _)| own.bytes.len());
-        let lengths = self.unsent().map(Unsent::length).chain(replies);
-        let (all, all_bytes) = lengths.fold((count, bytes), |(all, all_bytes), length| (all + 1, all_bytes + length));
-        let factor = if is_posted { HEADROOM } else { 1 };
-        let what = if count > COUNT_MAX || all > COUNT_MAX * factor {
-            format!("the entity would have {all} open posts, and the limit is {COUNT_MAX}")
-        } else if bytes > BYTES_MAX || all_bytes > BYTES_MAX * factor {
-            format!("the entity would have {all_bytes} bytes of open posts, and the limit is {BYTES_MAX}")
-        } else {
-            return Ok(());
+        let (count_max, bytes_max) = if is_posted { POSTED_LIMITS } else { LIMITS };
+        let what = match (self.used.0 + count, self.used.1 + bytes) {
+            (all, _) if all > count_max => {
+                format!("the entity would have {all} open posts, and the limit is {count_max}")
+            }
+            (_, all) if all > bytes_max => {
+                format!("the entity would have {all} bytes of open posts, and the limit is {bytes_max}")
+            }
+            _ => return Ok(()),
         };
         Err(SystemError::Overloaded { what: what.into() })
     }
 
     pub(crate) fn delay(&mut self, at: u64, to: PostAddress, post: Unsent) {
-        self.delayed.push((at, to, post));
+        self.slot += 1;
+        self.count_in(post.length());
+        self.journal.put(Part::Delayed, &[at, self.slot], &(&to, &post));
+        self.delayed.insert((at, self.slot), (to, post));
     }
 
     pub(crate) fn add(&mut self, to: PostAddress, post: Unsent, numbering: &Numbering<'_>) {
-        let PostNumber(epoch, count) = self.last.max(PostNumber(numbering.epoch, 0));
-        self.last = PostNumber(epoch, count + 1);
-        // Most lanes get one post.
-        let new = |to: &_| {
-            Box::new(Lane { stamp: (numbering.stamp_of)(to), posts: VecDeque::with_capacity(1), ..Lane::default() })
-        };
-        let lane = self.lanes.entry(to).or_insert_with_key(new);
-        lane.posts.push_back((self.last, post));
+        self.open_lane(&to, numbering.stamp_of);
+        self.count_in(post.length());
+        let Some(lane) = self.lanes.get_mut(&to) else { return };
+        let last = lane.last().max(PostNumber(self.numbers.epoch(numbering.epoch), 0));
+        lane.push_post(self.numbers.next(last, numbering.now), post, &mut self.journal);
         lane.revision = numbering.revision;
+        self.stir(to);
+    }
+
+    /// Adds a post of an export, which has its number.
+    pub(crate) fn adopt(&mut self, to: &PostAddress, number: PostNumber, post: Result<Unsent, (Values, Values)>) {
+        self.open_lane(to, &|_| PostNumber::default());
+        self.count_in(post.as_ref().map_or_else(|(own, _)| own.bytes.len(), Unsent::length));
+        let Some(lane) = self.lanes.get_mut(to) else { return };
+        match post {
+            Ok(post) => lane.push_post(number, post, &mut self.journal),
+            Err((own, result)) => lane.push_reply(number, own, result, &mut self.journal),
+        }
     }
 
     /// Moves the delayed posts whose time has come into their lanes. Returns `true` if there were some.
-    pub(crate) fn release_due(&mut self, now: u64, numbering: &Numbering<'_>) -> bool {
-        let mut due: Vec<_> = self.delayed.extract_if(.., |(at, ..)| *at <= now).collect();
-        due.sort_by_key(|(at, ..)| *at);
-        let has_due = !due.is_empty();
-        due.into_iter().for_each(|(_, to, post)| self.add(to, post, numbering));
-        has_due
+    pub(crate) fn release_due(&mut self, numbering: &Numbering<'_>) -> bool {
+        let due: Vec<_> = self.delayed.range(..=(numbering.now, u64::MAX)).map(|(key, _)| *key).collect();
+        for key in &due {
+            if let Some((to, post)) = self.remove_delayed(*key) {
+                self.add(to, post, numbering);
+            }
+        }
+        !due.is_empty()
     }
 
-    /// Removes a post whose reply method has run.
-    pub(crate) fn replied(&mut self, number: PostNumber) {
-        if let Some(lane) = self.lanes.values_mut().find(|lane| lane.is_next_reply(number)) {
-            lane.replies.pop_front();
+    /// Removes the posts that have run. Returns `true` if the lane has changed.
+    ///
+    /// A receipt stays true, so it may come late, or twice.
+    pub(crate) fn take_receipt(&mut self, to: &PostAddress, receipt: &Receipt, signatures: &mut Signatures) -> bool {
+        let Self { lanes, numbers, used, journal, .. } = self;
+        let Some(lane) = lanes.get_mut(to) else { return false };
+        let mut has_changed = matches!(receipt.refusal, Some(Refusal::Stale));
+        if let Some(ran) = receipt.ran {
+            let (is_known, count) = (lane.has_post(ran), lane.posts.len());
+            while let Some(number) = lane.posts.front().map(|(number, _)| *number).filter(|number| *number <= ran) {
+                if !is_known && numbers.is_newer(number, ran) {
+                    lane.renumber(ran, numbers, journal);
+                    has_changed = true;
+                    break;
+                }
+                let Some(Unsent { call, reply }) = lane.remove_post(number, journal) else { break };
+                *used = (used.0 - usize::from(reply.is_none()), used.1 - call.bytes.len());
+                let Some(own) = reply else { continue };
+                let result = match receipt.results.iter().find(|(of, _)| *of == number) {
+                    Some((_, result)) => signatures.add(result.clone()),
+                    None => Values { bytes: OnceReply::lost(NO_RESULT), ..call },
+                };
+                lane.push_reply(number, own, result, journal);
+            }
+            // The results of posts that this sender does not know take room, too.
+            if lane.posts.len() < count || (!receipt.results.is_empty() && lane.done < Some(ran)) {
+                lane.done = to.kind().map(|_| ran).max(lane.done);
+                has_changed = true;
+            }
         }
+        if has_changed {
+            lane.stamp = receipt.stamp;
+            lane.put_head(to, journal);
+            self.stir(to.clone());
+        }
+        has_changed
+    }
+
+    /// Notes that the receiver has taken a confirmation. Returns `true` if the lane has changed.
+    pub(crate) fn confirmed(&mut self, to: &PostAddress, done: PostNumber) -> bool {
+        let Some(lane) = self.lanes.get_mut(to).filter(|lane| lane.done == Some(done)) else { return false };
+        lane.done = None;
+        lane.put_head(to, &mut self.journal);
+        true
+    }
+
+    /// Returns `true` if the reply method of this post is to run now.
+    pub(crate) fn begins_reply(&mut self, to: &PostAddress, number: PostNumber) -> bool {
+        self.replying = Some(to.clone());
+        self.lanes.get(to).and_then(|lane| lane.replies.front()).is_some_and(|(next, ..)| *next == number)
+    }
+
+    /// Removes the post whose reply method has begun last.
+    pub(crate) fn replied(&mut self, number: PostNumber) {
+        if let Some(to) = self.replying.take() {
+            self.remove(&to, number);
+        }
+    }
+
+    /// Removes a post from its lane, whether it has run or not.
+    pub(crate) fn remove(&mut self, to: &PostAddress, number: PostNumber) {
+        let Some(lane) = self.lanes.get_mut(to) else { return };
+        let own = lane.remove_reply(number, &mut self.journal).map(|own| own.bytes.len());
+        if let Some(length) = own.or_else(|| Some(lane.remove_post(number, &mut self.journal)?.length())) {
+            self.count_out(length);
+        }
+    }
+
+    pub(crate) fn remove_delayed(&mut self, (at, slot): (u64, u64)) -> Option<(PostAddress, Unsent)> {
+        let (to, post) = self.delayed.remove(&(at, slot))?;
+        self.journal.remove(Part::Delayed, &[at, slot]);
+        self.count_out(post.length());
+        Some((to, post))
     }
 
     /// Removes all that would call a deleted entity again. Returns the last of its posts to itself.
     pub(crate) fn forget_self(&mut self, own: &PostAddress, revision: u64) -> Option<PostNumber> {
-        self.delayed.retain(|(_, to, _)| to != own);
-        self.delayed.iter_mut().for_each(|(.., post)| post.reply = None);
-        for lane in self.lanes.values_mut() {
-            lane.replies.clear();
-            lane.posts.iter_mut().for_each(|(_, post)| post.reply = None);
+        let changed = self.delayed.iter().filter(|(_, (to, post))| to == own || post.reply.is_some());
+        for key in changed.map(|(key, _)| *key).collect::<Vec<_>>() {
+            let Some((to, post)) = self.remove_delayed(key).filter(|(to, _)| to != own) else { continue };
+            let post = Unsent { reply: None, ..post };
+            self.count_in(post.length());
+            self.journal.put(Part::Delayed, &[key.0, key.1], &(&to, &post));
+            self.delayed.insert(key, (to, post));
         }
-        let lane = self.lanes.get_mut(own)?;
-        let (last, _) = lane.posts.drain(..).next_back()?;
+        for lane in self.lanes.values_mut() {
+            let (count, bytes) = lane.forget_replies(&mut self.journal);
+            self.used = (self.used.0 - count, self.used.1 - bytes);
+        }
+        let numbers: Vec<_> = self.lanes.get(own)?.posts.iter().map(|(number, _)| *number).collect();
+        numbers.iter().for_each(|number| self.remove(own, *number));
+        let (lane, last) = (self.lanes.get_mut(own)?, *numbers.last()?);
         (lane.done, lane.revision) = (Some(last), revision);
+        lane.put_head(own, &mut self.journal);
         Some(last)
     }
 
@@ -171,131 +293,83 @@ impl Outbox {
         self.lanes.get_mut(to).map(Box::as_mut)
     }
 
-    pub(crate) fn lanes(&mut self) -> impl Iterator<Item = (&PostAddress, &mut Lane)> {
-        self.lanes.iter_mut().map(|(to, lane)| (to, &mut **lane))
+    /// Returns the receivers that wait only for a confirmation, each with the last post that it has run.
+    pub(crate) fn unconfirmed(&self) -> impl Iterator<Item = (&PostAddress, PostNumber)> {
+        self.lanes.iter().filter(|(_, lane)| lane.posts.is_empty()).filter_map(|(to, lane)| Some((to, lane.done?)))
+    }
+
+    /// Returns the lanes that may need a task since this was last asked.
+    pub(crate) fn take_stirred(&mut self) -> Vec<PostAddress> {
+        std::mem::take(&mut self.stirred)
     }
 
     /// Returns what the task of a lane does next. A confirmation is sent alone only by a lane that `has_rested`.
     pub(crate) fn next_step(&mut self, to: &PostAddress, has_rested: bool) -> Option<Step> {
-        let lane = self.lanes.get_mut(to)?;
-        let (has_posts, owes_confirmation, revision) = (lane.has_posts(), lane.owes_confirmation(), lane.revision);
-        if has_posts || (owes_confirmation && has_rested) {
-            return Some(Step::Send { has_posts, owes_confirmation });
-        }
-        lane.sending = Sending::Rests(revision);
-        if !owes_confirmation {
-            self.tidy(to);
-        }
-        Some(Step::Rest(revision))
+        let step = self.lanes.get_mut(to)?.next_step(has_rested);
+        self.tidy(to);
+        Some(step)
     }
 
     /// Removes a lane that has neither work nor a task.
     pub(crate) fn tidy(&mut self, to: &PostAddress) {
-        if self.lanes.get(to).is_some_and(|lane| lane.is_empty() && lane.sending != Sending::Yes && !lane.is_replying) {
-            self.lanes.remove(to);
+        if self.lanes.get(to).is_some_and(|lane| lane.is_idle())
+            && let Some(lane) = self.lanes.remove(to)
+        {
+            self.journal.remove(Part::Lane, &[lane.slot]);
         }
     }
-}
 
-impl Lane {
-    fn is_empty(&self) -> bool {
-        !self.has_posts() && !self.has_replies() && !self.owes_confirmation()
+    pub(crate) fn entry_count(&self) -> usize {
+        self.lanes.len() + self.used.0
     }
 
-    /// Returns `true` if the lane needs a task that sends it, and notes that it gets one.
-    pub(crate) fn starts(&mut self) -> bool {
-        let starts = match self.sending {
-            Sending::No => self.has_posts() || self.owes_confirmation(),
-            Sending::Yes => false,
-            Sending::Rests(_) => self.has_posts(),
-        };
-        if starts {
-            self.sending = Sending::Yes;
-        }
-        starts
+    pub(crate) fn put_entries(&mut self) {
+        self.lanes.iter().for_each(|(to, lane)| lane.put_entries(to, &mut self.journal));
+        self.delayed.iter().for_each(|(key, post)| self.journal.put(Part::Delayed, &[key.0, key.1], post));
     }
 
-    /// Ends the rest that began at this revision, unless a post has. Returns `true` if the lane needs a task now.
-    pub(crate) fn ends_rest(&mut self, revision: u64) -> bool {
-        if self.sending != Sending::Rests(revision) {
-            return false;
-        }
-        self.sending = Sending::No;
-        self.starts()
-    }
-
-    fn has_posts(&self) -> bool {
-        !self.posts.is_empty()
-    }
-
-    pub(crate) fn has_replies(&self) -> bool {
-        !self.replies.is_empty()
-    }
-
-    fn owes_confirmation(&self) -> bool {
-        self.done.is_some()
-    }
-
-    pub(crate) fn is_next_reply(&self, number: PostNumber) -> bool {
-        self.replies.front().is_some_and(|(next, ..)| *next == number)
-    }
-
-    /// Returns what to send next, with at most `count` posts.
-    pub(crate) fn delivery(&self, sender: u128, count: usize, signatures: &Signatures) -> Delivery {
-        let mut bytes = 0;
-        let posts = self.posts.iter().take(count).map_while(|(number, Unsent { call, reply })| {
-            let before = bytes;
-            bytes += call.bytes.len();
-            let call = signatures.get(call).filter(|_| before < DELIVERY_BYTES)?;
-            Some(SentPost { number: *number, call, wants_result: reply.is_some() })
-        });
-        let mut sent = Vec::with_capacity(count.min(self.posts.len()));
-        sent.extend(posts);
-        Delivery { sender, stamp: self.stamp, done: self.done, posts: sent }
-    }
-
-    /// Returns the call of the first post that has not run.
-    pub(crate) fn first_after(&self, ran: Option<PostNumber>) -> Option<&Values> {
-        self.posts.iter().find(|(number, _)| Some(*number) > ran).map(|(_, post)| &post.call)
-    }
-
-    pub(crate) fn replies(&self, signatures: &Signatures) -> Vec<(PostNumber, StoredValues, StoredValues)> {
-        let replies = self.replies.iter();
-        replies
-            .map_while(|(number, own, result)| Some((*number, signatures.get(own)?, signatures.get(result)?)))
-            .collect()
-    }
-
-    /// Removes the posts that have run. Returns `true` if the lane has changed.
-    ///
-    /// A receipt stays true, so it may come late, or twice.
-    pub(crate) fn take_receipt(&mut self, receipt: &Receipt, has_marks: bool, signatures: &mut Signatures) -> bool {
-        let mut has_changed = matches!(receipt.refusal, Some(Refusal::Stale));
-        while let Some((number, post)) = self.posts.front().filter(|(number, _)| Some(*number) <= receipt.ran) {
-            if let Some(own) = &post.reply {
-                // It is missing only for a former owner of the sender.
-                let Some((_, result)) = receipt.results.iter().find(|(of, _)| of == number) else { break };
-                self.replies.push_back((*number, own.clone(), signatures.add(result.clone())));
+    /// Adds an entry. `receivers` has those of the lanes that were read before, by their slots.
+    pub(crate) fn read_entry(&mut self, entry: &Entry<'_>, receivers: &mut HashMap<u64, PostAddress>) -> Option<()> {
+        match (entry.part, &entry.numbers[..]) {
+            (Part::Lane, &[slot]) => {
+                let (to, stamp, done): (PostAddress, _, _) = entry.value()?;
+                receivers.insert(slot, to.clone());
+                self.lanes.insert(to, Lane::new(slot, stamp, done));
             }
-            self.done = has_marks.then_some(*number);
-            self.posts.pop_front();
-            has_changed = true;
+            (Part::Post, &[slot, epoch, count]) => {
+                self.lane(receivers.get(&slot)?)?.posts.push_back((PostNumber(epoch, count), entry.value()?));
+            }
+            (Part::Reply, &[slot, epoch, count]) => {
+                let (own, result) = entry.value()?;
+                self.lane(receivers.get(&slot)?)?.replies.push_back((PostNumber(epoch, count), own, result));
+            }
+            (Part::Delayed, &[at, slot]) => drop(self.delayed.insert((at, slot), entry.value()?)),
+            _ => return None,
         }
-        if has_changed {
-            self.stamp = receipt.stamp;
-        }
-        has_changed
+        Some(())
     }
 
-    /// Notes that the receiver has taken a confirmation. Returns `true` if the lane has changed.
-    pub(crate) fn confirmed(&mut self, done: PostNumber) -> bool {
-        self.done.take_if(|own| *own == done).is_some()
+    fn open_lane(&mut self, to: &PostAddress, stamp_of: &dyn Fn(&PostAddress) -> PostNumber) {
+        if !self.lanes.contains_key(to) {
+            self.slot += 1;
+            let lane = Lane::new(self.slot, stamp_of(to), None);
+            lane.put_head(to, &mut self.journal);
+            self.lanes.insert(to.clone(), lane);
+        }
     }
-}
 
-impl Unsent {
-    fn length(&self) -> usize {
-        self.call.bytes.len() + self.reply.as_ref().map_or(0, |reply| reply.bytes.len())
+    fn stir(&mut self, to: PostAddress) {
+        if self.stirred.last() != Some(&to) {
+            self.stirred.push(to);
+        }
+    }
+
+    fn count_in(&mut self, length: usize) {
+        self.used = (self.used.0 + 1, self.used.1 + length);
+    }
+
+    fn count_out(&mut self, length: usize) {
+        self.used = (self.used.0 - 1, self.used.1 - length);
     }
 }
 
@@ -307,4 +381,13 @@ fn without_empty_lanes<S: Serializer>(
     let mut map = serializer.serialize_map(Some(used.clone().count()))?;
     used.try_for_each(|(to, lane)| map.serialize_entry(to, lane))?;
     map.end()
+}
+
+fn delayed_as_list<S: Serializer>(delayed: &Delayed, serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.collect_seq(delayed.iter().map(|((at, _), (to, post))| (at, to, post)))
+}
+
+fn delayed_from_list<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Delayed, D::Error> {
+    let list = Vec::<(u64, PostAddress, Unsent)>::deserialize(deserializer)?;
+    Ok((1..).zip(list).map(|(slot, (at, to, post))| ((at, slot), (to, post))).collect())
 }

@@ -33,13 +33,16 @@ pub(crate) async fn receive<S: ActorSystem>(
     let (sender, mut activation) = (delivery.sender, entity.active().await?);
     let confirmed =
         delivery.done.and_then(|done| activation.change_ledger(|open, epoch| open.confirm(sender, done, epoch))?);
+    // The store may have been restored to a time before that post, and only a write shows that.
+    let is_repeated = marks(delivery).next().is_some_and(|first| activation.verdict(&first) == Verdict::HasRun);
+    let awaited = is_repeated.then(|| activation.change_ledger(|open, _| open.rewrite())).flatten().or(confirmed);
     let (runs, mut error) = begin(&activation, delivery, run);
     for ran in runs.into_iter().rev() {
         // The posts behind one that has failed are cancelled.
         let failed = ran.await.unwrap_or(Err(SystemError::Cancelled)).err();
         error = failed.filter(|error| *error != SystemError::Cancelled).or(error);
     }
-    match confirmed {
+    match awaited {
         Some(revision) if !committer.saved(&activation, revision).await => return Err(error.unwrap_or_else(ended)),
         // A former owner may not know the mark.
         None if delivery.posts.is_empty() => {

@@ -4,6 +4,8 @@ use actor_core::{Signature, StoredValues};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
+use crate::ledger::journal::{Entry, Journal, Part};
+
 /// Encoded arguments or an encoded result, whose method is in the row's [`Signatures`].
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Values {
@@ -12,13 +14,18 @@ pub(crate) struct Values {
 }
 
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Signatures(Vec<Signature>);
+pub(crate) struct Signatures {
+    all: Vec<Signature>,
+    #[serde(skip)]
+    pub(crate) journal: Journal,
+}
 
 impl Signatures {
     pub(crate) fn add(&mut self, StoredValues { signature, bytes }: StoredValues) -> Values {
         let structure = signature.structure;
         if self.find(structure).is_none() {
-            self.0.push(signature);
+            self.journal.put(Part::Signature, &[structure], &signature);
+            self.all.push(signature);
         }
         Values { structure, bytes }
     }
@@ -29,10 +36,24 @@ impl Signatures {
     }
 
     pub(crate) fn find(&self, structure: u64) -> Option<&Signature> {
-        self.0.iter().find(|signature| signature.structure == structure)
+        self.all.iter().find(|signature| signature.structure == structure)
     }
 
+    /// Removes those that are not used. Only for a ledger that lies in its row.
     pub(crate) fn retain(&mut self, is_used: impl Fn(u64) -> bool) {
-        self.0.retain(|signature| is_used(signature.structure));
+        self.all.retain(|signature| is_used(signature.structure));
+    }
+
+    pub(crate) fn entry_count(&self) -> usize {
+        self.all.len()
+    }
+
+    pub(crate) fn put_entries(&mut self) {
+        self.all.iter().for_each(|signature| self.journal.put(Part::Signature, &[signature.structure], signature));
+    }
+
+    pub(crate) fn read_entry(&mut self, entry: &Entry<'_>) -> Option<()> {
+        self.all.push(entry.value()?);
+        Some(())
     }
 }

@@ -33,7 +33,7 @@ use self::{
     lookup::{hear_of_entity, look_up_entity},
     names::is_name,
     naming::name_entities,
-    posts::{POST, serve_posts},
+    posts::{LONG_POST, POST, serve_long_posts, serve_posts},
     reminders::{REMIND, remind},
     route::{call_entity, cast_to_entity},
     table::{Entities, table_name},
@@ -83,7 +83,8 @@ impl Node {
 
 impl Extension for Entities {
     fn operations(&self) -> Vec<Handler> {
-        [REMIND.handler(remind), POST.handler(serve_posts)].into_iter().chain(requests::handlers()).collect()
+        let own = [REMIND.handler(remind), POST.handler(serve_posts), LONG_POST.handler(serve_long_posts)];
+        own.into_iter().chain(requests::handlers()).collect()
     }
 
     fn into_route(self: Arc<Self>) -> Option<Arc<dyn Route>> {

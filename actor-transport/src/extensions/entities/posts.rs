@@ -4,12 +4,19 @@ use std::{sync::Arc, time::Duration};
 
 use actor_core::{
     ActorId, ActorRef, AnyLocal, BoxFuture, CallScope, Callable, DistributedActor, EntitySystem, IncomingCall,
-    NameTable, PostAddress, RemoteCall, Signature, SystemError,
+    MethodInfo, NameTable, PostAddress, RemoteCall, Signature, SystemError,
 };
 use actor_entity::{Attempt, Delivery, EntityId, Receipt};
 use bytes::Bytes;
 
-use super::{line::Destination, names::not_hosted, placement::owner_of, route::ask_at_entity, table::Entities};
+use super::{
+    line::Destination,
+    names::not_hosted,
+    placement::owner_of,
+    route::ask_at_entity,
+    table::Entities,
+    transfer::{self, Part, Step, Transfer},
+};
 use crate::node::{
     Inner, Link, Node,
     calls::{
@@ -25,9 +32,16 @@ use crate::node::{
 /// How long a node outside of the receiver's cluster looks for it. Then the attempt has failed.
 const SEARCH_TIME_MAX: Duration = Duration::from_secs(5);
 
+/// Room in a message for the numbers of a delivery.
+const HEAD_LENGTH: usize = 128;
+
 /// Runs posts on an entity. The peer also needs the permission for each of their methods.
 pub(crate) static POST: Operation<(PostAddress, Delivery), Receipt> =
     Operation::new(Permission::new("distributed_actor::Node::post"), Needs::Own);
+
+/// Does the same in parts, if a post or its result is longer than a message.
+pub(crate) static LONG_POST: Transfer =
+    Operation::new(Permission::new("distributed_actor::Node::long_post"), Needs::Other(&POST.permission));
 
 impl EntitySystem for Node {
     fn entity_ref<A: DistributedActor<System = Self>>(&self, key: &str) -> ActorRef<A> {
@@ -71,19 +85,15 @@ pub(crate) fn deliver(
     };
     let id = EntityId::new(kind, to.name());
     match owner_of(&inner, &id) {
-        Some(owner) if owner != inner.id => {
-            Box::pin(
-                async move { POST.ask_within(&inner.link_by_id(owner)?, &(to, delivery), Delivery::TIME_MAX).await },
-            )
-        }
+        Some(owner) if owner != inner.id => Box::pin(async move { send(inner.link_by_id(owner)?, to, delivery).await }),
         _ if Entities::of(&inner).host(kind).is_some() => {
             Box::pin(async move { receive(&inner, &id, None, &delivery).await })
         }
         _ => Box::pin(async move {
-            let (node, entity, request) = (inner.clone(), id.clone(), (to, delivery));
+            let (node, entity) = (inner.clone(), id.clone());
             ask_at_entity(&inner, id, &RemoteCall::new(SEARCH_TIME_MAX), move |place| match place {
                 Destination::Actor(actor) => {
-                    Ok(POST.ask_within(&node.link_by_id(actor.node())?, &request, Delivery::TIME_MAX))
+                    Ok(Box::pin(send(node.link_by_id(actor.node())?, to.clone(), delivery.clone())))
                 }
                 Destination::Here => Err(not_hosted(&entity)),
             })
@@ -92,13 +102,43 @@ pub(crate) fn deliver(
     }
 }
 
+/// Sends as many posts to a peer as fit into a message, and at least one.
+async fn send(link: Arc<Link>, to: PostAddress, mut delivery: Delivery) -> Result<Receipt, SystemError> {
+    if link.is_attached() {
+        let limit = link.session.peek(|session| session.agreed().message_length_max);
+        let head = HEAD_LENGTH + to.kind().map_or(0, str::len) + to.name().len();
+        delivery.shorten(usize::try_from(limit).unwrap_or(usize::MAX).saturating_sub(head));
+    }
+    let request = (to, delivery);
+    match POST.ask_within(&link, &request, Delivery::TIME_MAX).await {
+        // Posts that have run are recognized, so the delivery can be repeated for its receipt.
+        Err(too_long @ (SystemError::MessageTooLarge { .. } | SystemError::ReplyTooLarge { .. })) => {
+            match transfer::ask(&LONG_POST, &link, &request).await {
+                // The peer is of version 0.1.1.
+                Err(SystemError::UnknownConstructor { .. }) => Err(too_long),
+                answer => answer,
+            }
+        }
+        answer => answer,
+    }
+}
+
 /// Runs the posts that a peer has sent.
-pub(crate) fn serve_posts(link: &Arc<Link>, (to, delivery): (PostAddress, Delivery), reply: Responder<Receipt>) {
-    let Some(id) = to.kind().map(|kind| EntityId::new(kind, to.name())) else {
-        return reply.send(Err(POST.bad_arguments(&"only entities take posts from other nodes")));
-    };
+pub(crate) fn serve_posts(link: &Arc<Link>, request: (PostAddress, Delivery), reply: Responder<Receipt>) {
+    reply.later(receive_from(link.clone(), request));
+}
+
+pub(crate) fn serve_long_posts(link: &Arc<Link>, step: (u64, Step), reply: Responder<Part>) {
     let link = link.clone();
-    reply.later(async move { receive(&link.inner, &id, Some(&link), &delivery).await });
+    reply.later(async move {
+        transfer::serve(&LONG_POST, &link, step, transfer::LENGTH_MAX, |request| receive_from(link.clone(), request))
+            .await
+    });
+}
+
+async fn receive_from(link: Arc<Link>, (to, delivery): (PostAddress, Delivery)) -> Result<Receipt, SystemError> {
+    let kind = to.kind().ok_or_else(|| POST.bad_arguments(&"only entities take posts from other nodes"))?;
+    receive(&link.inner, &EntityId::new(kind, to.name()), Some(&link), &delivery).await
 }
 
 async fn receive(
@@ -119,7 +159,12 @@ fn run(
     attempt: Attempt<'_>,
 ) -> Result<Signature, SystemError> {
     let (signature, bytes) = (&attempt.call().signature, &attempt.call().bytes);
-    let found = actor.method_and_types(signature.hash);
+    // The method's type may have moved to another module since the post was saved.
+    let is_moved = |(method, _): &(&MethodInfo, _)| last_segments(method.name()).eq(last_segments(&signature.name()));
+    let found = actor.method_and_types(signature.hash).or_else(|| {
+        let mut moved = actor.methods().into_iter().filter(is_moved);
+        moved.next().filter(|_| moved.next().is_none())
+    });
     let (method, types) = found.ok_or_else(|| SystemError::UnknownMethod { method: signature.name().into() })?;
     link.map_or(Ok(()), |link| link.may_call(method))?;
     let (context, names) = (inner.decode_context(), NameTable::at_end_of(bytes));
@@ -137,4 +182,9 @@ fn run(
     let handler = NodeHandler::Recorded(RecordedReply { method, once: attempt.reply });
     NameTable::scope(names.as_ref(), || actor.execute(method, decoder, handler, call));
     Ok(own)
+}
+
+/// Returns the method and the type in the name of a method.
+fn last_segments(name: &str) -> impl Iterator<Item = &str> {
+    name.rsplit("::").take(2)
 }

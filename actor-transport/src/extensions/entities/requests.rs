@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use actor_core::{BoxFuture, NodeId, OneLine, Outcome, Pauses, SystemError};
-use actor_entity::{AnyHost, EntityId, KeyRange};
+use actor_entity::{AnyHost, EntityId, KeyRange, OpenPost};
 use actor_wire::{later, now};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
@@ -28,17 +28,30 @@ const PAGE_LENGTH_MAX: usize = 1 << 20;
 /// How many nodes are asked, each named by the one before.
 const HOPS_MAX: usize = 4;
 
+// The operations on posts need the permissions of older ones, so that a hook which refuses those by name refuses these.
 static KEYS: Transfer = Operation::new(Permission::new("distributed_actor::Node::entity_keys"), Needs::Own);
 static EXPORT: Transfer = Operation::new(Permission::new("distributed_actor::Node::export_entity"), Needs::Own);
 static IMPORT: Transfer = Operation::new(Permission::new("distributed_actor::Node::import_entity"), Needs::Own);
 static DELETE: Transfer = Operation::new(Permission::new("distributed_actor::Node::delete_entity"), Needs::Own);
+static SENDERS: Transfer =
+    Operation::new(Permission::new("distributed_actor::Node::post_senders"), Needs::Other(&KEYS.permission));
+static POSTS: Transfer =
+    Operation::new(Permission::new("distributed_actor::Node::open_posts"), Needs::Other(&EXPORT.permission));
+static RETRY: Transfer =
+    Operation::new(Permission::new("distributed_actor::Node::retry_posts"), Needs::Other(&IMPORT.permission));
+static DROP: Transfer =
+    Operation::new(Permission::new("distributed_actor::Node::drop_posts"), Needs::Other(&DELETE.permission));
 
-pub(crate) fn handlers() -> [Handler; 4] {
+pub(crate) fn handlers() -> [Handler; 8] {
     [
         KEYS.handler(serve::<Keys>),
         EXPORT.handler(serve::<Export>),
         IMPORT.handler(serve::<Import>),
         DELETE.handler(serve::<Delete>),
+        SENDERS.handler(serve::<Senders>),
+        POSTS.handler(serve::<Posts>),
+        RETRY.handler(serve::<RetryPosts>),
+        DROP.handler(serve::<DropPosts>),
     ]
 }
 
@@ -121,7 +134,9 @@ async fn attempt<R: Request>(
 /// A node of version 0.1.0 takes an operation that it does not know for a constructor.
 fn explain(error: SystemError, id: &EntityId, node: NodeId) -> SystemError {
     let SystemError::UnknownConstructor { .. } = error else { return error };
-    let why = format!("node {node} has no operations on entities: it is of an earlier version, or lacks the feature");
+    let why = format!(
+        "node {node} has no operations on entities, or not this one: it is of an earlier version, or lacks the feature"
+    );
     SystemError::Storage { actor: id.to_string().into(), why: why.into(), outcome: Outcome::NotExecuted }
 }
 
@@ -242,5 +257,71 @@ impl Request for Delete {
 
     fn run<'a>(self, host: &'a dyn AnyHost<Node>, key: &'a str) -> BoxFuture<'a, Result<bool, SystemError>> {
         host.delete(key)
+    }
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct Senders;
+
+impl Request for Senders {
+    type Answer = Vec<String>;
+    const CHANGES: bool = false;
+    const IS_FOR_ANY_HOST: bool = true;
+
+    fn operation() -> &'static Transfer {
+        &SENDERS
+    }
+
+    fn run<'a>(self, host: &'a dyn AnyHost<Node>, _: &'a str) -> BoxFuture<'a, Result<Vec<String>, SystemError>> {
+        host.senders()
+    }
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct Posts;
+
+impl Request for Posts {
+    type Answer = Vec<OpenPost>;
+    const CHANGES: bool = false;
+
+    fn operation() -> &'static Transfer {
+        &POSTS
+    }
+
+    fn run<'a>(self, host: &'a dyn AnyHost<Node>, key: &'a str) -> BoxFuture<'a, Result<Vec<OpenPost>, SystemError>> {
+        host.posts(key)
+    }
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct RetryPosts;
+
+impl Request for RetryPosts {
+    type Answer = ();
+    const CHANGES: bool = false;
+
+    fn operation() -> &'static Transfer {
+        &RETRY
+    }
+
+    fn run<'a>(self, host: &'a dyn AnyHost<Node>, key: &'a str) -> BoxFuture<'a, Result<(), SystemError>> {
+        Box::pin(std::future::ready(host.retry_posts(key)))
+    }
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct DropPosts(pub(crate) Vec<String>);
+
+impl Request for DropPosts {
+    type Answer = usize;
+    const CHANGES: bool = true;
+    const LENGTH_MAX: usize = transfer::LENGTH_MAX;
+
+    fn operation() -> &'static Transfer {
+        &DROP
+    }
+
+    fn run<'a>(self, host: &'a dyn AnyHost<Node>, key: &'a str) -> BoxFuture<'a, Result<usize, SystemError>> {
+        Box::pin(async move { host.drop_posts(key, &self.0).await })
     }
 }

@@ -1,4 +1,4 @@
-//! What an operator does with stored entities: list, export, import and delete them.
+//! What an operator does with stored entities: list, export, import and delete them, and see to their posts.
 
 use std::{
     fmt,
@@ -9,10 +9,10 @@ use std::{
 };
 
 use actor_core::{BoxFuture, DistributedActor, SystemError};
-use actor_entity::kind_of;
+use actor_entity::{OpenPost, kind_of};
 use futures_core::Stream;
 
-use super::requests::{Delete, Export, Import, KeyPage, Keys, send};
+use super::requests::{Delete, DropPosts, Export, Import, KeyPage, Keys, Posts, RetryPosts, Senders, send};
 use crate::node::{Inner, Node, streams::streaming::Streaming};
 
 /// Pages grow, because some stores go through all rows for each.
@@ -28,7 +28,7 @@ impl Node {
         self.stored_entities(kind_of::<A>()).keys(prefix.as_ref())
     }
 
-    /// Returns the stored state of an entity as JSON, or `None` if it has none.
+    /// Returns the stored state of an entity as JSON, with its open posts, or `None` if it has neither.
     ///
     /// # Errors
     /// See [`StoredEntities::export`].
@@ -97,9 +97,10 @@ impl StoredEntities {
         Streaming::from_results(KeyStream { keys: Vec::new().into_iter(), page: Some(self.clone().page(request)) })
     }
 
-    /// Returns the version, the state and the reminders of an entity as JSON, or `None` if it has no state.
+    /// Returns the version, the state, the reminders and the open posts of an entity as JSON.
     ///
-    /// This also works for a state that the entity's type cannot read.
+    /// Returns `None` if it has neither a state nor open posts. This also works for a state that the entity's type cannot
+    /// read.
     ///
     /// # Errors
     /// - [`SystemError::Storage`] if the store fails, the record is damaged, or the running method takes more than 5 s.
@@ -111,7 +112,10 @@ impl StoredEntities {
 
     /// Replaces the state and the reminders of an entity, even if its state cannot be read. The next call sees the new one.
     ///
-    /// A former owner can no longer save. A running method is ended after 5 s. Open posts stay.
+    /// A former owner can no longer save. A running method is ended after 5 s.
+    ///
+    /// The entity's open posts stay. Those in the JSON are taken only under their own key, by an entity without a state
+    /// and without open posts, as in another store. They are sent at once, so import their receivers first.
     ///
     /// # Errors
     /// [`SystemError::BadArguments`] if the entity's type cannot read the JSON, which changes nothing. Otherwise as
@@ -128,6 +132,49 @@ impl StoredEntities {
     /// As [`export`](Self::export).
     pub async fn delete(&self, key: &str) -> Result<bool, SystemError> {
         send(&self.inner, &self.kind, key, Delete).await
+    }
+
+    /// Returns the keys of the entities that have posts under way, in the order of their bytes.
+    ///
+    /// These include deleted entities, but not those whose posts are all delayed. Needs the permission for
+    /// [`keys`](Self::keys).
+    ///
+    /// # Errors
+    /// As [`export`](Self::export).
+    pub async fn senders(&self) -> Result<Vec<String>, SystemError> {
+        send(&self.inner, &self.kind, "", Senders).await
+    }
+
+    /// Returns the open posts of an entity, those to each receiver in order. A loaded entity stays loaded.
+    ///
+    /// Needs the permission for [`export`](Self::export).
+    ///
+    /// # Errors
+    /// As [`export`](Self::export).
+    pub async fn posts(&self, key: &str) -> Result<Vec<OpenPost>, SystemError> {
+        send(&self.inner, &self.kind, key, Posts).await
+    }
+
+    /// Tries the failing posts of an entity again within a second, instead of after their pauses.
+    ///
+    /// Needs the permission for [`import`](Self::import).
+    ///
+    /// # Errors
+    /// As [`export`](Self::export).
+    pub async fn retry_posts(&self, key: &str) -> Result<(), SystemError> {
+        send(&self.inner, &self.kind, key, RetryPosts).await
+    }
+
+    /// Gives up the open posts of an entity that have these [ids](OpenPost::id). Returns how many there were.
+    ///
+    /// Their reply methods do not run, and later posts go on. A post may have run already, and an attempt that is under
+    /// way may still run it. The entity is unloaded as for [`delete`](Self::delete), whose permission this needs.
+    ///
+    /// # Errors
+    /// As [`export`](Self::export).
+    pub async fn drop_posts(&self, key: &str, ids: impl IntoIterator<Item: AsRef<str>>) -> Result<usize, SystemError> {
+        let ids = ids.into_iter().map(|id| id.as_ref().to_owned()).collect();
+        send(&self.inner, &self.kind, key, DropPosts(ids)).await
     }
 
     fn page(self, request: Keys) -> NextPage {

@@ -156,7 +156,9 @@ impl Transfers {
             let mut all = lock(&self.0);
             let length = bytes.len() + all.values().map(|(bytes, _)| bytes.len()).sum::<usize>();
             if all.len() >= COUNT_MAX || length > LENGTH_MAX {
-                return Err(SystemError::Overloaded { what: "too many long exports and imports are under way".into() });
+                return Err(SystemError::Overloaded {
+                    what: "too many long exports, imports and posts are under way".into(),
+                });
             }
             all.insert(key, (bytes, is_kept));
         }

@@ -1,0 +1,116 @@
+//! The parts of a long ledger as entries of the store, and their changes since the last write.
+//!
+//! An entry's key is 8 zero bytes, which no collection begins with, the number of its [`Part`], and the numbers below,
+//! each with 8 bytes, big-endian. Its value is postcard.
+//!
+//! | part | numbers | value |
+//! |---|---|---|
+//! | signature | its structure | the signature |
+//! | lane | its slot | the receiver, the stamp, the last removed number if any |
+//! | post | the lane's slot, the post's number | the call, the optional reply |
+//! | reply | the same | the reply, the result |
+//! | delayed post | its time, a count | the receiver, the call, the optional reply |
+//! | mark | the sender | the last number |
+//! | result of a post | the sender, the post's number | the result |
+//! | result of a call | the caller, the call's number | the caller's oldest call, the time, the user, the result |
+
+use std::collections::BTreeMap;
+
+use actor_core::Postcard;
+use bytes::Bytes;
+use serde::{Serialize, de::DeserializeOwned};
+
+use crate::Edit;
+
+/// What the key of each entry begins with, and the first key behind them.
+const START: [u8; 8] = [0; 8];
+static END: [u8; 8] = 1_u64.to_be_bytes();
+
+/// The numbers are a stored format. An entry sorts behind those that it refers to.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Part {
+    Signature = 1,
+    Lane = 2,
+    Post = 3,
+    Reply = 4,
+    Delayed = 5,
+    Mark = 6,
+    PostResult = 7,
+    CallResult = 8,
+}
+
+/// The entries that have to be written or removed. It notes nothing while the ledger lies in its row.
+#[derive(Debug, Default)]
+pub(crate) struct Journal(Option<BTreeMap<Bytes, Option<Bytes>>>);
+
+/// An entry of a ledger, as the store has returned it.
+pub(crate) struct Entry<'a> {
+    pub(crate) part: Part,
+    pub(crate) numbers: Vec<u64>,
+    value: &'a [u8],
+}
+
+impl Journal {
+    /// Begins or ends to note changes.
+    pub(crate) fn set_on(&mut self, is_on: bool) {
+        self.0 = is_on.then(BTreeMap::new);
+    }
+
+    pub(crate) fn put(&mut self, part: Part, numbers: &[u64], value: &impl Serialize) {
+        if let Some(changes) = &mut self.0 {
+            // It consists of numbers, texts and collections of a known length, so encoding it cannot fail.
+            changes.insert(key(part, numbers), Some(postcard::to_allocvec(value).unwrap_or_default().into()));
+        }
+    }
+
+    pub(crate) fn remove(&mut self, part: Part, numbers: &[u64]) {
+        if let Some(changes) = &mut self.0 {
+            changes.insert(key(part, numbers), None);
+        }
+    }
+
+    /// Moves the changes to `edits`.
+    pub(crate) fn take(&mut self, edits: &mut Vec<Edit>) {
+        edits.extend(self.0.iter_mut().flat_map(std::mem::take).map(|(key, value)| match value {
+            Some(value) => Edit::Put { key, value },
+            None => Edit::remove(key),
+        }));
+    }
+}
+
+impl<'a> Entry<'a> {
+    /// Returns `true` if the entry with this key belongs to a ledger.
+    pub(crate) fn is_key(key: &[u8]) -> bool {
+        key.starts_with(&START)
+    }
+
+    pub(crate) fn parse(key: &[u8], value: &'a [u8]) -> Option<Self> {
+        use Part::{CallResult, Delayed, Lane, Mark, Post, PostResult, Reply, Signature};
+        let (tag, numbers) = key.strip_prefix(&START)?.split_first()?;
+        let parts = [Signature, Lane, Post, Reply, Delayed, Mark, PostResult, CallResult];
+        let (part, (numbers, [])) = (parts.into_iter().find(|part| *part as u8 == *tag)?, numbers.as_chunks()) else {
+            return None;
+        };
+        Some(Self { part, numbers: numbers.iter().copied().map(u64::from_be_bytes).collect(), value })
+    }
+
+    pub(crate) fn value<T: DeserializeOwned>(&self) -> Option<T> {
+        Postcard::take_own(self.value).ok().filter(|(_, rest)| rest.is_empty()).map(|(value, _)| value)
+    }
+}
+
+/// Returns the edit that removes all entries of a ledger.
+pub(crate) fn remove_all() -> Edit {
+    Edit::Remove { from: Bytes::from_static(&START), to: Bytes::from_static(&END) }
+}
+
+/// Changes an edit of collections so that it removes no entry of a ledger.
+pub(crate) fn spare(edit: &mut Edit) {
+    if let Some((_, to)) = edit.removed().filter(|(from, _)| *from < &END[..]) {
+        *edit = Edit::Remove { from: Bytes::from_static(&END), to: Bytes::copy_from_slice(to.max(&END)) };
+    }
+}
+
+fn key(part: Part, numbers: &[u64]) -> Bytes {
+    START.into_iter().chain([part as u8]).chain(numbers.iter().flat_map(|number| number.to_be_bytes())).collect()
+}

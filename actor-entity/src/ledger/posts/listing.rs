@@ -1,0 +1,121 @@
+//! The open posts of a sender, as an operator sees and drops them.
+
+use std::collections::{HashMap, HashSet};
+
+use actor_core::{__json::stable_hash, PostAddress};
+use serde::{Deserialize, Serialize};
+
+use super::{
+    delivery::post_id,
+    failures::{Failures, Way},
+    outbox::{Open, Place},
+};
+use crate::{EntityId, ledger::Ledger};
+
+/// A post that its sender still keeps.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct OpenPost {
+    /// What `ctx.post_id()` returns at the receiver. A delayed post has another id until its time comes.
+    pub id: String,
+    /// The entity or the service that it goes to.
+    pub receiver: String,
+    /// The method that runs next: that of the receiver, or the sender's reply method. Empty if there is none.
+    pub method: String,
+    /// How far the post is.
+    pub stage: PostStage,
+    /// The time of a delayed post, in milliseconds since 1970.
+    pub due_at: Option<u64>,
+    /// How often it has failed in a row on this host.
+    pub attempts: u32,
+    /// The latest error. Only the first post to a receiver has one, and the others wait for it.
+    pub error: Option<String>,
+}
+
+/// How far an [`OpenPost`] is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum PostStage {
+    /// It waits for its time.
+    Delayed,
+    /// The sender does not know that it has run.
+    Sending,
+    /// It has run, and its reply method has not.
+    Replying,
+    /// It has run, but the receiver cannot be told that the sender knows that.
+    Confirming,
+}
+
+/// Returns the open posts of an entity, those of each receiver in order.
+pub(crate) fn list(sender: &EntityId, ledger: &Ledger, failures: &Failures) -> Vec<OpenPost> {
+    let (mut posts, mut seen) = (Vec::new(), HashSet::new());
+    let mut add = |(id, to, method): (String, &PostAddress, String), stage, due_at: Option<u64>| {
+        let way = || Way { sender: sender.clone(), receiver: to.clone(), is_reply: stage == PostStage::Replying };
+        let is_first = due_at.is_none() && seen.insert((to.clone(), stage == PostStage::Replying));
+        let (attempts, error) = is_first.then(|| failures.latest(&way())).flatten().unzip();
+        let (attempts, error) = (attempts.unwrap_or(0), error.map(String::from));
+        // A confirmation that does not fail is over in a moment.
+        if stage != PostStage::Confirming || error.is_some() {
+            posts.push(OpenPost { id, receiver: to.to_string(), method, stage, due_at, attempts, error });
+        }
+    };
+    for (id, post @ (to, place, ..)) in with_ids(sender, ledger) {
+        let (stage, due_at) = match place {
+            Place::Lane(_) => (PostStage::Sending, None),
+            Place::Replies(..) => (PostStage::Replying, None),
+            Place::Delayed(at, _) => (PostStage::Delayed, Some(at)),
+        };
+        add((id, to, next_method(ledger, post)), stage, due_at);
+    }
+    for (to, number) in ledger.outbox.unconfirmed() {
+        add((post_id(sender.actor_id().node().to_bits(), number), to, String::new()), PostStage::Confirming, None);
+    }
+    posts
+}
+
+/// Removes the posts with these ids. Returns the id and the receiver of each that was there.
+pub(crate) fn remove(sender: &EntityId, ledger: &mut Ledger, ids: &[String]) -> Vec<(String, PostAddress)> {
+    let (ids, mut removed) = (ids.iter().collect::<HashSet<_>>(), Vec::new());
+    let (mut numbered, mut delayed) = (Vec::new(), Vec::new());
+    for (id, (to, place, ..)) in with_ids(sender, ledger).filter(|(id, _)| ids.contains(id)) {
+        match place {
+            Place::Lane(number) | Place::Replies(number, _) => numbered.push((to.clone(), number)),
+            Place::Delayed(at, slot) => delayed.push((at, slot)),
+        }
+        removed.push((id, to.clone()));
+    }
+    numbered.iter().for_each(|(to, number)| ledger.outbox.remove(to, *number));
+    delayed.into_iter().for_each(|key| drop(ledger.outbox.remove_delayed(key)));
+    // A receiver that is gone for good takes no confirmation either. One that is not keeps a mark until the next post.
+    let given_up: HashSet<_> = numbered.into_iter().map(|(to, _)| to).collect();
+    for (to, done) in ledger.outbox.unconfirmed().map(|(to, done)| (to.clone(), done)).collect::<Vec<_>>() {
+        let id = post_id(sender.actor_id().node().to_bits(), done);
+        if given_up.contains(&to) {
+            ledger.outbox.confirmed(&to, done);
+        } else if ids.contains(&id) && ledger.outbox.confirmed(&to, done) {
+            removed.push((id, to));
+        }
+    }
+    removed.iter().for_each(|(_, to)| ledger.outbox.tidy(to));
+    removed
+}
+
+/// Returns the name of the method that a post runs next.
+pub(crate) fn next_method(ledger: &Ledger, (_, _, call, reply): Open<'_>) -> String {
+    let signature = call.or(reply).and_then(|values| ledger.signatures.find(values.structure));
+    signature.map(|signature| signature.name().into()).unwrap_or_default()
+}
+
+/// A delayed post has no number yet, so its id stands for its content. Equal ones are counted.
+fn with_ids<'a>(sender: &EntityId, ledger: &'a Ledger) -> impl Iterator<Item = (String, Open<'a>)> {
+    let (sender, mut counts) = (sender.actor_id().node().to_bits(), HashMap::<_, usize>::new());
+    ledger.outbox.all().map(move |post @ (to, place, call, reply)| match place {
+        Place::Lane(number) | Place::Replies(number, _) => (post_id(sender, number), post),
+        Place::Delayed(at, _) => {
+            let hash = stable_hash(&[&postcard::to_allocvec(&(at, to, call, reply)).unwrap_or_default()]);
+            let count = counts.entry(hash).and_modify(|count| *count += 1).or_insert(1);
+            (format!("delayed-{hash:016x}-{count}"), post)
+        }
+    })
+}

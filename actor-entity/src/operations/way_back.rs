@@ -1,0 +1,63 @@
+//! Moves long ledgers back into their rows when a member of version 0.1.1 joins, which could not load these entities.
+
+use std::{sync::Weak, time::Duration};
+
+use actor_core::{DistributedActor, OneLine, SystemError};
+use tokio::time::sleep;
+
+use super::{ClaimedRow, Contents};
+use crate::{
+    Claim, Claimed, EntityId,
+    host::{Host, entity_storage::storage_error},
+    ledger::Ledger,
+};
+
+/// How many keys are read at once.
+const PAGE: usize = 1024;
+/// The rows are gone through again after a failure: that member may have claimed one in between.
+const PASSES_MAX: usize = 10;
+const PAUSE: Duration = Duration::from_secs(1);
+
+/// Goes through the rows that have a time at which they are due, as each long ledger has.
+pub(crate) async fn shorten_all<A: DistributedActor>(host: Weak<Host<A>>) -> Option<()> {
+    let open = || host.upgrade().filter(|host| !host.is_closed());
+    for pass in 0..PASSES_MAX {
+        let (mut after, mut is_complete) = (None, true);
+        loop {
+            let host = open()?;
+            let Ok(page) = host.committer().due(host.kind(), i64::MAX as u64, after, PAGE).await else {
+                is_complete = false;
+                break;
+            };
+            for id in page.ids.into_iter().filter(|id| id.kind() == host.kind()) {
+                let shortened = shorten(&*open()?, id).await;
+                let shortened =
+                    shortened.inspect_err(|error| tracing::debug!(error = %OneLine(error), "cannot shorten a ledger"));
+                // The owner of a row shortens it, unless that is the former member, which gives it up at once.
+                is_complete &= shortened.is_ok_and(|was_free| was_free || pass > 0);
+            }
+            let Some(next) = page.next else { break };
+            after = Some(next);
+        }
+        if is_complete {
+            break;
+        }
+        sleep(PAUSE).await;
+    }
+    Some(())
+}
+
+/// Returns `false` if the row has an owner.
+async fn shorten<A: DistributedActor>(host: &Host<A>, id: EntityId) -> Result<bool, SystemError> {
+    let turn = host.gates.find_or_add(id.key()).lock_owned().await;
+    let claimed = host.committer().claim(Claim { id: id.clone(), replaces: None }).await;
+    let Claimed::Won { epoch, record } = claimed.map_err(|error| storage_error(&id, &error.to_string()))? else {
+        return Ok(false);
+    };
+    let is_long = matches!(record.clone().map(Ledger::split), Some(Ok((Some(ledger), _))) if ledger.is_long());
+    let row = ClaimedRow { host, id, epoch, record, is_released: false, _turn: turn };
+    if is_long && let Ok(Contents { ledger, state, .. }) = row.read(false).await? {
+        row.replace(ledger, state, Vec::new()).await?;
+    }
+    Ok(true)
+}
