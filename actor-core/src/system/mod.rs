@@ -62,7 +62,8 @@ pub trait ActorSystem: Clone + Send + Sync + 'static {
     /// `true` if the futures of [`remote_call`](Self::remote_call) and [`remote_call_void`](Self::remote_call_void) end
     /// at the call's deadline by themselves, which saves a timer for each call.
     ///
-    /// Otherwise the runtime drops them 5 ms after the deadline, and the call fails with [`SystemError::Deadline`].
+    /// Otherwise the runtime drops them 5 ms after the deadline, and the call fails with
+    /// [`Deadline`](crate::SystemError::Deadline).
     const ENFORCES_DEADLINES: bool = false;
 
     /// Returns a new id that was never used before.
@@ -79,8 +80,9 @@ pub trait ActorSystem: Clone + Send + Sync + 'static {
     /// References to a local actor have the id and the system that it was spawned with.
     ///
     /// # Errors
-    /// If the id is known to be unusable. Return [`SystemError::UnknownActor`] for a local actor that has ended,
-    /// [`SystemError::WrongType`] for one that is not an `A`, and any error that is not executed for an unknown node.
+    /// If the id is known to be unusable. Return [`UnknownActor`](crate::SystemError::UnknownActor) for a local actor that
+    /// has ended, [`WrongType`](crate::SystemError::WrongType) for one that is not an `A`, and any error that is not executed
+    /// for an unknown node.
     fn resolve<A: Callable<System = Self> + ?Sized + 'static>(
         &self,
         id: &Self::ActorId,
@@ -102,9 +104,9 @@ pub trait ActorSystem: Clone + Send + Sync + 'static {
     /// - Send [`call.header()`](RemoteCall::header) with the method's name and the arguments. The receiving system passes
     ///   all of them to [`execute_distributed_target`](crate::execute_distributed_target), or replies `UnknownActor`.
     /// - Calls and one-way messages to one node must arrive in the order of their first polls.
-    /// - If the future is dropped, the receiving system must cancel the [`CancelToken`] of the call.
+    /// - If the future is dropped, the receiving system must cancel the [`CancelToken`](crate::CancelToken) of the call.
     /// - Decode the reply with [`Reply::decode_value`] or [`Reply::decode_error`]. If that fails, return
-    ///   [`SystemError::BadReply`].
+    ///   [`SystemError::BadReply`](crate::SystemError::BadReply).
     fn remote_call<R: Reply<Self::Requirement>>(
         &self,
         target: &Self::ActorId,
