@@ -40,9 +40,13 @@ async fn damage_in_outdated_data_is_reported_and_stops_neither_a_backup_nor_a_co
         let segment = segments(&own).remove(0);
         let content = fs::read(&segment).unwrap();
         fs::write(&segment, flipped(&content, find(&content, "<5>"))).unwrap();
-        assert_eq!(node.health(), []);
+        // The node may also have noticed that no type claims the rows of this test.
+        let problems = || {
+            node.health().into_iter().filter(|problem| problem.kind != ProblemKind::UnclaimedStates).collect::<Vec<_>>()
+        };
+        assert_eq!(problems(), []);
         if backs_up { store.backup(&backup).await } else { store.compact().await }.unwrap();
-        let [problem] = &node.health()[..] else { panic!("{:?}", node.health()) };
+        let [problem] = &problems()[..] else { panic!("{:?}", node.health()) };
         assert_eq!((problem.kind, node.is_ready()), (ProblemKind::StoreDamaged, true));
         assert!(problem.message.contains("00000000000000000000.log"), "{problem}");
         node.shutdown().await;
