@@ -15,12 +15,15 @@ from pathlib import Path
 
 def libraries() -> list[str]:
     """Returns the arguments with which rustc finds the libraries."""
-    command = ["cargo", "build", "--quiet", "--profile=test", "--workspace", "--examples", "--bins", "--message-format=json"]
+    # Only the tests still use some libraries that the examples of the releases need.
+    targets = ["--workspace", "--examples", "--bins", "--tests"]
+    command = ["cargo", "build", "--quiet", "--profile=test", *targets, "--message-format=json"]
     built = [json.loads(line) for line in subprocess.check_output(command, text=True).splitlines()]
     files: dict[str, str] = {}
     arguments: set[str] = set()
     for message in built:
-        if message["reason"] == "compiler-artifact" and message["target"]["kind"][0] in ("lib", "proc-macro"):
+        is_library = message["reason"] == "compiler-artifact" and message["target"]["kind"][0] in ("lib", "proc-macro")
+        if is_library and not message["profile"]["test"]:
             file = next(name for name in message["filenames"] if Path(name).parent.name == "deps")
             # Cargo links the members of the workspace into the folder above, and names only their metadata in this one.
             files[message["target"]["name"]] = file.replace(".rmeta", ".rlib")
