@@ -6,7 +6,7 @@
 use std::{any::Any, task::Poll};
 
 use super::{
-    direct::{Attempt, Exchange, Recipient, may_begin_now, run_now},
+    direct::{Attempt, Recipient, may_begin_now, run_now},
     enqueue::{EnqueueMode, Tried},
     parts::{CallParts, Opened},
     result_to::Receiver,
@@ -59,7 +59,8 @@ pub(crate) trait AnyCall<S: ActorSystem>: Send {
 /// The one implementation of [`AnyCall`].
 pub(crate) struct TypedCall<'a, M: Method<A>, A: ?Sized + Callable> {
     actor: Option<&'a dyn LocalActor<A>>,
-    pub(crate) exchange: Exchange<M::Args, M::Reply, A::System>,
+    pub(crate) args: Option<M::Args>,
+    result: ResultSlot<M::Reply, A::System>,
 }
 
 impl<'a, M: Method<A>, A: ?Sized + Callable> TypedCall<'a, M, A> {
@@ -73,42 +74,42 @@ impl<'a, M: Method<A>, A: ?Sized + Callable> TypedCall<'a, M, A> {
 
     #[inline(always)]
     pub(crate) fn new(actor: Option<&'a dyn LocalActor<A>>, args: Option<M::Args>) -> Self {
-        Self { actor, exchange: Exchange { args, result: ResultSlot(None), pending: None } }
+        Self { actor, args, result: ResultSlot(None) }
     }
 
     /// Returns the result of a call that has ended this way.
     #[inline(always)]
     pub(crate) fn into_result(self, ended: Result<(), FailureOf<A>>) -> CallResult<M, A> {
-        self.exchange.result.into_result(ended)
+        self.result.into_result(ended)
     }
 }
 
 impl<M: Method<A>, A: ?Sized + Callable<System = S>, S: ActorSystem> AnyCall<S> for TypedCall<'_, M, A> {
     fn result(&mut self) -> &mut dyn AnyResult<S> {
-        &mut self.exchange.result
+        &mut self.result
     }
 
     #[allow(clippy::redundant_pattern_matching, reason = "`is_some` would be compiled for each method")]
     fn has_arguments(&self) -> bool {
-        matches!(self.exchange.args, Some(_))
+        matches!(self.args, Some(_))
     }
 
     fn restore(&mut self, arguments: &mut dyn Any) {
         if let Some(arguments) = arguments.downcast_mut::<Option<M::Args>>() {
-            self.exchange.args = arguments.take();
+            self.args = arguments.take();
         }
     }
 
     fn decode(&mut self, decoder: &mut S::Decoder) -> Result<(), <S::Decoder as InvocationDecoder>::Error> {
         match M::Args::take(decoder) {
-            Ok(args) => self.exchange.args = Some(args),
+            Ok(args) => self.args = Some(args),
             Err(error) => return Err(error),
         }
         Ok(())
     }
 
     fn record(&self, encoder: &mut S::Encoder) -> Result<(), S::Error> {
-        let Some(args) = &self.exchange.args else { return Err(SystemError::Cancelled.into()) };
+        let Some(args) = &self.args else { return Err(SystemError::Cancelled.into()) };
         record_arguments::<M, A>(args, encoder)
     }
 
@@ -120,7 +121,7 @@ impl<M: Method<A>, A: ?Sized + Callable<System = S>, S: ActorSystem> AnyCall<S> 
         if const { !M::INFO.is_async() }
             && let Some(actor) = self.actor
         {
-            return run_now::<M, A>(actor, &mut self.exchange.args, &mut self.exchange.result, open, recipient);
+            return run_now::<M, A>(actor, &mut self.args, &mut self.result, open, recipient);
         }
         Tried::NotNow
     }
@@ -129,7 +130,8 @@ impl<M: Method<A>, A: ?Sized + Callable<System = S>, S: ActorSystem> AnyCall<S> 
         if const { may_begin_now::<M, A>() }
             && let Some(actor) = self.actor
         {
-            let mut attempt = Attempt { exchange: &mut self.exchange, recipient, polled: Poll::Ready(()) };
+            let (args, result) = (&mut self.args, &mut self.result);
+            let mut attempt = Attempt { args, result, recipient, pending: None, polled: Poll::Ready(()) };
             if actor.try_begin(M::INFO, opened, &mut attempt) {
                 return Some(attempt.polled);
             }
@@ -139,7 +141,7 @@ impl<M: Method<A>, A: ?Sized + Callable<System = S>, S: ActorSystem> AnyCall<S> 
 
     fn enqueue(&mut self, receiver: Receiver<S>, parts: Box<CallParts>, mode: EnqueueMode) -> Enqueued<S> {
         if let Some(actor) = self.actor
-            && let Some(args) = self.exchange.args.take()
+            && let Some(args) = self.args.take()
         {
             return actor.enqueue(Job::invoke::<M>(args, receiver, Some(parts)).into(), mode);
         }

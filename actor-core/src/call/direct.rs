@@ -1,20 +1,24 @@
 //! Calls whose methods run on the caller's own task. A method that does not wait needs no job and no reply cell then.
 
-use std::{any::Any, task::Poll};
+use std::{
+    any::Any,
+    task::{Context, Poll, Waker},
+};
 
 use actor_wire::now_or_never;
 
 use super::{
     enqueue::Tried,
     parts::{CallParts, Opened},
-    result_to::{BegunMethod, Receiver, note_result},
+    result_to::{Receiver, note_result},
     spans::note_thrown,
 };
 use crate::{
-    ActorSystem, BoxFuture, Callable, Method, Reply,
+    ActorSystem, BoxFuture, Callable, Method,
+    cell::spare,
     system::{
-        DirectCall, LocalActor, OpenCall,
-        any_result::{AnyResult, ResultSlot},
+        BeginMethod, DirectCall, LocalActor, OpenCall,
+        any_result::{AnyResult, BegunMethod, ResultSlot},
     },
 };
 
@@ -55,48 +59,42 @@ pub(crate) fn run_now<M: Method<A>, A: ?Sized + Callable>(
     })
 }
 
-/// What a caller and the first poll of a method pass to each other.
-pub(crate) struct Exchange<Args, R: Reply<S::Requirement>, S: ActorSystem> {
-    pub(crate) args: Option<Args>,
-    pub(crate) result: ResultSlot<R, S>,
-    pub(crate) pending: Option<BegunMethod<S>>,
-}
-
 /// Returns `true` for the methods that an [`Attempt`] is for.
 pub(crate) const fn may_begin_now<M: Method<A>, A: ?Sized + Callable>() -> bool {
     (M::INFO.is_async() || M::INTERLEAVES) && !M::DELEGATES
 }
 
 /// An attempt to begin an `async fn`, or a method that interleaves.
-pub(crate) struct Attempt<'a, Args, R: Reply<S::Requirement>, S: ActorSystem> {
-    pub(crate) exchange: &'a mut Exchange<Args, R, S>,
+pub(crate) struct Attempt<'a, S: ActorSystem> {
+    /// An `Option` of the arguments.
+    pub(crate) args: &'a mut dyn Any,
+    pub(crate) result: &'a mut dyn AnyResult<S>,
     pub(crate) recipient: &'a mut dyn Recipient<S>,
+    /// The method, if it is pending after its first poll.
+    pub(crate) pending: Option<BegunMethod<S>>,
     /// `Pending` if the recipient has to wait.
     pub(crate) polled: Poll<()>,
 }
 
-impl<Args: 'static, R: Reply<S::Requirement>, S: ActorSystem> DirectCall for Attempt<'_, Args, R, S> {
-    fn poll_first(&mut self, poll: &mut dyn FnMut(&mut dyn Any)) -> Poll<()> {
+impl<S: ActorSystem> DirectCall<S> for Attempt<'_, S> {
+    fn poll_first(&mut self, begin: BeginMethod<S>, access: &mut dyn Any) -> Poll<()> {
         self.recipient.begin();
-        poll(self.exchange);
-        let result @ ResultSlot(Some(_)) = &mut self.exchange.result else { return Poll::Pending };
-        note_result(result.thrown(), true);
-        self.recipient.receive(result);
-        Poll::Ready(())
+        let Some(mut method) = begin(access, self.args) else { return Poll::Pending };
+        let polled = method.future.poll_method(&mut Context::from_waker(Waker::noop()), &mut |result| {
+            note_result(result.thrown(), true);
+            self.recipient.receive(result);
+            self.result.take_from(result);
+        });
+        match polled {
+            Poll::Ready(()) => spare::keep_future(method.key, method.future),
+            Poll::Pending => self.pending = Some(method),
+        }
+        polled
     }
 
-    #[cold]
     fn wait(&mut self, opened: &Opened) -> (Option<BoxFuture<'static, ()>>, Box<CallParts>) {
         self.polled = Poll::Pending;
-        wait(self.recipient, self.exchange.pending.take(), opened)
+        let (receiver, parts) = self.recipient.wait(opened.clone());
+        (self.pending.take().map(|method| receiver.send_later(method)), parts)
     }
-}
-
-fn wait<S: ActorSystem>(
-    recipient: &mut dyn Recipient<S>,
-    method: Option<BegunMethod<S>>,
-    opened: &Opened,
-) -> (Option<BoxFuture<'static, ()>>, Box<CallParts>) {
-    let (receiver, parts) = recipient.wait(opened.clone());
-    (method.map(|method| receiver.send_later(method)), parts)
 }

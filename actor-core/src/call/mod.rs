@@ -434,7 +434,7 @@ impl<M: Method<A>, A: ?Sized + Callable> Call<'_, M, A> {
         match (Progress { call: &mut call, method, callee, options, stage, reply }).advance(step, cx) {
             Poll::Ready(ended) => Poll::Ready(call.into_result(ended)),
             Poll::Pending => {
-                *args = call.exchange.args;
+                *args = call.args;
                 Poll::Pending
             }
         }

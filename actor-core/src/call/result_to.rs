@@ -1,7 +1,6 @@
 //! Where the result of a method goes.
 
 use std::{
-    any::Any,
     mem,
     pin::Pin,
     sync::Arc,
@@ -10,7 +9,9 @@ use std::{
 
 use super::{peer_answer::PeerAnswer, reply_cell::ReplyCell, spans::note_thrown};
 use crate::{
-    ActorSystem, BoxFuture, ErrorType, Never, Permit, SystemError, cell::spare, system::any_result::AnyResult,
+    ActorSystem, BoxFuture, ErrorType, Never, Permit, SystemError,
+    cell::spare,
+    system::any_result::{AnyResult, BegunMethod},
 };
 
 /// The receiver of a method's result.
@@ -52,27 +53,6 @@ impl<S: ActorSystem> Receiver<S> {
     }
 }
 
-/// A method that was pending at its first poll.
-pub(crate) struct BegunMethod<S: ActorSystem> {
-    pub(crate) future: Box<dyn MethodFuture<S>>,
-    /// The key under which the future's memory is kept when it has ended. `None` if it is too large.
-    pub(crate) key: Option<u64>,
-}
-
-/// The future of a method, whatever its result is.
-pub(crate) trait MethodFuture<S: ActorSystem>: Any + Send {
-    /// Polls the method, and passes its result to `receiver`.
-    fn poll_method(&mut self, cx: &mut Context<'_>, receiver: &mut Receiver<S>) -> Poll<()>;
-}
-
-impl<S: ActorSystem, F: Future<Output: AnyResult<S>> + Send + 'static> MethodFuture<S> for Pin<Box<F>> {
-    fn poll_method(&mut self, cx: &mut Context<'_>, receiver: &mut Receiver<S>) -> Poll<()> {
-        let Poll::Ready(mut result) = self.as_mut().poll(cx) else { return Poll::Pending };
-        receiver.take().send(&mut result);
-        Poll::Ready(())
-    }
-}
-
 /// The rest of a method, and the delivery of its result.
 struct Delivering<S: ActorSystem> {
     /// `None` once the method has ended.
@@ -86,10 +66,10 @@ impl<S: ActorSystem> Future for Delivering<S> {
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
         let Self { method, receiver } = &mut *self;
         if let Some(method) = method {
-            ready!(method.future.poll_method(cx, receiver));
+            ready!(method.future.poll_method(cx, &mut |result| receiver.take().send(result)));
         }
-        if let Some(BegunMethod { future, key: Some(key) }) = method.take() {
-            spare::keep_future(key, future);
+        if let Some(method) = method.take() {
+            spare::keep_future(method.key, method.future);
         }
         Poll::Ready(())
     }

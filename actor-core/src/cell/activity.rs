@@ -1,6 +1,7 @@
 //! Runs the jobs of an actor until none is left.
 
 use std::{
+    any::Any,
     mem,
     ops::ControlFlow::{self, Break, Continue},
     pin::Pin,
@@ -17,7 +18,7 @@ use super::{
     interleaving::interleave,
     mailbox::{Batch, MailboxItem, Next},
     running_job::{Interruption, PendingJob, RunningJob},
-    spare::{self, Reused},
+    spare,
 };
 use crate::{
     ActorSystem, BoxFuture, Context, DistributedActor, MethodInfo, SystemError, Terminated,
@@ -269,9 +270,7 @@ impl<A: DistributedActor> ActorCell<A> {
         state: Option<Box<CellState<A>>>,
         future: Option<BoxFuture<'static, ()>>,
     ) -> Ran<A> {
-        let mut job = RunningJob::default();
-        (job.method, job.surroundings) = (Some(method), surroundings);
-        settle(self, &mut job, Interruption::of(polled), state, future)
+        settle(self, &mut RunningJob::of_plain(method, surroundings), Interruption::of(polled), state, future)
     }
 
     /// Ends the actor after a job that has ended this way.
@@ -475,51 +474,43 @@ impl<A: DistributedActor> Open<A> for Begin<'_, A> {
         }
         let mut state = Held::new(state);
         // The future is put in its place first, so that the arguments are moved only once.
-        let mut future = Reused::new(M::INFO.hash(), move || async move {
+        let (future, key) = spare::reuse(const { M::INFO.hash() }, move || async move {
             let (actor, context) = state.get();
             M::invoke(actor, context, args).await;
             state
         });
-        let mut surroundings = Surroundings::unopened(cell.clone(), M::INFO, None, None);
-        match poll_message(&mut surroundings, future.as_dyn()) {
-            Ok(Poll::Ready(held)) => {
-                future.keep();
-                cell.end_message(M::INFO, surroundings, held)
-            }
-            Ok(Poll::Pending) => cell.suspend_message(M::INFO, surroundings, future.into_pending()),
-            Err(message) => cell.settle_message(M::INFO, surroundings, Err(message), take_dropped(), None),
-        }
+        cell.poll_message(M::INFO, future, key)
     }
 }
 
-/// Polls the `async fn` of a message for the first time.
-#[inline(always)]
-fn poll_message<A: DistributedActor>(
-    surroundings: &mut Surroundings,
-    mut method: Pin<&mut dyn Future<Output = Held<A>>>,
-) -> Result<Poll<Held<A>>, Option<Box<str>>> {
-    let (mut polled, mut cx) = (Poll::Pending, TaskContext::from_waker(Waker::noop()));
-    catch_within(surroundings, true, &mut || polled = method.as_mut().poll(&mut cx)).map(|()| polled)
-}
+/// The future of a message's `async fn`. It returns the state that it has held.
+trait MessageFuture<A: DistributedActor>: Future<Output = Held<A>> + Unpin + Any + Send {}
+
+impl<A: DistributedActor, F: Future<Output = Held<A>> + Send + 'static> MessageFuture<A> for Pin<Box<F>> {}
 
 impl<A: DistributedActor> ActorCell<A> {
-    /// Ends a message whose `async fn` has returned at its first poll.
-    #[inline(always)]
-    fn end_message(&self, method: &'static MethodInfo, surroundings: Surroundings, held: Held<A>) -> Ran<A> {
+    /// Polls the `async fn` of a message for the first time. Not inlined, because each method would have a copy.
+    #[inline(never)]
+    fn poll_message(
+        self: &Arc<Self>,
+        method: &'static MethodInfo,
+        mut future: Box<dyn MessageFuture<A>>,
+        key: Option<u64>,
+    ) -> Ran<A> {
+        let mut surroundings = Surroundings::unopened(self.clone(), method, None, None);
+        let (mut polled, mut cx) = (Poll::Pending, TaskContext::from_waker(Waker::noop()));
+        let ran = catch_within(&mut surroundings, true, &mut || polled = Pin::new(&mut *future).poll(&mut cx));
+        if let Err(message) = ran {
+            return self.settle_message(method, surroundings, Err(message), take_dropped(), None);
+        }
+        let Poll::Ready(held) = polled else {
+            let rest = Box::pin(async move { drop(future.await) });
+            return self.settle_message(method, surroundings, Ok(Poll::Pending), None, Some(rest));
+        };
+        spare::keep_future(key, future);
         match held.into_state() {
             Some(state) if surroundings.scope().is_none() => Ok((state, JobEnd::Done)),
             state => self.settle_message(method, surroundings, Ok(Poll::Ready(())), state, None),
         }
-    }
-
-    /// Goes on with a message whose `async fn` is pending.
-    fn suspend_message(
-        &self,
-        method: &'static MethodInfo,
-        surroundings: Surroundings,
-        future: BoxFuture<'static, Held<A>>,
-    ) -> Ran<A> {
-        let rest = Box::pin(async move { drop(future.await) });
-        self.settle_message(method, surroundings, Ok(Poll::Pending), None, Some(rest))
     }
 }

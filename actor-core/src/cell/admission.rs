@@ -1,6 +1,6 @@
 //! How calls and messages reach an actor: they run at once on their caller's task, wait in the mailbox, or are refused.
 
-use std::task::Poll;
+use std::{sync::Arc, task::Poll};
 
 use actor_wire::now;
 use tracing::Span;
@@ -14,17 +14,18 @@ use super::{
     job::of_actor,
     mailbox::{Pushed, Sent},
     ready::{start, suspend},
-    running_job::{Interruption, RunningJob},
+    running_job::{Interruption, RunningJob, needs_scope},
 };
 use crate::{
-    ActorSystem, BoxFuture, CallScope, Context, Dispatcher, DistributedActor, Entry, Measured, MethodInfo, Protocol,
+    ActorSystem, CallScope, Context, Dispatcher, DistributedActor, Entry, Measured, MethodInfo, Protocol,
     ProtocolContext, SystemError, Terminated,
     call::{
         enqueue::{EnqueueMode, Tried, WhenFull, panicked},
         parts::Opened,
         scope::Named,
         spans::{callee_span, note_panic},
-        surroundings::{as_method, catch_within},
+        surroundings::{Surroundings, as_method, catch_within},
+        trace::spans_are_wanted,
     },
     catch_panic,
     lifecycle::options::{Overflow, Overflowed},
@@ -59,7 +60,12 @@ impl<A: DistributedActor> LocalActor<A, Context<A>> for ActorCell<A> {
         }
     }
 
-    fn try_begin(&self, method: &'static MethodInfo, opened: &mut Opened, call: &mut dyn DirectCall) -> bool {
+    fn try_begin(
+        &self,
+        method: &'static MethodInfo,
+        opened: &mut Opened,
+        call: &mut dyn DirectCall<A::System>,
+    ) -> bool {
         let entry = if method.is_of_protocol() { entry::<A>(method) } else { A::METHODS.get(method.position()) };
         match entry {
             Some(entry) if entry.interleaves => self.begin_beside(entry, opened, call),
@@ -113,7 +119,12 @@ impl<A: DistributedActor, P: ?Sized + Protocol<A>> LocalActor<P, ProtocolContext
         LocalActor::<A>::try_run(self, method, open, &mut |actor, context| run(P::of(actor), context))
     }
 
-    fn try_begin(&self, method: &'static MethodInfo, opened: &mut Opened, call: &mut dyn DirectCall) -> bool {
+    fn try_begin(
+        &self,
+        method: &'static MethodInfo,
+        opened: &mut Opened,
+        call: &mut dyn DirectCall<A::System>,
+    ) -> bool {
         let entry = P::METHODS.get(method.position()).filter(|entry| entry.info.hash() == method.hash());
         match entry {
             Some(entry) if !entry.interleaves => self.begin_alone(entry, opened, call),
@@ -269,7 +280,7 @@ impl<A: DistributedActor> ActorCell<A> {
 
     /// Begins an `async fn` that has the actor to itself.
     #[inline]
-    fn begin_alone(&self, entry: &Entry<A>, opened: &mut Opened, call: &mut dyn DirectCall) -> bool {
+    fn begin_alone(&self, entry: &Entry<A>, opened: &mut Opened, call: &mut dyn DirectCall<A::System>) -> bool {
         if A::HAS_CONDITIONS || !entry.info.is_async() || self.owner_of_jobs().is_some() {
             return false;
         }
@@ -277,22 +288,85 @@ impl<A: DistributedActor> ActorCell<A> {
             true => self.mailbox.take_unless_needed().map(|state| (state, RunMode::Inline)),
             false => self.take_if_short(entry.info),
         };
-        let Some((mut state, mode)) = taken else { return false };
-        let mut job = RunningJob::default();
-        job.begin(self, entry.info, (opened.deadline, opened.trace, opened.parent.take()), mode.measured());
-        state.context.scope = job.scope().cloned();
-        let access = Access::Alone(Held::new(state));
-        let ((polled, future), state) = taking_back(|| self.poll_first(&mut job, entry, access, opened, call));
-        match settle(self, &mut job, polled, state, future) {
-            Ok((state, JobEnd::Done)) => self.give_back(state),
-            Ok((state, _)) => self.finish_elsewhere(state, Terminated::Panicked),
-            Err(rest) => suspend(self, entry.info, rest),
+        let Some((state, mode)) = taken else { return false };
+        let is_plain = mode == RunMode::Inline
+            && !spans_are_wanted()
+            && !needs_scope(entry.info, opened.trace.is_some(), opened.parent.as_ref());
+        match if is_plain { self.me.upgrade() } else { None } {
+            Some(me) => self.begin_plain(me, state, entry, opened, call),
+            None => self.begin_as_job((state, mode), entry, opened, call),
         }
         true
     }
 
+    /// Begins a method that has neither a scope nor a span, and is not measured. Like a short message, it becomes a
+    /// [`RunningJob`] only if it panics, waits or calls another actor.
+    #[inline(always)]
+    fn begin_plain(
+        &self,
+        me: Arc<Self>,
+        state: Box<CellState<A>>,
+        entry: &Entry<A>,
+        opened: &mut Opened,
+        call: &mut dyn DirectCall<A::System>,
+    ) {
+        let running = self.count(entry.info);
+        let mut surroundings = Surroundings::unopened(me, entry.info, opened.deadline, opened.parent.take());
+        let (ran, state) = taking_back(|| {
+            let (mut access, mut polled) = (Some(Access::Alone(Held::new(state))), Poll::Pending);
+            catch_within(&mut surroundings, true, &mut || polled = call.poll_first(entry.begin, &mut access))
+                .map(|()| polled)
+        });
+        drop(running);
+        match state {
+            Some(state) if matches!(ran, Ok(Poll::Ready(()))) && surroundings.scope().is_none() => {
+                self.give_back(state)
+            }
+            state => {
+                let mut job = RunningJob::of_plain(entry.info, surroundings);
+                self.end_first_poll(&mut job, Interruption::of(ran), state, opened, call);
+            }
+        }
+    }
+
+    #[inline(never)]
+    fn begin_as_job(
+        &self,
+        (mut state, mode): (Box<CellState<A>>, RunMode),
+        entry: &Entry<A>,
+        opened: &mut Opened,
+        call: &mut dyn DirectCall<A::System>,
+    ) {
+        let mut job = RunningJob::default();
+        job.begin(self, entry.info, (opened.deadline, opened.trace, opened.parent.take()), mode.measured());
+        state.context.scope = job.scope().cloned();
+        let (polled, state) = taking_back(|| {
+            let mut access = Some(Access::Alone(Held::new(state)));
+            job.run(self, &mut || call.poll_first(entry.begin, &mut access))
+        });
+        self.end_first_poll(&mut job, polled, state, opened, call);
+    }
+
+    /// Ends a method that has the actor to itself after its first poll, or suspends it.
+    #[inline(never)]
+    fn end_first_poll(
+        &self,
+        job: &mut RunningJob,
+        polled: Poll<Result<(), Interruption>>,
+        state: Option<Box<CellState<A>>>,
+        opened: &mut Opened,
+        call: &mut dyn DirectCall<A::System>,
+    ) {
+        let (method, future) = (job.method, job.take_over(&polled, opened, call));
+        match settle(self, job, polled, state, future) {
+            Ok((state, JobEnd::Done)) => self.give_back(state),
+            Ok((state, _)) => self.finish_elsewhere(state, Terminated::Panicked),
+            Err(rest) => suspend(self, method, rest),
+        }
+    }
+
     /// Begins a method of a reentrant actor beside those that are pending.
-    fn begin_beside(&self, entry: &Entry<A>, opened: &mut Opened, call: &mut dyn DirectCall) -> bool {
+    fn begin_beside(&self, entry: &Entry<A>, opened: &mut Opened, call: &mut dyn DirectCall<A::System>) -> bool {
         if const { !A::IS_REENTRANT } {
             return false;
         }
@@ -307,32 +381,13 @@ impl<A: DistributedActor> ActorCell<A> {
         let Some(mut set) = PendingSet::borrow(self) else { return false };
         let mut job = RunningJob::default();
         job.begin(self, entry.info, (opened.deadline, opened.trace, opened.parent.take()), mode.measured());
-        let access = Access::Shared(set.lend(&job));
-        let (polled, future) = self.poll_first(&mut job, entry, access, opened, call);
+        let mut access = Some(Access::Shared(set.lend(&job)));
+        let polled = job.run(self, &mut || call.poll_first(entry.begin, &mut access));
+        drop(access);
+        let future = job.take_over(&polled, opened, call);
         set.settle(self, &mut job, polled, future);
         self.mailbox.leave_pending(set);
         true
-    }
-
-    /// Polls a method for the first time. Unless it returns, its caller has to wait, and `job` takes over the call.
-    #[inline(always)]
-    fn poll_first(
-        &self,
-        job: &mut RunningJob,
-        entry: &Entry<A>,
-        access: Access<A>,
-        opened: &mut Opened,
-        call: &mut dyn DirectCall,
-    ) -> (Poll<Result<(), Interruption>>, Option<BoxFuture<'static, ()>>) {
-        let mut access = Some(access);
-        let polled = job.run(self, &mut || call.poll_first(&mut |exchange| (entry.poll_first)(&mut access, exchange)));
-        if let Poll::Ready(Ok(())) = polled {
-            return (polled, None);
-        }
-        opened.parent = job.surroundings.parent().cloned();
-        let (future, parts) = call.wait(opened);
-        job.take_over(parts);
-        (polled, future)
     }
 
     /// Counts a call or message that this thread makes, if a tool records the calls between actors.

@@ -1,25 +1,25 @@
 //! Executes calls from other nodes: decodes the arguments, runs the method, and replies.
 
-use std::{any::Any, fmt, sync::Arc, task::Poll};
+use std::{any::Any, fmt, sync::Arc};
 
 use actor_wire::decode_with;
 
-use super::{held::Access, spare::Reused};
+use super::{held::Access, spare};
 use crate::{
     ActorSystem, Callable, CancelToken, DecoderOf, DistributedActor, Entry, FailureOf, HandlerOf, IncomingCall, Method,
-    MethodInfo, MethodTypes, OnceReply, Permit, Reply, ResultHandler, SystemError,
+    MethodInfo, MethodTypes, OnceReply, Permit, ResultHandler, SystemError,
     call::{
         any_call::{AnyCall, MethodFacts, TypedCall},
-        direct::{Exchange, Recipient, may_begin_now},
+        direct::{Recipient, may_begin_now},
         enqueue::{EnqueueMode, Tried},
         parts::{CallParts, Opened},
         peer_answer::PeerAnswer,
         reply_cell::ReplyReceiver,
-        result_to::{BegunMethod, Receiver},
+        result_to::Receiver,
     },
     system::{
         Job, LocalActor, Ticket,
-        any_result::{AnyResult, ResultSlot},
+        any_result::{AnyResult, BegunMethod, ResultSlot},
         encoding::record_arguments,
         method::types_of,
     },
@@ -38,7 +38,7 @@ impl<A: DistributedActor> Entry<A> {
             interleaves: M::INTERLEAVES,
             lend: M::lend,
             shared_job: if M::INTERLEAVES && M::INFO.is_of_protocol() { Some(shared_job::<A, M>) } else { None },
-            poll_first: poll_first::<A, M>,
+            begin: begin::<A, M>,
         }
     }
 
@@ -80,49 +80,36 @@ fn shared_job<A: DistributedActor, M: Method<A>>(args: &mut dyn Any, receiver: &
     Some(Job::invoke::<M>(args, receiver.downcast_mut::<Receiver<A::System>>()?.take(), None))
 }
 
-/// Polls `M` for the first time, for a caller that runs it on its own task.
-fn poll_first<A: DistributedActor, M: Method<A>>(access: &mut dyn Any, exchange: &mut dyn Any) {
+/// Returns the future of `M`, for a caller that runs it on its own task.
+fn begin<A: DistributedActor, M: Method<A>>(
+    access: &mut dyn Any,
+    args: &mut dyn Any,
+) -> Option<BegunMethod<A::System>> {
     if const { may_begin_now::<M, A>() }
         && let Some(access) = Access::<A>::take(access)
-        && let Some(exchange) = exchange.downcast_mut::<Exchange<M::Args, M::Reply, A::System>>()
-        && let Some(args) = exchange.args.take()
+        && let Some(args) = args.downcast_mut::<Option<M::Args>>()
+        && let Some(args) = args.take()
     {
-        let key = M::INFO.hash().rotate_left(32);
+        let key = const { M::INFO.hash().rotate_left(32) };
         if const { M::INTERLEAVES } {
-            let Access::Shared(state) = access else { return };
-            let begin = move || async move {
+            let Access::Shared(state) = access else { return None };
+            let (future, key) = spare::reuse(key, move || async move {
                 let method = {
                     let (actor, context) = state.get();
                     M::invoke_shared(actor, context, args)
                 };
-                ResultSlot(Some(method.await))
-            };
-            poll_once(Reused::new(key, begin), exchange);
+                ResultSlot::<M::Reply, A::System>(Some(method.await))
+            });
+            return Some(BegunMethod { future, key });
         } else if let Access::Alone(mut state) = access {
-            let begin = move || async move {
+            let (future, key) = spare::reuse(key, move || async move {
                 let (actor, context) = state.get();
-                ResultSlot(Some(M::invoke(actor, context, args).await))
-            };
-            poll_once(Reused::new(key, begin), exchange);
+                ResultSlot::<M::Reply, A::System>(Some(M::invoke(actor, context, args).await))
+            });
+            return Some(BegunMethod { future, key });
         }
     }
-}
-
-#[inline(always)]
-fn poll_once<Args, R: Reply<S::Requirement>, S: ActorSystem>(
-    mut method: Reused<impl Future<Output = ResultSlot<R, S>> + Send + 'static>,
-    exchange: &mut Exchange<Args, R, S>,
-) {
-    match method.poll() {
-        Poll::Ready(result) => {
-            exchange.result = result;
-            method.keep();
-        }
-        Poll::Pending => {
-            let (future, key) = method.into_parts();
-            exchange.pending = Some(BegunMethod { future, key });
-        }
-    }
+    None
 }
 
 fn execute<A: DistributedActor, M: Method<A>>(

@@ -76,9 +76,13 @@ pub(super) fn start<A: DistributedActor>(
 }
 
 /// Takes over a method that has begun on its caller's task, and is pending.
-pub(super) fn suspend<A: DistributedActor>(cell: &ActorCell<A>, method: &'static MethodInfo, rest: PendingMethod<A>) {
+pub(super) fn suspend<A: DistributedActor>(
+    cell: &ActorCell<A>,
+    method: Option<&'static MethodInfo>,
+    rest: PendingMethod<A>,
+) {
     if let Some(cell) = cell.me.upgrade() {
-        Suspended::new(cell, Some(method), rest).leave_caller();
+        Suspended::new(cell, method, rest).leave_caller();
     }
 }
 

@@ -21,13 +21,13 @@ use crate::{
     call::{
         deadline::{Expiry, poll_expired},
         enqueue::panicked,
-        parts::CallParts,
+        parts::{CallParts, Opened},
         spans::{JobSpans, callee_span, note_failure},
         surroundings::{OpensScope, Surroundings, catch_within},
         trace::spans_are_wanted,
     },
     statistics::warnings::Warnings,
-    system::{AnyLocalActor, Job, Owner},
+    system::{AnyLocalActor, DirectCall, Job, Owner},
 };
 
 /// A job that has begun. It has to be [ended](Self::end).
@@ -103,6 +103,11 @@ impl RunningJob {
         Self { surroundings: Some(scope).into(), spans: JobSpans::new(None, span), ..Self::default() }
     }
 
+    /// Creates the job of a method that has begun without one.
+    pub(super) fn of_plain(method: &'static MethodInfo, surroundings: Surroundings) -> Self {
+        Self { method: Some(method), surroundings, ..Self::default() }
+    }
+
     /// Begins a job from the mailbox. Returns `None` if the call has expired or was cancelled.
     #[inline]
     pub(super) fn begin_queued<A: DistributedActor>(
@@ -141,9 +146,7 @@ impl RunningJob {
     ) {
         (self.method, self.measured) = (Some(method), measured);
         cell.count_begun(method);
-        let needs_scope = method.uses_context()
-            || parent.as_ref().is_some_and(|parent| parent.metadata().is_some())
-            || (method.is_async() && (trace.is_some() || spans_are_wanted()));
+        let needs_scope = needs_scope(method, trace.is_some(), parent.as_ref());
         if (needs_scope || method.is_async())
             && let Some(me) = cell.me.upgrade()
         {
@@ -158,11 +161,23 @@ impl RunningJob {
         }
     }
 
-    /// Takes over a call that has begun on its caller's task, and has to wait.
-    pub(super) fn take_over(&mut self, mut call: Box<CallParts>) {
+    /// Takes over a call that has begun on its caller's task, unless the method has returned. The caller then has to wait.
+    /// Returns the rest of a pending method.
+    pub(super) fn take_over<S: ActorSystem>(
+        &mut self,
+        polled: &Poll<Result<(), Interruption>>,
+        opened: &mut Opened,
+        caller: &mut dyn DirectCall<S>,
+    ) -> Option<BoxFuture<'static, ()>> {
+        if let Poll::Ready(Ok(())) = polled {
+            return None;
+        }
+        opened.parent = self.surroundings.parent().cloned();
+        let (future, mut call) = caller.wait(opened);
         let span = call.span.take();
         self.call = Some(call);
         self.follow_caller(span);
+        future
     }
 
     /// Keeps what ties the job to a caller on another task: its span, and whether it still waits.
@@ -179,6 +194,7 @@ impl RunningJob {
     }
 
     /// Returns the scope of the call, if others can descend from it.
+    #[inline]
     pub(crate) fn scope(&self) -> Option<&CallScope> {
         self.surroundings.scope()
     }
@@ -323,6 +339,14 @@ impl RunningJob {
             None => cell.dead_letter(self.method, error),
         }
     }
+}
+
+/// Returns `true` if a call needs its scope from the beginning, and not only when its method calls another actor.
+#[inline]
+pub(super) fn needs_scope(method: &MethodInfo, has_trace: bool, parent: Option<&CallScope>) -> bool {
+    method.uses_context()
+        || parent.is_some_and(|parent| parent.metadata().is_some())
+        || (method.is_async() && (has_trace || spans_are_wanted()))
 }
 
 /// A job that was pending at its first poll. If it is dropped before its end, its caller learns that the actor was stopped.

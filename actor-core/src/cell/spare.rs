@@ -83,70 +83,33 @@ fn take_any() -> Option<Box<dyn Any + Send>> {
     .ok()?
 }
 
-/// A future in the box of an earlier one of its type.
+/// Puts a future into the box of an earlier one of its type. Also returns the key under which the box may be
+/// [kept](keep_future) when the future has ended, unless it is too large.
 ///
-/// A future that may be pending has to be boxed before its first poll. One that ends at once leaves its box to the next
-/// future with the same key.
-pub(super) struct Reused<F> {
-    key: u64,
-    future: Box<Pin<Box<F>>>,
-}
-
-impl<F: Future + Send + 'static> Reused<F> {
-    #[inline(always)]
-    pub(super) fn new(key: u64, make: impl FnOnce() -> F) -> Self {
-        if let Some(ended) = exchange(key, None)
-            && let Ok(mut future) = ended.downcast::<Pin<Box<F>>>()
-        {
-            future.set(make());
-            return Self { key, future };
-        }
-        free_at_thread_end();
-        let future = Box::new(Box::pin(make()));
-        Self { key, future }
+/// A future that may be pending has to be boxed before its first poll, and most end at once.
+#[inline(always)]
+pub(super) fn reuse<F: Future + Send + 'static>(key: u64, make: impl FnOnce() -> F) -> (Box<Pin<Box<F>>>, Option<u64>) {
+    if const { size_of::<F>() > FUTURE_LENGTH_MAX } {
+        return (Box::new(Box::pin(make())), None);
     }
-
-    /// Polls the future without a waker.
-    #[inline(always)]
-    pub(super) fn poll(&mut self) -> Poll<F::Output> {
-        Pin::as_mut(&mut *self.future).poll(&mut Context::from_waker(Waker::noop()))
+    if let Some(ended) = exchange(key, None)
+        && let Ok(mut future) = ended.downcast::<Pin<Box<F>>>()
+    {
+        future.set(make());
+        return (future, Some(key));
     }
-
-    #[inline(always)]
-    pub(super) fn as_dyn(&mut self) -> Pin<&mut dyn Future<Output = F::Output>> {
-        Pin::as_mut(&mut *self.future)
-    }
-
-    /// Keeps the box of a future that has ended.
-    #[inline(always)]
-    pub(super) fn keep(self) {
-        if size_of::<F>() <= FUTURE_LENGTH_MAX {
-            exchange(self.key, Some(self.future));
-        }
-    }
-
-    /// Returns a future that is pending, and the key under which its box may be [kept](keep_future) later.
-    pub(super) fn into_parts(self) -> (Box<Pin<Box<F>>>, Option<u64>) {
-        (self.future, if size_of::<F>() <= FUTURE_LENGTH_MAX { Some(self.key) } else { None })
-    }
-
-    pub(super) fn into_pending(self) -> BoxFuture<'static, F::Output> {
-        *self.future
-    }
+    (Box::new(Box::pin(make())), Some(key))
 }
 
 /// Keeps the box of a future that has ended, perhaps on another thread than it began.
-pub(crate) fn keep_future(key: u64, future: Box<dyn Any>) {
+#[cfg_attr(not(debug_assertions), inline(always))]
+pub(crate) fn keep_future(key: Option<u64>, future: Box<dyn Any>) {
     // A thread that is ending could not free it.
-    if FREES_ENDED.try_with(|_| ()).is_ok() {
+    if let Some(key) = key
+        && FREES_ENDED.try_with(|_| ()).is_ok()
+    {
         exchange(key, Some(future));
     }
-}
-
-#[cold]
-fn free_at_thread_end() {
-    // A thread that is ending may have lost it.
-    let _ = FREES_ENDED.try_with(|_| ());
 }
 
 #[inline]
@@ -169,12 +132,12 @@ pub(super) fn poll_once<F: Future + Send + 'static>(
     make: impl FnOnce() -> F,
     pending: &mut Option<BoxFuture<'static, F::Output>>,
 ) -> Poll<F::Output> {
-    let mut future = Reused::new(key, make);
-    let polled = future.poll();
+    let (mut future, key) = reuse(key, make);
+    let polled = Pin::as_mut(&mut *future).poll(&mut Context::from_waker(Waker::noop()));
     if polled.is_ready() {
-        future.keep()
+        keep_future(key, future);
     } else {
-        *pending = Some(future.into_pending())
+        *pending = Some(*future);
     }
     polled
 }

@@ -199,12 +199,12 @@ impl<M: Method<A>, A: ?Sized + Callable> Repeatable<A::System> for Repeated<'_, 
 
     #[cfg(feature = "keys")]
     fn encode(&self, is_json: bool) -> Result<Bytes, CodecError> {
-        let Some(args) = &self.call.exchange.args else { return Err(CodecError::new("the call has ended")) };
+        let Some(args) = &self.call.args else { return Err(CodecError::new("the call has ended")) };
         arguments::encode(args, is_json)
     }
 
     fn enqueue_copy(&self, once: Arc<OnceReply>, parts: Box<CallParts>) -> Result<(), FailureOf<A>> {
-        let Some(args) = &self.call.exchange.args else { return Err(SystemError::Cancelled.into()) };
+        let Some(args) = &self.call.args else { return Err(SystemError::Cancelled.into()) };
         let mut copy = TypedCall::<M, A>::new(self.target.actor_and_callee().0, Some((self.copy)(self.target, args)?));
         let receive = move |returned: &mut dyn AnyResult<A::System>| {
             let mut result = ResultSlot::<M::Reply, A::System>(None);

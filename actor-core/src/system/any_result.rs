@@ -81,6 +81,27 @@ impl<R: Reply<S::Requirement>, S: ActorSystem> AnyResult<S> for ResultSlot<R, S>
     }
 }
 
+/// The future of a method that begins on its caller's task.
+pub(crate) struct BegunMethod<S: ActorSystem> {
+    pub(crate) future: Box<dyn MethodFuture<S>>,
+    /// The key under which the future's memory is kept when it has ended. `None` if it is too large.
+    pub(crate) key: Option<u64>,
+}
+
+/// The future of a method, whatever its result is.
+pub(crate) trait MethodFuture<S: ActorSystem>: Any + Send {
+    /// Polls the method, and passes its result to `receive`.
+    fn poll_method(&mut self, cx: &mut Context<'_>, receive: &mut dyn FnMut(&mut dyn AnyResult<S>)) -> Poll<()>;
+}
+
+impl<S: ActorSystem, F: Future<Output: AnyResult<S>> + Send + 'static> MethodFuture<S> for Pin<Box<F>> {
+    fn poll_method(&mut self, cx: &mut Context<'_>, receive: &mut dyn FnMut(&mut dyn AnyResult<S>)) -> Poll<()> {
+        let Poll::Ready(mut result) = self.as_mut().poll(cx) else { return Poll::Pending };
+        receive(&mut result);
+        Poll::Ready(())
+    }
+}
+
 /// A call that waits for its result.
 #[doc(hidden)]
 pub trait AwaitedResult<S: ActorSystem>: Send {

@@ -2,7 +2,7 @@
 
 use std::any::Any;
 
-use super::{Job, LocalActor, lend::Lend};
+use super::{BeginMethod, Job, LocalActor, lend::Lend};
 use crate::{
     ActorSystem, Callable, CancelToken, DecoderOf, FailureOf, HandlerOf, IncomingCall, MethodInfo, MethodTypes,
 };
@@ -19,8 +19,8 @@ pub struct Entry<A: Callable> {
     /// Set for a method of a protocol that interleaves in this actor. Makes its job of the arguments and the receiver
     /// of a job for the protocol's trait object.
     pub(crate) shared_job: Option<SharedJob<A>>,
-    /// Polls the method for the first time. It takes an `Access` to the state, and the call's `Exchange`.
-    pub(crate) poll_first: fn(access: &mut dyn Any, exchange: &mut dyn Any),
+    /// For a caller that runs the method on its own task.
+    pub(crate) begin: BeginMethod<A::System>,
 }
 
 /// Proof that the state of `A` can be shared between threads.

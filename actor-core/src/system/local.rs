@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use super::{Envelope, Job};
+use super::{Envelope, Job, any_result::BegunMethod};
 use crate::{
     ActorState, ActorSystem, AnyLocal, BoxFuture, Callable, CancelToken, IncomingCall, MethodInfo, MethodTypes,
     Presence, SystemError, Terminated, WeakAnyLocal,
@@ -123,7 +123,8 @@ pub(crate) trait LocalActor<A: ?Sized + Callable, C: ?Sized = <A as Callable>::C
 
     /// Begins an `async fn` or a method that interleaves, if the actor is free for it and the method has proved short.
     /// Returns `false` if the call has to be queued.
-    fn try_begin(&self, method: &'static MethodInfo, opened: &mut Opened, call: &mut dyn DirectCall) -> bool;
+    fn try_begin(&self, method: &'static MethodInfo, opened: &mut Opened, call: &mut dyn DirectCall<A::System>)
+    -> bool;
 
     /// Queues `job`, or starts it.
     fn enqueue(&self, job: Envelope<A>, mode: EnqueueMode) -> Enqueued<A::System>;
@@ -137,12 +138,15 @@ pub(crate) trait LocalActor<A: ?Sized + Callable, C: ?Sized = <A as Callable>::C
 }
 
 /// A call whose method begins on the caller's own task.
-pub(crate) trait DirectCall {
-    /// Passes the call's `Exchange` to `poll`. Delivers the result if there is one then.
-    fn poll_first(&mut self, poll: &mut dyn FnMut(&mut dyn Any)) -> Poll<()>;
+pub(crate) trait DirectCall<S: ActorSystem> {
+    /// Begins the method with the call's arguments, and polls it. Delivers the result if there is one then.
+    fn poll_first(&mut self, begin: BeginMethod<S>, access: &mut dyn Any) -> Poll<()>;
     /// Prepares the caller to wait. Returns the rest of the method, unless it has panicked, and the parts of the call.
     fn wait(&mut self, opened: &Opened) -> (Option<BoxFuture<'static, ()>>, Box<CallParts>);
 }
+
+/// Returns the future of a method. Takes an `Access` to the state and the arguments, each out of an `Option`.
+pub(crate) type BeginMethod<S> = fn(access: &mut dyn Any, args: &mut dyn Any) -> Option<BegunMethod<S>>;
 
 pub(crate) type OpenCall<'a> = &'a mut dyn FnMut() -> Result<Opened, SystemError>;
 pub(crate) type RunNow<'a, A> = &'a mut dyn FnMut(&mut A, &<A as Callable>::Context);
