@@ -1,7 +1,8 @@
 //! The deserializer that passes the parts of a [`Source`] to a type's visitors.
 //!
 //! These functions are compiled for each type of each program, so they only forward. Each calls as few methods of a
-//! visitor as it can, and uses `match` where `?` or `map` would be further functions for each type.
+//! visitor as it can, and uses `match` where `?` or `map` would be further functions for each type. Those that read
+//! a field are not inlined, so that all structs with such a field share them.
 
 #![allow(clippy::question_mark, clippy::redundant_pattern_matching, reason = "see above")]
 
@@ -290,6 +291,7 @@ struct Elements<'a, 'de> {
 impl<'de> SeqAccess<'de> for Elements<'_, 'de> {
     type Error = Fault;
 
+    #[inline(never)]
     fn next_element_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<Option<S::Value>, Fault> {
         // A call of the source for each byte would take ten times as long.
         let value = if const { size_of::<S::Value>() == 1 }
@@ -348,6 +350,7 @@ impl<'de> MapAccess<'de> for Fields<'_, 'de> {
         }
     }
 
+    #[inline(never)]
     fn next_value_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<S::Value, Fault> {
         let entered = self.source.value(self.parts, type_of!(S::Value));
         read(self.source, entered, seed)
@@ -408,6 +411,7 @@ struct Key<'a, 'de> {
 
 impl<'de> Key<'_, 'de> {
     /// Returns the name as `Text` or `U32`, if it is a name or a position.
+    #[inline(never)]
     fn identifier(self) -> Result<Token<'de>, Fault> {
         Ok(match self.name {
             Name::Text(name) => Token::Text(name),

@@ -35,8 +35,19 @@ pub(in crate::codec) fn deserialize_into(
     input: &mut Bytes,
     context: &DecodeContext,
 ) -> Result<(), CodecError> {
-    let _scope = context.enter();
-    let mut deserializer = Deserializer::new(input, context.limits(), context.memory(), slot.ty().size);
+    let (_scope, size) = (context.enter(), slot.ty().size);
+    fill(slot, size, input, context)
+}
+
+/// Takes one value of `size` bytes like [`deserialize`], in the current scope.
+#[inline]
+pub(super) fn fill(
+    slot: &mut dyn Slot,
+    size: usize,
+    input: &mut Bytes,
+    context: &DecodeContext,
+) -> Result<(), CodecError> {
+    let mut deserializer = Deserializer::new(input, context.limits(), context.memory(), size);
     slot.read_compact(&mut deserializer).map_err(|fault| deserializer.refusal(&fault, input))?;
     let left = deserializer.finish();
     keep_last(input, left);

@@ -35,13 +35,12 @@ pub(super) use self::{
 };
 use self::{
     choice::{choose, write_json},
-    deserializer::deserialize_many,
+    deserializer::{deserialize_into, deserialize_many, fill},
     plan::Plan,
     serializer::{Serializer, WrittenKind},
 };
 use super::{
     Codec, CodecError, DecodeContext, EncodeBuffer,
-    context::Scope,
     erased::{Slot, Subject, UserType},
     named::{self, Dialect, MARK, Writer},
     schema::{self, Schema},
@@ -164,8 +163,10 @@ impl<T: Serialize + DeserializeOwned + 'static> ValueEncoder<T> {
             return Ok(());
         }
         let (ty, start) = (UserType::of::<T>(), out.position());
-        let written = value.serialize(Serializer::new(out, self.0));
-        conclude(value, ty, written, self.0, out, start)
+        match value.serialize(Serializer::new(out, self.0)) {
+            Ok(_) if top_level::plain(ty.id).is_some() => Ok(()),
+            written => conclude(value, ty, written, self.0, out, start),
+        }
     }
 }
 
@@ -184,7 +185,7 @@ fn plan_of(ty: UserType) -> &'static Plan {
 }
 
 /// Ends a value that was `written` from `start` on. Unless it is as its `plan` expects, it may get another encoding.
-#[cfg_attr(not(debug_assertions), inline(always))]
+#[inline(never)]
 fn conclude(
     value: &dyn Subject,
     ty: UserType,
@@ -194,7 +195,6 @@ fn conclude(
     start: usize,
 ) -> Result<(), CodecError> {
     match written {
-        Ok(_) if top_level::plain(ty.id).is_some() => Ok(()),
         Ok(kind) if kind == plan.kind && out.doubted_at == 0 && !out.wants_names && !is_marked(out.since(start)) => {
             Ok(())
         }
@@ -207,32 +207,29 @@ fn is_marked(input: &[u8]) -> bool {
     matches!(input, [first, ..] if *first == MARK[0]) && input.starts_with(&MARK)
 }
 
-/// How a value is decoded.
-enum Way {
-    /// It is in the compact encoding of this version. The scope lasts while it is read.
-    Compact {
-        _scope: Option<Scope>,
-    },
-    ByteString,
-    Other,
+/// Takes one value. Not generic, so that a type has one copy of its compact decoder.
+fn decode_into(
+    slot: &mut dyn Slot,
+    ty: UserType,
+    (size, is_plain): (usize, bool),
+    input: &mut Bytes,
+    context: &DecodeContext,
+) -> Result<(), CodecError> {
+    if !is_as_compiled(context) || !is_plain && is_marked(input) {
+        return decode_other(slot, ty, input, context);
+    }
+    let _scope = if is_plain { None } else { Some(context.enter()) };
+    fill(slot, size, input, context)
 }
 
-#[cfg_attr(not(debug_assertions), inline(always))]
-fn way(id: TypeId, input: &[u8], context: &DecodeContext) -> Way {
-    if context.json().is_some() || context.written().is_some() {
-        Way::Other
-    } else if top_level::is_byte_string(id) {
-        Way::ByteString
-    } else if top_level::plain(id).is_some() {
-        Way::Compact { _scope: None }
-    } else if is_marked(input) {
-        Way::Other
-    } else {
-        Way::Compact { _scope: Some(context.enter()) }
-    }
+/// Returns `true` unless the values are JSON, or were written by another version.
+#[inline]
+fn is_as_compiled(context: &DecodeContext) -> bool {
+    context.json().is_none() && context.written().is_none()
 }
 
 /// Takes a value that has names, or is JSON, or was written by another version.
+#[inline(never)]
 fn decode_other(
     slot: &mut dyn Slot,
     ty: UserType,
@@ -246,7 +243,7 @@ fn decode_other(
     }
     match context.written() {
         Some(written) => context.scope(|| schema::read(slot, written, input, context.limits(), context.memory())),
-        None => deserializer::deserialize_into(slot, input, context),
+        None => deserialize_into(slot, input, context),
     }
 }
 
@@ -279,12 +276,11 @@ impl<T: Serialize + DeserializeOwned + 'static> Codec<T> for Postcard {
     #[inline]
     fn decode(input: &mut Bytes, context: &DecodeContext) -> Result<T, CodecError> {
         let (ty, mut slot) = (UserType::of::<T>(), None);
-        let read = match way(ty.id, input, context) {
-            Way::Compact { .. } => return deserialize(input, context.limits(), context.memory()),
-            Way::ByteString if const { may_be_byte_string::<T>() } => {
-                top_level::decode(&mut slot, input, context.memory())
-            }
-            _ => decode_other(&mut slot, ty, input, context),
+        let read = if const { may_be_byte_string::<T>() } && top_level::is_byte_string(ty.id) && is_as_compiled(context)
+        {
+            top_level::decode(&mut slot, input, context.memory())
+        } else {
+            decode_into(&mut slot, ty, (const { size_of::<T>() }, top_level::plain(ty.id).is_some()), input, context)
         };
         match (slot, read) {
             (_, Err(error)) => Err(error),

@@ -97,7 +97,7 @@ impl Plan {
         }
     }
 
-    #[cfg_attr(not(debug_assertions), inline(always))]
+    #[inline(never)]
     pub(super) fn of(ty: UserType) -> &'static Self {
         match recent(ty.id) {
             Some(known) => &known.plan,
