@@ -6,8 +6,8 @@ use std::{
 };
 
 use actor_core::{
-    ActorId, AnyLocal, CallScope, CancelToken, ChainContent, DeadLetter, IncomingCall, MethodInfo, Postcard, Refusal,
-    SystemError, TraceParent,
+    ActorId, AnyLocal, CallScope, CancelToken, ChainContent, DeadLetter, IncomingCall, MethodInfo, MethodTypes,
+    Postcard, Refusal, SystemError, TraceParent,
 };
 use actor_wire::now;
 use bytes::Bytes;
@@ -190,8 +190,18 @@ struct Callee {
     runner: Runner,
     method: Arc<RemoteMethod>,
     info: &'static MethodInfo,
+    types: MethodTypes,
     /// How the peer writes the arguments, if it has another version of the method.
     written: Option<WrittenArguments>,
+}
+
+impl Callee {
+    /// Returns `true` if arguments of this length may take milliseconds to decode.
+    #[inline]
+    fn is_slow_to_decode(&self, link: &Link, length: usize) -> bool {
+        length >= LONG_ARGUMENTS
+            && (self.written.is_some() || !self.types.has_flat_arguments(&link.context_of_arguments))
+    }
 }
 
 /// What runs a method.
@@ -226,7 +236,7 @@ fn find(
         }
     };
     let written = serving.compare(method, info, types)?;
-    Ok(written.map(|written| Callee { instance, runner, method: method.clone(), info, written }))
+    Ok(written.map(|written| Callee { instance, runner, method: method.clone(), info, types, written }))
 }
 
 #[inline(always)]
@@ -242,19 +252,19 @@ fn execute(
     if let Err(error) = link.may_call(info) {
         return reply.fail(error);
     }
-    let (key, length) = (reply.key(), body.len());
+    let (key, is_slow) = (reply.key(), callee.is_slow_to_decode(link, body.len()));
     let mut decoder = NodeDecoder::of_peer(body, link.clone());
     let actor = match runner {
         Runner::Actor(actor) => actor,
         Runner::Service(begin) => {
             let begin = || begin(link, decoder, written.clone(), reply, incoming);
-            return run_users_code(link, reader, info, key, length, begin);
+            return run_users_code(link, reader, info, key, is_slow, begin);
         }
     };
     let _calling = note_call(link, info);
     reply.found(info);
     decoder.set_written(written.clone());
-    run_users_code(link, reader, info, key, length, || actor.execute(info, decoder, reply.into(), incoming));
+    run_users_code(link, reader, info, key, is_slow, || actor.execute(info, decoder, reply.into(), incoming));
 }
 
 /// Runs a call whose arguments are the pieces of JSON.
@@ -272,9 +282,9 @@ fn execute_json(link: &Arc<Link>, reader: &mut Option<Box<ReaderState>>, callee:
     };
     let _calling = note_call(link, info);
     reply.found(info);
-    let length = body.len();
+    let is_slow = body.len() >= LONG_ARGUMENTS;
     let (decoder, handler) = open(info, body, reply);
-    run_users_code(link, reader, info, key, length, || actor.execute(info, decoder, handler, incoming));
+    run_users_code(link, reader, info, key, is_slow, || actor.execute(info, decoder, handler, incoming));
 }
 
 /// Notes for the statistics that a peer calls, until the result is dropped.
@@ -288,21 +298,21 @@ fn note_call(link: &Link, info: &'static MethodInfo) -> impl Sized {
     inner.statistics.calls_of_peer()
 }
 
-/// Decodes `length` bytes of arguments, and begins the call. `begin` returns the token that cancels the call, unless it
-/// has ended. If the method blocks, another task takes over, and `reader` is `None` afterwards.
+/// Decodes the arguments, and begins the call. `begin` returns the token that cancels the call, unless it has
+/// ended. If the method blocks, another task takes over, and `reader` is `None` afterwards.
 #[inline(always)]
 fn run_users_code(
     link: &Link,
     reader: &mut Option<Box<ReaderState>>,
     method: &'static MethodInfo,
     key: Option<InboundKey>,
-    length: usize,
+    is_slow_to_decode: bool,
     begin: impl FnOnce() -> Option<CancelToken>,
 ) {
     let Some(arrived) = reader.as_ref().map(|reader| reader.budget.arrived) else { return };
     let token = if !link.inner.runtimes.allows_takeover {
         begin()
-    } else if length < LONG_ARGUMENTS || !link.inner.runtimes.has_workers {
+    } else if !is_slow_to_decode || !link.inner.runtimes.has_workers {
         takeover::offer(reader, begin)
     } else {
         // While long arguments are decoded, another thread runs the other tasks of this one.

@@ -40,6 +40,7 @@ struct Known {
     structure: u64,
     /// The structure of the results alone.
     results: u64,
+    has_flat_arguments: bool,
 }
 
 thread_local! {
@@ -79,6 +80,13 @@ impl MethodTypes {
         self.find_out(context).results
     }
 
+    /// Returns `true` if the arguments take about as long to decode as to copy: they have no lists or maps, but for a
+    /// whole argument that is a list of bytes.
+    #[doc(hidden)]
+    pub fn has_flat_arguments(self, context: &DecodeContext) -> bool {
+        self.find_out(context).has_flat_arguments
+    }
+
     fn find_out(self, context: &DecodeContext) -> Known {
         let (address, structures) = (self.describe as usize, || lock(&STRUCTURES));
         if let Some(known) = structures().get(&address) {
@@ -90,7 +98,8 @@ impl MethodTypes {
         let values = schema.parameters().map(|(_, value)| value).chain([&schema.value, &schema.error]);
         bytes.extend(values.filter_map(Schema::outline).flat_map(u64::to_le_bytes));
         let structure = hash_bytes(&bytes).max(1);
-        let known = Known { types: self, structure, results: hash_bytes(&results) };
+        let has_flat_arguments = schema.parameters().all(|(_, value)| value.is_flat());
+        let known = Known { types: self, structure, results: hash_bytes(&results), has_flat_arguments };
         structures().insert(address, known);
         known
     }

@@ -10,6 +10,8 @@ use crate::codec::{CodecError, DecodeContext, erased::UserType, postcard::echo, 
 
 /// The largest number of nodes that a peer's schema may have. Comparing and reading take time for each.
 const NODES_MAX: usize = 4096;
+/// A type that is nested more deeply may contain itself, and so is not [flat](Schema::is_flat).
+const FLAT_DEPTH_MAX: u32 = 8;
 
 /// The structure of a type, as a [`Codec`](crate::Codec) writes it.
 ///
@@ -156,6 +158,22 @@ impl Schema {
     #[must_use]
     pub fn shape(&self, node: u32) -> &Shape {
         self.nodes.get(node as usize).unwrap_or(&Shape::Unit)
+    }
+
+    /// Returns `true` if a value takes about as long to decode as to copy, because only its strings can be long.
+    pub(super) fn is_flat(&self) -> bool {
+        matches!(self.nodes[..], [Shape::List(1), Shape::U8]) || self.is_flat_from(0, FLAT_DEPTH_MAX)
+    }
+
+    fn is_flat_from(&self, node: u32, depth_left: u32) -> bool {
+        let is_flat = |part: &u32| depth_left > 0 && self.is_flat_from(*part, depth_left - 1);
+        match self.shape(node) {
+            Shape::Opaque(_) | Shape::List(_) | Shape::Map(..) => false,
+            Shape::Option(part) | Shape::Newtype(_, part) | Shape::Gap(part) => is_flat(part),
+            Shape::Tuple(parts) => parts.iter().all(is_flat),
+            Shape::Struct(_, members) | Shape::Enum(_, members) => members.iter().all(|member| is_flat(&member.node)),
+            _ => true,
+        }
     }
 
     /// Returns all nodes, in the order of their positions.

@@ -119,3 +119,20 @@ fn a_schema_that_is_cut_off_is_refused() {
     }
     assert!(MethodSchema::from_bytes([&bytes[..], &[0]].concat().into()).is_err());
 }
+
+#[test]
+fn a_type_is_flat_if_only_its_strings_can_be_long() {
+    #[derive(Serialize, Deserialize)]
+    struct Upload {
+        name: Option<String>,
+        content: Bytes,
+    }
+    #[derive(Serialize, Deserialize)]
+    enum Tree {
+        Leaf,
+        Fork(Box<Tree>, Box<Tree>),
+    }
+    assert!([of::<Bytes>(), of::<Vec<u8>>(), of::<String>(), of::<(u64, Upload)>()].iter().all(Schema::is_flat));
+    let lists = [of::<Vec<u32>>(), of::<(u8, Vec<u8>)>(), of::<std::collections::BTreeMap<u8, u8>>()];
+    assert!(!lists.iter().chain(&[of::<Tree>(), Schema::opaque::<u8>()]).any(Schema::is_flat));
+}
