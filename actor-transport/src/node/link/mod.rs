@@ -222,6 +222,9 @@ impl Link {
             let mut running = lock(&self.running);
             running.remove(key);
             self.running_count.store(running.count(), Ordering::Release);
+            if running.count() == 0 {
+                self.writer_turns.hurry();
+            }
         }
     }
 

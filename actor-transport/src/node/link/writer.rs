@@ -57,7 +57,8 @@ async fn write(guard: LinkGuard, number: u32) {
     loop {
         // Callers that are ready to run append their calls first, so that one write sends all of them. Without this, a
         // link with 64 calls in flight managed a third of the calls per second.
-        for _ in 0..if is_timer { 0 } else { YIELDS_MAX } {
+        let is_complete = link.writer_turns.take_hurry() && !link.session.expects_callers();
+        for _ in 0..if is_timer || is_complete { 0 } else { YIELDS_MAX } {
             yield_now().await;
             if !link.session.expects_callers() {
                 break;

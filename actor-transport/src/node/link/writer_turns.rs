@@ -1,6 +1,6 @@
 //! Which task writes for a link, and whether it gets to run.
 
-use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering::Relaxed};
 
 #[derive(Default)]
 pub(crate) struct WriterTurns {
@@ -8,6 +8,7 @@ pub(crate) struct WriterTurns {
     writer: AtomicU32,
     /// How often the watchdog has woken it since its last turn.
     reminders: AtomicU32,
+    is_hurried: AtomicBool,
 }
 
 impl WriterTurns {
@@ -26,6 +27,16 @@ impl WriterTurns {
     /// Counts a reminder, and returns the number of earlier ones.
     pub(crate) fn remind(&self) -> u32 {
         self.reminders.fetch_add(1, Relaxed)
+    }
+
+    /// Notes that the last of the peer's running calls has ended, so that the writer need not wait for more replies.
+    pub(crate) fn hurry(&self) {
+        self.is_hurried.store(true, Relaxed);
+    }
+
+    /// Returns `true` once after [`hurry`](Self::hurry).
+    pub(crate) fn take_hurry(&self) -> bool {
+        self.is_hurried.swap(false, Relaxed)
     }
 
     pub(crate) fn is_awaited(&self) -> bool {
