@@ -9,6 +9,8 @@ use crate::subject::Kept;
 
 /// How many callers have an actor, or a connection, of their own.
 pub(super) const CALLERS: usize = 64;
+/// The callers of the largest row.
+pub(super) const CALLERS_MAX: usize = 1024;
 /// What the service waits for, in place of a database.
 pub(super) const TIMER: Duration = Duration::from_millis(1);
 

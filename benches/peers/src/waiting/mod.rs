@@ -16,7 +16,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use futures::{StreamExt, future::try_join_all, stream};
 
-use self::callee::{CALLERS, Kind, Order};
+use self::callee::{CALLERS, CALLERS_MAX, Kind, Order};
 pub(crate) use self::{callee::Callee, ours::Ours};
 #[cfg(feature = "rpc")]
 pub(crate) use self::{tarpc::Tarpc, tonic::Tonic, volo::Volo};
@@ -31,6 +31,7 @@ pub(crate) const ROWS: &[Row] = &[
     row("async-1024", Work::Waiting("async-1024")),
     row("waits-64", Work::Waiting("waits-64")),
     row("waits-64-cpu", Work::Waiting("waits-64")),
+    row("waits-1024", Work::Waiting("waits-1024")),
     row("service-p50", Work::Waiting("service")),
     row("service-p99", Work::Waiting("service")),
     row("service-cpu", Work::Waiting("service")),
@@ -55,6 +56,7 @@ pub(crate) async fn measure<C: Callee>(work: Work, time: Duration) -> Figures {
         Work::Waiting("async-64") => rate(&server, vec![connect(1).await.remove(0); 64], Kind::Async, time).await,
         Work::Waiting("async-1024") => rate(&server, vec![connect(1).await.remove(0); 1024], Kind::Async, time).await,
         Work::Waiting("waits-64") => rate(&server, connect(CALLERS).await, Kind::Waits, time).await,
+        Work::Waiting("waits-1024") => rate(&server, connect(CALLERS_MAX).await, Kind::Waits, time).await,
         Work::Waiting("connections-64") => {
             let mut callees = Vec::new();
             for _ in 0..CALLERS {

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use distributed_actor::{ActorRef, Limits, Node, distributed_actor};
 
-use super::callee::{CALLERS, Callee, Kind, Order, TIMER};
+use super::callee::{CALLERS_MAX, Callee, Kind, Order, TIMER};
 use crate::subject::Kept;
 
 struct Desk;
@@ -49,7 +49,7 @@ impl Callee for Ours {
         let mut limits = Limits::default();
         (limits.connections_per_listener_max, limits.connections_per_address_max) = (20_000, 20_000);
         let node = Node::builder().limits(limits).listen("tcp://127.0.0.1:0").start().await.unwrap();
-        for number in 0..CALLERS {
+        for number in 0..CALLERS_MAX {
             node.register(format!("desk-{number}"), &node.spawn(Desk)).unwrap();
         }
         node.register("orders", &node.spawn(Orders)).unwrap();
