@@ -1,6 +1,6 @@
 //! The list of all tests, and the macros that generate them.
 
-/// Generates the tests that every transport must pass: about eighty, in modules by theme.
+/// Generates the tests that every transport must pass: about ninety, in modules by theme.
 ///
 /// What does not depend on the transport, such as the errors of methods, is in [`system_contract!`](crate::system_contract!).
 ///
