@@ -69,6 +69,9 @@ fn the_documentation_lists_every_operation_that_needs_permission() {
     }
     assert!(in_code.remove("diagnose") && security.contains("`diagnose` needs the permission of `snapshot`"));
     assert!(in_code.remove("stop_after_queue") && security.contains("stop any actor, also with `stop_after_queue`"));
+    for of_posts in ["long_post", "post_senders", "open_posts", "retry_posts", "drop_posts"] {
+        assert!(in_code.remove(of_posts) && security.contains(&format!("`{of_posts}` as `")), "{of_posts}");
+    }
     // The hook is asked for the subscribed method instead: see `a_peer_watches_only_with_a_method_that_it_may_call`.
     assert!(in_code.remove("watch_entity") && in_code.remove("watch_readers"));
     assert!(in_code.contains("snapshot"));
