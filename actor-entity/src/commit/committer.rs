@@ -174,7 +174,7 @@ impl<S: ActorSystem> Committer<S> {
         self.claim_with_version(claim).await.map(|(claimed, _)| claimed)
     }
 
-    /// Does what [`claim`](Self::claim) does. Also returns the version of a row that was won, if the store has versions.
+    /// Does what [`claim`](Self::claim) does. Also returns the version of the row, if the store has versions.
     pub(crate) async fn claim_with_version(
         self: &Arc<Self>,
         claim: Claim,
@@ -204,14 +204,35 @@ impl<S: ActorSystem> Committer<S> {
         self.within_limit(|store| store.claim(self.owner, claims)).await
     }
 
+    /// Returns `true` if the activation is still the owner, and the store has all its changes.
+    pub(crate) async fn confirm(self: &Arc<Self>, activation: &Activation<S>) -> Result<bool, StoreError> {
+        let before = activation.version();
+        let (claimed, found) = self.claim_with_version(Claim { id: activation.id.clone(), replaces: None }).await?;
+        // A commit in between has checked the version itself.
+        let expected = before.filter(|_| activation.version() == before);
+        Ok(self.still_owns(activation, &claimed) && self.has_version(activation, expected, found))
+    }
+
+    /// Returns `false` if the row has gone back in time. The activation then saves nothing more.
+    fn has_version(&self, activation: &Activation<S>, expected: Option<RowVersion>, found: Option<RowVersion>) -> bool {
+        let agrees = expected.zip(found).is_none_or(|(expected, found)| expected == found);
+        if !agrees && !activation.is_lost() {
+            activation.set_lost();
+            self.watched.doubt(activation.id.key());
+            self.meter.not_saved(1, WENT_BACK);
+        }
+        agrees
+    }
+
     /// Returns `true` if the answer to a claim that replaces nothing shows that the activation is still the owner.
-    pub(crate) fn still_owns(self: &Arc<Self>, activation: &Activation<S>, claimed: &Claimed) -> bool {
+    fn still_owns(self: &Arc<Self>, activation: &Activation<S>, claimed: &Claimed) -> bool {
         match claimed {
             Claimed::Held { epoch, owner } => {
                 if *owner != self.owner {
                     self.placement.was_taken(&activation.id, *owner);
                 }
-                *epoch == activation.epoch()
+                // A restored store gives its epochs out again.
+                *owner == self.owner && *epoch == activation.epoch()
             }
             // Another node has had the entity, and has given it up.
             Claimed::Won { epoch, .. } => {
@@ -455,19 +476,19 @@ impl<S: ActorSystem> Committer<S> {
         }
     }
 
-    /// Sends the replies of methods that could have changed their states and have not, if this node still owns those.
+    /// Sends the replies of methods that could have changed their states and have not, if the store still has those.
     async fn confirm_all(self: &Arc<Self>, unchanged: Vec<(Arc<Activation<S>>, Vec<HeldReply>)>) {
         if unchanged.is_empty() {
             return;
         }
         let claims = unchanged.iter().map(|(activation, _)| Claim { id: activation.id.clone(), replaces: None });
-        let results = self.claim_each(claims.collect()).await;
-        for ((activation, replies), claimed) in unchanged.into_iter().zip(results) {
-            match claimed {
-                Ok(claimed) if self.still_owns(&activation, &claimed) => {
-                    replies.into_iter().for_each(HeldReply::finish_confirmed);
-                }
-                Ok(_) => activation.lose(replies, TAKEN_OVER, Outcome::NotExecuted),
+        let ids = unchanged.iter().map(|(activation, _)| (activation.id.clone(), None)).collect();
+        let (results, versions) = with_versions(ids, self.claim_each(claims.collect())).await;
+        for (((activation, replies), claimed), found) in unchanged.into_iter().zip(results).zip(versions) {
+            let has_version = || self.has_version(&activation, activation.version(), found);
+            match claimed.map(|claimed| self.still_owns(&activation, &claimed) && has_version()) {
+                Ok(true) => replies.into_iter().for_each(HeldReply::finish_confirmed),
+                Ok(false) => activation.lose(replies, FENCED, Outcome::NotExecuted),
                 Err(error) => activation.lose(replies, &error.to_string(), Outcome::NotExecuted),
             }
         }

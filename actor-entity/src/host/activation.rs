@@ -302,10 +302,15 @@ impl<S: ActorSystem> Activation<S> {
         self.lock().is_lost
     }
 
-    /// Ends the activation, because a change could not be saved.
-    pub(crate) fn lose(&self, replies: Vec<HeldReply>, why: &str, outcome: Outcome) {
+    /// Takes no more changes, and gives up those that are not saved.
+    pub(crate) fn set_lost(&self) {
         self.lock().is_lost = true;
         self.with_ledger(OpenLedger::was_lost);
+    }
+
+    /// Ends the activation, because a change could not be saved.
+    pub(crate) fn lose(&self, replies: Vec<HeldReply>, why: &str, outcome: Outcome) {
+        self.set_lost();
         if let Some(actor) = self.actor.upgrade() {
             actor.stop_now();
         }

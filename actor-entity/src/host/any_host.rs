@@ -100,11 +100,13 @@ pub trait AnyHost<S: ActorSystem>: Send + Sync {
     }
 
     /// Returns the keys of the stored entities that have posts under way.
+    #[doc(hidden)]
     fn senders(&self) -> BoxFuture<'_, Result<Vec<String>, SystemError>> {
         Box::pin(std::future::ready(Err(SystemError::UnknownName { name: self.kind().into() })))
     }
 
     /// Returns the open posts of an entity that runs here.
+    #[doc(hidden)]
     fn posts<'a>(&'a self, key: &'a str) -> BoxFuture<'a, Result<Vec<OpenPost>, SystemError>> {
         Box::pin(std::future::ready(Err(SystemError::UnknownName { name: key.into() })))
     }
@@ -113,11 +115,13 @@ pub trait AnyHost<S: ActorSystem>: Send + Sync {
     ///
     /// # Errors
     /// If no entity can have this key.
+    #[doc(hidden)]
     fn retry_posts(&self, key: &str) -> Result<(), SystemError> {
         Err(SystemError::UnknownName { name: key.into() })
     }
 
     /// Removes open posts of an entity that runs here. Returns how many of them there were.
+    #[doc(hidden)]
     fn drop_posts<'a>(&'a self, key: &'a str, ids: &'a [String]) -> BoxFuture<'a, Result<usize, SystemError>> {
         let _ = ids;
         Box::pin(std::future::ready(Err(SystemError::UnknownName { name: key.into() })))

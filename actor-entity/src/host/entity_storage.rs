@@ -15,7 +15,7 @@ use serde::{Serialize, de::DeserializeOwned};
 use tokio::time::Instant;
 
 use crate::{
-    Claim, EntityId, Epoch, Record, StoreError,
+    EntityId, Epoch, Record, StoreError,
     collections::plain::creating,
     host::{
         Entity, Host, Loaded,
@@ -257,13 +257,10 @@ where
         let (host, activation) = (self.host.clone(), self.activation());
         Box::pin(async move {
             let Some(activation) = activation else { return Ok(false) };
-            match host.committer().claim(Claim { id: activation.id.clone(), replaces: None }).await {
-                Ok(claimed) => Ok(host.committer().still_owns(&activation, &claimed)),
-                Err(error) => {
-                    host.watch_store();
-                    Err(storage_error(&activation.id, &error.to_string()))
-                }
-            }
+            host.committer().confirm(&activation).await.map_err(|error| {
+                host.watch_store();
+                storage_error(&activation.id, &error.to_string())
+            })
         })
     }
 

@@ -51,7 +51,6 @@ use crate::{
         reminders::Alarm,
     },
     live::subscribers::Watch,
-    operations::way_back::shorten_all,
     store::{actor_id, versions::RowVersion},
 };
 
@@ -133,7 +132,10 @@ where
             me: me.clone(),
             kind: kind_of::<A>().into(),
             context: DecodeContext::new(system.clone()),
-            courier: Courier::new::<A>(system.clone(), placement.clone(), committer.clone()),
+            courier: Courier::new::<A>(system.clone(), placement.clone(), committer.clone(), {
+                let me: Weak<Self> = me.clone();
+                Box::new(move |key| me.upgrade()?.known(key)?.0.activation())
+            }),
             system,
             options,
             rules,
@@ -391,8 +393,7 @@ where
             entity.rebalance();
         }
         if self.former_hosts.take_return() && self.rules().has_entry_store {
-            let shortening = shorten_all(self.me.clone());
-            drop(self.system.execute(Box::pin(async move { shortening.await.unwrap_or_default() })));
+            self.me.upgrade().inspect(Self::shorten_ledgers);
         }
     }
 

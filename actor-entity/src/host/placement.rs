@@ -40,6 +40,7 @@ pub trait Placement: Send + Sync + 'static {
 
     /// Returns `true` if a member of version 0.1.1 or before hosts the kind. It cannot read posts and results that are
     /// stored as entries.
+    #[doc(hidden)]
     fn has_former_hosts(&self, kind: &str) -> bool {
         let _ = kind;
         false

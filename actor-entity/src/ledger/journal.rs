@@ -104,6 +104,11 @@ pub(crate) fn remove_all() -> Edit {
     Edit::Remove { from: Bytes::from_static(&START), to: Bytes::from_static(&END) }
 }
 
+/// Returns `true` if an edit changes entries of a ledger.
+pub(crate) fn is_own(edit: &Edit) -> bool {
+    matches!(edit, Edit::Put { key, .. } | Edit::Remove { from: key, .. } if Entry::is_key(key))
+}
+
 /// Changes an edit of collections so that it removes no entry of a ledger.
 pub(crate) fn spare(edit: &mut Edit) {
     if let Some((_, to)) = edit.removed().filter(|(from, _)| *from < &END[..]) {

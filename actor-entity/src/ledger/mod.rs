@@ -149,12 +149,12 @@ impl Ledger {
     }
 
     /// Completes a long ledger. Removes its entries from all those of its entity.
+    ///
+    /// After an error, it has the entries that can be read, and must not be saved.
     pub(crate) fn read_entries(&mut self, entries: &mut Vec<(Bytes, Bytes)>) -> Result<(), Box<str>> {
         let Some((count, _)) = self.entries else { return Ok(()) };
         let (own, mut receivers) = (entries.partition_point(|(key, _)| Entry::is_key(key)), HashMap::new());
-        if own as u64 != count {
-            return Err(format!("its posts and results are {count} entries, but the store has {own} of them").into());
-        }
+        let mut is_whole = true;
         for (key, value) in entries.drain(..own) {
             let read = Entry::parse(&key, &value).and_then(|entry| match entry.part {
                 Part::Signature => self.signatures.read_entry(&entry),
@@ -162,10 +162,14 @@ impl Ledger {
                 Part::Mark | Part::PostResult => self.marks.read_entry(&entry),
                 Part::CallResult => self.results.read_entry(&entry),
             });
-            read.ok_or(DAMAGED)?;
+            is_whole &= read.is_some();
         }
         self.journals().into_iter().for_each(|journal| journal.set_on(true));
-        self.loaded().then_some(()).ok_or_else(|| DAMAGED.into())
+        is_whole &= self.loaded();
+        if own as u64 != count {
+            return Err(format!("its posts and results are {count} entries, but the store has {own} of them").into());
+        }
+        is_whole.then_some(()).ok_or_else(|| DAMAGED.into())
     }
 
     /// Returns `false` if the method of some values is missing.

@@ -145,7 +145,9 @@ fn with_entries(record: Record, edits: Vec<Edit>) -> Result<Record, Box<str>> {
     let mut entries = edits.into_iter().filter_map(entry_of).collect();
     ledger.read_entries(&mut entries)?;
     ledger.tables.inside.get_or_insert_default().extend(entries);
-    Ok(Record { remind_at, ..ledger.join(state.as_ref(), None) })
+    let joined = ledger.join(state.as_ref(), None);
+    // Only a host knows when an entity expires. Without a ledger, the time would count as that of a reminder.
+    Ok(if ledger.expiry.is_some() { Record { remind_at, ..joined } } else { joined })
 }
 
 async fn save(store: &dyn StateStore, changes: Vec<Change>) -> Result<(), StoreError> {

@@ -4,7 +4,7 @@
 //! that. Times are milliseconds since 1970. A table is `{"$table": [[key, value], ..]}`, and a log is
 //! `{"$log": [line, ..]}`. `collections.rs` describes `"cursors"`. An entity with open posts or marks also has
 //! [`"posts"`](super::exported_posts), and only that if it has no state. The stored results of calls are not a part of it:
-//! they stay as the row has them.
+//! they stay as the row has them. If entries of the ledger are missing, `"damage"` says so, and an import refuses it.
 
 use bytes::Bytes;
 
@@ -32,14 +32,16 @@ pub(super) struct Import {
 }
 
 /// Returns the JSON of a row, or `None` if it has neither a state nor open posts.
-pub(super) fn to_json(key: &str, Contents { ledger, state, entries }: Contents) -> Result<Option<String>, Box<str>> {
+pub(super) fn to_json(key: &str, contents: Contents) -> Result<Option<String>, Box<str>> {
+    let Contents { ledger, state, entries, damage } = contents;
     let posts = exported_posts::to_json(key, &ledger).map(|posts| ("posts".into(), posts));
     let mut fields = match state {
         Some(state) => fields_of(&state, ledger, &entries)?,
-        None if ledger.outbox.count() > 0 => Vec::new(),
+        None if ledger.outbox.count() > 0 || damage.is_some() => Vec::new(),
         None => return Ok(None),
     };
     fields.extend(posts);
+    fields.extend(damage.map(|why| ("damage".into(), Json::Text(why.into()))));
     let mut out = String::new();
     Json::Object(fields).print(0, &mut out).map(|()| Some(out))
 }
@@ -72,6 +74,9 @@ fn fields_of(
 pub(super) fn from_json(json: &str, has_entry_store: bool) -> Result<Import, Box<str>> {
     let json: Json = serde_json::from_str(json).map_err(|error| format!("it is not JSON: {error}"))?;
     let Json::Object(fields) = &json else { return Err("it has to be an object, as an export is".into()) };
+    if json.get("damage").is_some() {
+        return Err("its open posts may be missing or finished: check them, and remove the field `damage`".into());
+    }
     if let Some((name, _)) = fields
         .iter()
         .find(|(name, _)| !["version", "state", "reminders", "cursors", "expires_at", "posts"].contains(&&**name))

@@ -8,7 +8,7 @@ pub(crate) mod copy;
 mod export;
 mod exported_posts;
 mod posts;
-pub(crate) mod way_back;
+mod way_back;
 
 use std::{sync::atomic::Ordering, time::Duration};
 
@@ -51,6 +51,8 @@ struct Contents {
     state: Option<Record>,
     /// The entries of the state's tables, if they were asked for.
     entries: Vec<(Bytes, Bytes)>,
+    /// Why the ledger has only some of its entries.
+    damage: Option<Box<str>>,
 }
 
 /// What happens to a method that runs for too long.
@@ -73,7 +75,8 @@ where
     pub(crate) async fn export_state(&self, key: &str) -> Result<Option<String>, SystemError> {
         let row = self.take_row(key, SlowMethod::GoesOn).await?;
         let failed = |why: &str| storage_error(&row.id, &format!("its state cannot be exported: {why}"));
-        let json = row.read(true).await?.and_then(|contents| to_json(key, contents)).map_err(|why| failed(&why))?;
+        let contents = row.read_despite_damage(true).await?;
+        let json = contents.and_then(|contents| to_json(key, contents)).map_err(|why| failed(&why))?;
         row.release().await;
         Ok(json)
     }
@@ -84,7 +87,7 @@ where
         let Import { state, tables, edits, expires_at, posts } = from_json(json, rules.has_entry_store).map_err(bad)?;
         drop(self.read(state.as_ref(), &tables, edits.iter().cloned().filter_map(entry_of).collect()).map_err(bad)?);
         let row = self.take_row(key, SlowMethod::Ends).await?;
-        let Contents { mut ledger, .. } = row.read(false).await?.unwrap_or_default();
+        let Contents { mut ledger, .. } = row.read().await?.unwrap_or_default();
         // An entity that is here already has these posts, or has sent them since. A copy must not send them again.
         let is_new = row.state().is_none() && ledger.outbox.count() == 0;
         match posts {
@@ -106,15 +109,18 @@ where
     /// Returns `false` if the entity had no state.
     pub(crate) async fn delete_state(&self, key: &str) -> Result<bool, SystemError> {
         let row = self.take_row(key, SlowMethod::Ends).await?;
-        if row.state().is_none() {
-            row.release().await;
-            return Ok(false);
-        }
-        let Contents { mut ledger, .. } = row.read(false).await?.unwrap_or_default();
+        let (had_state, contents) = (row.state().is_some(), row.read_despite_damage(false).await?.unwrap_or_default());
+        let mut ledger = match contents.damage {
+            Some(_) => Ledger::default(),
+            None if had_state => contents.ledger,
+            None => {
+                row.release().await;
+                return Ok(false);
+            }
+        };
         ledger.delete(&row.id, 0);
-        row.replace(ledger, None, Vec::from_iter(self.rules().has_entry_store.then_some(Edit::Clear)))
-            .await
-            .map(|()| true)
+        row.replace(ledger, None, Vec::from_iter(self.rules().has_entry_store.then_some(Edit::Clear))).await?;
+        Ok(had_state)
     }
 
     /// Unloads an entity and claims its row. The entity is not loaded until the result is dropped.
@@ -148,8 +154,14 @@ impl<A: DistributedActor> ClaimedRow<'_, A> {
         self.record.as_ref().filter(|record| record.as_deleted().is_none())
     }
 
-    /// Reads the row. The outer error is the store's, and the inner one says why the row cannot be read.
-    async fn read(&self, with_tables: bool) -> Result<Result<Contents, Box<str>>, SystemError> {
+    /// Reads the row, without its tables. The outer error is the store's, and the inner one says why the row cannot be read.
+    async fn read(&self) -> Result<Result<Contents, Box<str>>, SystemError> {
+        let contents = self.read_despite_damage(false).await?;
+        Ok(contents.and_then(|mut contents| contents.damage.take().map_or(Ok(contents), Err)))
+    }
+
+    /// Does what [`read`](Self::read) does, even if entries of the ledger are missing.
+    async fn read_despite_damage(&self, with_tables: bool) -> Result<Result<Contents, Box<str>>, SystemError> {
         let (mut ledger, state) = match self.record.clone().map(Ledger::split) {
             Some(Ok((ledger, state))) => (ledger.unwrap_or_default(), state),
             Some(Err(why)) => return Ok(Err(why)),
@@ -160,7 +172,8 @@ impl<A: DistributedActor> ClaimedRow<'_, A> {
             let read = self.host.committer().read_entries(&self.id, self.epoch).await;
             entries = read.map_err(|error| storage_error(&self.id, &error.to_string()))?;
         }
-        Ok(ledger.read_entries(&mut entries).map(|()| Contents { ledger, state, entries }))
+        let damage = ledger.read_entries(&mut entries).err();
+        Ok(Ok(Contents { ledger, state, entries, damage }))
     }
 
     /// Writes the row. `edits` are those of the state's tables.

@@ -44,7 +44,7 @@ where
             return Ok(activation.with_ledger(|open| listing::list(&id, &open.ledger, failures)).unwrap_or_default());
         }
         let row = self.take_row(key, SlowMethod::GoesOn).await?;
-        let Contents { ledger, .. } = row.read(false).await?.map_err(|why| storage_error(&id, &why))?;
+        let Contents { ledger, .. } = row.read().await?.map_err(|why| storage_error(&id, &why))?;
         row.release().await;
         Ok(listing::list(&id, &ledger, failures))
     }
@@ -59,7 +59,7 @@ where
     pub(crate) async fn drop_posts_of(&self, key: &str, ids: &[String]) -> Result<usize, SystemError> {
         let row = self.take_row(key, SlowMethod::Ends).await?;
         let id = row.id.clone();
-        let Contents { mut ledger, state, .. } = row.read(false).await?.map_err(|why| storage_error(&id, &why))?;
+        let Contents { mut ledger, state, .. } = row.read().await?.map_err(|why| storage_error(&id, &why))?;
         let dropped = listing::remove(&id, &mut ledger, ids);
         if dropped.is_empty() {
             row.release().await;

@@ -1,8 +1,11 @@
 //! Moves long ledgers back into their rows when a member of version 0.1.1 joins, which could not load these entities.
 
-use std::{sync::Weak, time::Duration};
+use std::{
+    sync::{Arc, Weak},
+    time::Duration,
+};
 
-use actor_core::{DistributedActor, OneLine, SystemError};
+use actor_core::{ActorSystem, DistributedActor, OneLine, SystemError};
 use tokio::time::sleep;
 
 use super::{ClaimedRow, Contents};
@@ -18,8 +21,16 @@ const PAGE: usize = 1024;
 const PASSES_MAX: usize = 10;
 const PAUSE: Duration = Duration::from_secs(1);
 
+impl<A: DistributedActor> Host<A> {
+    /// Begins to move all long ledgers of the type back.
+    pub(crate) fn shorten_ledgers(self: &Arc<Self>) {
+        let shortening = shorten_all(Arc::downgrade(self));
+        drop(self.system().execute(Box::pin(async move { shortening.await.unwrap_or_default() })));
+    }
+}
+
 /// Goes through the rows that have a time at which they are due, as each long ledger has.
-pub(crate) async fn shorten_all<A: DistributedActor>(host: Weak<Host<A>>) -> Option<()> {
+async fn shorten_all<A: DistributedActor>(host: Weak<Host<A>>) -> Option<()> {
     let open = || host.upgrade().filter(|host| !host.is_closed());
     for pass in 0..PASSES_MAX {
         let (mut after, mut is_complete) = (None, true);
@@ -56,7 +67,7 @@ async fn shorten<A: DistributedActor>(host: &Host<A>, id: EntityId) -> Result<bo
     };
     let is_long = matches!(record.clone().map(Ledger::split), Some(Ok((Some(ledger), _))) if ledger.is_long());
     let row = ClaimedRow { host, id, epoch, record, is_released: false, _turn: turn };
-    if is_long && let Ok(Contents { ledger, state, .. }) = row.read(false).await? {
+    if is_long && let Ok(Contents { ledger, state, .. }) = row.read().await? {
         row.replace(ledger, state, Vec::new()).await?;
     }
     Ok(true)

@@ -92,11 +92,9 @@ impl StateStore for MemoryStore {
             let Content { rows, removed, .. } = &mut *self.lock();
             let versions = Versions::current();
             let claim = |Claim { id, replaces }| {
-                let claimed = rows.entry(id.clone()).or_default().claim(owner, replaces, *removed);
-                if let Claimed::Won { record, .. } = &claimed {
-                    versions.found(&id, version(record.as_ref()));
-                }
-                claimed
+                let row = rows.entry(id.clone()).or_default();
+                versions.found(&id, version(row.record.as_ref()));
+                row.claim(owner, replaces, *removed)
             };
             Ok(claims.into_iter().map(claim).collect())
         })

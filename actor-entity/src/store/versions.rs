@@ -82,7 +82,7 @@ impl Versions {
         self.with(id, |known| if let Known::Base(base) = known { *base } else { None })?
     }
 
-    /// Reports the version of a row that was claimed.
+    /// Reports the version of a row that was claimed, whether the claim has won or not.
     pub(crate) fn found(&self, id: &EntityId, version: RowVersion) {
         self.with(id, |known| {
             let agrees = matches!(known, Known::Base(_)) || *known == Known::Found(version);

@@ -121,13 +121,20 @@ pub(crate) async fn survives_a_restore<R: AsyncFnOnce()>(
     back_up: impl AsyncFnOnce() -> R,
 ) {
     let (node, room) = chat(store.clone()).await;
-    let kept = say(&room, [1]).await;
+    let (kept, other) = (say(&room, [1]).await, node.entity::<Chat>("b"));
+    say(&other, [1]).await;
     let restore = back_up().await;
     let lost = say(&room, [2]).await;
+    other.change(vec![Step::Say(2), Step::Bookmark]).await.unwrap();
     restore().await;
-    let Err(CallError::System(error)) = room.change(vec![Step::Say(3)]).await else { panic!("the change was saved") };
-    assert!(matches!(error, SystemError::Storage { .. }) && error.to_string().contains("gone back"), "{error}");
-    assert_eq!(error.outcome(), Outcome::NotExecuted);
+    // The second call sets what only the node has.
+    for (chat, step) in [(&room, Step::Say(3)), (&other, Step::Bookmark)] {
+        let Err(CallError::System(error)) = chat.change(vec![step]).await else { panic!("{step:?} was confirmed") };
+        assert!(matches!(error, SystemError::Storage { .. }) && error.to_string().contains("gone back"), "{error}");
+        assert_eq!(error.outcome(), Outcome::NotExecuted);
+    }
+    assert_eq!(other.read().await.unwrap().bookmark, Cursor::START);
+    other.change(vec![]).await.unwrap();
     say(&room, [4, 5]).await;
     node.shutdown().await;
 

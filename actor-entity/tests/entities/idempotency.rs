@@ -132,6 +132,23 @@ async fn every_key_is_kept_for_a_day_and_a_change_writes_only_its_own() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_change_writes_none_of_the_results_that_wait_for_other_callers() {
+    let (network, store) = (Network::seeded(1), Tripwire::default());
+    let host = network.node_with(|node| node.entities::<Basket>(store.clone())).await;
+    let mut written = Vec::new();
+    for _ in 0..12 {
+        let client = network.node().await;
+        client.connect(host.address()).await.unwrap();
+        client.entity::<Basket>("1").wrap(10_000).exactly_once().await.unwrap();
+        client.close();
+        store.seen(|seen| seen.bytes = 0);
+        host.entity::<Basket>("1").wrap(0).await.unwrap();
+        written.push(store.seen(|seen| seen.bytes));
+    }
+    assert!(written.iter().all(|bytes| (1..100).contains(bytes)), "{written:?}");
+}
+
+#[tokio::test(start_paused = true)]
 async fn results_of_the_user_with_the_most_go_first_and_their_calls_do_not_run_again() {
     for (store, length) in [(Tripwire::default().without_entries(), 10_000), (Tripwire::default(), 1_200_000)] {
         let node = baskets(store.clone()).await;

@@ -5,7 +5,7 @@ use std::{sync::atomic::Ordering, time::Duration};
 use actor_testkit::Network;
 use distributed_actor::{
     MemoryStore, Node,
-    entities::{PostStage, copy_store},
+    entities::{PostStage, StateStore, copy_store},
 };
 use tokio::time::sleep;
 
@@ -154,6 +154,19 @@ async fn a_copy_of_a_store_has_its_long_queues_and_its_keys_with_entries_or_with
             node.shutdown().await;
         }
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn keys_that_were_copied_into_a_row_do_not_leave_it_due() {
+    let (source, target) = (MemoryStore::new(), Tripwire::default().without_entries());
+    let node = purses(source.clone()).await;
+    for key in 0..50 {
+        purse(&node, "anna").add(1).exactly_once().key(key).await.unwrap();
+    }
+    node.shutdown().await;
+    copy_store(&source, &target).await.unwrap();
+    assert_eq!(target.due(u64::MAX, 1).await, Ok(vec![]));
+    assert_eq!(purse(&purses(target).await, "anna").add(1).exactly_once().key(7).await, Ok(8));
 }
 
 #[tokio::test(start_paused = true)]

@@ -98,6 +98,27 @@ async fn posts_that_post_more_all_run_however_full_their_queues_are() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn callers_that_a_full_queue_refuses_without_a_pause_hold_up_no_reply_method() {
+    for (to, callers) in [("ben", 1), ("ben", 3), ("anna", 3)] {
+        let store = Shaky::steady();
+        let node = purses(store.clone()).await;
+        let anna = purse(&node, "anna");
+        anna.pay(to.into(), 1000).await.unwrap();
+        let insist = async |_| {
+            for _ in 0..50 {
+                if anna.pay(to.into(), 100).await.is_ok() {
+                    return;
+                }
+            }
+            panic!("the queue to {to} stays full with {callers} callers");
+        };
+        join_all((0..callers).map(insist)).await;
+        settled(&store).await;
+        check_paid(&node, "anna", to, 1000 + 100 * callers).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_post_without_a_result_is_reported_and_holds_up_no_reply_method() {
     let store = MemoryStore::new();
     let node = shop(Node::builder(), &store).start().await.unwrap();
@@ -156,6 +177,39 @@ async fn a_sender_whose_entries_are_missing_is_refused_and_can_be_deleted() {
     assert_eq!(node.delete_entity::<Order>("1").await, Ok(true));
     assert_eq!(order(&node, "1").answers().await, Ok(vec![]));
     assert_eq!(store.steal("Order", "1").await.1, []);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_state_and_the_other_posts_of_a_sender_whose_entries_are_missing_can_be_rescued() {
+    for is_deleted in [false, true] {
+        let store = Tripwire::default();
+        let node = shop(Node::builder(), &store).start().await.unwrap();
+        order(&node, "1").ask("ben".into(), 0, vec![7]).await.unwrap();
+        settled(&store).await;
+        node.shutdown().await;
+        let node = orders(store.clone()).await;
+        order(&node, "1").ask("ben".into(), 0, vec![1; 50]).await.unwrap();
+        if is_deleted {
+            node.delete_entity::<Order>("1").await.unwrap();
+        }
+        node.close();
+        let (change, entries) = store.steal("Order", "1").await;
+        store.save_with(vec![(change.unwrap(), vec![Edit::remove(entries[9].0.clone())])]).await.unwrap();
+
+        let node = shop(Node::builder(), &store).start().await.unwrap();
+        let text = node.export_entity::<Order>("1").await.unwrap().unwrap();
+        let error = node.import_entity::<Order>("1", &text).await.unwrap_err().to_string();
+        assert!(error.contains("remove the field `damage`"), "{error}");
+        let mut json: serde_json::Value = serde_json::from_str(&text).unwrap();
+        let damage = json.as_object_mut().unwrap().remove("damage").unwrap();
+        assert!(damage.to_string().contains("but the store has"), "{damage}");
+        assert_eq!(node.delete_entity::<Order>("1").await, Ok(!is_deleted));
+        assert_eq!(node.export_entity::<Order>("1").await, Ok(None));
+        node.import_entity::<Order>("1", &json.to_string()).await.unwrap();
+        settled(&store).await;
+        let answers = if is_deleted { vec![] } else { [vec![7], vec![1; 49]].concat() };
+        assert_eq!((order(&node, "1").answers().await, read(&node, "ben").await.cents), (Ok(answers), 50));
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -1,13 +1,13 @@
 //! Posts after a store has gone back in time.
 
-use std::{collections::HashSet, time::Duration};
+use std::{collections::HashSet, sync::atomic::Ordering, time::Duration};
 
 use distributed_actor::{MemoryStore, Node};
 use tokio::time::sleep;
 
 use crate::{
     posts::{check_paid, settled},
-    purses::{Order, Purse, Teller, order, orders, purse, purses, read, shop},
+    purses::{Faults, Order, Purse, Teller, order, orders, purse, purses, read, shop},
     restorable::Restorable,
     shaky::{Line, Shaky},
     tripwire::until,
@@ -118,4 +118,27 @@ async fn a_post_of_the_backup_runs_in_the_restored_receiver_although_that_is_sti
         purse(&node, key).add(1).exactly_once().await.unwrap();
     }
     check_paid(&node, "anna", "ben", 1).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_long_queue_goes_on_from_its_backup_under_a_running_node_with_versions_or_without() {
+    for store in [Restorable::default(), Restorable::without_versions()] {
+        let faults = Faults::default();
+        let node = Node::builder().provide(faults.clone()).entities::<Purse>(store.clone()).start().await.unwrap();
+        let pay = async |count| {
+            purse(&node, "anna").pay("ben".into(), count).exactly_once().key(count).await.unwrap();
+            sleep(SECOND).await;
+        };
+        faults.in_deposit.store(true, Ordering::Relaxed);
+        pay(100).await;
+        let backup = store.backup();
+        pay(50).await;
+        store.restore(&backup);
+        for count in [30, 100, 50] {
+            pay(count).await;
+        }
+        faults.in_deposit.store(false, Ordering::Relaxed);
+        until("all posts end", async || read(&node, "anna").await.answered.get("ben") >= Some(&180)).await;
+        check_paid(&node, "anna", "ben", 180).await;
+    }
 }

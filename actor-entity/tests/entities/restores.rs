@@ -11,7 +11,7 @@ use tokio::time::sleep;
 
 use crate::{
     chats::{Chat, OlderChat, Step, after, chat, is_copied_to_and_from, say, survives_a_restore},
-    journal::all_see,
+    journal::{Journal, all_see, alone},
     restorable::Restorable,
     shaky::Shaky,
     tripwire::Tripwire,
@@ -30,6 +30,30 @@ async fn a_change_to_a_row_that_has_gone_back_in_time_fails_and_the_entity_goes_
         };
         survives_a_restore(Shaky::over(store.clone()), back_up).await;
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn reads_return_the_restored_state_after_two_seconds() {
+    let store = Restorable::default();
+    let (_node, room) = chat(store.clone()).await;
+    say(&room, [1]).await;
+    let (backup, lost) = (store.backup(), say(&room, [2]).await);
+    store.restore(&backup);
+    sleep(Duration::from_secs(2)).await;
+    assert_eq!(after(&room, None, lost).await, Err(CursorError::OtherLog));
+    say(&room, [3]).await;
+    assert_eq!(after(&room, None, Cursor::START).await, Ok(vec![1, 3]));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_node_notices_that_a_restored_store_has_given_its_epoch_to_another_one() {
+    let store = Restorable::without_versions();
+    let (backup, former, later) = (store.backup(), alone(store.clone()).await, alone(store.clone()).await);
+    former.entity::<Journal>("anna").set_flag(true).await.unwrap();
+    store.restore(&backup);
+    later.entity::<Journal>("anna").append(1).await.unwrap();
+    former.entity::<Journal>("anna").set_flag(true).await.unwrap_err();
+    assert_eq!(former.entity::<Journal>("anna").entries().await, Ok(vec![1]));
 }
 
 #[tokio::test(start_paused = true)]

@@ -12,17 +12,23 @@ use crate::{
 #[ignore = "needs an etcd server: see .ci/servers"]
 async fn a_state_that_has_gone_back_in_its_epoch_takes_no_change_that_builds_on_a_later_one() {
     let servers = Servers::shared();
-    let (store, id) = (servers.store().await.prefix("restored/"), EntityId::new("Chat", "a"));
+    let store = servers.store().await.prefix("restored/");
     let back_up = async || {
-        // The record follows its version and the time of its reminder, and a line break follows it.
-        let value = servers.control("get --prefix restored/s --print-value-only");
-        let record = Record { bytes: value[12..value.len() - 1].to_vec().into(), version: 1, remind_at: None };
+        let rows = [("a", "ASCEND"), ("b", "DESCEND")].map(|(key, order)| {
+            let words = format!("get --prefix restored/s --print-value-only --limit 1 --sort-by KEY --order {order}");
+            // The record follows its version and the time of its reminder, and a line break follows it.
+            let value = servers.control(&words);
+            let bytes = value[12..value.len() - 1].to_vec().into();
+            (EntityId::new("Chat", key), Record { bytes, version: 1, remind_at: None })
+        });
         let store = store.clone();
         async move || {
-            let claimed =
-                store.claim(NodeId::from_bits(1), vec![Claim { id: id.clone(), replaces: None }]).await.unwrap();
-            let [Claimed::Held { epoch, .. }] = claimed[..] else { panic!("{claimed:?}") };
-            store.save(vec![Change { id, epoch, record }]).await.unwrap();
+            for (id, record) in rows {
+                let claims = vec![Claim { id: id.clone(), replaces: None }];
+                let claimed = store.claim(NodeId::from_bits(1), claims).await.unwrap();
+                let [Claimed::Held { epoch, .. }] = claimed[..] else { panic!("{claimed:?}") };
+                store.save(vec![Change { id, epoch, record }]).await.unwrap();
+            }
         }
     };
     survives_a_restore(store.clone(), back_up).await;

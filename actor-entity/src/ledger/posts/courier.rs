@@ -42,14 +42,15 @@ pub(crate) struct Courier<S: ActorSystem> {
     placement: Arc<dyn Placement>,
     committer: Arc<Committer<S>>,
     call_reply: CallReply<S>,
+    activation_of: ActivationOf<S>,
     /// In the order in which the rests end. A task waits for that while there are some.
     resting: Mutex<VecDeque<Rest<S>>>,
     receivers: Mutex<HashMap<PostAddress, Arc<Receiver>>>,
     /// The receipts that have outlived the activation that asked for them. Without them, an entity whose methods keep
     /// failing would never get rid of its posts.
     late: Mutex<HashMap<EntityId, Vec<(PostAddress, Receipt)>>>,
-    /// The posts that services run now. The next activation of their senders waits for them.
-    at_services: Mutex<HashSet<Way>>,
+    /// The ways on which calls may outlive their activation: posts at services, and reply methods.
+    entered: Mutex<HashSet<Way>>,
     pub(crate) failures: Failures,
 }
 
@@ -71,18 +72,32 @@ struct Rest<S: ActorSystem> {
 type Answered = (PostNumber, StoredValues, StoredValues);
 type Replying = Result<BoxFuture<'static, Result<(), SystemError>>, SystemError>;
 type CallReply<S> = fn(&AnyLocal<S>, &Answered, Box<dyn FnOnce() -> bool + Send>) -> Replying;
+/// Returns the latest activation of the entity with a key.
+type ActivationOf<S> = Box<dyn Fn(&str) -> Option<Arc<Activation<S>>> + Send + Sync>;
 
 impl<S: ActorSystem> Courier<S> {
     pub(crate) fn new<A: DistributedActor<System = S>>(
         system: S,
         placement: Arc<dyn Placement>,
         committer: Arc<Committer<S>>,
+        activation_of: ActivationOf<S>,
     ) -> Arc<Self> {
         let call_reply: CallReply<S> = |actor, (number, own, result), is_next| {
             actor.downcast::<A>().ok_or(SystemError::Cancelled)?.call_reply(*number, own, result, is_next)
         };
-        let (resting, receivers, late, at_services, failures) = Default::default();
-        Arc::new(Self { system, placement, committer, call_reply, resting, receivers, late, at_services, failures })
+        let (resting, receivers, late, entered, failures) = Default::default();
+        Arc::new(Self {
+            system,
+            placement,
+            committer,
+            call_reply,
+            activation_of,
+            resting,
+            receivers,
+            late,
+            entered,
+            failures,
+        })
     }
 
     /// Returns the latest stamp that this host has from a receiver.
@@ -249,7 +264,7 @@ impl<S: ActorSystem> Courier<S> {
     }
 
     /// Runs the reply methods of a lane until it has none. Returns `None` if the activation ends before.
-    async fn reply(&self, activation: &Arc<Activation<S>>, way: &Way) -> Option<()> {
+    async fn reply(self: &Arc<Self>, activation: &Arc<Activation<S>>, way: &Way) -> Option<()> {
         loop {
             self.pause(activation, way).await?;
             let replies = activation.with_ledger(|open| open.take_up_replies(&way.receiver))?;
@@ -262,13 +277,15 @@ impl<S: ActorSystem> Courier<S> {
                 self.leave_out(activation, way, &lost).await?;
                 continue;
             }
-            let (actor, mut calls) = (activation.actor().filter(|_| activation.is_running())?, Vec::new());
+            // A caller that the full queue refuses ends the activation, and may be ahead of this task in each one.
+            let _entered = match activation.is_running() {
+                true => None,
+                false => Some(self.enter(way).filter(|_| !activation.is_lost())?),
+            };
+            let (actor, mut calls) = (activation.actor()?, Vec::new());
             for answered in replies.iter().take_while(|answered| lost(answered).is_none()) {
-                let (activation, to, number) = (activation.clone(), way.receiver.clone(), answered.0);
-                let is_next = move || {
-                    activation.is_running()
-                        && activation.with_ledger(|open| open.ledger.outbox.begins_reply(&to, number)) == Some(true)
-                };
+                let (me, activation, to, number) = (self.clone(), activation.clone(), way.receiver.clone(), answered.0);
+                let is_next = move || me.begins_reply(activation, &to, number);
                 calls.push((self.call_reply)(&actor, answered, Box::new(is_next)));
                 if calls.last().is_some_and(Result::is_err) {
                     break;
@@ -285,7 +302,14 @@ impl<S: ActorSystem> Courier<S> {
                     _ => {}
                 }
             }
+            activation.is_running().then_some(())?;
         }
+    }
+
+    /// Returns `true` if a reply method is to run now, in the activation that has queued it or in a later one.
+    fn begins_reply(&self, queued_by: Arc<Activation<S>>, to: &PostAddress, number: PostNumber) -> bool {
+        let latest = if queued_by.is_running() { Some(queued_by) } else { (self.activation_of)(queued_by.id.key()) };
+        latest.and_then(|it| it.change_ledger(|open, _| open.ledger.outbox.begins_reply(to, number))) == Some(true)
     }
 
     /// Removes and reports posts that have run without a result, each with the reason.
@@ -317,17 +341,25 @@ impl<S: ActorSystem> Courier<S> {
         self: &'a Arc<Self>,
         activation: &Arc<Activation<S>>,
         way: &'a Way,
-    ) -> Option<AtService<'a>> {
-        while !lock(&self.at_services).insert(way.clone()) {
+    ) -> Option<Entered<'a>> {
+        let entered = loop {
+            if let Some(entered) = self.enter(way) {
+                break entered;
+            }
             sleep(SERVICE_PAUSE).await;
             activation.is_running().then_some(())?;
-        }
-        let entered = AtService(&self.at_services, way);
+        };
         if activation.is_running() {
             self.take_late_receipts(activation);
             self.start(activation);
         }
         Some(entered)
+    }
+
+    /// Returns `None` if another task has entered the way.
+    fn enter<'a>(&'a self, way: &'a Way) -> Option<Entered<'a>> {
+        let is_free = lock(&self.entered).insert(way.clone());
+        is_free.then(|| Entered(&self.entered, way))
     }
 
     fn keep_late(&self, way: &Way, receipt: Receipt) {
@@ -361,10 +393,10 @@ impl<S: ActorSystem> Courier<S> {
     }
 }
 
-/// Stands for a post that a service runs.
-struct AtService<'a>(&'a Mutex<HashSet<Way>>, &'a Way);
+/// Keeps other tasks off a way.
+struct Entered<'a>(&'a Mutex<HashSet<Way>>, &'a Way);
 
-impl Drop for AtService<'_> {
+impl Drop for Entered<'_> {
     fn drop(&mut self) {
         lock(self.0).remove(self.1);
     }

@@ -83,6 +83,7 @@ impl Delivery {
     pub(crate) const POSTS_MAX: usize = 256;
 
     /// Removes the posts that would make the encoded delivery longer than about `length`, except for the first one.
+    #[doc(hidden)]
     pub fn shorten(&mut self, length: usize) {
         let mut sum = 0;
         let fits = |post: &&SentPost| {

@@ -128,6 +128,14 @@ impl RequestOp {
         Self { request_range: Some(RangeRequest { key, ..RangeRequest::default() }), ..Self::default() }
     }
 
+    /// Reads a key without its value.
+    pub(super) fn get_revision(key: Vec<u8>) -> Self {
+        Self {
+            request_range: Some(RangeRequest { key, keys_only: true, ..RangeRequest::default() }),
+            ..Self::default()
+        }
+    }
+
     pub(super) fn put(key: Vec<u8>, value: Vec<u8>) -> Self {
         Self { request_put: Some(WriteRequest { key, value }), ..Self::default() }
     }

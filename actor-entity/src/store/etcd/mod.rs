@@ -273,10 +273,10 @@ impl StateStore for EtcdStore {
         Box::pin(async move {
             let rows = claims.iter().map(|Claim { id, replaces }| {
                 let [holder, state] = [OWNER, STATE].map(|kind| self.key(kind, &key_of(id)));
+                let look = vec![RequestOp::get_revision(state.clone()), RequestOp::get(holder.clone())];
                 let take =
                     vec![RequestOp::put(holder.clone(), owner.to_bits().to_be_bytes().into()), RequestOp::get(state)];
-                let free =
-                    RequestOp::if_written_in(holder.clone(), 0, take.clone(), vec![RequestOp::get(holder.clone())]);
+                let free = RequestOp::if_written_in(holder.clone(), 0, take.clone(), look);
                 match replaces {
                     Some(epoch) => RequestOp::if_written_in(holder, epoch.get(), take, vec![free]),
                     None => free,
@@ -285,8 +285,8 @@ impl StateStore for EtcdStore {
             let results = self.run(rows.collect()).await?.into_iter().zip(claims);
             let read = results.map(|((revision, row), Claim { id, .. })| {
                 let (claimed, written_in) = claimed(&id, revision, row)?;
+                Versions::current().found(&id, version(written_in));
                 if let Claimed::Won { epoch, record } = &claimed {
-                    Versions::current().found(&id, version(written_in));
                     self.note_mark(id, *epoch, record.as_ref().and_then(|record| record.remind_at));
                 }
                 Ok(claimed)
@@ -450,7 +450,7 @@ fn saved(record: &Record, revision: u64, row: ResponseOp) -> Result<Option<u64>,
     }
 }
 
-/// Reads the result of a claim, which was made in `revision`. Also returns the revision of a state that it has won.
+/// Reads the result of a claim, which was made in `revision`. Also returns the revision of the state.
 fn claimed(id: &EntityId, revision: u64, row: ResponseOp) -> Result<(Claimed, u64), StoreError> {
     let mut row = row.response_txn.ok_or_else(unreadable)?;
     let last = row.responses.pop().ok_or_else(unreadable)?;
@@ -465,7 +465,8 @@ fn claimed(id: &EntityId, revision: u64, row: ResponseOp) -> Result<(Claimed, u6
     } else {
         let holder = found(last)?.ok_or_else(unreadable)?;
         let owner = NodeId::from_bits(u128::from_be_bytes(holder.value.try_into().map_err(|_| damaged("owner"))?));
-        Ok((Claimed::Held { epoch: Epoch::new(holder.mod_revision).ok_or_else(unreadable)?, owner }, 0))
+        let written_in = found(row.responses.pop().ok_or_else(unreadable)?)?.map_or(0, |state| state.mod_revision);
+        Ok((Claimed::Held { epoch: Epoch::new(holder.mod_revision).ok_or_else(unreadable)?, owner }, written_in))
     }
 }
 

@@ -22,6 +22,7 @@ use super::{
 };
 use crate::{
     Change, Claim, Claimed, Edit, EntityId, EntryPage, Epoch, Saved,
+    ledger::journal,
     store::{edit::page, encoded::key_of},
 };
 
@@ -113,7 +114,9 @@ impl Table {
             }
         }
         let frees = |(change, edits): &(Change, Vec<Edit>)| {
-            (change.record.as_deleted().is_some() || !edits.is_empty()) && edits.iter().all(|it| it.removed().is_some())
+            // A deletion also writes to a long ledger, which keeps the keys of calls without their results.
+            let mut edits = edits.iter().filter(|edit| !journal::is_own(edit)).peekable();
+            (change.record.as_deleted().is_some() || edits.peek().is_some()) && edits.all(|it| it.removed().is_some())
         };
         let request = if changes.iter().all(frees) { Request::Frees } else { Request::Saves };
         let changes = changes.into_iter().map(|(Change { id, epoch, record }, edits)| {

@@ -53,7 +53,10 @@ pub(super) fn record_of(row: &Row) -> Result<Option<Record>, StoreError> {
 
 /// Returns the version of a row: the start of the hash of its state, which the server computes in the same way.
 pub(super) fn version(record: Option<&Record>) -> RowVersion {
-    let hash = Sha256::digest(record.map_or(&[][..], |record| &record.bytes));
+    version_in(&Sha256::digest(record.map_or(&[][..], |record| &record.bytes)))
+}
+
+pub(super) fn version_in(hash: &[u8]) -> RowVersion {
     version_of(hash.first_chunk().copied().map_or(0, u64::from_be_bytes))
 }
 

@@ -27,7 +27,7 @@ use self::{
     address::Address,
     columns::{
         chosen, column, columns, epoch_of, id_of, may_exist, number_of, owner_of, position_of, record_of, time_of,
-        version,
+        version, version_in,
     },
     connection::{Open, open_with},
     dialer::Dialer,
@@ -189,11 +189,12 @@ impl PostgresStore {
         let values =
             [(&kinds as _, Type::TEXT_ARRAY), (&keys as _, Type::TEXT_ARRAY), (&epochs as _, Type::INT8_ARRAY)];
         for row in &self.pool.query(LOAD, &values).await? {
-            let ((position, _, won), epoch) = (unread[position_of(column(row, 0)?, unread.len())?], epoch_of(row)?);
+            let ((position, id, won), epoch) = (unread[position_of(column(row, 0)?, unread.len())?], epoch_of(row)?);
             results[position] = if number_of(epoch) == won {
                 Some(Claimed::Won { epoch, record: record_of(row)? })
             } else {
-                owner_of(row, 1)?.map(|owner| Claimed::Held { epoch, owner })
+                let (owner, version) = (owner_of(row, 1)?, version_in(column(row, 6)?));
+                owner.inspect(|_| Versions::current().found(id, version)).map(|owner| Claimed::Held { epoch, owner })
             };
         }
         if epochs.iter().any(|won| *won > 0) {

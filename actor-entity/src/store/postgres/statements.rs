@@ -74,9 +74,11 @@ pub(super) const CLAIM_ABOVE_FLOOR: &str = concat!(
     won!()
 );
 
-/// Follows a claim, and locks no row. Returns the holders, with the states of those that have the given epoch.
+/// Follows a claim, and locks no row. Returns the holders, with the states of those that have the given epoch, and the
+/// versions of the others.
 pub(super) const LOAD: &str = "
-    SELECT c.number, e.owner, e.epoch, CASE WHEN e.epoch = c.epoch THEN e.state END, e.version, e.remind_at
+    SELECT c.number, e.owner, e.epoch, CASE WHEN e.epoch = c.epoch THEN e.state END, e.version, e.remind_at,
+        CASE WHEN e.epoch <> c.epoch THEN substring(sha256(coalesce(e.state, '')) FOR 8) END
     FROM distributed_actor_entities e
     JOIN unnest($1::text[], $2::text[], $3::bigint[]) WITH ORDINALITY AS c (kind, key, epoch, number)
         ON e.kind = c.kind AND e.key = c.key";

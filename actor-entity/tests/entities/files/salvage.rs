@@ -40,10 +40,9 @@ async fn damage_in_outdated_data_is_reported_and_stops_neither_a_backup_nor_a_co
         let segment = segments(&own).remove(0);
         let content = fs::read(&segment).unwrap();
         fs::write(&segment, flipped(&content, find(&content, "<5>"))).unwrap();
-        // The node may also have noticed that no type claims the rows of this test.
-        let problems = || {
-            node.health().into_iter().filter(|problem| problem.kind != ProblemKind::UnclaimedStates).collect::<Vec<_>>()
-        };
+        // No type hosts these rows, and the node's first look at the store may come before or after them.
+        let problems =
+            || Vec::from_iter(node.health().into_iter().filter(|it| it.kind != ProblemKind::UnclaimedStates));
         assert_eq!(problems(), []);
         if backs_up { store.backup(&backup).await } else { store.compact().await }.unwrap();
         let [problem] = &problems()[..] else { panic!("{:?}", node.health()) };

@@ -14,7 +14,10 @@ use distributed_actor::{
 };
 
 use super::rows::{get, id, save, set, state, take};
-use crate::bank::{Account, node};
+use crate::{
+    bank::{Account, node},
+    purses::{Purse, purse, purses},
+};
 
 /// A file system of 8 MiB that only this process knows of. It ends with its process's input.
 struct Disk {
@@ -101,4 +104,24 @@ async fn after_a_restart_on_a_full_disk_entities_are_read_and_deleting_them_make
     assert!(get(&store, "new").await == Some(state(1, 20 * LENGTH)));
     set(&store, "new", state(2, 10)).await;
     assert_eq!(node(store).await.export_entity::<Account>("77").await, Ok(None));
+}
+
+#[tokio::test]
+#[ignore = "needs `unshare`, to mount a file system: see .ci/servers"]
+async fn an_entity_with_many_idempotency_keys_is_deleted_on_a_full_disk() {
+    let disk = Disk::new();
+    let store = FileStore::open(disk.path.join("store")).unwrap();
+    let node = purses(store.clone()).await;
+    let anna = purse(&node, "anna");
+    let note = |key: u32| anna.note("text".into()).exactly_once().key(key);
+    assert!(futures::future::join_all((0..500).map(note)).await.iter().all(Result::is_ok));
+    // So that cleaning makes no room.
+    store.compact().await.unwrap();
+    disk.fill();
+    let error = anna.note("x".repeat(10_000)).await.unwrap_err().to_string();
+    assert!(error.contains("No space"), "{error}");
+    assert_eq!(node.delete_entity::<Purse>("anna").await, Ok(true));
+    let error = note(0).await.unwrap_err().to_string();
+    assert!(error.contains("no longer stored"), "{error}");
+    node.shutdown().await;
 }

@@ -100,7 +100,8 @@ impl StoredEntities {
     /// Returns the version, the state, the reminders and the open posts of an entity as JSON.
     ///
     /// Returns `None` if it has neither a state nor open posts. This also works for a state that the entity's type cannot
-    /// read.
+    /// read. If the store has lost some of the entity's posts or results, the JSON has the others, and a field `damage`.
+    /// Remove that field, delete the entity, and import the JSON.
     ///
     /// # Errors
     /// - [`SystemError::Storage`] if the store fails, the record is damaged, or the running method takes more than 5 s.
