@@ -60,12 +60,14 @@ pub trait Storage<A: DistributedActor>: Send + Sync + 'static {
 
     /// Does what [`keep_result`](Self::keep_result) does, and counts the result for a user. The user is empty for the
     /// program's own calls.
+    #[doc(hidden)]
     fn keep_result_of(&self, user: &str, call: OnceId, result: Bytes) {
         let _ = user;
         self.keep_result(call, result);
     }
 
     /// Returns `false` if no further result of this user can be kept. The call is then refused.
+    #[doc(hidden)]
     fn has_room_for(&self, user: &str, call: OnceId) -> bool {
         let _ = (user, call);
         true

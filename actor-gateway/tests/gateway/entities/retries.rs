@@ -1,5 +1,6 @@
 //! Requests that are sent again.
 
+use distributed_actor::{Gateway, MemoryStore, Node, entities::Entities};
 use hyper::http::request::Builder;
 
 use super::{Board, ask, gateway, loaded, members, node, post};
@@ -63,4 +64,15 @@ async fn a_numbered_call_does_not_run_again_after_its_client_has_gone_on() {
     assert_eq!([add("a", "t.2", 1).await.1, add("a", "t.1", 1).await.1, add("a", "t.2", 2).await.1], ["1", "2", "1"]);
     assert_eq!([add("b", "t.1", 1).await.1, add("a", "t.3", 3).await.1], ["3", "4"]);
     assert_eq!((add("a", "t.1", 1).await.0, node.entity::<Board>("a").total().await), (500, Ok(4)));
+}
+
+#[tokio::test]
+async fn without_users_the_limit_on_keys_applies_to_each_token() {
+    let node = Node::builder().entities(Entities::<Board>::new(MemoryStore::new()).keys_max(1)).start().await.unwrap();
+    let gateway = Gateway::new(&node).expose_entities::<Board>("boards");
+    let web = Web::of(gateway.admit(async |_: &mut distributed_actor::gateway::Admission| Ok(()))).await;
+    let add = async |token, key| ask(web, keyed("/boards/a/add", token, key), r#"{"n": 1}"#).await;
+    assert_eq!(add("a", "first").await, (200, "1".into()));
+    assert_ne!(add("a", "second").await.0, 200);
+    assert_eq!([add("b", "second").await, add("a", "first").await], [(200, "2".into()), (200, "1".into())]);
 }
