@@ -105,6 +105,7 @@ pub(crate) fn remove_all() -> Edit {
 }
 
 /// Returns `true` if an edit changes entries of a ledger.
+#[cfg(feature = "file")]
 pub(crate) fn is_own(edit: &Edit) -> bool {
     matches!(edit, Edit::Put { key, .. } | Edit::Remove { from: key, .. } if Entry::is_key(key))
 }
