@@ -1,7 +1,7 @@
 //! The conformance suite, over QUIC.
 #![allow(clippy::expect_used, reason = "helpers of tests")]
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use actor_testkit::TransportUnderTest;
 use actor_transport::Transport;
@@ -24,6 +24,11 @@ impl TransportUnderTest for Certified {
 
     fn address(&self, _node: &str) -> String {
         "quic://127.0.0.1:0".into()
+    }
+
+    /// Many handshakes at once overflow the socket's buffer, and QUIC may wait seconds before it sends a lost packet again.
+    fn patience(&self) -> Duration {
+        Duration::from_secs(20)
     }
 }
 
