@@ -36,14 +36,19 @@ const RUN: &str = r#"
         while [ ! -e end ]; do
             "$bin/postgres" -D data -k "$folder" -h 127.0.0.1 -p "$port" -c synchronous_commit=off >> log 2>&1 || sleep 0.1
         done
+        touch ended
     }
     serve &
     echo "$folder"
     cat > /dev/null
     touch end
-    server=$(head -n 1 data/postmaster.pid)
-    kill -CONT "$server" $(ps -o pid= --ppid "$server")
-    kill -QUIT "$server"
+    # A server that is starting again has not written its pid yet.
+    until [ -e ended ]; do
+        server=$(head -n 1 data/postmaster.pid) || true
+        kill -CONT "$server" $(ps -o pid= --ppid "$server") || true
+        kill -QUIT "$server" || true
+        sleep 0.1
+    done 2> /dev/null
     wait
     rm -rf "$folder"
 "#;

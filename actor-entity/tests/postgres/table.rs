@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use actor_entity::{Change, Claim, Claimed, EntityId, Epoch, PostgresStore, Record, Saved, StateStore};
-use distributed_actor::{ActorRef, Node, NodeId, distributed_actor};
+use distributed_actor::{ActorRef, Node, NodeId, distributed_actor, entities::Entities};
 use futures::future::join_all;
 use serde::{Deserialize, Serialize};
 
@@ -92,7 +92,9 @@ async fn thousands_of_long_states_change_at_once_and_one_that_is_refused_fails_a
     ask(&client(&address).await, "ALTER TABLE distributed_actor_entities ADD CHECK (length(state) < 200000)").await;
     // The second node has to load them all at once.
     for (before, after) in [(0, LENGTH), (LENGTH, 1)] {
-        let node = Node::builder().entities::<Page>(store.clone()).start().await.unwrap();
+        // Unoptimized, encoding the states keeps both workers busy for seconds, and the store's answers wait behind that.
+        let entities = Entities::<Page>::new(store.clone()).store_timeout(Duration::from_secs(120));
+        let node = Node::builder().entities(entities).start().await.unwrap();
         let pages: Vec<ActorRef<Page>> = (0..=4000).map(|key| node.entity(key.to_string())).collect();
         let length_of = |number| if number == 2000 { 2 * LENGTH } else { after };
         let calls = pages.iter().enumerate().map(|(n, page)| page.fill(length_of(n)).timeout(Duration::from_secs(300)));
