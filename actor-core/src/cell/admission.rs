@@ -25,7 +25,6 @@ use crate::{
         scope::Named,
         spans::{callee_span, note_panic},
         surroundings::{Surroundings, as_method, catch_within},
-        trace::spans_are_wanted,
     },
     catch_panic,
     lifecycle::options::{Overflow, Overflowed},
@@ -289,9 +288,8 @@ impl<A: DistributedActor> ActorCell<A> {
             false => self.take_if_short(entry.info),
         };
         let Some((state, mode)) = taken else { return false };
-        let is_plain = mode == RunMode::Inline
-            && !spans_are_wanted()
-            && !needs_scope(entry.info, opened.trace.is_some(), opened.parent.as_ref());
+        let is_plain =
+            mode == RunMode::Inline && !needs_scope(entry.info, opened.trace.is_some(), opened.parent.as_ref());
         match if is_plain { self.me.upgrade() } else { None } {
             Some(me) => self.begin_plain(me, state, entry, opened, call),
             None => self.begin_as_job((state, mode), entry, opened, call),
