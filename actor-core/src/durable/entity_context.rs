@@ -110,6 +110,8 @@ impl<A: DistributedActor> Context<A> {
         let post = post_of(&call);
         let position = part.with_effects(|effects| {
             let post = post.map_err(|error| effects.error.get_or_insert(error)).ok()?;
+            // Most methods post once, and room for four posts is too large for the allocator's fast path.
+            effects.posts.reserve_exact(usize::from(effects.posts.is_empty()));
             effects.posts.push(post);
             Some(effects.posts.len() - 1)
         });

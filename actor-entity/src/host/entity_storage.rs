@@ -362,12 +362,13 @@ where
 }
 
 impl<A: DistributedActor> Receiving<A::System> for (Arc<Entity<A>>, Local<A>) {
-    fn active(&self) -> BoxFuture<'_, Result<Arc<Activation<A::System>>, SystemError>> {
+    fn running(&self) -> Option<Arc<Activation<A::System>>> {
+        self.0.activation().filter(|activation| activation.is_running())
+    }
+
+    fn load(&self) -> BoxFuture<'_, Result<Arc<Activation<A::System>>, SystemError>> {
         let (entity, actor) = self;
         Box::pin(async move {
-            if let Some(activation) = entity.activation().filter(|activation| activation.is_running()) {
-                return Ok(activation);
-            }
             // The posts are checked at their turn, even if this activation has ended by then.
             let (sender, loaded) = tokio::sync::oneshot::channel();
             let entity = entity.clone();

@@ -2,6 +2,7 @@
 
 use std::{
     collections::{HashMap, HashSet, VecDeque},
+    mem,
     sync::{Arc, Mutex},
     time::Duration,
 };
@@ -11,6 +12,7 @@ use actor_core::{
     StoredValues, SystemError,
 };
 use actor_wire::lock;
+use futures_util::{StreamExt, stream::FuturesUnordered};
 use tokio::{
     sync::Semaphore,
     time::{Instant, sleep, sleep_until, timeout},
@@ -25,6 +27,8 @@ use crate::{EntityId, Placement, commit::committer::Committer, host::activation:
 
 /// How long a lane without posts waits for a new one, or for a write that saves it on the side.
 const REST_TIME: Duration = Duration::from_millis(50);
+/// How many lanes share a task after their rests.
+const CONFIRMING_MAX: usize = 32;
 /// How often a lane looks whether the post of an earlier activation has left its service.
 const SERVICE_PAUSE: Duration = Duration::from_millis(20);
 /// How many lanes of one host send posts to one receiver at once. The others wait in turn.
@@ -121,15 +125,15 @@ impl<S: ActorSystem> Courier<S> {
             }
         });
         for way in ways {
-            self.begin(activation.clone(), way, false);
+            self.begin(activation.clone(), way);
         }
     }
 
-    fn begin(self: &Arc<Self>, activation: Arc<Activation<S>>, way: Way, has_rested: bool) {
+    fn begin(self: &Arc<Self>, activation: Arc<Activation<S>>, way: Way) {
         let me = self.clone();
         drop(self.system.execute(match way.is_reply {
             true => Box::pin(async move { me.reply(&activation, &way).await.unwrap_or_default() }),
-            false => Box::pin(async move { me.send(&activation, &way, has_rested).await.unwrap_or_default() }),
+            false => Box::pin(async move { me.send(&activation, &way, false).await.unwrap_or_default() }),
         }));
     }
 
@@ -147,13 +151,21 @@ impl<S: ActorSystem> Courier<S> {
     }
 
     /// Sends the posts of a lane until it has none. Returns `None` if the activation ends before.
-    async fn send(self: &Arc<Self>, activation: &Arc<Activation<S>>, way: &Way, mut has_rested: bool) -> Option<()> {
+    ///
+    /// A lane that `has_rested` shares its task with others, and sends only a confirmation on it.
+    async fn send(self: &Arc<Self>, activation: &Arc<Activation<S>>, way: &Way, has_rested: bool) -> Option<()> {
         let (to, sender) = (&way.receiver, activation.id.actor_id().node().to_bits());
         let (receiver, mut turn, mut busy) = (self.receiver(to), None, None);
+        let mut may_confirm = has_rested;
         loop {
             self.pause(activation, way).await?;
-            let step = activation.with_ledger(|open| open.ledger.outbox.next_step(to, std::mem::take(&mut has_rested)));
+            let step = activation.with_ledger(|open| open.ledger.outbox.next_step(to, mem::take(&mut may_confirm)));
             let (has_posts, owes_confirmation) = match step?? {
+                // The method of a post may run on this task, and must not hold up other senders.
+                Step::Send { has_posts: true, .. } if has_rested => {
+                    self.begin(activation.clone(), way.clone());
+                    return Some(());
+                }
                 Step::Send { has_posts, owes_confirmation } => (has_posts, owes_confirmation),
                 Step::Rest(revision) => {
                     self.rest(activation.clone(), to.clone(), revision);
@@ -243,6 +255,7 @@ impl<S: ActorSystem> Courier<S> {
                 next = resting.get(count).map(|rest| rest.ends_at);
                 resting.drain(..count).collect()
             };
+            let mut confirming = Vec::new();
             for Rest { activation, to, revision, .. } in ended {
                 let starts = activation
                     .change_ledger(|open, _| open.ledger.outbox.lane(&to).is_some_and(|lane| lane.ends_rest(revision)));
@@ -251,10 +264,25 @@ impl<S: ActorSystem> Courier<S> {
                 }
                 if starts == Some(true) {
                     let way = Way { sender: activation.id.clone(), receiver: to, is_reply: false };
-                    self.begin(activation, way, true);
+                    confirming.push((activation, way));
+                }
+                if confirming.len() == CONFIRMING_MAX {
+                    self.confirm(mem::take(&mut confirming));
                 }
             }
+            if !confirming.is_empty() {
+                self.confirm(confirming);
+            }
         }
+    }
+
+    /// Sends lanes that have rested. They share a task, which costs about as much as a confirmation.
+    fn confirm(self: &Arc<Self>, lanes: Vec<(Arc<Activation<S>>, Way)>) {
+        let me = self.clone();
+        drop(self.system.execute(Box::pin(async move {
+            let sending = lanes.iter().map(|(activation, way)| me.send(activation, way, true));
+            sending.collect::<FuturesUnordered<_>>().count().await;
+        })));
     }
 
     async fn deliver(&self, to: &PostAddress, delivery: Delivery) -> Result<Receipt, SystemError> {

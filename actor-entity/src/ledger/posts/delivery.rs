@@ -1,10 +1,13 @@
 //! What the sender and the receiver of posts send each other.
 
-use std::{sync::Arc, time::Duration};
+use std::{fmt::Write as _, sync::Arc, time::Duration};
 
 use actor_core::{ActorSystem, AnyLocal, OnceReply, PostNumber, Signature, StoredValues, SystemError};
 use serde::{Deserialize, Serialize};
 use tokio::sync::oneshot;
+
+/// 32 hexadecimal digits, and two numbers of 64 bits behind hyphens.
+const ID_LENGTH_MAX: usize = 32 + 2 * 21;
 
 /// The next posts of one sender to one receiver. For actor systems.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -127,5 +130,8 @@ impl Attempt<'_> {
 }
 
 pub(crate) fn post_id(sender: u128, PostNumber(epoch, count): PostNumber) -> String {
-    format!("{sender:032x}-{epoch}-{count}")
+    // Each post that runs gets its id, and `format!` would grow the text three times.
+    let mut id = String::with_capacity(ID_LENGTH_MAX);
+    let _ = write!(id, "{sender:032x}-{epoch}-{count}");
+    id
 }

@@ -225,7 +225,10 @@ impl Outbox {
         if has_changed {
             lane.stamp = receipt.stamp;
             lane.put_head(to, journal);
-            self.stir(to.clone());
+            // The lane has had posts, so it has a task that sends it, or is stirred already.
+            if !lane.replies.is_empty() {
+                self.stir(to.clone());
+            }
         }
         has_changed
     }

@@ -16,8 +16,11 @@ type Run<'a> = &'a (dyn Fn(Attempt<'_>) -> Result<Signature, SystemError> + Send
 
 /// An entity, as a delivery sees it.
 pub(crate) trait Receiving<S: ActorSystem>: Sync {
-    /// Returns the entity's activation, and loads it if necessary.
-    fn active(&self) -> BoxFuture<'_, Result<Arc<Activation<S>>, SystemError>>;
+    /// Returns the entity's activation, unless it has none that takes changes.
+    fn running(&self) -> Option<Arc<Activation<S>>>;
+
+    /// Loads the entity, and returns its activation.
+    fn load(&self) -> BoxFuture<'_, Result<Arc<Activation<S>>, SystemError>>;
 
     /// Checks with the store that this node still owns the entity.
     fn check_owned(&self) -> BoxFuture<'_, Result<(), SystemError>>;
@@ -30,7 +33,7 @@ pub(crate) async fn receive<S: ActorSystem>(
     run: Run<'_>,
 ) -> Result<Receipt, SystemError> {
     let ended = || SystemError::ActorStopped { outcome: Outcome::Unknown };
-    let (sender, mut activation) = (delivery.sender, entity.active().await?);
+    let (sender, mut activation) = (delivery.sender, active(entity).await?);
     let confirmed =
         delivery.done.and_then(|done| activation.change_ledger(|open, epoch| open.confirm(sender, done, epoch))?);
     // The store may have been restored to a time before that post, and only a write shows that.
@@ -52,7 +55,7 @@ pub(crate) async fn receive<S: ActorSystem>(
         _ => {}
     }
     if !activation.is_running() && !delivery.posts.is_empty() {
-        activation = entity.active().await.map_err(|of_load| error.clone().unwrap_or(of_load))?;
+        activation = active(entity).await.map_err(|of_load| error.clone().unwrap_or(of_load))?;
     }
     let (mut receipt, revision) = activation.receipt(sender);
     if !committer.saved(&activation, revision).await {
@@ -66,6 +69,13 @@ pub(crate) async fn receive<S: ActorSystem>(
         (None, _) => entity.check_owned().await.map(|()| Refusal::Busy)?,
     });
     Ok(receipt)
+}
+
+async fn active<S: ActorSystem>(entity: &dyn Receiving<S>) -> Result<Arc<Activation<S>>, SystemError> {
+    match entity.running() {
+        Some(activation) => Ok(activation),
+        None => entity.load().await,
+    }
 }
 
 type Running = oneshot::Receiver<Result<(), SystemError>>;
