@@ -1,6 +1,6 @@
 //! Writes the seeds of the corpora, from which the fuzzers start.
 //!
-//!     cargo run --example seeds        (in fuzz/)
+//!     cargo run --package actor-fuzz --example seeds
 //!
 //! The files are committed; run this again when the wire format changes. Other files of the corpora stay as they are.
 
@@ -57,7 +57,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         ("store", actor_fuzz::store_seeds()),
         ("value", others()?),
     ] {
-        let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("corpus").join(target);
+        let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../fuzz/corpus").join(target);
         fs::create_dir_all(&folder)?;
         for (name, bytes) in seeds {
             fs::write(folder.join(name), bytes)?;
