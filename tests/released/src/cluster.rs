@@ -81,9 +81,8 @@ impl Load {
     /// Waits until the cluster has this many members, and then until each entity has served new calls.
     pub async fn next_round(&self, members: usize) {
         self.node.cluster().wait_until(|view| view.alive() == members, PATIENCE).await.unwrap();
-        for caller in &self.callers {
-            let mut count = caller.count.clone();
-            let before = *count.borrow();
+        let counts: Vec<_> = self.callers.iter().map(|caller| (*caller.count.borrow(), caller.count.clone())).collect();
+        for (before, mut count) in counts {
             count.wait_for(|count| *count >= before + 2).await.expect("a call has failed");
         }
     }

@@ -33,6 +33,8 @@ impl Cluster {
         let members = self.hosts.len() + self.loads.len();
         for load in &mut self.loads {
             load.write_line(members).await;
+        }
+        for load in &mut self.loads {
             load.read_line().await;
         }
     }
