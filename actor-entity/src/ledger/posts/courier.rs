@@ -280,8 +280,10 @@ impl<S: ActorSystem> Courier<S> {
     fn confirm(self: &Arc<Self>, lanes: Vec<(Arc<Activation<S>>, Way)>) {
         let me = self.clone();
         drop(self.system.execute(Box::pin(async move {
-            let sending = lanes.iter().map(|(activation, way)| me.send(activation, way, true));
-            sending.collect::<FuturesUnordered<_>>().count().await;
+            // Each future owns its activation, so that a lane which keeps failing does not keep those of others.
+            let me = &me;
+            let send = |(activation, way)| async move { me.send(&activation, &way, true).await };
+            lanes.into_iter().map(send).collect::<FuturesUnordered<_>>().count().await;
         })));
     }
 
