@@ -7,7 +7,7 @@ use distributed_actor::{
     Limits, MemoryStore, Node, NodeBuilder,
     entities::{Edit, EntryStore, StateStore},
 };
-use futures::future::join_all;
+use futures::future::{join_all, try_join_all};
 use tokio::time::sleep;
 
 use crate::{
@@ -80,6 +80,29 @@ async fn senders_that_are_down_hold_up_no_other_whatever_they_leave_behind() {
         check_paid(&receivers, "anna", "ben", 1).await;
         assert!(!has_entries || store.seen(|seen| seen.bytes) < 4000, "{} bytes", store.seen(|seen| seen.bytes));
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn posts_that_are_made_while_confirmations_are_in_flight_arrive() {
+    let (network, store, own) = (Network::seeded(1), MemoryStore::new(), MemoryStore::new());
+    let receivers = network.node_with(|node| node.entities::<Purse>(store.clone())).await;
+    let senders = network.node_with(|node| node.entities::<Order>(own.clone())).await;
+    senders.connect(receivers.address()).await.unwrap();
+    // More than share a task for their confirmations.
+    let keys: Vec<_> = (0..40).map(|key| order(&senders, &key.to_string())).collect();
+    let refund = async |cents| try_join_all(keys.iter().map(|it| it.refund("ben".into(), cents))).await.unwrap();
+    refund(1).await;
+    // The posts have run, and their lanes still rest.
+    sleep(SECOND / 50).await;
+    assert_eq!(read(&receivers, "ben").await.cents, 40);
+    network.partition(&senders, &receivers);
+    sleep(SECOND).await;
+
+    refund(100).await;
+    network.heal();
+    sleep(SECOND).await;
+    assert_eq!(read(&receivers, "ben").await.cents, 4040);
+    assert_eq!(own.due(1, 1).await.unwrap(), [], "no lane is left");
 }
 
 #[tokio::test(start_paused = true)]
