@@ -1,4 +1,5 @@
 //! Sends the posts of one host's entities, and runs their reply methods. Each lane with work has a task for either.
+//! Lanes that only owe a confirmation share their tasks.
 
 use std::{
     collections::{HashMap, HashSet, VecDeque},

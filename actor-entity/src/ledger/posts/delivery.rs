@@ -130,7 +130,7 @@ impl Attempt<'_> {
 }
 
 pub(crate) fn post_id(sender: u128, PostNumber(epoch, count): PostNumber) -> String {
-    // Each post that runs gets its id, and `format!` would grow the text three times.
+    // Each post that runs gets its id, and `format!` would have to grow the text.
     let mut id = String::with_capacity(ID_LENGTH_MAX);
     let _ = write!(id, "{sender:032x}-{epoch}-{count}");
     id
