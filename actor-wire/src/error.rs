@@ -137,12 +137,10 @@ impl SystemFailure for SystemError {
 #[non_exhaustive]
 pub enum SystemError {
     /// The actor has ended, or never existed. Not executed.
-    #[error(
-        "no actor {actor}: it has ended or never existed (an actor ends once the last reference to it was dropped, unless \
-         `retain` or `register` keeps it)"
-    )]
+    #[error("no actor {actor}{}", unless_explained(.actor))]
     UnknownActor {
-        /// The id that was called, as printed.
+        /// The id that was called, as printed. If the actor could not start, or its node was dropped, that follows in
+        /// parentheses.
         actor: Box<str>,
     },
     /// The actor has no method of this name. Not executed.
@@ -224,7 +222,10 @@ pub enum SystemError {
         why: Box<str>,
     },
     /// The node that the reference points to has restarted, and its actors are gone. Not executed.
-    #[error("node {old} has been replaced by {new} at its address; its actors are gone")]
+    #[error(
+        "node {old} has been replaced by {new} at its address (look the name up again, or use `node.service`, whose \
+         references outlive restarts); its actors are gone"
+    )]
     NodeReplaced {
         /// The id of the node before the restart, which the reference points to.
         old: NodeId,
@@ -440,6 +441,12 @@ impl SystemError {
         }
     }
 
+    /// Returns the error for a call of an actor that has ended by this cause. The wire has no field for the cause.
+    #[doc(hidden)]
+    pub fn ended_because(actor: &dyn fmt::Display, cause: &dyn fmt::Display) -> Self {
+        Self::UnknownActor { actor: format!("{actor} ({cause})").into() }
+    }
+
     /// Returns this error for a call of which a part has run, so that its outcome is not `NotExecuted`.
     #[doc(hidden)]
     pub fn after_execution(mut self) -> Self {
@@ -451,6 +458,15 @@ impl SystemError {
         }
         if self.outcome() == Outcome::NotExecuted { Self::Opaque { text: self.to_string().into() } } else { self }
     }
+}
+
+/// Returns the usual reason why an actor is unknown, unless its id comes [with a cause](SystemError::ended_because).
+fn unless_explained(actor: &str) -> &'static str {
+    if actor.contains(" (") {
+        return "";
+    }
+    ": it has ended or never existed (an actor ends once the last reference to it was dropped, unless `retain` or \
+     `register` keeps it)"
 }
 
 fn bad_address(address: &str, why: &str) -> String {

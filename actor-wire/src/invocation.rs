@@ -159,6 +159,12 @@ pub trait Arguments<Q>: Send + Sized + 'static {
 
     /// Returns the structure of each argument: see [`Codec::schema`].
     fn schemas(with_defaults: bool) -> Vec<Schema>;
+
+    /// Returns the tuple itself, if this type wraps it.
+    #[doc(hidden)]
+    fn __tuple(&mut self) -> &mut dyn std::any::Any {
+        self
+    }
 }
 
 /// Decodes the arguments of `method`. The returned permit has to live as long as the arguments.

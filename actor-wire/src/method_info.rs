@@ -11,6 +11,7 @@ pub struct MethodInfo {
     hash: u64,
     takes_stream: bool,
     is_cancellable: bool,
+    is_local: bool,
     /// Where an actor keeps its estimate of the method's run time.
     place: usize,
 }
@@ -53,7 +54,7 @@ impl MethodInfo {
     pub const fn new(parts: MethodParts) -> Self {
         let (hash, takes_stream) = (hash_name(parts.name), has_stream(parts.parameters));
         let place = if parts.of_protocol { estimate_place(hash) } else { parts.position };
-        Self { parts, hash, takes_stream, is_cancellable: false, place }
+        Self { parts, hash, takes_stream, is_cancellable: false, is_local: false, place }
     }
 
     #[doc(hidden)]
@@ -61,6 +62,23 @@ impl MethodInfo {
     pub const fn cancellable_if(mut self, is_cancellable: bool) -> Self {
         self.is_cancellable = is_cancellable;
         self
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn local(mut self) -> Self {
+        self.is_local = true;
+        self
+    }
+
+    /// Describes this method of a generic protocol for the generic `arguments`, such as `<u8>`. Leaks the new name.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_arguments(&self, arguments: &str) -> Self {
+        let (protocol, method) = self.name().split_at(self.name().rfind("::").unwrap_or(self.name().len()));
+        let instance = Self::new(MethodParts { name: [protocol, arguments, method].concat().leak(), ..self.parts });
+        let takes_stream = self.takes_stream || (arguments.contains("Streaming") && !self.parameters().is_empty());
+        Self { takes_stream, is_cancellable: self.is_cancellable, is_local: self.is_local, ..instance }
     }
 
     /// Finds the method with this mangled name, in any actor of this binary.
@@ -72,7 +90,7 @@ impl MethodInfo {
         Self::all().find(|info| info.name() == name)
     }
 
-    /// Returns all distributed methods of this binary, in no particular order.
+    /// Returns all distributed methods of this binary, in no particular order. Those under `#[local]` are not among them.
     pub fn all() -> impl Iterator<Item = &'static Self> {
         inventory::iter::<Registered>.into_iter().map(|registered| registered.0)
     }
@@ -189,6 +207,12 @@ impl MethodInfo {
     #[must_use]
     pub const fn is_cancellable(&self) -> bool {
         self.is_cancellable
+    }
+
+    /// Returns `true` if only its actor's own node can call the method: `#[local]`.
+    #[must_use]
+    pub const fn is_local(&self) -> bool {
+        self.is_local
     }
 
     /// Returns `true` if the method is a constructor, with which other nodes start an actor: `#[distributed(spawn)]`.

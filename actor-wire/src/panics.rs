@@ -11,7 +11,8 @@ use std::{
 ///
 /// # Errors
 /// Returns the message of the panic, if it has one. The panic hook has already reported it.
-#[inline]
+#[cfg_attr(debug_assertions, inline)]
+#[cfg_attr(not(debug_assertions), inline(always))]
 pub fn catch_panic<R>(run: impl FnOnce() -> R) -> Result<R, Option<Box<str>>> {
     catch_unwind(AssertUnwindSafe(run)).map_err(panic_text)
 }

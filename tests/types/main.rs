@@ -7,6 +7,7 @@ mod limits;
 mod positions;
 mod random;
 mod released;
+mod rows;
 mod upgrades;
 mod values;
 mod zoo;

@@ -2,12 +2,10 @@
 
 use std::time::Duration;
 
-use actor_process::{mailbox, spawn};
 use actor_testkit::Network;
 use distributed_actor::{ActorRef, CallError, Node, Streaming, SystemError, distributed_actor};
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
-use tokio::sync::mpsc;
+use serde_json::json;
 
 use crate::{
     random::Random,
@@ -79,11 +77,6 @@ impl Keeper {
     }
 }
 
-mailbox! {
-    static SPECIMENS: Specimen;
-    static INBOXES: Value;
-}
-
 fn specimens(seed: u64, count: usize) -> Vec<Specimen> {
     let mut random = Random::seeded(seed);
     (0..count).map(|_| random.any()).collect()
@@ -132,8 +125,18 @@ async fn items_arrive_until_one_is_refused() {
     assert!(matches!(items.next().await, Some(Err(SystemError::Unencodable { .. }))));
 }
 
+#[cfg(feature = "optional")]
 #[tokio::test(start_paused = true)]
 async fn messages_of_processes_arrive_or_are_refused() {
+    use distributed_actor::process::{mailbox, spawn};
+    use serde_json::Value;
+    use tokio::sync::mpsc;
+
+    mailbox! {
+        static SPECIMENS: Specimen;
+        static INBOXES: Value;
+    }
+
     let (_network, [here, there]) = two_nodes().await;
     let (arrived, mut arrivals) = mpsc::unbounded_channel();
     let process = spawn(&there, move |mut me| async move {

@@ -71,8 +71,17 @@ impl EncodeBuffer {
     #[inline]
     pub fn adapt_to(&mut self, reads: Reads) {
         if reads < Reads::All && !self.substitutes.is_empty() {
-            let substitutes = std::mem::take(&mut self.substitutes);
-            substitutes.apply(&std::mem::take(self).into_bytes(), reads, self);
+            Substitutes::apply(self, reads, false);
+        }
+    }
+
+    /// Acts like [`adapt_to`](Self::adapt_to). If the message is then longer than `limit`, its values get their shortest form.
+    #[doc(hidden)]
+    #[inline]
+    pub fn fit(&mut self, reads: Reads, limit: u64) {
+        self.adapt_to(reads);
+        if !self.substitutes.is_empty() && self.len() as u64 > limit {
+            Substitutes::apply(self, reads, true);
         }
     }
 

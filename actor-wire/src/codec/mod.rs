@@ -14,6 +14,7 @@ mod source;
 mod stack;
 mod substitute;
 mod trial;
+mod untyped;
 
 use std::fmt::Display;
 
@@ -41,7 +42,8 @@ pub use self::{
 #[diagnostic::on_unimplemented(
     message = "`{T}` cannot be a parameter, result or error of a distributed method",
     label = "does not meet the serialization requirement `{Self}`",
-    note = "for `Postcard`: derive `serde::Serialize` and `serde::Deserialize` on `{T}`, or on what it holds"
+    note = "to pass it within one process, as a channel or a socket needs, write `#[local]` on the method instead of `#[distributed]`",
+    note = "to send a type of your own with `Postcard`, derive `serde::Serialize` and `serde::Deserialize` on it, and on what it holds"
 )]
 pub trait Codec<T> {
     /// Appends `value` to `out`.

@@ -20,6 +20,7 @@ use super::{
     postcard::Fault,
     schema::FOLLOWS,
     source::{Entered, Following, NOWHERE, Name, Parts, Source, Type, Want},
+    untyped::Untyped,
 };
 
 macro_rules! type_of {
@@ -37,6 +38,9 @@ macro_rules! ended {
         }
     };
 }
+
+pub(super) use ended;
+pub(super) use type_of;
 
 /// Reads the value at one place.
 pub(super) struct Place<'a, 'de> {
@@ -94,14 +98,10 @@ impl<'de> Deserializer<'de> for Place<'_, 'de> {
     }
 
     fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Fault> {
-        let (source, parts) = (self.source, &mut Parts::new(Want::Any, type_of!(V::Value)));
-        let value = match source.open(self.at, parts) {
-            Ok(Token::Some) => visitor.visit_some(Place { source, at: parts.inner.at }),
-            Ok(Token::List) => visitor.visit_seq(Elements { source, parts }),
-            Ok(Token::Map) => visitor.visit_map(Elements { source, parts }),
-            other => return scalar(other, visitor),
-        };
-        ended!(source, close(parts), value)
+        match self.source.as_named() {
+            Some(reader) => Untyped(reader).deserialize_any(visitor),
+            None => scalar(self.source.open(self.at, &mut Parts::new(Want::Any, type_of!(V::Value))), visitor),
+        }
     }
 
     fn deserialize_ignored_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Fault> {
@@ -222,7 +222,7 @@ impl<'de> Deserializer<'de> for Place<'_, 'de> {
 }
 
 /// Passes a value without parts to `visitor`.
-fn scalar<'de, V: Visitor<'de>>(found: Result<Token<'de>, Fault>, visitor: V) -> Result<V::Value, Fault> {
+pub(super) fn scalar<'de, V: Visitor<'de>>(found: Result<Token<'de>, Fault>, visitor: V) -> Result<V::Value, Fault> {
     match found {
         Ok(Token::Unit) => visitor.visit_unit(),
         Ok(Token::None) => visitor.visit_none(),

@@ -5,7 +5,7 @@
 
 use super::{
     Shape,
-    named::Token,
+    named::{NamedReader, Token},
     postcard::{Deserializer, Fault, Outer, Reader},
 };
 
@@ -20,6 +20,10 @@ pub(super) trait Source<'de> {
     fn leave(&mut self, entered: Entered, is_read: bool) -> Result<(), Fault>;
     /// Returns the deserializer for a value that [is the same](Entered::is_same) in both versions.
     fn compact(&mut self) -> Option<&mut Deserializer<'de>> {
+        None
+    }
+    /// Returns this source if it has names. No other one has parts for a type that asks what comes next.
+    fn as_named(&mut self) -> Option<&mut NamedReader<'de>> {
         None
     }
     /// Returns a value that has no parts. The type's visitor refuses a token that does not fit.
@@ -154,6 +158,7 @@ pub(super) enum Form {
 }
 
 impl Parts<'_> {
+    #[inline]
     pub(super) fn new(want: Want, ty: Type) -> Self {
         Self {
             want,

@@ -1,4 +1,4 @@
-//! Other encodings of the values in a message, for readers of earlier releases.
+//! Other encodings of the values in a message: for readers of earlier releases, and for a message that is too long.
 //!
 //! Arguments are encoded before there is a connection, so it is not known yet what their reader knows.
 
@@ -12,7 +12,10 @@ use std::{
 
 use bytes::Bytes;
 
-use super::EncodeBuffer;
+use super::{EncodeBuffer, named::pack};
+
+/// A shorter value with names is not worth packing.
+const PACKED_FROM: usize = 1024;
 
 /// The encodings that a reader knows. Each includes those before it.
 #[doc(hidden)]
@@ -22,23 +25,49 @@ pub enum Reads {
     Compact,
     /// Release 0.1.1.
     Names,
-    /// Lists of bytes in values with names, too.
+    /// Release 0.1.2: lists of bytes in values with names, too.
+    ByteLists,
+    /// Packed values, too.
     All,
 }
 
-/// The substitutes of a message, in its order. Few messages have any, so this is one word.
+/// The values of a message that have other encodings, each with its place. Few messages have any, so this is one word.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Substitutes(Option<Arc<Vec<Substitute>>>);
 
-/// Other encodings of one value.
+type Substitute = (Range<usize>, Encodings);
+
+/// The encodings of one value that needs names.
 #[derive(Debug, Clone)]
-pub(super) struct Substitute {
-    /// The place of the value in the message.
-    pub(super) range: Range<usize>,
+pub(super) struct Encodings {
+    /// As release 0.1.1 reads it.
+    pub(super) named: Bytes,
+    pub(super) with_byte_lists: Option<Bytes>,
+    /// Present if only a reader with another version of the type could misread it.
     pub(super) compact: Option<Bytes>,
-    pub(super) without_byte_lists: Option<Bytes>,
     /// The flags that make the streams in the value write their items with names.
     pub(super) streams: Vec<Arc<AtomicBool>>,
+}
+
+impl Encodings {
+    /// Appends the encoding for this reader. If the message `is_too_long`, that is the shortest one.
+    pub(super) fn put(self, reads: Reads, is_too_long: bool, out: &mut EncodeBuffer) {
+        let is_long = self.named.len() >= PACKED_FROM;
+        // Release 0.1.1 sends such values without names itself, so their types must not change while it runs.
+        let wants_compact = reads == Reads::Compact || reads == Reads::Names && is_too_long;
+        let compact = self.compact.as_ref().filter(|_| wants_compact);
+        let named = self.with_byte_lists.as_ref().filter(|_| reads >= Reads::ByteLists).unwrap_or(&self.named);
+        let start = out.len();
+        match (reads == Reads::All && is_too_long && is_long).then(|| pack(named)).flatten() {
+            Some(packed) => out.put_bytes(packed.into()),
+            None => out.put_bytes_of(compact.unwrap_or(named)),
+        }
+        self.streams.iter().for_each(|is_named| is_named.store(compact.is_none(), Ordering::Relaxed));
+        if is_long || self.compact.is_some() {
+            let range = start..out.len();
+            Arc::make_mut(out.substitutes.0.get_or_insert_default()).push((range, self));
+        }
+    }
 }
 
 impl Substitutes {
@@ -47,33 +76,23 @@ impl Substitutes {
         self.0.is_none()
     }
 
-    pub(super) fn push(&mut self, substitute: Substitute) {
-        if substitute.compact.is_some() || substitute.without_byte_lists.is_some() {
-            Arc::make_mut(self.0.get_or_insert_default()).push(substitute);
-        }
-    }
-
     /// Forgets the values that do not end within this length.
     pub(super) fn truncate(&mut self, length: usize) {
         if let Some(all) = &mut self.0 {
-            Arc::make_mut(all).retain(|substitute| substitute.range.end <= length);
+            Arc::make_mut(all).retain(|(range, _)| range.end <= length);
         }
     }
 
-    /// Appends `message` to `out`, with the substitutes that the reader needs.
+    /// Rewrites the values of `message` as [`Encodings::put`] does.
     #[cold]
-    pub(super) fn apply(&self, message: &Bytes, reads: Reads, out: &mut EncodeBuffer) {
-        let mut copied = 0;
-        for substitute in self.0.iter().flat_map(|all| all.iter()) {
-            let is_compact = reads == Reads::Compact;
-            let Some(bytes) = (if is_compact { &substitute.compact } else { &substitute.without_byte_lists }) else {
-                continue;
-            };
-            out.put_bytes(message.slice(copied..substitute.range.start));
-            out.put_bytes_of(bytes);
-            copied = substitute.range.end;
-            substitute.streams.iter().for_each(|is_named| is_named.store(!is_compact, Ordering::Relaxed));
+    pub(super) fn apply(message: &mut EncodeBuffer, reads: Reads, is_too_long: bool) {
+        let all = message.substitutes.0.take().map(Arc::unwrap_or_clone).unwrap_or_default();
+        let (before, mut copied) = (std::mem::take(message).into_bytes(), 0);
+        for (range, encodings) in all {
+            message.put_bytes(before.slice(copied..range.start));
+            encodings.put(reads, is_too_long, message);
+            copied = range.end;
         }
-        out.put_bytes(message.slice(copied..));
+        message.put_bytes(before.slice(copied..));
     }
 }

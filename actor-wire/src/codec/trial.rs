@@ -50,6 +50,12 @@ impl Trial {
         IS_RUNNING.get()
     }
 
+    /// Returns `true` if this thread writes a value that it has just received, to see which fields that has.
+    #[must_use]
+    pub fn is_of_received_value() -> bool {
+        Self::is_running() && DecodeContext::is_in_named_value()
+    }
+
     /// Notes the system of a reference that is written, which reading it needs. Returns `false` outside a trial.
     #[inline]
     pub fn meets<S: Clone + Send + Sync + 'static>(system: &S) -> bool {

@@ -11,16 +11,24 @@
 mod byte_lists;
 mod deserializer;
 mod difference;
+mod fault_path;
 mod json_input;
+mod packed;
 mod piece;
+mod proofs;
+mod reader;
+mod renamed;
 mod serializer;
 mod token;
 
 pub use self::piece::Piece;
 pub(super) use self::{
     byte_lists::Released,
-    deserializer::{Log, deserialize},
+    deserializer::deserialize,
     difference::{difference, is_conversion},
+    packed::pack,
+    proofs::{Proofs, Proven},
+    reader::{JSON_VALUE, Log, NamedReader},
     serializer::{Unwritable, Writer},
     token::{Dialect, MARK, Token},
 };

@@ -6,18 +6,19 @@ use serde::{Serialize, ser};
 
 use super::{
     piece::put_length,
+    proofs::{Proven, Trail},
     token::{Dialect, Token, tag},
 };
-use crate::{
-    codec::{
-        postcard::{Fault, Reader},
-        stack,
-    },
-    hash::hash_name,
+use crate::codec::{
+    postcard::{Fault, Reader, address, hash},
+    stack,
 };
 
 /// A list of bytes is written like a byte string from this length on.
 const BYTE_LIST_FROM: usize = 1024;
+
+/// The room that is made at first. Allocators keep blocks up to this length at hand.
+const CAPACITY: usize = 1024;
 
 /// Says why a value cannot be written.
 #[derive(Debug, thiserror::Error)]
@@ -40,6 +41,12 @@ pub(in crate::codec) struct Writer {
     pub(in crate::codec) was_asked: Cell<bool>,
     /// `true` if the bytes have a [`tag::BYTE_LIST`].
     pub(super) has_byte_list: bool,
+    /// The number of names of fields and variants that were written.
+    pub(in crate::codec) names: usize,
+    /// Follows the value until nothing is proven of it.
+    pub(in crate::codec) trail: Option<Trail>,
+    /// `true` if the value is deep, or has a text to which serde_json gives a meaning.
+    is_unusual: bool,
     dialect: Dialect,
     depth: u32,
     stack_start: usize,
@@ -51,12 +58,24 @@ type Written = Result<(), Unwritable>;
 
 impl Writer {
     pub(in crate::codec) fn new(dialect: Dialect) -> Self {
-        Self::appending(Vec::with_capacity(256), dialect)
+        Self::appending(Vec::with_capacity(CAPACITY), dialect)
     }
 
     pub(in crate::codec) fn appending(bytes: Vec<u8>, dialect: Dialect) -> Self {
         let (was_asked, stack_start) = (Cell::new(false), stack::position());
-        Self { bytes, types: 0, was_asked, has_byte_list: false, dialect, depth: 0, stack_start, bytes_from: None }
+        Self {
+            bytes,
+            types: 0,
+            was_asked,
+            has_byte_list: false,
+            names: 0,
+            trail: None,
+            is_unusual: false,
+            dialect,
+            depth: 0,
+            stack_start,
+            bytes_from: None,
+        }
     }
 
     /// Describes what was written, for an error. A variant without content is its name.
@@ -65,23 +84,52 @@ impl Writer {
         key.map_or_else(|| "it".into(), |key| format!("`{key:.64}`"))
     }
 
+    /// Returns what its [trail](Self::trail) has proven of the value.
+    pub(in crate::codec) fn proven(&self) -> Proven {
+        self.trail.as_ref().filter(|_| self.may_be_proven()).map_or(Proven::Nothing, |trail| trail.proven)
+    }
+
+    /// Returns `true` if what was written comes back, provided that it is a `serde_json::Value`.
+    pub(in crate::codec) fn is_plain_json(&self) -> bool {
+        !self.is_unusual && self.names == 0
+    }
+
+    /// Returns `false` if each value like this one has to be read back, to find its form for release 0.1.1.
+    pub(in crate::codec) fn may_be_proven(&self) -> bool {
+        !self.has_byte_list
+    }
+
+    /// Writes the tag of a value.
+    #[inline]
     fn put(&mut self, tag: u8) -> Written {
+        if let Some(trail) = &mut self.trail {
+            trail.value(tag.into());
+        }
         self.bytes.push(tag);
         Ok(())
     }
 
+    #[inline]
     fn varint(&mut self, tag: u8, mut value: u128) -> Written {
-        self.bytes.push(tag);
+        self.put(tag)?;
+        while value > u64::MAX.into() {
+            self.bytes.push(value as u8 | 0x80);
+            value >>= 7;
+        }
+        let mut value = value as u64;
         while value >= 0x80 {
             self.bytes.push(value as u8 | 0x80);
             value >>= 7;
         }
-        self.put(value as u8)
+        self.bytes.push(value as u8);
+        Ok(())
     }
 
+    #[inline]
     fn unsigned(&mut self, tag: u8, value: u128) -> Written {
         if self.bytes_from.is_some() {
-            return self.put(value as u8);
+            self.bytes.push(value as u8);
+            return Ok(());
         }
         let is_widened = self.dialect == Dialect::Json && u64::try_from(value).is_ok();
         self.varint(if is_widened { tag::U64 } else { tag }, value)
@@ -98,20 +146,80 @@ impl Writer {
     }
 
     fn string(&mut self, tag: u8, bytes: &[u8]) -> Written {
-        self.varint(tag, bytes.len() as u128)?;
-        self.bytes.extend_from_slice(bytes);
+        if let Some(trail) = &mut self.trail {
+            trail.value(tag.into());
+        }
+        // serde_json takes a map with such a key for one of its own types.
+        if bytes.starts_with(b"$serde_json") {
+            (self.trail, self.is_unusual) = (None, true);
+        }
+        self.append_string(tag, bytes);
         Ok(())
     }
 
-    fn note_type(&mut self, name: &str) {
-        if self.dialect != Dialect::Gateway {
-            self.types = self.types.wrapping_add(hash_name(name));
+    #[inline]
+    fn append_string(&mut self, tag: u8, bytes: &[u8]) {
+        if bytes.len() < 0x80 {
+            self.bytes.extend_from_slice(&[tag, bytes.len() as u8]);
+        } else {
+            self.bytes.push(tag);
+            put_length(bytes.len(), &mut self.bytes);
+        }
+        self.bytes.extend_from_slice(bytes);
+    }
+
+    /// Writes the name of a field, or of a variant with content.
+    fn field(&mut self, name: &'static str) {
+        if let Some(trail) = &mut self.trail {
+            trail.field(address(name));
+        }
+        self.name(name);
+    }
+
+    #[inline]
+    fn name(&mut self, name: &str) {
+        self.names = self.names.saturating_add(1);
+        self.append_string(tag::TEXT, name.as_bytes());
+    }
+
+    /// Begins the next field of a tuple.
+    fn next(&mut self) {
+        if let Some(trail) = &mut self.trail {
+            trail.next();
         }
     }
 
-    fn enter(&mut self) -> Written {
+    /// Begins a key or a value of a map.
+    fn side(&mut self, is_key: bool) {
+        if let Some(trail) = &mut self.trail {
+            trail.side(is_key);
+        }
+    }
+
+    fn note_type(&mut self, name: &'static str) {
+        if let Some(trail) = &mut self.trail {
+            trail.value(address(name));
+        }
+        self.types = self.types.wrapping_add(hash(name));
+    }
+
+    /// Notes a list or a map whose length is not known at first, which the compact encoding cannot write.
+    fn note_length(&mut self, is_known: bool) {
+        if let Some(trail) = self.trail.as_mut().filter(|_| !is_known) {
+            trail.value(tag::END.into());
+        }
+    }
+
+    /// Begins a value with parts, of the kind that has this tag.
+    fn enter(&mut self, tag: u8) -> Written {
+        match &mut self.trail {
+            Some(trail) if trail.proven == Proven::Nothing => self.trail = None,
+            Some(trail) => trail.enter(tag.into()),
+            None => {}
+        }
         self.depth = self.depth.saturating_add(1);
         if self.depth > stack::SHALLOW {
+            self.is_unusual = true;
             let depth_max = stack::depth_allowed();
             if self.depth > depth_max {
                 return Err(ser::Error::custom(Fault::TooDeep));
@@ -123,22 +231,27 @@ impl Writer {
     }
 
     fn leave(&mut self) {
+        if let Some(trail) = &mut self.trail {
+            trail.leave();
+        }
         self.depth = self.depth.saturating_sub(1);
     }
 
     fn open(&mut self, tag: u8) -> Result<&mut Self, Unwritable> {
-        self.enter()?;
+        self.enter(tag)?;
         self.bytes.push(tag);
         Ok(self)
     }
 
     fn close(&mut self) -> Written {
         self.leave();
-        self.put(tag::END)
+        self.bytes.push(tag::END);
+        Ok(())
     }
 
     /// Begins a collection with at least `length` elements of this type. Gateways have a form of their own for bytes.
-    fn open_collection(&mut self, element: &str, length: usize) -> Written {
+    fn open_collection(&mut self, element: &str, (length, most): (usize, Option<usize>)) -> Written {
+        self.note_length(most == Some(length));
         let is_packed = self.dialect == Dialect::Gateway || self.dialect != Dialect::Json && length >= BYTE_LIST_FROM;
         if is_packed && matches!(element, "&u8" | "u8") {
             self.bytes_from = Some(self.bytes.len());
@@ -172,9 +285,9 @@ impl Writer {
     }
 
     /// Begins a variant with content: a map of one entry.
-    fn open_variant(&mut self, name: &str, variant: &str) -> Result<&mut Self, Unwritable> {
+    fn open_variant(&mut self, name: &'static str, variant: &'static str) -> Result<&mut Self, Unwritable> {
         self.note_type(name);
-        self.open(tag::MAP)?.string(tag::TEXT, variant.as_bytes())?;
+        self.open(tag::MAP)?.field(variant);
         Ok(self)
     }
 
@@ -241,13 +354,13 @@ impl ser::Serializer for &mut Writer {
         if self.dialect == Dialect::Json {
             return self.serialize_f64(value.to_string().parse().unwrap_or(value.into()));
         }
-        self.bytes.push(tag::F32);
+        self.put(tag::F32)?;
         self.bytes.extend(value.to_le_bytes());
         Ok(())
     }
 
     fn serialize_f64(self, value: f64) -> Written {
-        self.bytes.push(tag::F64);
+        self.put(tag::F64)?;
         self.bytes.extend(value.to_le_bytes());
         Ok(())
     }
@@ -270,7 +383,7 @@ impl ser::Serializer for &mut Writer {
     }
 
     fn serialize_some<T: ?Sized + Serialize>(self, value: &T) -> Written {
-        self.enter()?;
+        self.enter(tag::SOME)?;
         let start = self.bytes.len();
         value.serialize(&mut *self)?;
         self.end_some(start);
@@ -288,12 +401,16 @@ impl ser::Serializer for &mut Writer {
 
     fn serialize_unit_variant(self, name: &'static str, _: u32, variant: &'static str) -> Written {
         self.note_type(name);
-        self.serialize_str(variant)
+        if let Some(trail) = &mut self.trail {
+            trail.value(address(variant));
+        }
+        self.name(variant);
+        Ok(())
     }
 
     fn serialize_newtype_struct<T: ?Sized + Serialize>(self, name: &'static str, value: &T) -> Written {
         self.note_type(name);
-        self.enter()?;
+        self.enter(tag::UNIT)?;
         value.serialize(&mut *self)?;
         self.leave();
         Ok(())
@@ -310,13 +427,14 @@ impl ser::Serializer for &mut Writer {
         self.close()
     }
 
-    fn serialize_seq(self, _: Option<usize>) -> Result<Self, Unwritable> {
+    fn serialize_seq(self, length: Option<usize>) -> Result<Self, Unwritable> {
+        self.note_length(length.is_some());
         self.open(tag::LIST)
     }
 
     fn collect_seq<I: IntoIterator<Item: Serialize>>(self, elements: I) -> Written {
         let elements = elements.into_iter();
-        self.open_collection(type_name::<I::Item>(), elements.size_hint().0)?;
+        self.open_collection(type_name::<I::Item>(), elements.size_hint())?;
         // Idempotency keys compare this JSON, and only here can a set be told from a list.
         let is_sorted = self.dialect == Dialect::Gateway && is_hash_set(type_name::<I>());
         let mut starts = Vec::new();
@@ -332,7 +450,8 @@ impl ser::Serializer for &mut Writer {
         self.close_collection()
     }
 
-    fn serialize_map(self, _: Option<usize>) -> Result<Self, Unwritable> {
+    fn serialize_map(self, length: Option<usize>) -> Result<Self, Unwritable> {
+        self.note_length(length.is_some());
         self.open(if self.dialect == Dialect::Gateway { tag::ENTRIES } else { tag::MAP })
     }
 
@@ -377,13 +496,14 @@ impl ser::Serializer for &mut Writer {
 
 /// The content of a variant closes the map around it, too.
 macro_rules! parts {
-    ($($kind:ident $serialize:ident($($name:ident)?) closes $levels:literal)*) => {$(
+    ($($kind:ident $serialize:ident($($name:ident)?) $($begin:ident)?, closes $levels:literal)*) => {$(
         impl ser::$kind for &mut Writer {
             type Ok = ();
             type Error = Unwritable;
 
             fn $serialize<T: ?Sized + Serialize>(&mut self, $($name: &'static str,)? part: &T) -> Written {
-                $(self.string(tag::TEXT, $name.as_bytes())?;)?
+                $(self.field($name);)?
+                $(self.$begin();)?
                 part.serialize(&mut **self)
             }
 
@@ -395,12 +515,12 @@ macro_rules! parts {
 }
 
 parts! {
-    SerializeSeq serialize_element() closes 1
-    SerializeTuple serialize_element() closes 1
-    SerializeTupleStruct serialize_field() closes 1
-    SerializeTupleVariant serialize_field() closes 2
-    SerializeStruct serialize_field(name) closes 1
-    SerializeStructVariant serialize_field(name) closes 2
+    SerializeSeq serialize_element(), closes 1
+    SerializeTuple serialize_element() next, closes 1
+    SerializeTupleStruct serialize_field() next, closes 1
+    SerializeTupleVariant serialize_field() next, closes 2
+    SerializeStruct serialize_field(name), closes 1
+    SerializeStructVariant serialize_field(name), closes 2
 }
 
 impl ser::SerializeMap for &mut Writer {
@@ -409,11 +529,13 @@ impl ser::SerializeMap for &mut Writer {
 
     fn serialize_key<T: ?Sized + Serialize>(&mut self, key: &T) -> Written {
         let start = self.bytes.len();
+        self.side(true);
         key.serialize(&mut **self)?;
         self.end_key(start)
     }
 
     fn serialize_value<T: ?Sized + Serialize>(&mut self, value: &T) -> Written {
+        self.side(false);
         value.serialize(&mut **self)
     }
 

@@ -91,11 +91,21 @@ pub(in crate::codec) enum Token<'de> {
 impl<'de> Token<'de> {
     /// Reads the beginning of a value.
     pub(super) fn read(reader: &mut Reader<'de>) -> Result<Self, Fault> {
+        Self::read_in_place(reader)
+    }
+
+    /// Acts like [`read`](Self::read), for a caller that would otherwise copy the token.
+    #[cfg_attr(not(debug_assertions), inline(always))]
+    pub(super) fn read_in_place(reader: &mut Reader<'de>) -> Result<Self, Fault> {
+        #[inline(always)]
+        fn number<T>(reader: &mut Reader<'_>) -> Result<u128, Fault> {
+            if size_of::<T>() > 8 { reader.varint_u128() } else { reader.varint_u64().map(u128::from) }
+        }
         fn unsigned<T: TryFrom<u128>>(reader: &mut Reader<'_>) -> Result<T, Fault> {
-            T::try_from(reader.varint_u128()?).map_err(|_| too_wide::<T>())
+            T::try_from(number::<T>(reader)?).map_err(|_| too_wide::<T>())
         }
         fn signed<T: TryFrom<i128>>(reader: &mut Reader<'_>) -> Result<T, Fault> {
-            let zigzag = reader.varint_u128()?;
+            let zigzag = number::<T>(reader)?;
             T::try_from(((zigzag >> 1) ^ (zigzag & 1).wrapping_neg()).cast_signed()).map_err(|_| too_wide::<T>())
         }
         fn too_wide<T>() -> Fault {
@@ -169,7 +179,27 @@ impl<'de> Token<'de> {
     }
 }
 
+/// Passes over one value.
+pub(super) fn skip_value(reader: &mut Reader<'_>) -> Result<(), Fault> {
+    let mut open = 0_usize;
+    loop {
+        if open > 0 && take_end(reader) {
+            open = open.saturating_sub(1);
+        } else {
+            match Token::read(reader)? {
+                Token::List | Token::Tuple | Token::Map => open = open.saturating_add(1),
+                Token::Some => continue,
+                _ => {}
+            }
+        }
+        if open == 0 {
+            return Ok(());
+        }
+    }
+}
+
 /// Takes the end of a list, a tuple or a map, if that comes next.
+#[inline]
 pub(super) fn take_end(reader: &mut Reader<'_>) -> bool {
     let is_end = reader.rest().first() == Some(&tag::END);
     is_end && reader.byte().is_ok()

@@ -80,6 +80,11 @@ impl<'a> Budget<'a> {
         }
     }
 
+    /// Releases all reserved memory, for what was needed only while a value was read.
+    pub(in crate::codec) fn release(&self) {
+        self.memory.into_iter().for_each(|memory| memory.give_back(self.room));
+    }
+
     /// Goes one level deeper, into a value of `size` bytes.
     #[inline]
     pub(in crate::codec) fn enter(&mut self, size: usize) -> Result<Outer, Fault> {

@@ -2,7 +2,7 @@
 //!
 //! The sender reads each candidate itself, and compares the result with the value. The compact bytes come first, if the
 //! type's schema describes them: without that, another version of the type could misread them. Then come the dialects of
-//! the encoding with names. If none comes back, the value is refused.
+//! the encoding with names. If none comes back, the value is refused. What earlier values have proven is not checked again.
 
 use std::fmt::Display;
 
@@ -19,10 +19,14 @@ use crate::{
         CodecError, EncodeBuffer, Reads,
         erased::{Subject, UserType},
         named::{Dialect, MARK, Writer},
-        substitute::Substitute,
+        substitute::Encodings,
         trial::Trial,
     },
 };
+
+/// Values are packed in a message that would be longer, and so would not fit the default limit with its header. Others keep
+/// a form that all readers of names know, because their message may be stored or passed on.
+const PLAIN_LENGTH_MAX: usize = 4 * 1024 * 1024 - 16 * 1024;
 
 /// Replaces what `out` has from `start` on with an encoding in which `value` comes back.
 ///
@@ -70,7 +74,10 @@ pub(super) fn choose(
             (Ok(Ok(_)), _) if out.reads == Reads::Compact => {
                 return Err(no_names(format_args!("this `{}`", ty.name())));
             }
-            (Ok(Ok(Some(named))), _) => put_named(named, comes_back.then(|| written.into()), out),
+            (Ok(Ok(Some(named))), _) => {
+                check.learn(&named, comes_back);
+                put_named(named, comes_back.then(|| written.into()), out);
+            }
             (_, Some(error)) => return Err(error),
             _ if comes_back => out.put_slice(&written),
             // A panic says nothing about the encoding. The receiver reports it.
@@ -85,16 +92,29 @@ pub(super) fn choose(
     })
 }
 
+/// Appends a `serde_json::Value`, which needs names, and which comes back without a check unless it is unusual. Returns
+/// `false` if it has to be checked.
+#[inline(never)]
+pub(super) fn put_json_value(value: &dyn Subject, out: &mut EncodeBuffer) -> bool {
+    let mut writer = Writer::new(Dialect::Binary);
+    writer.bytes.extend(MARK);
+    writer.bytes.push(Dialect::Binary as u8);
+    let is_written = out.reads > Reads::Compact && value.write(&mut writer).is_ok() && writer.is_plain_json();
+    if is_written {
+        put(Encodings { named: writer.bytes.into(), with_byte_lists: None, compact: None, streams: Vec::new() }, out);
+    }
+    is_written
+}
+
 /// Appends a value with names, and keeps what readers of earlier releases need in its place.
 fn put_named(named: Named, compact: Option<Bytes>, out: &mut EncodeBuffer) {
-    let (start, streams) = (out.len(), Trial::choose_names());
-    let (bytes, without_byte_lists) = match named.with_byte_lists.filter(|_| out.reads == Reads::All) {
-        Some(shorter) => (shorter, Some(named.bytes)),
-        None => (named.bytes, None),
-    };
-    out.put_bytes(bytes);
-    let range = start..out.len();
-    out.substitutes.push(Substitute { range, compact, without_byte_lists, streams });
+    let Named { bytes: named, with_byte_lists, .. } = named;
+    put(Encodings { named, with_byte_lists, compact, streams: Trial::choose_names() }, out);
+}
+
+fn put(encodings: Encodings, out: &mut EncodeBuffer) {
+    let length = encodings.with_byte_lists.as_ref().unwrap_or(&encodings.named).len();
+    encodings.put(out.reads, out.len().saturating_add(length) > PLAIN_LENGTH_MAX, out);
 }
 
 /// Appends the pieces of a value's JSON. Nothing reads them as this type again, so they need no check.

@@ -23,6 +23,8 @@ pub(in crate::codec) enum Fault {
     Length { announced: u64, left: usize },
     #[error("{0} is not the tag of a value")]
     Tag(u8),
+    #[error("the packed value contradicts itself")]
+    Packing,
     #[error("the value is nested too deeply (see `Limits::decode_depth_max`)")]
     TooDeep,
     #[error("the value is nested too deeply for the stack of a thread (see `Limits::decode_depth_max`)")]

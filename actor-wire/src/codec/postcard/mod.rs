@@ -12,6 +12,7 @@ mod choice;
 mod deserializer;
 mod fault;
 mod limits;
+mod numbers;
 mod own;
 mod plan;
 mod reader;
@@ -21,7 +22,10 @@ mod tests;
 mod top_level;
 mod verifier;
 
-use std::{any::TypeId, marker::PhantomData};
+use std::{
+    any::{TypeId, type_name},
+    marker::PhantomData,
+};
 
 use bytes::Bytes;
 use serde::{Serialize, de::DeserializeOwned};
@@ -31,10 +35,11 @@ pub(super) use self::{
     budget::{Budget, Outer},
     deserializer::{Deserializer, deserialize, keep_last},
     fault::Fault,
+    plan::{address, hash},
     reader::Reader,
 };
 use self::{
-    choice::{choose, write_json},
+    choice::{choose, put_json_value, write_json},
     deserializer::{deserialize_into, deserialize_many, fill},
     plan::Plan,
     serializer::{Serializer, WrittenKind},
@@ -42,7 +47,7 @@ use self::{
 use super::{
     Codec, CodecError, DecodeContext, EncodeBuffer,
     erased::{Slot, Subject, UserType},
-    named::{self, Dialect, MARK, Writer},
+    named::{self, Dialect, JSON_VALUE, MARK, Writer},
     schema::{self, Schema},
     trial::Trial,
 };
@@ -57,11 +62,63 @@ use super::{
 /// A value that would not come back from that format is written with names instead: `serde_json::Value`, tagged and
 /// untagged enums, a struct with `#[serde(flatten)]` or with a field that is skipped. So is a value with a part of unknown
 /// structure, which another version of its type could misread. A value that would not come back in either way is refused
-/// when it is encoded.
+/// when it is encoded. If a message grows to nearly 4 MiB, its further values have each name only once.
 ///
 /// [`DecodeLimits`] limit the nesting and the memory of decoded values. A [`Bytes`] that is a whole argument or result
 /// is not copied when it is written (from 2 KiB on) or read (from 16 KiB on). It then keeps its whole message in
 /// memory.
+///
+/// A `Vec` of bytes, floats, or integers of 32 or 64 bits is fastest as a whole argument, result or item. Inside
+/// another type, serde passes its numbers one by one.
+///
+/// # What is refused
+/// To choose the encoding, the sender sometimes decodes its own bytes and compares the result with the value. So
+/// `Serialize` may run several times for one call, and `Deserialize` and `Drop` may run on a copy. Once a value has
+/// passed this check, others with the same fields and variants skip it. That does not apply to tagged, untagged and
+/// flattened types, to `Decimal`, or to a value that is nested more than 128 levels deep. A type whose `Serialize`
+/// writes something else than its `Deserialize` reads is written with names.
+///
+/// | refused | example |
+/// |---|---|
+/// | a variant that cannot be written or read | `#[serde(skip)]`, `#[serde(skip_deserializing)]` |
+/// | a field that is not written, and has no default to take its place | `#[serde(skip_serializing)]` without `default` |
+/// | a field that is not read, unless its value is the default anyway | `#[serde(skip_deserializing)]` |
+/// | a value that `deserialize_with` changes, inside a type with `tag`, `untagged` or `flatten` | `""` that is read as `None` |
+/// | a variant of an untagged enum that would be read as an earlier variant | `Long(1)`, if `Short(u32)` is declared first |
+/// | what serde itself does not support with `tag`, `untagged` or `flatten` | a `u128` |
+///
+/// - Two variants of an untagged enum may be written in the same way. The sender notices the mix-up only if the enum is
+///   the whole value, and not a field of it.
+/// - Outside the cases of the table, if `Deserialize` changes a value, the receiver gets the changed value.
+/// - If `Deserialize` rejects an argument, as `try_from` can, the call fails with `BadArguments`. If the sender decodes
+///   its own bytes, it notices that first, and the call fails with `Unencodable`.
+/// - Each struct, enum, list, map, option and newtype counts as a level of nesting. A `serde_json::Value`, and a
+///   tagged, untagged or flattened value, may be nested only an eighth as deep as the limit says. Decoding may use
+///   1 MiB of stack, or 512 KiB on Windows.
+///
+/// # Other versions of a type
+/// To find out the [`Schema`] of a type, a node calls its `Deserialize` with made-up values. If that panics, the node
+/// catches the panic, and your panic hook does not see it. The schema of a method may have at most 16 KiB, which is
+/// about a thousand fields. These parts of a type have an unknown structure:
+///
+/// - internally tagged and untagged enums, flattened structs, `serde_json::Value`, and the contents of an adjacently
+///   tagged enum;
+/// - the rest of a map or a tuple, after a type that is written with names or refuses all made-up values. For example,
+///   if `Year` refuses them, the node never gets to see the `Totals` in a `BTreeMap<Year, Totals>`;
+/// - the whole of a type that panics at a made-up value.
+///
+/// The receiver reads such a part as it would read JSON:
+///
+/// - Adding a field to a tuple variant works only from an old node to a new one, and only if the variant already had
+///   two fields or more.
+/// - If a field is renamed with `alias`, an old node refuses the value, because it has a field that the node does not
+///   know, and lacks one that could hold it. The error names both. The old node does not notice the renaming if its own
+///   version does not write that field, as with `skip_serializing_if`. It then takes the field for absent. The same
+///   holds beyond 64 levels of nesting, and if `Serialize` fails there.
+///
+/// If you implement `Deserialize` for a struct by hand, give its visitor a `visit_map`. Without that, a parameter or
+/// result that contains the struct cannot change at all. If such a struct changes in a process's message, or in the
+/// stored result of an `exactly_once` call, the node does not notice the change.
 pub enum Postcard {}
 
 impl Postcard {
@@ -78,7 +135,7 @@ impl Postcard {
         values: &mut Vec<T>,
     ) -> Result<(), CodecError> {
         let (id, before) = (TypeId::of::<T>(), values.len());
-        if context.written().is_none() && !top_level::is_byte_string(id) {
+        if context.written().is_none() && !top_level::is_byte_string(id) && !numbers::is_list(id) {
             let is_plain = top_level::plain(id).is_some();
             let _scope = if is_plain { None } else { Some(context.enter()) };
             deserialize_many(input, count, context.limits(), context.memory(), values, !is_plain)?;
@@ -159,7 +216,12 @@ impl<T: Serialize + DeserializeOwned + 'static> ValueEncoder<T> {
         if out.is_json {
             return write_json(value, out);
         }
-        if const { may_be_byte_string::<T>() } && top_level::encode(value, out) {
+        if const { may_be_byte_string::<T>() }
+            && (top_level::encode(value, out) || !out.wants_names && numbers::encode(value, out))
+        {
+            return Ok(());
+        }
+        if type_name::<T>() == JSON_VALUE && put_json_value(value, out) {
             return Ok(());
         }
         let (ty, start) = (UserType::of::<T>(), out.position());
@@ -170,7 +232,7 @@ impl<T: Serialize + DeserializeOwned + 'static> ValueEncoder<T> {
     }
 }
 
-/// Keeps the code for byte strings out of most types.
+/// Keeps the code for byte strings and lists of numbers out of most types.
 const fn may_be_byte_string<T>() -> bool {
     align_of::<T>() == align_of::<Bytes>()
         && (size_of::<T>() == size_of::<Bytes>() || size_of::<T>() == size_of::<Vec<u8>>())
@@ -279,6 +341,12 @@ impl<T: Serialize + DeserializeOwned + 'static> Codec<T> for Postcard {
         let read = if const { may_be_byte_string::<T>() } && top_level::is_byte_string(ty.id) && is_as_compiled(context)
         {
             top_level::decode(&mut slot, input, context.memory())
+        } else if const { may_be_byte_string::<T>() }
+            && numbers::is_list(ty.id)
+            && is_as_compiled(context)
+            && !is_marked(input)
+        {
+            numbers::decode(&mut slot, input, context)
         } else {
             decode_into(&mut slot, ty, (const { size_of::<T>() }, top_level::plain(ty.id).is_some()), input, context)
         };

@@ -19,6 +19,7 @@ use crate::{
     codec::{
         DecodeContext, Member, Schema, Shape,
         erased::UserType,
+        named::Proofs,
         schema::{Quirk, trace},
         stack::SHALLOW,
         trial::Trial,
@@ -38,6 +39,16 @@ pub(super) mod kind {
     }
     bits!(UNIT 0 BOOL 1 U8 2 U16 3 U32 4 U64 5 U128 6 I8 7 I16 8 I32 9 I64 10 I128 11 F32 12 F64 13 CHAR 14 TEXT 15);
     bits!(BYTES 16 OPTION 17 LIST 18 MAP 19 TUPLE 20 STRUCT 21 ENUM 22);
+
+    /// Returns the number of bytes that a number of this kind takes at least, or 0 for other kinds.
+    pub(crate) fn usual_length(kind: u32) -> usize {
+        match kind {
+            F64 => 8,
+            F32 => 4,
+            BOOL..=I128 => 1,
+            _ => 0,
+        }
+    }
 }
 
 /// One place in a type.
@@ -71,6 +82,7 @@ struct TypePlan {
     /// The parts of the structure that hold for every value.
     schema: Schema,
     takes_no_bytes: bool,
+    proofs: Proofs,
     /// `true` if references could be made up, which shows what follows them in tuples.
     had_system: bool,
 }
@@ -118,6 +130,11 @@ impl Plan {
     /// Returns what another version can know of the type.
     pub(super) fn schema(ty: UserType) -> &'static Schema {
         &find(ty, None).schema
+    }
+
+    /// Returns what is proven of the type's values with names.
+    pub(super) fn proofs(ty: UserType) -> &'static Proofs {
+        &find(ty, None).proofs
     }
 
     #[cfg_attr(not(debug_assertions), inline(always))]
@@ -203,6 +220,7 @@ fn find(ty: UserType, with_system: Option<&DecodeContext>) -> &'static TypePlan 
             Box::leak(Box::new(TypePlan {
                 plan,
                 takes_no_bytes: schema.takes_no_bytes(),
+                proofs: Proofs::default(),
                 had_system: with_system.is_some(),
                 schema,
             }))
@@ -222,7 +240,7 @@ fn recent(id: TypeId) -> Option<&'static TypePlan> {
 
 /// Identifies a constant text by its place and its length. Is never 0.
 #[cfg_attr(not(debug_assertions), inline(always))]
-fn address(name: &'static str) -> u64 {
+pub(in crate::codec) fn address(name: &'static str) -> u64 {
     name.as_ptr().addr() as u64 ^ (name.len() as u64).rotate_right(8)
 }
 
@@ -234,7 +252,7 @@ pub(super) fn sign(signature: u64, name: u64, kind: Kind) -> u64 {
 
 /// Returns a hash of a name: of its first and last 16 bytes. It has no loop, so that it is a constant to the compiler.
 #[cfg_attr(not(debug_assertions), inline(always))]
-pub(super) fn hash(name: &str) -> u64 {
+pub(in crate::codec) fn hash(name: &str) -> u64 {
     let name = name.as_bytes();
     let [first, last] = if let (Some(first), Some(last)) = (name.first_chunk(), name.last_chunk()) {
         let fold = |bits: u128| sign(bits as u64, (bits >> 64) as u64, 0);

@@ -10,6 +10,9 @@ use super::{
 };
 use crate::codec::{CodecError, EncodeBuffer, stack};
 
+/// Room is made at once for a list of this many numbers.
+const RESERVED_FROM: usize = 64;
+
 /// Says why a value cannot be written.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
@@ -121,6 +124,16 @@ impl<'a> Serializer<'a> {
     #[cfg_attr(not(debug_assertions), inline(always))]
     fn fields(self, signature: Kind, kind: Kind) -> FieldWriter<'a> {
         FieldWriter { out: self.out, plan: self.plan, position: 0, signature: signature.into(), kind }
+    }
+
+    /// Begins a list with an iterator's size hint, and makes room for it if it has numbers.
+    #[cfg_attr(not(debug_assertions), inline(always))]
+    fn list(self, (least, most): (usize, Option<usize>)) -> Result<ElementWriter<'a>, Refusal> {
+        let list = self.elements(most.filter(|most| *most == least))?;
+        if least >= RESERVED_FROM {
+            list.out.reserve(least.saturating_mul(kind::usual_length(list.plans[0].kind)));
+        }
+        Ok(list)
     }
 
     #[cfg_attr(not(debug_assertions), inline(always))]
@@ -256,6 +269,23 @@ impl<'a> ser::Serializer for Serializer<'a> {
     #[inline]
     fn serialize_seq(self, length: Option<usize>) -> Result<Self::SerializeSeq, Refusal> {
         self.elements(length)
+    }
+
+    /// Takes fewer functions for each type than serde's, and makes room for numbers.
+    #[inline]
+    #[allow(clippy::question_mark, reason = "`?` would be functions for each type")]
+    fn collect_seq<I: IntoIterator<Item: Serialize>>(self, elements: I) -> WrittenKind {
+        let elements = elements.into_iter();
+        let mut list = match self.list(elements.size_hint()) {
+            Ok(list) => list,
+            Err(refusal) => return Err(refusal),
+        };
+        for element in elements {
+            if let Err(refusal) = ser::SerializeSeq::serialize_element(&mut list, &element) {
+                return Err(refusal);
+            }
+        }
+        list.finish(kind::LIST)
     }
 
     #[inline]

@@ -3,6 +3,7 @@
 mod bytes;
 mod garbage;
 mod limits;
+mod numbers;
 mod wire;
 mod zoo;
 

@@ -3,12 +3,15 @@
 use bytes::Bytes;
 
 use super::{DecodeLimits, deserializer::deserialize_into, plan::Plan};
-use crate::codec::{
-    DecodeContext,
-    erased::{Slot, Subject, UserType},
-    named::{self, Dialect, Log, MARK, Released, Unwritable, Writer, difference, is_conversion},
-    stack,
-    trial::Trial,
+use crate::{
+    catch_panic,
+    codec::{
+        DecodeContext,
+        erased::{Slot, Subject, UserType},
+        named::{self, Dialect, Log, MARK, Proven, Released, Unwritable, Writer, difference, is_conversion},
+        stack,
+        trial::Trial,
+    },
 };
 
 /// Follows the compact bytes when they are read, as another value may.
@@ -23,6 +26,8 @@ pub(super) struct Named {
     pub(super) bytes: Bytes,
     /// A shorter form of a long value, for readers that know lists of bytes.
     pub(super) with_byte_lists: Option<Bytes>,
+    /// `true` if all values come back that are written like this one.
+    is_proof: bool,
 }
 
 /// Why an encoding does not carry a value.
@@ -44,13 +49,20 @@ pub(super) struct Verifier<'a> {
     ty: UserType,
     /// The value in the binary dialect, and in the human-readable one if that differs.
     forms: Vec<(Dialect, Result<Writer, Unwritable>)>,
+    /// What need not be checked, because values like this one have come back before.
+    proven: Proven,
     context: DecodeContext,
 }
 
 impl<'a> Verifier<'a> {
     pub(super) fn new(value: &'a dyn Subject, ty: UserType) -> Self {
-        let mut forms = vec![(Dialect::Binary, write(Dialect::Binary, &|writer| value.write(writer)))];
-        if !matches!(forms.first(), Some((_, Ok(form))) if !form.was_asked.get()) {
+        let mut writer = Writer::new(Dialect::Binary);
+        writer.trail = Plan::proofs(ty).check();
+        let binary = value.write(&mut writer).map(|()| writer);
+        let proven = binary.as_ref().map_or(Proven::Nothing, Writer::proven);
+        let has_other_form = !matches!(&binary, Ok(form) if !form.was_asked.get());
+        let mut forms = vec![(Dialect::Binary, binary)];
+        if has_other_form && proven == Proven::Nothing {
             forms.push((Dialect::Readable, write(Dialect::Readable, &|writer| value.write(writer))));
         }
         // How much memory the value may take is up to the receiver.
@@ -61,10 +73,13 @@ impl<'a> Verifier<'a> {
         if system.is_some() {
             Plan::complete(ty, &context);
         }
-        Self { value, ty, forms, context }
+        Self { value, ty, forms, proven, context }
     }
 
     pub(super) fn compact(&self, written: &[u8]) -> Result<(), String> {
+        if self.proven == Proven::Both {
+            return Ok(());
+        }
         let mut input = Bytes::from([written, &PADDING].concat());
         self.with_copy(&mut |copy| {
             deserialize_into(copy, &mut input, &self.context).map_err(|error| error.to_string())?;
@@ -80,6 +95,9 @@ impl<'a> Verifier<'a> {
     ///
     /// The binary one comes first, because its forms are those of the type's schema, by which gateways read it.
     pub(super) fn named(&self, may_convert: bool) -> Result<Named, String> {
+        if let (Proven::Named | Proven::Both, Some((dialect, Ok(form)))) = (self.proven, self.forms.first()) {
+            return Ok(Named { bytes: marked(*dialect, &form.bytes), with_byte_lists: None, is_proof: true });
+        }
         let (mut why, mut converted) = (String::new(), None);
         for dialect in [Dialect::Binary, Dialect::Readable, Dialect::Json] {
             let loss = match self.in_dialect(dialect) {
@@ -92,6 +110,16 @@ impl<'a> Verifier<'a> {
             }
         }
         converted.filter(|_| may_convert).ok_or(why)
+    }
+
+    /// Saves later values like this one their checks, if `named` proves that they come back.
+    pub(super) fn learn(&self, named: &Named, comes_back_compact: bool) {
+        let proven = if comes_back_compact { Proven::Both } else { Proven::Named };
+        if named.is_proof && proven > self.proven {
+            let mut writer = Writer::new(Dialect::Binary);
+            writer.trail = Some(Plan::proofs(self.ty).learn(proven));
+            let _ = catch_panic(|| self.value.write(&mut writer));
+        }
     }
 
     /// Returns the value in the binary dialect, if its type fails to read that because a field is not written.
@@ -131,7 +159,8 @@ impl<'a> Verifier<'a> {
             })
         });
         let named = || Named::of(dialect, form, bytes.clone(), &log);
-        verdict.map(|()| named()).map_err(|why| Loss { why, converted: is_converted.then(named) })
+        let is_proof = dialect == Dialect::Binary && log.names == Some(form.names) && form.may_be_proven();
+        verdict.map(|()| Named { is_proof, ..named() }).map_err(|why| Loss { why, converted: is_converted.then(named) })
     }
 
     /// Lets `check` read a copy of the value, and then checks that the copy is the same variant.
@@ -184,9 +213,11 @@ impl<'a> Verifier<'a> {
 impl Named {
     /// `bytes` is the marked `form`, and `log` says how its type has read it.
     fn of(dialect: Dialect, form: &Writer, bytes: Bytes, log: &Log) -> Self {
-        let Some(released) = Released::of(form, log) else { return Self { bytes, with_byte_lists: None } };
+        let Some(released) = Released::of(form, log) else {
+            return Self { bytes, with_byte_lists: None, is_proof: false };
+        };
         let is_too_long = released.has_grown && released.bytes.len() > RELEASED_LENGTH_MAX;
-        Self { bytes: marked(dialect, &released.bytes), with_byte_lists: is_too_long.then_some(bytes) }
+        Self { bytes: marked(dialect, &released.bytes), with_byte_lists: is_too_long.then_some(bytes), is_proof: false }
     }
 }
 

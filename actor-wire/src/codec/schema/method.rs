@@ -54,6 +54,15 @@ impl MethodTypes {
         Self { describe: MethodSchema::of::<Q, M> }
     }
 
+    /// Stands for the types of a method that no other node can call.
+    #[doc(hidden)]
+    pub const UNDESCRIBED: Self = Self {
+        describe: |_| {
+            let (value, error) = (Schema::opaque::<()>(), Schema::opaque::<()>());
+            MethodSchema { method: "".into(), parameters: Vec::new(), value, error }
+        },
+    };
+
     /// Returns a hash of the method's name and the structure of all parameters and results. It is never 0.
     ///
     /// The first call for a method takes some microseconds: it calls the types' `Deserialize` with made-up values, in a
@@ -163,7 +172,8 @@ impl Results {
 
 impl MethodSchema {
     fn of<Q, M: Described<Q>>(with_defaults: bool) -> Self {
-        Self::new(M::INFO, M::Args::schemas(with_defaults), M::Reply::schemas(with_defaults))
+        let method = if let Some(instance) = M::INSTANCE { instance() } else { M::INFO };
+        Self::new(method, M::Args::schemas(with_defaults), M::Reply::schemas(with_defaults))
     }
 
     fn new(method: &MethodInfo, parameters: Vec<Schema>, [value, error]: [Schema; 2]) -> Self {
@@ -289,6 +299,18 @@ impl MethodSchema {
         self.results(callee, Rules::WITH_NAMES)
     }
 
+    /// Does what [`results_of`](Self::results_of) does for the value alone, or else for the error alone.
+    ///
+    /// # Errors
+    /// If this program cannot read it.
+    #[doc(hidden)]
+    pub fn result_of(&self, callee: &Self, is_value: bool) -> Result<Option<Arc<Schema>>, Mismatch> {
+        match is_value {
+            true => written(&callee.value, &self.value, "the result", Rules::WITH_NAMES),
+            false => written(&callee.error, &self.error, "the error", Rules::WITH_NAMES),
+        }
+    }
+
     fn results(&self, callee: &Self, rules: Rules) -> Result<Results, Mismatch> {
         Ok(Results {
             value: written(&callee.value, &self.value, "the result", rules)?,
@@ -305,6 +327,8 @@ fn written(theirs: &Schema, ours: &Schema, path: &str, rules: Rules) -> Result<O
 #[doc(hidden)]
 pub trait Described<Q> {
     const INFO: &'static MethodInfo;
+    /// Returns the description that replaces `INFO`, for a method of a generic protocol.
+    const INSTANCE: Option<fn() -> &'static MethodInfo> = None;
     type Args: Arguments<Q>;
     type Reply: Reply<Q>;
 }

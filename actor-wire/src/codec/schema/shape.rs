@@ -5,7 +5,7 @@ use std::{collections::HashSet, fmt};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::notes::Note;
+use super::{notes::Note, trace::panic_hook::quiet};
 use crate::codec::{CodecError, DecodeContext, erased::UserType, postcard::echo, source::NOWHERE};
 
 /// The largest number of nodes that a peer's schema may have. Comparing and reading take time for each.
@@ -231,6 +231,13 @@ impl Schema {
     #[doc(hidden)]
     pub fn echo(&self, value: Bytes, context: &DecodeContext) -> Result<Bytes, CodecError> {
         echo(self.ty.ok_or_else(|| CodecError::new("the type is not known"))?, value, context)
+    }
+
+    /// Runs `work`, whose panics do not reach the program's panic hook. For the made-up values of [`echo`](Self::echo).
+    #[doc(hidden)]
+    pub fn quietly<T>(&self, work: impl FnOnce() -> T) -> T {
+        let _quiet = self.ty.map(|ty| quiet(ty.name()));
+        work()
     }
 
     /// Returns `true` if the enum at `node` reads unknown variants, as with `#[serde(other)]`, in a schema for a gateway.

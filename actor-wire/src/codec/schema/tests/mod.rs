@@ -4,7 +4,10 @@ mod bridges;
 mod defaults;
 mod hostile;
 mod methods;
+mod packed;
 mod positions;
+mod proofs;
+mod renamed;
 mod traces;
 mod upgrades;
 

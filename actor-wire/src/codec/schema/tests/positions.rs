@@ -15,7 +15,7 @@ use crate::{DecodeContext, MethodSchema};
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(try_from = "u16")]
 #[serde(into = "u16")]
-struct Year(u16);
+pub(super) struct Year(pub(super) u16);
 
 impl TryFrom<u16> for Year {
     type Error = &'static str;
@@ -72,7 +72,7 @@ enum Tagged<T> {
 pub(super) struct Refusal {
     /// `true` if the schemas have refused the value, before any method could run.
     pub(super) is_early: bool,
-    why: String,
+    pub(super) why: String,
 }
 
 type Route<W, R> = Box<dyn Fn(&W) -> Result<R, Refusal>>;
@@ -148,7 +148,7 @@ fn exchange(writer: fn(bool) -> Schema, reader: fn(bool) -> Schema) -> [Written;
     [argument, result].map(|written| written.map_err(|mismatch| mismatch.to_string()))
 }
 
-fn arrive<R: Serde>(mut bytes: Bytes, written: &Written) -> Result<R, String> {
+pub(super) fn arrive<R: Serde>(mut bytes: Bytes, written: &Written) -> Result<R, String> {
     let context = DecodeContext::new(()).with_written(written.clone()?);
     let value = Postcard::decode(&mut bytes, &context).map_err(|error| error.to_string())?;
     assert!(bytes.is_empty());
@@ -156,7 +156,7 @@ fn arrive<R: Serde>(mut bytes: Bytes, written: &Written) -> Result<R, String> {
 }
 
 /// Returns what arrives of a value as an argument, and as a result.
-fn upgrade<W: Serde, R: Serde>(value: &W) -> [Result<R, String>; 2] {
+pub(super) fn upgrade<W: Serde, R: Serde>(value: &W) -> [Result<R, String>; 2] {
     exchange(trace::<W>, trace::<R>).map(|written| arrive(encode(value), &written))
 }
 

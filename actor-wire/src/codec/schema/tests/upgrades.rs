@@ -176,11 +176,17 @@ fn check<W: Version, R: Version>(is_allowed: bool) -> (usize, usize) {
                 match route(&value) {
                     Ok(read) => {
                         let read = Some(read);
-                        assert!(read == *promised || read == by_manual, "{case}: {read:?}");
+                        let is_aliased = sample.get("Aliased").is_some();
+                        assert!(read == *promised && !is_aliased || read == by_manual, "{case}: {read:?}");
                         arrived += 1;
                     }
                     Err(refusal) => {
-                        assert!(!is_allowed || promised.is_none(), "{case}: {refusal:?}");
+                        // Without a schema, a field that takes the place of another one looks like a renamed one.
+                        let may_be_renamed = !is_known
+                            && refusal.why.contains("former name")
+                            && (sample.get("Replaced").is_some()
+                                || sample.get("Aliased").is_some() && by_json != by_manual);
+                        assert!(!is_allowed || promised.is_none() || may_be_renamed, "{case}: {refusal:?}");
                         assert!(is_allowed || !is_known || refusal.is_early, "{case}: {refusal:?}");
                         refused += 1;
                     }

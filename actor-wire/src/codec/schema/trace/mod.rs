@@ -8,7 +8,7 @@
 
 mod aliases;
 mod made_up;
-mod panic_hook;
+pub(super) mod panic_hook;
 
 use std::collections::HashMap;
 

@@ -18,7 +18,7 @@ thread_local! {
 static WRAPPER: Mutex<(usize, Weak<()>)> = Mutex::new((0, Weak::new()));
 
 /// Hides the panics of this thread from the hook, until the result is dropped. Those of other threads reach it as before.
-pub(super) fn quiet(ty: &'static str) -> OnDrop<impl FnMut()> {
+pub(in crate::codec::schema) fn quiet(ty: &'static str) -> OnDrop<impl FnMut()> {
     // The hook cannot be changed during a panic.
     if !thread::panicking() {
         wrap();

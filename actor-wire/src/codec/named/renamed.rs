@@ -1,0 +1,199 @@
+//! Notices a field that another version has renamed, in a part of unknown structure.
+//!
+//! No schema has the aliases of such a part, and serde hides them in tagged, untagged and flattened types. The reader then
+//! passes over the new name, and gives the old one its default. So it writes what it has read, and compares that with what
+//! was sent: it looks for a struct that has lost a value, and has got a default that could stand in its place.
+
+use std::{collections::HashMap, mem::discriminant};
+
+use super::{
+    Piece,
+    token::{Token, skip_value, tag, take_end},
+};
+use crate::{codec::postcard::Reader, hash::hash_bytes};
+
+/// Each level takes time for all below it.
+const DEPTH_MAX: u32 = 64;
+/// The number of lost and of absent fields that are looked at in one struct.
+const FIELDS_MAX: usize = 64;
+
+/// Returns a field that was sent and not read, and one that was not sent and may be its former name.
+///
+/// `read` is what the type has made of the value at the front of `sent`. Only parts count that begin where one of the falling
+/// numbers in `unchecked` is the number of bytes left.
+pub(super) fn renamed<'a>(sent: &'a [u8], read: &'a [u8], unchecked: &[usize]) -> Option<[&'a str; 2]> {
+    let mut search = Search { whole: [sent, read], sent: Reader::new(sent), unchecked, surplus: None, found: None };
+    search.value(read, false, 0);
+    search.found
+}
+
+struct Search<'a, 'u> {
+    /// What was sent, and what was read.
+    whole: [Tokens<'a>; 2],
+    sent: Reader<'a>,
+    unchecked: &'u [usize],
+    /// For each text that was read: how much more often than it was sent.
+    surplus: Option<HashMap<&'a str, isize>>,
+    found: Option<[&'a str; 2]>,
+}
+
+/// A key or a value as its tokens.
+type Tokens<'a> = &'a [u8];
+
+impl<'a> Search<'a, '_> {
+    /// Passes over the next value that was sent. Returns `None` if the search is over.
+    fn value(&mut self, read: Tokens<'a>, is_unchecked: bool, depth: u32) -> Option<()> {
+        if let Some(rest) = self.sent.rest().strip_prefix(read) {
+            self.sent = Reader::new(rest);
+            return Some(());
+        }
+        let (is_unchecked, inside) = (is_unchecked || self.is_unchecked(), depth.saturating_add(1));
+        let mut parts = Reader::new(read.get(1..)?);
+        match (self.sent.rest().first()?, read.first()?) {
+            (&tag::MAP, &tag::MAP) if depth < DEPTH_MAX => self.entries(parts, is_unchecked, inside),
+            (&(tag::LIST | tag::TUPLE), &(tag::LIST | tag::TUPLE)) if depth < DEPTH_MAX => {
+                self.sent.byte().ok()?;
+                while !take_end(&mut self.sent) {
+                    match take(&mut parts) {
+                        Some(part) => self.value(part, is_unchecked, inside)?,
+                        None => drop(take(&mut self.sent)?),
+                    }
+                }
+                Some(())
+            }
+            _ => take(&mut self.sent).map(drop),
+        }
+    }
+
+    fn entries(&mut self, mut read: Reader<'a>, is_unchecked: bool, depth: u32) -> Option<()> {
+        let entries = std::iter::from_fn(|| take(&mut read).zip(take(&mut read)));
+        let mut absent: HashMap<_, _> =
+            entries.enumerate().map(|(index, (key, value))| (key, (index, value))).collect();
+        let mut lost = Vec::new();
+        self.sent.byte().ok()?;
+        while !take_end(&mut self.sent) {
+            let key = take(&mut self.sent)?;
+            if let Some((_, value)) = absent.remove(key) {
+                self.value(value, is_unchecked, depth)?;
+                continue;
+            }
+            let (counts, value) = (is_unchecked || self.is_unchecked(), take(&mut self.sent)?);
+            if counts && lost.len() < FIELDS_MAX {
+                lost.push((key, value));
+            }
+        }
+        if lost.is_empty() || absent.is_empty() {
+            return Some(());
+        }
+        let mut absent: Vec<_> = absent.into_iter().map(|(key, (index, value))| (index, key, value)).collect();
+        absent.sort_unstable();
+        absent.truncate(FIELDS_MAX);
+        // The reader knows the alias, and has the value under its own name.
+        lost.retain(|(_, value)| {
+            let kept = absent.iter().position(|(.., other)| !is_nothing(value) && is_equal(value, other));
+            kept.map(|kept| absent.remove(kept)).is_none()
+        });
+        // A set has another order after it was read, so these may be two different elements.
+        let surplus = self.surplus.get_or_insert_with(|| surplus(self.whole));
+        let surplus = |key| Some((text(key)?, surplus.get(text(key)?).copied().unwrap_or(-1)));
+        self.found = lost.iter().find_map(|(key, value)| {
+            let (lost, ..0) = surplus(key)? else { return None };
+            let fitting = absent.iter().filter(|(.., default)| could_hold(default, value));
+            fitting.filter_map(|(_, key, _)| surplus(key)).find(|(_, more)| *more > 0).map(|(other, _)| [lost, other])
+        });
+        self.found.is_none().then_some(())
+    }
+
+    fn is_unchecked(&self) -> bool {
+        self.unchecked.binary_search_by(|left| self.sent.left().cmp(left)).is_ok()
+    }
+}
+
+fn surplus<'a>([sent, read]: [Tokens<'a>; 2]) -> HashMap<&'a str, isize> {
+    let texts = |value| {
+        let mut value = take(&mut Reader::new(value)).unwrap_or_default();
+        let pieces = std::iter::from_fn(move || {
+            // A piece has another meaning for this tag.
+            while let [tag::SOME, rest @ ..] = value {
+                value = rest;
+            }
+            Piece::take(&mut value)
+        });
+        pieces.filter_map(|piece| if let Piece::Text(text) = piece { Some(text) } else { None })
+    };
+    let mut surplus = HashMap::<_, isize>::new();
+    for text in texts(read) {
+        surplus.entry(text).and_modify(|count| *count = count.saturating_add(1)).or_insert(1);
+    }
+    for text in texts(sent) {
+        surplus.get_mut(text).into_iter().for_each(|count| *count = count.saturating_sub(1));
+    }
+    surplus
+}
+
+/// Takes the next value. Returns `None` at the end of a list or a map.
+fn take<'a>(reader: &mut Reader<'a>) -> Option<Tokens<'a>> {
+    let (before, mut after) = (reader.rest(), *reader);
+    skip_value(&mut after).ok()?;
+    *reader = after;
+    before.get(..before.len().saturating_sub(after.left()))
+}
+
+fn first(value: Tokens<'_>) -> Option<Token<'_>> {
+    Token::read(&mut Reader::new(value)).ok()
+}
+
+fn text(key: Tokens<'_>) -> Option<&str> {
+    if let Token::Text(text) = first(key)? { Some(text) } else { None }
+}
+
+fn is_nothing(value: Tokens<'_>) -> bool {
+    matches!(value, [tag::NONE | tag::UNIT])
+}
+
+fn is_integer(value: Tokens<'_>) -> bool {
+    matches!(value, [tag::U8..=tag::I128, ..])
+}
+
+/// Returns `true` if both have the same data. The fields inside may have other names, or another order.
+fn is_equal(sent: Tokens<'_>, read: Tokens<'_>) -> bool {
+    sent == read || data(sent).is_some_and(|sum| sum != 0 && Some(sum) == data(read))
+}
+
+/// Returns a hash of all parts of a value but its keys and its `None`s. The width of an integer does not count.
+fn data(value: Tokens<'_>) -> Option<u64> {
+    // For each open value: `None` for a list or a tuple, and for a map whether a key comes next.
+    let (mut reader, mut open, mut sum) = (Reader::new(value), Vec::<Option<bool>>::new(), 0_u64);
+    while reader.left() > 0 {
+        if take_end(&mut reader) {
+            open.pop();
+            continue;
+        }
+        let token = Token::read(&mut reader).ok()?;
+        let is_key = match open.last_mut() {
+            Some(Some(is_key)) if token != Token::Some => std::mem::replace(is_key, !*is_key),
+            _ => false,
+        };
+        match token {
+            Token::Map => open.push(Some(true)),
+            Token::List | Token::Tuple => open.push(None),
+            _ if is_key => {}
+            Token::Bytes(bytes) | Token::ByteList(bytes) => sum = sum.wrapping_add(hash_bytes(bytes)),
+            _ => sum = sum.wrapping_add(token.as_key().map_or(0, |text| hash_bytes(text.as_bytes()))),
+        }
+    }
+    Some(sum)
+}
+
+/// Returns `true` unless the default of a field shows that it has another type than `value`.
+fn could_hold(default: Tokens<'_>, value: Tokens<'_>) -> bool {
+    match (first(default), first(value)) {
+        // The default may be a `Some`, which the tokens do not show.
+        _ if is_nothing(value) => !is_nothing(default),
+        // A variant is a text or a map.
+        (Some(Token::Text(_) | Token::Map), Some(Token::Text(_) | Token::Map)) => true,
+        (Some(Token::List), Some(Token::Bytes(_) | Token::ByteList(_))) => true,
+        (Some(ours), Some(theirs)) if discriminant(&ours) == discriminant(&theirs) => true,
+        _ => is_nothing(default) || is_integer(default) && is_integer(value),
+    }
+}
