@@ -12,6 +12,7 @@ mod lifecycle;
 mod scheduler;
 mod statistics;
 mod system;
+mod tidy_list;
 
 pub use actor_macros::{distributed, distributed_actor};
 /// A byte string. As a whole argument or result, it is sent without a copy from 2 KiB on.
@@ -52,8 +53,10 @@ pub use self::{
         construct::{ConstructorEntry, Pace, Started},
         context::Caller,
         hooks::{Monitor, ReminderHandler, TerminationHandler},
+        inputs::Attachment,
         link::LinkSignal,
         options::{Decide, Overflow, Overflowed, SpawnOptions, Transform},
+        reserved::Reserved,
         restartable::RestartableActor,
         spawn::{spawn, spawn_with, try_spawn_with},
         start::{Orphan, Spawn, SpawnSystem},
@@ -82,18 +85,25 @@ pub use self::{
 #[doc(hidden)]
 pub use self::{
     call::{
-        surroundings::in_method,
+        credential::Credential,
+        frame::in_method,
+        peer::PeerProcess,
         wire_form::{ChainContent, Refusal, StoreNews},
     },
-    lifecycle::draining::{Drain, stop_parents_first},
+    lifecycle::{
+        draining::{Drain, stop_parents_first},
+        reserved::reserve,
+        worker_pool::WorkerFactory,
+    },
     scheduler::{
         coarse_clock::advance_coarse_clock,
         pool::RoundsLook,
         round::{look_at_rounds, run_ready_actors},
         woken_queue::{KeyWaker, WokenQueue},
-        yielding::wake_yielded_on,
+        yielding::{release_woken_task, wake_yielded_on},
     },
     system::any_result::{AnyResult, Awaited, AwaitedResult, typed as typed_result},
+    tidy_list::push_and_tidy,
 };
 pub use actor_wire::ConnectionLost;
 #[cfg(feature = "protobuf")]
@@ -125,12 +135,14 @@ pub mod __macro {
     pub use inventory;
 
     pub use crate::{
-        __error_form as error_form, __find_protocols as find_protocols, __joined as joined, ActorRef, As, BoxFuture,
-        Call, Callable, Codec, Constructed, Constructor, ConstructorEntry, Context, DeclaredOf, Delegated,
-        DistributedActor, Entry, ExitReason, Forward, IdOf, Method, MethodInfo, MethodList, Never, Parameter, Postcard,
-        Proxy, Reply, RequirementOf, Returned, Spawn, SystemError, Target, Terminated,
+        __error_form as error_form, __find_protocols as find_protocols, __joined as joined,
+        __local_error_form as local_error_form, ActorRef, As, BoxFuture, Call, Callable, Codec, Constructed,
+        Constructor, ConstructorEntry, Context, DeclaredOf, Delegated, DistributedActor, Entry, ExitReason, Forward,
+        IdOf, Method, MethodInfo, MethodList, Never, Parameter, Postcard, Proxy, Reply, RequirementOf, Returned, Spawn,
+        SystemError, Target, Terminated,
         cell::implementation::{
-            EmptySlot, FilledSlot, ImplSlot, Implementation, RegisteredImplementation, implements_protocols,
+            AnyImplementation, EmptySlot, FilledSlot, ImplSlot, Implementation, RegisteredImplementation,
+            implements_protocols,
         },
         durable::{
             query::{Following, NotFollowing},
@@ -141,7 +153,7 @@ pub mod __macro {
             hooks::{ReminderHandler, StartOutcome, TerminationHandler},
         },
         system::{
-            FindProtocols, LendOf, Message, Open,
+            Downcast, FindProtocols, LendOf, Message, Open,
             assertions::{
                 Carried, Check, Checked, CodecOf, ContextParameter, PutDistributedOnTheMethod, ReentrantState,
                 RequirementIn, SharedState, assert_new_name, assert_only_impl, assert_own_impl, assert_state, copied,
@@ -160,11 +172,14 @@ pub mod __macro {
                 Extended, Extension, ExtensionLength, NoExtension, NoOwnImpl, OwnImplInfo, assert_extends, join,
                 joined_name,
             },
+            instance::{Instance, instance},
+            local_method::{LocalArguments, LocalReply, LocalValue},
             method::{Resumed, Unopened, lend},
+            methods_of,
             packed::{Packed, Packing, is_short},
             protocol::{
                 Implements, IsProtocol, MaybeProtocol, NotProtocol, Protocol, ProtocolContext, ProtocolSlot, Reachable,
-                Sharing, interleaves, lend_for, own_context, share, sharing,
+                Sharing, SupertraitOf, interleaves, lend_for, own_context, share, sharing,
             },
         },
     };

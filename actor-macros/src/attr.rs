@@ -16,6 +16,7 @@ use crate::{
 
 pub(crate) const DISTRIBUTED_ACTOR: &str = "distributed_actor";
 pub(crate) const DISTRIBUTED: &str = "distributed";
+pub(crate) const LOCAL: &str = "local";
 pub(crate) const CTX: &str = "ctx";
 pub(crate) const ON_START: &str = "on_start";
 pub(crate) const ON_STOP: &str = "on_stop";
@@ -23,7 +24,7 @@ pub(crate) const ON_TERMINATED: &str = "on_terminated";
 pub(crate) const ON_REMINDER: &str = "on_reminder";
 pub(crate) const ON_REPLY: &str = "on_reply";
 /// The attributes that the macro removes from methods.
-pub(crate) const OF_METHODS: [&str; 6] = [DISTRIBUTED, ON_START, ON_STOP, ON_TERMINATED, ON_REMINDER, ON_REPLY];
+pub(crate) const OF_METHODS: [&str; 7] = [DISTRIBUTED, LOCAL, ON_START, ON_STOP, ON_TERMINATED, ON_REMINDER, ON_REPLY];
 
 const CRATE: &str = "crate";
 const SYSTEM: &str = "system";
@@ -64,20 +65,25 @@ pub(crate) fn actor_options(tokens: TokenStream, errors: &mut Errors) -> ActorOp
     options
 }
 
-/// Reads the options of `#[distributed]` or `#[distributed(..)]`.
+/// Reads the options of `#[distributed(..)]` or `#[local(..)]`, which may have none.
 pub(crate) fn method_options(attribute: &Attribute, errors: &mut Errors) -> MethodOptions {
-    let mut options = MethodOptions::default();
+    let local = is(attribute, LOCAL);
+    let mut options = MethodOptions { local, ..MethodOptions::default() };
     let (mut result, mut spawn, mut urgent) = (None, None, None);
     let tokens = match &attribute.meta {
         Meta::Path(_) => TokenStream::new(),
         Meta::List(list) => list.tokens.clone(),
         Meta::NameValue(_) => {
-            errors.at(attribute, "write `#[distributed]`, or `#[distributed(name = \"..\")]`");
+            let message = match local {
+                true => "write `#[local]`, or its options in parentheses",
+                false => "write `#[distributed]`, or `#[distributed(name = \"..\")]`",
+            };
+            errors.at(attribute, message);
             TokenStream::new()
         }
     };
     read(tokens, errors, |option, input, errors| {
-        if option == NAME {
+        if option == NAME && !local {
             once(&mut options.name, option, name(option, input)?, errors);
         } else if option == COMPLETE || option == CANCELLABLE {
             choose(&mut options.cancellation, flag(option, input)?, errors);
@@ -88,6 +94,8 @@ pub(crate) fn method_options(attribute: &Attribute, errors: &mut Errors) -> Meth
             once(&mut options.when, option, ready, errors);
         } else if option == RESULT {
             once(&mut result, option, flag(option, input)?, errors);
+        } else if local {
+            return Err(unknown(option, LOCAL, "`complete`, `cancellable`, `urgent`, `when = method` and `result`"));
         } else if option == SPAWN {
             // Recorded before its value is checked: even with an error, this is a constructor and not a method.
             once(&mut spawn, option, (), errors);
@@ -110,9 +118,29 @@ pub(crate) fn method_options(attribute: &Attribute, errors: &mut Errors) -> Meth
     MethodOptions { urgent: urgent.is_some(), result: result.is_some(), spawn: spawn.is_some(), ..options }
 }
 
-/// Returns `true` if the attribute has that name, under any path.
+/// Returns `true` if the attribute has that name.
 pub(crate) fn is(attribute: &Attribute, name: &str) -> bool {
-    attribute.path().segments.last().is_some_and(|segment| segment.ident == name)
+    has_name(attribute.path(), name)
+}
+
+/// Returns `true` if the path ends with that name. Only `local` must stand alone: other crates may have such an attribute.
+pub(crate) fn has_name(path: &Path, name: &str) -> bool {
+    path.segments.last().is_some_and(|segment| segment.ident == name) && (name != LOCAL || path.segments.len() == 1)
+}
+
+/// Returns `true` for the attributes that make a method callable through a reference.
+pub(crate) fn is_mark(attribute: &Attribute) -> bool {
+    is(attribute, DISTRIBUTED) || is(attribute, LOCAL)
+}
+
+/// Removes those attributes, and returns them.
+pub(crate) fn take_marks(attributes: &mut Vec<Attribute>) -> Vec<Attribute> {
+    attributes.extract_if(.., |attribute| is_mark(attribute)).collect()
+}
+
+/// Returns the name of such an attribute.
+pub(crate) fn name_of_mark(mark: &Attribute) -> &'static str {
+    if is(mark, LOCAL) { LOCAL } else { DISTRIBUTED }
 }
 
 /// Removes the attributes of that name, and returns them.

@@ -10,10 +10,12 @@ use crate::{
     attr,
     diagnostics::Errors,
     model::{ActorOptions, Hook, Method, Receiver},
-    tokens::{has_arguments, is_named, mentions, parameter_names, peeled, plain_name},
+    tokens::{has_arguments, mentions, parameter_names, peeled, plain_name},
 };
 
 mod types;
+
+pub(crate) use self::types::output_of_future;
 
 /// The longest tuple that `actor_core::Arguments` is implemented for.
 const PARAMETERS_MAX: usize = 12;
@@ -128,12 +130,6 @@ pub(crate) fn reentrant(options: &ActorOptions, methods: &[Method], errors: &mut
         for when in methods.iter().filter_map(|method| method.options.when.as_ref()) {
             errors.at(when, "`when` does not work in a reentrant actor: wait inside the method instead");
         }
-        let interleaves = |method: &&Method| matches!(method.receiver, Receiver::Shared(_));
-        for method in methods.iter().filter(|method| method.delegates).filter(interleaves) {
-            let message = "a reentrant actor is free while a method with `&self` waits: return the reply itself, \
-                           without `Delegated`";
-            errors.at(&method.result, message);
-        }
     }
 }
 
@@ -164,30 +160,32 @@ fn pinned(method: &Method) -> Option<String> {
 }
 
 /// Checks one method, whose own attributes have been removed. `contexts` are the `#[ctx]` attributes of its inputs.
-pub(crate) fn method(signature: &Signature, contexts: &[Option<Attribute>], errors: &mut Errors) {
-    qualifiers(signature, errors);
-    name(signature, errors);
-    generics(signature, errors);
-    receiver(signature, errors);
-    inputs(signature, contexts, errors);
+pub(crate) fn method(signature: &Signature, contexts: &[Option<Attribute>], is_local: bool, errors: &mut Errors) {
+    let kind = if is_local { attr::LOCAL } else { attr::DISTRIBUTED };
+    qualifiers(signature, kind, errors);
+    name(signature, is_local, errors);
+    generics(signature, kind, errors);
+    receiver(signature, kind, errors);
+    inputs(signature, contexts, kind, errors);
     if let ReturnType::Type(_, ty) = &signature.output {
-        types::result(ty, errors);
+        types::result(ty, kind, errors);
     }
 }
 
 /// Checks one constructor, in the same way as a method.
 pub(crate) fn constructor(signature: &Signature, contexts: &[Option<Attribute>], errors: &mut Errors) {
-    qualifiers(signature, errors);
-    generics(signature, errors);
+    let kind = attr::DISTRIBUTED;
+    qualifiers(signature, kind, errors);
+    generics(signature, kind, errors);
     if let Some(receiver) = signature.receiver() {
         errors.at(receiver, "a constructor has no `self` yet: remove this, and return `Self`");
     }
-    inputs(signature, contexts, errors);
+    inputs(signature, contexts, kind, errors);
     match &signature.output {
         ReturnType::Default => {
             errors.at(&signature.ident, "a constructor must return its actor: add `-> Self` or `-> Result<Self, E>`");
         }
-        ReturnType::Type(_, ty) => types::result(ty, errors),
+        ReturnType::Type(_, ty) => types::result(ty, kind, errors),
     }
 }
 
@@ -209,13 +207,8 @@ pub(crate) fn protocol(item: &ItemTrait, options: &ActorOptions, errors: &mut Er
     if let Some(keyword) = item.unsafety {
         errors.at(keyword, "an actor's impl cannot be `unsafe`: remove the keyword");
     }
-    let is_system = |parameter: &GenericParam| match (parameter, &options.system) {
-        (GenericParam::Type(parameter), Some(system)) => is_named(system, &parameter.ident.to_string()),
-        _ => false,
-    };
-    if let Some(parameter) = item.generics.params.iter().find(|parameter| !is_system(parameter)) {
-        let message = "a protocol can be generic only over its actor system: remove this, or name it in `system = ..`";
-        errors.at(parameter, message);
+    for parameter in item.generics.lifetimes() {
+        errors.at(parameter, "a protocol cannot borrow: remove the lifetime");
     }
     if let Some(option) = options.reentrant {
         errors.add(syn::Error::new(option, "each actor decides whether it is reentrant: put `reentrant` on the impl"));
@@ -225,6 +218,28 @@ pub(crate) fn protocol(item: &ItemTrait, options: &ActorOptions, errors: &mut Er
         errors.at(&item.ident, "a protocol needs at least one method");
     }
     (errors.count() == before).then_some(())
+}
+
+/// Rejects `#[async_trait]` on a protocol or its impl, and removes it. If that macro has run first, `signatures` have its
+/// lifetime.
+pub(crate) fn async_trait<'a>(
+    attributes: &mut Vec<Attribute>,
+    mut signatures: impl Iterator<Item = &'a Signature>,
+    errors: &mut Errors,
+) {
+    let message = "a protocol has `async fn`s without `#[async_trait]`: remove that attribute";
+    let is_it =
+        |attribute: &mut Attribute| attribute.path().segments.last().is_some_and(|last| last.ident == "async_trait");
+    if let Some(attribute) = attributes.extract_if(.., is_it).last() {
+        errors.at(attribute, message);
+    } else if let Some(signature) = signatures.find(|signature| is_of_async_trait(signature)) {
+        errors.at(&signature.ident, message);
+    }
+}
+
+/// Returns `true` if `#[async_trait]` has rewritten this signature.
+pub(crate) fn is_of_async_trait(signature: &Signature) -> bool {
+    signature.generics.lifetimes().any(|parameter| parameter.lifetime.ident == "async_trait")
 }
 
 /// Checks that a method of a protocol means the same for every actor that implements it.
@@ -257,42 +272,40 @@ fn not_extended(options: &ActorOptions, errors: &mut Errors) {
     }
 }
 
-fn qualifiers(signature: &Signature, errors: &mut Errors) {
+fn qualifiers(signature: &Signature, kind: &str, errors: &mut Errors) {
     if let Some(keyword) = &signature.constness {
-        errors.at(keyword, "a distributed method cannot be `const`: remove the keyword");
+        errors.at(keyword, format!("a {kind} method cannot be `const`: remove the keyword"));
     }
     if let Safety::Unsafe(keyword) = &signature.safety {
-        errors.at(keyword, "a distributed method cannot be `unsafe`: remove the keyword");
+        errors.at(keyword, format!("a {kind} method cannot be `unsafe`: remove the keyword"));
     }
     if let Some(abi) = &signature.abi {
-        errors.at(abi, "a distributed method cannot be `extern`: remove the keyword");
+        errors.at(abi, format!("a {kind} method cannot be `extern`: remove the keyword"));
     }
 }
 
-fn name(signature: &Signature, errors: &mut Errors) {
+fn name(signature: &Signature, is_local: bool, errors: &mut Errors) {
     let name = plain_name(&signature.ident);
     if RESERVED.contains(&name.as_str()) {
+        let hint = if is_local { "" } else { " (`#[distributed(name = \"..\")]` can keep the name on the wire)" };
         errors.at(
             &signature.ident,
-            format!(
-                "`{name}` is already a method of `ActorRef`, so callers could not reach this one: rename it \
-                 (`#[distributed(name = \"..\")]` can keep the name on the wire)"
-            ),
+            format!("`{name}` is already a method of `ActorRef`, so callers could not reach this one: rename it{hint}"),
         );
     }
 }
 
-fn generics(signature: &Signature, errors: &mut Errors) {
+fn generics(signature: &Signature, kind: &str, errors: &mut Errors) {
     for parameter in &signature.generics.params {
         match parameter {
             GenericParam::Lifetime(_) => {}
             GenericParam::Type(parameter) => errors.at(
                 &parameter.ident,
-                format!("a distributed method cannot be generic yet: write a type instead of `{}`", parameter.ident),
+                format!("a {kind} method cannot be generic yet: write a type instead of `{}`", parameter.ident),
             ),
             GenericParam::Const(parameter) => errors.at(
                 &parameter.ident,
-                format!("a distributed method cannot be generic yet: write a value instead of `{}`", parameter.ident),
+                format!("a {kind} method cannot be generic yet: write a value instead of `{}`", parameter.ident),
             ),
         }
     }
@@ -300,28 +313,29 @@ fn generics(signature: &Signature, errors: &mut Errors) {
         && parameter_names(&signature.generics).is_empty()
         && !clause.predicates.iter().all(|predicate| matches!(predicate, WherePredicate::Lifetime(_)))
     {
-        errors.at(clause, "a distributed method cannot have bounds of its own: put them on the impl");
+        errors.at(clause, format!("a {kind} method cannot have bounds of its own: put them on the impl"));
     }
 }
 
-fn receiver(signature: &Signature, errors: &mut Errors) {
+fn receiver(signature: &Signature, kind: &str, errors: &mut Errors) {
     let Some(receiver) = signature.receiver() else {
-        errors.at(&signature.ident, "a distributed method needs `&mut self` or `&self`");
+        errors.at(&signature.ident, format!("a {kind} method needs `&mut self` or `&self`"));
         return;
     };
     match &receiver.kind {
         ReceiverKind::Reference(_, Some(lifetime), _) if lifetime.ident == "static" => {
-            errors.at(lifetime, "a distributed method cannot name the lifetime of `self`: remove it");
+            errors.at(lifetime, format!("a {kind} method cannot name the lifetime of `self`: remove it"));
         }
         ReceiverKind::Reference(..) => {}
         ReceiverKind::Value => {
-            errors.at(receiver, "a distributed method cannot take the actor by value: write `&mut self` or `&self`");
+            errors
+                .at(receiver, format!("a {kind} method cannot take the actor by value: write `&mut self` or `&self`"));
         }
         _ => errors.at(receiver, "write `&mut self` or `&self`"),
     }
 }
 
-fn inputs(signature: &Signature, contexts: &[Option<Attribute>], errors: &mut Errors) {
+fn inputs(signature: &Signature, contexts: &[Option<Attribute>], kind: &str, errors: &mut Errors) {
     let (mut parameters, mut seen_context) = (0, false);
     for (input, context) in signature.inputs.iter().zip(contexts) {
         let FnArg::Typed(input) = input else {
@@ -347,10 +361,11 @@ fn inputs(signature: &Signature, contexts: &[Option<Attribute>], errors: &mut Er
             None => {
                 parameters += 1;
                 if parameters == PARAMETERS_MAX + 1 {
-                    let message = "a distributed method takes at most 12 parameters: put some of them into a struct";
+                    let message =
+                        format!("a {kind} method takes at most 12 parameters: put some of them into a struct");
                     errors.at(&input.pat, message);
                 }
-                types::parameter(&input.ty, errors);
+                types::parameter(&input.ty, kind, errors);
             }
         }
     }

@@ -51,7 +51,7 @@ fn open(attributes: &[Attribute], signature: &mut Signature) -> Option<TokenStre
 
 /// Returns `true` for an attribute of this macro, also within `#[cfg_attr(..)]`.
 fn is_own(meta: &Meta) -> bool {
-    let is_named = |name: &str| meta.path().segments.last().is_some_and(|segment| segment.ident == name);
+    let is_named = |name: &str| attr::has_name(meta.path(), name);
     attr::OF_METHODS.into_iter().chain([attr::CTX]).any(is_named)
         || attr::conditional(meta).is_some_and(|(_, inner)| inner.iter().any(is_own))
 }
@@ -59,7 +59,7 @@ fn is_own(meta: &Meta) -> bool {
 /// Returns the condition under which a hook exists. Methods keep theirs: the generated code repeats it.
 fn of_hook(attributes: &[Attribute]) -> Option<TokenStream> {
     let is_hook =
-        |attribute| attr::OF_METHODS.iter().any(|name| *name != attr::DISTRIBUTED && attr::is(attribute, name));
+        |attribute| !attr::is_mark(attribute) && attr::OF_METHODS.iter().any(|name| attr::is(attribute, name));
     attr::condition(attributes).filter(|_| attributes.iter().any(is_hook)).map(|condition| condition.0)
 }
 

@@ -43,9 +43,9 @@ pub(crate) fn take(function: &mut ImplItemFn, errors: &mut Errors) -> Taken {
     for (_, other) in found.iter().skip(1) {
         errors.at(other, "a method can have only one such attribute: write another method for this one");
     }
-    if let Some(distributed) = attr::take(&mut function.attrs, attr::DISTRIBUTED).first() {
-        let name = when.attribute();
-        errors.at(distributed, format!("a method cannot be both `#[distributed]` and `#[{name}]`: remove one of them"));
+    if let Some(mark) = attr::take_marks(&mut function.attrs).first() {
+        let (other, name) = (attr::name_of_mark(mark), when.attribute());
+        errors.at(mark, format!("a method cannot be both `#[{other}]` and `#[{name}]`: remove one of them"));
     }
     let contexts = attr::take_contexts(&mut function.sig);
     let hook = read(function, *when, &contexts, attribute, errors);

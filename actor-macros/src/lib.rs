@@ -5,6 +5,7 @@
 //! expansions.
 
 mod attr;
+mod awaits;
 mod check;
 mod conditional;
 mod diagnostics;
@@ -56,6 +57,32 @@ use proc_macro::TokenStream;
 ///
 /// All attributes of this page may stand in `#[cfg_attr(..)]`, and the whole item may come from `macro_rules!`.
 ///
+/// # Local methods
+/// `#[local]` stands in place of `#[distributed]`, for a method that only the actor's own node calls. Its parameters, its
+/// value and its error need only be `Send + 'static`, so they may be channels, sockets or closures. They are moved, and no
+/// codec is compiled for them. It takes the options above, except `name`, and works in protocols, too.
+///
+/// ```
+/// use std::sync::mpsc::Sender;
+///
+/// use distributed_actor::distributed_actor;
+///
+/// struct Feed(Vec<Sender<String>>);
+///
+/// #[distributed_actor]
+/// impl Feed {
+///     #[local]
+///     fn subscribe(&mut self, lines: Sender<String>) {
+///         self.0.push(lines);
+///     }
+/// }
+/// # fn main() {}
+/// ```
+///
+/// Other nodes and gateways do not see such a method. Its call fails with `Unencodable`, without being executed, through a
+/// reference to another node, to a service, or to an entity. An entity refuses it even while it runs on the caller's node,
+/// so that a program which works on one node works on many. `exactly_once` refuses it, too.
+///
 /// # Protocols
 /// On a trait, the attribute makes all methods callable through an `ActorRef<dyn Trait>`. An actor implements the trait
 /// with `#[distributed_actor] impl Trait for Actor { .. }`, in the crate of the trait or of the actor. It then needs no
@@ -66,9 +93,61 @@ use proc_macro::TokenStream;
 /// supertraits. `reentrant` on the impl lets its methods with `&self` interleave. An impl without the attribute is that
 /// of an ordinary trait: it can be called directly, but not through a reference.
 ///
-/// A protocol for any actor system takes it as its one generic parameter: `#[distributed_actor(system = S)] trait
+/// A protocol may be generic, as in `trait Subscriber<E>`. The macro adds `Send + 'static` to its type parameters. An
+/// actor may implement several instances. Their methods have different names on the wire, which contain the paths of the
+/// type arguments, so a type that moves or is renamed makes another instance. An impl for all instances, such as
+/// `impl<E> Subscriber<E> for Log`, is called through the protocol alone. Other nodes reach those of its instances into
+/// which the actor's process has converted a local reference.
+///
+/// A protocol for any actor system takes it as a generic parameter: `#[distributed_actor(system = S)] trait
 /// Greeter<S: ActorSystem = Node>`. A generic actor needs an impl of its own to implement protocols, which may be empty.
 /// Write it before them, so that its reference has their methods.
+///
+/// If a method of a protocol has a `#[ctx]` parameter, only actors can implement the trait.
+///
+/// # Borrowed parameters
+///
+/// | the method takes | what travels |
+/// |---|---|
+/// | `&str`, `Cow<'_, str>`, `impl AsRef<str>` | `String` |
+/// | `&Path`, `impl AsRef<Path>` | `PathBuf` |
+/// | `&[T]`, `impl AsRef<[T]>`, `impl IntoIterator<Item = T>` | `Vec<T>` |
+/// | `&T`, `impl Into<T>` | `T` |
+/// | any of these in an `Option`, a tuple, an array or a standard collection | the same with owned parts |
+///
+/// A borrowed `T` must be `Clone`. A method can change between a borrowed type and its owned type while older nodes
+/// still call it. You may name lifetimes, and write `<S: Into<String>>` in place of `impl Into<String>`. The macro does
+/// not see a reference behind a type alias. A method takes at most 12 parameters.
+///
+/// # Generated items
+/// Beside an actor or a protocol `Shop`, the macro declares the proxy `ShopMethods`, to which `ActorRef<Shop>`
+/// dereferences. If `Shop` is generic, it also declares the trait `ShopCodec`. All its other names begin with two
+/// underscores.
+///
+/// For each method, a thunk unpacks the arguments, calls the method, and splits the result into a value or an error.
+/// Local and remote calls use the same thunk, but only remote calls are encoded. The dispatch table `Shop::METHODS`
+/// lists each method's id, types and thunk. Nodes dispatch by the 64-bit hash of the id, and tools find any method with
+/// `MethodInfo::find`.
+///
+/// # Generic actors, and actors of other crates
+/// To implement a protocol, such an actor needs its own impl under this attribute. For a generic actor, write that impl
+/// before the impls of protocols, and give all of them the same bounds. If you do not, or if the actor is from another
+/// crate, the impl of the protocol cannot be `reentrant`. You may also have to convert a reference with `.into()`
+/// before you can call the protocol's methods.
+///
+/// If a generic actor's impl of a protocol has more bounds, or stands in another crate, convert one reference with
+/// `.into()` before you hand the actor out. The node learns of the impl only then. Until then, `lookup` and remote
+/// calls fail with `WrongType`.
+///
+/// If the return type of a method mentions a type parameter, its error is converted to text only if the type is written
+/// as `Result<T, E>`, or with an alias that is named `Result`. If the parameter is bound by a trait of your own, write
+/// such an alias with its crate, as in `anyhow::Result<T>`. An actor that is generic over its system must return an
+/// error that serde can encode, an `io::Error`, an `anyhow::Error`, an `eyre::Report` or a
+/// `Box<dyn Error + Send + Sync>`.
+///
+/// # Methods with the same name
+/// If two methods of an actor and its protocols have the same name, a reference calls the actor's own method, or else
+/// that of the first impl. To reach the other method, convert the reference to its protocol.
 ///
 /// # Constructors
 /// `#[distributed(spawn)]` marks a constructor: a function without `self`, `async` or not, that returns `Self` or

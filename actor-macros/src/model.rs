@@ -1,7 +1,7 @@
 //! The model of an actor, built from an impl that was read and checked.
 
 use proc_macro2::{Span, TokenStream};
-use syn::{Attribute, Generics, Ident, Lifetime, LitStr, Path, Type, Visibility};
+use syn::{Attribute, GenericParam, Generics, Ident, Lifetime, LitStr, Path, Type, Visibility};
 
 use crate::shape::Shape;
 
@@ -28,6 +28,19 @@ pub(crate) struct Actor {
     pub(crate) is_protocol: bool,
 }
 
+impl Actor {
+    /// Returns the parameters in which the instances of a protocol differ: all but its lifetime and its actor system.
+    pub(crate) fn instance_generics(&self) -> Generics {
+        let is_of_instance = |parameter: &&GenericParam| match parameter {
+            GenericParam::Type(parameter) => !self.options.is_system(&parameter.ident),
+            GenericParam::Const(_) => true,
+            GenericParam::Lifetime(_) => false,
+        };
+        let params = self.generics.params.iter().filter(|_| self.is_protocol).filter(is_of_instance).cloned().collect();
+        Generics { params, ..Generics::default() }
+    }
+}
+
 /// The impl of a protocol for an actor.
 pub(crate) struct Implementation {
     /// The protocol's trait object.
@@ -39,6 +52,8 @@ pub(crate) struct Implementation {
     pub(crate) generics: Generics,
     pub(crate) options: ActorOptions,
     pub(crate) condition: Option<Condition>,
+    /// `true` if one type of actor implements many instances of a generic protocol, as in `impl<E> Sink<E> for Log`.
+    pub(crate) is_open: bool,
 }
 
 /// A method that the runtime calls.
@@ -79,19 +94,28 @@ pub(crate) struct ActorOptions {
     pub(crate) extend: Option<Span>,
 }
 
+impl ActorOptions {
+    /// Returns `true` if this generic parameter is the actor system.
+    pub(crate) fn is_system(&self, parameter: &Ident) -> bool {
+        self.system.as_ref().is_some_and(|system| crate::tokens::is_named(system, &parameter.to_string()))
+    }
+}
+
 /// The option `complete` or `cancellable`.
 pub(crate) struct Cancellation {
     pub(crate) word: Ident,
     pub(crate) completes: bool,
 }
 
-/// A method under `#[distributed]`, or a constructor.
+/// A method under `#[distributed]` or `#[local]`, or a constructor.
 pub(crate) struct Method {
     pub(crate) ident: Ident,
     pub(crate) visibility: Visibility,
     pub(crate) options: MethodOptions,
     /// `None` for a `fn`, else where the user wrote `async`.
     pub(crate) asynchronous: Option<Span>,
+    /// `false` if the body is known to have no await.
+    pub(crate) may_await: bool,
     pub(crate) receiver: Receiver,
     pub(crate) arguments: Vec<Argument>,
     pub(crate) lifetimes: Vec<Lifetime>,
@@ -106,9 +130,11 @@ pub(crate) struct Method {
     pub(crate) condition: Option<Condition>,
 }
 
-/// The options of `#[distributed(..)]`.
+/// The options of `#[distributed(..)]` or `#[local(..)]`.
 #[derive(Default)]
 pub(crate) struct MethodOptions {
+    /// `true` under `#[local]`.
+    pub(crate) local: bool,
     pub(crate) name: Option<LitStr>,
     pub(crate) cancellation: Option<Cancellation>,
     pub(crate) urgent: bool,

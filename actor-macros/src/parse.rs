@@ -2,12 +2,14 @@
 
 use proc_macro2::Span;
 use syn::{
-    Attribute, FnArg, Ident, ImplItem, ImplItemFn, ItemImpl, ItemTrait, Pat, ReceiverKind, ReturnType, Signature,
-    TraitItem, Type, Visibility, parse_quote, spanned::Spanned,
+    AssocType, Attribute, FnArg, Generics, Ident, ImplItem, ImplItemFn, ItemImpl, ItemTrait, Pat, Path, ReceiverKind,
+    ReturnType, Signature, TraitItem, Type, TypeParam, Visibility, parse_quote, spanned::Spanned, visit::Visit,
 };
 
 use crate::{
-    attr, check,
+    attr,
+    awaits::may_await,
+    check,
     diagnostics::Errors,
     hook::{self, Taken},
     model::{Actor, ActorOptions, Argument, Hook, Implementation, Method, MethodOptions, Parameter, Receiver},
@@ -23,10 +25,11 @@ pub(crate) fn actor(item: &mut ItemImpl, options: ActorOptions, errors: &mut Err
     let before = errors.count();
     let (mut methods, mut constructors, mut hooks) = (Vec::new(), Vec::new(), Vec::<Hook>::new());
     let (mut replies, mut undistributed) = (Vec::new(), Vec::new());
+    let outer = &item.attrs;
     for item in &mut item.items {
         if let ImplItem::Fn(function) = item
             && function.sig.receiver().is_some()
-            && !function.attrs.iter().any(|attribute| attr::is(attribute, attr::DISTRIBUTED))
+            && !function.attrs.iter().any(attr::is_mark)
             && !undistributed.contains(&function.sig.ident)
         {
             undistributed.push(function.sig.ident.clone());
@@ -44,7 +47,11 @@ pub(crate) fn actor(item: &mut ItemImpl, options: ActorOptions, errors: &mut Err
                 Taken::Wrong => {}
                 Taken::None => match method(&mut function.attrs, &function.vis, &mut function.sig, false, errors) {
                     Some(constructor) if constructor.options.spawn => constructors.push(constructor),
-                    method => methods.extend(method),
+                    Some(method) => methods.push(Method {
+                        may_await: function.sig.asyncness.is_none() || may_await(function, outer),
+                        ..method
+                    }),
+                    None => {}
                 },
             },
             ImplItem::Const(item) => not_a_method(&mut item.attrs, errors),
@@ -86,22 +93,33 @@ pub(crate) fn protocol(item: &mut ItemTrait, options: ActorOptions, errors: &mut
         errors.at(second, "`#[distributed_actor]` is given twice: keep one");
     }
     let header = check::protocol(item, &options, errors);
-    let (mut methods, before) = (Vec::new(), errors.count());
+    let signatures =
+        item.items.iter().filter_map(|item| if let TraitItem::Fn(it) = item { Some(&it.sig) } else { None });
+    check::async_trait(&mut item.attrs, signatures, errors);
+    // A refused method is left out, so that the impls and the references of the protocol cause no further errors.
+    let (mut methods, mut is_valid) = (Vec::new(), true);
     for each in &mut item.items {
         match each {
+            TraitItem::Fn(function) if check::is_of_async_trait(&function.sig) => {}
             TraitItem::Fn(function) => {
                 methods.extend(method(&mut function.attrs, &item.vis, &mut function.sig, true, errors));
             }
-            other => errors.at(other, "a protocol can only have methods: move this to another trait"),
+            other => {
+                errors.at(other, "a protocol can only have methods: move this to another trait");
+                is_valid = false;
+            }
         }
     }
     check::names(&mut methods, errors);
-    for method in &methods {
+    methods.retain(|method| {
+        let before = errors.count();
         check::method_of_protocol(method, &item.ident, errors);
-    }
-    // Without one of its methods, the protocol would not be what its implementations expect.
-    let is_valid = errors.count() == before;
+        errors.count() == before
+    });
     check::system(&options, errors)?;
+    for parameter in item.generics.type_params_mut().filter(|parameter| !options.is_system(&parameter.ident)) {
+        add_bounds_of_messages(parameter);
+    }
     let (ident, (_, arguments, _)) = (item.ident.clone(), item.generics.split_for_impl());
     let mut generics = item.generics.clone();
     generics.params.insert(0, parse_quote!('__object));
@@ -121,12 +139,25 @@ pub(crate) fn protocol(item: &mut ItemTrait, options: ActorOptions, errors: &mut
     })
 }
 
+/// Adds `Send + 'static` to a parameter of a protocol. Each call needs them, so the user need not write them.
+fn add_bounds_of_messages(parameter: &mut TypeParam) {
+    parameter.colon_token.get_or_insert_default();
+    let written: Vec<_> = parameter.bounds.iter().map(tokens::text).collect();
+    let needed = [("Send", parse_quote!(::core::marker::Send)), ("'static", parse_quote!('static))];
+    for (_, bound) in needed.into_iter().filter(|(text, _)| written.iter().all(|known| known != text)) {
+        parameter.bounds.push(bound);
+    }
+}
+
 /// Reads the impl of a protocol, and removes this macro's own attributes from it. Returns `None` if it is not valid.
 pub(crate) fn implementation(
     item: &mut ItemImpl,
     options: ActorOptions,
     errors: &mut Errors,
 ) -> Option<Implementation> {
+    let signatures =
+        item.items.iter().filter_map(|item| if let ImplItem::Fn(it) = item { Some(&it.sig) } else { None });
+    check::async_trait(&mut item.attrs, signatures, errors);
     for item in &mut item.items {
         let ImplItem::Fn(function) = item else { continue };
         attr::take_contexts(&mut function.sig);
@@ -134,6 +165,7 @@ pub(crate) fn implementation(
             for attribute in attr::take(&mut function.attrs, name) {
                 let message = match name {
                     attr::DISTRIBUTED => "all methods of a protocol are distributed anyway: remove this".to_owned(),
+                    attr::LOCAL => "the protocol decides this for all actors: put `#[local]` into the trait".to_owned(),
                     _ => format!("`#[{name}]` belongs to the actor, not to a protocol: put it into its own impl"),
                 };
                 errors.at(attribute, message);
@@ -143,7 +175,14 @@ pub(crate) fn implementation(
     check::system(&options, errors)?;
     let ident = check::implementation(item, &options, errors)?;
     let (protocol, _) = item.trait_.as_ref()?;
+    let is_open = is_open(&item.generics, protocol, &item.self_ty);
+    if let Some(option) = options.reentrant.filter(|_| is_open) {
+        let message = "an impl for all instances of a protocol cannot be `reentrant`: write one for each instance";
+        errors.add(syn::Error::new(option, message));
+        return None;
+    }
     Some(Implementation {
+        is_open,
         protocol: parse_quote!(dyn #protocol),
         ty: (*item.self_ty).clone(),
         ident,
@@ -151,6 +190,21 @@ pub(crate) fn implementation(
         options,
         condition: attr::condition(&item.attrs),
     })
+}
+
+/// Returns `true` if the protocol has a generic parameter that the actor's type does not determine.
+fn is_open(generics: &Generics, protocol: &Path, actor: &Type) -> bool {
+    /// Collects the types in bounds such as `Item = T`.
+    struct Determined(Vec<Type>);
+    impl Visit<'_> for Determined {
+        fn visit_assoc_type(&mut self, binding: &AssocType) {
+            self.0.push(binding.ty.clone());
+        }
+    }
+    let mut determined = Determined(vec![actor.clone()]);
+    determined.visit_generics(generics);
+    let is_free = |name| tokens::mentions(protocol, name) && !determined.0.iter().any(|ty| tokens::mentions(ty, name));
+    tokens::parameter_names(generics).chunks(1).any(is_free)
 }
 
 /// Reads one method. Returns `None` if it is not distributed, or is invalid. The methods of a protocol are distributed
@@ -162,7 +216,7 @@ fn method(
     of_protocol: bool,
     errors: &mut Errors,
 ) -> Option<Method> {
-    let marks = attr::take(attributes, attr::DISTRIBUTED);
+    let marks = attr::take_marks(attributes);
     let contexts = attr::take_contexts(signature);
     if marks.is_empty() && !of_protocol {
         for attribute in contexts.iter().flatten() {
@@ -171,9 +225,14 @@ fn method(
         }
         return None;
     }
-    let (before, signature) = (errors.count(), &shape::with_impl_traits(signature));
+    let (before, signature) = (errors.count(), &as_async(shape::with_impl_traits(signature)));
     for second in marks.iter().skip(1) {
-        errors.at(second, "`#[distributed]` is given twice: put all options into one");
+        match attr::name_of_mark(second) {
+            name if attr::is(&marks[0], name) => {
+                errors.at(second, format!("`#[{name}]` is given twice: put all options into one"));
+            }
+            _ => errors.at(second, "a method is either `#[distributed]` or `#[local]`: keep one"),
+        }
     }
     let options = marks.first().map_or_else(MethodOptions::default, |mark| attr::method_options(mark, errors));
     if options.spawn && of_protocol {
@@ -181,7 +240,7 @@ fn method(
     } else if options.spawn {
         check::constructor(signature, &contexts, errors);
     } else {
-        check::method(signature, &contexts, errors);
+        check::method(signature, &contexts, options.local, errors);
     }
     if errors.count() > before {
         return None;
@@ -191,18 +250,21 @@ fn method(
         ReturnType::Type(_, ty) => Some(&**ty),
     };
     let delegated = declared.and_then(delegated).filter(|_| !options.spawn);
+    // A local method hands over its result as it is, also a `&'static str`.
+    let unchanged = delegated.or(declared.filter(|_| options.local));
     let returned =
-        declared.filter(|_| delegated.is_none()).map(|ty| (Shape::of(ty, Role::Result), shape::position(ty)));
+        declared.filter(|_| unchanged.is_none()).map(|ty| (Shape::of(ty, Role::Result), shape::position(ty)));
     let owned = returned.as_ref().map(|(shape, at)| shape.owned(Spelling::Qualified, *at));
     Some(Method {
         ident: signature.ident.clone(),
         visibility: visibility.clone(),
         options,
         asynchronous: signature.asyncness.map(|keyword| keyword.span),
+        may_await: true,
         receiver: signature.receiver().map_or(Receiver::None, receiver),
         arguments: arguments(signature, &contexts),
         lifetimes: lifetimes(signature),
-        result: delegated.cloned().or(owned),
+        result: unchanged.cloned().or(owned),
         returned: returned.map(|(shape, _)| shape).filter(|shape| !shape.is_owned()),
         delegates: delegated.is_some(),
         attributes: attr::carried(attributes),
@@ -223,7 +285,7 @@ fn reply(function: &mut ImplItemFn, errors: &mut Errors) -> Option<Method> {
     }
     let contexts = attr::take_contexts(sig);
     let sig = &shape::with_impl_traits(sig);
-    check::method(sig, &contexts, errors);
+    check::method(sig, &contexts, false, errors);
     if let ReturnType::Type(_, ty) = &sig.output {
         errors.at(ty, "a method under `#[on_reply]` returns nothing: remove the return type");
     }
@@ -241,6 +303,7 @@ fn reply(function: &mut ImplItemFn, errors: &mut Errors) -> Option<Method> {
         visibility: vis.clone(),
         options: MethodOptions::default(),
         asynchronous: sig.asyncness.map(|keyword| keyword.span),
+        may_await: true,
         receiver: sig.receiver().map_or(Receiver::None, receiver),
         arguments,
         lifetimes: lifetimes(sig),
@@ -310,7 +373,20 @@ fn free_name(index: usize, at: Span, taken: &[Ident]) -> Ident {
 }
 
 fn not_a_method(attributes: &mut Vec<Attribute>, errors: &mut Errors) {
-    for attribute in attr::take(attributes, attr::DISTRIBUTED) {
-        errors.at(attribute, "`#[distributed]` is for methods: put it on an `fn` or `async fn` of this impl");
+    for attribute in attr::take_marks(attributes) {
+        let name = attr::name_of_mark(&attribute);
+        errors.at(attribute, format!("`#[{name}]` is for methods: put it on an `fn` or `async fn` of this impl"));
     }
+}
+
+/// Returns the signature of the `async fn` that a `fn` which returns `impl Future` stands for.
+fn as_async(mut signature: Signature) -> Signature {
+    if let (None, ReturnType::Type(arrow, declared)) = (&signature.asyncness, &signature.output)
+        && let Type::ImplTrait(future) = tokens::peeled(declared)
+        && let Some(output) = check::output_of_future(future)
+    {
+        (signature.asyncness, signature.output) =
+            (Some(syn::Token![async](future.impl_token.span)), ReturnType::Type(*arrow, Box::new(output.clone())));
+    }
+    signature
 }

@@ -5,7 +5,7 @@ use std::{
     sync::Arc,
 };
 
-use actor_core::{Callable, Dispatcher, DistributedActor, Spawn, SpawnSystem};
+use actor_core::{Callable, Dispatcher, DistributedActor, Never, Spawn, SpawnSystem, WorkerFactory};
 
 use crate::{
     child_driver::ChildDriver,
@@ -77,6 +77,35 @@ impl<S> Child<S> {
     /// ```
     pub fn new<M>(name: impl Into<String>, child: impl IntoChild<S, M>) -> Self {
         Self { name: name.into(), spec: Spec::default(), dispatcher: Bound::AsSiblings, make: child.into_make().0 }
+    }
+
+    /// Specifies a pool of `workers` actors behind one reference, as `Node::spawn_pool` makes it.
+    ///
+    /// The pool replaces a worker that ends, and the supervisor does not count that. The supervisor restarts the whole
+    /// pool if it is stopped or killed, or if a worker cannot start. The reference and the queued calls survive that.
+    ///
+    /// The child has started when all its workers have. Workers on one [dispatcher](Self::dispatcher) take turns.
+    ///
+    /// # Panics
+    /// If `workers` is 0.
+    ///
+    /// # Examples
+    /// ```
+    /// # use distributed_actor::{Node, distributed_actor, supervision::Child};
+    /// # struct Resizer;
+    /// # #[distributed_actor]
+    /// # impl Resizer {}
+    /// let resizers: Child<Node> = Child::pool("resize", 4, || Resizer);
+    /// ```
+    #[track_caller]
+    pub fn pool<A>(name: impl Into<String>, workers: usize, factory: impl Fn() -> A + Send + Sync + 'static) -> Self
+    where
+        S: SpawnSystem,
+        A: DistributedActor<System = S>,
+    {
+        let recipe = Recipe::<A, Never>::Pool(WorkerFactory::new(workers, factory));
+        let make: Arc<MakeChild<S>> = Arc::new(move || Box::new(Local::new(recipe.clone())));
+        Self { name: name.into(), spec: Spec::default(), dispatcher: Bound::AsSiblings, make }
     }
 
     /// Specifies a child on another node, owned by this node.

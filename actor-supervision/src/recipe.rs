@@ -1,15 +1,17 @@
-//! How the states of a local child are made: by calling a constructor or a function.
+//! How the states of a local child are made: by calling a constructor or a function, or as a pool.
 
 use std::{fmt::Display, sync::Arc};
 
 use actor_core::{
     BoxFuture, CallError, DistributedActor, FailureOf, Never, RestartableActor, Spawn, SpawnOptions, SpawnSystem,
+    WorkerFactory,
 };
 
 /// Makes a new state of a child for each start.
 pub(crate) enum Recipe<A: DistributedActor, E> {
     Constructor(Spawn<A, E>),
     Function { name: &'static str, make: Arc<MakeState<A, E>> },
+    Pool(WorkerFactory<A>),
 }
 
 type MakeState<A, E> = dyn Fn() -> BoxFuture<'static, Result<A, E>> + Send + Sync;
@@ -46,6 +48,7 @@ where
         match self {
             Self::Constructor(spawn) => RestartableActor::start(system, spawn, options).await,
             Self::Function { name, make } => RestartableActor::start_with(system, name, make(), options).await,
+            Self::Pool(factory) => Ok(RestartableActor::start_pool(system, factory, options).await?),
         }
     }
 
@@ -56,6 +59,7 @@ where
         match self {
             Self::Constructor(spawn) => restartable.restart(spawn).await,
             Self::Function { name, make } => restartable.restart_with(name, make()).await,
+            Self::Pool(_) => Ok(restartable.restart_pool().await?),
         }
     }
 }
@@ -65,6 +69,7 @@ impl<A: DistributedActor, E> Clone for Recipe<A, E> {
         match self {
             Self::Constructor(spawn) => Self::Constructor(spawn.clone()),
             Self::Function { name, make } => Self::Function { name, make: make.clone() },
+            Self::Pool(factory) => Self::Pool(factory.clone()),
         }
     }
 }

@@ -320,3 +320,17 @@ async fn a_method_that_panics_before_it_delegates_fails_with_panicked() {
     let result = node.spawn(Broken).answer().await;
     assert!(matches!(result, Err(CallError::System(SystemError::Panicked { .. }))), "{result:?}");
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_shutdown_waits_for_a_delegated_reply() {
+    for caller in 0..2 {
+        let scene = Scene::new().await;
+        let office = scene.offices[caller].clone();
+        let call = tokio::spawn(async move { office.half(5).await });
+        tokio::time::sleep(Duration::from_millis(300)).await;
+        let began = tokio::time::Instant::now();
+        scene.nodes[0].shutdown().await;
+        assert!((600..2000).contains(&began.elapsed().as_millis()), "{:?}", began.elapsed());
+        assert_eq!(call.await.unwrap(), Ok(2));
+    }
+}

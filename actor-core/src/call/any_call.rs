@@ -3,37 +3,59 @@
 //! Sending, serving, queueing and repeating work on an [`AnyCall`], and so are compiled once. A method contributes only the
 //! functions of that trait.
 
-use std::{any::Any, task::Poll};
+use std::any::Any;
 
 use super::{
-    direct::{Attempt, Recipient, may_begin_now, run_now},
-    enqueue::{EnqueueMode, Tried},
-    parts::{CallParts, Opened},
+    direct::{Recipient, may_begin_now, run_method},
+    enqueue::EnqueueMode,
+    parts::CallParts,
     result_to::Receiver,
 };
 use crate::{
     ActorSystem, Arguments, CallResult, Callable, FailureOf, InvocationDecoder, Method, MethodInfo, MethodTypes,
     RemoteCall, SystemError,
     system::{
-        Enqueued, Job, LocalActor, OpenCall, Refused,
+        ActorCell, AnyActor, Enqueued, Job, MethodTable, Refused, ViewOf,
         any_result::{AnyResult, Awaited, ResultSlot},
         encoding::record_arguments,
+        instance::{Instance, info_of},
+        local_method::not_encoded,
         method::types_of,
     },
 };
 
 /// What is constant about a method.
 pub(crate) struct MethodFacts {
-    pub(crate) info: &'static MethodInfo,
+    info: &'static MethodInfo,
+    instance: Option<Instance>,
     pub(crate) types: MethodTypes,
     pub(crate) delegates: bool,
-    /// `true` if [`AnyCall::try_begin`] is for this method.
+    pub(crate) can_wait: bool,
+    /// `true` if `ActorCell::try_begin` is for this method.
     pub(crate) may_begin_now: bool,
     /// Returns the name of the actor or the protocol.
     pub(crate) actor: fn() -> &'static str,
+    /// Only programs with entities compile this.
+    #[cfg(feature = "keys")]
+    pub(crate) convert: super::once::Convert,
 }
 
-/// The arguments of a call, a place for its result, and its actor if that is in this process.
+impl MethodFacts {
+    #[inline]
+    pub(crate) fn info(&self) -> &'static MethodInfo {
+        self.instance.map_or(self.info, |instance| instance())
+    }
+
+    pub(crate) fn result_types(&self) -> super::once::ResultTypes {
+        super::once::ResultTypes {
+            types: self.types,
+            #[cfg(feature = "keys")]
+            convert: self.convert,
+        }
+    }
+}
+
+/// The arguments of a call, and a place for its result.
 pub(crate) trait AnyCall<S: ActorSystem>: Send {
     /// Returns the place for the result.
     fn result(&mut self) -> &mut dyn AnyResult<S>;
@@ -47,34 +69,46 @@ pub(crate) trait AnyCall<S: ActorSystem>: Send {
     fn record(&self, encoder: &mut S::Encoder) -> Result<(), S::Error>;
     /// Passes the recorded call to the system.
     fn send<'a>(&self, system: &'a S, id: &'a S::ActorId, encoder: S::Encoder, call: RemoteCall) -> Awaited<'a, S>;
-    /// Runs a `fn`, if the actor is idle and the method has proved short.
-    fn try_run(&mut self, open: OpenCall<'_>, recipient: &mut dyn Recipient<S>) -> Tried;
-    /// Begins an `async fn` or a method that interleaves, if the actor is free for it and the method has proved short.
-    /// Returns `None` if it has not begun, and `Pending` if `recipient` has to wait.
-    fn try_begin(&mut self, opened: &mut Opened, recipient: &mut dyn Recipient<S>) -> Option<Poll<()>>;
+    /// Runs a `fn`.
+    fn run(&mut self, actor: &mut dyn AnyActor<S>, recipient: &mut dyn Recipient<S>);
+    /// Returns an `Option` of the arguments, the place for the result, and the methods of a protocol's implementation.
+    fn parts(&mut self) -> (&mut dyn Any, &mut dyn AnyResult<S>, Option<MethodTable<S>>);
     /// Puts the call into the actor's mailbox.
-    fn enqueue(&mut self, receiver: Receiver<S>, parts: Box<CallParts>, mode: EnqueueMode) -> Enqueued<S>;
+    fn enqueue(
+        &mut self,
+        cell: &ActorCell<S>,
+        to: Receiver<S>,
+        parts: Box<CallParts>,
+        mode: EnqueueMode,
+    ) -> Enqueued<S>;
 }
 
 /// The one implementation of [`AnyCall`].
-pub(crate) struct TypedCall<'a, M: Method<A>, A: ?Sized + Callable> {
-    actor: Option<&'a dyn LocalActor<A>>,
+pub(crate) struct TypedCall<M: Method<A>, A: ?Sized + Callable> {
+    view: ViewOf<A>,
     pub(crate) args: Option<M::Args>,
     result: ResultSlot<M::Reply, A::System>,
 }
 
-impl<'a, M: Method<A>, A: ?Sized + Callable> TypedCall<'a, M, A> {
+impl<M: Method<A>, A: ?Sized + Callable> TypedCall<M, A> {
     pub(crate) const FACTS: &'static MethodFacts = &MethodFacts {
         info: M::INFO,
+        instance: M::INSTANCE,
         types: types_of::<A, M>(),
         delegates: M::DELEGATES,
+        can_wait: M::CAN_WAIT,
         may_begin_now: may_begin_now::<M, A>(),
         actor: std::any::type_name::<A>,
+        #[cfg(feature = "keys")]
+        convert: match M::INFO.is_local() {
+            true => super::recorder::record_converted::<crate::Postcard, crate::As<(), false>>,
+            false => super::recorder::record_converted::<crate::RequirementOf<A>, M::Reply>,
+        },
     };
 
     #[inline(always)]
-    pub(crate) fn new(actor: Option<&'a dyn LocalActor<A>>, args: Option<M::Args>) -> Self {
-        Self { actor, args, result: ResultSlot(None) }
+    pub(crate) fn new(view: ViewOf<A>, args: Option<M::Args>) -> Self {
+        Self { view, args, result: ResultSlot(None) }
     }
 
     /// Returns the result of a call that has ended this way.
@@ -84,7 +118,7 @@ impl<'a, M: Method<A>, A: ?Sized + Callable> TypedCall<'a, M, A> {
     }
 }
 
-impl<M: Method<A>, A: ?Sized + Callable<System = S>, S: ActorSystem> AnyCall<S> for TypedCall<'_, M, A> {
+impl<M: Method<A>, A: ?Sized + Callable<System = S>, S: ActorSystem> AnyCall<S> for TypedCall<M, A> {
     fn result(&mut self) -> &mut dyn AnyResult<S> {
         &mut self.result
     }
@@ -101,6 +135,9 @@ impl<M: Method<A>, A: ?Sized + Callable<System = S>, S: ActorSystem> AnyCall<S> 
     }
 
     fn decode(&mut self, decoder: &mut S::Decoder) -> Result<(), <S::Decoder as InvocationDecoder>::Error> {
+        if const { M::INFO.is_local() } {
+            not_encoded();
+        }
         match M::Args::take(decoder) {
             Ok(args) => self.args = Some(args),
             Err(error) => return Err(error),
@@ -109,42 +146,42 @@ impl<M: Method<A>, A: ?Sized + Callable<System = S>, S: ActorSystem> AnyCall<S> 
     }
 
     fn record(&self, encoder: &mut S::Encoder) -> Result<(), S::Error> {
+        if const { M::INFO.is_local() } {
+            not_encoded();
+        }
         let Some(args) = &self.args else { return Err(SystemError::Cancelled.into()) };
         record_arguments::<M, A>(args, encoder)
     }
 
     fn send<'a>(&self, system: &'a S, id: &'a S::ActorId, encoder: S::Encoder, call: RemoteCall) -> Awaited<'a, S> {
-        system.untyped_remote_call::<M::Reply>(id, M::INFO, encoder, call)
+        if const { M::INFO.is_local() } {
+            not_encoded();
+        }
+        system.untyped_remote_call::<M::Reply>(id, info_of!(M, A), encoder, call)
     }
 
-    fn try_run(&mut self, open: OpenCall<'_>, recipient: &mut dyn Recipient<S>) -> Tried {
-        if const { !M::INFO.is_async() }
-            && let Some(actor) = self.actor
-        {
-            return run_now::<M, A>(actor, &mut self.args, &mut self.result, open, recipient);
+    fn run(&mut self, actor: &mut dyn AnyActor<S>, recipient: &mut dyn Recipient<S>) {
+        if const { !M::CAN_WAIT } {
+            run_method::<M, A>(self.view, actor, &mut self.args, &mut self.result, recipient);
         }
-        Tried::NotNow
     }
 
-    fn try_begin(&mut self, opened: &mut Opened, recipient: &mut dyn Recipient<S>) -> Option<Poll<()>> {
-        if const { may_begin_now::<M, A>() }
-            && let Some(actor) = self.actor
-        {
-            let (args, result) = (&mut self.args, &mut self.result);
-            let mut attempt = Attempt { args, result, recipient, pending: None, polled: Poll::Ready(()) };
-            if actor.try_begin(M::INFO, opened, &mut attempt) {
-                return Some(attempt.polled);
-            }
-        }
-        None
+    #[allow(clippy::manual_map, reason = "`map` adds functions for each method")]
+    fn parts(&mut self) -> (&mut dyn Any, &mut dyn AnyResult<S>, Option<MethodTable<S>>) {
+        let methods = if let Some(view) = self.view { Some(view().methods) } else { None };
+        (&mut self.args, &mut self.result, methods)
     }
 
-    fn enqueue(&mut self, receiver: Receiver<S>, parts: Box<CallParts>, mode: EnqueueMode) -> Enqueued<S> {
-        if let Some(actor) = self.actor
-            && let Some(args) = self.args.take()
-        {
-            return actor.enqueue(Job::invoke::<M>(args, receiver, Some(parts)).into(), mode);
+    fn enqueue(
+        &mut self,
+        cell: &ActorCell<S>,
+        to: Receiver<S>,
+        parts: Box<CallParts>,
+        mode: EnqueueMode,
+    ) -> Enqueued<S> {
+        match self.args.take() {
+            Some(args) => cell.enqueue(Job::invoke::<M, A>(self.view, args, to, Some(parts)), mode),
+            None => Err(Refused { error: SystemError::Cancelled, answer: parts.answer }),
         }
-        Err(Refused { error: SystemError::Cancelled, answer: parts.answer })
     }
 }

@@ -14,17 +14,17 @@ use tracing::Span;
 use super::{
     deadline::{Expiry, poll_expired},
     enqueue::{EnqueueMode, WhenFull},
+    frame::in_method,
     overdue::limit_message,
     parts::CallParts,
     result_to::Receiver,
     spans::{in_span, note_failure},
-    surroundings::in_method,
 };
 use crate::{
     ActorSystem, BoxFuture, Call, Callable, DeadLetter, FailureOf, Method, MethodInfo, Outcome, RemoteCall,
     SystemError, Target,
-    call::{CallOptions, has_budget, note_flow, record},
-    system::{Envelope, Job, Ticket, method::types_of, report},
+    call::{CallOptions, has_budget, record, refused},
+    system::{ActorCell, Job, Ticket, instance::info_of, local_method::not_encoded, method::types_of, report},
 };
 
 /// A one-way message: a future that completes when the message is accepted.
@@ -158,23 +158,26 @@ fn start<'a, M: Method<A>, A: ?Sized + Callable>(
     args: M::Args,
     options: &mut CallOptions,
 ) -> Unfinished<'a, A> {
+    if const { M::INFO.is_local() } && !target.is_resident() {
+        return over(Err(refused(target, info_of!(M, A))));
+    }
     let Some(local) = target.as_local() else {
         return match RemoteMessage::of::<M, A>(target, args, options) {
             Ok(message) => Some(Box::new(CastStage::Remote(message.cast(target.system(), target.id())))),
             Err(error) => over(Err(error)),
         };
     };
-    note_flow(target.system(), M::INFO);
+    local.0.note_call(info_of!(M, A));
     let (mut deadline, mut timeout) = (None, FOR_EVER);
     let job = if options.is_bare() {
-        M::pack(args, Envelope::Message).unwrap_or_else(|args| Job::invoke::<M>(args, Receiver::OneWay, None).into())
+        local.send_message::<M>(args, WhenFull::Fail)?
     } else {
         let opened = match options.open_one_way(target.system()) {
             Ok(opened) => opened,
             Err(error) => return over(Err(error.into())),
         };
         (deadline, timeout) = (opened.deadline, opened.timeout);
-        Job::invoke::<M>(args, Receiver::OneWay, CallParts::of_message(opened)).into()
+        Job::invoke::<M, A>(local.1, args, Receiver::OneWay, CallParts::of_message(opened))
     };
     match local.0.enqueue(job, EnqueueMode::QUEUED) {
         Ok(Some(ticket)) if !ticket.has_room => {
@@ -196,20 +199,22 @@ fn send<M: Method<A>, A: ?Sized + Callable>(
     args: M::Args,
     options: &mut CallOptions,
 ) -> Result<(), FailureOf<A>> {
-    let args = match target.as_local() {
+    if const { M::INFO.is_local() } && !target.is_resident() {
+        return Err(refused(target, info_of!(M, A)));
+    }
+    match target.as_local() {
         Some(local) if options.is_bare() => {
-            match M::pack(args, |message| local.0.send(Envelope::Message(message), when_full())) {
-                Ok(None) => return Ok(()),
-                Ok(Some(error)) => return Err((*error).into()),
-                Err(args) => args,
+            local.0.note_call(info_of!(M, A));
+            match local.send_message::<M>(args, when_full()) {
+                None => Ok(()),
+                Some(job) => queue(&local.0, job),
             }
         }
-        _ => args,
-    };
-    send_job::<M, A>(target, args, mem::take(options))
+        _ => send_job::<M, A>(target, args, mem::take(options)),
+    }
 }
 
-/// Sends a message that needs a job of its own, or goes to another node.
+/// Sends a message that has options, or goes to another node.
 #[inline(never)]
 fn send_job<M: Method<A>, A: ?Sized + Callable>(
     target: &Target<A>,
@@ -219,11 +224,16 @@ fn send_job<M: Method<A>, A: ?Sized + Callable>(
     let Some(local) = target.as_local() else {
         return RemoteMessage::of::<M, A>(target, args, &mut options)?.send(target.system(), target.id());
     };
-    let parts = if options.is_bare() { None } else { CallParts::of_message(options.open_one_way(target.system())?) };
-    match local.0.send(Job::invoke::<M>(args, Receiver::OneWay, parts).into(), when_full()) {
-        None => Ok(()),
-        Some(error) => Err((*error).into()),
-    }
+    local.0.note_call(info_of!(M, A));
+    let parts = CallParts::of_message(options.open_one_way(target.system())?);
+    queue(&local.0, Job::invoke::<M, A>(local.1, args, Receiver::OneWay, parts))
+}
+
+#[inline(never)]
+fn queue<S: ActorSystem>(cell: &ActorCell<S>, message: Box<Job<S>>) -> Result<(), S::Error> {
+    cell.enqueue(message, EnqueueMode { inline: false, full: when_full() })
+        .map(drop)
+        .map_err(|refused| refused.error.into())
 }
 
 /// Returns what happens to a message that cannot wait.
@@ -235,13 +245,13 @@ fn when_full() -> WhenFull {
 impl<A: ?Sized + Callable> WaitingCast<'_, A> {
     fn poll(&mut self, cx: &mut TaskContext<'_>) -> Poll<Result<(), SystemError>> {
         let Some(local) = self.target.as_local() else { return Poll::Ready(Ok(())) };
-        if self.ticket.poll_admitted(&*local.0, cx.waker()).is_ready() {
+        if self.ticket.poll_admitted(&local.0, cx.waker()).is_ready() {
             self.admitted = true;
             return Poll::Ready(Ok(()));
         }
         let Some(deadline) = self.deadline else { return Poll::Pending };
         ready!(poll_expired(&mut self.expiry, self.target.system(), deadline, cx));
-        Poll::Ready(if self.ticket.withdraw(&*local.0) {
+        Poll::Ready(if self.ticket.withdraw(&local.0) {
             Err(SystemError::Deadline { after: self.timeout, outcome: Outcome::NotExecuted })
         } else {
             self.admitted = true;
@@ -255,7 +265,7 @@ impl<A: ?Sized + Callable> Drop for WaitingCast<'_, A> {
         if !self.admitted
             && let Some(local) = self.target.as_local()
         {
-            self.ticket.withdraw(&*local.0);
+            self.ticket.withdraw(&local.0);
         }
     }
 }
@@ -276,11 +286,15 @@ impl<S: ActorSystem> RemoteMessage<S> {
         args: M::Args,
         options: &mut CallOptions,
     ) -> Result<Self, S::Error> {
-        let span = options.span(target.system().settings(), M::INFO, target.id());
-        let call = RemoteCall::of(options.open_one_way(target.system())?, types_of::<A, M>());
+        if const { M::INFO.is_local() } {
+            not_encoded();
+        }
+        let method = info_of!(M, A);
+        let span = options.span(target.system().settings(), method, target.id());
+        let call = RemoteCall::of(options.open_one_way(target.system())?, types_of::<A, M>(), target.credential());
         let encoder = record::<M, A>(target, &args)?;
         let args = if mem::needs_drop::<M::Args>() { Some(Box::new(args) as _) } else { None };
-        Ok(Self { method: M::INFO, encoder, call, span, args })
+        Ok(Self { method, encoder, call, span, args })
     }
 
     /// Waits until the message is handed over.
@@ -313,6 +327,6 @@ impl<S: ActorSystem> RemoteMessage<S> {
 
 impl<M: Method<A>, A: ?Sized + Callable> fmt::Debug for Cast<'_, M, A> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Cast").field("method", &M::INFO.name()).finish_non_exhaustive()
+        f.debug_struct("Cast").field("method", &info_of!(M, A).name()).finish_non_exhaustive()
     }
 }

@@ -1,23 +1,19 @@
 //! Calls whose methods run on the caller's own task. A method that does not wait needs no job and no reply cell then.
 
-use std::{
-    any::Any,
-    task::{Context, Poll, Waker},
-};
+use std::{any::Any, task::Poll};
 
 use actor_wire::now_or_never;
 
 use super::{
-    enqueue::Tried,
     parts::{CallParts, Opened},
-    result_to::{Receiver, note_result},
+    result_to::{MethodSource, Receiver, note_result},
     spans::note_thrown,
 };
 use crate::{
-    ActorSystem, BoxFuture, Callable, Method,
-    cell::spare,
+    ActorSystem, CallScope, Callable, Method,
     system::{
-        BeginMethod, DirectCall, LocalActor, OpenCall,
+        AnyActor, BeginMethod, Downcast, ViewOf,
+        access::Access,
         any_result::{AnyResult, BegunMethod, ResultSlot},
     },
 };
@@ -41,60 +37,57 @@ impl<S: ActorSystem> Recipient<S> for InPlace {
     }
 }
 
-/// Runs a `fn`, if the actor is idle and the method has proved short. The arguments stay if it does not run.
+/// Runs a `fn` for its caller.
 #[inline(always)]
-pub(crate) fn run_now<M: Method<A>, A: ?Sized + Callable>(
-    actor: &dyn LocalActor<A>,
+pub(crate) fn run_method<M: Method<A>, A: ?Sized + Callable>(
+    view: ViewOf<A>,
+    actor: &mut dyn AnyActor<A::System>,
     args: &mut Option<M::Args>,
     result: &mut ResultSlot<M::Reply, A::System>,
-    open: OpenCall<'_>,
     recipient: &mut (impl Recipient<A::System> + ?Sized),
-) -> Tried {
-    actor.try_run(M::INFO, open, &mut |actor, context| {
-        let Some(args) = args.take() else { return };
-        recipient.begin();
-        result.0 = now_or_never(M::invoke(actor, context, args));
-        note_thrown(result.thrown());
-        recipient.receive(result);
-    })
+) {
+    let (actor, context) = A::Context::open(view, actor);
+    let Some(args) = args.take() else { return };
+    recipient.begin();
+    result.0 = now_or_never(M::invoke(actor, context, args));
+    note_thrown(result.thrown());
+    recipient.receive(result);
 }
 
 /// Returns `true` for the methods that an [`Attempt`] is for.
 pub(crate) const fn may_begin_now<M: Method<A>, A: ?Sized + Callable>() -> bool {
-    (M::INFO.is_async() || M::INTERLEAVES) && !M::DELEGATES
+    (M::CAN_WAIT || M::INTERLEAVES) && !M::DELEGATES
 }
 
 /// An attempt to begin an `async fn`, or a method that interleaves.
 pub(crate) struct Attempt<'a, S: ActorSystem> {
+    pub(crate) begin: BeginMethod<S>,
     /// An `Option` of the arguments.
     pub(crate) args: &'a mut dyn Any,
     pub(crate) result: &'a mut dyn AnyResult<S>,
     pub(crate) recipient: &'a mut dyn Recipient<S>,
-    /// The method, if it is pending after its first poll.
-    pub(crate) pending: Option<BegunMethod<S>>,
+    pub(crate) opened: &'a mut Opened,
     /// `Pending` if the recipient has to wait.
     pub(crate) polled: Poll<()>,
 }
 
-impl<S: ActorSystem> DirectCall<S> for Attempt<'_, S> {
-    fn poll_first(&mut self, begin: BeginMethod<S>, access: &mut dyn Any) -> Poll<()> {
+impl<S: ActorSystem> MethodSource<S> for Attempt<'_, S> {
+    #[inline(always)]
+    fn begin(&mut self, access: Access<S>) -> Option<BegunMethod<S>> {
         self.recipient.begin();
-        let Some(mut method) = begin(access, self.args) else { return Poll::Pending };
-        let polled = method.future.poll_method(&mut Context::from_waker(Waker::noop()), &mut |result| {
-            note_result(result.thrown(), true);
-            self.recipient.receive(result);
-            self.result.take_from(result);
-        });
-        match polled {
-            Poll::Ready(()) => spare::keep_future(method.key, method.future),
-            Poll::Pending => self.pending = Some(method),
-        }
-        polled
+        (self.begin)(access, self.args)
     }
 
-    fn wait(&mut self, opened: &Opened) -> (Option<BoxFuture<'static, ()>>, Box<CallParts>) {
+    #[inline]
+    fn receive(&mut self, result: &mut dyn AnyResult<S>) {
+        note_result(result.thrown(), true);
+        self.recipient.receive(result);
+        self.result.take_from(result);
+    }
+
+    fn wait(&mut self, parent: Option<&CallScope>) -> (Receiver<S>, Option<Box<CallParts>>) {
         self.polled = Poll::Pending;
-        let (receiver, parts) = self.recipient.wait(opened.clone());
-        (self.pending.take().map(|method| receiver.send_later(method)), parts)
+        let (receiver, parts) = self.recipient.wait(Opened { parent: parent.cloned(), ..*self.opened });
+        (receiver, Some(parts))
     }
 }

@@ -12,13 +12,17 @@ use actor_wire::{catch_panic, decode_arguments, system_error};
 use bytes::Bytes;
 
 use super::{
-    CallOptions, spans,
-    surroundings::{Surroundings, within},
+    CallOptions,
+    frame::{Frame, within},
+    spans,
 };
 use crate::{
     ActorRef, ActorSystem, BoxFuture, Call, CallError, Callable, DecodeContext, DecoderOf, ErrorType, HandlerOf, IdOf,
     IncomingCall, Method, MethodInfo, MethodTypes, Permit, RemoteCall, Reply, ResultHandler, SystemError,
-    system::method::types_of,
+    system::{
+        instance::{Instance, info_of},
+        method::types_of,
+    },
 };
 
 /// An actor or a protocol whose methods can be listed, and called without its type.
@@ -29,17 +33,20 @@ use crate::{
     label = "expected an actor or a protocol with `#[distributed_actor]` on its impl or trait"
 )]
 pub trait MethodList: Callable + 'static {
-    /// One entry for each method.
+    /// One entry for each method. Those of methods under `#[local]` pass no call on.
     const FORWARDS: &'static [Forward<Self>];
 }
 
 /// Passes calls of one method on.
 pub struct Forward<A: ?Sized + Callable> {
     info: &'static MethodInfo,
+    instance: Option<Instance>,
     types: MethodTypes,
-    pass: Pass<A>,
-    decode_error: fn(Bytes, &DecodeContext) -> AnyError,
+    /// `None` for a method under `#[local]`.
+    codec: Option<(Pass<A>, DecodeError)>,
 }
+
+type DecodeError = fn(Bytes, &DecodeContext) -> AnyError;
 
 type Pass<A> = fn(&ActorRef<A>, DecoderOf<A>, HandlerOf<A>, IncomingCall) -> BoxFuture<'static, ()>;
 
@@ -47,13 +54,22 @@ impl<A: ?Sized + Callable + 'static> Forward<A> {
     /// Creates the entry of the method `M`.
     #[must_use]
     pub const fn of<M: Method<A>>() -> Self {
-        Self { info: M::INFO, types: types_of::<A, M>(), pass: pass::<A, M>, decode_error: decode_error::<A, M> }
+        let codec: Option<(Pass<A>, DecodeError)> =
+            if M::INFO.is_local() { None } else { Some((pass::<A, M>, decode_error::<A, M>)) };
+        Self { info: M::INFO, instance: M::INSTANCE, types: types_of::<A, M>(), codec }
     }
 
-    /// Returns the method's description.
+    /// Returns the method's description. In a generic protocol, its name lacks the generic arguments.
     #[must_use]
     pub const fn info(&self) -> &'static MethodInfo {
         self.info
+    }
+
+    /// Returns the description by which calls are dispatched.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn called(&self) -> &'static MethodInfo {
+        self.instance.map_or(self.info, |instance| instance())
     }
 
     /// Returns the types of the method's arguments and results.
@@ -142,12 +158,12 @@ impl<A: MethodList + ?Sized> AnyTarget<A::System> for ActorRef<A> {
     }
 
     fn methods(&self) -> Vec<(&'static MethodInfo, MethodTypes)> {
-        A::FORWARDS.iter().map(|forward| (forward.info, forward.types)).collect()
+        A::FORWARDS.iter().filter(|it| it.codec.is_some()).map(|it| (it.called(), it.types)).collect()
     }
 
     fn decode_error(&self, method: &MethodInfo, body: Bytes, context: &DecodeContext) -> Option<AnyError> {
-        let forward = A::FORWARDS.iter().find(|forward| forward.info.hash() == method.hash())?;
-        Some((forward.decode_error)(body, context))
+        let (_, decode_error) = codec_of::<A>(method)?;
+        Some(decode_error(body, context))
     }
 
     fn call(
@@ -157,8 +173,8 @@ impl<A: MethodList + ?Sized> AnyTarget<A::System> for ActorRef<A> {
         handler: HandlerOf<A>,
         call: IncomingCall,
     ) -> BoxFuture<'static, ()> {
-        match A::FORWARDS.iter().find(|forward| forward.info.hash() == method.hash()) {
-            Some(forward) => (forward.pass)(self, decoder, handler, call),
+        match codec_of::<A>(method) {
+            Some((pass, _)) => pass(self, decoder, handler, call),
             None => {
                 handler.on_failure(SystemError::UnknownMethod { method: method.name().into() });
                 Box::pin(std::future::ready(()))
@@ -167,13 +183,17 @@ impl<A: MethodList + ?Sized> AnyTarget<A::System> for ActorRef<A> {
     }
 }
 
+fn codec_of<A: MethodList + ?Sized>(method: &MethodInfo) -> Option<(Pass<A>, DecodeError)> {
+    A::FORWARDS.iter().find(|forward| forward.called().hash() == method.hash())?.codec
+}
+
 fn pass<A: ?Sized + Callable + 'static, M: Method<A>>(
     actor: &ActorRef<A>,
     decoder: DecoderOf<A>,
     handler: HandlerOf<A>,
     call: IncomingCall,
 ) -> BoxFuture<'static, ()> {
-    match decode_arguments::<M::Args, _>(M::INFO, decoder) {
+    match decode_arguments::<M::Args, _>(info_of!(M, A), decoder) {
         Ok((args, permit)) => Box::pin(run::<A, M>(actor.clone(), args, permit, handler, call)),
         Err(error) => {
             handler.on_failure(error);
@@ -191,16 +211,16 @@ async fn run<A: ?Sized + Callable + 'static, M: Method<A>>(
 ) {
     let IncomingCall { timeout, parent, trace, repeat, .. } = call;
     // The call inherits the metadata, and belongs to the chain of calls that has led here.
-    let mut surroundings = Surroundings::from(parent);
+    let mut frame = Frame::from(parent);
     let mut calling = Call::<M, A>::new(actor.target(), args).timeout(timeout);
     if let Some(trace) = trace {
         calling = calling.trace_parent(trace);
     }
     let result = match repeat {
-        None => poll_fn(|cx| within(&mut surroundings, || Pin::new(&mut calling).poll(cx))).await,
+        None => poll_fn(|cx| within(&mut frame, || Pin::new(&mut calling).poll(cx))).await,
         Some(repeat) => {
             let mut repeating = calling.repeated(*repeat);
-            poll_fn(|cx| within(&mut surroundings, || repeating.as_mut().poll(cx))).await
+            poll_fn(|cx| within(&mut frame, || repeating.as_mut().poll(cx))).await
         }
     };
     drop(permit);
@@ -246,8 +266,8 @@ impl IncomingCall {
             options.extras.get_or_insert_default().trace = self.trace;
         }
         let open = || (options.span(system.settings(), method, actor), options.open(system));
-        let (span, opened) = within(&mut Surroundings::from(self.parent), open);
-        let sending = send(RemoteCall::of(opened?, types));
+        let (span, opened) = within(&mut Frame::from(self.parent), open);
+        let sending = send(RemoteCall::of(opened?, types, None));
         Ok(match span {
             Some(span) => spans::in_span(sending, span, spans::note_failure),
             None => sending,

@@ -3,13 +3,16 @@
 pub(crate) mod any_call;
 pub(crate) mod cancel;
 pub(crate) mod cast;
+pub(crate) mod credential;
 pub(crate) mod deadline;
 pub(crate) mod delegated;
 pub(crate) mod direct;
 pub(crate) mod enqueue;
 pub(crate) mod forward;
+pub(crate) mod frame;
 pub(crate) mod group;
 pub(crate) mod header;
+pub(crate) mod local_only;
 pub(crate) mod metadata;
 pub(crate) mod once;
 pub(crate) mod overdue;
@@ -18,12 +21,12 @@ pub(crate) mod peer;
 pub(crate) mod peer_answer;
 pub(crate) mod progress;
 pub(crate) mod queued;
+pub(crate) mod recorder;
 pub(crate) mod reference;
 pub(crate) mod reply_cell;
 pub(crate) mod result_to;
 pub(crate) mod scope;
 pub(crate) mod spans;
-pub(crate) mod surroundings;
 pub(crate) mod target;
 pub(crate) mod trace;
 mod unawaited;
@@ -50,21 +53,22 @@ use crate::{
     call::{
         any_call::TypedCall,
         delegated::ReplySource,
-        direct::{InPlace, run_now},
+        direct::{InPlace, run_method},
         enqueue::Tried,
+        frame::{current_metadata, current_trace, has_own_budget, has_trace_or_metadata, may_go_on},
+        local_only::not_here,
         metadata::Metadata,
         parts::{Opened, Unsent},
         progress::{Progress, Step, count_thrown, counted},
         spans::{caller_span, message_has_span},
-        surroundings::{
-            current_metadata, current_trace, has_metadata, has_own_budget, has_trace_or_metadata, may_go_on,
-        },
         trace::{TRACE_STATE, checked_trace_state, trace_state_in},
     },
-    scheduler::{home::note_caller, yielding::may_exceed_budget},
+    scheduler::{inline::note_caller, yielding::may_exceed_budget},
     system::{
+        AnyActor,
         any_result::{Awaited, ResultSlot, untyped},
         encoding::{record_arguments, record_with},
+        instance::info_of,
         method::Unopened,
     },
 };
@@ -190,7 +194,10 @@ impl<A: ?Sized + Callable> Target<A> {
 
 impl<M: Method<A>, A: ?Sized + Callable> fmt::Debug for Call<'_, M, A> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Call").field("method", &M::INFO.name()).field("target", &self.target).finish_non_exhaustive()
+        f.debug_struct("Call")
+            .field("method", &info_of!(M, A).name())
+            .field("target", &self.target)
+            .finish_non_exhaustive()
     }
 }
 
@@ -212,7 +219,8 @@ impl CallOptions {
             return Err(SystemError::ChainTooLong { limit });
         }
         let trace = self.trace(parent.as_ref().and_then(CallScope::trace), system);
-        let parent = match self.added_metadata(trace, system) {
+        let own = if trace.is_some() || self.extras.is_some() { self.added_metadata(trace, system) } else { None };
+        let parent = match own {
             Some(own) => {
                 let metadata = own.inherit(parent.as_ref().and_then(CallScope::metadata))?;
                 Some(CallScope::with_metadata(parent, metadata))
@@ -224,7 +232,6 @@ impl CallOptions {
 
     /// Opens a call that waits in a mailbox of this process.
     fn open_queued<S: ActorSystem>(&mut self, system: &S, method: &'static MethodInfo) -> Result<Opened, SystemError> {
-        note_flow(system, method);
         self.allow_for_streams(system, method);
         self.open(system)
     }
@@ -272,10 +279,10 @@ impl CallOptions {
     /// to it.
     pub(crate) fn open_one_way(&self, system: &impl ActorSystem) -> Result<Opened, SystemError> {
         let trace = self.trace(current_trace(), system);
-        let own = self.added_metadata(trace, system);
-        let parent = if own.is_some() || has_metadata() {
+        let (own, inherited) = (self.added_metadata(trace, system), current_metadata());
+        let parent = if own.is_some() || inherited.is_some() {
             let own = own.unwrap_or_default();
-            Some(CallScope::with_metadata(None, own.inherit(current_metadata().as_deref())?))
+            Some(CallScope::with_metadata(None, own.inherit(inherited.as_deref())?))
         } else {
             None
         };
@@ -292,13 +299,13 @@ impl CallOptions {
     /// Returns `true` for a one-way message with neither a deadline nor a trace, metadata or span.
     #[inline]
     pub(crate) fn is_bare(&self) -> bool {
-        self.timeout.is_none() && self.extras.is_none() && !has_trace_or_metadata() && !message_has_span()
+        self.timeout.is_none() && self.passes_nothing_on() && !message_has_span()
     }
 
-    /// Returns `true` if the call has metadata, of its own or inherited.
+    /// Returns `true` if the call has neither a trace nor metadata, of its own or inherited.
     #[inline]
-    pub(crate) fn has_metadata(&self) -> bool {
-        has_metadata() || self.extras.is_some() && self.own_metadata().is_some()
+    pub(crate) fn passes_nothing_on(&self) -> bool {
+        self.extras.is_none() && !has_trace_or_metadata()
     }
 
     /// Begins the span of a call or message to another node. `None` if no subscriber wants it.
@@ -390,6 +397,9 @@ impl<M: Method<A>, A: ?Sized + Callable> Future for Call<'_, M, A> {
             return self.advance(Step::Wait, cx);
         }
         self.stage = CallStage::Begun;
+        if const { M::INFO.is_local() } && !self.target.is_resident() {
+            return Poll::Ready(Err(CallError::System(refused(self.target, info_of!(M, A)))));
+        }
         let has_budget = has_budget(cx);
         let Self { target, args, options, reply, .. } = &mut *self;
         let target = *target;
@@ -397,27 +407,27 @@ impl<M: Method<A>, A: ?Sized + Callable> Future for Call<'_, M, A> {
             && let Some(following) = M::follow(Unopened { target, args, open: &|| options.open(target.system()) })
         {
             *reply = Some(untyped::<M::Reply, _>(following));
-        } else if const { !M::INFO.is_async() }
+        } else if const { !M::CAN_WAIT }
             && has_budget
             && let Some(local) = target.as_local()
-            && !options.has_metadata()
         {
             // The result of a short `fn` is written where the caller wants it, because moving it is expensive: see `args`.
-            let mut result = ResultSlot(None);
+            let (mut result, info) = (ResultSlot(None), info_of!(M, A));
             let open = &mut || options.open(target.system());
-            return Poll::Ready(match run_now::<M, A>(&*local.0, args, &mut result, open, &mut InPlace) {
+            let run = &mut |actor: &mut dyn AnyActor<A::System>| {
+                run_method::<M, A>(local.1, actor, args, &mut result, &mut InPlace)
+            };
+            return Poll::Ready(match local.0.try_run(info, options.passes_nothing_on(), open, run) {
                 Tried::Ran => match result.0 {
                     Some(Ok(value)) => Ok(value),
                     Some(Err(error)) => {
-                        count_thrown(target.callee(), M::INFO, ErrorType::own::<ThrownOf<M, A>>());
+                        count_thrown(target.callee(), info, ErrorType::own::<ThrownOf<M, A>>());
                         Err(CallError::Actor(error))
                     }
-                    None => Err(CallError::System(failed(target, M::INFO, SystemError::Cancelled))),
+                    None => Err(CallError::System(failed(target, info, SystemError::Cancelled))),
                 },
                 Tried::NotNow => return self.advance(Step::Queue, cx),
-                Tried::Refused(error) | Tried::Panicked(error) => {
-                    Err(CallError::System(failed(target, M::INFO, error)))
-                }
+                Tried::Refused(error) | Tried::Panicked(error) => Err(CallError::System(failed(target, info, error))),
             });
         }
         self.advance(if has_budget { Step::Start } else { Step::StartAndYield }, cx)
@@ -429,9 +439,11 @@ impl<M: Method<A>, A: ?Sized + Callable> Call<'_, M, A> {
     #[inline(never)]
     fn advance(&mut self, step: Step, cx: &mut TaskContext<'_>) -> Poll<CallResult<M, A>> {
         let Self { target, args, options, stage, reply } = self;
-        let (actor, callee) = target.actor_and_callee();
-        let (mut call, method) = (TypedCall::<M, A>::new(actor, args.take()), TypedCall::<M, A>::FACTS);
-        match (Progress { call: &mut call, method, callee, options, stage, reply }).advance(step, cx) {
+        let (view, callee) = target.view_and_callee();
+        let (mut call, method) = (TypedCall::<M, A>::new(view, args.take()), TypedCall::<M, A>::FACTS);
+        match (Progress { call: &mut call, method, info: info_of!(M, A), callee, options, stage, reply })
+            .advance(step, cx)
+        {
             Poll::Ready(ended) => Poll::Ready(call.into_result(ended)),
             Poll::Pending => {
                 *args = call.args;
@@ -446,12 +458,10 @@ fn failed<A: ?Sized + Callable>(target: &Target<A>, method: &'static MethodInfo,
     counted(target.callee(), method, error.into())
 }
 
-/// Counts a call or message to an actor of this system, if a tool records the calls between actors.
-#[inline]
-pub(crate) fn note_flow(system: &impl ActorSystem, method: &'static MethodInfo) {
-    if let Some(statistics) = system.statistics() {
-        statistics.flow(method, None);
-    }
+/// Returns the error for a call of a method under `#[local]` whose target is not always local.
+#[cold]
+fn refused<A: ?Sized + Callable>(target: &Target<A>, method: &'static MethodInfo) -> FailureOf<A> {
+    counted(target.callee(), method, not_here(target.callee(), method))
 }
 
 /// Returns `true` if this task may continue without yielding. A loop of calls that never wait must let other tasks of
@@ -493,7 +503,7 @@ pub(crate) fn record<M: Method<A>, A: ?Sized + Callable>(
     target: &Target<A>,
     args: &M::Args,
 ) -> Result<<A::System as ActorSystem>::Encoder, FailureOf<A>> {
-    record_with(target.system(), target.id(), M::INFO, &mut |encoder| record_arguments::<M, A>(args, encoder))
+    record_with(target.system(), target.id(), info_of!(M, A), &mut |encoder| record_arguments::<M, A>(args, encoder))
 }
 
 impl<T: Send + 'static> Delegated<T> {

@@ -12,7 +12,7 @@ use bytes::{Buf, Bytes};
 use serde::{Deserialize, Serialize};
 
 use super::{reply_cell::ReplyReceiver, wire_form::Refusal};
-use crate::{CallScope, DecodeContext, MethodTypes, Outcome, SystemError};
+use crate::{CallScope, DecodeContext, MethodSchema, MethodTypes, Outcome, SystemError};
 
 /// Identifies a call that is to take effect once.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -193,6 +193,8 @@ pub(crate) fn is_transient(error: &SystemError) -> bool {
 /// Stands in place of the hash of a structure, before the text of a stored failure.
 const FAILURE: &[u8; 8] = b"\xfffailure";
 
+const UNDESCRIBED: &str = "it has other types, and no description of them is stored";
+
 /// The first byte of an encoded result: a value, or the method's own error.
 const VALUE: u8 = 0;
 const ERROR: u8 = 1;
@@ -210,21 +212,33 @@ pub struct OnceReply {
 
 type Deliver = Box<dyn FnOnce(Result<Bytes, SystemError>) + Send>;
 
+/// Records a value, or else an error, that another version of the method has written.
+#[cfg(feature = "keys")]
+pub(crate) type Convert = fn(Arc<OnceReply>, bool, &mut Bytes, &DecodeContext) -> Result<(), crate::CodecError>;
+
+/// What a stored result needs to know of its method.
+#[derive(Clone, Copy)]
+pub(crate) struct ResultTypes {
+    pub(crate) types: MethodTypes,
+    #[cfg(feature = "keys")]
+    pub(crate) convert: Convert,
+}
+
 struct OnceState {
     has_begun: bool,
     /// `true` while the result must not be delivered.
     is_held: bool,
     /// A byte that tells a value from an error, and the result. Or why the method has run without a result.
     result: Option<Result<Bytes, SystemError>>,
-    /// The types of the method, once it is known.
-    types: Option<MethodTypes>,
+    /// `None` until the method is known.
+    method: Option<ResultTypes>,
     /// `None` once the reply was delivered, or the caller has given up.
     deliver: Option<Deliver>,
 }
 
 impl OnceState {
     fn new(deliver: Deliver) -> Mutex<Self> {
-        Mutex::new(Self { has_begun: false, is_held: false, result: None, types: None, deliver: Some(deliver) })
+        Mutex::new(Self { has_begun: false, is_held: false, result: None, method: None, deliver: Some(deliver) })
     }
 }
 
@@ -254,7 +268,7 @@ impl OnceReply {
     pub(crate) fn to_posted(&self) -> Option<(Bytes, MethodTypes)> {
         let lost = |error| Self::lost(&failure_in_words(&error));
         let result = self.result().filter(|_| self.wants_result)?.unwrap_or_else(lost);
-        Some((result, lock(&self.state).types?))
+        Some((result, self.types()?))
     }
 
     /// Returns what the sender keeps of a post that has run without a result.
@@ -273,8 +287,12 @@ impl OnceReply {
         }
     }
 
-    pub(crate) fn set_types(&self, types: MethodTypes) {
-        lock(&self.state).types = Some(types);
+    pub(crate) fn set_method(&self, method: ResultTypes) {
+        lock(&self.state).method = Some(method);
+    }
+
+    pub(crate) fn types(&self) -> Option<MethodTypes> {
+        lock(&self.state).method.map(|method| method.types)
     }
 
     /// Records the method's value, or its own error.
@@ -328,9 +346,14 @@ impl OnceReply {
         Some(stored.into())
     }
 
-    /// Repeats a stored result. Fails if another version of the program has stored it, and wrote it in another way: the
-    /// caller would take it for something else.
-    pub(crate) fn repeat(&self, mut stored: Bytes, method: &str, context: &DecodeContext) {
+    /// Repeats a stored result. `schema_of` returns the version of the method whose results have a structure.
+    pub(crate) fn repeat(
+        self: &Arc<Self>,
+        mut stored: Bytes,
+        method: &str,
+        context: &DecodeContext,
+        schema_of: &dyn Fn(u64) -> Option<MethodSchema>,
+    ) {
         let structure = self.structure(context);
         if stored.starts_with(&structure) {
             self.set_result(Ok(stored.split_off(structure.len())));
@@ -342,16 +365,39 @@ impl OnceReply {
         } else if stored.is_empty() {
             let why = "the call is over, and its result is no longer stored";
             self.fail(SystemError::BadReply { method: method.into(), why: why.into() });
-        } else {
+        } else if let Err(why) = self.convert(stored, context, schema_of) {
             let why =
-                "the call took effect, but its result was stored by another version of the program, with other types";
+                format!("the call took effect, but its result was stored by another version of the program: {why}");
             self.fail(SystemError::BadReply { method: method.into(), why: why.into() });
         }
     }
 
+    #[cfg(feature = "keys")]
+    fn convert(
+        self: &Arc<Self>,
+        mut stored: Bytes,
+        context: &DecodeContext,
+        schema_of: &dyn Fn(u64) -> Option<MethodSchema>,
+    ) -> Result<(), String> {
+        let (method, theirs) = (lock(&self.state).method, stored.try_get_u64_le().ok().and_then(schema_of));
+        let (method, theirs) = method.zip(theirs).ok_or(UNDESCRIBED)?;
+        let (is_value, mut result) = Self::split(stored);
+        let written = method.types.schema(context).result_of(&theirs, is_value).map_err(|why| why.to_string())?;
+        let (names, context) = (crate::NameTable::at_end_of(&result), context.clone().with_written(written));
+        let convert = || (method.convert)(self.clone(), is_value, &mut result, &context);
+        match crate::catch_panic(|| crate::NameTable::scope(names.as_ref(), convert)) {
+            Ok(converted) => converted.map_err(|why| why.to_string()),
+            Err(_) => Err("a `Deserialize` impl panicked".into()),
+        }
+    }
+
+    #[cfg(not(feature = "keys"))]
+    fn convert(&self, _: Bytes, _: &DecodeContext, _: &dyn Fn(u64) -> Option<MethodSchema>) -> Result<(), String> {
+        Err(UNDESCRIBED.into())
+    }
+
     fn structure(&self, context: &DecodeContext) -> [u8; 8] {
-        let types = lock(&self.state).types;
-        types.map_or(0, |types| types.structure_of_results(context)).to_le_bytes()
+        self.types().map_or(0, |types| types.structure_of_results(context)).to_le_bytes()
     }
 
     fn set_result(&self, result: Result<Bytes, SystemError>) {

@@ -13,7 +13,9 @@ use super::{
     reply_cell::ReplyReceiver,
     spans::{span_of_caller, span_of_sender},
 };
-use crate::{CallScope, CancelToken, MethodTypes, OnceId, OnceReply, Repeat, SystemError, TraceParent, later};
+use crate::{
+    CallScope, CancelToken, Credential, MethodTypes, OnceId, OnceReply, Repeat, SystemError, TraceParent, later,
+};
 
 /// The deadline, parent and trace of a call that begins.
 #[derive(Debug, Clone)]
@@ -42,6 +44,8 @@ pub struct RemoteCall {
     pub types: Option<MethodTypes>,
     /// Set for a call that is to take effect once, however often it is sent.
     pub once: Option<OnceId>,
+    #[doc(hidden)]
+    pub credential: Option<Credential>,
 }
 
 impl RemoteCall {
@@ -49,7 +53,7 @@ impl RemoteCall {
     pub const UNLIMITED: Duration = FOR_EVER;
 
     #[inline]
-    pub(crate) fn of(opened: Opened, types: MethodTypes) -> Self {
+    pub(crate) fn of(opened: Opened, types: MethodTypes, credential: Option<&Credential>) -> Self {
         let Opened { deadline, timeout, parent, trace } = opened;
         Self {
             timeout,
@@ -58,6 +62,7 @@ impl RemoteCall {
             trace,
             types: Some(types),
             once: None,
+            credential: credential.cloned(),
         }
     }
 
@@ -71,7 +76,7 @@ impl RemoteCall {
     pub fn new(timeout: Duration) -> Self {
         let timeout = timeout.min(FOR_EVER);
         let deadline = now() + timeout;
-        Self { timeout, deadline, parent: None, trace: None, types: None, once: None }
+        Self { timeout, deadline, parent: None, trace: None, types: None, once: None, credential: None }
     }
 
     /// Returns the error of this call for a deadline that has passed.
@@ -102,6 +107,8 @@ pub struct IncomingCall {
     /// Set to pass the call on to an entity like [`Call::exactly_once`](crate::Call::exactly_once). Only
     /// [`AnyRef::call`](crate::AnyRef::call) reads it.
     pub repeat: Option<Box<Repeat>>,
+    #[doc(hidden)]
+    pub credential: Option<Credential>,
 }
 
 impl IncomingCall {
@@ -116,7 +123,7 @@ impl IncomingCall {
     #[inline]
     pub fn arrived(at: Instant, timeout: Duration) -> Self {
         let deadline = (timeout < FOR_EVER).then(|| later(at, timeout));
-        Self { timeout, deadline, parent: None, trace: None, inline: false, once: None, repeat: None }
+        Self { timeout, deadline, parent: None, trace: None, inline: false, once: None, repeat: None, credential: None }
     }
 
     pub(crate) fn open(self) -> Opened {

@@ -1,18 +1,44 @@
 //! The node that a call came from.
 
-use std::sync::Arc;
+use std::{
+    any::Any,
+    fmt,
+    net::{IpAddr, SocketAddr},
+    panic::AssertUnwindSafe,
+    sync::Arc,
+};
 
 use crate::NodeId;
 
 /// The node that a call came from: see [`Context::peer`](crate::Context::peer).
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Peer(Arc<Facts>);
+#[derive(Clone)]
+pub struct Peer {
+    facts: Arc<Facts>,
+    values: Option<Arc<Values>>,
+}
 
 #[derive(Debug, PartialEq, Eq)]
 struct Facts {
     node: NodeId,
     proven_name: Option<Box<str>>,
     address: Box<str>,
+    process: Option<PeerProcess>,
+}
+
+/// What the program has attached to a call or a connection.
+struct Values {
+    own: AssertUnwindSafe<Vec<Box<dyn Any + Send + Sync>>>,
+    earlier: Option<Arc<Self>>,
+}
+
+/// The process at the other end of a Unix socket.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct PeerProcess {
+    /// The id of its user.
+    pub user: u32,
+    /// Its own id, if the system tells that.
+    pub id: Option<u32>,
 }
 
 impl Peer {
@@ -20,7 +46,22 @@ impl Peer {
     /// that it only claims.
     #[must_use]
     pub fn new(node: NodeId, proven_name: Option<&str>, address: &str) -> Self {
-        Self(Arc::new(Facts { node, proven_name: proven_name.map(Into::into), address: address.into() }))
+        Self::of_process(node, proven_name, address, None)
+    }
+
+    /// Describes a node that may have connected over a Unix socket.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn of_process(node: NodeId, proven_name: Option<&str>, address: &str, process: Option<PeerProcess>) -> Self {
+        let facts = Facts { node, proven_name: proven_name.map(Into::into), address: address.into(), process };
+        Self { facts: Arc::new(facts), values: None }
+    }
+
+    /// Adds values that calls find with [`Context::get`](crate::Context::get).
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_values(self, values: Vec<Box<dyn Any + Send + Sync>>) -> Self {
+        Self { values: Some(Arc::new(Values { own: AssertUnwindSafe(values), earlier: self.values })), ..self }
     }
 
     /// Returns the node's id. A node gets a new one each time it starts.
@@ -29,18 +70,64 @@ impl Peer {
     /// [`proven_name`](Self::proven_name) returns a name.
     #[must_use]
     pub fn node(&self) -> NodeId {
-        self.0.node
+        self.facts.node
     }
 
     /// Returns the node's name, if its certificate proves it.
     #[must_use]
     pub fn proven_name(&self) -> Option<&str> {
-        self.0.proven_name.as_deref()
+        self.facts.proven_name.as_deref()
     }
 
     /// Returns the address that the node has connected from, as the transport writes it.
     #[must_use]
     pub fn address(&self) -> &str {
-        &self.0.address
+        &self.facts.address
+    }
+
+    /// Returns the IP address that the node has connected from. `None` for a transport without such addresses, and for a
+    /// relayed connection.
+    #[must_use]
+    pub fn ip(&self) -> Option<IpAddr> {
+        let address = self.address();
+        address
+            .parse()
+            .or_else(|_| address.parse().map(|socket: SocketAddr| socket.ip()))
+            .ok()
+            .map(|ip| ip.to_canonical())
+    }
+
+    /// Returns the id of the user that runs the node, if it has connected over a Unix socket.
+    #[must_use]
+    pub fn user_id(&self) -> Option<u32> {
+        Some(self.facts.process?.user)
+    }
+
+    /// Returns the id of the node's process, if it has connected over a Unix socket and the system tells that.
+    #[must_use]
+    pub fn process_id(&self) -> Option<u32> {
+        self.facts.process?.id
+    }
+
+    /// Returns the last value of this type that was attached.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn value<T: 'static>(&self) -> Option<&T> {
+        let all = std::iter::successors(self.values.as_deref(), |values| values.earlier.as_deref());
+        all.flat_map(|values| values.own.iter().rev()).find_map(|value| value.downcast_ref())
+    }
+}
+
+impl PartialEq for Peer {
+    fn eq(&self, other: &Self) -> bool {
+        self.facts == other.facts
+    }
+}
+
+impl Eq for Peer {}
+
+impl fmt::Debug for Peer {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Peer").field(&self.facts).finish()
     }
 }

@@ -25,7 +25,7 @@ use super::{
 use crate::{
     ActorSystem, CallSide, ErrorType, MethodInfo, Outcome, RemoteCall, SystemError, SystemFailure,
     system::{
-        AnyLocalActor,
+        ActorCell,
         any_result::{AnyResult, Awaited, AwaitedResult},
         encoding::record_with,
     },
@@ -48,6 +48,7 @@ pub(super) enum Step {
 pub(super) struct Progress<'a, 'poll, S: ActorSystem> {
     pub(super) call: &'poll mut dyn AnyCall<S>,
     pub(super) method: &'static MethodFacts,
+    pub(super) info: &'static MethodInfo,
     pub(super) callee: Callee<'a, S>,
     pub(super) options: &'poll mut CallOptions,
     pub(super) stage: &'poll mut CallStage,
@@ -73,10 +74,10 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
             return self.poll_waiting(cx);
         }
         let Some(actor) = self.callee.local() else { return self.remote(cx) };
-        // A method with metadata needs a scope, from which its own calls and messages inherit.
-        if may_run_now && !self.method.info.is_async() && !self.options.has_metadata() {
-            let Self { call, callee, options, .. } = self;
-            match call.try_run(&mut || options.open(callee.system), &mut InPlace) {
+        if may_run_now && !self.method.can_wait {
+            let Self { call, callee, options, info, .. } = self;
+            let open = &mut || options.open(callee.system);
+            match actor.try_run(info, options.passes_nothing_on(), open, &mut |actor| call.run(actor, &mut InPlace)) {
                 Tried::Ran => return self.returned(),
                 Tried::Refused(error) | Tried::Panicked(error) => return self.failed(error.into()),
                 Tried::NotNow => {}
@@ -94,16 +95,15 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
     }
 
     #[inline]
-    fn queue(&mut self, actor: &'a dyn AnyLocalActor<S>, cx: &mut Context<'_>) -> Ended<S> {
-        let mut opened = match self.options.open_queued(self.callee.system, self.method.info) {
+    fn queue(&mut self, actor: &'a ActorCell<S>, cx: &mut Context<'_>) -> Ended<S> {
+        actor.note_call(self.info);
+        let mut opened = match self.options.open_queued(self.callee.system, self.info) {
             Ok(opened) => opened,
             Err(error) => return self.failed(error.into()),
         };
         if self.method.may_begin_now {
-            match self
-                .call
-                .try_begin(&mut opened, &mut LocalCaller { actor, method: self.method.info, reply: self.reply })
-            {
+            let caller = &mut LocalCaller { actor, method: self.info, reply: self.reply };
+            match actor.try_begin(self.info, self.call, &mut opened, caller) {
                 Some(Poll::Ready(())) => return self.returned(),
                 Some(Poll::Pending) => return self.poll_waiting(cx),
                 None => {}
@@ -113,12 +113,12 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
     }
 
     #[inline(never)]
-    fn enqueue(&mut self, actor: &'a dyn AnyLocalActor<S>, opened: Opened, cx: &mut Context<'_>) -> Ended<S> {
-        let (mut queued, mut parts) = QueuedCall::new(actor, opened, self.method.info, self.method.delegates);
+    fn enqueue(&mut self, actor: &'a ActorCell<S>, opened: Opened, cx: &mut Context<'_>) -> Ended<S> {
+        let (mut queued, mut parts) = QueuedCall::new(actor, opened, self.info, self.method.delegates);
         if self.callee.may_move_here() {
             parts.unsent = Some(self.options.expect_move(parts.deadline));
         }
-        match self.call.enqueue(Receiver::Caller(Arc::clone(&queued.cell)), parts, EnqueueMode::INLINE) {
+        match self.call.enqueue(actor, Receiver::Caller(Arc::clone(&queued.cell)), parts, EnqueueMode::INLINE) {
             Ok(ticket) => queued.ticket = ticket,
             Err(refused) => return self.failed(refused.error.into()),
         }
@@ -135,7 +135,7 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
 
     #[inline(never)]
     fn remote(&mut self, cx: &mut Context<'_>) -> Ended<S> {
-        let (Callee { system, id, .. }, MethodFacts { info, types, .. }) = (self.callee, self.method);
+        let (Callee { system, id, credential, .. }, info, types) = (self.callee, self.info, self.method.types);
         let opened = match self.options.open_remote(system, id, info, self.callee.may_move_here()) {
             Ok(opened) => opened,
             Err(error) => return self.failed(error.into()),
@@ -143,8 +143,11 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
         let encoder = record_with(system, id, info, &mut |encoder| self.call.record(encoder));
         let encoder = encoder.inspect_err(|_| drop(self.options.take_span()))?;
         let timeout = opened.timeout;
-        *self.reply =
-            Some(limit_call(system, timeout, self.call.send(system, id, encoder, RemoteCall::of(opened, *types))));
+        *self.reply = Some(limit_call(
+            system,
+            timeout,
+            self.call.send(system, id, encoder, RemoteCall::of(opened, types, credential)),
+        ));
         self.poll_waiting(cx)
     }
 
@@ -174,9 +177,7 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
     #[cold]
     fn of_protocol(&self, error: S::Error) -> S::Error {
         let is_remote = self.call.has_arguments();
-        if is_remote
-            && self.method.info.is_of_protocol()
-            && matches!(system_error(&error), SystemError::UnknownMethod { .. })
+        if is_remote && self.info.is_of_protocol() && matches!(system_error(&error), SystemError::UnknownMethod { .. })
         {
             let (actor, expected) = (self.callee.id.to_string().into(), (self.method.actor)().into());
             return SystemError::WrongType { actor, expected }.into();
@@ -205,13 +206,13 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
     #[inline]
     fn returned(&mut self) -> Ended<S> {
         if let Some(thrown) = self.call.result().thrown() {
-            count_thrown(self.callee, self.method.info, thrown);
+            count_thrown(self.callee, self.info, thrown);
         }
         Poll::Ready(Ok(()))
     }
 
     fn failed(&self, error: S::Error) -> Ended<S> {
-        Poll::Ready(Err(counted(self.callee, self.method.info, error)))
+        Poll::Ready(Err(counted(self.callee, self.info, error)))
     }
 }
 
@@ -242,7 +243,7 @@ fn count<S: ActorSystem>(
 
 /// The caller of a method that begins on its task.
 struct LocalCaller<'a, 'poll, S: ActorSystem> {
-    actor: &'a dyn AnyLocalActor<S>,
+    actor: &'a ActorCell<S>,
     method: &'static MethodInfo,
     reply: &'poll mut Option<Awaited<'a, S>>,
 }

@@ -16,7 +16,7 @@ use super::{
 use crate::{
     ActorSystem, CallError, CancelToken, MethodInfo, Never, Outcome, SystemError,
     system::{
-        AnyLocalActor, Ticket,
+        ActorCell, Ticket,
         any_result::{AnyResult, AwaitedResult},
     },
 };
@@ -24,7 +24,7 @@ use crate::{
 /// The caller's side of a call in a mailbox.
 pub(crate) struct QueuedCall<'a, S: ActorSystem> {
     pub(crate) cell: Arc<ResultCell<S>>,
-    actor: &'a dyn AnyLocalActor<S>,
+    actor: &'a ActorCell<S>,
     /// `None` once the method runs.
     pub(crate) ticket: Option<Ticket<S>>,
     deadline: Option<Instant>,
@@ -40,7 +40,7 @@ impl<'a, S: ActorSystem> QueuedCall<'a, S> {
     /// Returns the caller's side of a call, and the side that goes into the mailbox.
     #[inline]
     pub(crate) fn new(
-        actor: &'a dyn AnyLocalActor<S>,
+        actor: &'a ActorCell<S>,
         opened: Opened,
         method: &MethodInfo,
         delegates: bool,
@@ -103,7 +103,7 @@ impl<S: ActorSystem> Drop for QueuedCall<'_, S> {
 /// Returns a token if it matters to a local call that its caller gives up: if that ends the method or what it has delegated,
 /// or if the method may call back, which is no deadlock then.
 fn cancel_token<S: ActorSystem>(
-    actor: &dyn AnyLocalActor<S>,
+    actor: &ActorCell<S>,
     opened: &Opened,
     method: &MethodInfo,
     delegates: bool,

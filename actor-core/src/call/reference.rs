@@ -14,8 +14,9 @@ use actor_wire::now_or_never;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
 
 use crate::{
-    ActorSystem, BoxFuture, Callable, Context, DecodeContext, DistributedActor, FailureOf, IdOf, Local, Protocol,
-    ProtocolContext, Proxy, Target, Terminated, Trial, WeakLocal, lifecycle::ending::Ended,
+    ActorSystem, BoxFuture, Callable, Context, Credential, DecodeContext, DistributedActor, FailureOf, IdOf, Local,
+    Protocol, ProtocolContext, Proxy, Target, Terminated, Trial, WeakLocal, lifecycle::ending::Ended,
+    system::protocol::SupertraitOf,
 };
 
 /// A reference to an actor, on this node or another one.
@@ -27,7 +28,8 @@ use crate::{
 /// in a message (see [`ActorSystem::hold`]), and not for one that was made from an id alone.
 ///
 /// `A` may be a protocol, as in `ActorRef<dyn Greeter>`. References to actors that implement it convert with `.into()`:
-/// the id and the mailbox stay the same, and nothing is sent.
+/// the id and the mailbox stay the same, and nothing is sent. `(&writer).into()` converts a reference to a protocol into
+/// one to a supertrait.
 ///
 /// The second parameter follows from the first: never write it.
 ///
@@ -86,6 +88,23 @@ impl<A: ?Sized + Callable> ActorRef<A> {
         self.target().as_local().is_some()
     }
 
+    /// Returns a reference to the same actor, whose calls and messages carry `credential`, such as a token.
+    ///
+    /// Only the hook of `NodeBuilder::admit` on the actor's node sees the credential. The method does not, and it is in no
+    /// log, trace or stored post. Clones of the reference have it, and so does its conversion to a protocol. A copy in a
+    /// message to another node does not.
+    ///
+    /// - Calls within one node are not checked, and `stop`, links and live values carry no credential.
+    /// - A node of version 0.1.2 or earlier, or an actor system other than `Node`, gets the calls without it.
+    /// - It has to fit into 8 KiB together with the call's metadata. Otherwise the call fails with `Unencodable`.
+    /// - Whoever can read the connection can read it, and so can the nodes that relay a connection.
+    ///
+    /// This is no method, so that it cannot hide one of the actor.
+    #[must_use]
+    pub fn with_credential(this: &Self, credential: impl AsRef<str>) -> Self {
+        Self::from_target(this.target().clone().with_credential(Some(Credential::new(credential.as_ref()))))
+    }
+
     /// Returns a reference that does not keep the actor alive.
     ///
     #[doc = include_str!("../examples/downgrade.md")]
@@ -95,6 +114,7 @@ impl<A: ?Sized + Callable> ActorRef<A> {
             id: target.id().clone(),
             system: target.system().clone(),
             local: target.as_local().map(Local::downgrade),
+            credential: target.credential().cloned(),
         }
     }
 
@@ -111,7 +131,7 @@ impl<A: ?Sized + Callable> ActorRef<A> {
         let target = self.target();
         match target.as_local() {
             Some(local) => {
-                local.untyped().stop();
+                local.0.stop();
                 Termination { state: TerminationSource::Local(local.0.ended()) }
             }
             None => {
@@ -190,6 +210,18 @@ impl<A: DistributedActor, P: ?Sized + Protocol<A>> From<&ActorRef<A, Context<A>>
     }
 }
 
+/// Converts a reference to a protocol into one to a supertrait: `(&writer).into()`. An impl that takes it by value would
+/// overlap with `From<T> for T`.
+impl<P, Q> From<&ActorRef<P, ProtocolContext>> for ActorRef<Q, ProtocolContext>
+where
+    P: ?Sized + Callable<Context = ProtocolContext>,
+    Q: ?Sized + SupertraitOf<P>,
+{
+    fn from(actor: &ActorRef<P>) -> Self {
+        Self::from_target(actor.target().upcast())
+    }
+}
+
 impl<A: ?Sized + Callable> PartialEq for ActorRef<A> {
     fn eq(&self, other: &Self) -> bool {
         self.id() == other.id()
@@ -263,15 +295,17 @@ pub struct WeakRef<A: ?Sized + Callable> {
     id: IdOf<A>,
     system: A::System,
     local: Option<WeakLocal<A>>,
+    credential: Option<Credential>,
 }
 
 impl<A: ?Sized + Callable> WeakRef<A> {
     /// Returns a strong reference, or `None` if the actor was local and has ended.
     pub fn upgrade(&self) -> Option<ActorRef<A>> {
-        Some(match &self.local {
-            Some(weak) => ActorRef::of_local(weak.upgrade()?),
-            None => ActorRef::of_remote(self.id.clone(), self.system.clone()),
-        })
+        let target = match &self.local {
+            Some(weak) => Target::local(weak.upgrade()?),
+            None => Target::remote(self.id.clone(), self.system.clone()),
+        };
+        Some(ActorRef::from_target(target.with_credential(self.credential.clone())))
     }
 
     /// Returns the actor's id.
@@ -282,7 +316,8 @@ impl<A: ?Sized + Callable> WeakRef<A> {
 
 impl<A: ?Sized + Callable> Clone for WeakRef<A> {
     fn clone(&self) -> Self {
-        Self { id: self.id.clone(), system: self.system.clone(), local: self.local.clone() }
+        let (local, credential) = (self.local.clone(), self.credential.clone());
+        Self { id: self.id.clone(), system: self.system.clone(), local, credential }
     }
 }
 

@@ -7,11 +7,14 @@ use std::{
     task::{Context, Poll, ready},
 };
 
-use super::{peer_answer::PeerAnswer, reply_cell::ReplyCell, spans::note_thrown};
+use super::{parts::CallParts, peer_answer::PeerAnswer, reply_cell::ReplyCell, spans::note_thrown};
 use crate::{
-    ActorSystem, BoxFuture, ErrorType, Never, Permit, SystemError,
+    ActorSystem, CallScope, ErrorType, Never, Permit, SystemError,
     cell::spare,
-    system::any_result::{AnyResult, BegunMethod},
+    system::{
+        access::Access,
+        any_result::{AnyResult, BegunMethod},
+    },
 };
 
 /// The receiver of a method's result.
@@ -48,17 +51,36 @@ impl<S: ActorSystem> Receiver<S> {
     }
 
     /// Returns a future that delivers the result of `method`.
-    pub(crate) fn send_later(self, method: BegunMethod<S>) -> BoxFuture<'static, ()> {
-        Box::pin(Delivering { method: Some(method), receiver: self })
+    pub(crate) fn send_later(self, method: BegunMethod<S>) -> Delivering<S> {
+        Delivering { method: Some(method), receiver: self }
+    }
+}
+
+/// Where a method that can wait comes from: its caller, or the mailbox.
+pub(crate) trait MethodSource<S: ActorSystem> {
+    /// Returns the method's future.
+    fn begin(&mut self, access: Access<S>) -> Option<BegunMethod<S>>;
+
+    /// Takes the result of a method that has returned at its first poll.
+    fn receive(&mut self, result: &mut dyn AnyResult<S>) {
+        note_result(result.thrown(), false);
+    }
+
+    /// Called if it has not. Returns where the result goes, and the parts of a call whose caller has to wait now.
+    fn wait(&mut self, _parent: Option<&CallScope>) -> (Receiver<S>, Option<Box<CallParts>>) {
+        (Receiver::OneWay, None)
     }
 }
 
 /// The rest of a method, and the delivery of its result.
-struct Delivering<S: ActorSystem> {
+pub(crate) struct Delivering<S: ActorSystem> {
     /// `None` once the method has ended.
     method: Option<BegunMethod<S>>,
     receiver: Receiver<S>,
 }
+
+/// Nothing in it is structurally pinned.
+impl<S: ActorSystem> Unpin for Delivering<S> {}
 
 impl<S: ActorSystem> Future for Delivering<S> {
     type Output = ();

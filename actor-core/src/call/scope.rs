@@ -112,6 +112,15 @@ impl CallScope {
         }
     }
 
+    /// Returns this scope of another node's call with more values for [`Context::get`](crate::Context::get).
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_peer_values(&self, values: Vec<Box<dyn std::any::Any + Send + Sync>>) -> Self {
+        let mut frame = CallFrame::clone(&self.0);
+        frame.peer = frame.peer.take().map(|peer| peer.with_values(values));
+        Self(Arc::new(frame))
+    }
+
     /// Lets this call descend from its caller only until `given_up` is cancelled.
     pub(crate) fn part_from_caller_on(&self, given_up: CancelToken) {
         let _ = self.0.given_up.set(given_up);

@@ -6,7 +6,7 @@ use actor_wire::system_error;
 use tracing::{Instrument, Span, field::Empty, level_filters::LevelFilter, span::Entered};
 
 use super::{
-    surroundings::in_method,
+    frame::in_method,
     trace::{TracePropagator, spans_are_wanted, trace_state_in},
 };
 use crate::{BoxFuture, CallScope, ErrorType, MethodInfo, OneLine, Settings, SystemError, SystemFailure, TraceParent};
@@ -182,14 +182,6 @@ pub(crate) fn note_thrown(thrown: Option<ErrorType>) {
         && spans_are_wanted()
     {
         note_error(thrown.name(), None);
-    }
-}
-
-/// Marks the current span as failed, because its method has panicked.
-#[cold]
-pub(crate) fn note_panic(method: &'static MethodInfo) {
-    if spans_are_wanted() {
-        note_failure(&SystemError::Panicked { method: method.name().into(), message: None });
     }
 }
 

@@ -3,17 +3,23 @@
 use std::{fmt, sync::Arc};
 
 use crate::{
-    ActorSystem, Callable, DistributedActor, IdOf, Local, Presence, Protocol, Target,
-    system::{AnyLocalActor, LocalActor, Owner, RemoteTarget, TargetPlace},
+    ActorSystem, Callable, Credential, DistributedActor, Hold, IdOf, Local, Presence, Protocol, Target,
+    system::{ActorCell, RemoteTarget, TargetPlace, ViewOf},
 };
 
 impl<A: ?Sized + Callable> Target<A> {
     pub(crate) fn local(local: Local<A>) -> Self {
-        let Some(presence) = local.0.owner().and_then(Owner::presence).cloned() else {
+        let Some(presence) = local.0.owner().and_then(|owner| owner.presence()).cloned() else {
             return Self(TargetPlace::Local(local));
         };
         let (id, system) = (local.0.id.clone(), local.0.system.clone());
-        Self(TargetPlace::Remote(Arc::new(RemoteTarget { id, system, hold: None, home: Some((local, presence)) })))
+        Self(TargetPlace::Remote(Arc::new(RemoteTarget {
+            id,
+            system,
+            hold: None,
+            home: Some((local, presence)),
+            credential: None,
+        })))
     }
 
     /// Creates the target for an actor that never moves to another node.
@@ -24,12 +30,24 @@ impl<A: ?Sized + Callable> Target<A> {
 
     pub(crate) fn remote(id: IdOf<A>, system: A::System) -> Self {
         let hold = system.hold(&id);
-        Self(TargetPlace::Remote(Arc::new(RemoteTarget { id, system, hold, home: None })))
+        Self(TargetPlace::Remote(Arc::new(RemoteTarget { id, system, hold, home: None, credential: None })))
     }
 
     /// Creates a target that the system knows nothing of, for a [`Trial`](crate::Trial).
     pub(crate) fn inert(id: IdOf<A>, system: A::System) -> Self {
-        Self(TargetPlace::Remote(Arc::new(RemoteTarget { id, system, hold: None, home: None })))
+        Self(TargetPlace::Remote(Arc::new(RemoteTarget { id, system, hold: None, home: None, credential: None })))
+    }
+
+    /// Returns the target with another credential. One that is always local needs none.
+    pub(crate) fn with_credential(self, credential: Option<Credential>) -> Self {
+        let (TargetPlace::Remote(remote), Some(_)) = (&self.0, &credential) else { return self };
+        let (id, system, hold, home) =
+            (remote.id.clone(), remote.system.clone(), remote.hold.clone(), remote.home.clone());
+        Self(TargetPlace::Remote(Arc::new(RemoteTarget { id, system, hold, home, credential })))
+    }
+
+    pub(crate) fn credential(&self) -> Option<&Credential> {
+        self.callee().credential
     }
 
     pub(crate) fn id(&self) -> &IdOf<A> {
@@ -57,25 +75,31 @@ impl<A: ?Sized + Callable> Target<A> {
         }
     }
 
-    pub(crate) fn callee(&self) -> Callee<'_, A::System> {
-        self.actor_and_callee().1
+    /// Returns `true` if the actor lives on this system, and never moves to another.
+    #[inline]
+    pub(crate) fn is_resident(&self) -> bool {
+        matches!(self.0, TargetPlace::Local(_))
     }
 
-    /// Returns the actor's cell, even if the actor runs elsewhere at the moment, and the target without its type.
+    pub(crate) fn callee(&self) -> Callee<'_, A::System> {
+        self.view_and_callee().1
+    }
+
+    /// Returns how the target sees a local actor, and the target without its type.
     #[inline]
-    pub(crate) fn actor_and_callee(&self) -> (Option<&dyn LocalActor<A>>, Callee<'_, A::System>) {
+    pub(crate) fn view_and_callee(&self) -> (ViewOf<A>, Callee<'_, A::System>) {
         match &self.0 {
             TargetPlace::Local(local) => {
-                let core = &**local.0;
-                let cell = Some(local.untyped());
-                (Some(&*local.0), Callee { system: &core.system, id: &core.id, cell, presence: None })
+                let (system, id) = (&local.0.system, &local.0.id);
+                (local.1, Callee { system, id, cell: Some(&local.0), presence: None, credential: None })
             }
             TargetPlace::Remote(remote) => {
-                let RemoteTarget { id, system, home, .. } = &**remote;
+                let RemoteTarget { id, system, home, credential, .. } = &**remote;
+                let credential = credential.as_ref();
                 let Some((local, presence)) = home else {
-                    return (None, Callee { system, id, cell: None, presence: None });
+                    return (None, Callee { system, id, cell: None, presence: None, credential });
                 };
-                (Some(&*local.0), Callee { system, id, cell: Some(local.untyped()), presence: Some(presence) })
+                (local.1, Callee { system, id, cell: Some(&local.0), presence: Some(presence), credential })
             }
         }
     }
@@ -85,15 +109,17 @@ impl<A: ?Sized + Callable> Target<A> {
 pub(crate) struct Callee<'a, S: ActorSystem> {
     pub(crate) system: &'a S,
     pub(crate) id: &'a S::ActorId,
-    cell: Option<&'a dyn AnyLocalActor<S>>,
+    /// Set even if the actor runs elsewhere at the moment.
+    pub(crate) cell: Option<&'a ActorCell<S>>,
     /// Set for an actor that can move.
     presence: Option<&'a Presence>,
+    pub(crate) credential: Option<&'a Credential>,
 }
 
 impl<'a, S: ActorSystem> Callee<'a, S> {
     /// Returns the actor, if it runs in this process now.
     #[inline]
-    pub(crate) fn local(self) -> Option<&'a dyn AnyLocalActor<S>> {
+    pub(crate) fn local(self) -> Option<&'a ActorCell<S>> {
         self.cell.filter(|_| self.presence.is_none_or(Presence::is_here))
     }
 
@@ -115,22 +141,41 @@ impl<A: DistributedActor> Target<A> {
     /// Returns the same actor as the target of a protocol that it implements. Sends nothing.
     pub(crate) fn through<P: ?Sized + Protocol<A>>(&self) -> Target<P> {
         let (hold, home) = match &self.0 {
-            TargetPlace::Local(local) => match local.through() {
-                Some(local) => return Target::local(local),
-                None => (None, None),
-            },
+            TargetPlace::Local(local) => return Target::local(local.through()),
             TargetPlace::Remote(remote) => {
-                let home =
-                    remote.home.as_ref().and_then(|(local, presence)| Some((local.through()?, presence.clone())));
+                let home = remote.home.as_ref().map(|(local, presence)| (local.through(), presence.clone()));
                 (remote.hold.clone(), home)
             }
         };
-        Target(TargetPlace::Remote(Arc::new(RemoteTarget {
-            id: self.id().clone(),
-            system: self.system().clone(),
-            hold,
-            home,
-        })))
+        self.remote_as(hold, home)
+    }
+}
+
+impl<P: ?Sized + Callable> Target<P> {
+    /// Returns the same actor as the target of a protocol that `P` extends. Sends nothing.
+    ///
+    /// The cell knows no view for an impl that cannot be found by other nodes either. Calls then fail as theirs do.
+    pub(crate) fn upcast<Q: ?Sized + Callable<System = P::System> + 'static>(&self) -> Target<Q> {
+        let (hold, home) = match &self.0 {
+            TargetPlace::Local(local) => match local.erase().downcast() {
+                Some(local) => return Target::resident(local),
+                None => (Some(Arc::new(local.erase()) as Hold), None),
+            },
+            TargetPlace::Remote(remote) => {
+                let home = remote.home.as_ref();
+                (remote.hold.clone(), home.and_then(|(local, here)| Some((local.erase().downcast()?, here.clone()))))
+            }
+        };
+        self.remote_as(hold, home)
+    }
+
+    fn remote_as<Q: ?Sized + Callable<System = P::System>>(
+        &self,
+        hold: Option<Hold>,
+        home: Option<(Local<Q>, Arc<Presence>)>,
+    ) -> Target<Q> {
+        let (id, system, credential) = (self.id().clone(), self.system().clone(), self.credential().cloned());
+        Target(TargetPlace::Remote(Arc::new(RemoteTarget { id, system, hold, home, credential })))
     }
 }
 

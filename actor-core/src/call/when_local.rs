@@ -6,10 +6,7 @@ use super::{
     enqueue::{EnqueueMode, WhenFull},
     reply_cell::{ReplyCell, Waited},
 };
-use crate::{
-    ActorRef, CallScope, Callable, Local, SystemError,
-    system::{Job, Ticket},
-};
+use crate::{ActorRef, CallScope, Callable, Local, SystemError, system::Ticket};
 
 impl<A: ?Sized + Callable> ActorRef<A> {
     /// Runs a closure on the state of a local actor.
@@ -48,11 +45,11 @@ async fn when_local<A: ?Sized + Callable, R: Send + 'static>(
 ) -> Option<R> {
     let cell = Arc::new(ReplyCell::<R, crate::Never, SystemError>::new());
     let reply_to = cell.clone();
-    let mut job = Job::run(move |actor, _| reply_to.fill(Ok(run(actor))), cell.clone());
-    if let Some(call) = &mut job.call {
+    let mut job = local.job(move |actor, _| reply_to.fill(Ok(run(actor))), cell.clone());
+    if let Some(call) = &mut job.head.call {
         call.parent = CallScope::current();
     }
-    let ticket = local.0.enqueue(job.into(), EnqueueMode { inline: false, full }).ok()?;
+    let ticket = local.0.enqueue(job, EnqueueMode { inline: false, full }).ok()?;
     /// Removes the job from the mailbox when the waiting future is dropped.
     struct Abandon<'a, A: ?Sized + Callable, R> {
         cell: Arc<ReplyCell<R, crate::Never, SystemError>>,
@@ -62,7 +59,7 @@ async fn when_local<A: ?Sized + Callable, R: Send + 'static>(
     impl<A: ?Sized + Callable, R> Drop for Abandon<'_, A, R> {
         fn drop(&mut self) {
             if let (Waited::NeverBegan, Some(ticket)) = (self.cell.abandon(&|| None), &self.ticket) {
-                ticket.withdraw(&*self.local.0);
+                ticket.withdraw(&self.local.0);
             }
         }
     }

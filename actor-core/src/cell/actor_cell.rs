@@ -1,10 +1,7 @@
-//! The cell of an actor: its state, its mailbox, its end.
+//! The life of a cell: its creation, where its actor runs, and its end.
 
 use std::{
-    any::type_name,
-    mem,
-    ops::{Deref, DerefMut},
-    sync::{Arc, Weak},
+    sync::{Arc, OnceLock, Weak},
     time::Duration,
 };
 
@@ -12,199 +9,128 @@ use actor_wire::drop_safely;
 
 use super::{mailbox::Mailbox, spare};
 use crate::{
-    ActorSystem, BoxFuture, CallSide, Calling, Context, Dispatcher, DistributedActor, ExitReason, IdOf, MethodInfo,
-    Outcome, SystemError, Terminated, WeakAnyLocal,
+    ActorSystem, BoxFuture, CallSide, DeadLetter, Dispatcher, ExitReason, MethodInfo, Outcome, SystemError, Terminated,
+    WeakAnyLocal,
     lifecycle::{
         end_listeners::{Links, end_of_state},
         hooks,
         link::ActorEnd,
-        options::{Overflow, SpawnOptions},
+        options::CellOptions,
     },
     scheduler::{
         abandon::AbandonOnDrop,
         estimate::{Estimate, Estimates, nanos_elsewhere, tell_others},
         pool::Ready,
-        round::{RunOnce, UNKNOWN_NANOS, submit},
+        round::{RunOnce, submit},
+        turns::UNKNOWN_NANOS,
     },
-    system::{CellCore, Envelope, Owner},
+    system::{
+        ActorCell, ActorType, AnyActor, CellCore, CellState, Envelope, ListenersOf, RareOptions, SharedContext,
+        StateOwner, report,
+    },
 };
 
-/// One actor in this process.
-pub(crate) struct ActorCell<A: DistributedActor> {
-    pub(crate) mailbox: Mailbox<Box<CellState<A>>, Envelope<A>>,
-    core: CellCore<A::System>,
-    /// Set if the actor has unusual options. Boxed, because that is rare.
-    pub(crate) rare: Option<Box<RareOptions<A>>>,
-    pub(crate) me: Weak<Self>,
-}
+/// Makes the state of a new cell.
+type FirstState<'a, S> = dyn FnMut(&Weak<ActorCell<S>>) -> Option<Box<CellState<S>>> + 'a;
 
-impl<A: DistributedActor> Deref for ActorCell<A> {
-    type Target = CellCore<A::System>;
-
-    #[inline(always)]
-    fn deref(&self) -> &Self::Target {
-        &self.core
-    }
-}
-
-/// Options that few actors have.
-pub(crate) struct RareOptions<A: DistributedActor> {
-    pub(super) overflow: Overflow<A>,
-    pub(super) dispatcher: Option<Dispatcher>,
-    pub(super) estimates: Estimates,
-    pub(super) is_local_only: bool,
-    owner: Option<Arc<dyn StateOwner<A>>>,
-    /// What [`Owner::sees_jobs`] returns.
-    owner_sees_jobs: bool,
-}
-
-/// Owns an actor whose state comes and goes, because it is restarted or kept in a store.
-///
-/// Its code is reached through a pointer, so it is not compiled for other actors. The methods with defaults are called
-/// only if the owner [sees jobs](Owner::sees_jobs).
-pub(crate) trait StateOwner<A: DistributedActor>: Owner {
-    /// Drops a state that has ended.
-    fn drop_state(&self, state: Option<Box<CellState<A>>>);
-    /// Called when the actor can get another state. Returns `false` if there will be none after all.
-    fn state_has_ended(&self, cell: &ActorCell<A>, reason: &ExitReason) -> bool;
-
-    /// Returns `true` if calls of the method have to pass [`prepare`](Self::prepare), and so may not run on their caller's
-    /// task.
-    fn guards(&self, _: &MethodInfo) -> bool {
-        false
+impl<S: ActorSystem> CellState<S> {
+    pub(crate) fn new(actor: Box<dyn AnyActor<S>>) -> Box<Self> {
+        Box::new(Self { actor, first: None, packed: 0, cell: None })
     }
 
-    /// Returns `true` if a caller that has taken the state may read it.
-    fn may_read(&self) -> bool {
-        true
+    /// Returns what all contexts of the actor share.
+    pub(crate) fn shared(&self) -> &SharedContext<S> {
+        self.actor.shared().get_or_init(Arc::default)
     }
 
-    /// Called when a job was queued. The actor may be without a state.
-    fn state_is_needed(&self, _: &ActorCell<A>) {}
-
-    /// Prepares `state.first`, the job that runs next. The error is work that the job has to wait for.
-    fn prepare(&self, _: &Arc<ActorCell<A>>, state: Box<CellState<A>>) -> Result<Box<CellState<A>>, PendingMethod<A>> {
-        Ok(state)
-    }
-}
-
-/// A pending method, with the actor's state. Its output says what the method's end means for the actor.
-pub(crate) type PendingMethod<A> = BoxFuture<'static, (Box<CellState<A>>, JobEnd)>;
-
-/// The state after a job, and how the job has ended. Or, as an error, the method if it is pending after its first poll. It is
-/// then polled again without being woken.
-pub(super) type Ran<A> = Result<(Box<CellState<A>>, JobEnd), PendingMethod<A>>;
-
-/// What the end of one job means for its actor.
-pub(crate) enum JobEnd {
-    /// The actor goes on.
-    Done,
-    /// The actor ends with the job.
-    Panicked,
-    /// The actor was asked to end.
-    StoppedNow,
-}
-
-/// The part of an actor that the mailbox guards, in memory that another actor may use later.
-pub(crate) struct CellState<A: DistributedActor> {
-    /// `None` while no actor uses the memory, and while methods that interleave share the state.
-    parts: Option<StateParts<A>>,
-}
-
-pub(crate) struct StateParts<A: DistributedActor> {
-    pub(crate) actor: A,
-    pub(crate) context: Context<A>,
-    /// The job to begin with at the actor's next turn, if it is not in the mailbox.
-    pub(crate) first: Option<Envelope<A>>,
-    /// The actor itself, while it waits for its turn. `None` if the state only waits to be dropped.
-    pub(crate) cell: Option<Arc<ActorCell<A>>>,
-}
-
-impl<A: DistributedActor> CellState<A> {
-    pub(crate) fn new(actor: A, context: Context<A>) -> Box<Self> {
-        let parts = Some(StateParts { actor, context, first: None, cell: None });
-        match spare::take::<Self>() {
-            Some(mut state) => {
-                state.parts = parts;
-                state
-            }
-            None => Box::new(Self { parts }),
-        }
-    }
-
-    /// Takes the actor out, for methods that interleave.
-    #[allow(clippy::expect_used, reason = "`refill` follows before the box is used again")]
-    pub(super) fn take_out(&mut self) -> (A, Context<A>) {
-        self.parts.take().map(|parts| (parts.actor, parts.context)).expect("an actor that has not ended")
-    }
-
-    pub(super) fn refill(&mut self, parts: Option<(A, Context<A>)>) {
-        self.parts = parts.map(|(actor, context)| StateParts { actor, context, first: None, cell: None });
+    /// Returns the exit reason, if the actor ends itself.
+    pub(crate) fn exit_reason(&self) -> Option<ExitReason> {
+        self.actor.shared().get()?.exit_reason()
     }
 
     /// Drops the state of an actor that has ended, if there is one.
     pub(crate) fn end(state: Option<Box<Self>>) {
         if let Some(mut state) = state {
-            drop_safely(state.parts.take());
-            spare::keep(state);
+            state.actor.clear();
+            drop_safely(state.first.take());
+            state.packed = 0;
+            spare::keep_state(state);
         }
     }
+}
 
-    /// Returns `true` if dropping the state runs user code, or may end other actors.
-    fn is_work_to_drop(&self) -> bool {
-        mem::needs_drop::<A>() || self.context.has_children()
+impl<S: ActorSystem> CellCore<S> {
+    pub(crate) fn new(id: S::ActorId, system: S) -> Self {
+        Self { id, system, listeners: OnceLock::new() }
+    }
+
+    pub(crate) fn listeners(&self) -> &Arc<ListenersOf<S>> {
+        self.listeners.get_or_init(Arc::default)
     }
 }
 
-impl<A: DistributedActor> Deref for CellState<A> {
-    type Target = StateParts<A>;
-
-    #[inline(always)]
-    #[allow(clippy::expect_used, reason = "a box without parts is not used")]
-    fn deref(&self) -> &StateParts<A> {
-        self.parts.as_ref().expect("an actor that has not ended")
-    }
-}
-
-impl<A: DistributedActor> DerefMut for CellState<A> {
-    #[inline(always)]
-    #[allow(clippy::expect_used, reason = "a box without parts is not used")]
-    fn deref_mut(&mut self) -> &mut StateParts<A> {
-        self.parts.as_mut().expect("an actor that has not ended")
-    }
-}
-
-impl<A: DistributedActor> ActorCell<A> {
-    /// Creates a cell. Without a `state`, its owner provides one when the actor is called.
-    pub(crate) fn new(
-        me: Weak<Self>,
-        core: CellCore<A::System>,
-        state: Option<Box<CellState<A>>>,
-        options: SpawnOptions<A>,
-        owner: Option<Arc<dyn StateOwner<A>>>,
-    ) -> Self {
-        let capacity = options.mailbox_length_max.map_or(core.system.settings().mailbox_length_max, Into::into);
-        let SpawnOptions { overflow, dispatcher, is_local_only, .. } = options;
-        let is_plain = matches!((&overflow, &dispatcher, &owner), (Overflow::Wait, None, None)) && !is_local_only;
-        let rare = (!is_plain).then(|| {
-            let (estimates, owner_sees_jobs) =
-                (Estimates::default(), matches!(&owner, Some(owner) if owner.sees_jobs()));
-            Box::new(RareOptions { overflow, dispatcher, estimates, is_local_only, owner, owner_sees_jobs })
+impl<S: ActorSystem> ActorCell<S> {
+    /// Creates a cell. If `state` returns none, its owner provides one when the actor is called.
+    pub(crate) fn spawn(
+        core: CellCore<S>,
+        actor_type: &'static ActorType<S>,
+        options: CellOptions<S>,
+        owner: Option<Arc<dyn StateOwner<S>>>,
+        state: &mut FirstState<'_, S>,
+    ) -> Arc<Self> {
+        let CellOptions { mailbox_length_max, overflow, evicts, dispatcher, is_local_only } = options;
+        let owner_sees_jobs = owner.as_ref().is_some_and(|owner| owner.sees_jobs());
+        let boxes_messages = evicts || owner_sees_jobs || actor_type.has_conditions;
+        let is_rare = overflow.is_some() || dispatcher.is_some() || owner.is_some() || is_local_only || boxes_messages;
+        let rare = is_rare.then(|| {
+            let estimates = Estimates::default();
+            Box::new(RareOptions {
+                overflow,
+                dispatcher,
+                estimates,
+                is_local_only,
+                owner,
+                owner_sees_jobs,
+                boxes_messages,
+            })
         });
-        let mailbox = match state {
-            Some(state) => Mailbox::new(state, capacity),
-            None => Mailbox::vacant(capacity),
-        };
-        Self { mailbox, core, rare, me }
+        let capacity = mailbox_length_max.map_or(core.system.settings().mailbox_length_max, Into::into);
+        Arc::new_cyclic(|me| {
+            let mailbox = match state(me) {
+                Some(state) => Mailbox::new(state, capacity),
+                None => Mailbox::vacant(capacity),
+            };
+            Self { mailbox, core, actor_type, rare, me: me.clone() }
+        })
     }
 
-    pub(crate) fn owner(&self) -> Option<&dyn StateOwner<A>> {
+    /// Returns a strong reference to a cell whose actor runs.
+    #[allow(clippy::expect_used, reason = "the task that runs an actor has a reference to it")]
+    pub(super) fn arc(&self) -> Arc<Self> {
+        self.me.upgrade().expect("a running actor")
+    }
+
+    pub(crate) fn has_on_stop(&self) -> bool {
+        self.actor_type.on_stop.is_some()
+    }
+
+    pub(super) fn is_local_only(&self) -> bool {
+        self.rare.as_ref().is_some_and(|rare| rare.is_local_only)
+    }
+
+    /// Returns `true` if messages without options need no job.
+    #[inline]
+    pub(super) fn packs_messages(&self) -> bool {
+        self.rare.as_ref().is_none_or(|rare| !rare.boxes_messages)
+    }
+
+    pub(crate) fn owner(&self) -> Option<&dyn StateOwner<S>> {
         self.rare.as_ref()?.owner.as_deref()
     }
 
     /// Returns the owner if it has to see each job.
     #[inline]
-    pub(super) fn owner_of_jobs(&self) -> Option<&dyn StateOwner<A>> {
+    pub(super) fn owner_of_jobs(&self) -> Option<&dyn StateOwner<S>> {
         match &self.rare {
             Some(rare) if rare.owner_sees_jobs => rare.owner.as_deref(),
             _ => None,
@@ -213,18 +139,21 @@ impl<A: DistributedActor> ActorCell<A> {
 
     /// Ends the actor: fails the waiting jobs, gives the id back, drops the state, and announces the end. If its owner
     /// can give the actor another state, only this one ends.
-    pub(crate) fn finish(&self, state: Option<Box<CellState<A>>>, how: Terminated) {
+    pub(crate) fn finish(&self, mut state: Option<Box<CellState<S>>>, how: Terminated) {
         self.mailbox.method_has_ended();
-        let own_reason = if let Some(state) = &state { state.context.exit_reason() } else { None };
+        let own_reason = state.as_ref().and_then(|state| state.exit_reason());
         let (end, links) = end_of_state(self.listeners.get(), how, own_reason);
-        self.note_end(type_name::<A>(), &end.reason);
+        self.note_end(&end.reason);
         match self.owner() {
             Some(owner) if owner.may_return() => {
+                state.iter_mut().for_each(|state| self.return_messages(state));
                 owner.drop_state(state);
                 // Before the actor can get another state, which may be linked again.
                 self.tell_linked(links, &end);
                 if !owner.state_has_ended(self, &end.reason) {
                     self.gone(None, &end, None);
+                } else if let Some(listeners) = self.listeners.get() {
+                    listeners.forget_kills_if(|| owner.is_vacant());
                 }
             }
             _ => self.gone(state, &end, links),
@@ -234,15 +163,15 @@ impl<A: DistributedActor> ActorCell<A> {
     /// Ends an actor that is without a state, and gets no other one.
     pub(crate) fn finish_vacant(&self, how: Terminated) {
         let end = ActorEnd::of(how, None);
-        self.note_end(type_name::<A>(), &end.reason);
+        self.note_end(&end.reason);
         self.gone(None, &end, None);
     }
 
     fn gone(
         &self,
-        state: Option<Box<CellState<A>>>,
+        state: Option<Box<CellState<S>>>,
         end: &ActorEnd,
-        links: Option<Links<IdOf<A>, WeakAnyLocal<A::System>>>,
+        links: Option<Links<S::ActorId, WeakAnyLocal<S>>>,
     ) {
         self.refuse_waiting();
         self.system.resign_id(&self.id);
@@ -251,13 +180,37 @@ impl<A: DistributedActor> ActorCell<A> {
         self.announce(end);
     }
 
-    pub(crate) fn me(&self) -> Weak<Self> {
-        self.me.clone()
+    /// Records the end of the actor, or of one of its states.
+    fn note_end(&self, reason: &ExitReason) {
+        if let Some(statistics) = self.system.statistics() {
+            statistics.ended(&self.id, (self.actor_type.name)(), reason);
+        }
+    }
+
+    /// Leaves the arguments of waiting messages to the mailbox, which outlives the state.
+    pub(super) fn return_messages(&self, state: &mut CellState<S>) {
+        if std::mem::take(&mut state.packed) > 0 {
+            self.mailbox.with_packed(|queued| state.actor.return_messages(queued));
+        }
+    }
+
+    /// Drops the state of an actor whose pending work was given up.
+    pub(super) fn discard(&self, mut state: Box<CellState<S>>) {
+        self.return_messages(&mut state);
+        CellState::end(Some(state));
+    }
+
+    /// Returns `true` if dropping the state runs user code, or may end other actors.
+    fn is_work_to_drop(&self, state: &CellState<S>) -> bool {
+        self.actor_type.needs_drop || state.actor.shared().get().is_some_and(|shared| shared.has_children())
     }
 
     /// Gives the actor another state, which begins with `job`, or with what waits in the mailbox.
-    pub(crate) fn occupy(&self, state: Box<CellState<A>>, job: Option<Envelope<A>>) {
+    pub(crate) fn occupy(&self, state: Box<CellState<S>>, job: Option<Envelope<S>>) {
         self.mailbox.revive();
+        if let Some(listeners) = self.listeners.get() {
+            listeners.forget_kills_if(|| true);
+        }
         match job {
             Some(job) => self.schedule(state, Some(job)),
             None => self.give_back(state),
@@ -267,26 +220,29 @@ impl<A: DistributedActor> ActorCell<A> {
     /// Refuses the waiting jobs and all further ones.
     pub(crate) fn refuse_waiting(&self) {
         for job in self.mailbox.end() {
-            self.refuse(job, SystemError::ActorStopped { outcome: Outcome::NotExecuted });
+            self.refuse(job, self.stopped());
         }
     }
 
     /// Ends the actor like `finish`, from outside its tasks. If dropping the state is work, a task of the system does
     /// it.
-    pub(super) fn finish_elsewhere(&self, state: Box<CellState<A>>, how: Terminated) {
+    pub(crate) fn finish_elsewhere(&self, state: Box<CellState<S>>, how: Terminated) {
         match self.me.upgrade() {
-            Some(cell) if state.is_work_to_drop() => self.run_elsewhere(move || cell.finish(Some(state), how)),
+            Some(cell) if self.is_work_to_drop(&state) => {
+                self.run_soon(Box::new(RunOnce(move || cell.finish(Some(state), how))));
+            }
             _ => self.finish(Some(state), how),
         }
     }
 
-    /// Runs `end` soon, on a task of the system, or on this one if there is no runtime.
-    pub(super) fn run_elsewhere(&self, end: impl FnOnce() + Send + 'static) {
-        self.run_soon(Box::new(RunOnce(end)));
+    /// Reports a failed job that has no caller.
+    pub(crate) fn dead_letter(&self, method: Option<&'static MethodInfo>, error: SystemError) {
+        let method = method.map_or("when_local", MethodInfo::name);
+        report(&self.system, DeadLetter::new(self.id.to_string(), method, error));
     }
 
     /// Fails a job that did not run. Its caller receives `error`; without a caller it becomes a dead letter.
-    pub(crate) fn refuse(&self, mut job: Envelope<A>, error: SystemError) {
+    pub(crate) fn refuse(&self, mut job: Envelope<S>, error: SystemError) {
         match job.take_answer() {
             Some(answer) => answer.fail(error),
             None => self.dead_letter(job.method(), error),
@@ -296,28 +252,58 @@ impl<A: DistributedActor> ActorCell<A> {
     }
 
     /// Schedules the actor: when its turn comes, it runs `job` and what is in its mailbox.
-    #[inline(always)]
-    pub(crate) fn schedule(&self, mut state: Box<CellState<A>>, job: Option<Envelope<A>>) {
+    #[inline]
+    pub(crate) fn schedule(&self, mut state: Box<CellState<S>>, job: Option<Envelope<S>>) {
         let Some(cell) = self.me.upgrade() else { return };
         (state.first, state.cell) = (job, Some(cell));
         self.run_soon(state);
     }
 
+    /// Returns the error for jobs that will not run, because the actor stops.
+    #[cold]
+    pub(crate) fn stopped(&self) -> SystemError {
+        self.start_failure().unwrap_or(SystemError::ActorStopped { outcome: Outcome::NotExecuted })
+    }
+
     /// Returns the error for jobs that are not accepted: the actor has ended, or is without a state.
+    #[cold]
     pub(super) fn gone_for_now(&self) -> SystemError {
-        match self.may_return() {
-            true => SystemError::ActorStopped { outcome: Outcome::NotExecuted },
-            false => self.unknown(),
+        if self.may_return() {
+            return self.stopped();
         }
+        self.unexpected_end().unwrap_or_else(|| SystemError::UnknownActor { actor: self.id.to_string().into() })
+    }
+
+    /// Returns an error that names the cause, if callers could not guess why the actor ends.
+    pub(super) fn unexpected_end(&self) -> Option<SystemError> {
+        let dropped = "its node was dropped; keep the `Node` while you use its actors";
+        self.start_failure()
+            .or_else(|| self.system.was_dropped().then(|| SystemError::ended_because(&self.id, &dropped)))
+    }
+
+    /// Lets callers read why the actor has not started. If it can get another state, their calls wait for that instead.
+    pub(crate) fn note_start_failure(&self, reason: &ExitReason) {
+        if self.may_return() {
+            return;
+        }
+        let error = SystemError::ended_because(&self.id, &format_args!("it could not start: {reason}"));
+        if let Some(statistics) = self.system.statistics().filter(|_| !self.is_local_only()) {
+            statistics.start_failed(self.id.to_string(), error.clone());
+        }
+        self.listeners().start_failure.get_or_init(|| error);
+    }
+
+    fn start_failure(&self) -> Option<SystemError> {
+        self.listeners.get()?.start_failure.get().cloned()
     }
 
     /// Returns `true` if the actor may get another state.
-    pub(super) fn may_return(&self) -> bool {
+    pub(crate) fn may_return(&self) -> bool {
         self.owner().is_some_and(|owner| owner.may_return())
     }
 
     #[cfg_attr(not(debug_assertions), inline(always))]
-    pub(crate) fn give_back(&self, state: Box<CellState<A>>) {
+    pub(crate) fn give_back(&self, state: Box<CellState<S>>) {
         if let Some(state) = self.mailbox.restore(state) {
             self.go_on_later(state);
         }
@@ -325,13 +311,13 @@ impl<A: DistributedActor> ActorCell<A> {
 
     /// Schedules an actor for which work has arrived while a caller had its state.
     #[inline(never)]
-    fn go_on_later(&self, state: Box<CellState<A>>) {
+    fn go_on_later(&self, state: Box<CellState<S>>) {
         self.schedule(state, None);
     }
 }
 
 /// Where the actor runs, and what is known of its methods.
-impl<A: DistributedActor> ActorCell<A> {
+impl<S: ActorSystem> ActorCell<S> {
     pub(crate) fn dispatcher(&self) -> Option<&Dispatcher> {
         self.rare.as_ref()?.dispatcher.as_ref()
     }
@@ -350,17 +336,6 @@ impl<A: DistributedActor> ActorCell<A> {
             Some(dispatcher) => dispatcher.submit(&self.system, ready),
             None => submit(&self.system, ready),
         }
-    }
-
-    /// Returns `true` if `method` is one of those that interleave.
-    #[inline]
-    pub(super) fn interleaves(method: &MethodInfo) -> bool {
-        if const { A::HAS_REENTRANT_PROTOCOL } && method.is_of_protocol() {
-            return Self::interleaves_by_protocol(method);
-        }
-        A::IS_REENTRANT
-            && !method.is_of_protocol()
-            && A::METHODS.get(method.position()).is_some_and(|entry| entry.interleaves)
     }
 
     /// Returns what is known of a method's run time.
@@ -394,16 +369,7 @@ impl<A: DistributedActor> ActorCell<A> {
     /// Records how long the method took, for this actor and others.
     pub(super) fn measured(&self, method: &'static MethodInfo, elapsed: Duration) {
         tell_others(method.hash(), (elapsed <= self.system.settings().inline_time_max).then_some(elapsed));
-        self.estimates(method).record(method.place(), A::METHODS.len(), elapsed);
-    }
-
-    /// Counts a `fn` that begins. The result has to live until it ends.
-    ///
-    /// Inlined, because saving registers for a call would take a third of it.
-    #[inline(always)]
-    pub(super) fn count(&self, method: &'static MethodInfo) -> Option<Calling> {
-        self.count_begun(method);
-        self.system.statistics()?.note_running(method)
+        self.estimates(method).record(method.place(), self.actor_type.own_methods_count, elapsed);
     }
 
     /// Counts a method that begins. That is before its reply, so that its caller finds the call counted.
@@ -416,13 +382,13 @@ impl<A: DistributedActor> ActorCell<A> {
     }
 }
 
-impl<A: DistributedActor> Drop for ActorCell<A> {
+impl<S: ActorSystem> Drop for ActorCell<S> {
     fn drop(&mut self) {
         self.end_unreferenced(false);
     }
 }
 
-impl<A: DistributedActor> ActorCell<A> {
+impl<S: ActorSystem> ActorCell<S> {
     /// Ends an idle actor whose last reference was dropped. Its state is dropped at once if `here` is `true` or that is
     /// no work, else soon.
     pub(super) fn end_unreferenced(&mut self, here: bool) {
@@ -435,18 +401,18 @@ impl<A: DistributedActor> ActorCell<A> {
         };
         self.system.resign_id(&self.id);
         let ending = if self.listeners.get().is_some() { Some(self.core.clone()) } else { None };
-        if A::HAS_ON_STOP {
+        if self.has_on_stop() {
+            let (system, actor_type) = (self.system.clone(), self.actor_type);
             let mut final_state = AbandonOnDrop(Some(Box::new(FinalState { state: Some(state), ending })));
             let stopped = async move {
                 if let Some(FinalState { state: Some(state), .. }) = final_state.0.as_deref_mut() {
-                    let StateParts { actor, context, .. } = &mut ***state;
-                    hooks::stop(actor, context, |_| false).await;
+                    hooks::stop(&system, actor_type, state, &|_| false).await;
                 }
                 drop(final_state);
             };
             return self.run_task(Box::pin(stopped));
         }
-        let is_elsewhere = !here && state.is_work_to_drop();
+        let is_elsewhere = !here && self.is_work_to_drop(&state);
         if is_elsewhere && ending.is_none() {
             // A state without a cell ends at its turn. This saves an allocation that another thread would free.
             return self.run_soon(state);
@@ -457,13 +423,13 @@ impl<A: DistributedActor> ActorCell<A> {
 }
 
 /// The rest of an actor without references. Dropping it completes the actor's end.
-struct FinalState<A: DistributedActor> {
-    state: Option<Box<CellState<A>>>,
+struct FinalState<S: ActorSystem> {
+    state: Option<Box<CellState<S>>>,
     /// Set if the end has listeners.
-    ending: Option<CellCore<A::System>>,
+    ending: Option<CellCore<S>>,
 }
 
-impl<A: DistributedActor> Ready for FinalState<A> {
+impl<S: ActorSystem> Ready for FinalState<S> {
     fn run(self: Box<Self>) -> u32 {
         UNKNOWN_NANOS
     }
@@ -471,7 +437,7 @@ impl<A: DistributedActor> Ready for FinalState<A> {
     fn abandon(self: Box<Self>) {}
 }
 
-impl<A: DistributedActor> Drop for FinalState<A> {
+impl<S: ActorSystem> Drop for FinalState<S> {
     fn drop(&mut self) {
         CellState::end(self.state.take());
         if let Some(core) = &self.ending {

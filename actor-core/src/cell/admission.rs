@@ -1,95 +1,250 @@
 //! How calls and messages reach an actor: they run at once on their caller's task, wait in the mailbox, or are refused.
 
-use std::{sync::Arc, task::Poll};
-
-use actor_wire::now;
-use tracing::Span;
+use std::task::Poll;
 
 use super::{
-    activity::settle,
-    actor_cell::{ActorCell, CellState, JobEnd, RareOptions, StateParts},
-    held::{Access, Held, taking_back},
-    implementation::entry,
     interleaving::PendingSet,
-    job::of_actor,
-    mailbox::{Pushed, Sent},
+    mailbox::{PackedMessages, Pushed, Sent},
     ready::{start, suspend},
-    running_job::{Interruption, RunningJob, needs_scope},
+    running_job::RunningJob,
 };
 use crate::{
-    ActorSystem, CallScope, Context, Dispatcher, DistributedActor, Entry, Measured, MethodInfo, Protocol,
-    ProtocolContext, SystemError, Terminated,
+    ActorSystem, CallScope, Dispatcher, MethodInfo, SystemError, Terminated,
     call::{
-        enqueue::{EnqueueMode, Tried, WhenFull, panicked},
+        any_call::AnyCall,
+        direct::{Attempt, Recipient},
+        enqueue::{EnqueueMode, Tried, WhenFull},
+        frame::MethodKind,
         parts::Opened,
         scope::Named,
-        spans::{callee_span, note_panic},
-        surroundings::{Surroundings, as_method, catch_within},
+        trace::spans_are_wanted,
     },
     catch_panic,
-    lifecycle::options::{Overflow, Overflowed},
     scheduler::{
-        budget::without_budget,
         dispatcher::Entered,
         estimate::RunMode,
-        home::{has_stack_left, is_home},
+        inline::{has_stack_left, may_run_inline},
         yielding::workers,
     },
-    system::{DirectCall, Enqueued, Envelope, Job, LocalActor, OpenCall, RunNow, Ticket, WorkPart},
+    system::{
+        ActorCell, AnyActor, CellState, Enqueued, Envelope, Job, JobEnd, OverflowAction, RareOptions, Ticket, WorkPart,
+    },
 };
 
 /// How many full mailboxes may redirect one job. Two of them could otherwise redirect it forever.
 const REDIRECTS_MAX: u8 = 8;
 
-impl<A: DistributedActor> LocalActor<A, Context<A>> for ActorCell<A> {
-    #[inline]
-    fn try_run(&self, method: &'static MethodInfo, open: OpenCall<'_>, run: RunNow<'_, A>) -> Tried {
-        if A::HAS_CONDITIONS {
-            return Tried::NotNow;
-        }
-        match self.take_if_short(method) {
-            Some(taken) if self.owner_of_jobs().is_none_or(|owner| owner.may_read() && !self.mailbox.is_stopping()) => {
-                self.run_taken(taken, method, open, run)
-            }
-            Some((state, _)) => {
-                self.give_back(state);
-                Tried::NotNow
-            }
-            None => self.try_run_bound(method, open, run),
-        }
-    }
-
-    fn try_begin(
+/// Methods that run on their caller's task.
+impl<S: ActorSystem> ActorCell<S> {
+    /// Runs a `fn` at once, if the actor is idle and the method has proved short.
+    ///
+    /// Opening a call reads the clock, so `open` is called only if the method or a tool can see the result. `is_bare`
+    /// says that the call has neither a trace nor metadata.
+    pub(crate) fn try_run(
         &self,
         method: &'static MethodInfo,
-        opened: &mut Opened,
-        call: &mut dyn DirectCall<A::System>,
-    ) -> bool {
-        let entry = if method.is_of_protocol() { entry::<A>(method) } else { A::METHODS.get(method.position()) };
-        match entry {
-            Some(entry) if entry.interleaves => self.begin_beside(entry, opened, call),
-            Some(entry) => self.begin_alone(entry, opened, call),
-            None => false,
+        is_bare: bool,
+        open: &mut dyn FnMut() -> Result<Opened, SystemError>,
+        run: &mut dyn FnMut(&mut dyn AnyActor<S>),
+    ) -> Tried {
+        match if self.rare.is_none() { self.take_if_short(method) } else { None } {
+            Some(taken) => self.run_taken(taken, method, is_bare, open, run),
+            None => self.try_run_otherwise(method, is_bare, open, run),
         }
     }
 
-    fn enqueue(&self, job: Envelope<A>, EnqueueMode { inline, full }: EnqueueMode) -> Enqueued<A::System> {
-        // A message that finds room needs no ticket.
-        let job = match job {
-            Envelope::Message(_) if !inline => match self.send_plain(job, WhenFull::Fail) {
-                Some(job) => job,
-                None => return Ok(None),
-            },
-            job => job,
-        };
-        let excess = self.excess(full);
-        let judged = match job.method() {
-            Some(method) if inline && is_home(self.system.settings()) => {
+    #[inline(never)]
+    fn try_run_otherwise(
+        &self,
+        method: &'static MethodInfo,
+        is_bare: bool,
+        open: &mut dyn FnMut() -> Result<Opened, SystemError>,
+        run: &mut dyn FnMut(&mut dyn AnyActor<S>),
+    ) -> Tried {
+        // Kept until the method has ended.
+        let mut entered = None;
+        match self.take_otherwise(method, &mut entered) {
+            Some(taken) => self.run_taken(taken, method, is_bare, open, run),
+            None if self.mailbox.has_ended() => Tried::Refused(self.gone_for_now()),
+            None => Tried::NotNow,
+        }
+    }
+
+    #[inline(always)]
+    fn run_taken(
+        &self,
+        (mut state, mode): (Box<CellState<S>>, RunMode),
+        method: &'static MethodInfo,
+        is_bare: bool,
+        open: &mut dyn FnMut() -> Result<Opened, SystemError>,
+        run: &mut dyn FnMut(&mut dyn AnyActor<S>),
+    ) -> Tried {
+        let mut job = None;
+        let shows_call = !is_bare || method.uses_context();
+        if shows_call || RunningJob::is_needed(method, mode) {
+            let job = job.insert(RunningJob::new(Some(method), MethodKind::Sync));
+            match (shows_call || method.is_async() || spans_are_wanted()).then(open) {
+                Some(Ok(mut opened)) => job.begin_call(self, method, &mut opened, mode),
+                Some(Err(error)) => {
+                    self.give_back(state);
+                    return Tried::Refused(error);
+                }
+                None => job.begin(self, method, None, mode.measured()),
+            }
+        }
+        self.note_call(method);
+        match self.run_sync(&mut state, Some(method), job.as_mut(), run) {
+            Ok(()) => {
+                self.give_back(state);
+                Tried::Ran
+            }
+            Err(error) => {
+                self.finish_elsewhere(state, Terminated::Panicked);
+                Tried::Panicked(*error)
+            }
+        }
+    }
+
+    /// Begins an `async fn` or a method that interleaves, if the actor is free for it and the method has proved short.
+    /// Returns `None` if the call has to be queued, and `Pending` if `recipient` has to wait.
+    pub(crate) fn try_begin(
+        &self,
+        method: &'static MethodInfo,
+        call: &mut dyn AnyCall<S>,
+        opened: &mut Opened,
+        recipient: &mut dyn Recipient<S>,
+    ) -> Option<Poll<()>> {
+        let (args, result, protocol) = call.parts();
+        let entry = self.entry_in(protocol.unwrap_or(self.actor_type.own_methods), method)?;
+        let mut attempt = Attempt { begin: entry.begin?, args, result, recipient, opened, polled: Poll::Ready(()) };
+        if entry.lend.is_some() {
+            return self.try_begin_shared(method, &mut attempt);
+        }
+        if self.actor_type.has_conditions || self.owner_of_jobs().is_some() {
+            return None;
+        }
+        let (state, mode) = if self.is_within() { self.take_within()? } else { self.take_if_short(method)? };
+        let mut job = RunningJob::new(Some(method), MethodKind::Async);
+        job.begin_call(self, method, attempt.opened, mode);
+        match self.begin_async(state, &mut job, &mut attempt) {
+            Ok((state, JobEnd::Done)) => self.give_back(state),
+            Ok((state, _)) => self.finish_elsewhere(state, Terminated::Panicked),
+            Err(rest) => suspend(self.arc(), Some(method), rest),
+        }
+        Some(attempt.polled)
+    }
+
+    #[inline(never)]
+    fn try_begin_shared(&self, method: &'static MethodInfo, attempt: &mut Attempt<'_, S>) -> Option<Poll<()>> {
+        let mode = self.mode_beside(method)?;
+        let mut set = PendingSet::borrow(self)?;
+        let mut job = RunningJob::new(Some(method), MethodKind::Shared);
+        job.begin_call(self, method, attempt.opened, mode);
+        self.begin_shared(&mut set, &mut job, attempt);
+        self.mailbox.leave_pending(set);
+        Some(attempt.polled)
+    }
+
+    /// Takes the state, if the method has proved short, and would run here as it does from the mailbox.
+    #[inline(always)]
+    fn take_if_short(&self, method: &MethodInfo) -> Option<(Box<CellState<S>>, RunMode)> {
+        let settings = self.system.settings();
+        if may_run_inline(settings) { self.mailbox.take(method.place(), settings.inline_time_max) } else { None }
+    }
+
+    /// Takes the state for a `fn` of an actor that has options, or has not run the method yet.
+    fn take_otherwise<'a>(
+        &'a self,
+        method: &'static MethodInfo,
+        entered: &mut Option<Entered<'a>>,
+    ) -> Option<(Box<CellState<S>>, RunMode)> {
+        if self.actor_type.has_conditions {
+            return None;
+        } else if self.rare.is_none() {
+            return self.take_for_first(method);
+        } else if self.dispatcher().is_some() {
+            return if self.is_within() { self.take_within() } else { self.take_entering(method, entered) };
+        }
+        let (state, mode) = self.take_if_short(method)?;
+        if self.owner_of_jobs().is_none_or(|owner| owner.may_read() && !self.mailbox.is_stopping()) {
+            return Some((state, mode));
+        }
+        self.give_back(state);
+        None
+    }
+
+    /// Takes the state of an idle actor that has not run this method yet, if it was short in other actors. Not on a
+    /// runtime with one thread: a simulated network must not depend on anything outside it.
+    fn take_for_first(&self, method: &'static MethodInfo) -> Option<(Box<CellState<S>>, RunMode)> {
+        let is_first = may_run_inline(self.system.settings()) && self.estimate(method).is_of_others && workers() > 1;
+        if is_first { Some((self.mailbox.take_unless_needed()?, RunMode::InlineAndMeasure)) } else { None }
+    }
+
+    /// Takes the state for a caller within the dispatcher. The run time does not matter there: callers would have to wait
+    /// wherever the method ran.
+    fn take_within(&self) -> Option<(Box<CellState<S>>, RunMode)> {
+        Some((self.mailbox.take_unless_needed()?, RunMode::Inline))
+    }
+
+    /// Takes the state for a caller outside the dispatcher, which enters it if none of its actors runs.
+    fn take_entering<'a>(
+        &'a self,
+        method: &MethodInfo,
+        entered: &mut Option<Entered<'a>>,
+    ) -> Option<(Box<CellState<S>>, RunMode)> {
+        let RareOptions { dispatcher: Some(dispatcher), estimates, .. } = self.rare.as_deref()? else { return None };
+        let mode = estimates.judge(method.place(), self.system.settings().inline_time_max);
+        if mode == RunMode::Schedule || !may_run_inline(self.system.settings()) {
+            return None;
+        }
+        *entered = Some(dispatcher.try_enter()?);
+        Some((self.mailbox.take_unless_needed()?, mode))
+    }
+
+    /// Returns `true` if this thread runs an actor of the same dispatcher, and so may run this one, too.
+    #[inline]
+    fn is_within(&self) -> bool {
+        self.dispatcher().is_some_and(Dispatcher::is_current)
+            && self.system.settings().run_on_callers
+            && has_stack_left()
+    }
+
+    /// Returns how a method runs that begins here, beside those that are pending. `None` if it may not.
+    fn mode_beside(&self, method: &MethodInfo) -> Option<RunMode> {
+        let settings = self.system.settings();
+        if self.is_within() {
+            return Some(RunMode::Inline);
+        }
+        let mode =
+            may_run_inline(settings).then(|| self.mailbox.estimates().judge(method.place(), settings.inline_time_max));
+        mode.filter(|mode| *mode != RunMode::Schedule)
+    }
+
+    /// Counts a call or message that this thread makes, if a tool records the calls between actors.
+    #[inline(always)]
+    pub(crate) fn note_call(&self, method: &'static MethodInfo) {
+        if let Some(statistics) = self.system.statistics()
+            && statistics.records_flows()
+        {
+            statistics.flow(method, None);
+        }
+    }
+}
+
+/// Jobs that wait in the mailbox.
+impl<S: ActorSystem> ActorCell<S> {
+    /// Queues `job`, or starts it.
+    pub(crate) fn enqueue(&self, job: Box<Job<S>>, EnqueueMode { inline, full }: EnqueueMode) -> Enqueued<S> {
+        if let Some(error) = self.mailbox.is_stopping().then(|| self.unexpected_end()).flatten() {
+            return Err(Envelope::Job(job).refused(error));
+        }
+        let judged = match job.head.method {
+            Some(method) if inline && may_run_inline(self.system.settings()) => {
                 Some((method.place(), self.system.settings().inline_time_max))
             }
             _ => None,
         };
-        let mut pushed = self.mailbox.push(job, excess, judged, descends);
+        let mut pushed = self.mailbox.push(job.into(), self.excess(full), judged, descends);
         if inline
             && let Pushed::Start(_, _, mode) = &mut pushed
             && self.is_within()
@@ -99,380 +254,74 @@ impl<A: DistributedActor> LocalActor<A, Context<A>> for ActorCell<A> {
         self.pushed(pushed)
     }
 
-    fn send(&self, message: Envelope<A>, full: WhenFull) -> Option<Box<SystemError>> {
-        self.note_call(|| message.method());
-        let message = self.send_plain(message, full)?;
-        self.enqueue(message, EnqueueMode { inline: false, full }).err().map(|refused| Box::new(refused.error))
-    }
-
-    fn notify(&self, job: Box<Job<A>>) {
+    /// Queues a job regardless of the mailbox's capacity. The actor itself has requested each of these jobs, which
+    /// limits their number.
+    pub(crate) fn notify(&self, job: Box<Job<S>>) {
         if let Err(refused) = self.pushed(self.mailbox.push(job.into(), usize::MAX, None, descends)) {
             refused.fail();
         }
     }
-}
 
-impl<A: DistributedActor, P: ?Sized + Protocol<A>> LocalActor<P, ProtocolContext> for ActorCell<A> {
-    #[inline]
-    fn try_run(&self, method: &'static MethodInfo, open: OpenCall<'_>, run: RunNow<'_, P>) -> Tried {
-        LocalActor::<A>::try_run(self, method, open, &mut |actor, context| run(P::of(actor), context))
-    }
-
-    fn try_begin(
-        &self,
-        method: &'static MethodInfo,
-        opened: &mut Opened,
-        call: &mut dyn DirectCall<A::System>,
-    ) -> bool {
-        let entry = P::METHODS.get(method.position()).filter(|entry| entry.info.hash() == method.hash());
-        match entry {
-            Some(entry) if !entry.interleaves => self.begin_alone(entry, opened, call),
-            // The method interleaves, or is one of a supertrait.
-            _ => LocalActor::<A>::try_begin(self, method, opened, call),
-        }
-    }
-
-    fn enqueue(&self, job: Envelope<P>, mode: EnqueueMode) -> Enqueued<A::System> {
-        LocalActor::<A>::enqueue(self, of_actor(job, entry), mode)
-    }
-
-    fn send(&self, message: Envelope<P>, full: WhenFull) -> Option<Box<SystemError>> {
-        LocalActor::<A>::send(self, of_actor(message, entry), full)
-    }
-
-    fn notify(&self, job: Box<Job<P>>) {
-        LocalActor::<A>::notify(self, job.through(entry));
-    }
-}
-
-/// Methods that run on their caller's task.
-impl<A: DistributedActor> ActorCell<A> {
-    /// Takes the state, if the method has proved short, and would run here as it does from the mailbox.
-    #[inline(always)]
-    fn take_if_short(&self, method: &MethodInfo) -> Option<(Box<CellState<A>>, RunMode)> {
-        let settings = self.system.settings();
-        if is_home(settings) { self.mailbox.take(method.place(), settings.inline_time_max) } else { None }
-    }
-
-    /// Runs a `fn` with the state that was taken for it.
-    #[inline(always)]
-    fn run_taken(
-        &self,
-        (mut state, mode): (Box<CellState<A>>, RunMode),
-        method: &'static MethodInfo,
-        open: OpenCall<'_>,
-        run: RunNow<'_, A>,
-    ) -> Tried {
-        self.note_call(|| Some(method));
-        let _running = self.count(method);
-        let started = (mode == RunMode::InlineAndMeasure).then(now);
-        let ran = if method.uses_context() {
-            match open() {
-                Ok(opened) => self.run_in_scope(&mut state, method, opened, run),
-                Err(error) => {
-                    self.give_back(state);
-                    return Tried::Refused(error);
-                }
-            }
-        } else {
-            let StateParts { actor, context, .. } = &mut **state;
-            match callee_span(self.system.settings(), method, &self.id, None, || open().ok()?.trace) {
-                None => run_unscoped(method, || run(actor, context)),
-                Some(span) => run_in(span, method, &mut || run(actor, context)),
-            }
-        };
-        if let Some(started) = started {
-            let elapsed = now().saturating_duration_since(started);
-            self.measured(method, elapsed);
-            if let Some(statistics) = self.system.statistics() {
-                statistics.method_took(method, elapsed, Measured::Sample);
-            }
-        }
-        match ran {
-            Ok(()) => {
-                self.give_back(state);
-                Tried::Ran
-            }
-            Err(message) => {
-                state.context.panicked(Some(method), message.as_deref());
-                self.finish_elsewhere(state, Terminated::Panicked);
-                Tried::Panicked(panicked(method.name(), message))
-            }
-        }
-    }
-
-    fn run_in_scope(
-        &self,
-        state: &mut CellState<A>,
-        method: &'static MethodInfo,
-        opened: Opened,
-        run: RunNow<'_, A>,
-    ) -> Result<(), Option<Box<str>>> {
-        let Opened { deadline, trace, parent, .. } = opened;
-        let call = self.system.mint_call_id();
-        let scope =
-            self.me.upgrade().map(|me| CallScope::enter_method(call, me, method.name(), deadline, trace, parent));
-        state.context.scope.clone_from(&scope);
-        let mut scope = scope.into();
-        let StateParts { actor, context, .. } = &mut **state;
-        let span = callee_span(self.system.settings(), method, &self.id, context.scope.as_ref(), || trace);
-        let _entered = span.as_ref().map(Span::enter);
-        let ran = catch_within(&mut scope, false, &mut || run(actor, context));
-        if ran.is_err() {
-            note_panic(method);
-        }
-        context.scope = None;
-        ran
-    }
-
-    /// Tries to run a method at once, like `LocalActor::try_run`, for an actor whose mailbox knows of no short method.
-    /// If the actor has a dispatcher, it may run at once for a caller that has entered it.
+    /// Queues a message, if it needs nothing but its turn. Only then is `pack` called, which adds its arguments.
     #[inline(never)]
-    fn try_run_bound(&self, method: &'static MethodInfo, open: OpenCall<'_>, run: RunNow<'_, A>) -> Tried {
-        // Kept until the method has ended.
-        let mut entered = None;
-        // Within the dispatcher, the run time does not matter: callers would have to wait wherever the method ran.
-        let taken = if self.is_within() {
-            self.mailbox.take_unless_needed().map(|state| (state, RunMode::Inline))
-        } else if !is_home(self.system.settings()) {
-            None
-        } else if let Some(state) = self.take_for_first(method) {
-            Some((state, RunMode::InlineAndMeasure))
-        } else {
-            self.take_entering(method, &mut entered)
-        };
-        match taken {
-            Some(taken) => self.run_taken(taken, method, open, run),
-            None if self.mailbox.has_ended() => Tried::Refused(self.gone_for_now()),
-            None => Tried::NotNow,
-        }
-    }
-
-    /// Takes the state of an idle actor that has not run this method yet, if it was short in other actors. Not on a
-    /// runtime with one thread: a simulated network must not depend on anything outside it.
-    fn take_for_first(&self, method: &'static MethodInfo) -> Option<Box<CellState<A>>> {
-        let is_first = self.rare.is_none() && self.estimate(method).is_of_others;
-        if is_first && workers() > 1 { self.mailbox.take_unless_needed() } else { None }
-    }
-
-    /// Takes the state for a caller outside the dispatcher, which enters it if none of its actors runs.
-    fn take_entering<'a>(
-        &'a self,
-        method: &MethodInfo,
-        entered: &mut Option<Entered<'a>>,
-    ) -> Option<(Box<CellState<A>>, RunMode)> {
-        let RareOptions { dispatcher: Some(dispatcher), estimates, .. } = self.rare.as_deref()? else { return None };
-        let mode = estimates.judge(method.place(), self.system.settings().inline_time_max);
-        if mode == RunMode::Schedule {
-            return None;
-        }
-        *entered = Some(dispatcher.try_enter()?);
-        Some((self.mailbox.take_unless_needed()?, mode))
-    }
-
-    /// Returns `true` if this thread runs an actor of the same dispatcher, and so may run this one, too.
-    fn is_within(&self) -> bool {
-        self.dispatcher().is_some_and(Dispatcher::is_current)
-            && self.system.settings().run_on_callers
-            && has_stack_left()
-    }
-
-    /// Begins an `async fn` that has the actor to itself.
-    #[inline]
-    fn begin_alone(&self, entry: &Entry<A>, opened: &mut Opened, call: &mut dyn DirectCall<A::System>) -> bool {
-        if A::HAS_CONDITIONS || !entry.info.is_async() || self.owner_of_jobs().is_some() {
-            return false;
-        }
-        let taken = match self.is_within() {
-            true => self.mailbox.take_unless_needed().map(|state| (state, RunMode::Inline)),
-            false => self.take_if_short(entry.info),
-        };
-        let Some((state, mode)) = taken else { return false };
-        let is_plain =
-            mode == RunMode::Inline && !needs_scope(entry.info, opened.trace.is_some(), opened.parent.as_ref());
-        match if is_plain { self.me.upgrade() } else { None } {
-            Some(me) => self.begin_plain(me, state, entry, opened, call),
-            None => self.begin_as_job((state, mode), entry, opened, call),
-        }
-        true
-    }
-
-    /// Begins a method that has neither a scope nor a span, and is not measured. Like a short message, it becomes a
-    /// [`RunningJob`] only if it panics, waits or calls another actor.
-    #[inline(always)]
-    fn begin_plain(
-        &self,
-        me: Arc<Self>,
-        state: Box<CellState<A>>,
-        entry: &Entry<A>,
-        opened: &mut Opened,
-        call: &mut dyn DirectCall<A::System>,
-    ) {
-        let running = self.count(entry.info);
-        let mut surroundings = Surroundings::unopened(me, entry.info, opened.deadline, opened.parent.take());
-        let (ran, state) = taking_back(|| {
-            let (mut access, mut polled) = (Some(Access::Alone(Held::new(state))), Poll::Pending);
-            catch_within(&mut surroundings, true, &mut || polled = call.poll_first(entry.begin, &mut access))
-                .map(|()| polled)
-        });
-        drop(running);
-        match state {
-            Some(state) if matches!(ran, Ok(Poll::Ready(()))) && surroundings.scope().is_none() => {
-                self.give_back(state)
-            }
-            state => {
-                let mut job = RunningJob::of_plain(entry.info, surroundings);
-                self.end_first_poll(&mut job, Interruption::of(ran), state, opened, call);
-            }
-        }
-    }
-
-    #[inline(never)]
-    fn begin_as_job(
-        &self,
-        (mut state, mode): (Box<CellState<A>>, RunMode),
-        entry: &Entry<A>,
-        opened: &mut Opened,
-        call: &mut dyn DirectCall<A::System>,
-    ) {
-        let mut job = RunningJob::default();
-        job.begin(self, entry.info, (opened.deadline, opened.trace, opened.parent.take()), mode.measured());
-        state.context.scope = job.scope().cloned();
-        let (polled, state) = taking_back(|| {
-            let mut access = Some(Access::Alone(Held::new(state)));
-            job.run(self, &mut || call.poll_first(entry.begin, &mut access))
-        });
-        self.end_first_poll(&mut job, polled, state, opened, call);
-    }
-
-    /// Ends a method that has the actor to itself after its first poll, or suspends it.
-    #[inline(never)]
-    fn end_first_poll(
-        &self,
-        job: &mut RunningJob,
-        polled: Poll<Result<(), Interruption>>,
-        state: Option<Box<CellState<A>>>,
-        opened: &mut Opened,
-        call: &mut dyn DirectCall<A::System>,
-    ) {
-        let (method, future) = (job.method, job.take_over(&polled, opened, call));
-        match settle(self, job, polled, state, future) {
-            Ok((state, JobEnd::Done)) => self.give_back(state),
-            Ok((state, _)) => self.finish_elsewhere(state, Terminated::Panicked),
-            Err(rest) => suspend(self, method, rest),
-        }
-    }
-
-    /// Begins a method of a reentrant actor beside those that are pending.
-    fn begin_beside(&self, entry: &Entry<A>, opened: &mut Opened, call: &mut dyn DirectCall<A::System>) -> bool {
-        if const { !A::IS_REENTRANT } {
-            return false;
-        }
-        let mode = match self.is_within() {
-            true => RunMode::Inline,
-            false if !is_home(self.system.settings()) => return false,
-            false => self.mailbox.estimates().judge(entry.info.place(), self.system.settings().inline_time_max),
-        };
-        if mode == RunMode::Schedule {
-            return false;
-        }
-        let Some(mut set) = PendingSet::borrow(self) else { return false };
-        let mut job = RunningJob::default();
-        job.begin(self, entry.info, (opened.deadline, opened.trace, opened.parent.take()), mode.measured());
-        let mut access = Some(Access::Shared(set.lend(&job)));
-        let polled = job.run(self, &mut || call.poll_first(entry.begin, &mut access));
-        drop(access);
-        let future = job.take_over(&polled, opened, call);
-        set.settle(self, &mut job, polled, future);
-        self.mailbox.leave_pending(set);
-        true
-    }
-
-    /// Counts a call or message that this thread makes, if a tool records the calls between actors.
-    #[inline(always)]
-    fn note_call(&self, method: impl FnOnce() -> Option<&'static MethodInfo>) {
-        if let Some(statistics) = self.system.statistics()
-            && statistics.records_flows()
-            && let Some(method) = method()
-        {
-            statistics.flow(method, None);
-        }
-    }
-}
-
-/// Jobs that wait in the mailbox.
-impl<A: DistributedActor> ActorCell<A> {
-    /// Queues a message that needs nothing but its turn. Returns any other.
-    #[cfg_attr(not(debug_assertions), inline(always))]
-    fn send_plain(&self, message: Envelope<A>, full: WhenFull) -> Option<Envelope<A>> {
-        if let Some(state) = self.mailbox.take_for_later() {
-            self.schedule(state, Some(message));
-            return None;
-        }
-        match self.mailbox.send(message, || self.excess(full)) {
+    pub(super) fn queue_plain(&self, message: Envelope<S>, full: WhenFull, pack: &mut dyn FnMut(&mut PackedMessages)) {
+        match self.mailbox.send(message, || self.excess(full), pack) {
             Sent::Start(state) => self.schedule(state, None),
             Sent::Queued => {}
-            Sent::NotPlain(message) => return Some(message),
+            Sent::NotPlain(message) => drop(message),
         }
-        None
     }
 
-    /// Applies `policy` to a job that found the mailbox full.
-    fn overflowed(&self, job: Envelope<A>, policy: &Overflow<A>) -> Enqueued<A::System> {
+    /// Applies the actor's policy to a job that found the mailbox full.
+    fn overflowed(&self, mut job: Envelope<S>) -> Enqueued<S> {
         let full = || SystemError::Overloaded { what: format!("the mailbox of actor {} is full", self.id).into() };
-        match policy {
-            Overflow::Wait => match self.mailbox.push(job, usize::MAX, None, descends) {
-                Pushed::Full(job) => Err(job.refused(full())),
-                pushed => self.pushed(pushed),
-            },
-            Overflow::Reject => Err(job.refused(full())),
-            Overflow::DropNewest => {
+        let action = match (self.rare.as_ref().and_then(|rare| rare.overflow.as_ref()), &mut job) {
+            // A function that panics has not decided.
+            (Some(policy), Envelope::Job(job)) => {
+                catch_panic(|| policy(job.head.method, job.work.part(WorkPart::Arguments))).ok()
+            }
+            (None, _) if self.owner().is_some_and(|owner| owner.bounds_mailbox()) => None,
+            // Actors with an owner, a dispatcher or `local_only` take the job beyond their capacity.
+            (None, _)
+                if self
+                    .rare
+                    .as_ref()
+                    .is_some_and(|rare| rare.owner.is_some() || rare.dispatcher.is_some() || rare.is_local_only) =>
+            {
+                Some(OverflowAction::Wait)
+            }
+            _ => None,
+        };
+        match (action, job) {
+            (Some(action @ (OverflowAction::Wait | OverflowAction::DropOldest)), job) => {
+                if let OverflowAction::DropOldest = action
+                    && let Some(oldest) = self.mailbox.evict()
+                {
+                    self.refuse(oldest, full());
+                }
+                match self.mailbox.push(job, usize::MAX, None, descends) {
+                    Pushed::Full(job) => Err(job.refused(full())),
+                    pushed => self.pushed(pushed),
+                }
+            }
+            (Some(OverflowAction::DropNewest), job) => {
                 self.refuse(job, full());
                 Ok(None)
             }
-            Overflow::DropOldest => {
-                if let Some(oldest) = self.mailbox.displace() {
-                    self.refuse(oldest, full());
+            (Some(OverflowAction::Redirect(other)), Envelope::Job(mut job)) if other.0.id != self.id => {
+                let call = job.head.call.get_or_insert_default();
+                call.redirects += 1;
+                if call.redirects > REDIRECTS_MAX {
+                    return Err(Envelope::Job(job).refused(full()));
                 }
-                self.overflowed(job, &Overflow::Wait)
+                let Some(ticket) = other.0.enqueue(job, EnqueueMode::QUEUED)? else { return Ok(None) };
+                Ok(Some(Ticket { redirected: ticket.redirected.or(Some(other)), ..ticket }))
             }
-            Overflow::Redirect(other) => match (crate::ActorRef::local(other), job.redirected()) {
-                (Some(local), (job, redirects)) if other.id() != &self.id && redirects <= REDIRECTS_MAX => {
-                    let Some(ticket) = local.0.enqueue(job, EnqueueMode::QUEUED)? else { return Ok(None) };
-                    Ok(Some(Ticket { redirected: ticket.redirected.or_else(|| Some(local.erase())), ..ticket }))
-                }
-                (_, (job, _)) => Err(job.refused(full())),
-            },
-            Overflow::Decide(decide) => {
-                let decided = catch_panic(|| decide(job.method())).ok();
-                self.decided(job, decided, full)
-            }
-            Overflow::Transform(transform) => {
-                let (method, mut job) = (job.method(), job.into_job());
-                let decided = catch_panic(|| {
-                    transform(&mut Overflowed { method, arguments: job.work.part(WorkPart::Arguments) })
-                })
-                .ok();
-                self.decided(job.into(), decided, full)
-            }
+            (_, job) => Err(job.refused(full())),
         }
     }
 
-    /// Applies what a function has decided for a job. A function that panics has not decided.
-    fn decided(
-        &self,
-        job: Envelope<A>,
-        decided: Option<Overflow<A>>,
-        full: impl FnOnce() -> SystemError,
-    ) -> Enqueued<A::System> {
-        match decided {
-            // Only one decision is allowed: a function that returns functions could go on forever.
-            Some(Overflow::Decide(_) | Overflow::Transform(_)) | None => Err(job.refused(full())),
-            Some(decided) => self.overflowed(job, &decided),
-        }
-    }
-
-    fn pushed(&self, pushed: Pushed<Box<CellState<A>>, Envelope<A>>) -> Enqueued<A::System> {
+    fn pushed(&self, pushed: Pushed<Box<CellState<S>>, Envelope<S>>) -> Enqueued<S> {
         match pushed {
             Pushed::Start(state, job, mode) => {
                 start(self, state, job, mode);
@@ -484,14 +333,12 @@ impl<A: DistributedActor> ActorCell<A> {
                 }
                 Ok(Some(Ticket { number: ticket, has_room, redirected: None }))
             }
-            Pushed::Full(job) => {
-                let policy = self.rare.as_ref().map_or(&Overflow::Reject, |rare| &rare.overflow);
-                self.overflowed(job, policy)
-            }
+            Pushed::Full(job) => self.overflowed(job),
             Pushed::Deadlock(job) => {
                 let error = deadlock(job.parent(), job.method(), self);
                 Err(job.refused(error))
             }
+            Pushed::Closed(job) => Err(job.refused(self.stopped())),
             Pushed::Ended(job) => Err(job.refused(self.gone_for_now())),
         }
     }
@@ -500,7 +347,7 @@ impl<A: DistributedActor> ActorCell<A> {
     fn excess(&self, full: WhenFull) -> usize {
         match full {
             WhenFull::Ignore => usize::MAX,
-            _ if self.rare.as_ref().is_some_and(|rare| !matches!(rare.overflow, Overflow::Wait)) => 0,
+            _ if self.rare.as_ref().is_some_and(|rare| rare.overflow.is_some()) => 0,
             WhenFull::Wait => usize::MAX,
             WhenFull::Fail => 0,
             WhenFull::Exceed => self.system.settings().mailbox_excess_max,
@@ -508,26 +355,8 @@ impl<A: DistributedActor> ActorCell<A> {
     }
 }
 
-/// Runs a `fn` that needs no scope.
-#[inline(always)]
-fn run_unscoped(method: &'static MethodInfo, run: impl FnMut()) -> Result<(), Option<Box<str>>> {
-    let ran = as_method(|| catch_panic(|| without_budget(run)));
-    if ran.is_err() {
-        note_panic(method);
-    }
-    ran
-}
-
-/// Few programs want spans, so the code for them is kept apart.
-#[cold]
-#[inline(never)]
-fn run_in(span: Span, method: &'static MethodInfo, run: &mut dyn FnMut()) -> Result<(), Option<Box<str>>> {
-    let _entered = span.entered();
-    run_unscoped(method, run)
-}
-
 /// Returns `true` if `job` descends from a running call.
-fn descends<A: DistributedActor>(job: &Envelope<A>, runs: &dyn Fn(u64) -> bool) -> bool {
+fn descends<S: ActorSystem>(job: &Envelope<S>, runs: &dyn Fn(u64) -> bool) -> bool {
     job.parent().is_some_and(|parent| parent.descends_from(runs))
 }
 

@@ -5,21 +5,19 @@ use std::{any::Any, future::poll_fn, marker::PhantomData, pin::Pin, sync::Arc, t
 use actor_wire::drop_safely;
 
 use crate::{
-    BoxFuture, CallScope, Callable, CancelToken, Method, MethodInfo, OnceReply, Outcome, Reply, SystemError,
+    Arguments, BoxFuture, CallScope, Callable, CancelToken, DeclaredOf, Delegated, Method, MethodInfo, OnceReply,
+    Outcome, Reply, SystemError,
     call::{
-        delegated::ReplySource,
-        enqueue::panicked,
-        parts::CallParts,
-        reply_cell::ReplyReceiver,
+        delegated::ReplySource, enqueue::panicked, frame::Frame, parts::CallParts, reply_cell::ReplyReceiver,
         result_to::Receiver,
-        surroundings::{Surroundings, catch_within},
     },
-    system::{Work, WorkPart, any_result::ResultSlot},
+    system::{Work, WorkPart, any_result::ResultSlot, nothing},
 };
 
 /// The work of a method that delegates its reply.
 pub(super) struct Delegating<M, Args, To> {
-    parts: Option<(Args, To)>,
+    args: Option<Args>,
+    receiver: To,
     waiting: Option<DelegatedCall>,
     method: PhantomData<fn() -> M>,
 }
@@ -30,7 +28,8 @@ impl<M, Args, To> Delegating<M, Args, To> {
         let cancel = call.and_then(|call| call.cancel.clone());
         let once = call.and_then(|call| call.once.clone());
         Self {
-            parts: Some((args, receiver)),
+            args: Some(args),
+            receiver,
             waiting: Some(DelegatedCall { method, scope: None, answer, once, cancel, owes_reply: false }),
             method: PhantomData,
         }
@@ -39,38 +38,63 @@ impl<M, Args, To> Delegating<M, Args, To> {
 
 impl<M: Method<A>, A: ?Sized + Callable> Work<A> for Delegating<M, M::Args, Receiver<A::System>> {
     fn begin<'a>(&mut self, actor: &'a mut A, context: &'a A::Context) -> BoxFuture<'a, ()> {
-        let (Some((args, receiver)), Some(mut waiting)) = (self.parts.take(), self.waiting.take()) else {
-            return Box::pin(std::future::ready(()));
-        };
-        let is_stored = waiting.once.is_some();
-        Box::pin(async move {
-            let send = move |reply| receiver.send(&mut ResultSlot::<M::Reply, _>(Some(M::Reply::split(reply))));
-            let reply = match M::delegate(actor, context, args).await.0 {
-                ReplySource::Ready(reply) => return send(reply),
-                ReplySource::Later(reply) => reply,
-            };
-            waiting.owes_reply = true;
-            let scope = CallScope::current();
-            // The actor does not wait, so the other actor may call it without a deadlock.
-            waiting.scope = if is_stored { scope.clone() } else { scope.as_ref().map(CallScope::beside) };
-            let mut rest: BoxFuture<'static, ()> = Box::pin(async move { waiting.finish(reply, send).await });
-            if is_stored {
-                return rest.await;
-            }
-            // The first poll sends the call to the other actor, so that calls keep their order.
-            let is_over = poll_fn(|cx| Poll::Ready(rest.as_mut().poll(cx).is_ready())).await;
-            if !is_over && let Some(scope) = scope {
-                scope.run_beside_actor(rest);
-            }
-        })
+        if const { !M::INTERLEAVES }
+            && let (Some(args), Some(waiting)) = (self.args.take(), self.waiting.take())
+        {
+            let method = async move { M::delegate(actor, context, args).await };
+            return Box::pin(reply_to::<M, A>(method, self.receiver.take(), waiting));
+        }
+        nothing()
+    }
+
+    fn share<'a>(&mut self, actor: &'a A, context: &'a A::Context) -> BoxFuture<'a, ()> {
+        if const { M::INTERLEAVES }
+            && let (Some(args), Some(waiting)) = (self.args.take(), self.waiting.take())
+        {
+            return Box::pin(reply_to::<M, A>(M::delegate_shared(actor, context, args), self.receiver.take(), waiting));
+        }
+        nothing()
     }
 
     fn part(&mut self, part: WorkPart) -> Option<&mut dyn Any> {
-        if let (Some((args, _)), WorkPart::Arguments) = (&mut self.parts, part) { Some(args) } else { None }
+        match (part, &mut self.args) {
+            (WorkPart::Receiver, _) => Some(&mut self.receiver),
+            (WorkPart::Arguments, Some(args)) if !M::INTERLEAVES => {
+                Some(if const { M::INFO.is_local() } { args.__tuple() } else { args })
+            }
+            (WorkPart::Arguments, _) => None,
+        }
     }
 
     fn take_arguments(&mut self) -> Option<Box<dyn Any + Send>> {
-        Some(Box::new(Some(self.parts.take()?.0)))
+        Some(Box::new(Some(self.args.take()?)))
+    }
+}
+
+/// Runs the method, and passes its reply on. Ends as soon as the actor is no longer needed for that.
+async fn reply_to<M: Method<A>, A: ?Sized + Callable>(
+    method: impl Future<Output = Delegated<DeclaredOf<M, A>>>,
+    receiver: Receiver<A::System>,
+    mut waiting: DelegatedCall,
+) {
+    let is_stored = waiting.once.is_some();
+    let send = move |reply| receiver.send(&mut ResultSlot::<M::Reply, _>(Some(M::Reply::split(reply))));
+    let reply = match method.await.0 {
+        ReplySource::Ready(reply) => return send(reply),
+        ReplySource::Later(reply) => reply,
+    };
+    waiting.owes_reply = true;
+    let scope = CallScope::current();
+    // The actor does not wait, so the other actor may call it without a deadlock.
+    waiting.scope = if is_stored { scope.clone() } else { scope.as_ref().map(CallScope::beside) };
+    let mut rest: BoxFuture<'static, ()> = Box::pin(async move { waiting.finish(reply, send).await });
+    if is_stored {
+        return rest.await;
+    }
+    // The first poll sends the call to the other actor, so that calls keep their order.
+    let is_over = poll_fn(|cx| Poll::Ready(rest.as_mut().poll(cx).is_ready())).await;
+    if !is_over && let Some(scope) = scope {
+        scope.run_beside_actor(rest);
     }
 }
 
@@ -110,13 +134,13 @@ impl DelegatedCall {
         &self,
         mut reply: Pin<&mut (dyn Future<Output = Result<T, SystemError>> + Send)>,
     ) -> Result<T, SystemError> {
-        let mut surroundings = Surroundings::from(self.scope.clone());
+        let frame = Frame::from(self.scope.clone());
         poll_fn(move |cx| {
             if self.cancel.as_ref().is_some_and(|cancel| cancel.poll(cx.waker())) {
                 return Poll::Ready(Err(SystemError::Cancelled));
             }
             let mut polled = Poll::Pending;
-            match catch_within(&mut surroundings, true, &mut || polled = reply.as_mut().poll(cx)) {
+            match frame.catch(None, || polled = reply.as_mut().poll(cx)) {
                 Ok(()) => polled,
                 Err(message) => Poll::Ready(Err(panicked(self.method.name(), message))),
             }

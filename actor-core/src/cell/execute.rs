@@ -1,10 +1,10 @@
 //! Executes calls from other nodes: decodes the arguments, runs the method, and replies.
 
-use std::{any::Any, fmt, sync::Arc};
+use std::{any::Any, fmt, marker::PhantomData, sync::Arc};
 
 use actor_wire::decode_with;
 
-use super::{held::Access, spare};
+use super::spare;
 use crate::{
     ActorSystem, Callable, CancelToken, DecoderOf, DistributedActor, Entry, FailureOf, HandlerOf, IncomingCall, Method,
     MethodInfo, MethodTypes, OnceReply, Permit, ResultHandler, SystemError,
@@ -18,7 +18,8 @@ use crate::{
         result_to::Receiver,
     },
     system::{
-        Job, LocalActor, Ticket,
+        ActorCell, AnyActor, AnyEntry, Job, Ticket,
+        access::{Access, Held, TypedActor},
         any_result::{AnyResult, BegunMethod, ResultSlot},
         encoding::record_arguments,
         method::types_of,
@@ -29,41 +30,42 @@ impl<A: DistributedActor> Entry<A> {
     /// Creates the entry of the method `M`.
     #[must_use]
     pub const fn of<M: Method<A>>() -> Self {
-        Self {
+        let any = AnyEntry {
             info: M::INFO,
+            instance: M::INSTANCE,
             types: types_of::<A, M>(),
-            execute: execute::<A, M>,
-            record: record::<A, M>,
-            ready: M::READY,
-            interleaves: M::INTERLEAVES,
-            lend: M::lend,
+            execute: if M::INFO.is_local() { None } else { Some(execute::<A, M>) },
+            record: if M::INFO.is_local() { None } else { Some(record::<A, M>) },
+            ready: if M::READY.is_some() { Some(is_ready::<A, M>) } else { None },
+            lend: if M::INTERLEAVES { Some(M::lend) } else { None },
             shared_job: if M::INTERLEAVES && M::INFO.is_of_protocol() { Some(shared_job::<A, M>) } else { None },
-            begin: begin::<A, M>,
-        }
+            begin: if may_begin_now::<M, A>() { Some(begin::<A, M>) } else { None },
+        };
+        Self { any, actor: PhantomData }
     }
 
-    /// Returns the method's description.
+    /// Returns the method's description. In a generic protocol, its name lacks the generic arguments.
     #[must_use]
     pub const fn info(&self) -> &'static MethodInfo {
-        self.info
+        self.any.info
     }
 
     /// Returns the types of the method's arguments and results.
     #[must_use]
     pub const fn types(&self) -> MethodTypes {
-        self.types
+        self.any.types
     }
 
     /// Returns `true` if the method may run while others of the actor wait.
     #[must_use]
     pub const fn interleaves(&self) -> bool {
-        self.interleaves
+        self.any.lend.is_some()
     }
 }
 
 impl<A: Callable> fmt::Debug for Entry<A> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("Entry").field(&self.info.name()).finish()
+        f.debug_tuple("Entry").field(&self.any.info.name()).finish()
     }
 }
 
@@ -75,76 +77,91 @@ fn record<A: DistributedActor, M: Method<A>>(
     record_arguments::<M, A>(args, encoder)
 }
 
-fn shared_job<A: DistributedActor, M: Method<A>>(args: &mut dyn Any, receiver: &mut dyn Any) -> Option<Box<Job<A>>> {
+fn is_ready<A: DistributedActor, M: Method<A>>(actor: &mut dyn AnyActor<A::System>) -> bool {
+    let (actor, context) = TypedActor::<A>::open(actor);
+    // Such a call has `#[on_start]` run, and is checked again after that.
+    context.is_unstarted || M::READY.is_none_or(|ready| ready(actor))
+}
+
+fn shared_job<A: DistributedActor, M: Method<A>>(
+    args: &mut dyn Any,
+    receiver: &mut dyn Any,
+    call: &mut Option<Box<CallParts>>,
+) -> Option<Box<Job<A::System>>> {
     let args = args.downcast_mut::<Option<M::Args>>()?.take()?;
-    Some(Job::invoke::<M>(args, receiver.downcast_mut::<Receiver<A::System>>()?.take(), None))
+    Some(Job::invoke::<M, A>(None, args, receiver.downcast_mut::<Receiver<A::System>>()?.take(), call.take()))
 }
 
 /// Returns the future of `M`, for a caller that runs it on its own task.
+#[allow(clippy::question_mark, reason = "`?` adds functions for each method")]
 fn begin<A: DistributedActor, M: Method<A>>(
-    access: &mut dyn Any,
+    access: Access<A::System>,
     args: &mut dyn Any,
 ) -> Option<BegunMethod<A::System>> {
-    if const { may_begin_now::<M, A>() }
-        && let Some(access) = Access::<A>::take(access)
-        && let Some(args) = args.downcast_mut::<Option<M::Args>>()
-        && let Some(args) = args.take()
-    {
-        let key = const { M::INFO.hash().rotate_left(32) };
-        if const { M::INTERLEAVES } {
-            let Access::Shared(state) = access else { return None };
-            let (future, key) = spare::reuse(key, move || async move {
-                let method = {
-                    let (actor, context) = state.get();
-                    M::invoke_shared(actor, context, args)
-                };
-                ResultSlot::<M::Reply, A::System>(Some(method.await))
-            });
-            return Some(BegunMethod { future, key });
-        } else if let Access::Alone(mut state) = access {
-            let (future, key) = spare::reuse(key, move || async move {
-                let (actor, context) = state.get();
-                ResultSlot::<M::Reply, A::System>(Some(M::invoke(actor, context, args).await))
-            });
-            return Some(BegunMethod { future, key });
-        }
+    let Some(args) = args.downcast_mut::<Option<M::Args>>() else { return None };
+    let Some(args) = args.take() else { return None };
+    if const { M::INTERLEAVES } {
+        let Access::Shared(state) = access else { return None };
+        return Some(spare::reuse(const { M::INFO.hash() }, move || async move {
+            let method = {
+                let (actor, context) = state.open::<A>();
+                M::invoke_shared(actor, context, args)
+            };
+            ResultSlot::<M::Reply, A::System>(Some(method.await))
+        }));
     }
-    None
+    let Access::Alone(state) = access else { return None };
+    Some(begin_alone::<A, M>(state, args))
+}
+
+/// Returns the future of an `async fn` that has the actor to itself.
+#[inline(always)]
+pub(super) fn begin_alone<A: DistributedActor, M: Method<A>>(
+    mut state: Held<A::System>,
+    args: M::Args,
+) -> BegunMethod<A::System> {
+    spare::reuse(const { M::INFO.hash() }, move || async move {
+        let (actor, context) = TypedActor::<A>::open(state.actor());
+        ResultSlot::<M::Reply, A::System>(Some(M::invoke(actor, context, args).await))
+    })
 }
 
 fn execute<A: DistributedActor, M: Method<A>>(
-    actor: &dyn LocalActor<A>,
+    cell: &ActorCell<A::System>,
     decoder: DecoderOf<A>,
     handler: HandlerOf<A>,
     incoming: IncomingCall,
 ) -> Option<CancelToken> {
-    serve(&mut TypedCall::<M, A>::new(Some(actor), None), TypedCall::<M, A>::FACTS, decoder, handler, incoming)
+    serve(cell, &mut TypedCall::<M, A>::new(None, None), TypedCall::<M, A>::FACTS, decoder, handler, incoming)
 }
 
 /// Decodes the arguments of a call, and runs or queues its method.
 #[inline(never)]
 fn serve<S: ActorSystem>(
+    cell: &ActorCell<S>,
     call: &mut dyn AnyCall<S>,
-    method: &MethodFacts,
+    method: &'static MethodFacts,
     decoder: S::Decoder,
     handler: S::ResultHandler,
     incoming: IncomingCall,
 ) -> Option<CancelToken> {
-    let permit = match decode_with(method.info, decoder, &mut |decoder| call.decode(decoder)) {
+    let info = method.info();
+    let permit = match decode_with(info, decoder, &mut |decoder| call.decode(decoder)) {
         Ok(permit) => permit,
         Err(error) => {
             handler.on_failure(error);
             return None;
         }
     };
-    let IncomingCall { inline, ref once, ref parent, .. } = incoming;
-    let (once, has_metadata) = (once.clone(), parent.as_ref().is_some_and(|parent| parent.metadata().is_some()));
+    let IncomingCall { inline, ref once, ref parent, trace, .. } = incoming;
+    let is_bare = trace.is_none() && parent.as_ref().is_none_or(|parent| parent.metadata().is_none());
+    let once = once.clone();
     let may_run_now = inline && once.is_none();
     let mut caller = RemoteCaller::<S> { handler: Some(handler), permit, cancel: None };
     let mut incoming = Some(incoming);
-    if !method.info.is_async() && may_run_now && !has_metadata {
+    if !method.can_wait && may_run_now {
         let open = &mut || incoming.take().map(IncomingCall::open).ok_or(SystemError::Cancelled);
-        match call.try_run(open, &mut caller) {
+        match cell.try_run(info, is_bare, open, &mut |actor| call.run(actor, &mut caller)) {
             Tried::Ran => return None,
             Tried::Panicked(error) | Tried::Refused(error) => {
                 caller.handler?.on_failure(error);
@@ -157,16 +174,16 @@ fn serve<S: ActorSystem>(
     if method.may_begin_now
         && may_run_now
         && !opened.timeout.is_zero()
-        && call.try_begin(&mut opened, &mut caller).is_some()
+        && cell.try_begin(info, call, &mut opened, &mut caller).is_some()
     {
         return caller.cancel;
     }
     if let Some(once) = &once {
-        once.set_types(method.types);
+        once.set_method(method.result_types());
     }
     let (receiver, parts) = caller.wait_for(opened, once);
     let mode = EnqueueMode { inline: inline && caller.cancel.is_some(), ..EnqueueMode::QUEUED };
-    match call.enqueue(receiver, parts, mode) {
+    match call.enqueue(cell, receiver, parts, mode) {
         Ok(Some(Ticket { number, redirected: None, .. })) => caller.cancel.inspect(|cancel| cancel.set_ticket(number)),
         Ok(_) => caller.cancel,
         Err(refused) => {

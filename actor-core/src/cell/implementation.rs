@@ -4,91 +4,77 @@ use std::{
     any::{Any, TypeId},
     collections::BTreeMap,
     marker::PhantomData,
-    sync::{Arc, OnceLock, PoisonError, RwLock},
+    sync::{OnceLock, PoisonError, RwLock},
 };
 
-use super::actor_cell::ActorCell;
+use super::job::protocol_job;
 use crate::{
-    DistributedActor, Entry, Local, MethodInfo, MethodTypes, Protocol,
-    system::{FindProtocols, LocalActor, protocol::ProtocolSlot},
+    ActorSystem, Callable, DistributedActor, Local, MethodInfo, MethodTypes, Protocol,
+    system::{
+        ActorCell, AnyEntry, FindProtocols, MethodTable, ProtocolView, ViewOf, access::TypedActor,
+        protocol::ProtocolSlot,
+    },
 };
 
 /// The implementation of one protocol by `A`.
 #[doc(hidden)]
-pub struct Implementation<A: DistributedActor> {
-    protocol: fn() -> TypeId,
-    methods: &'static [Entry<A>],
-    /// Returns a boxed `Local` of the protocol.
-    local: fn(Arc<ActorCell<A>>) -> Box<dyn Any>,
+pub struct Implementation<A: DistributedActor>(PhantomData<fn(&A)>);
+
+/// The implementation of one protocol by an actor of the system `S`.
+#[doc(hidden)]
+pub struct AnyImplementation<S: ActorSystem> {
+    methods: MethodTable<S>,
+    /// Fills an `Option<ViewOf<P>>`, if `P` is the protocol.
+    view: fn(&mut dyn Any),
 }
 
 impl<A: DistributedActor> Implementation<A> {
     /// Describes how `A` implements `P`.
     #[must_use]
-    pub const fn of<P: ?Sized + Protocol<A>>() -> Self {
-        Self {
-            protocol: TypeId::of::<P>,
-            methods: P::METHODS,
-            local: |cell| Box::new(Local::<P>(cell as Arc<dyn LocalActor<P>>)),
+    pub const fn of<P: ?Sized + Protocol<A>>() -> AnyImplementation<A::System> {
+        // The checks in this constant then run in `cargo check`, too.
+        let _methods = P::METHODS;
+        AnyImplementation {
+            methods: Self::method::<P>,
+            view: |wanted| {
+                if let Some(wanted) = wanted.downcast_mut::<Option<ViewOf<P>>>() {
+                    *wanted = Some(Some(Self::view::<P>));
+                }
+            },
         }
     }
 
-    /// Returns the entry of the protocol's method with this hash, if `A` implements that protocol.
-    pub(crate) fn method(hash: u64) -> Option<&'static Entry<A>> {
-        for known in Self::all() {
-            if let Some(entry) = with_hash(known.downcast_ref::<Self>()?.methods, hash) {
-                return Some(entry);
-            }
-        }
-        None
+    fn method<P: ?Sized + Protocol<A>>(position: usize) -> Option<&'static AnyEntry<A::System>> {
+        Some(&P::METHODS.get(position)?.any)
     }
 
-    /// Returns the methods of `A`, and of all protocols that `A` implements. Written without the adapters of the
-    /// standard library, which take long to compile, because each type of actors has its own copy.
-    pub(crate) fn methods() -> Vec<(&'static MethodInfo, MethodTypes)> {
-        let mut methods = Vec::new();
-        let mut add = |entries: &[Entry<A>]| {
-            for entry in entries {
-                methods.push((entry.info, entry.types));
-            }
-        };
-        add(A::METHODS);
-        for known in Self::all() {
-            add(known.downcast_ref::<Self>().map_or(&[], |known| known.methods));
+    fn view<P: ?Sized + Protocol<A>>() -> ProtocolView<P> {
+        ProtocolView {
+            open: |actor| {
+                let (actor, context) = TypedActor::<A>::open(actor);
+                (P::of(actor), context)
+            },
+            job: |head, work| protocol_job::<A, P>(head, work, |method| entry_by_protocol(Self::all(), method)),
+            methods: Self::method::<P>,
         }
-        methods
-    }
-
-    /// Returns the actor as a boxed `Local` of the protocol with this type, if `A` implements it.
-    pub(crate) fn local(cell: Arc<ActorCell<A>>, protocol: TypeId) -> Option<Box<dyn Any>> {
-        for known in Self::all() {
-            if let Some(implementation) = known.downcast_ref::<Self>()
-                && (implementation.protocol)() == protocol
-            {
-                return Some((implementation.local)(cell));
-            }
-        }
-        None
     }
 
     /// Returns all implementations by `A`.
-    fn all() -> &'static [AnyStatic] {
+    pub(super) fn all() -> &'static [AnyStatic] {
         match A::__FIND_PROTOCOLS {
-            None => implementations(TypeId::of::<Self>()),
-            Some(find) => of_instance(TypeId::of::<Self>(), find),
+            None => of_plain_type(TypeId::of::<A>()),
+            Some(find) => of_instance(TypeId::of::<A>(), find),
         }
     }
 
     /// Adds the implementation of `P`, if it is a generic one that the actor's own impl cannot see.
     fn add<P: ?Sized + Protocol<A>>() {
-        let is_wanted = |known: &AnyStatic| {
-            known.downcast_ref::<Self>().is_some_and(|known| (known.protocol)() == TypeId::of::<P>())
-        };
+        let is_wanted = |known: &AnyStatic| view_in::<P>(&[*known]).is_some();
         if Self::all().iter().any(is_wanted) {
             return;
         }
         let mut instances = INSTANCES.write().unwrap_or_else(PoisonError::into_inner);
-        let known = instances.entry(TypeId::of::<Self>()).or_default();
+        let known = instances.entry(TypeId::of::<A>()).or_default();
         if !known.iter().any(is_wanted) {
             *known = [*known, &[Self::leaked::<P>()]].concat().leak();
         }
@@ -107,30 +93,49 @@ pub fn implements_protocols<A: DistributedActor>() -> bool {
 
 type AnyStatic = &'static (dyn Any + Send + Sync);
 
-/// Returns the registered implementations of this type, from any crate of this binary.
-fn implementations(of: TypeId) -> &'static [AnyStatic] {
-    static INDEX: OnceLock<BTreeMap<TypeId, Vec<AnyStatic>>> = OnceLock::new();
+/// The registered implementations by one type of actor.
+#[derive(Default)]
+struct Registered {
+    known: Vec<AnyStatic>,
+    /// `true` if the actor implements all instances of a generic protocol. Each is added when a reference is converted.
+    is_open: bool,
+}
+
+/// Returns the implementations by an actor without generic arguments.
+fn of_plain_type(of: TypeId) -> &'static [AnyStatic] {
+    match registered(of) {
+        Some(Registered { is_open: true, .. }) => of_instance(of, |_| ()),
+        Some(Registered { known, .. }) => known,
+        None => &[],
+    }
+}
+
+/// Returns the registered implementations by this type of actor, from any crate of this binary.
+fn registered(of: TypeId) -> Option<&'static Registered> {
+    static INDEX: OnceLock<BTreeMap<TypeId, Registered>> = OnceLock::new();
     let index = INDEX.get_or_init(|| {
-        let mut index = BTreeMap::<_, Vec<_>>::new();
+        let mut index = BTreeMap::<_, Registered>::new();
         for registered in inventory::iter::<RegisteredImplementation> {
-            index.entry(registered.0.type_id()).or_default().push(registered.0);
+            let of_actor = index.entry((registered.actor)()).or_default();
+            of_actor.known.extend(registered.implementation);
+            of_actor.is_open |= registered.implementation.is_none();
         }
         index
     });
-    index.get(&of).map_or(&[], Vec::as_slice)
+    index.get(&of)
 }
 
-/// The implementations by the instances of generic actors that this process has used. The registry cannot hold them,
+/// The generic implementations that this process has used, by the types of their actors. The registry cannot hold them,
 /// because a `static` cannot be generic.
 static INSTANCES: RwLock<BTreeMap<TypeId, &'static [AnyStatic]>> = RwLock::new(BTreeMap::new());
 
-/// Returns the implementations of this type, which belong to an instance of a generic actor.
+/// Returns the implementations by an instance of a generic actor.
 fn of_instance(of: TypeId, find: FindProtocols) -> &'static [AnyStatic] {
     if let Some(known) = INSTANCES.read().unwrap_or_else(PoisonError::into_inner).get(&of) {
         return known;
     }
     INSTANCES.write().unwrap_or_else(PoisonError::into_inner).entry(of).or_insert_with(|| {
-        let mut found = implementations(of).to_vec();
+        let mut found = registered(of).map(|registered| registered.known.clone()).unwrap_or_default();
         find(&mut found);
         found.leak()
     })
@@ -187,37 +192,93 @@ impl<A, const NUMBER: usize> EmptySlot for &ImplSlot<A, NUMBER> {}
 /// An [`Implementation`] in the process-wide registry.
 #[doc(hidden)]
 #[derive(Debug)]
-pub struct RegisteredImplementation(pub &'static (dyn Any + Send + Sync));
+pub struct RegisteredImplementation {
+    actor: fn() -> TypeId,
+    /// `None` stands for all instances of a generic protocol.
+    implementation: Option<AnyStatic>,
+}
+
+impl RegisteredImplementation {
+    /// Creates the entry of an implementation by `A`.
+    #[must_use]
+    pub const fn of<A: DistributedActor>(implementation: &'static AnyImplementation<A::System>) -> Self {
+        Self { actor: TypeId::of::<A>, implementation: Some(implementation) }
+    }
+
+    /// Creates the entry of an impl by `A` for all instances of a generic protocol.
+    #[must_use]
+    pub const fn open<A: 'static>() -> Self {
+        Self { actor: TypeId::of::<A>, implementation: None }
+    }
+}
 
 inventory::collect!(RegisteredImplementation);
 
 impl<A: DistributedActor> Local<A> {
     /// Returns a reference through which the protocol's methods can be called.
-    pub(crate) fn through<P: ?Sized + Protocol<A>>(&self) -> Option<Local<P>> {
-        if A::__FIND_PROTOCOLS.is_some() {
+    pub(crate) fn through<P: ?Sized + Protocol<A>>(&self) -> Local<P> {
+        if const { A::__FIND_PROTOCOLS.is_some() || P::__INSTANCE.is_some() } {
             Implementation::<A>::add::<P>();
         }
-        Some(Local(self.cell()? as Arc<dyn LocalActor<P>>))
-    }
-
-    pub(crate) fn cell(&self) -> Option<Arc<ActorCell<A>>> {
-        self.0.clone().into_cell().downcast().ok()
+        Local(self.0.clone(), Some(Implementation::<A>::view::<P>))
     }
 }
 
-impl<A: DistributedActor> ActorCell<A> {
-    /// Returns `true` if this method of a protocol interleaves in this actor.
-    pub(super) fn interleaves_by_protocol(method: &MethodInfo) -> bool {
-        Implementation::<A>::method(method.hash()).is_some_and(|entry| entry.interleaves)
+/// The methods of an actor: its own, and those of its protocols.
+impl<S: ActorSystem> ActorCell<S> {
+    /// Returns the entry of a method.
+    pub(crate) fn entry(&self, method: &MethodInfo) -> Option<&'static AnyEntry<S>> {
+        self.entry_in(self.actor_type.own_methods, method)
+    }
+
+    /// Returns the entry of a method that is probably in `table`.
+    #[inline]
+    pub(super) fn entry_in(&self, table: MethodTable<S>, method: &MethodInfo) -> Option<&'static AnyEntry<S>> {
+        let entry = table(method.position()).filter(|entry| entry.is_of(method));
+        entry.or_else(|| entry_by_protocol((self.actor_type.protocols)(), method))
+    }
+
+    /// Returns the entry of a method that other nodes can call.
+    pub(super) fn entry_with_hash(&self, hash: u64) -> Option<&'static AnyEntry<S>> {
+        let has_hash = |entry: &&AnyEntry<S>| entry.called().hash() == hash && !entry.info.is_local();
+        entries(self.actor_type.own_methods).find(has_hash).or_else(|| {
+            let mut found = protocol_entries((self.actor_type.protocols)()).filter(has_hash);
+            // If two instances of a generic protocol have one name, the caller may mean either.
+            found.next().filter(|first| first.instance.is_none() || found.next().is_none())
+        })
+    }
+
+    pub(crate) fn methods(&self) -> Vec<(&'static MethodInfo, MethodTypes)> {
+        let all = entries(self.actor_type.own_methods).chain(protocol_entries((self.actor_type.protocols)()));
+        all.map(|entry| (entry.called(), entry.types)).collect()
+    }
+
+    /// Returns how references of type `A` see the actor, if it is an `A` or implements the protocol `A`.
+    pub(super) fn view<A: ?Sized + Callable + 'static>(&self) -> Option<ViewOf<A>> {
+        if (self.actor_type.id)() == TypeId::of::<A>() { Some(None) } else { view_in((self.actor_type.protocols)()) }
     }
 }
 
-/// Returns the entry of a method that the actor has itself, or by a protocol.
-pub(crate) fn entry<A: DistributedActor>(method: &MethodInfo) -> Option<&'static Entry<A>> {
-    let own = A::METHODS.get(method.position()).filter(|entry| entry.info.hash() == method.hash());
-    own.or_else(|| Implementation::method(method.hash()))
+fn view_in<P: ?Sized + Callable + 'static>(protocols: &[AnyStatic]) -> Option<ViewOf<P>> {
+    let mut view = None;
+    fill_view::<P::System>(protocols, &mut view);
+    view
 }
 
-pub(super) fn with_hash<A: DistributedActor>(entries: &[Entry<A>], hash: u64) -> Option<&Entry<A>> {
-    entries.iter().find(|entry| entry.info.hash() == hash)
+fn fill_view<S: ActorSystem>(protocols: &[AnyStatic], view: &mut dyn Any) {
+    let known = protocols.iter().filter_map(|known| known.downcast_ref::<AnyImplementation<S>>());
+    known.for_each(|known| (known.view)(view));
+}
+
+fn entry_by_protocol<S: ActorSystem>(protocols: &[AnyStatic], method: &MethodInfo) -> Option<&'static AnyEntry<S>> {
+    protocol_entries(protocols).find(|entry| entry.is_of(method))
+}
+
+fn protocol_entries<S: ActorSystem>(protocols: &[AnyStatic]) -> impl Iterator<Item = &'static AnyEntry<S>> {
+    let known = protocols.iter().filter_map(|known| known.downcast_ref::<AnyImplementation<S>>());
+    known.flat_map(|known| entries(known.methods))
+}
+
+fn entries<S: ActorSystem>(table: MethodTable<S>) -> impl Iterator<Item = &'static AnyEntry<S>> {
+    (0..).map_while(table)
 }

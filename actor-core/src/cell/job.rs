@@ -4,41 +4,48 @@ use std::{any::Any, marker::PhantomData, sync::Arc, time::Instant};
 
 use actor_wire::{drop_safely, now_or_never};
 
-use super::{delegating::Delegating, mailbox::MailboxItem};
+use super::{delegating::Delegating, mailbox::MailboxItem, spare};
 use crate::{
-    ActorSystem, BoxFuture, CallScope, Callable, CancelToken, Context, DistributedActor, Entry, Method, MethodInfo,
-    Protocol, SystemError,
+    ActorSystem, Arguments, BoxFuture, CallScope, Callable, CancelToken, Context, DistributedActor, Local, Method,
+    MethodInfo, Protocol, ProtocolContext, SystemError,
     call::{
+        frame::MethodKind,
         parts::{CallParts, Purpose},
         reply_cell::ReplyReceiver,
-        result_to::Receiver,
+        result_to::{MethodSource, Receiver},
     },
-    system::{self, Envelope, Job, JobKind, Message, Open, Refused, Work, WorkPart, any_result::ResultSlot},
+    system::{
+        ActorType, AnyActor, AnyEntry, AnyWork, Downcast, Envelope, Job, JobHead, Refused, ViewOf, Work, WorkPart,
+        access::{Access, TypedActor, no_state},
+        any_result::{BegunMethod, ResultSlot},
+        instance::info_of,
+        method::kind_of,
+        nothing,
+    },
 };
 
-impl<A: ?Sized + Callable> Envelope<A> {
+impl<S: ActorSystem> Envelope<S> {
     /// Returns the called method, or `None` for work that is not a method call.
     #[inline]
     pub(crate) fn method(&self) -> Option<&'static MethodInfo> {
         match self {
-            Self::Message(message) => Some(message.method()),
-            Self::Job(job) => job.method,
+            Self::Message(message) => Some(message.method),
+            Self::Job(job) => job.head.method,
         }
     }
 
-    /// Returns `true` for a one-way message with neither a deadline nor a trace, unless it is a job for an `async fn`.
     #[inline]
-    pub(super) fn is_message(&self) -> bool {
+    pub(super) fn kind(&self) -> MethodKind {
         match self {
-            Self::Message(_) => true,
-            Self::Job(job) => job.call.is_none() && job.kind == JobKind::Now,
+            Self::Message(message) => message.kind,
+            Self::Job(job) => job.head.kind,
         }
     }
 
     pub(crate) fn purpose(&self) -> Purpose {
         match self {
             Self::Message(_) => Purpose::Work,
-            Self::Job(job) => job.call.as_ref().map_or(Purpose::Work, |call| call.purpose),
+            Self::Job(job) => job.head.call.as_ref().map_or(Purpose::Work, |call| call.purpose),
         }
     }
 
@@ -47,14 +54,14 @@ impl<A: ?Sized + Callable> Envelope<A> {
     pub(crate) fn parent(&self) -> Option<&CallScope> {
         match self {
             Self::Message(_) => None,
-            Self::Job(job) => job.call.as_ref()?.parent.as_ref(),
+            Self::Job(job) => job.head.call.as_ref()?.parent.as_ref(),
         }
     }
 
     /// Returns `true` if the caller no longer waits for the call.
     pub(crate) fn is_over(&self, now: Instant) -> bool {
         let Self::Job(job) = self else { return false };
-        job.call.as_ref().is_some_and(|call| {
+        job.head.call.as_ref().is_some_and(|call| {
             call.deadline.is_some_and(|deadline| deadline <= now)
                 || call.cancel.as_ref().is_some_and(CancelToken::is_cancelled)
         })
@@ -64,7 +71,7 @@ impl<A: ?Sized + Callable> Envelope<A> {
     pub(super) fn take_answer(&mut self) -> Option<Arc<dyn ReplyReceiver>> {
         match self {
             Self::Message(_) => None,
-            Self::Job(job) => job.call.as_mut()?.answer.take(),
+            Self::Job(job) => job.head.call.as_mut()?.answer.take(),
         }
     }
 
@@ -76,22 +83,25 @@ impl<A: ?Sized + Callable> Envelope<A> {
         drop_safely(self);
         Refused { error, answer }
     }
+}
 
-    /// Returns the job, or puts the message into one.
-    pub(crate) fn into_job(self) -> Box<Job<A>> {
-        match self {
-            Self::Message(message) => message.open(IntoJob),
-            Self::Job(job) => job,
-        }
+/// The next message of an actor of this type.
+pub(super) struct NextMessage<S: ActorSystem>(pub(super) &'static ActorType<S>);
+
+impl<S: ActorSystem> MethodSource<S> for NextMessage<S> {
+    #[inline(always)]
+    fn begin(&mut self, access: Access<S>) -> Option<BegunMethod<S>> {
+        let Access::Alone(state) = access else { return None };
+        self.0.begin_message?(state)
     }
+}
 
-    /// Counts another full mailbox that redirects this. Returns the new count.
-    pub(crate) fn redirected(self) -> (Self, u8) {
-        let mut job = self.into_job();
-        let call = job.call.get_or_insert_default();
-        call.redirects = call.redirects.saturating_add(1);
-        let redirects = call.redirects;
-        (Self::Job(job), redirects)
+/// A job from the mailbox has no caller to prepare, and delivers its result itself.
+impl<S: ActorSystem> MethodSource<S> for Option<Box<Job<S>>> {
+    #[inline]
+    fn begin(&mut self, mut access: Access<S>) -> Option<BegunMethod<S>> {
+        let mut job = self.take()?;
+        Some(spare::reuse(0, move || async move { job.work.begin(&mut access).await }))
     }
 }
 
@@ -104,75 +114,16 @@ impl Refused {
     }
 }
 
-impl<A: ?Sized + Callable> From<Box<Job<A>>> for Envelope<A> {
-    fn from(job: Box<Job<A>>) -> Self {
+impl<S: ActorSystem> From<Box<Job<S>>> for Envelope<S> {
+    fn from(job: Box<Job<S>>) -> Self {
         Self::Job(job)
     }
 }
 
-impl<A: ?Sized + Callable> Job<A> {
-    #[inline]
-    pub(crate) fn new(
-        method: Option<&'static MethodInfo>,
-        kind: JobKind,
-        call: Option<Box<CallParts>>,
-        work: impl Work<A> + 'static,
-    ) -> Box<Self> {
-        Box::new(Job { method, kind, call, actor: PhantomData, work })
-    }
-
-    /// Creates a job that invokes `M`.
-    #[inline]
-    pub(crate) fn invoke<M: Method<A>>(
-        args: M::Args,
-        receiver: Receiver<A::System>,
-        call: Option<Box<CallParts>>,
-    ) -> Box<Self> {
-        let method = Some(M::INFO);
-        if const { M::DELEGATES } {
-            let work = Delegating::<M, _, _>::new(args, receiver, M::INFO, call.as_deref());
-            return Job::new(method, JobKind::Async, call, work);
-        }
-        let kind = match (M::INTERLEAVES, M::INFO.is_async()) {
-            (true, _) => JobKind::Shared,
-            (false, true) => JobKind::Async,
-            (false, false) => JobKind::Now,
-        };
-        let work = Invocation::<M, _, _> { args: Some(args), receiver, method: PhantomData };
-        Job::new(method, kind, call, work)
-    }
-
-    /// Creates a job that runs `run` on the actor. Failures go to `answer`.
-    pub(crate) fn run(
-        run: impl FnOnce(&mut A, &A::Context) + Send + 'static,
-        answer: Arc<dyn ReplyReceiver>,
-    ) -> Box<Self> {
-        let call = Some(CallParts::of_work(answer));
-        Job::new(None, JobKind::Now, call, Now(Some(run)))
-    }
-
-    /// Sets what a job is for that is not a method call.
-    pub(crate) fn meant_as(mut self: Box<Self>, purpose: Purpose) -> Box<Self> {
-        if let Some(call) = &mut self.call {
-            call.purpose = purpose;
-        }
-        self
-    }
-
-    /// Creates a job that runs an asynchronous closure. Failures go to `answer`.
-    pub(crate) fn begin(
-        begin: impl for<'a> FnOnce(&'a mut A, &'a A::Context) -> BoxFuture<'a, ()> + Send + 'static,
-        answer: Arc<dyn ReplyReceiver>,
-    ) -> Box<Self> {
-        let call = Some(CallParts::of_work(answer));
-        Job::new(None, JobKind::Async, call, Later(Some(begin)))
-    }
-}
-
-impl<A: ?Sized + Callable> MailboxItem for Envelope<A> {
+impl<S: ActorSystem> MailboxItem for Envelope<S> {
     #[inline]
     fn is_shared(&self) -> bool {
-        matches!(self, Self::Job(job) if job.kind == JobKind::Shared)
+        self.kind() == MethodKind::Shared
     }
 
     #[inline]
@@ -183,9 +134,17 @@ impl<A: ?Sized + Callable> MailboxItem for Envelope<A> {
     #[inline]
     fn is_plain(&self) -> bool {
         match self {
-            Self::Message(message) => !message.method().is_urgent(),
-            Self::Job(job) => job.call.is_none() && !self.is_shared() && !self.is_urgent(),
+            Self::Message(message) => !message.method.is_urgent(),
+            Self::Job(job) => job.head.call.is_none() && !self.is_shared() && !self.is_urgent(),
         }
+    }
+
+    fn is_call(&self) -> bool {
+        self.method().is_some()
+    }
+
+    fn is_mark(&self) -> bool {
+        self.purpose() == Purpose::Mark
     }
 
     fn describe(&self) -> (Option<&'static MethodInfo>, Option<CallScope>) {
@@ -193,31 +152,87 @@ impl<A: ?Sized + Callable> MailboxItem for Envelope<A> {
     }
 }
 
-/// Opens a message by putting it into a job.
-struct IntoJob;
-
-impl<A: ?Sized + Callable> Open<A> for IntoJob {
-    type Output = Box<Job<A>>;
-
-    fn with<M: system::OneWay<A>>(self, args: M::Args) -> Box<Job<A>> {
-        M::job(args)
+impl JobHead {
+    /// Creates the head of work that is not a method call. Failures go to `answer`.
+    fn of_work(kind: MethodKind, answer: Arc<dyn ReplyReceiver>) -> Self {
+        Self { method: None, kind, call: Some(CallParts::of_work(answer)) }
     }
 }
 
-#[allow(private_interfaces, reason = "only this crate uses the items")]
-impl<M: Method<A>, A: ?Sized + Callable> system::OneWay<A> for M {
-    type Args = M::Args;
-    const INFO: &'static MethodInfo = M::INFO;
-
-    #[inline(always)]
-    fn invoke<'a>(actor: &'a mut A, context: &'a A::Context, args: M::Args) -> impl Future + Send + 'a {
-        <M as Method<A>>::invoke(actor, context, args)
+impl<S: ActorSystem> Job<S> {
+    #[inline]
+    pub(crate) fn new(head: JobHead, work: impl AnyWork<S> + 'static) -> Box<Self> {
+        Box::new(Job { head, system: PhantomData, work })
     }
 
-    fn job(args: M::Args) -> Box<Job<A>> {
-        Job::invoke::<M>(args, Receiver::OneWay, None)
+    /// Creates a job that invokes `M`.
+    #[inline(never)]
+    pub(crate) fn invoke<M: Method<A>, A: ?Sized + Callable<System = S>>(
+        view: ViewOf<A>,
+        args: M::Args,
+        receiver: Receiver<S>,
+        call: Option<Box<CallParts>>,
+    ) -> Box<Self> {
+        let method = info_of!(M, A);
+        let head = JobHead { method: Some(method), kind: const { kind_of::<M, A>() }, call };
+        if const { M::DELEGATES } {
+            let work = Delegating::<M, _, _>::new(args, receiver, method, head.call.as_deref());
+            return A::Context::job(view, head, work);
+        }
+        A::Context::job(view, head, Invocation::<M, _, _> { args: Some(args), receiver, method: PhantomData })
+    }
+
+    /// Creates a job that does nothing.
+    pub(crate) fn empty(answer: Arc<dyn ReplyReceiver>) -> Box<Self> {
+        Self::new(JobHead::of_work(MethodKind::Sync, answer), ())
+    }
+
+    /// Creates a job that runs an asynchronous closure. Failures go to `answer`.
+    pub(crate) fn begin(
+        begin: impl for<'a> FnOnce(&'a mut dyn AnyActor<S>) -> BoxFuture<'a, ()> + Send + 'static,
+        answer: Arc<dyn ReplyReceiver>,
+    ) -> Box<Self> {
+        Self::new(JobHead::of_work(MethodKind::Async, answer), Later(Some(begin)))
+    }
+
+    /// Creates such a job without a waiting caller. It is not reported as a dead letter if it does not run.
+    pub(crate) fn unattended(
+        begin: impl for<'a> FnOnce(&'a mut dyn AnyActor<S>) -> BoxFuture<'a, ()> + Send + 'static,
+    ) -> Box<Self> {
+        Self::begin(begin, Arc::new(IgnoredResult))
+    }
+
+    /// Sets what a job is for that is not a method call.
+    pub(crate) fn meant_as(mut self: Box<Self>, purpose: Purpose) -> Box<Self> {
+        if let Some(call) = &mut self.head.call {
+            call.purpose = purpose;
+        }
+        self
     }
 }
+
+impl<A: ?Sized + Callable> Local<A> {
+    /// Creates a job that runs `run` on the actor. Failures go to `answer`.
+    pub(crate) fn job(
+        &self,
+        run: impl FnOnce(&mut A, &A::Context) + Send + 'static,
+        answer: Arc<dyn ReplyReceiver>,
+    ) -> Box<Job<A::System>> {
+        A::Context::job(self.1, JobHead::of_work(MethodKind::Sync, answer), Now(Some(run)))
+    }
+}
+
+struct IgnoredResult;
+
+impl ReplyReceiver for IgnoredResult {
+    fn begin(&self) -> bool {
+        true
+    }
+
+    fn fail(&self, _: SystemError) {}
+}
+
+impl<S: ActorSystem> AnyWork<S> for () {}
 
 struct Invocation<M, Args, S: ActorSystem> {
     args: Option<Args>,
@@ -228,7 +243,7 @@ struct Invocation<M, Args, S: ActorSystem> {
 impl<M: Method<A>, A: ?Sized + Callable> Work<A> for Invocation<M, M::Args, A::System> {
     #[inline]
     fn run(&mut self, actor: &mut A, context: &A::Context) {
-        if const { !M::INFO.is_async() }
+        if const { !M::CAN_WAIT }
             && let Some(args) = self.args.take()
         {
             let result = now_or_never(M::invoke(actor, context, args));
@@ -237,7 +252,7 @@ impl<M: Method<A>, A: ?Sized + Callable> Work<A> for Invocation<M, M::Args, A::S
     }
 
     fn begin<'a>(&mut self, actor: &'a mut A, context: &'a A::Context) -> BoxFuture<'a, ()> {
-        if const { M::INFO.is_async() && !M::INTERLEAVES }
+        if const { M::CAN_WAIT && !M::INTERLEAVES }
             && let Some(args) = self.args.take()
         {
             let receiver = self.receiver.take();
@@ -246,7 +261,7 @@ impl<M: Method<A>, A: ?Sized + Callable> Work<A> for Invocation<M, M::Args, A::S
                 receiver.send(&mut ResultSlot::<M::Reply, _>(Some(result)));
             });
         }
-        Box::pin(std::future::ready(()))
+        nothing()
     }
 
     fn share<'a>(&mut self, actor: &'a A, context: &'a A::Context) -> BoxFuture<'a, ()> {
@@ -259,13 +274,15 @@ impl<M: Method<A>, A: ?Sized + Callable> Work<A> for Invocation<M, M::Args, A::S
                 receiver.send(&mut ResultSlot::<M::Reply, _>(Some(result)));
             });
         }
-        Box::pin(std::future::ready(()))
+        nothing()
     }
 
     fn part(&mut self, part: WorkPart) -> Option<&mut dyn Any> {
         match (part, &mut self.args) {
             (WorkPart::Receiver, _) => Some(&mut self.receiver),
-            (WorkPart::Arguments, Some(args)) if !M::INTERLEAVES => Some(args),
+            (WorkPart::Arguments, Some(args)) if !M::INTERLEAVES => {
+                Some(if const { M::INFO.is_local() } { args.__tuple() } else { args })
+            }
             (WorkPart::Arguments, _) => None,
         }
     }
@@ -288,69 +305,119 @@ impl<A: ?Sized + Callable, F: FnOnce(&mut A, &A::Context) + Send> Work<A> for No
 
 struct Later<F>(Option<F>);
 
-impl<A: ?Sized + Callable, F> Work<A> for Later<F>
+impl<S: ActorSystem, F> AnyWork<S> for Later<F>
 where
-    F: for<'a> FnOnce(&'a mut A, &'a A::Context) -> BoxFuture<'a, ()> + Send,
+    F: for<'a> FnOnce(&'a mut dyn AnyActor<S>) -> BoxFuture<'a, ()> + Send,
 {
-    fn begin<'a>(&mut self, actor: &'a mut A, context: &'a A::Context) -> BoxFuture<'a, ()> {
-        match self.0.take() {
-            Some(begin) => begin(actor, context),
-            None => Box::pin(std::future::ready(())),
+    fn begin<'a>(&mut self, access: &'a mut Access<S>) -> BoxFuture<'a, ()> {
+        match (self.0.take(), access) {
+            (Some(begin), Access::Alone(state)) => begin(state.actor()),
+            _ => nothing(),
         }
     }
 }
 
-impl<A: ?Sized + Callable> Job<A> {
-    /// Returns the job of a protocol as a job of an actor that implements it.
-    pub(super) fn through<B: DistributedActor>(mut self: Box<Self>, entry: FindEntry<B>) -> Box<Job<B>>
-    where
-        A: Protocol<B>,
-    {
-        let (method, kind, call) = (self.method, self.kind, self.call.take());
-        // A trait object cannot be shared between threads, so such a method runs on the actor's own type.
-        if const { B::HAS_REENTRANT_PROTOCOL }
-            && let Some(shared_job) = method.and_then(|method| entry(method)?.shared_job)
-            && let Some(mut args) = self.work.take_arguments()
-            && let Some(mut job) =
-                self.work.part(WorkPart::Receiver).and_then(|receiver| shared_job(&mut *args, receiver))
-        {
-            job.call = call;
-            return job;
+/// Work for an actor of type `A`.
+struct OnActor<A, W>(W, PhantomData<fn(&A)>);
+
+impl<A: Callable<Context = Context<A>> + 'static, W: Work<A>> AnyWork<A::System> for OnActor<A, W> {
+    fn run(&mut self, actor: &mut dyn AnyActor<A::System>) {
+        let (actor, context) = TypedActor::<A>::open(actor);
+        self.0.run(actor, context);
+    }
+
+    fn begin<'a>(&mut self, access: &'a mut Access<A::System>) -> BoxFuture<'a, ()> {
+        match access {
+            Access::Alone(state) => {
+                let (actor, context) = TypedActor::<A>::open(state.actor());
+                self.0.begin(actor, context)
+            }
+            Access::Shared(state) => {
+                let (actor, context) = state.open::<A>();
+                self.0.share(actor, context)
+            }
         }
-        Job::new(method, kind, call, Through(self))
-    }
-}
-
-type FindEntry<A> = fn(&MethodInfo) -> Option<&'static Entry<A>>;
-
-/// Returns the work as the actor's mailbox holds it.
-pub(super) fn of_actor<A: DistributedActor, P: ?Sized + Protocol<A>>(
-    envelope: Envelope<P>,
-    entry: FindEntry<A>,
-) -> Envelope<A> {
-    match envelope {
-        Envelope::Message(never) => match never {},
-        Envelope::Job(job) => job.through(entry).into(),
-    }
-}
-
-/// The work of a job for a protocol's implementation.
-struct Through<P: ?Sized + Callable>(Box<Job<P>>);
-
-impl<A: DistributedActor, P: ?Sized + Protocol<A>> Work<A> for Through<P> {
-    fn run(&mut self, actor: &mut A, context: &Context<A>) {
-        self.0.work.run(P::of(actor), context);
-    }
-
-    fn begin<'a>(&mut self, actor: &'a mut A, context: &'a Context<A>) -> BoxFuture<'a, ()> {
-        self.0.work.begin(P::of(actor), context)
     }
 
     fn part(&mut self, part: WorkPart) -> Option<&mut dyn Any> {
-        self.0.work.part(part)
+        self.0.part(part)
     }
 
     fn take_arguments(&mut self) -> Option<Box<dyn Any + Send>> {
-        self.0.work.take_arguments()
+        self.0.take_arguments()
+    }
+}
+
+#[allow(private_interfaces, private_bounds, reason = "only this crate uses the items")]
+impl<A: Callable<Context = Self> + 'static> Downcast<A> for Context<A> {
+    #[inline(always)]
+    fn open(_: ViewOf<A>, actor: &mut dyn AnyActor<A::System>) -> (&mut A, &Self) {
+        TypedActor::<A>::open(actor)
+    }
+
+    #[inline(always)]
+    fn job(_: ViewOf<A>, head: JobHead, work: impl Work<A> + 'static) -> Box<Job<A::System>> {
+        Box::new(Job { head, system: PhantomData, work: OnActor::<A, _>(work, PhantomData) })
+    }
+
+    #[inline(always)]
+    fn put_message(actor: &mut dyn AnyActor<A::System>, message: A::Message) {
+        TypedActor::<A>::of(actor).first = Some(message);
+    }
+}
+
+#[allow(private_interfaces, private_bounds, reason = "only this crate uses the items")]
+impl<P: ?Sized + Callable<Context = Self>> Downcast<P> for ProtocolContext {
+    #[inline]
+    fn open(view: ViewOf<P>, actor: &mut dyn AnyActor<P::System>) -> (&mut P, &Self) {
+        let Some(view) = view else { no_state() };
+        (view().open)(actor)
+    }
+
+    fn job(view: ViewOf<P>, head: JobHead, work: impl Work<P> + 'static) -> Box<Job<P::System>> {
+        let Some(view) = view else { no_state() };
+        (view().job)(head, Box::new(work))
+    }
+
+    /// A protocol has no type of messages.
+    fn put_message(_: &mut dyn AnyActor<P::System>, _: P::Message) {}
+}
+
+/// Returns the job of a protocol for an actor that implements it. `entry` finds the actor's methods.
+pub(super) fn protocol_job<A: DistributedActor, P: ?Sized + Protocol<A>>(
+    mut head: JobHead,
+    mut work: Box<dyn Work<P>>,
+    entry: fn(&MethodInfo) -> Option<&'static AnyEntry<A::System>>,
+) -> Box<Job<A::System>> {
+    // A trait object cannot be shared between threads, so such a method runs on the actor's own type.
+    if const { A::HAS_REENTRANT_PROTOCOL }
+        && let Some(shared_job) = head.method.and_then(|method| entry(method)?.shared_job)
+        && let Some(mut args) = work.take_arguments()
+        && let Some(receiver) = work.part(WorkPart::Receiver)
+        && let Some(job) = shared_job(&mut *args, receiver, &mut head.call)
+    {
+        return job;
+    }
+    Context::<A>::job(None, head, Through(work))
+}
+
+/// The work of a job for a protocol's implementation.
+struct Through<P: ?Sized + Callable>(Box<dyn Work<P>>);
+
+impl<A: DistributedActor, P: ?Sized + Protocol<A>> Work<A> for Through<P> {
+    fn run(&mut self, actor: &mut A, context: &Context<A>) {
+        self.0.run(P::of(actor), context);
+    }
+
+    fn begin<'a>(&mut self, actor: &'a mut A, context: &'a Context<A>) -> BoxFuture<'a, ()> {
+        self.0.begin(P::of(actor), context)
+    }
+
+    fn part(&mut self, part: WorkPart) -> Option<&mut dyn Any> {
+        self.0.part(part)
+    }
+
+    fn take_arguments(&mut self) -> Option<Box<dyn Any + Send>> {
+        self.0.take_arguments()
     }
 }

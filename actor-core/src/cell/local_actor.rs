@@ -8,21 +8,21 @@ use std::{
 
 use crate::{
     ActorSystem, AnyLocal, Callable, Local, WeakAnyLocal, WeakLocal,
-    system::{AnyLocalActor, Ticket},
+    system::{ActorCell, Ticket},
 };
 
 impl<S: ActorSystem> Ticket<S> {
     /// Waits until the job has room in the mailbox. `asked` is the actor that it was meant for.
-    pub(crate) fn poll_admitted(&self, asked: &dyn AnyLocalActor<S>, waker: &Waker) -> Poll<()> {
-        self.taker(asked).poll_admitted(self.number, waker)
+    pub(crate) fn poll_admitted(&self, asked: &ActorCell<S>, waker: &Waker) -> Poll<()> {
+        self.taker(asked).mailbox.poll_admitted(self.number, waker)
     }
 
     /// Removes the job if it has not begun. Returns `false` if it has.
-    pub(crate) fn withdraw(&self, asked: &dyn AnyLocalActor<S>) -> bool {
-        self.taker(asked).withdraw(self.number)
+    pub(crate) fn withdraw(&self, asked: &ActorCell<S>) -> bool {
+        self.taker(asked).mailbox.withdraw(self.number).is_some()
     }
 
-    fn taker<'a>(&'a self, asked: &'a dyn AnyLocalActor<S>) -> &'a dyn AnyLocalActor<S> {
+    fn taker<'a>(&'a self, asked: &'a ActorCell<S>) -> &'a ActorCell<S> {
         self.redirected.as_ref().map_or(asked, |taker| &*taker.0)
     }
 }
@@ -31,7 +31,7 @@ impl<A: ?Sized + Callable> Local<A> {
     /// Returns a reference that does not keep the actor alive.
     #[must_use]
     pub fn downgrade(&self) -> WeakLocal<A> {
-        WeakLocal(Arc::downgrade(&self.0))
+        WeakLocal(Arc::downgrade(&self.0), self.1)
     }
 
     /// Returns a reference without the actor's type.
@@ -39,21 +39,17 @@ impl<A: ?Sized + Callable> Local<A> {
     pub fn erase(&self) -> AnyLocal<A::System> {
         AnyLocal(self.0.clone())
     }
-
-    pub(crate) fn untyped(&self) -> &dyn AnyLocalActor<A::System> {
-        &*self.0
-    }
 }
 
 impl<A: ?Sized + Callable> Clone for Local<A> {
     fn clone(&self) -> Self {
-        Self(self.0.clone())
+        Self(self.0.clone(), self.1)
     }
 }
 
 impl<A: ?Sized + Callable> fmt::Debug for Local<A> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Local({})", self.0.name())
+        write!(f, "Local({})", self.0.id)
     }
 }
 
@@ -61,7 +57,7 @@ impl<A: ?Sized + Callable> WeakLocal<A> {
     /// Returns the actor, unless it is gone.
     #[must_use]
     pub fn upgrade(&self) -> Option<Local<A>> {
-        self.0.upgrade().map(Local)
+        self.0.upgrade().map(|cell| Local(cell, self.1))
     }
 
     /// Returns a weak reference without the actor's type, or `None` if the actor is gone.
@@ -73,7 +69,7 @@ impl<A: ?Sized + Callable> WeakLocal<A> {
 
 impl<A: ?Sized + Callable> Clone for WeakLocal<A> {
     fn clone(&self) -> Self {
-        Self(self.0.clone())
+        Self(self.0.clone(), self.1)
     }
 }
 

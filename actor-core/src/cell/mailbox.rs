@@ -9,7 +9,7 @@
 //! second thread. So the second thread sees the flag.
 
 use std::{
-    any::Any,
+    collections::VecDeque,
     sync::atomic::Ordering::Relaxed,
     task::{Poll, Waker},
     time::Duration,
@@ -17,11 +17,13 @@ use std::{
 
 mod backlog;
 mod look;
+mod shared;
 
-use self::backlog::{Backlog, MailboxState, NO_TICKET, QueuedJob, Sharing, find};
+use self::backlog::{Backlog, MailboxState, NO_TICKET, QueuedJob, find};
 pub(crate) use self::{
-    backlog::{LongRun, MailboxItem, Pushed},
+    backlog::{LongRun, MailboxItem, PackedMessages, Pushed},
     look::Seen,
+    shared::NextShared,
 };
 use super::sync::{AtomicBool, Mutex, MutexGuard, Ordering, Slot, lock};
 use crate::{
@@ -59,11 +61,17 @@ pub(crate) struct Mailbox<S, J> {
     latest: std::sync::atomic::AtomicU32,
     /// When that method began, on the coarse clock; 0 once it has ended. A hint for tools.
     began: std::sync::atomic::AtomicU32,
+    /// The number of the running call, if others can descend from it; 0 for none. A job that descends from it was made
+    /// after this was set.
+    running: std::sync::atomic::AtomicU64,
     /// The number of jobs that are accepted, at least 1. Further jobs wait for room, in order.
     capacity: u32,
     inner: Mutex<MailboxState<J>>,
     estimates: Estimates,
 }
+
+/// An empty queue keeps the memory for at most this many jobs.
+pub(crate) const KEPT_LENGTH_MAX: usize = 2048;
 
 /// The smallest and the largest number of messages that are taken out together.
 const MORE_MIN: usize = if cfg!(loom) { 1 } else { 4 };
@@ -109,16 +117,6 @@ pub(crate) enum Next<S, J> {
     Stop(S),
 }
 
-/// What an activity does next beside the jobs that interleave.
-pub(crate) enum NextShared<J> {
-    /// Run this job, too.
-    Job(J),
-    /// Nothing for now.
-    None,
-    /// Cancel all of them.
-    StopNow,
-}
-
 impl<S, J: MailboxItem> Mailbox<S, J> {
     pub(crate) fn new(state: S, capacity: u32) -> Self {
         Self::of(Slot::new(state), capacity)
@@ -139,14 +137,15 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
             stopping: std::sync::atomic::AtomicBool::new(false),
             latest: std::sync::atomic::AtomicU32::new(0),
             began: std::sync::atomic::AtomicU32::new(0),
+            running: std::sync::atomic::AtomicU64::new(0),
             capacity: capacity.max(1),
-            inner: Mutex::new(MailboxState { stop: Stop::No, ended: false, running: 0, tickets: 0, backlog: None }),
+            inner: Mutex::new(MailboxState { stop: Stop::No, ended: false, closed: false, tickets: 0, backlog: None }),
             estimates: Estimates::default(),
         }
     }
 
     /// Takes the state, if the method at `place` has proved short, and the actor is idle or will be in a moment.
-    #[inline]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     pub(crate) fn take(&self, place: usize, limit: Duration) -> Option<(S, RunMode)> {
         let mode = self.estimates.judge(place, limit);
         if mode == RunMode::Schedule {
@@ -205,13 +204,24 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         self.lock().backlog.as_ref().is_none_or(|backlog| backlog.queue.is_empty())
     }
 
+    /// Returns `true` if a job would begin at once, or after a short method. A hint.
+    pub(crate) fn seems_idle(&self) -> bool {
+        !self.busy.load(Relaxed) && !self.attention.load(Relaxed)
+    }
+
+    /// Returns `true` if a call that is queued now would run on the present state.
+    pub(crate) fn is_open(&self) -> bool {
+        let inner = self.lock();
+        inner.stop == Stop::No && !inner.ended && !inner.closed
+    }
+
     /// Returns `true` if the actor has ended.
     pub(crate) fn has_ended(&self) -> bool {
         self.attention.load(Ordering::Acquire) && self.lock().ended
     }
 
     /// Gives the state back. Returns it again if there is something to do.
-    #[inline]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     pub(crate) fn restore(&self, state: S) -> Option<S> {
         self.method_has_ended();
         if self.attention.load(Relaxed) {
@@ -269,21 +279,39 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
             }
         }
         let mut activity = None;
-        let pushed = inner.push(job, excess, self.room(), descends, &mut activity);
-        self.update(&inner);
+        let pushed = inner.push(job, excess, self.room(), self.running.load(Relaxed), descends, &mut activity);
+        self.update(&mut inner);
         drop(inner);
         wake(activity);
         pushed
     }
 
-    /// Removes the oldest waiting job, to make room.
+    /// Removes the oldest waiting job that is not a mark, to make room.
+    pub(crate) fn evict(&self) -> Option<J> {
+        let mut inner = self.lock();
+        let place = inner.backlog.as_ref()?.queue.iter().position(|waiting| !waiting.job.is_mark())?;
+        let queue = &mut inner.backlog.as_mut()?.queue;
+        let oldest = queue.remove(place)?;
+        queue.push_front(oldest);
+        self.pop_first(inner)
+    }
+
+    /// Removes the oldest waiting job.
     pub(crate) fn displace(&self) -> Option<J> {
-        let (job, admitted, activity) = {
-            let mut inner = self.lock();
-            let (job, admitted) = inner.pop(self.room())?;
-            self.update(&inner);
-            (job, admitted, inner.more_to_share())
-        };
+        self.pop_first(self.lock())
+    }
+
+    /// Removes the oldest waiting job if it is `wanted`, which is called under the lock.
+    pub(crate) fn displace_if(&self, wanted: impl FnOnce(&J) -> bool) -> Option<J> {
+        let inner = self.lock();
+        if wanted(&inner.backlog.as_ref()?.queue.front()?.job) { self.pop_first(inner) } else { None }
+    }
+
+    fn pop_first(&self, mut inner: MutexGuard<'_, MailboxState<J>>) -> Option<J> {
+        let (job, admitted) = inner.pop(self.room())?;
+        self.update(&mut inner);
+        let activity = inner.more_to_share();
+        drop(inner);
         wake(admitted);
         wake(activity);
         Some(job)
@@ -316,7 +344,7 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
                     let waiting = backlog.queue.remove(index)?;
                     _own = backlog.admitted.remove(&ticket);
                     let admitted = if index < self.room() { backlog.admit(self.room()) } else { None };
-                    self.update(&inner);
+                    self.update(&mut inner);
                     (waiting.job, admitted, if index == 0 { inner.more_to_share() } else { None })
                 }
                 None => {
@@ -333,11 +361,17 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
 
     /// A fast path of [`push`](Self::push), for messages that wait for their turn behind others, or until the idle
     /// actor runs. Most messages between actors take it. `excess` returns how many may be queued beyond the capacity.
+    /// If the message is queued, `pack` adds its arguments.
     #[inline]
-    pub(crate) fn send(&self, message: J, excess: impl FnOnce() -> usize) -> Sent<S, J> {
+    pub(crate) fn send(
+        &self,
+        message: J,
+        excess: impl FnOnce() -> usize,
+        pack: impl FnOnce(&mut PackedMessages),
+    ) -> Sent<S, J> {
         let mut inner = self.lock();
         let room = self.room();
-        if !message.is_plain() || inner.stop != Stop::No || inner.ended {
+        if !message.is_plain() || inner.stop != Stop::No || inner.ended || inner.closed {
             return Sent::NotPlain(message);
         }
         let backlog = inner.backlog();
@@ -345,6 +379,7 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         if waiting >= room && waiting - room >= excess() {
             return Sent::NotPlain(message);
         }
+        pack(&mut backlog.packed);
         let is_first = backlog.queue.is_empty();
         let waiting = backlog.waiting(message, false);
         backlog.queue.push_back(waiting);
@@ -359,6 +394,11 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
             }
             None => Sent::Queued,
         }
+    }
+
+    /// Calls `run` with the arguments of the queued messages, under the lock.
+    pub(crate) fn with_packed<R>(&self, run: impl FnOnce(&mut PackedMessages) -> R) -> R {
+        run(&mut self.lock().backlog().packed)
     }
 
     /// Takes more messages, which can run one after the other behind the current one.
@@ -389,7 +429,7 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
             }
             *place = backlog.queue.pop_front();
         }
-        self.update(&inner);
+        self.update(&mut inner);
     }
 
     /// Puts back the messages that were taken and did not run.
@@ -407,14 +447,14 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
                 backlog.queue.insert(urgent, waiting);
             }
         }
-        self.update(&inner);
+        self.update(&mut inner);
     }
 
     /// Puts back a job that was about to run, ahead of all others.
     pub(crate) fn put_first(&self, job: J) {
         let mut inner = self.lock();
         inner.backlog().queue.push_front(QueuedJob { job, ticket: NO_TICKET });
-        self.update(&inner);
+        self.update(&mut inner);
     }
 
     /// Frees the memory for waiting jobs, if none waits.
@@ -434,7 +474,7 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
     pub(crate) fn next(&self, state: S, pause: bool) -> Next<S, J> {
         self.method_has_ended();
         let mut inner = self.lock();
-        inner.running = 0;
+        self.set_running(0);
         if let Some(backlog) = &mut inner.backlog {
             backlog.activity = None;
         }
@@ -452,7 +492,7 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         }
         match inner.pop(self.room()) {
             Some((job, admitted)) => {
-                self.update(&inner);
+                self.update(&mut inner);
                 drop(inner);
                 wake(admitted);
                 Next::Job(state, job)
@@ -467,80 +507,7 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
 
     /// Sets the running call, from which others can descend.
     pub(crate) fn set_running(&self, call: u64) {
-        self.lock().running = call;
-    }
-
-    /// Adds a call to those that interleave. If it has no number, nothing can descend from it.
-    pub(crate) fn begin_shared(&self, call: Option<u64>) {
-        let mut inner = self.lock();
-        let sharing = inner.backlog().sharing.get_or_insert_with(Sharing::default);
-        sharing.calls.extend(call);
-    }
-
-    /// Removes a call that has ended from those that interleave.
-    pub(crate) fn end_shared(&self, call: u64) {
-        if let Some(sharing) = self.lock().sharing() {
-            sharing.calls.remove(&call);
-        }
-    }
-
-    /// Takes the pending jobs for a caller that begins another one on its own task, if no job would be overtaken.
-    #[inline]
-    pub(crate) fn borrow_pending(&self) -> Option<Box<dyn Any + Send>> {
-        let mut inner = self.lock();
-        if inner.needs_attention() {
-            return None;
-        }
-        inner.sharing().filter(|sharing| sharing.nested.is_empty())?.pending.take()
-    }
-
-    /// Takes the pending jobs for their activity. If a caller has them, `waker` is woken when they are back.
-    pub(crate) fn take_pending(&self, waker: &Waker) -> Option<Box<dyn Any + Send>> {
-        let mut inner = self.lock();
-        let sharing = inner.sharing()?;
-        if sharing.pending.is_none() {
-            store_waker(&mut sharing.wants_pending, waker);
-        }
-        sharing.pending.take()
-    }
-
-    /// Leaves the pending jobs to the next thread that wants them. Drops them if the actor has ended.
-    #[inline]
-    pub(crate) fn leave_pending(&self, pending: Box<dyn Any + Send>) {
-        let mut inner = self.lock();
-        let Some(sharing) = inner.sharing() else { return };
-        sharing.pending = Some(pending);
-        let activity = sharing.wants_pending.take();
-        drop(inner);
-        wake(activity);
-    }
-
-    /// Returns a job that may run beside the `pending` jobs that interleave. If there is none, `waker` is woken when
-    /// there is one, or when all of them have to be cancelled.
-    pub(crate) fn next_shared(&self, pending: usize, waker: &Waker) -> NextShared<J> {
-        // Dropped after the lock.
-        let _replaced;
-        let mut inner = self.lock();
-        if inner.stop == Stop::Now {
-            return NextShared::StopNow;
-        }
-        if let Some(waiting) = inner.next_nested() {
-            return NextShared::Job(waiting.job);
-        }
-        if pending < self.room()
-            && inner.can_share_more()
-            && let Some((job, admitted)) = inner.pop(self.room())
-        {
-            self.update(&inner);
-            drop(inner);
-            wake(admitted);
-            return NextShared::Job(job);
-        }
-        let activity = &mut inner.backlog().activity;
-        if !activity.as_ref().is_some_and(|known| known.will_wake(waker)) {
-            _replaced = activity.replace(waker.clone());
-        }
-        NextShared::None
+        self.running.store(call, Relaxed);
     }
 
     /// Sets aside a job whose condition does not hold. If there is no room, returns this job, or one that `is_over`.
@@ -558,6 +525,10 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         over
     }
 
+    pub(crate) fn has_aside(&self) -> bool {
+        self.lock().backlog.as_ref().is_some_and(|backlog| !backlog.aside.is_empty())
+    }
+
     /// Takes the first job that was set aside and `is_ready` now. Only the holder of the state may call this.
     pub(crate) fn take_aside(&self, is_ready: impl FnMut(&J) -> bool) -> Option<J> {
         // Conditions are user code, so they run without the lock.
@@ -569,13 +540,18 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         job
     }
 
+    /// Refuses calls and messages from now on, except for those that a running method waits for.
+    pub(crate) fn close(&self) {
+        self.lock().closed = true;
+    }
+
     /// Asks the actor to stop. Returns its state if it is idle: the caller then has to end it.
     pub(crate) fn stop(&self, stop: Stop) -> Option<S> {
         let (state, activity) = {
             let mut inner = self.lock();
             inner.stop = inner.stop.max(stop);
             self.stopping.store(true, Relaxed);
-            self.update(&inner);
+            self.update(&mut inner);
             match self.state.take() {
                 Some(state) => (Some(state), None),
                 None => (None, inner.told_to_stop()),
@@ -607,8 +583,8 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         inner.stop = Stop::No;
         self.stopping.store(false, Relaxed);
         inner.ended = false;
-        inner.running = 0;
-        self.update(&inner);
+        self.set_running(0);
+        self.update(&mut inner);
     }
 
     /// Marks the actor as ended, and returns the jobs that were waiting.
@@ -616,8 +592,8 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         let backlog = {
             let mut inner = self.lock();
             inner.ended = true;
-            inner.running = 0;
-            self.update(&inner);
+            self.set_running(0);
+            self.update(&mut inner);
             inner.backlog.take()
         };
         let Some(backlog) = backlog else { return Vec::new() };
@@ -640,8 +616,14 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         self.state.take()
     }
 
-    /// Updates the flag `attention` after a change to what it stands for.
-    fn update(&self, inner: &MailboxState<J>) {
+    /// Updates the flag `attention` after a change to what it stands for. Frees the memory of a burst that is over.
+    fn update(&self, inner: &mut MailboxState<J>) {
+        if let Some(backlog) = &mut inner.backlog
+            && backlog.queue.is_empty()
+            && backlog.queue.capacity() > KEPT_LENGTH_MAX
+        {
+            backlog.queue = VecDeque::new();
+        }
         self.attention.store(inner.needs_attention(), Ordering::Release);
     }
 

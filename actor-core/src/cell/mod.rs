@@ -2,16 +2,17 @@
 //!
 //! Each actor has a cell, the `ActorCell`, which keeps its state behind a mailbox. An idle actor has no task. A short
 //! call runs on the caller's own task. All other work is an *activity*: it waits for the actor's turn in a *round*, a
-//! task that runs ready actors one after the other.
+//! task that runs ready actors one after the other. Either way, a method begins in `begin.rs`.
+//!
+//! Only `typed_actor.rs` and parts of `job.rs`, `execute.rs` and `implementation.rs` know the actor's type.
 
 pub(crate) mod activity;
 pub(crate) mod actor_cell;
 mod admission;
 pub(crate) mod any_local;
-mod cell_core;
+mod begin;
 pub(crate) mod delegating;
 pub(crate) mod execute;
-pub(crate) mod held;
 pub(crate) mod implementation;
 pub(crate) mod interleaving;
 pub(crate) mod job;
@@ -23,3 +24,4 @@ pub(crate) mod ready;
 pub(crate) mod running_job;
 pub(crate) mod spare;
 pub(crate) mod sync;
+mod typed_actor;

@@ -1,43 +1,45 @@
-//! A running job: its surroundings, its caller, and what can end it early.
-//!
-//! Nothing here depends on the actor's type, except for what is inlined at a job's beginning.
+//! A running job: its frame, its caller, and what can end it early.
 
 use std::{
+    pin::Pin,
     sync::Arc,
     task::{Context as TaskContext, Poll},
     time::{Duration, Instant},
 };
 
-use actor_wire::{drop_safely, now};
+use actor_wire::now;
 use tracing::Span;
 
-use super::{
-    actor_cell::{ActorCell, JobEnd},
-    mailbox::LongRun,
-};
+use super::mailbox::LongRun;
 use crate::{
-    ActorSystem, BoxFuture, CallScope, CancelToken, DistributedActor, ErrorType, Measured, MethodInfo, Outcome,
-    SystemError, TraceParent,
+    ActorSystem, CallScope, CancelToken, ErrorType, Measured, MethodInfo, Outcome, SystemError, TraceParent,
     call::{
         deadline::{Expiry, poll_expired},
         enqueue::panicked,
+        frame::{Frame, MethodKind, OpensScope, PanicText},
         parts::{CallParts, Opened},
+        result_to::Delivering,
         spans::{JobSpans, callee_span, note_failure},
-        surroundings::{OpensScope, Surroundings, catch_within},
         trace::spans_are_wanted,
     },
-    statistics::warnings::Warnings,
-    system::{AnyLocalActor, DirectCall, Job, Owner},
+    scheduler::estimate::RunMode,
+    statistics::{Calling, warnings::Warnings},
+    system::{ActorCell, JobEnd, JobHead},
 };
 
 /// A job that has begun. It has to be [ended](Self::end).
 #[derive(Default)]
 pub(crate) struct RunningJob {
-    /// `None` for work that is not a method call.
-    pub(super) method: Option<&'static MethodInfo>,
+    pub(crate) frame: Frame,
     /// `None` for a plain message, and while a method runs on its caller's task.
-    pub(super) call: Option<Box<CallParts>>,
-    pub(super) surroundings: Surroundings,
+    call: Option<Box<CallParts>>,
+    /// `None` for most short jobs.
+    record: Option<JobRecord>,
+}
+
+/// What is recorded of a job, for tools and for the estimates.
+#[derive(Default)]
+struct JobRecord {
     /// Set if there is a span to run in. Boxed, since this struct is moved.
     spans: Option<Box<JobSpans>>,
     /// Set if the time to the job's end or its first await is measured.
@@ -58,18 +60,12 @@ enum Time {
 
 /// Why a job did not run to its end.
 pub(crate) enum Interruption {
-    Panicked(Option<Box<str>>),
+    Panicked(PanicText),
     GivenUp(SystemError),
     StoppedNow,
 }
 
 impl Interruption {
-    /// Converts the result of a poll whose panic was caught.
-    #[inline]
-    pub(super) fn of(polled: Result<Poll<()>, Option<Box<str>>>) -> Poll<Result<(), Self>> {
-        polled.map_or_else(|message| Poll::Ready(Err(Self::Panicked(message))), |polled| polled.map(Ok))
-    }
-
     /// Returns the error for the caller of the method with this name, and what it means for the actor.
     pub(crate) fn split(self, method: &str) -> (SystemError, JobEnd) {
         match self {
@@ -94,140 +90,181 @@ impl Interruption {
     }
 }
 
-/// The deadline, trace and parent of a call.
-type Origin = (Option<Instant>, Option<TraceParent>, Option<CallScope>);
-
 impl RunningJob {
     /// Creates the job of a constructor, which has no cell yet. It needs no [end](Self::end).
     pub(crate) fn of_constructor(scope: CallScope, span: Option<Span>) -> Self {
-        Self { surroundings: Some(scope).into(), spans: JobSpans::new(None, span), ..Self::default() }
+        let record = JobRecord { spans: JobSpans::new(None, span), ..JobRecord::default() };
+        Self { frame: Some(scope).into(), call: None, record: Some(record) }
     }
 
-    /// Creates the job of a method that has begun without one.
-    pub(super) fn of_plain(method: &'static MethodInfo, surroundings: Surroundings) -> Self {
-        Self { method: Some(method), surroundings, ..Self::default() }
+    /// Creates a job that has not begun.
+    #[inline(always)]
+    pub(super) fn new(method: Option<&'static MethodInfo>, kind: MethodKind) -> Self {
+        Self { frame: Frame::new(method, kind), call: None, record: None }
     }
 
-    /// Begins a job from the mailbox. Returns `None` if the call has expired or was cancelled.
-    #[inline]
-    pub(super) fn begin_queued<A: DistributedActor>(
+    /// Returns `true` if a `fn` needs a job even though its call has nothing to pass on.
+    #[inline(always)]
+    pub(super) fn is_needed(method: &MethodInfo, mode: RunMode) -> bool {
+        mode != RunMode::Inline || method.is_async() || spans_are_wanted()
+    }
+
+    /// Begins a job from the mailbox. Returns `false` if the call has expired or was cancelled.
+    #[inline(never)]
+    pub(super) fn begin_queued<S: ActorSystem>(
         &mut self,
-        cell: &ActorCell<A>,
-        mut job: Box<Job<A>>,
+        cell: &ActorCell<S>,
+        job: &mut JobHead,
         measured: Option<Measured>,
-    ) -> Option<Box<Job<A>>> {
-        (self.method, self.call) = (job.method, job.call.take());
-        if let Some(Err(error)) = self.call.as_deref().map(is_wanted) {
+    ) -> bool {
+        let mut call = job.call.take();
+        if let Some(Err(error)) = call.as_deref().map(is_wanted) {
             if let Some(error) = error {
-                self.fail(cell, error);
+                self.call = call;
+                self.note_failure(&error);
+                self.report(cell, error);
             }
-            drop_safely(job);
-            return None;
+            return false;
         }
         if let Some(method) = job.method {
-            let origin = self.call.as_mut().map(|call| (call.deadline, call.trace, call.parent.take()));
-            let span = self.call.as_mut().and_then(|call| call.span.take());
-            let entered = span.as_deref().map(Span::enter);
-            self.begin(cell, method, origin.unwrap_or_default(), measured);
-            drop(entered);
-            self.follow_caller(span);
+            if let Some(call) = &mut call {
+                (self.frame.deadline, self.frame.parent) = (call.deadline, call.parent.take());
+            }
+            let _entered = call.as_ref().and_then(|call| call.span.as_deref()).map(Span::enter);
+            self.begin(cell, method, call.as_ref().and_then(|call| call.trace), measured);
         }
-        Some(job)
+        if let Some(call) = call {
+            self.follow_caller(cell, call);
+        }
+        true
     }
 
-    /// Begins a call of `method`. This is not a constructor, so that the large struct need not be moved.
-    #[inline]
-    pub(super) fn begin<A: DistributedActor>(
+    /// Begins a call on its caller's task.
+    #[inline(always)]
+    pub(super) fn begin_call<S: ActorSystem>(
         &mut self,
-        cell: &ActorCell<A>,
+        cell: &ActorCell<S>,
         method: &'static MethodInfo,
-        (deadline, trace, parent): Origin,
+        opened: &mut Opened,
+        mode: RunMode,
+    ) {
+        (self.frame.deadline, self.frame.parent) = (opened.deadline, opened.parent.take());
+        self.begin(cell, method, opened.trace, mode.measured());
+    }
+
+    /// Begins a call of `method`, whose deadline and parent are in the frame. This is not a constructor, so that the large
+    /// struct need not be moved.
+    #[inline(always)]
+    pub(super) fn begin<S: ActorSystem>(
+        &mut self,
+        cell: &ActorCell<S>,
+        method: &'static MethodInfo,
+        trace: Option<TraceParent>,
         measured: Option<Measured>,
     ) {
-        (self.method, self.measured) = (Some(method), measured);
         cell.count_begun(method);
-        let needs_scope = needs_scope(method, trace.is_some(), parent.as_ref());
-        if (needs_scope || method.is_async())
-            && let Some(me) = cell.me.upgrade()
-        {
-            self.surroundings = match needs_scope {
-                true => Some(CallScope::enter_method(me.open_call(method), me, method.name(), deadline, trace, parent))
-                    .into(),
-                false => Surroundings::unopened(me, method, deadline, parent),
-            };
+        // Most calls need a scope only if their method calls another actor.
+        let Frame { deadline, parent, .. } = &self.frame;
+        let shows_call = method.uses_context() && (deadline.is_some() || parent.is_some());
+        if shows_call || trace.is_some() || parent.as_ref().is_some_and(|parent| parent.metadata().is_some()) {
+            self.frame.open(cell, trace);
         }
-        if let Some(span) = callee_span(cell.system.settings(), method, &cell.id, self.scope(), || trace) {
-            self.spans = JobSpans::new(None, Some(span));
+        if measured.is_some() || spans_are_wanted() {
+            self.begin_record(cell, method, trace, measured);
         }
     }
 
-    /// Takes over a call that has begun on its caller's task, unless the method has returned. The caller then has to wait.
-    /// Returns the rest of a pending method.
-    pub(super) fn take_over<S: ActorSystem>(
+    #[inline(never)]
+    fn begin_record<S: ActorSystem>(
         &mut self,
-        polled: &Poll<Result<(), Interruption>>,
-        opened: &mut Opened,
-        caller: &mut dyn DirectCall<S>,
-    ) -> Option<BoxFuture<'static, ()>> {
-        if let Poll::Ready(Ok(())) = polled {
-            return None;
-        }
-        opened.parent = self.surroundings.parent().cloned();
-        let (future, mut call) = caller.wait(opened);
-        let span = call.span.take();
-        self.call = Some(call);
-        self.follow_caller(span);
-        future
+        cell: &ActorCell<S>,
+        method: &'static MethodInfo,
+        trace: Option<TraceParent>,
+        measured: Option<Measured>,
+    ) {
+        let span = callee_span(cell.system.settings(), method, &cell.id, self.frame.scope(), || trace);
+        self.record = Some(JobRecord { spans: JobSpans::new(None, span), measured, ..JobRecord::default() });
     }
 
-    /// Keeps what ties the job to a caller on another task: its span, and whether it still waits.
-    fn follow_caller(&mut self, span: Option<Box<Span>>) {
-        if span.is_some() {
-            self.spans = JobSpans::new(span.map(|span| *span), self.spans.take().and_then(|spans| spans.own));
+    /// Keeps what ties the job to a caller on another task: where its reply goes, its span, and whether it still waits.
+    pub(super) fn follow_caller<S: ActorSystem>(&mut self, cell: &ActorCell<S>, mut call: Box<CallParts>) {
+        if let Some(span) = call.span.take() {
+            let spans = &mut self.record.get_or_insert_default().spans;
+            *spans = JobSpans::new(Some(*span), spans.take().and_then(|spans| spans.own));
         }
-        if let Some(given_up) = self.call.as_ref().and_then(|call| call.cancel.as_ref())
-            && self.surroundings.parent().is_some_and(|parent| parent.depth() > 0)
-            && let Some(scope) = self.surroundings.open()
+        if let Some(given_up) = &call.cancel
+            && self.frame.parent.as_ref().is_some_and(|parent| parent.depth() > 0)
+            && (self.frame.kind != MethodKind::Sync || self.frame.scope().is_some())
+            && let Some(scope) = self.frame.open(cell, None)
         {
             scope.part_from_caller_on(given_up.clone());
         }
+        self.call = Some(call);
     }
 
-    /// Returns the scope of the call, if others can descend from it.
-    #[inline]
-    pub(crate) fn scope(&self) -> Option<&CallScope> {
-        self.surroundings.scope()
-    }
-
-    /// Runs the job to its end or its first await. `run` has no waker: a pending job is polled again without a wake.
+    /// Runs the job to its end or its first await.
+    #[inline(always)]
     pub(super) fn run<S: ActorSystem>(
         &mut self,
-        cell: &dyn AnyLocalActor<S>,
-        run: &mut dyn FnMut() -> Poll<()>,
-    ) -> Poll<Result<(), Interruption>> {
-        let started = self.measured.map(|_| now());
-        ErrorType::set_latest(None);
-        let polled = self.surround(&cell.system, run);
-        if let Some((started, method)) = started.zip(self.method) {
-            let elapsed = now().saturating_duration_since(started);
-            cell.record_time(method, elapsed);
-            self.time = if matches!(polled, Ok(Poll::Pending)) { Time::Since(started) } else { Time::Took(elapsed) };
+        cell: &ActorCell<S>,
+        mut run: impl FnMut() -> Poll<()>,
+    ) -> Result<Poll<()>, PanicText> {
+        if self.record.is_some() {
+            return self.run_recorded(cell, &mut run);
         }
-        Interruption::of(polled)
+        let _running = note_running(&cell.system, self.frame.method);
+        self.frame.catch(Some(cell), run)
+    }
+
+    #[inline(never)]
+    fn run_recorded<S: ActorSystem>(
+        &mut self,
+        cell: &ActorCell<S>,
+        run: &mut dyn FnMut() -> Poll<()>,
+    ) -> Result<Poll<()>, PanicText> {
+        let started = self.record.as_ref().and_then(|record| record.measured).map(|_| now());
+        ErrorType::set_latest(None);
+        let polled = self.surround(&cell.system, Some(cell), run);
+        if let (Some(started), Some(method), Some(record)) = (started, self.frame.method, &mut self.record) {
+            let elapsed = now().saturating_duration_since(started);
+            cell.measured(method, elapsed);
+            record.time = if let Ok(Poll::Pending) = polled { Time::Since(started) } else { Time::Took(elapsed) };
+        }
+        polled
     }
 
     /// Ends the job. Its caller learns how, unless it has its answer already.
-    pub(super) fn end<S: ActorSystem>(&mut self, cell: &dyn AnyLocalActor<S>, ran: Result<(), Interruption>) -> JobEnd {
-        if let Some((method, scope)) = self.method.zip(self.scope()) {
-            cell.leave(method, scope.call());
-        }
+    #[inline(always)]
+    pub(super) fn end<S: ActorSystem>(&mut self, cell: &ActorCell<S>, ran: Result<(), Interruption>) -> JobEnd {
         let Err(interruption) = ran else {
-            self.took(cell);
+            self.close(cell);
             return JobEnd::Done;
         };
-        let (error, end) = interruption.split(self.method.map_or("when_local", MethodInfo::name));
-        self.fail(cell, error);
+        let (error, end) = self.fail(cell, interruption);
+        self.report(cell, error);
         end
+    }
+
+    /// Ends the job without notifying its caller.
+    #[inline(always)]
+    pub(super) fn close<S: ActorSystem>(&mut self, cell: &ActorCell<S>) {
+        match self.frame.scope() {
+            Some(scope) if self.frame.kind == MethodKind::Shared => cell.mailbox.end_shared(scope.call()),
+            Some(_) => cell.mailbox.set_running(0),
+            None => {}
+        }
+        if self.record.is_some() {
+            self.took(cell);
+        }
+    }
+
+    /// Closes a job that has failed. Returns the error for its caller, and what that means for the actor.
+    #[cold]
+    pub(super) fn fail<S: ActorSystem>(&mut self, cell: &ActorCell<S>, why: Interruption) -> (SystemError, JobEnd) {
+        let (error, end) = why.split(self.frame.method.map_or("when_local", MethodInfo::name));
+        self.note_failure(&error);
+        self.close(cell);
+        (error, end)
     }
 
     /// Polls the job's future, and drops it when it ends.
@@ -238,7 +275,8 @@ impl RunningJob {
     pub(crate) fn poll(
         &mut self,
         system: &impl ActorSystem,
-        future: &mut Option<BoxFuture<'_, ()>>,
+        actor: Option<&dyn OpensScope>,
+        future: &mut Option<impl Future<Output = ()> + Unpin>,
         may_be_cut: bool,
         mut cut: impl FnMut(&Self, &mut TaskContext<'_>) -> Option<Interruption>,
         cx: &mut TaskContext<'_>,
@@ -247,7 +285,7 @@ impl RunningJob {
         if interruption.is_none() {
             let Some(pending) = future else { return Poll::Ready(Ok(())) };
             ErrorType::set_latest(None);
-            match self.surround(system, &mut || pending.as_mut().poll(cx)) {
+            match self.surround(system, actor, &mut || Pin::new(&mut *pending).poll(cx)) {
                 Ok(Poll::Ready(())) => {
                     // A future that has ended holds nothing of the user's.
                     *future = None;
@@ -259,7 +297,7 @@ impl RunningJob {
             }
         }
         let Some(interruption) = interruption else { return Poll::Pending };
-        Poll::Ready(Err(match (interruption, self.drop_future(system, future)) {
+        Poll::Ready(Err(match (interruption, self.drop_future(system, actor, future)) {
             (Interruption::GivenUp(_) | Interruption::StoppedNow, Err(message)) => Interruption::Panicked(message),
             (interruption, _) => interruption,
         }))
@@ -269,10 +307,11 @@ impl RunningJob {
     fn drop_future(
         &mut self,
         system: &impl ActorSystem,
-        future: &mut Option<BoxFuture<'_, ()>>,
-    ) -> Result<(), Option<Box<str>>> {
+        actor: Option<&dyn OpensScope>,
+        future: &mut Option<impl Sized>,
+    ) -> Result<(), PanicText> {
         let mut future = future.take();
-        let dropped = self.surround(system, &mut || {
+        let dropped = self.surround(system, actor, &mut || {
             future = None;
             Poll::Ready(())
         });
@@ -281,42 +320,52 @@ impl RunningJob {
 
     /// Runs `run` as a part of the call.
     fn surround(
-        &mut self,
+        &self,
         system: &impl ActorSystem,
+        actor: Option<&dyn OpensScope>,
         run: &mut dyn FnMut() -> Poll<()>,
-    ) -> Result<Poll<()>, Option<Box<str>>> {
-        let _running = self.method.and_then(|method| system.statistics()?.note_running(method));
-        let _entered = self.spans.as_deref().map(JobSpans::enter);
-        let (may_yield, mut polled) = (self.method.is_none_or(MethodInfo::is_async), Poll::Pending);
-        catch_within(&mut self.surroundings, may_yield, &mut || polled = run()).map(|()| polled)
+    ) -> Result<Poll<()>, PanicText> {
+        let _running = note_running(system, self.frame.method);
+        let _entered = self.spans().map(JobSpans::enter);
+        self.frame.catch(actor, run)
+    }
+
+    fn spans(&self) -> Option<&JobSpans> {
+        self.record.as_ref()?.spans.as_deref()
     }
 
     /// Makes a method that waits for something known to tools. One that only waits for actors of its own thread is over
     /// before this is called.
-    fn takes_long<S: ActorSystem>(&mut self, cell: &dyn AnyLocalActor<S>) {
+    fn takes_long<S: ActorSystem>(&mut self, cell: &ActorCell<S>) {
+        let record = self.record.get_or_insert_default();
+        if record.long.is_some() {
+            return;
+        }
         // From now on, the time is known exactly.
-        self.measured = Some(Measured::Always);
-        let since = if let Time::Since(since) = self.time { since } else { now() };
-        self.time = Time::Since(since);
-        let run = LongRun { method: self.method, since: Some(since), parent: self.surroundings.parent().cloned() };
-        self.long = Some(cell.begin_long(run));
+        record.measured = Some(Measured::Always);
+        let since = if let Time::Since(since) = record.time { since } else { now() };
+        record.time = Time::Since(since);
+        let run = LongRun { method: self.frame.method, since: Some(since), parent: self.frame.parent.clone() };
+        record.long = Some(cell.mailbox.begin_long(run));
         self.set_waiting(&cell.system, true);
     }
 
     fn set_waiting(&self, system: &impl ActorSystem, is_waiting: bool) {
-        if let Some((method, statistics)) = self.method.zip(system.statistics()) {
+        if let Some((method, statistics)) = self.frame.method.zip(system.statistics()) {
             statistics.set_waiting(method, is_waiting);
         }
     }
 
     /// Records how long the call has taken.
-    fn took<S: ActorSystem>(&mut self, cell: &dyn AnyLocalActor<S>) {
-        if let Some(number) = self.long.take() {
-            cell.end_long(number);
+    #[inline(never)]
+    fn took<S: ActorSystem>(&mut self, cell: &ActorCell<S>) {
+        let Some(record) = self.record.take() else { return };
+        if let Some(number) = record.long {
+            cell.mailbox.end_long(number);
             self.set_waiting(&cell.system, false);
         }
-        let (Some(method), Some(measured)) = (self.method, self.measured) else { return };
-        let elapsed = match self.time {
+        let (Some(method), Some(measured)) = (self.frame.method, record.measured) else { return };
+        let elapsed = match record.time {
             Time::Unknown => return,
             Time::Since(since) => now().saturating_duration_since(since),
             Time::Took(elapsed) => elapsed,
@@ -326,58 +375,52 @@ impl RunningJob {
         }
     }
 
-    /// Reports that the job has failed.
+    /// Shows tools that the job has failed.
     #[cold]
-    fn fail<S: ActorSystem>(&mut self, cell: &dyn AnyLocalActor<S>, error: SystemError) {
-        ErrorType::set_latest(Some(ErrorType::of(&error)));
-        self.took(cell);
-        if let Some(span) = self.spans.as_ref().and_then(|spans| spans.own.as_ref()) {
-            span.in_scope(|| note_failure(&error));
+    fn note_failure(&self, error: &SystemError) {
+        ErrorType::set_latest(Some(ErrorType::of(error)));
+        if let Some(span) = self.spans().and_then(|spans| spans.own.as_ref()) {
+            span.in_scope(|| note_failure(error));
         }
+    }
+
+    /// Passes an error to the job's caller. Without one, the job becomes a dead letter.
+    #[cold]
+    pub(super) fn report<S: ActorSystem>(&mut self, cell: &ActorCell<S>, error: SystemError) {
         match self.call.take().and_then(|call| call.answer) {
             Some(answer) => answer.fail(error),
-            None => cell.dead_letter(self.method, error),
+            None => cell.dead_letter(self.frame.method, error),
         }
     }
 }
 
-/// Returns `true` if a call needs its scope from the beginning, and not only when its method calls another actor.
-#[inline]
-pub(super) fn needs_scope(method: &MethodInfo, has_trace: bool, parent: Option<&CallScope>) -> bool {
-    method.uses_context()
-        || parent.is_some_and(|parent| parent.metadata().is_some())
-        || (method.is_async() && (has_trace || spans_are_wanted()))
-}
-
 /// A job that was pending at its first poll. If it is dropped before its end, its caller learns that the actor was stopped.
 pub(super) struct PendingJob<S: ActorSystem> {
-    pub(super) cell: Arc<dyn AnyLocalActor<S>>,
+    pub(super) cell: Arc<ActorCell<S>>,
     pub(super) job: RunningJob,
     /// `None` once the job only has to be [ended](RunningJob::end).
-    future: Option<BoxFuture<'static, ()>>,
+    future: Option<Delivering<S>>,
     /// The timer of the job's deadline, once it is needed.
     expiry: Expiry,
 }
 
 impl<S: ActorSystem> PendingJob<S> {
-    pub(super) fn new(
-        cell: Arc<dyn AnyLocalActor<S>>,
-        job: RunningJob,
-        future: Option<BoxFuture<'static, ()>>,
-    ) -> Self {
+    pub(super) fn new(cell: Arc<ActorCell<S>>, job: RunningJob, future: Option<Delivering<S>>) -> Self {
         Self { cell, job, future, expiry: None }
     }
 
-    /// Polls the job, and drops its future when it ends. `is_alone` makes it watch for requests to stop the actor.
-    pub(super) fn poll(&mut self, is_alone: bool, cx: &mut TaskContext<'_>) -> Poll<Result<(), Interruption>> {
+    /// Polls the job, and drops its future when it ends.
+    pub(super) fn poll(&mut self, cx: &mut TaskContext<'_>) -> Poll<Result<(), Interruption>> {
         let Self { cell, job, future, expiry } = self;
         let cancel = job.call.as_ref().and_then(|call| call.cancel.as_ref());
-        let may_be_cut = expiry.is_some() || cell.is_stopping() || cancel.is_some_and(CancelToken::is_cancelled);
+        let may_be_cut =
+            expiry.is_some() || cell.mailbox.is_stopping() || cancel.is_some_and(CancelToken::is_cancelled);
         let cut = |job: &RunningJob, cx: &mut TaskContext<'_>| {
-            if is_alone && cell.poll_stop_now(cx.waker()) {
+            // For methods that interleave, their set checks this once.
+            if job.frame.kind != MethodKind::Shared && cell.mailbox.poll_stop_now(cx.waker()) {
                 return Some(Interruption::StoppedNow);
             }
-            let (call, method) = job.call.as_ref().zip(job.method)?;
+            let (call, method) = job.call.as_ref().zip(job.frame.method)?;
             let completes = cell.completes_method(method);
             if completes.unwrap_or(call.is_local || call.cancel.is_none()) {
                 return None;
@@ -388,9 +431,9 @@ impl<S: ActorSystem> PendingJob<S> {
             }
             Some(interruption)
         };
-        let polled = job.poll(&cell.system, future, may_be_cut, cut, cx);
-        if polled.is_pending() && job.long.is_none() {
-            job.takes_long(&**cell);
+        let polled = job.poll(&cell.system, Some(&**cell), future, may_be_cut, cut, cx);
+        if polled.is_pending() {
+            job.takes_long(cell);
         }
         polled
     }
@@ -398,8 +441,8 @@ impl<S: ActorSystem> PendingJob<S> {
     /// Ends the job if it is pending. A panic while its locals are dropped is reported, but changes nothing.
     pub(super) fn abandon(&mut self) {
         if self.future.is_some() {
-            drop(self.job.drop_future(&self.cell.system, &mut self.future));
-            self.job.end(&*self.cell, Err(Interruption::StoppedNow));
+            drop(self.job.drop_future(&self.cell.system, Some(&*self.cell), &mut self.future));
+            self.job.end(&self.cell, Err(Interruption::StoppedNow));
         }
     }
 }
@@ -410,15 +453,23 @@ impl<S: ActorSystem> Drop for PendingJob<S> {
     }
 }
 
-impl<S: ActorSystem> dyn AnyLocalActor<S> + '_ {
+impl<S: ActorSystem> ActorCell<S> {
     /// Returns what was chosen for `method` if its caller gives up: see [`Settings::completes`](crate::Settings::completes).
     pub(crate) fn completes_method(&self, method: &MethodInfo) -> Option<bool> {
         // Half a change of an entity would be saved.
-        if method.completes() || (method.is_exclusive() && self.owner().is_some_and(Owner::sees_jobs)) {
+        if method.completes()
+            || (method.is_exclusive() && self.owner_of_jobs().is_some_and(|owner| owner.presence().is_some()))
+        {
             return Some(true);
         }
-        method.is_cancellable().then_some(false).or(self.completes()).or(self.system.settings().completes)
+        method.is_cancellable().then_some(false).or(self.actor_type.completes).or(self.system.settings().completes)
     }
+}
+
+/// Shows a tool that records the calls between actors which method runs, until the result is dropped.
+#[inline(always)]
+pub(super) fn note_running(system: &impl ActorSystem, method: Option<&'static MethodInfo>) -> Option<Calling> {
+    system.statistics()?.note_running(method?)
 }
 
 #[cold]

@@ -4,7 +4,7 @@
 //! other in the allocator, which took a third of the time of such actors. So memory is kept, and passed on in batches.
 
 use std::{
-    any::Any,
+    any::{Any, TypeId},
     cell::{Cell, RefCell},
     mem::{self, ManuallyDrop},
     pin::Pin,
@@ -12,12 +12,17 @@ use std::{
         Mutex,
         atomic::{AtomicBool, Ordering},
     },
-    task::{Context, Poll, Waker},
 };
 
 use actor_wire::lock;
 
-use crate::{BoxFuture, DistributedActor};
+use crate::{
+    ActorSystem,
+    system::{
+        CellState,
+        any_result::{BegunMethod, MethodOutput},
+    },
+};
 
 type Spare = Vec<Box<dyn Any + Send>>;
 type Ended = ManuallyDrop<Option<Box<dyn Any>>>;
@@ -44,11 +49,14 @@ static BATCHES: Mutex<Vec<Spare>> = Mutex::new(Vec::new());
 /// A hint that saves looking there.
 static HAS_BATCHES: AtomicBool = AtomicBool::new(false);
 
-/// Keeps a piece of memory that holds nothing any more.
-pub(crate) fn keep(memory: Box<dyn Any + Send>) {
-    if size_of_val(&*memory) > LENGTH_MAX {
-        return;
+/// Keeps the memory of a state that holds nothing any more.
+pub(super) fn keep_state<S: ActorSystem>(state: Box<CellState<S>>) {
+    if size_of_val(&*state.actor) <= LENGTH_MAX {
+        keep(state);
     }
+}
+
+fn keep(memory: Box<dyn Any + Send>) {
     // A thread that is ending may have lost its own.
     let _ = OWN.try_with(|own| {
         let mut own = own.borrow_mut();
@@ -64,10 +72,10 @@ pub(crate) fn keep(memory: Box<dyn Any + Send>) {
     });
 }
 
-/// Returns a piece of memory that held a `T`, if there is one.
-pub(crate) fn take<T: Any>() -> Option<Box<T>> {
+/// Returns an empty state whose actor has this type, if there is one.
+pub(super) fn take_state<S: ActorSystem>(actor: TypeId) -> Option<Box<CellState<S>>> {
     // Memory of another type is freed here, so that it is not kept forever.
-    take_any()?.downcast().ok()
+    take_any()?.downcast::<CellState<S>>().ok().filter(|state| (&*state.actor as &dyn Any).type_id() == actor)
 }
 
 fn take_any() -> Option<Box<dyn Any + Send>> {
@@ -83,22 +91,24 @@ fn take_any() -> Option<Box<dyn Any + Send>> {
     .ok()?
 }
 
-/// Puts a future into the box of an earlier one of its type. Also returns the key under which the box may be
-/// [kept](keep_future) when the future has ended, unless it is too large.
+/// Puts a future into the box of an earlier one of its type, which was [kept](keep_future) under `key`.
 ///
 /// A future that may be pending has to be boxed before its first poll, and most end at once.
 #[inline(always)]
-pub(super) fn reuse<F: Future + Send + 'static>(key: u64, make: impl FnOnce() -> F) -> (Box<Pin<Box<F>>>, Option<u64>) {
+pub(super) fn reuse<S: ActorSystem, F>(key: u64, make: impl FnOnce() -> F) -> BegunMethod<S>
+where
+    F: Future<Output: MethodOutput<S>> + Send + 'static,
+{
     if const { size_of::<F>() > FUTURE_LENGTH_MAX } {
-        return (Box::new(Box::pin(make())), None);
+        return BegunMethod { future: Box::new(Box::pin(make())), key: None };
     }
     if let Some(ended) = exchange(key, None)
         && let Ok(mut future) = ended.downcast::<Pin<Box<F>>>()
     {
         future.set(make());
-        return (future, Some(key));
+        return BegunMethod { future, key: Some(key) };
     }
-    (Box::new(Box::pin(make())), Some(key))
+    BegunMethod { future: Box::new(Box::pin(make())), key: Some(key) }
 }
 
 /// Keeps the box of a future that has ended, perhaps on another thread than it began.
@@ -123,26 +133,4 @@ impl Drop for FreesEnded {
     fn drop(&mut self) {
         (0..FUTURES as u64).for_each(|key| drop(exchange(key, None)));
     }
-}
-
-/// Polls the future that `make` returns, and leaves it in `pending` if it has not ended.
-#[inline(always)]
-pub(super) fn poll_once<F: Future + Send + 'static>(
-    key: u64,
-    make: impl FnOnce() -> F,
-    pending: &mut Option<BoxFuture<'static, F::Output>>,
-) -> Poll<F::Output> {
-    let (mut future, key) = reuse(key, make);
-    let polled = Pin::as_mut(&mut *future).poll(&mut Context::from_waker(Waker::noop()));
-    if polled.is_ready() {
-        keep_future(key, future);
-    } else {
-        *pending = Some(*future);
-    }
-    polled
-}
-
-/// Returns a key for futures whose type depends on the actor alone.
-pub(super) const fn key_of<A: DistributedActor>(kind: u64) -> u64 {
-    if let [first, ..] = A::METHODS { !first.info.hash() ^ kind } else { kind }
 }

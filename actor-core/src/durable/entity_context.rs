@@ -21,8 +21,9 @@ use crate::{
     ActorRef, ActorSystem, Arguments, Call, Callable, Context, DeclaredOf, DecodeContext, DistributedActor,
     EntityNames, ExitReason, IdOf, Method, MethodInfo, MethodTypes, Presence, ReminderTime, SystemError, Target,
     WeakLocal,
-    cell::actor_cell::ActorCell,
-    system::{LocalActor, RemoteTarget, TargetPlace, method::types_of},
+    call::local_only::check_encodable,
+    system::instance::info_of,
+    system::{RemoteTarget, TargetPlace, method::types_of},
 };
 
 /// An actor system that has entities.
@@ -55,6 +56,10 @@ impl<A: DistributedActor> Context<A> {
 
     /// Returns `true` if this entity has no saved state: no method has changed it yet, or since it was deleted.
     ///
+    /// A call that changes nothing leaves the entity new, even if its method takes `&mut self`. A reminder or an expiry
+    /// is a change. So is a post, unless a method with `&self` makes it. `#[on_start]` counts like a method with
+    /// `&mut self`. Until the first change, each load creates the state with `Default` again.
+    ///
     /// # Panics
     /// If the actor is not an entity.
     pub fn is_new(&self) -> bool {
@@ -82,7 +87,7 @@ impl<A: DistributedActor> Context<A> {
         let home = actor.target().as_local().map(|local| (local.clone(), Arc::new(Presence::new(true))));
         let (id, system) = (actor.id().clone(), self.system.clone());
         let service = Service { address: PostAddress::service(name), _hold: system.hold(&id) };
-        let target = RemoteTarget { id, system, hold: Some(Arc::new(service)), home };
+        let target = RemoteTarget { id, system, hold: Some(Arc::new(service)), home, credential: None };
         ActorRef::from_target(Target(TargetPlace::Remote(Arc::new(target))))
     }
 
@@ -95,8 +100,25 @@ impl<A: DistributedActor> Context<A> {
     ///
     /// The method fails and changes nothing if the receiver is neither an entity nor a service, if an argument contains
     /// a stream or a reference to an ordinary actor, or if the entity would have more than 1,000 open posts or 1 MiB of
-    /// their arguments. For reply methods and methods that a post has called, the limits are a million posts and
-    /// 256 MiB. `#[on_stop]` cannot post, because nothing is saved after it.
+    /// their arguments. That limit slows down callers from outside, but must not stop the methods that work off a queue
+    /// of posts. So for reply methods and methods that a post has called, the limits are a million posts and 256 MiB.
+    /// `#[on_stop]` cannot post, because nothing is saved after it.
+    ///
+    /// A post can run again on a receiver that was deleted a day earlier. For that, its sender's process must freeze
+    /// for that day just as it sends, or the hosts' clocks must be a day apart.
+    ///
+    /// # After a restore
+    /// Posts that are made after a store was restored from a backup get new ids, and run once. What becomes of earlier
+    /// posts depends on whose store was restored:
+    ///
+    /// | restored | a post that was open at the time of the backup | a post that was made after the backup |
+    /// |---|---|---|
+    /// | sender and receiver, to the same moment | runs once | is undone at both |
+    /// | only the sender | may run again, with the same `post_id`. If it does not, its reply method may be left out | keeps its effect, although the sender has forgotten it |
+    /// | only the receiver | is lost, unless it is still open at the sender | is lost, unless it is still open at the sender |
+    ///
+    /// For a post to a service, the second row applies, because a service is never restored. A delayed post gets its id
+    /// only when its time comes, so one that was waiting at the time of the backup runs again with a new `post_id`.
     ///
     /// # Panics
     /// If this actor is not an entity.
@@ -131,6 +153,26 @@ impl<A: DistributedActor> Context<A> {
     /// Its open posts still arrive, except those to itself, and their results are dropped. The next call finds a new
     /// entity.
     ///
+    /// An `exactly_once` call from before the deletion does not run again if it is repeated. It fails if its result was
+    /// removed.
+    ///
+    /// # When data leaves the store
+    /// A running host removes what has ended, without a call:
+    ///
+    /// | data | leaves the store |
+    /// |---|---|
+    /// | the state, tables, logs and reminders | when the entity is deleted, or expires |
+    /// | the result of a call with an idempotency key | 24 hours after the call |
+    /// | the result of another `exactly_once` call | with the calling node's next such call, or when the entity is loaded 2 hours later or more. If it must go without any call, give the call a key |
+    /// | the row of a deleted entity, with its key | when its open posts and its results have ended |
+    /// | that row, if the entity has ever received a post | not before 24 hours after the deletion, so that a late copy of the post cannot run again |
+    ///
+    /// Results are removed in groups, so one may stay up to ten minutes longer. The host loads the entity for that,
+    /// which runs its `#[on_start]`.
+    ///
+    /// Backups keep what they have. A `FileStore` erases deleted entities from its files within another hour. It erases
+    /// the earlier rows of a living entity, with their results, only when it compacts the files.
+    ///
     /// # Panics
     /// If the actor is not an entity.
     pub fn delete(&self) {
@@ -159,7 +201,7 @@ impl<A: DistributedActor> Context<A> {
     /// Creates the context of an ordinary actor that does not run, for unit tests.
     #[doc(hidden)]
     pub fn detached_actor(system: A::System, id: IdOf<A>) -> Self {
-        let mut context = Self::new(system, id, WeakLocal(Weak::<ActorCell<A>>::new() as Weak<dyn LocalActor<A>>));
+        let mut context = Self::new(system, id, WeakLocal(Weak::new(), None));
         context.is_detached = true;
         context
     }
@@ -190,7 +232,7 @@ impl<A: DistributedActor> Context<A> {
     }
 
     pub(super) fn storage(&self) -> Option<Arc<dyn Storage<A>>> {
-        Some(Stored::of(&*self.me.upgrade()?.cell()?)?.storage.clone())
+        Some(Stored::<A>::of(&self.me.upgrade()?.0)?.storage.clone())
     }
 }
 
@@ -217,7 +259,7 @@ where
     /// For `#[on_reply] fn charged(&mut self, cents: u64, result: R)`, write `.then(Self::reply_charged(cents))`.
     ///
     /// If the post has run but has no result, as when its `Delegated` reply has failed, the reply method does not run.
-    /// That is logged as an error.
+    /// That is logged as an error, and the node's health has the problem `failing_post` for ten minutes.
     ///
     /// The running method fails and changes nothing if the result contains a stream, which cannot be stored.
     pub fn then(self, reply: OnReply<A, R>) -> Self {
@@ -270,11 +312,12 @@ impl Post {
     #[doc(hidden)]
     #[cfg(feature = "keys")]
     pub fn is<M: Method<B>, B: Callable<System: EntitySystem> + ?Sized>(&self, call: &Call<'_, M, B>) -> bool {
-        let print =
-            |args: &M::Args| super::fingerprint::fingerprint(M::INFO, &|is_json| arguments::encode(args, is_json)).ok();
+        let print = |args: &M::Args| {
+            super::fingerprint::fingerprint(info_of!(M, B), &|is_json| arguments::encode(args, is_json)).ok()
+        };
         let own = self.arguments::<B::System, M::Args>(call.target.system()).as_ref().and_then(print);
         address_of(call.target).as_ref() == Some(&self.to)
-            && self.call.signature.hash == M::INFO.hash()
+            && self.call.signature.hash == info_of!(M, B).hash()
             && own.is_some_and(|own| call.args.as_ref().and_then(print) == Some(own))
     }
 }
@@ -282,11 +325,12 @@ impl Post {
 fn post_of<M: Method<B>, B: Callable<System: EntitySystem> + ?Sized>(
     call: &Call<'_, M, B>,
 ) -> Result<Post, SystemError> {
+    check_encodable(info_of!(M, B), "a post is stored with its arguments")?;
     let why =
         "only entities and what `ctx.service(name)` returns can receive a post: other actors end with their process";
-    let to = address_of(call.target).ok_or_else(|| unencodable(M::INFO, why.into()))?;
-    let args = call.args.as_ref().ok_or_else(|| unencodable(M::INFO, "the call has begun already".into()))?;
-    let call = stored(call.target.system(), M::INFO, types_of::<B, M>(), &|encoder| args.record(encoder))?;
+    let to = address_of(call.target).ok_or_else(|| unencodable(info_of!(M, B), why.into()))?;
+    let args = call.args.as_ref().ok_or_else(|| unencodable(info_of!(M, B), "the call has begun already".into()))?;
+    let call = stored(call.target.system(), info_of!(M, B), types_of::<B, M>(), &|encoder| args.record(encoder))?;
     Ok(Post { to, call, reply: None, at: None, arguments_type: TypeId::of::<M::Args>() })
 }
 

@@ -4,7 +4,6 @@ use std::{
     any::Any,
     fmt,
     future::poll_fn,
-    marker::PhantomData,
     pin::Pin,
     sync::Arc,
     task::{Context as TaskContext, Poll},
@@ -18,17 +17,18 @@ use super::arguments;
 #[cfg(feature = "keys")]
 use super::fingerprint::{fingerprint, of_other_versions, stable_hash};
 use crate::{
-    ActorSystem, Arguments, BoxFuture, Call, CallError, CallResult, Callable, Codec, CodecError, DecodeContext,
-    EncodeBuffer, EntityNames, FailureOf, InvocationDecoder, Method, MethodInfo, NameTable, Never, OnceId, OnceKey,
-    OnceReply, Outcome, Pauses, RemoteCall, Repeat, Reply, RequirementOf, ResultHandler, SpawnSystem, SystemError,
-    SystemFailure, Target,
+    ActorSystem, Arguments, BoxFuture, Call, CallError, CallResult, Callable, CodecError, DecodeContext, FailureOf,
+    InvocationDecoder, Method, MethodInfo, NameTable, Never, OnceId, OnceKey, OnceReply, Outcome, Pauses, RemoteCall,
+    Repeat, Reply, RequirementOf, SpawnSystem, SystemError, SystemFailure, Target,
     call::{
         self, CallOptions,
         any_call::{AnyCall, MethodFacts, TypedCall},
         enqueue::EnqueueMode,
+        local_only::check_encodable,
         once::{self, OnceTicket},
         overdue::limit_call,
         parts::{CallParts, Opened},
+        recorder::{Recorder, bad_reply},
         reply_cell::ReplyCell,
         result_to::Receiver,
         target::Callee,
@@ -36,6 +36,7 @@ use crate::{
     system::{
         any_result::{AnyResult, ResultSlot},
         encoding::record_with,
+        instance::info_of,
     },
 };
 
@@ -66,6 +67,12 @@ impl<'a, M: Method<A>, A: ?Sized + Callable> Call<'a, M, A> {
     /// If the entity's store fails until the deadline, the call fails with [`SystemError::Storage`]. A call that may
     /// have run is repeated for at most an hour, because an entity does not keep results forever.
     ///
+    /// If the method returns a [`Delegated`](crate::Delegated) reply that fails, its changes stay, and the call fails
+    /// without being repeated.
+    ///
+    /// After an upgrade, a stored result is converted to the new types. If it does not fit them, a repeated call fails
+    /// with [`SystemError::BadReply`], and does not run again.
+    ///
     /// # Cancel safety
     /// If the future is dropped, the call is not sent again. It may have taken effect.
     ///
@@ -87,7 +94,7 @@ impl<'a, M: Method<A>, A: ?Sized + Callable> Call<'a, M, A> {
         Box::pin(repeat(self, Some(by), |target, args| {
             let context = DecodeContext::new(target.system().clone());
             let copy = arguments::encode(args, false).and_then(|bytes| arguments::decode(bytes, None, &context));
-            copy.map_err(|error| unencodable(M::INFO.name(), &error).into())
+            copy.map_err(|error| unencodable(info_of!(M, A).name(), &error).into())
         }))
     }
 }
@@ -108,6 +115,14 @@ impl<M: Method<A>, A: ?Sized + Callable> ExactlyOnce<'_, M, A> {
     /// The call fails with [`SystemError::BadArguments`] if the key is empty, if the actor is not an entity, or if the
     /// key was used for another method or with other arguments. The order of a map or a `HashSet` does not count there.
     /// It fails with [`SystemError::Overloaded`] if the entity has a million keys of its user: see `Entities::keys_max`.
+    ///
+    /// An entity has room for 32 MiB of results, or 256 KiB in a store without entries. Beyond that, it removes the
+    /// oldest results of the user whose results take the most room, but still remembers their keys.
+    ///
+    /// A key survives an upgrade that adds optional parameters or fields, as long as the repeated call passes `None`
+    /// for them. This holds for up to two added parameters, and for the last four fields that are `None`. If you
+    /// rename the entity's type or the method, even with the macro's option `name`, the repetition fails with
+    /// `BadArguments`, and does not run.
     ///
     /// Needs the feature `entities`.
     #[cfg(feature = "keys")]
@@ -157,7 +172,7 @@ impl<M: Method<A>, A: ?Sized + Callable> Future for ExactlyOnce<'_, M, A> {
 
 impl<M: Method<A>, A: ?Sized + Callable> fmt::Debug for ExactlyOnce<'_, M, A> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("ExactlyOnce").field("method", &M::INFO.name()).finish_non_exhaustive()
+        f.debug_struct("ExactlyOnce").field("method", &info_of!(M, A).name()).finish_non_exhaustive()
     }
 }
 
@@ -170,8 +185,8 @@ async fn repeat<M: Method<A>, A: ?Sized + Callable>(
     copy: Copying<M, A>,
 ) -> CallResult<M, A> {
     let Call { target, args, options, .. } = call;
-    let (actor, callee) = target.actor_and_callee();
-    let mut repeated = Repeated { call: TypedCall::<M, A>::new(actor, args), target, copy };
+    let (view, callee) = target.view_and_callee();
+    let mut repeated = Repeated { call: TypedCall::<M, A>::new(view, args), target, copy };
     let ended = repeat_untyped(&mut repeated, TypedCall::<M, A>::FACTS, callee, options, by).await;
     repeated.call.into_result(ended)
 }
@@ -187,7 +202,7 @@ trait Repeatable<S: ActorSystem>: Send {
 }
 
 struct Repeated<'a, M: Method<A>, A: ?Sized + Callable> {
-    call: TypedCall<'a, M, A>,
+    call: TypedCall<M, A>,
     target: &'a Target<A>,
     copy: Copying<M, A>,
 }
@@ -204,16 +219,19 @@ impl<M: Method<A>, A: ?Sized + Callable> Repeatable<A::System> for Repeated<'_, 
     }
 
     fn enqueue_copy(&self, once: Arc<OnceReply>, parts: Box<CallParts>) -> Result<(), FailureOf<A>> {
-        let Some(args) = &self.call.args else { return Err(SystemError::Cancelled.into()) };
-        let mut copy = TypedCall::<M, A>::new(self.target.actor_and_callee().0, Some((self.copy)(self.target, args)?));
+        let (view, callee) = self.target.view_and_callee();
+        let (Some(args), Some(cell)) = (&self.call.args, callee.cell) else {
+            return Err(SystemError::Cancelled.into());
+        };
+        let mut copy = TypedCall::<M, A>::new(view, Some((self.copy)(self.target, args)?));
         let receive = move |returned: &mut dyn AnyResult<A::System>| {
             let mut result = ResultSlot::<M::Reply, A::System>(None);
             result.take_from(returned);
             if let Some(result) = result.0 {
-                M::Reply::answer(result, Recorder::<RequirementOf<A>> { once, requirement: PhantomData });
+                M::Reply::answer(result, Recorder::<RequirementOf<A>>::new(once));
             }
         };
-        match copy.enqueue(Receiver::Other(Box::new(receive)), parts, EnqueueMode::QUEUED) {
+        match copy.enqueue(cell, Receiver::Other(Box::new(receive)), parts, EnqueueMode::QUEUED) {
             Ok(_) => Ok(()),
             Err(refused) => Err(refused.error.into()),
         }
@@ -229,9 +247,11 @@ async fn repeat_untyped<S: ActorSystem>(
     by: Option<Repeat>,
 ) -> Result<(), S::Error> {
     let Callee { system, id, .. } = callee;
+    let info = method.info();
+    check_encodable(info, "`exactly_once` encodes the arguments to repeat the call")?;
     let opened = options.open(system)?;
     let mut deadline = opened.deadline.unwrap_or_else(now);
-    let given = by.map(|by| given_id(by, callee, method.info, repeated)).transpose()?;
+    let given = by.map(|by| given_id(by, callee, info, repeated)).transpose()?;
     #[cfg_attr(not(feature = "keys"), expect(unused_mut))]
     let (mut pending, mut pauses) = (UnansweredCall::new(system, id, given), Pauses::OF_CALLS);
     #[cfg(feature = "keys")]
@@ -243,10 +263,14 @@ async fn repeat_untyped<S: ActorSystem>(
             call_here(repeated, method, system, pending.id(), opened.clone()).await
         } else {
             let call = repeated.call();
-            let encoder = record_with(system, id, method.info, &mut |encoder| call.record(encoder))?;
+            let encoder = record_with(system, id, info, &mut |encoder| call.record(encoder))?;
             let once = Some(pending.id());
-            let reply =
-                call.send(system, id, encoder, RemoteCall { once, ..RemoteCall::of(opened.clone(), method.types) });
+            let reply = call.send(
+                system,
+                id,
+                encoder,
+                RemoteCall { once, ..RemoteCall::of(opened.clone(), method.types, callee.credential) },
+            );
             let mut reply = limit_call(system, opened.timeout, reply);
             poll_fn(|cx| reply.as_mut().poll_result(cx, call.result())).await
         };
@@ -261,7 +285,7 @@ async fn repeat_untyped<S: ActorSystem>(
         if let Some(Repeat::Key(key)) = by
             && known.is_some_and(OnceId::is_reused_key)
             && let Some(fingerprint) =
-                fingerprints.get_or_insert_with(|| of_other_versions(method.info, &|it| repeated.encode(it))).pop()
+                fingerprints.get_or_insert_with(|| of_other_versions(info, &|it| repeated.encode(it))).pop()
         {
             pending.own = OnceId::of_key(key, fingerprint);
             continue;
@@ -330,7 +354,7 @@ where
     A::System: SpawnSystem,
 {
     let mut decoder = target.system().reread(call::record::<M, A>(target, args)?)?;
-    M::Args::take(&mut decoder).map_err(|error| decoder.failure(M::INFO, &error).into())
+    M::Args::take(&mut decoder).map_err(|error| decoder.failure(info_of!(M, A), &error).into())
 }
 
 /// Returns `true` if another attempt may succeed.
@@ -344,7 +368,7 @@ fn is_transient<F: SystemFailure>(error: &F) -> bool {
 /// Calls an actor of this system. The result is encoded, so that the actor can store it.
 async fn call_here<S: ActorSystem>(
     repeated: &mut dyn Repeatable<S>,
-    method: &MethodFacts,
+    method: &'static MethodFacts,
     system: &S,
     id: OnceId,
     opened: Opened,
@@ -353,7 +377,7 @@ async fn call_here<S: ActorSystem>(
     let cell = Arc::new(ReplyCell::<Bytes, Never, SystemError>::new());
     let reply_to = cell.clone();
     let once = OnceReply::new(id, move |result| reply_to.fill(result.map_err(CallError::System)));
-    once.set_types(method.types);
+    once.set_method(method.result_types());
     let mut parts = CallParts::of_call(once.clone(), opened);
     parts.once = Some(once.clone());
     repeated.enqueue_copy(once.clone(), parts)?;
@@ -368,11 +392,7 @@ async fn call_here<S: ActorSystem>(
     let (is_value, mut result) = OnceReply::split(result.await.map_err(SystemError::from)?);
     let (names, context) = (NameTable::at_end_of(&result), DecodeContext::new(system.clone()));
     NameTable::scope(names.as_ref(), || repeated.call().result().decode(is_value, &mut result, &context))
-        .map_err(|error| bad_reply(method.info.name(), &error).into())
-}
-
-fn bad_reply(method: &str, error: &CodecError) -> SystemError {
-    SystemError::BadReply { method: method.into(), why: error.to_string().into() }
+        .map_err(|error| bad_reply(method.info().name(), &error).into())
 }
 
 /// A call without a result, which is over when this is dropped.
@@ -404,48 +424,5 @@ impl<S: ActorSystem> Drop for UnansweredCall<S> {
         if let Some((numbers, ticket)) = self.system.once_numbers().zip(self.ticket) {
             numbers.end(ticket);
         }
-    }
-}
-
-/// Encodes the result of a local call.
-struct Recorder<Q> {
-    once: Arc<OnceReply>,
-    requirement: PhantomData<fn() -> Q>,
-}
-
-impl<Q> Recorder<Q> {
-    fn record(&self, is_value: bool, encode: &dyn Fn(&mut EncodeBuffer) -> Result<(), CodecError>) {
-        let mut buffer = EncodeBuffer::new();
-        // The result is dropped before it is decoded, and with it what knows the names of its entities.
-        let (encoded, names) = EntityNames::collect(|| encode(&mut buffer));
-        if let Some(table) = names.to_table() {
-            buffer.put_slice(table.bytes());
-        }
-        match encoded {
-            Ok(()) => self.once.record(is_value, &buffer.into_bytes()),
-            Err(error) => self.once.fail(bad_reply("exactly_once", &error)),
-        }
-    }
-}
-
-impl<Q: 'static> ResultHandler for Recorder<Q> {
-    type Requirement = Q;
-
-    fn on_return<T: 'static>(self, value: &T)
-    where
-        Q: Codec<T>,
-    {
-        self.record(true, &|out| Q::encode(value, out));
-    }
-
-    fn on_throw<E: 'static>(self, error: &E)
-    where
-        Q: Codec<E>,
-    {
-        self.record(false, &|out| Q::encode(error, out));
-    }
-
-    fn on_failure(self, error: SystemError) {
-        self.once.fail(error);
     }
 }

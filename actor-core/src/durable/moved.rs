@@ -5,42 +5,41 @@ use std::any::Any;
 use actor_wire::{FOR_EVER, drop_safely, lock, now_or_never, system_error};
 
 use crate::{
-    ActorSystem, DeadLetter, DistributedActor, MethodInfo, RemoteCall, SystemError,
+    ActorSystem, DeadLetter, MethodInfo, RemoteCall, SystemError,
     call::parts::{CallParts, Opened},
-    cell::{actor_cell::ActorCell, implementation::entry},
-    system::{Envelope, encoding::record_with, report},
+    system::{ActorCell, Envelope, encoding::record_with, report},
 };
 
 /// Forwards a one-way message. A call fails with `moved`, and its caller sends it again.
-pub(super) fn pass_on<A: DistributedActor>(cell: &ActorCell<A>, mail: Envelope<A>, moved: &SystemError) {
-    let mut job = mail.into_job();
-    let is_one_way = job.call.as_ref().and_then(|call| call.answer.as_ref()).is_none_or(|to| to.is_one_way());
-    if let Some(method) = job.method
+pub(super) fn pass_on<S: ActorSystem>(cell: &ActorCell<S>, mail: Envelope<S>, moved: &SystemError) {
+    let Envelope::Job(mut job) = mail else { return cell.refuse(mail, moved.clone()) };
+    let is_one_way = job.head.call.as_ref().and_then(|call| call.answer.as_ref()).is_none_or(|to| to.is_one_way());
+    if let Some(method) = job.head.method
         && is_one_way
         && let Some(args) = job.work.take_arguments()
     {
-        return forward(cell, method, args, job.call.take());
+        return forward(cell, method, args, job.head.call.take());
     }
-    if let Some(unsent) = job.call.as_ref().and_then(|call| call.unsent.as_ref()) {
+    if let Some(unsent) = job.head.call.as_ref().and_then(|call| call.unsent.as_ref()) {
         *lock(&unsent.0) = job.work.take_arguments();
     }
     cell.refuse(job.into(), moved.clone());
 }
 
-fn forward<A: DistributedActor>(
-    cell: &ActorCell<A>,
+fn forward<S: ActorSystem>(
+    cell: &ActorCell<S>,
     method: &'static MethodInfo,
     mut args: Box<dyn Any + Send>,
     parts: Option<Box<CallParts>>,
 ) {
     let CallParts { answer, parent, trace, deadline, timeout, .. } = parts.map(|parts| *parts).unwrap_or_default();
     let timeout = if deadline.is_some() { timeout } else { FOR_EVER };
-    let (system, id) = (cell.system.clone(), cell.id.clone());
+    let (system, id, entry) = (cell.system.clone(), cell.id.clone(), cell.entry(method));
     let mut forwarding = Box::pin(async move {
-        let sent = match entry::<A>(method) {
-            Some(entry) => {
-                let call = RemoteCall::of(Opened { deadline, timeout, parent, trace }, entry.types);
-                let recorded = record_with(&system, &id, method, &mut |encoder| (entry.record)(&mut *args, encoder));
+        let sent = match entry.and_then(|entry| Some((entry.types, entry.record?))) {
+            Some((types, record)) => {
+                let call = RemoteCall::of(Opened { deadline, timeout, parent, trace }, types, None);
+                let recorded = record_with(&system, &id, method, &mut |encoder| record(&mut *args, encoder));
                 match recorded {
                     Ok(encoder) => system.remote_call_void(&id, method, encoder, call).await,
                     Err(error) => Err(error),

@@ -79,7 +79,8 @@ pub struct Signature {
     /// The hash of the method's name.
     pub hash: u64,
     /// The structure of the results alone.
-    pub(super) results: u64,
+    #[doc(hidden)]
+    pub results: u64,
     name: Bytes,
     schema: Bytes,
     /// Known only of this program's version.

@@ -5,14 +5,16 @@ use std::{any::Any, fmt, future::poll_fn, marker::PhantomData, pin::Pin, time::D
 use super::exactly_once::copied;
 use crate::{
     ActorSystem, AnyLocal, BoxFuture, Call, CallError, CallResult, CallScope, Callable, Context, DistributedActor,
-    FailureOf, IdOf, Method, SpawnSystem, SystemError, Target, ThrownOf, ValueOf,
+    FailureOf, IdOf, Method, MethodInfo, SpawnSystem, SystemError, Target, ThrownOf, ValueOf,
     call::{
+        frame::{Frame, within},
+        local_only::check_encodable,
         record,
-        surroundings::{Surroundings, within},
         trace::TRACE_STATE,
     },
     system::{
         TargetPlace,
+        instance::info_of,
         method::{Resumed, Unopened},
     },
 };
@@ -135,6 +137,7 @@ type CursorIn<Args> = fn(&mut Args) -> &mut dyn Any;
 
 impl<M: Method<A>, A: ?Sized + Callable + 'static> Query<M, A> {
     fn new(call: Unopened<'_, A, M::Args>, cursor: Option<CursorIn<M::Args>>) -> Result<Self, SystemError> {
+        check_encodable(info_of!(M, A), "a live value is encoded for its subscribers")?;
         let opened = (call.open)()?;
         let peer = opened.parent.as_ref().and_then(CallScope::peer).cloned().map(CallScope::of_peer);
         let scope = match opened.parent.as_ref().and_then(CallScope::metadata) {
@@ -157,6 +160,12 @@ impl<M: Method<A>, A: ?Sized + Callable + 'static> Query<M, A> {
     /// Returns the id of the actor.
     pub fn actor(&self) -> &IdOf<A> {
         self.target.id()
+    }
+
+    /// Returns the description by which the calls are dispatched.
+    #[doc(hidden)]
+    pub fn method(&self) -> &'static MethodInfo {
+        info_of!(M, A)
     }
 
     /// Returns the time that the caller has for the first result.
@@ -202,18 +211,21 @@ impl<M: Method<A>, A: ?Sized + Callable + 'static> Query<M, A> {
         };
         let parts =
             target.ok_or_else(|| wrong().into()).and_then(|to| Ok((to, copied::<M, A>(&self.target, &self.args)?)));
-        let mut surroundings = Surroundings::from(self.scope.clone());
+        let mut frame = Frame::from(self.scope.clone());
         Box::pin(async move {
             let (target, args) = parts.map_err(CallError::System)?;
             let mut call = Call::<M, A>::new(&target, args);
-            poll_fn(|cx| within(&mut surroundings, || Pin::new(&mut call).poll(cx))).await
+            poll_fn(|cx| within(&mut frame, || Pin::new(&mut call).poll(cx))).await
         })
     }
 }
 
 impl<M: Method<A>, A: ?Sized + Callable> fmt::Debug for Query<M, A> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Query").field("method", &M::INFO.name()).field("target", &self.target).finish_non_exhaustive()
+        f.debug_struct("Query")
+            .field("method", &info_of!(M, A).name())
+            .field("target", &self.target)
+            .finish_non_exhaustive()
     }
 }
 

@@ -13,7 +13,7 @@ use crate::{
     Context, DistributedActor, Local, Never, ReminderHandler, SystemError,
     call::{parts::Purpose, reply_cell::ReplyCell},
     lifecycle::hooks::named,
-    system::Job,
+    system::{Job, access::TypedActor},
 };
 
 /// The time of a reminder: a [`SystemTime`], or a [`Duration`] from now.
@@ -57,6 +57,12 @@ impl<A: DistributedActor> Context<A> {
     /// A second reminder of the same name replaces the first. An entity has at most 1000 reminders: a method that sets
     /// more fails, and changes nothing.
     ///
+    /// If you go back to a program without `#[on_reminder]`, due reminders wait for one that has it, and the node's
+    /// health has the problem `unhandled_reminder`.
+    ///
+    /// In a cluster, one host of each type asks the store for due reminders, and notifies their owners. If the other
+    /// hosts hear nothing from it for 3 s, they ask the store themselves.
+    ///
     /// # Panics
     /// If the actor is not an entity. Use [`after`](Self::after) for other actors.
     ///
@@ -81,8 +87,8 @@ impl<A: DistributedActor> Context<A> {
     }
 
     fn set_reminder(&self, name: &str, at: Option<SystemTime>) {
-        let Some(cell) = self.me.upgrade().and_then(|me| me.cell()) else { return };
-        let is_entity = Stored::of(&cell).map(|stored| stored.set_reminder(name, at)).is_some();
+        let Some(me) = self.me.upgrade() else { return };
+        let is_entity = Stored::<A>::of(&me.0).map(|stored| stored.set_reminder(name, at)).is_some();
         assert!(is_entity, "only entities have reminders, and {:?} is an ordinary actor: use `ctx.after`", self.id());
     }
 }
@@ -101,7 +107,8 @@ impl<A: DistributedActor> Local<A> {
         let reply_to = cell.clone();
         self.0.notify(
             Job::begin(
-                move |actor: &mut A, context| {
+                move |actor| {
+                    let (actor, context) = TypedActor::<A>::open(actor);
                     Box::pin(async move {
                         let name = take();
                         if let Some(name) = &name {

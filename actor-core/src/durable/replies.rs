@@ -14,7 +14,10 @@ use super::{
 use crate::{
     ActorSystem, Arguments, BoxFuture, CodecError, Context, DecodeContext, DistributedActor, FailureOf, Local,
     MethodInfo, MethodTypes, NameTable, Never, OnceReply, PostNumber, Reply, RequirementOf, SystemError,
-    call::reply_cell::ReplyCell, catch_panic, lifecycle::hooks::named, system::Job,
+    call::reply_cell::ReplyCell,
+    catch_panic,
+    lifecycle::hooks::named,
+    system::{Job, access::TypedActor},
 };
 
 /// A method under `#[on_reply]`.
@@ -108,9 +111,8 @@ impl<A: DistributedActor> ReplyEntry<A> {
         let (is_value, bytes) = OnceReply::split_posted(result.bytes.clone()).map_err(bad)?;
         let mut result_context = context.clone();
         if entry.types.structure_of_results(context) != result.signature.results {
-            let results = entry.types.schema(context).results_of(&result.signature.schema()?);
-            let results = results.map_err(|mismatch| bad(mismatch.to_string()))?;
-            result_context = result_context.with_written(if is_value { results.value } else { results.error });
+            let written = entry.types.schema(context).result_of(&result.signature.schema()?, is_value);
+            result_context = result_context.with_written(written.map_err(|mismatch| bad(mismatch.to_string()))?);
         }
         let written = own.signature.written_for(entry.types, context)?;
         let encoded = Encoded { arguments: own.bytes.clone(), written, is_value, result: bytes, result_context };
@@ -157,11 +159,12 @@ impl<A: DistributedActor> Local<A> {
         is_next: impl FnOnce() -> bool + Send + 'static,
     ) -> Result<BoxFuture<'static, Result<(), SystemError>>, SystemError> {
         let run = ReplyEntry::<A>::prepare(own, result, &DecodeContext::new(self.0.system.clone()))?;
-        let key = self.cell().and_then(|cell| Stored::of(&cell)?.storage.key()).unwrap_or_default();
+        let key = Stored::<A>::of(&self.0).and_then(|stored| stored.storage.key()).unwrap_or_default();
         let cell = Arc::new(ReplyCell::<(), Never, SystemError>::new());
         let reply_to = cell.clone();
         self.0.notify(Job::begin(
-            move |actor: &mut A, context| {
+            move |actor| {
+                let (actor, context) = TypedActor::<A>::open(actor);
                 Box::pin(async move {
                     if is_next() {
                         named("on_reply", context, async { run(actor, context).await }).await;

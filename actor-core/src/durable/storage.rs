@@ -12,9 +12,12 @@ use std::{
 use actor_wire::{lock, now};
 use bytes::Bytes;
 
-use super::{pending_change::OpenChange, post::Effects};
+use super::{
+    pending_change::OpenChange,
+    post::{Effects, Signature},
+};
 use crate::{
-    BoxFuture, DistributedActor, Local, OnceId, Outcome, PostMark, Presence, SystemError,
+    BoxFuture, DistributedActor, Local, MethodInfo, OnceId, Outcome, PostMark, Presence, SystemError,
     call::{parts::Purpose, reply_cell::ReplyReceiver},
     system::Envelope,
 };
@@ -59,11 +62,18 @@ pub trait Storage<A: DistributedActor>: Send + Sync + 'static {
     fn keep_result(&self, call: OnceId, result: Bytes);
 
     /// Does what [`keep_result`](Self::keep_result) does, and counts the result for a user. The user is empty for the
-    /// program's own calls.
+    /// program's own calls. `signature` describes the result for other versions of the program.
     #[doc(hidden)]
-    fn keep_result_of(&self, user: &str, call: OnceId, result: Bytes) {
-        let _ = user;
+    fn keep_result_of(&self, user: &str, call: OnceId, result: Bytes, signature: Option<Signature>) {
+        let _ = (user, signature);
         self.keep_result(call, result);
+    }
+
+    /// Returns a signature that was kept with a result, and whose results have this structure.
+    #[doc(hidden)]
+    fn signature_of(&self, results: u64) -> Option<Signature> {
+        let _ = results;
+        None
     }
 
     /// Returns `false` if no further result of this user can be kept. The call is then refused.
@@ -88,8 +98,8 @@ pub trait Storage<A: DistributedActor>: Send + Sync + 'static {
         Vec::new()
     }
 
-    /// Returns `true` if the loaded state stands for a deleted entity, whose row may be loaded without a call. Its method
-    /// under `#[on_start]` waits for a call, because it could bring the entity back.
+    /// Returns `true` if the loaded state stands for a deleted or new entity, whose row may be loaded without a call. Its
+    /// method under `#[on_start]` waits for a call, because it could bring the entity back.
     fn is_deleted(&self) -> bool {
         false
     }
@@ -109,7 +119,8 @@ pub struct HeldReply {
     presence: Arc<Presence>,
     pub(crate) change: OpenChange,
     pub(super) reports_change: bool,
-    pub(super) is_mutating: bool,
+    /// `None` for hooks, timers and other work.
+    pub(super) method: Option<&'static MethodInfo>,
     pub(super) effects: Option<Box<Effects>>,
     held_at: Instant,
 }
@@ -123,7 +134,7 @@ impl HeldReply {
             presence,
             change,
             reports_change: false,
-            is_mutating: false,
+            method: None,
             effects: None,
             held_at: now(),
         }
@@ -139,7 +150,14 @@ impl HeldReply {
     /// Returns `true` for the reply of a method with `&mut self`, and `false` for hooks, timers and other work.
     #[must_use]
     pub fn is_mutating(&self) -> bool {
-        self.is_mutating
+        self.method.is_some_and(MethodInfo::is_exclusive)
+    }
+
+    /// Returns `true` for the reply of a method with `&self`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_reading(&self) -> bool {
+        self.method.is_some_and(|method| !method.is_exclusive())
     }
 
     /// Takes what the method has done beside changing its state.
@@ -205,7 +223,7 @@ pub(super) enum Phase {
 impl<A: DistributedActor> Stored<A> {
     /// Returns `true` if the store has to be asked before this job runs. Jobs that may change the state are confirmed
     /// after they have run, with their change.
-    pub(crate) fn needs_confirmation(&self, job: &Envelope<A>) -> bool {
+    pub(crate) fn needs_confirmation(&self, job: &Envelope<A::System>) -> bool {
         if self.is_confirmed.swap(false, Ordering::Relaxed) {
             return false;
         }

@@ -7,7 +7,7 @@ use std::{
     any::Any,
     future::poll_fn,
     sync::{
-        Arc, Mutex, Weak,
+        Arc, Mutex,
         atomic::{AtomicBool, Ordering},
     },
 };
@@ -24,35 +24,36 @@ use super::{
 use crate::{
     ActorSystem, BoxFuture, Context, DecodeContext, DistributedActor, Exit, ExitReason, IdOf, Local, MethodInfo, Never,
     OnceId, OnceReply, Outcome, Presence, SpawnOptions, SystemError, WeakLocal,
-    call::surroundings::as_unloading,
+    call::frame::as_unloading,
     call::{
         enqueue::Stop,
         parts::Purpose,
         reply_cell::{ReplyCell, ReplyReceiver},
         wire_form::Refusal,
     },
-    cell::actor_cell::{ActorCell, CellState, JobEnd, PendingMethod, StateOwner},
     lifecycle::hooks,
-    system::{AnyLocalActor, CellCore, Envelope, Job, LocalActor, Owner, Work},
+    system::{
+        ActorCell, AnyActor, AnyWork, CellCore, CellState, Envelope, Job, JobEnd, JobHead, PendingMethod, StateOwner,
+        access::{Access, TypedActor},
+    },
 };
 
 /// Creates an actor whose state is kept in a store. The state is loaded with the first call.
 ///
 /// Calls [`ActorSystem::actor_ready`] with `id`, and [`ActorSystem::resign_id`] when the actor is dropped.
 pub fn spawn_stored<A: DistributedActor>(system: &A::System, id: IdOf<A>, storage: Arc<dyn Storage<A>>) -> Local<A> {
-    let cell = Arc::new_cyclic(|me: &Weak<ActorCell<A>>| {
-        let stored = Stored {
-            presence: storage.presence().clone(),
-            storage,
-            has_set_reminders: AtomicBool::new(false),
-            is_confirmed: AtomicBool::new(false),
-            is_unstarted: AtomicBool::new(false),
-            phase: Mutex::new(Phase::Unloaded),
-        };
-        let core = CellCore::new(id, system.unguarded());
-        ActorCell::new(me.clone(), core, None, SpawnOptions::new(), Some(Arc::new(stored)))
-    });
-    let local = Local(cell as Arc<dyn LocalActor<A>>);
+    let stored = Stored {
+        presence: storage.presence().clone(),
+        storage,
+        has_set_reminders: AtomicBool::new(false),
+        is_confirmed: AtomicBool::new(false),
+        is_unstarted: AtomicBool::new(false),
+        phase: Mutex::new(Phase::Unloaded),
+    };
+    let core = CellCore::new(id, system.unguarded());
+    let options = SpawnOptions::<A>::new().into();
+    let local: Local<A> =
+        Local(ActorCell::spawn(core, TypedActor::<A>::TYPE, options, Some(Arc::new(stored)), &mut |_| None), None);
     local.0.system.actor_ready::<A>(&local.0.id, local.downgrade());
     local
 }
@@ -61,9 +62,9 @@ impl<A: DistributedActor> Local<A> {
     /// Waits until the calls that wait for a stored actor now have run, failed or followed it to another node. Does not
     /// load its state, and does not count as a call.
     pub async fn drained(&self) {
-        let Some(cell) = self.cell() else { return };
+        let cell = &self.0;
         let is_vacant =
-            Stored::of(&cell).is_some_and(|stored| *stored.phase() == Phase::Unloaded && cell.mailbox.is_empty());
+            Stored::<A>::of(cell).is_some_and(|stored| *stored.phase() == Phase::Unloaded && cell.mailbox.is_empty());
         if is_vacant || !cell.is_busy() {
             return;
         }
@@ -81,25 +82,29 @@ impl<A: DistributedActor> Local<A> {
             run();
             reply_to.fill(Ok(()));
         };
-        self.0.notify(Job::run(work, reached.clone()).meant_as(Purpose::Mark));
+        self.0.notify(self.job(work, reached.clone()).meant_as(Purpose::Mark));
         poll_fn(|cx| reached.poll(cx.waker())).await.map_err(SystemError::from)
     }
 }
 
 impl<A: DistributedActor> Stored<A> {
     /// Returns the owner of a stored actor, and `None` for any other.
-    pub(super) fn of(cell: &ActorCell<A>) -> Option<&Self> {
+    pub(super) fn of(cell: &ActorCell<A::System>) -> Option<&Self> {
         (cell.owner()? as &dyn Any).downcast_ref()
     }
 }
 
-impl<A: DistributedActor> Owner for Stored<A> {
+impl<A: DistributedActor> StateOwner<A::System> for Stored<A> {
     fn may_return(&self) -> bool {
         true
     }
 
     fn is_supervised(&self) -> bool {
         true
+    }
+
+    fn is_vacant(&self) -> bool {
+        *self.phase() != Phase::Loaded
     }
 
     fn sees_jobs(&self) -> bool {
@@ -109,9 +114,7 @@ impl<A: DistributedActor> Owner for Stored<A> {
     fn presence(&self) -> Option<&Arc<Presence>> {
         Some(&self.presence)
     }
-}
 
-impl<A: DistributedActor> StateOwner<A> for Stored<A> {
     fn guards(&self, method: &MethodInfo) -> bool {
         // A method with the actor's context can set reminders and post calls, which have to be saved.
         method.is_exclusive() || method.uses_context()
@@ -126,8 +129,8 @@ impl<A: DistributedActor> StateOwner<A> for Stored<A> {
             && !(A::HAS_ON_START && self.is_unstarted.load(Ordering::Relaxed))
     }
 
-    fn state_is_needed(&self, cell: &ActorCell<A>) {
-        let Some(cell) = cell.me().upgrade() else { return };
+    fn state_is_needed(&self, cell: &ActorCell<A::System>) {
+        let Some(cell) = cell.me.upgrade() else { return };
         {
             let mut phase = self.phase();
             if *phase != Phase::Unloaded || cell.mailbox.is_empty() {
@@ -135,31 +138,34 @@ impl<A: DistributedActor> StateOwner<A> for Stored<A> {
             }
             *phase = Phase::Loading;
         }
-        cell.run_task(Box::pin(load(Loading { cell: cell.clone(), has_state: None })));
+        cell.run_task(Box::pin(load(Loading::<A> { cell: cell.clone(), has_state: None })));
     }
 
     fn prepare(
         &self,
-        cell: &Arc<ActorCell<A>>,
-        mut state: Box<CellState<A>>,
-    ) -> Result<Box<CellState<A>>, PendingMethod<A>> {
-        let is_call = |job: &Envelope<A>| !matches!(job.purpose(), Purpose::Wake | Purpose::Mark);
-        if A::HAS_ON_START && state.context.is_unstarted && state.first.as_ref().is_some_and(is_call) {
+        cell: &Arc<ActorCell<A::System>>,
+        mut state: Box<CellState<A::System>>,
+    ) -> Result<Box<CellState<A::System>>, PendingMethod<A::System>> {
+        let is_call = |job: &Envelope<A::System>| !matches!(job.purpose(), Purpose::Wake | Purpose::Mark);
+        if A::HAS_ON_START
+            && TypedActor::<A>::open(&mut *state.actor).1.is_unstarted
+            && state.first.as_ref().is_some_and(is_call)
+        {
             self.is_unstarted.store(false, Ordering::Relaxed);
-            return Err(Box::pin(start_first(cell.clone(), state)));
+            return Err(Box::pin(start_first::<A>(cell.clone(), state)));
         }
         if state.first.as_ref().is_some_and(|job| self.needs_confirmation(job)) {
-            return Err(Box::pin(confirm(cell.clone(), state)));
+            return Err(Box::pin(confirm::<A>(cell.clone(), state)));
         }
-        state.first = state.first.take().map(|job| saves_after(cell, job));
+        state.first = state.first.take().map(|job| saves_after::<A>(cell, job));
         Ok(state)
     }
 
-    fn drop_state(&self, state: Option<Box<CellState<A>>>) {
+    fn drop_state(&self, state: Option<Box<CellState<A::System>>>) {
         as_unloading(|| CellState::end(state));
     }
 
-    fn state_has_ended(&self, cell: &ActorCell<A>, reason: &ExitReason) -> bool {
+    fn state_has_ended(&self, cell: &ActorCell<A::System>, reason: &ExitReason) -> bool {
         // Makes jobs wait, however the state has ended.
         cell.mailbox.stop(Stop::AfterCurrent);
         if !self.presence.is_here() {
@@ -181,10 +187,10 @@ impl<A: DistributedActor> StateOwner<A> for Stored<A> {
 /// Asks the store whether the state is still this system's, before `state.first` runs. If it is not, the job waits for the
 /// next state.
 async fn confirm<A: DistributedActor>(
-    cell: Arc<ActorCell<A>>,
-    mut state: Box<CellState<A>>,
-) -> (Box<CellState<A>>, JobEnd) {
-    let Some(stored) = Stored::of(&cell) else { return (state, JobEnd::Done) };
+    cell: Arc<ActorCell<A::System>>,
+    mut state: Box<CellState<A::System>>,
+) -> (Box<CellState<A::System>>, JobEnd) {
+    let Some(stored) = Stored::<A>::of(&cell) else { return (state, JobEnd::Done) };
     let asked_at = now();
     let confirmed = stored.storage.confirm().await;
     if confirmed == Ok(true) {
@@ -202,42 +208,46 @@ async fn confirm<A: DistributedActor>(
 
 /// Runs the method under `#[on_start]` before `state.first`.
 async fn start_first<A: DistributedActor>(
-    cell: Arc<ActorCell<A>>,
-    mut state: Box<CellState<A>>,
-) -> (Box<CellState<A>>, JobEnd) {
-    state.context.is_unstarted = false;
-    if let Some(call) = state.first.replace(hooks::start().into()) {
+    cell: Arc<ActorCell<A::System>>,
+    mut state: Box<CellState<A::System>>,
+) -> (Box<CellState<A::System>>, JobEnd) {
+    TypedActor::<A>::of(&mut *state.actor).parts().1.is_unstarted = false;
+    if let Some(call) = state.first.replace(hooks::start::<A>().into()) {
         cell.mailbox.put_first(call);
     }
     (state, JobEnd::Done)
 }
 
 /// Wraps a job, so that its reply waits until the state is saved.
-fn saves_after<A: DistributedActor>(cell: &Arc<ActorCell<A>>, mail: Envelope<A>) -> Envelope<A> {
+fn saves_after<A: DistributedActor>(
+    cell: &Arc<ActorCell<A::System>>,
+    mail: Envelope<A::System>,
+) -> Envelope<A::System> {
     let purpose = mail.purpose();
     if purpose == Purpose::Mark {
         return mail;
     }
-    let mut job = mail.into_job();
-    let (method, kind, call) = (job.method, job.kind, job.call.take());
+    // A stored actor has each message in a job.
+    let Envelope::Job(mut job) = mail else { return mail };
+    let (method, kind, call) = (job.head.method, job.head.kind, job.head.call.take());
     let once = call.as_ref().and_then(|call| call.once.clone());
     let user = OnceId::user_in(once.as_ref().and(call.as_ref()).and_then(|call| call.parent.as_ref()));
     let answer = match call.as_ref().and_then(|call| call.answer.clone()) {
         Some(answer) => answer,
         None => Arc::new(DeadLetterOnFailure { cell: cell.clone(), method }),
     };
-    let work = Saving { job: Some(job), answer, once, user, cell: cell.clone(), purpose };
-    Envelope::Job(Job::new(method, kind, call, work))
+    let work = Saving::<A> { job: Some(job), answer, once, user, cell: cell.clone(), purpose };
+    Envelope::Job(Job::new(JobHead { method, kind, call }, work))
 }
 
-fn refuse_all<A: DistributedActor>(cell: &ActorCell<A>, error: &SystemError) {
+fn refuse_all<S: ActorSystem>(cell: &ActorCell<S>, error: &SystemError) {
     while let Some(job) = cell.mailbox.displace() {
         cell.refuse(job, error.clone());
     }
 }
 
 /// Sends the waiting jobs after an actor that has moved.
-fn pass_all_on<A: DistributedActor>(cell: &ActorCell<A>, moved: &SystemError) {
+fn pass_all_on<S: ActorSystem>(cell: &ActorCell<S>, moved: &SystemError) {
     // Collected first, because they come back if the actor does.
     let jobs: Vec<_> = std::iter::from_fn(|| cell.mailbox.displace()).collect();
     for job in jobs {
@@ -247,29 +257,29 @@ fn pass_all_on<A: DistributedActor>(cell: &ActorCell<A>, moved: &SystemError) {
 
 /// An actor that is being loaded. If loading is given up, the waiting calls fail.
 struct Loading<A: DistributedActor> {
-    cell: Arc<ActorCell<A>>,
+    cell: Arc<ActorCell<A::System>>,
     /// `None` while the store has not answered.
     has_state: Option<bool>,
 }
 
 async fn load<A: DistributedActor>(mut loading: Loading<A>) {
     let cell = loading.cell.clone();
-    let Some(stored) = Stored::of(&cell) else { return };
-    let me = Local(cell.clone() as Arc<dyn LocalActor<A>>);
+    let Some(stored) = Stored::<A>::of(&cell) else { return };
+    let me = Local(cell.clone(), None);
     let loaded = stored.storage.load(me).await;
     loading.has_state = Some(loaded.is_ok());
     match loaded {
         Ok(actor) => {
-            let me = WeakLocal(cell.me() as Weak<dyn LocalActor<A>>);
+            let me = WeakLocal(cell.me.clone(), None);
             let mut context = Context::of_entity(cell.system.clone(), cell.id.clone(), me);
-            // A call with a condition may wait for what the hook does.
-            let is_unstarted = A::HAS_ON_START && !A::HAS_CONDITIONS && stored.storage.is_deleted();
+            // Calls that were set aside may wait for what the hook does.
+            let is_unstarted = A::HAS_ON_START && stored.storage.is_deleted() && !cell.mailbox.has_aside();
             context.is_unstarted = is_unstarted;
             stored.is_unstarted.store(is_unstarted, Ordering::Relaxed);
             *stored.phase() = Phase::Loaded;
             cell.occupy(
-                CellState::new(actor, context),
-                (A::HAS_ON_START && !is_unstarted).then(|| hooks::start().into()),
+                TypedActor::state(actor, context),
+                (A::HAS_ON_START && !is_unstarted).then(|| hooks::start::<A>().into()),
             );
         }
         Err(moved @ SystemError::WrongNode { .. }) => {
@@ -284,7 +294,7 @@ async fn load<A: DistributedActor>(mut loading: Loading<A>) {
 
 impl<A: DistributedActor> Drop for Loading<A> {
     fn drop(&mut self) {
-        let Some(stored) = Stored::of(&self.cell) else { return };
+        let Some(stored) = Stored::<A>::of(&self.cell) else { return };
         match self.has_state {
             Some(true) => return,
             Some(false) => {}
@@ -299,21 +309,21 @@ impl<A: DistributedActor> Drop for Loading<A> {
 
 /// The work of a job whose reply is kept back until the state is saved.
 struct Saving<A: DistributedActor> {
-    job: Option<Box<Job<A>>>,
+    job: Option<Box<Job<A::System>>>,
     answer: Arc<dyn ReplyReceiver>,
     /// Set for a call that is to take effect once.
     once: Option<Arc<OnceReply>>,
     /// The user of such a call.
     user: Box<str>,
-    cell: Arc<ActorCell<A>>,
+    cell: Arc<ActorCell<A::System>>,
     purpose: Purpose,
 }
 
 impl<A: DistributedActor> Saving<A> {
     /// Takes the job, unless it has taken effect before. Then the former result is sent.
-    fn take(&mut self) -> Option<Box<Job<A>>> {
+    fn take(&mut self) -> Option<Box<Job<A::System>>> {
         self.answer.hold();
-        let Some(stored) = Stored::of(&self.cell) else { return self.job.take() };
+        let Some(stored) = Stored::<A>::of(&self.cell) else { return self.job.take() };
         if self.purpose != Purpose::Timer {
             stored.presence.note_call();
         }
@@ -327,14 +337,15 @@ impl<A: DistributedActor> Saving<A> {
         if let Some(once) = &self.once
             && let Some(result) = stored.storage.result_of(once.id())
         {
-            let method = self.job.as_ref().and_then(|job| job.method).map_or("", MethodInfo::name);
-            once.repeat(result, method, &DecodeContext::new(self.cell.system.clone()));
+            let method = self.job.as_ref().and_then(|job| job.head.method).map_or("", MethodInfo::name);
+            let schema_of = |results| stored.storage.signature_of(results)?.schema().ok();
+            once.repeat(result, method, &DecodeContext::new(self.cell.system.clone()), &schema_of);
             // It may still wait to be saved.
             stored.storage.save(None, HeldReply::new(self.answer.clone(), &stored.presence));
             return None;
         }
         if let Some(once) = &self.once
-            && let Some(method) = self.job.as_ref().and_then(|job| job.method)
+            && let Some(method) = self.job.as_ref().and_then(|job| job.head.method)
             && stored.guards(method)
             && !stored.storage.has_room_for(&self.user, once.id())
         {
@@ -347,7 +358,7 @@ impl<A: DistributedActor> Saving<A> {
     /// Called when a method, or other work on the state, has returned.
     fn save(&self, method: Option<&'static MethodInfo>, actor: &A, context: &Context<A>, mut change: OpenChange) {
         let Self { answer, once, user, cell, purpose, .. } = self;
-        let Some(stored) = Stored::of(cell) else { return answer.release() };
+        let Some(stored) = Stored::<A>::of(cell) else { return answer.release() };
         let mut effects = EntityPart::of(context).and_then(EntityPart::take_effects);
         if let Some((once, method)) = once.as_ref().zip(method)
             && let Some(mark) = once.mark
@@ -368,27 +379,30 @@ impl<A: DistributedActor> Saving<A> {
         }
         if may_have_changed
             && let Some(once) = once.as_ref().filter(|once| once.mark.is_none())
-            && let Some(result) = once.to_stored(&DecodeContext::new(cell.system.clone()))
+            && let context = DecodeContext::new(cell.system.clone())
+            && let Some(result) = once.to_stored(&context)
         {
-            stored.storage.keep_result_of(user, once.id(), result);
+            let signature = method.zip(once.types()).map(|(method, types)| Signature::of(method, types, &context));
+            stored.storage.keep_result_of(user, once.id(), result, signature);
         }
         let mut reply = HeldReply::new(answer.clone(), &stored.presence);
         (reply.change, reply.reports_change) = (change, may_have_changed && *purpose != Purpose::Timer);
-        (reply.is_mutating, reply.effects) = (method.is_some_and(MethodInfo::is_exclusive), effects);
+        (reply.method, reply.effects) = (method, effects);
         stored.storage.save(may_have_changed.then_some(actor), reply);
     }
 }
 
-impl<A: DistributedActor> Work<A> for Saving<A> {
-    fn run(&mut self, actor: &mut A, context: &Context<A>) {
+impl<A: DistributedActor> AnyWork<A::System> for Saving<A> {
+    fn run(&mut self, actor: &mut dyn AnyActor<A::System>) {
         if let Some(mut job) = self.take() {
             let mut change = OpenChange::default();
-            change.during(|| job.work.run(actor, context));
-            self.save(job.method, actor, context, change);
+            change.during(|| job.work.run(actor));
+            let (actor, context) = TypedActor::open(actor);
+            self.save(job.head.method, actor, context, change);
         }
     }
 
-    fn begin<'a>(&mut self, actor: &'a mut A, context: &'a Context<A>) -> BoxFuture<'a, ()> {
+    fn begin<'a>(&mut self, access: &'a mut Access<A::System>) -> BoxFuture<'a, ()> {
         let job = self.take();
         let (answer, once, cell) = (self.answer.clone(), self.once.clone(), self.cell.clone());
         let saving =
@@ -397,21 +411,23 @@ impl<A: DistributedActor> Work<A> for Saving<A> {
             let Some(mut job) = job else { return };
             let mut change = OpenChange::default();
             {
-                let mut method = job.work.begin(&mut *actor, context);
+                let mut method = job.work.begin(&mut *access);
                 poll_fn(|cx| change.during(|| method.as_mut().poll(cx))).await;
             }
-            saving.save(job.method, actor, context, change);
+            let Access::Alone(state) = access else { return };
+            let (actor, context) = TypedActor::open(state.actor());
+            saving.save(job.head.method, actor, context, change);
         })
     }
 }
 
 /// The receiver of a message's result. If the message's change could not be saved, it becomes a dead letter.
-struct DeadLetterOnFailure<A: DistributedActor> {
-    cell: Arc<ActorCell<A>>,
+struct DeadLetterOnFailure<S: ActorSystem> {
+    cell: Arc<ActorCell<S>>,
     method: Option<&'static MethodInfo>,
 }
 
-impl<A: DistributedActor> ReplyReceiver for DeadLetterOnFailure<A> {
+impl<S: ActorSystem> ReplyReceiver for DeadLetterOnFailure<S> {
     fn begin(&self) -> bool {
         true
     }

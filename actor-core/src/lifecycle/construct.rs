@@ -17,7 +17,7 @@ use crate::{
     cell::running_job::{Interruption, RunningJob},
     scheduler::{
         estimate::{Estimates, RunMode},
-        home::is_home,
+        inline::may_run_inline,
         round::free_thread,
         yielding::workers,
     },
@@ -159,7 +159,7 @@ pub(crate) fn construct<A: DistributedActor, M: Constructor<A>>(
         }
         drop(permit);
     });
-    let inline = inline && mode != RunMode::Schedule && is_home(system.settings());
+    let inline = inline && mode != RunMode::Schedule && may_run_inline(system.settings());
     if inline && now_or_never(task.as_mut()).is_some() {
         return None;
     }
@@ -212,7 +212,7 @@ impl<A: DistributedActor, E: Send + 'static> Construction<A, E> {
     /// Makes the state of an actor with this context. Ends early if it is cancelled, or at its deadline.
     pub(super) async fn build(mut self, context: &mut Context<A>) -> Made<A, E> {
         let job = self.call.begin(&context.system, &context.id)?;
-        context.scope = job.scope().cloned();
+        context.scope = job.frame.scope().cloned();
         let mut made = None;
         let ran = self.call.run(&context.system, job, (self.make)(context, &mut made)).await;
         context.scope = None;
@@ -297,7 +297,7 @@ impl ConstructorCall {
                 (pace, now())
             });
             let cut = |_: &_, cx: &mut std::task::Context<'_>| Interruption::of_caller(parts, &mut expiry, system, cx);
-            let polled = job.poll(system, &mut future, is_cancelled, cut, cx);
+            let polled = job.poll(system, None, &mut future, is_cancelled, cut, cx);
             if let Some((Pace(estimates), began)) = measured {
                 estimates.record(0, 1, now().saturating_duration_since(began));
             }

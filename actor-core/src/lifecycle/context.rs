@@ -13,6 +13,7 @@ use crate::{
     ActorRef, ActorSystem, AnyLocal, CallScope, Callable, CancelToken, Context, Exit, ExitReason, IdOf, Local,
     MethodInfo, NodeId, Peer, Target, Termination, TraceParent, WeakLocal,
     call::enqueue::Stop,
+    push_and_tidy,
     system::{CellCore, SharedContext},
 };
 
@@ -52,7 +53,7 @@ impl<A: ?Sized + Callable> Context<A> {
     }
 
     pub(crate) fn has_children(&self) -> bool {
-        self.shared.get().is_some_and(|shared| !lock(&shared.children).is_empty())
+        self.shared.get().is_some_and(|shared| shared.has_children())
     }
 
     /// Keeps a child actor alive for as long as this one lives.
@@ -66,7 +67,7 @@ impl<A: ?Sized + Callable> Context<A> {
 
     /// Returns the exit reason, if the actor ends itself.
     pub(crate) fn exit_reason(&self) -> Option<ExitReason> {
-        lock(&self.shared.get()?.exit).clone()
+        self.shared.get()?.exit_reason()
     }
 
     /// Ends the actor for this reason, unless it is already ending for another one. Does not wait for its clients to
@@ -80,19 +81,7 @@ impl<A: ?Sized + Callable> Context<A> {
 
     /// Records the exit reason, unless there already is one.
     pub(crate) fn note_exit(&self, reason: ExitReason) {
-        lock(&self.shared().exit).get_or_insert(reason);
-    }
-
-    /// Returns the last value passed to `want_restart`.
-    pub(crate) fn wants_restart(&self) -> Option<bool> {
-        *lock(&self.shared.get()?.wants_restart)
-    }
-
-    /// Records that a method has panicked. The panic's text is included only if the settings allow sending it.
-    #[cold]
-    pub(crate) fn panicked(&self, method: Option<&'static MethodInfo>, text: Option<&str>) {
-        let text = if self.system.settings().send_panic_text { text } else { None };
-        self.shared().panicked(method, text);
+        self.shared().note_exit(reason);
     }
 
     /// Records that a hook panics. A hook is not called like a method, so `panicked` has no name to report afterwards.
@@ -153,6 +142,9 @@ impl<A: ?Sized + Callable> Context<A> {
 
     /// Returns the value of type `T` that was passed to `NodeBuilder::provide`, such as a pool or settings.
     ///
+    /// A value that `NodeBuilder::admit` has attached to the running call comes first, and then one that
+    /// `node.accept(..).with(value)` has attached to its connection. The methods that this one calls get neither.
+    ///
     /// # Panics
     /// If there is none: see [`try_get`](Self::try_get).
     #[track_caller]
@@ -164,9 +156,9 @@ impl<A: ?Sized + Callable> Context<A> {
         value
     }
 
-    /// Returns the value of type `T` that was passed to `NodeBuilder::provide`, or `None` if there is none.
+    /// Returns the value of type `T` as [`get`](Self::get) does, or `None` if there is none.
     pub fn try_get<T: Send + Sync + 'static>(&self) -> Option<&T> {
-        self.system.settings().provided()
+        self.peer().and_then(Peer::value).or_else(|| self.system.settings().provided())
     }
 
     /// Returns the deadline of the running call. Calls made by the method inherit it.
@@ -221,7 +213,7 @@ impl<A: ?Sized + Callable> Context<A> {
     #[doc = include_str!("../examples/stop_itself.md")]
     pub fn stop(&self) {
         if let Some(me) = self.me.upgrade() {
-            me.untyped().stop();
+            me.0.stop();
         } else if self.is_detached {
             self.note_exit(ExitReason::new(Exit::Stopped, "it was stopped"));
         }
@@ -235,7 +227,7 @@ impl<A: ?Sized + Callable> Context<A> {
         if self.is_detached {
             return self.exit_reason().is_some();
         }
-        self.system.settings().is_draining() || self.me.upgrade().is_none_or(|me| me.0.is_stopping())
+        self.system.settings().is_draining() || self.me.upgrade().is_none_or(|me| me.0.mailbox.is_stopping())
     }
 
     /// Sets whether a supervisor restarts this actor when it has ended, however it ends.
@@ -310,17 +302,6 @@ impl<S: ActorSystem> CellCore<S> {
     }
 }
 
-/// Adds `item` to a list from which those that are no longer `needed` are removed, but only when it is full. Adding takes
-/// constant time on average.
-fn push_and_tidy<T>(list: &mut Vec<T>, item: T, needed: fn(&T) -> bool) {
-    if list.len() == list.capacity() {
-        list.retain(needed);
-        list.shrink_to(2 * list.len());
-        list.reserve(list.len());
-    }
-    list.push(item);
-}
-
 impl<S: ActorSystem> SharedContext<S> {
     /// Returns `true` if there is no other child.
     fn keep_child(&self, child: AnyLocal<S>) -> bool {
@@ -329,7 +310,21 @@ impl<S: ActorSystem> SharedContext<S> {
         children.len() == 1
     }
 
-    fn panicked(&self, method: Option<&'static MethodInfo>, text: Option<&str>) {
+    pub(crate) fn has_children(&self) -> bool {
+        !lock(&self.children).is_empty()
+    }
+
+    pub(crate) fn exit_reason(&self) -> Option<ExitReason> {
+        lock(&self.exit).clone()
+    }
+
+    pub(crate) fn note_exit(&self, reason: ExitReason) {
+        lock(&self.exit).get_or_insert(reason);
+    }
+
+    /// Records that a method has panicked, with the panic's text if that may be sent.
+    #[cold]
+    pub(crate) fn panicked(&self, method: Option<&'static MethodInfo>, text: Option<&str>) {
         let mut exit = lock(&self.exit);
         let why = match (method, &*exit) {
             (Some(method), _) => format!("`{}` panicked", method.name()),

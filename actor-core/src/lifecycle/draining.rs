@@ -12,7 +12,7 @@ use actor_wire::{after, now};
 use crate::{
     ActorRef, ActorSystem, AnyLocal, BoxFuture, Callable, SystemError, Termination,
     call::{cancel::Latch, reply_cell::ReplyReceiver},
-    system::{AnyLocalActor, Owner},
+    system::ActorCell,
     yield_now,
 };
 
@@ -28,8 +28,11 @@ const LATER_PASSES_MAX: u32 = 3;
 impl<A: ?Sized + Callable> ActorRef<A> {
     /// Asks the actor to stop when it has run all calls and messages that it has accepted so far.
     ///
-    /// Later calls, and calls that still wait for their `when` condition, fail with `ActorStopped`. Await the result to
-    /// wait until the actor has ended. An actor on a node of a version before 0.1.2 goes on running.
+    /// Later calls and messages fail with `ActorStopped`, and so do calls that still wait for their `when` condition. Await the
+    /// result to wait until the actor has ended.
+    ///
+    /// A supervised actor or an entity keeps later calls for its next state, and an actor with clients serves them until they
+    /// have ended. An actor on a node of a version before 0.1.2 goes on running.
     ///
     /// This is an associated function, so that it hides no method of the actor.
     ///
@@ -38,7 +41,7 @@ impl<A: ?Sized + Callable> ActorRef<A> {
         // Watch first: a watch sent after the request could arrive when the actor is already forgotten.
         let ended = this.terminated();
         match Self::local(this) {
-            Some(local) => local.untyped().stop_after_queue(),
+            Some(local) => local.0.stop_after_queue(),
             None => this.system().remote_stop_after_queue(this.id()),
         }
         ended
@@ -52,8 +55,14 @@ impl<S: ActorSystem> AnyLocal<S> {
     }
 }
 
-impl<S: ActorSystem> dyn AnyLocalActor<S> + '_ {
+impl<S: ActorSystem> ActorCell<S> {
     fn stop_after_queue(&self) {
+        // An actor that returns runs later calls in its next state, and a server goes on serving its clients.
+        if !self.may_return()
+            && !self.listeners.get().is_some_and(|listeners| listeners.link_state().links.has_clients())
+        {
+            self.mailbox.close();
+        }
         if !self.has_work() {
             return self.stop();
         }
@@ -70,7 +79,7 @@ impl<S: ActorSystem> dyn AnyLocalActor<S> + '_ {
     }
 
     fn has_work(&self) -> bool {
-        self.is_busy() && !self.is_stopping() && !self.owner().is_some_and(Owner::awaits_restart)
+        self.is_busy() && !self.mailbox.is_stopping() && !self.owner().is_some_and(|owner| owner.is_vacant())
     }
 }
 
@@ -119,7 +128,7 @@ impl<S: ActorSystem> Drain<S> {
         let (quick_until, mut was_quiet) = (after(QUICK_TIME), false);
         let passes_max = if self.has_given_up { LATER_PASSES_MAX } else { QUICK_PASSES_MAX };
         for _ in (0..passes_max).take_while(|pass| *pass < PASSES_MAX || now() < quick_until) {
-            let marks: Vec<_> = plain().filter_map(|actor| actor.0.passed()).collect();
+            let marks: Vec<_> = plain().filter_map(|actor| actor.0.passed()).chain(pool.delegated.close()).collect();
             // A message may have gone from an actor that was not looked at yet to one that was.
             let is_quiet = marks.is_empty() && pool.is_idle();
             if mem::replace(&mut was_quiet, is_quiet) && is_quiet {

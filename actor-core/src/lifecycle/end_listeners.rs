@@ -5,7 +5,7 @@
 use std::{
     any::Any,
     collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard, Weak},
+    sync::{Arc, Mutex, MutexGuard, OnceLock, Weak},
     task::{Poll, Waker},
 };
 
@@ -15,17 +15,19 @@ use super::{
     ending::{Ending, HasEnding},
     link::{ActorEnd, LinkKind},
 };
-use crate::{CancelToken, ExitReason, Terminated};
+use crate::{CancelToken, Exit, ExitReason, SystemError, Terminated, call::cancel::CancelOnDrop};
 
 /// The listeners for an actor's end. Created when the first one appears.
 pub(crate) struct EndListeners<I, L> {
     pub(crate) ending: Ending,
+    /// The error for callers, if the actor ends because its method under `#[on_start]` has failed.
+    pub(crate) start_failure: OnceLock<SystemError>,
     link_state: Mutex<LinkState<I, L>>,
 }
 
 pub(crate) struct LinkState<I, L> {
     /// Set once the actor has ended forever.
-    over: Option<ActorEnd>,
+    pub(super) over: Option<ActorEnd>,
     /// How many states the actor has had before this one.
     pub(crate) life: u64,
     pub(crate) links: Links<I, L>,
@@ -40,6 +42,8 @@ pub(crate) struct Links<I, L> {
     pub(crate) traps: bool,
     /// The exit reason if something outside the actor stops it, such as the end of a linked actor.
     pub(crate) asked: Option<ExitReason>,
+    /// One token for each request to kill this state. Dropping it tells the request that the state is gone.
+    pub(super) kills: Vec<CancelOnDrop>,
     /// `true` if the clients have been asked to stop before this actor.
     asked_clients: bool,
     /// Woken when the last client is gone.
@@ -83,7 +87,7 @@ pub(crate) fn end_of_state<I: Clone + Ord, L: Clone>(
     own_reason: Option<ExitReason>,
 ) -> (ActorEnd, Option<Links<I, L>>) {
     let links = listeners.map(|listeners| listeners.end(None));
-    let reason = own_reason.or_else(|| links.as_ref()?.asked.clone());
+    let reason = own_reason.or_else(|| links.as_ref()?.outside_reason());
     let how = match (how, &reason) {
         (Terminated::Stopped, Some(reason)) => Terminated::Failed(Box::new(reason.clone())),
         (how, _) => how,
@@ -107,6 +111,16 @@ impl<I: Clone + Ord, L: Clone> EndListeners<I, L> {
         drop(link_state);
         wake(links.drained.take());
         links
+    }
+
+    /// Completes the requests to kill that have come between two states. `is_between` is called under the lock.
+    pub(crate) fn forget_kills_if(&self, is_between: impl FnOnce() -> bool) {
+        // Dropped after the lock.
+        let _kills;
+        let mut link_state = self.link_state();
+        if !link_state.links.kills.is_empty() && is_between() {
+            _kills = std::mem::take(&mut link_state.links.kills);
+        }
     }
 
     /// Adds a link that another actor has requested. Fails if this one has ended.
@@ -139,7 +153,7 @@ impl<I: Clone + Ord, L: Clone> EndListeners<I, L> {
         if link_state.life != life {
             return Poll::Ready(None);
         }
-        if !link_state.links.entries.values().any(|entry| entry.kind.client) {
+        if !link_state.links.has_clients() {
             return Poll::Ready(Some(()));
         }
         link_state.links.drained = Some(waker.clone());
@@ -155,6 +169,12 @@ impl<I: Clone + Ord, L: Clone> LinkState<I, L> {
 }
 
 impl<I: Clone + Ord, L: Clone> Links<I, L> {
+    /// Returns the exit reason if something outside the actor has ended it.
+    fn outside_reason(&self) -> Option<ExitReason> {
+        let killed = || (!self.kills.is_empty()).then(|| ExitReason::new(Exit::Killed, "it was killed"));
+        self.asked.clone().or_else(killed)
+    }
+
     pub(super) fn add(&mut self, id: I, peer: LinkedActor<L>, kind: LinkKind, limit: u32) -> Added {
         if let Some(known) = self.entries.get_mut(&id) {
             known.kind = known.kind.and(kind);
@@ -179,6 +199,10 @@ impl<I: Clone + Ord, L: Clone> Links<I, L> {
         let entry = self.entries.get_mut(id)?;
         entry.kind = entry.kind.without(kind);
         if entry.kind == LinkKind::default() { self.entries.remove(id) } else { None }
+    }
+
+    pub(super) fn has_clients(&self) -> bool {
+        self.entries.values().any(|entry| entry.kind.client)
     }
 
     /// Returns the waker to wake if the last client is gone.
@@ -217,12 +241,19 @@ impl<I: Send, L: Send> HasEnding for EndListeners<I, L> {
 impl<I, L> Default for EndListeners<I, L> {
     fn default() -> Self {
         let link_state = Mutex::new(LinkState { over: None, life: 0, links: Links::default(), context: None });
-        Self { ending: Ending::default(), link_state }
+        Self { ending: Ending::default(), start_failure: OnceLock::new(), link_state }
     }
 }
 
 impl<I, L> Default for Links<I, L> {
     fn default() -> Self {
-        Self { entries: BTreeMap::new(), traps: false, asked: None, asked_clients: false, drained: None }
+        Self {
+            entries: BTreeMap::new(),
+            traps: false,
+            asked: None,
+            kills: Vec::new(),
+            asked_clients: false,
+            drained: None,
+        }
     }
 }

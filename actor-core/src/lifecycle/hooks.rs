@@ -5,20 +5,18 @@ use std::{
     fmt,
     future::poll_fn,
     pin::pin,
-    sync::Arc,
     task::{Poll, Waker},
     time::Duration,
 };
 
 use actor_wire::{OnDrop, after, drop_safely};
 
+use super::context::panicked_in;
 use crate::{
-    ActorRef, ActorSystem, BoxFuture, Callable, CancelToken, Context, DistributedActor, Exit, ExitReason, SystemError,
-    WeakLocal,
-    call::{deadline::poll_expired, reply_cell::ReplyReceiver, surroundings::as_method},
+    ActorRef, ActorSystem, BoxFuture, Callable, CancelToken, Context, DistributedActor, Exit, ExitReason, WeakLocal,
+    call::{deadline::poll_expired, frame::as_method},
     catch_panic,
-    scheduler::budget::with_budget,
-    system::Job,
+    system::{ActorType, CellState, Job, access::TypedActor},
 };
 
 /// The return type of a method under `#[on_start]`: nothing, or a `Result` of nothing.
@@ -82,7 +80,7 @@ impl fmt::Debug for Monitor {
 }
 
 /// Returns the job that starts an actor: the first one in its mailbox.
-pub(crate) fn start<A: DistributedActor>() -> Box<Job<A>> {
+pub(crate) fn start<A: DistributedActor>() -> Box<Job<A::System>> {
     unattended(|actor: &mut A, context| {
         Box::pin(async move {
             run_start(actor, context).await;
@@ -93,34 +91,50 @@ pub(crate) fn start<A: DistributedActor>() -> Box<Job<A>> {
 /// Runs the start hook. Returns `false` if the actor could not start; it then ends.
 pub(super) async fn run_start<A: DistributedActor>(actor: &mut A, context: &Context<A>) -> bool {
     let limit = context.system().settings().hook_time_max;
-    let reason = match within_limit(context.system(), limit, named(ON_START, context, actor.__on_start(context))).await
-    {
+    let unless_returned = OnDrop(|| {
+        if std::thread::panicking() {
+            note_start_failure(context, &panicked_in(ON_START));
+        }
+    });
+    let started = within_limit(context.system(), limit, named(ON_START, context, actor.__on_start(context))).await;
+    std::mem::forget(unless_returned);
+    let reason = match started {
         Some(Ok(())) => return true,
         Some(Err(reason)) => reason,
         None => ExitReason::new(Exit::StartFailed, format_args!("it did not start within {} ms", limit.as_millis())),
     };
+    note_start_failure(context, &reason);
     context.end(reason);
     false
 }
 
+fn note_start_failure<A: Callable>(context: &Context<A>, reason: &ExitReason) {
+    if let Some(me) = context.me.upgrade() {
+        me.0.note_start_failure(reason);
+    }
+}
+
 /// Runs the stop hook of an actor that was asked to stop, until `given_up` returns `true`. An actor that could not
 /// start has nothing to stop.
-pub(crate) async fn stop<A: DistributedActor>(actor: &mut A, context: &Context<A>, given_up: impl Fn(&Waker) -> bool) {
-    let reason = context.exit_reason().unwrap_or_else(|| ExitReason::new(Exit::Stopped, "it was stopped"));
-    if reason.exit() == Exit::StartFailed || context.is_unstarted {
-        return;
-    }
-    let mut hook = Box::pin(async { actor.__on_stop(context, &reason).await });
+pub(crate) async fn stop<S: ActorSystem>(
+    system: &S,
+    actor_type: &ActorType<S>,
+    state: &mut CellState<S>,
+    given_up: &(dyn Fn(&Waker) -> bool + Sync),
+) {
+    let reason = state.exit_reason().unwrap_or_else(|| ExitReason::new(Exit::Stopped, "it was stopped"));
+    let Some(on_stop) = actor_type.on_stop.filter(|_| reason.exit() != Exit::StartFailed) else { return };
+    let mut hook = on_stop(&mut *state.actor, &reason);
     let contained = poll_fn(|cx| {
         if given_up(cx.waker()) {
             return Poll::Ready(());
         }
         // The panic hook has reported a panic; the actor ends all the same.
         let mut polled = Poll::Ready(());
-        drop(as_method(|| catch_panic(|| with_budget(&mut || polled = hook.as_mut().poll(cx)))));
+        drop(as_method(|| catch_panic(|| polled = hook.as_mut().poll(cx))));
         polled
     });
-    within_limit(context.system(), context.system().settings().hook_time_max, contained).await;
+    within_limit(system, system.settings().hook_time_max, contained).await;
     // Dropping an unfinished hook may panic, too.
     drop_safely(hook);
 }
@@ -181,20 +195,13 @@ pub(crate) async fn named<A: DistributedActor, T>(
 }
 
 /// Creates a job without a waiting caller, which is not reported as a dead letter if it does not run.
-pub(crate) fn unattended<A: ?Sized + Callable>(
-    begin: impl for<'a> FnOnce(&'a mut A, &'a A::Context) -> BoxFuture<'a, ()> + Send + 'static,
-) -> Box<Job<A>> {
-    Job::begin(begin, Arc::new(IgnoredResult))
-}
-
-struct IgnoredResult;
-
-impl ReplyReceiver for IgnoredResult {
-    fn begin(&self) -> bool {
-        true
-    }
-
-    fn fail(&self, _: SystemError) {}
+pub(crate) fn unattended<A: DistributedActor>(
+    begin: impl for<'a> FnOnce(&'a mut A, &'a Context<A>) -> BoxFuture<'a, ()> + Send + 'static,
+) -> Box<Job<A::System>> {
+    Job::unattended(move |actor| {
+        let (actor, context) = TypedActor::<A>::open(actor);
+        begin(actor, context)
+    })
 }
 
 /// Returns the output of `future`, if it ends within this time.

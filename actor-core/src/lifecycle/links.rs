@@ -14,7 +14,7 @@ use crate::{
     ActorRef, ActorSystem, AnyLocal, Callable, Context, DistributedActor, Exit, ExitReason, LinkSignal, Terminated,
     TerminationHandler, WeakAnyLocal,
     call::enqueue::Stop,
-    system::{AnyLocalActor, CellCore},
+    system::{ActorCell, CellCore},
 };
 
 impl<A: ?Sized + Callable> Context<A> {
@@ -35,9 +35,12 @@ impl<A: ?Sized + Callable> Context<A> {
 
     /// Undoes [`link`](Self::link) and [`depend_on`](Self::depend_on). This actor is no longer notified of the other
     /// actor's end, unless the notification is in its queue already.
+    ///
+    /// If the other actor is on another node and calls `link` at the same time, the two may disagree on whether they
+    /// are linked. The next `link` or `unlink` settles that.
     pub fn unlink<B: Callable<System = A::System> + ?Sized>(&self, other: &ActorRef<B>) {
         if let Some(me) = self.me().upgrade() {
-            me.untyped().remove_link(other.id());
+            me.0.remove_link(other.id());
         }
     }
 
@@ -56,7 +59,7 @@ impl<A: ?Sized + Callable> Context<A> {
     fn link_to<B: Callable<System = A::System> + ?Sized>(&self, other: &ActorRef<B>, kind: LinkKind) {
         if let Some(me) = self.me().upgrade() {
             let local = ActorRef::local(other).map(|local| local.erase().downgrade());
-            me.untyped().add_link(other.id().clone(), local, kind);
+            me.0.add_link(other.id().clone(), local, kind);
         }
     }
 }
@@ -113,7 +116,7 @@ impl<S: ActorSystem> CellCore<S> {
 
 type Linked<S> = LinkedActor<WeakAnyLocal<S>>;
 
-impl<S: ActorSystem> dyn AnyLocalActor<S> + '_ {
+impl<S: ActorSystem> ActorCell<S> {
     /// Asks the actor to stop when its running method has ended, and its clients have.
     pub(crate) fn stop(&self) {
         if !self.waits_for_clients() {

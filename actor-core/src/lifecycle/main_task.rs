@@ -15,9 +15,8 @@ use actor_wire::{lock, now};
 
 use crate::{
     ActorSystem, BoxFuture,
-    call::surroundings::as_main,
+    call::frame::as_main,
     scheduler::{
-        budget::with_budget,
         pool::Ready,
         round::{collect, is_here, submit},
     },
@@ -93,7 +92,7 @@ impl<S: ActorSystem> Future for MainTask<S> {
             return shared.run(true);
         }
         let mut polled = Poll::Pending;
-        collect(&shared.system, &mut || polled = shared.run(true));
+        collect(&shared.system, cx.waker(), &mut || polled = shared.run(true));
         polled
     }
 }
@@ -116,8 +115,7 @@ impl<S: ActorSystem> SharedTask<S> {
             let Some(future) = future else { return Poll::Ready(()) };
             *polls = polls.wrapping_add(1);
             let began = (measured || *polls % SAMPLE_EVERY == 0).then(now);
-            let mut polled = Poll::Pending;
-            with_budget(&mut || polled = as_main(|| future.as_mut().poll(&mut Context::from_waker(waker))));
+            let polled = as_main(|| future.as_mut().poll(&mut Context::from_waker(waker)));
             if let Some(began) = began {
                 self.judge(&mut work, now().saturating_duration_since(began));
             }

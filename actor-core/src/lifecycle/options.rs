@@ -2,7 +2,11 @@
 
 use std::{any::Any, fmt, num::NonZeroU32, sync::Arc};
 
-use crate::{ActorRef, Callable, MethodInfo, scheduler::dispatcher::Dispatcher};
+use crate::{
+    ActorRef, ActorSystem, Callable, MethodInfo,
+    scheduler::dispatcher::Dispatcher,
+    system::{OverflowAction, OverflowPolicy},
+};
 
 /// Options for spawning one actor, beside the settings of its system.
 ///
@@ -82,6 +86,31 @@ impl<A: ?Sized + Callable> SpawnOptions<A> {
     }
 }
 
+/// The options of a cell, which does not know its actor's type.
+pub(crate) struct CellOptions<S: ActorSystem> {
+    pub(crate) mailbox_length_max: Option<NonZeroU32>,
+    pub(crate) overflow: Option<OverflowPolicy<S>>,
+    /// `true` if the policy may remove a job that waits.
+    pub(crate) evicts: bool,
+    pub(crate) dispatcher: Option<Dispatcher>,
+    pub(crate) is_local_only: bool,
+}
+
+impl<A: Callable + 'static> From<SpawnOptions<A>> for CellOptions<A::System> {
+    fn from(SpawnOptions { mailbox_length_max, overflow, dispatcher, is_local_only, .. }: SpawnOptions<A>) -> Self {
+        let evicts = matches!(overflow, Overflow::DropOldest | Overflow::Decide(_) | Overflow::Transform(_));
+        let overflow: Option<OverflowPolicy<A::System>> = match overflow {
+            Overflow::Wait => None,
+            overflow => Some(Box::new(move |method, arguments| match &overflow {
+                Overflow::Decide(decide) => decide(method).action(),
+                Overflow::Transform(transform) => transform(&mut Overflowed { method, arguments }).action(),
+                overflow => overflow.action(),
+            })),
+        };
+        Self { mailbox_length_max, overflow, evicts, dispatcher, is_local_only }
+    }
+}
+
 impl<A: ?Sized + Callable> Default for SpawnOptions<A> {
     fn default() -> Self {
         Self::new()
@@ -128,6 +157,20 @@ impl<A: ?Sized + Callable> Overflow<A> {
     /// Returns [`Transform`](Self::Transform) with this function.
     pub fn transform(transform: impl Fn(&mut Overflowed<'_>) -> Self + Send + Sync + 'static) -> Self {
         Self::Transform(Arc::new(transform))
+    }
+
+    fn action(&self) -> OverflowAction<A::System> {
+        match self {
+            Self::Wait => OverflowAction::Wait,
+            Self::DropNewest => OverflowAction::DropNewest,
+            Self::DropOldest => OverflowAction::DropOldest,
+            Self::Redirect(other) => match ActorRef::local(other) {
+                Some(other) => OverflowAction::Redirect(other.erase()),
+                None => OverflowAction::Reject,
+            },
+            // Only one decision is allowed: a function that returns functions could go on forever.
+            Self::Reject | Self::Decide(_) | Self::Transform(_) => OverflowAction::Reject,
+        }
     }
 }
 

@@ -9,9 +9,8 @@ use std::{
 use actor_wire::{lock, wake};
 
 use crate::{
-    DistributedActor, ExitReason,
-    cell::actor_cell::{ActorCell, CellState, StateOwner},
-    system::Owner,
+    ActorSystem, ExitReason,
+    system::{ActorCell, CellState, StateOwner},
 };
 
 /// Tracks whether an actor has a state, and whether it can get another one.
@@ -37,7 +36,7 @@ impl RestartState {
     }
 
     /// Returns `true` if there is no state now, but may be one later.
-    pub(super) fn is_vacant(&self) -> bool {
+    pub(super) fn awaits_restart(&self) -> bool {
         let vacancy = lock(&self.vacancy);
         !vacancy.over && vacancy.vacant.is_some()
     }
@@ -69,7 +68,7 @@ impl RestartState {
     }
 }
 
-impl Owner for RestartState {
+impl<S: ActorSystem> StateOwner<S> for RestartState {
     fn may_return(&self) -> bool {
         !lock(&self.vacancy).over
     }
@@ -78,18 +77,17 @@ impl Owner for RestartState {
         self.is_supervised
     }
 
-    fn awaits_restart(&self) -> bool {
+    fn is_vacant(&self) -> bool {
         lock(&self.vacancy).vacant.is_some()
     }
-}
 
-impl<A: DistributedActor> StateOwner<A> for RestartState {
-    fn drop_state(&self, state: Option<Box<CellState<A>>>) {
-        lock(&self.vacancy).wants_restart = state.as_ref().and_then(|state| state.context.wants_restart());
+    fn drop_state(&self, state: Option<Box<CellState<S>>>) {
+        lock(&self.vacancy).wants_restart =
+            state.as_ref().and_then(|state| *lock(&state.actor.shared().get()?.wants_restart));
         CellState::end(state);
     }
 
-    fn state_has_ended(&self, _: &ActorCell<A>, reason: &ExitReason) -> bool {
+    fn state_has_ended(&self, _: &ActorCell<S>, reason: &ExitReason) -> bool {
         let mut vacancy = lock(&self.vacancy);
         if vacancy.over {
             return false;

@@ -3,7 +3,8 @@
 use std::{
     fmt,
     future::poll_fn,
-    sync::{Arc, Weak},
+    marker::PhantomData,
+    sync::Arc,
     task::{Context as TaskContext, Poll},
 };
 
@@ -14,14 +15,14 @@ use super::{
     restart_state::RestartState,
     spawn::UnstartedActor,
     start_gate::StartGate,
+    worker_pool::{self, WorkerFactory},
 };
 use crate::{
     ActorRef, ActorSystem, BoxFuture, CallError, Context, DistributedActor, Exit, ExitReason, FailureOf, Local,
     Outcome, Spawn, SpawnSystem, SystemError, Terminated, WeakLocal,
     call::{CallOptions, enqueue::Stop},
-    cell::actor_cell::{ActorCell, CellState},
     scheduler::dispatcher::Dispatcher,
-    system::{AnyLocalActor, Job, LocalActor},
+    system::{ActorCell, Job, access::TypedActor},
 };
 
 /// An actor that can be restarted with a new state when the old one has ended.
@@ -29,7 +30,8 @@ use crate::{
 /// References stay valid across a restart, and calls wait in the mailbox meanwhile. A call whose method panicked fails
 /// with `Panicked`. Dropping this handle ends the actor at once.
 pub struct RestartableActor<A: DistributedActor> {
-    cell: Arc<ActorCell<A>>,
+    cell: Arc<ActorCell<A::System>>,
+    actor: PhantomData<fn(A) -> A>,
     restart_state: Arc<RestartState>,
     /// Set while the current state starts, and for one that was held back.
     gate: Option<Arc<StartGate>>,
@@ -97,7 +99,12 @@ where
     /// Spawns the actor without the job that starts it.
     fn new(unstarted: UnstartedActor<A>, actor: A, options: SpawnOptions<A>) -> Self {
         let restart_state = Arc::new(RestartState::new(options.is_supervised));
-        Self { cell: unstarted.spawn_cell(actor, options, Some(restart_state.clone())), restart_state, gate: None }
+        Self {
+            cell: unstarted.spawn_cell(actor, options, Some(restart_state.clone())),
+            actor: PhantomData,
+            restart_state,
+            gate: None,
+        }
     }
 
     /// Creates an actor on this system that does not start yet.
@@ -151,7 +158,7 @@ where
     /// Waits until the old state has ended, and returns the context of the next one.
     async fn next_context(&self) -> Result<Context<A>, FailureOf<A>> {
         self.within_limit(self.vacant()).await.map_err(start_failed)?;
-        let me = WeakLocal(Arc::downgrade(&self.cell) as Weak<dyn LocalActor<A>>);
+        let me = WeakLocal(Arc::downgrade(&self.cell), None);
         Ok(Context::new(self.cell.system.clone(), self.cell.id.clone(), me))
     }
 
@@ -163,8 +170,31 @@ where
         let (actor, context) = construct(&self.cell.system, construction, context, self.cell.dispatcher()).await?;
         self.restart_state.occupy();
         let job = self.start_job().map(Into::into);
-        self.cell.occupy(CellState::new(actor, context), job);
+        self.cell.occupy(TypedActor::state(actor, context), job);
         Ok(self.until_open().await?)
+    }
+
+    /// Starts a pool, and waits until all its workers have started.
+    #[doc(hidden)]
+    pub async fn start_pool(
+        system: &A::System,
+        factory: &WorkerFactory<A>,
+        options: SpawnOptions<A>,
+    ) -> Result<Self, FailureOf<A>> {
+        let (restart_state, gate) = (Arc::new(RestartState::new(options.is_supervised)), StartGate::opened());
+        let cell = factory.spawn_cell(system, options.dispatcher, Some((restart_state.clone(), gate.clone())));
+        let mut this = Self { cell, actor: PhantomData, restart_state, gate: Some(gate) };
+        this.until_open().await?;
+        Ok(this)
+    }
+
+    /// Gives a pool new workers once the old ones have ended, and waits until they have started.
+    #[doc(hidden)]
+    pub async fn restart_pool(&mut self) -> Result<(), FailureOf<A>> {
+        self.within_limit(self.vacant()).await.map_err(start_failed)?;
+        self.restart_state.occupy();
+        worker_pool::restart(&self.cell, self.gate.insert(StartGate::opened()).clone());
+        self.until_open().await
     }
 
     /// Turns the value `actor` into a restartable actor, without a constructor. Does not wait until it has started.
@@ -203,7 +233,7 @@ where
     /// Returns a reference to the actor.
     #[must_use]
     pub fn actor_ref(&self) -> ActorRef<A> {
-        ActorRef::of_local(Local(self.cell.clone() as Arc<dyn LocalActor<A>>))
+        ActorRef::of_local(Local(self.cell.clone(), None))
     }
 
     /// Makes calls fail while the actor is without a state.
@@ -211,7 +241,7 @@ where
     /// This affects the calls that wait in its mailbox, and all calls until it has a new state. They fail with
     /// `ActorStopped`, marked as not executed. Does nothing while the actor has a state.
     pub fn refuse_calls(&self) {
-        if self.restart_state.is_vacant() {
+        if self.restart_state.awaits_restart() {
             self.cell.refuse_waiting();
         }
     }
@@ -239,13 +269,13 @@ where
         if self.gate.as_ref().is_some_and(|gate| !gate.may_start.is_set()) {
             return self.kill();
         }
-        <dyn AnyLocalActor<_>>::stop(&*self.cell);
+        self.cell.stop();
         self.gate.iter().for_each(|gate| gate.open());
     }
 
     /// Asks the actor to stop in order, with `reason` as its exit reason. Linked actors receive this reason.
     pub fn stop_because(&self, reason: ExitReason) {
-        <dyn AnyLocalActor<_>>::stop_because(&*self.cell, reason);
+        self.cell.stop_because(reason);
     }
 
     /// Cancels the running method at its next await, and drops the state without further calls.
@@ -260,23 +290,23 @@ where
 
     /// Queues the job that starts the first state, and holds it back.
     fn held(mut self) -> Self {
-        LocalActor::<A>::notify(&*self.cell, self.gate.insert(Arc::default()).clone().job());
+        self.cell.notify(self.gate.insert(Arc::default()).clone().job::<A>());
         self
     }
 
     /// Queues the job that starts the first state.
     fn starting(mut self) -> Self {
         if let Some(job) = self.start_job() {
-            LocalActor::<A>::notify(&*self.cell, job);
+            self.cell.notify(job);
         }
         self
     }
 
     /// Returns the job that starts a state at once. An actor without an `#[on_start]` method needs none.
-    fn start_job(&mut self) -> Option<Box<Job<A>>> {
+    fn start_job(&mut self) -> Option<Box<Job<A::System>>> {
         self.gate = A::HAS_ON_START.then(Arc::default);
         self.open();
-        self.gate.clone().map(StartGate::job)
+        self.gate.clone().map(StartGate::job::<A>)
     }
 
     /// Waits until a state that is not held back takes calls.

@@ -5,9 +5,8 @@ use std::sync::{Arc, Weak};
 use super::options::SpawnOptions;
 use crate::{
     ActorRef, ActorSystem, Callable, Context, DistributedActor, Local, Never, WeakLocal,
-    cell::actor_cell::{ActorCell, CellState, StateOwner},
     lifecycle::hooks,
-    system::{CellCore, LocalActor},
+    system::{ActorCell, CellCore, StateOwner, access::TypedActor},
 };
 
 /// Spawns `actor` on `system`. The actor ends when the last reference to it is dropped.
@@ -65,13 +64,13 @@ impl<A: DistributedActor> UnstartedActor<A> {
     pub(crate) fn new(system: &A::System) -> Self {
         let id = system.assign_id::<A>();
         let system = system.unguarded();
-        let context = Context::new(system.clone(), id.clone(), WeakLocal(Weak::<ActorCell<A>>::new()));
+        let context = Context::new(system.clone(), id.clone(), WeakLocal(Weak::new(), None));
         Self { context, assigned: AssignedId(Some((system, id))) }
     }
 
     /// Spawns the actor.
     pub(crate) fn spawn(self, actor: A, options: SpawnOptions<A>) -> ActorRef<A> {
-        ActorRef::of_local(Local(self.spawn_cell(actor, options, None) as Arc<dyn LocalActor<A>>))
+        ActorRef::of_local(Local(self.spawn_cell(actor, options, None), None))
     }
 
     /// Spawns the actor and returns its cell. An `owner` can replace its state, and has to start it.
@@ -79,9 +78,9 @@ impl<A: DistributedActor> UnstartedActor<A> {
         self,
         actor: A,
         options: SpawnOptions<A>,
-        owner: Option<Arc<dyn StateOwner<A>>>,
-    ) -> Arc<ActorCell<A>> {
-        let Self { mut context, mut assigned } = self;
+        owner: Option<Arc<dyn StateOwner<A::System>>>,
+    ) -> Arc<ActorCell<A::System>> {
+        let Self { context, mut assigned } = self;
         let known = || (context.system().clone(), context.id().clone());
         let (system, id) = assigned.0.take().unwrap_or_else(known);
         let starts_itself = A::HAS_ON_START && owner.is_none();
@@ -89,14 +88,16 @@ impl<A: DistributedActor> UnstartedActor<A> {
         if let Some(shared) = context.shared.get().filter(|_| context.has_children()) {
             core.show_children(shared);
         }
-        let cell = Arc::new_cyclic(|me: &Weak<ActorCell<A>>| {
-            context.me = WeakLocal(me.clone());
-            ActorCell::new(me.clone(), core, Some(CellState::new(actor, context)), options, owner)
+        let mut parts = Some((actor, context));
+        let cell = ActorCell::spawn(core, TypedActor::<A>::TYPE, options.into(), owner, &mut |me| {
+            let (actor, mut context) = parts.take()?;
+            context.me = WeakLocal(me.clone(), None);
+            Some(TypedActor::state(actor, context))
         });
         if starts_itself {
             cell.notify(hooks::start::<A>());
         }
-        cell.system.actor_ready::<A>(&cell.id, WeakLocal(cell.me()));
+        cell.system.actor_ready::<A>(&cell.id, WeakLocal(cell.me.clone(), None));
         cell
     }
 }

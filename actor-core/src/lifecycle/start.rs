@@ -111,7 +111,7 @@ impl<A: DistributedActor, E: Send + 'static> Spawn<A, E> {
     pub fn open(&self, system: &A::System) -> Result<RemoteCall, SystemError> {
         let mut options = CallOptions::default();
         options.timeout = self.timeout;
-        Ok(RemoteCall::of(options.open(system)?, self.recipe.types()))
+        Ok(RemoteCall::of(options.open(system)?, self.recipe.types(), None))
     }
 
     /// Records the arguments in the order that [`InvocationEncoder`] specifies.

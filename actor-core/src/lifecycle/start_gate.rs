@@ -14,6 +14,13 @@ pub(super) struct StartGate {
 }
 
 impl StartGate {
+    /// Creates a gate that holds nothing back, and only reports the start.
+    pub(super) fn opened() -> Arc<Self> {
+        let gate = Arc::<Self>::default();
+        gate.open();
+        gate
+    }
+
     /// Lets the actor start, and then take calls.
     pub(super) fn open(&self) {
         self.may_take_calls.set();
@@ -21,7 +28,7 @@ impl StartGate {
     }
 
     /// Creates the first job of an actor, which starts it and ends when it may take calls.
-    pub(super) fn job<A: DistributedActor>(self: Arc<Self>) -> Box<Job<A>> {
+    pub(super) fn job<A: DistributedActor>(self: Arc<Self>) -> Box<Job<A::System>> {
         unattended(move |actor: &mut A, context| {
             Box::pin(async move {
                 self.may_start.wait().await;

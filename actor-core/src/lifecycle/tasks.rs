@@ -4,8 +4,10 @@ use std::{any::Any, future::poll_fn, panic::resume_unwind, pin::pin, task::Poll}
 
 use actor_wire::drop_safely;
 
-use super::{hooks::unattended, main_task::MainTask};
-use crate::{ActorSystem, BoxFuture, Callable, CancelToken, Context, call::cancel::CancelOnDrop, catch_panic};
+use super::main_task::MainTask;
+use crate::{
+    ActorSystem, BoxFuture, Callable, CancelToken, Context, call::cancel::CancelOnDrop, catch_panic, system::Job,
+};
 
 impl<A: ?Sized + Callable> Context<A> {
     /// Spawns a task that ends with this actor.
@@ -58,7 +60,7 @@ impl<A: ?Sized + Callable> Context<A> {
             // The state may have ended during the last poll. The next one must not end with this work.
             let Some(me) = me.filter(|_| !state.has_ended()) else { return };
             match ran {
-                Ok(()) => me.untyped().stop(),
+                Ok(()) => me.0.stop(),
                 // The panic hook has reported the panic. The actor continues it, and so ends as after any other.
                 Err(text) => {
                     let payload: Box<dyn Any + Send> = match text {
@@ -70,7 +72,7 @@ impl<A: ?Sized + Callable> Context<A> {
                             resume_unwind(payload);
                         }
                     };
-                    me.0.notify(unattended(|_, _| Box::pin(panics)));
+                    me.0.notify(Job::unattended(|_| Box::pin(panics)));
                 }
             }
         });

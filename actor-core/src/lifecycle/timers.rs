@@ -13,14 +13,13 @@ use crate::{
     ActorSystem, CancelToken, Context, DistributedActor, Never, SystemError, WeakLocal,
     call::{parts::Purpose, reply_cell::ReplyCell},
     later,
-    system::Job,
 };
 
 /// Delayed or periodic work of an actor.
 ///
 #[doc = include_str!("../examples/timer.md")]
 #[derive(Clone)]
-pub struct Timer(CancelToken);
+pub struct Timer(pub(super) CancelToken);
 
 impl Timer {
     /// Cancels the work, unless it is in the actor's queue already. Dropping a timer changes nothing.
@@ -104,14 +103,14 @@ where
         lock(&run)(actor, context);
         told.fill(Ok(()));
     };
-    actor.0.notify(Job::run(work, cell.clone()).meant_as(Purpose::Timer));
+    actor.0.notify(actor.job(work, cell.clone()).meant_as(Purpose::Timer));
     // The timer does not keep the actor alive while it waits. Queued work does.
     drop(actor);
     poll_fn(|cx| cell.poll(cx.waker())).await.is_ok()
 }
 
 /// Returns the first time after `at`, by whole periods, that has not passed yet.
-fn next_tick(at: Instant, period: Duration) -> Instant {
+pub(super) fn next_tick(at: Instant, period: Duration) -> Instant {
     let late = now().saturating_duration_since(at).as_nanos();
     let period = period.max(Duration::from_millis(1));
     let periods = u32::try_from(late / period.as_nanos()).unwrap_or(u32::MAX).saturating_add(1);

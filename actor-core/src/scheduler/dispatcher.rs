@@ -13,30 +13,27 @@ use std::{
     mem::ManuallyDrop,
     pin::Pin,
     sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError},
-    task::{Context as TaskContext, Poll, Wake, Waker, ready},
+    task::{Context as TaskContext, Poll, Wake, Waker},
     thread,
 };
 
 use actor_wire::{OnDrop, lock, now, try_lock, wake};
-use tokio::{
-    runtime::Handle,
-    task::{AbortHandle, coop::has_budget_remaining},
-};
+use tokio::{runtime::Handle, task::AbortHandle};
 
 use super::{
     abandon::abandon,
-    budget::{for_many, knows_full_budget, poll_full_budget},
+    budget::has_budget_remaining,
     future_set::FutureSet,
-    home::begin_to_run,
-    pool::{Pool, Ready},
-    round::{NEWEST_FIRST, OVERHEAD, ROUND_MAX, STRETCH, STRETCHES_MAX, UNKNOWN_NANOS},
+    inline::begin_to_run,
+    pool::{Executor, Pool, Ready},
+    turns::{NEWEST_FIRST, OVERHEAD, ROUND_MAX, STRETCH, STRETCHES_MAX, UNKNOWN_NANOS},
 };
 use crate::{
-    ActorSystem, BoxFuture, CancelToken, Never, SystemError,
+    BoxFuture, CancelToken, Never, SystemError,
     call::{
         cancel::CancelOnDrop,
+        frame::as_method,
         reply_cell::{ReplyCell, ReplyReceiver},
-        surroundings::as_method,
     },
     wake_later,
 };
@@ -49,7 +46,7 @@ use crate::{
 /// and the method has proved short.
 ///
 /// Assign actors to it with [`SpawnOptions::dispatcher`](crate::SpawnOptions::dispatcher). It ends when all its handles and
-/// all its actors are gone.
+/// all its actors are gone. Their hooks, their `Drop` and the constructors of supervised actors take turns like methods.
 ///
 #[doc = include_str!("../examples/dispatcher.md")]
 #[derive(Clone)]
@@ -130,9 +127,9 @@ impl Dispatcher {
 
     /// Runs `future` on this dispatcher, as if it belonged to one of its actors. Cancels it if the returned future is
     /// dropped.
-    pub(crate) async fn run<S: ActorSystem, T: Send + 'static>(
+    pub(crate) async fn run<T: Send + 'static>(
         &self,
-        system: &S,
+        system: &dyn Executor,
         mut future: BoxFuture<'static, T>,
     ) -> Result<T, SystemError> {
         let (cell, cancel) = (Arc::new(ReplyCell::<T, Never, SystemError>::new()), CancelToken::new());
@@ -173,13 +170,13 @@ impl Dispatcher {
     }
 
     /// Has the strand poll `task`. The task is dropped if there is no strand to poll it.
-    pub(crate) fn execute<S: ActorSystem>(&self, system: &S, task: BoxFuture<'static, ()>) {
+    pub(crate) fn execute(&self, system: &dyn Executor, task: BoxFuture<'static, ()>) {
         self.add(system, Task::Future(task));
     }
 
     /// Has the strand run `ready`.
     #[inline]
-    pub(crate) fn submit<S: ActorSystem>(&self, system: &S, ready: Box<dyn Ready>) {
+    pub(crate) fn submit(&self, system: &dyn Executor, ready: Box<dyn Ready>) {
         if TAKES_NEXT.get() == self.0.shared.address() {
             TAKES_NEXT.replace(0);
             NEXT.replace(Some(ManuallyDrop::new(ready)));
@@ -188,7 +185,7 @@ impl Dispatcher {
         self.add(system, Task::Ready(ready));
     }
 
-    fn add<S: ActorSystem>(&self, system: &S, task: Task) {
+    fn add(&self, system: &dyn Executor, task: Task) {
         let shared = &self.0.shared;
         let (driver, waker) = {
             let mut inbox = lock(&shared.inbox);
@@ -196,12 +193,12 @@ impl Dispatcher {
             let needs_driver = !inbox.is_driven && !matches!(self.0.host, DispatcherHost::Thread(_));
             inbox.is_driven |= needs_driver;
             let is_brief = matches!(self.0.host, DispatcherHost::Pool(..));
-            let pool = system.settings().pool.as_ref().filter(|_| matches!(self.0.host, DispatcherHost::System));
+            let pool = system.pool().filter(|_| matches!(self.0.host, DispatcherHost::System));
             (needs_driver.then(|| Strand::new(shared.clone(), is_brief, pool.cloned())), inbox.waker.take())
         };
         wake(waker);
         match (&self.0.host, driver) {
-            (DispatcherHost::System, Some(strand)) => drop(system.execute(Box::pin(strand))),
+            (DispatcherHost::System, Some(strand)) => system.spawn(Box::pin(strand)),
             (DispatcherHost::Runtime(runtime), Some(strand)) => drop(runtime.spawn(strand)),
             (DispatcherHost::Pool(runtime, _), Some(strand)) => {
                 let driver = runtime.clone();
@@ -352,27 +349,17 @@ struct Strand {
     has_ended: bool,
     /// `true` if a woken method goes before the next ready actor.
     woken_first: bool,
-    has_waited_for_budget: bool,
     /// Set if it is a task of this pool's system.
     pool: Option<Arc<Pool>>,
 }
 
 impl Strand {
     fn new(shared: Arc<DispatcherState>, is_brief: bool, pool: Option<Arc<Pool>>) -> Self {
-        Self {
-            shared,
-            activities: FutureSet::new(),
-            is_brief,
-            has_ended: false,
-            woken_first: false,
-            has_waited_for_budget: false,
-            pool,
-        }
+        Self { shared, activities: FutureSet::new(), is_brief, has_ended: false, woken_first: false, pool }
     }
 
     /// Runs the strand on this thread. Within tokio's `block_on`, methods could not call `blocking_recv` or `block_on`.
     fn drive(mut self, runtime: &Handle) {
-        runtime.block_on(async { knows_full_budget() });
         let (_runtime, alarm) = (runtime.enter(), Arc::<Alarm>::default());
         let waker = Waker::from(alarm.clone());
         while Pin::new(&mut self).poll(&mut TaskContext::from_waker(&waker)).is_pending() {
@@ -438,7 +425,6 @@ impl Future for Strand {
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut TaskContext<'_>) -> Poll<()> {
         let this = &mut *self;
-        ready!(poll_full_budget(&mut this.has_waited_for_budget, cx.waker()));
         let shared = this.shared.clone();
         let Some(_turn) = try_lock(&shared.turn) else {
             // Another thread runs a short method, which is about to end. Do not block on it: it may take longer than
@@ -449,8 +435,8 @@ impl Future for Strand {
         let _current = Current::enter(shared.address());
         // Messages between its own actors must not wake the strand: it decides below how to go on.
         let _waker = lock(&shared.inbox).waker.take();
-        begin_to_run(this.pool.as_deref());
-        as_method(|| for_many(&mut || this.run()));
+        begin_to_run(this.pool.as_deref(), cx.waker());
+        as_method(|| this.run());
         let is_woken = this.activities.listen(cx.waker()) > 0;
         let is_given = {
             // Dropped after the lock.

@@ -4,7 +4,7 @@ use std::{
     cell::Cell,
     sync::{
         OnceLock,
-        atomic::{AtomicU32, AtomicU64, Ordering},
+        atomic::{AtomicU8, AtomicU32, AtomicU64, Ordering},
     },
     time::Duration,
 };
@@ -13,10 +13,7 @@ use actor_wire::OF_PROTOCOLS;
 
 use crate::Measured;
 
-/// How many times short methods run between two measurements. Reading the clock twice costs more than the call itself.
-///
-/// Together with the measured run this makes a prime number, so that methods which are called in turn are measured in
-/// turn.
+/// How many times a short method runs between two measurements. Reading the clock twice costs more than the call itself.
 const SAMPLE_EVERY: u8 = 60;
 
 /// How many methods have room for their estimates from the beginning. Most actors have no more, and need no extra
@@ -60,26 +57,34 @@ fn slot(hash: u64) -> usize {
 /// depend on anything outside it. Several threads may write at once, and a few changes may get lost.
 #[derive(Debug, Default)]
 pub(crate) struct Estimates {
-    /// Nanoseconds for each of the first methods; zero until it was measured once.
-    few: [AtomicU32; FEW],
-    /// Nanoseconds for each of the other methods, and for those of protocols. Boxed, since every actor has room for a
+    /// For the first methods.
+    few: [RunTime; FEW],
+    /// For the other methods, and for those of protocols. Boxed, since every actor has room for a
     /// pointer to it.
     others: OnceLock<Box<Others>>,
 }
 
+#[derive(Debug, Default)]
+struct RunTime {
+    /// Zero until the method was measured once.
+    nanos: AtomicU32,
+    /// How many more runs may pass without a measurement.
+    unmeasured_runs: AtomicU8,
+}
+
 #[derive(Debug)]
 struct Others {
-    of_protocols: [AtomicU32; OF_PROTOCOLS],
-    own: Box<[AtomicU32]>,
+    of_protocols: [RunTime; OF_PROTOCOLS],
+    own: Box<[RunTime]>,
 }
 
 impl Others {
     fn of(methods: usize) -> Box<Self> {
-        let own = (FEW..methods).map(|_| AtomicU32::new(0)).collect();
+        let own = (FEW..methods).map(|_| RunTime::default()).collect();
         Box::new(Self { of_protocols: Default::default(), own })
     }
 
-    fn get(&self, place: usize) -> Option<&AtomicU32> {
+    fn get(&self, place: usize) -> Option<&RunTime> {
         self.of_protocols.get(usize::MAX - place).or_else(|| self.own.get(place.checked_sub(FEW)?))
     }
 }
@@ -131,21 +136,19 @@ impl Estimates {
     /// Returns what is known of the method at `place`.
     #[inline]
     pub(crate) fn estimate(&self, place: usize, limit: Duration) -> Estimate {
-        let nanos = self.nanos(place);
+        let Some(known) = self.few.get(place).or_else(|| self.others.get()?.get(place)) else {
+            return Estimate::UNKNOWN;
+        };
+        let nanos = known.nanos.load(Ordering::Relaxed);
         let mode = if nanos == 0 || nanos > nanos_of(limit) {
             RunMode::Schedule
-        } else if is_sample() {
-            RunMode::InlineAndMeasure
-        } else {
+        } else if let Some(runs) = known.unmeasured_runs.load(Ordering::Relaxed).checked_sub(1) {
+            known.unmeasured_runs.store(runs, Ordering::Relaxed);
             RunMode::Inline
+        } else {
+            RunMode::InlineAndMeasure
         };
         Estimate { mode, nanos, is_of_others: false }
-    }
-
-    #[inline]
-    fn nanos(&self, place: usize) -> u32 {
-        let known = self.few.get(place).or_else(|| self.others.get()?.get(place));
-        known.map_or(0, |nanos| nanos.load(Ordering::Relaxed))
     }
 
     /// Returns how the method at `place` should run.
@@ -154,20 +157,13 @@ impl Estimates {
         self.estimate(place, limit).mode
     }
 
-    /// Takes over what other actors know of the method at `place`, which runs here for the first time.
-    #[inline]
-    pub(crate) fn adopt(&self, place: usize, methods: usize, known: Estimate) {
-        match self.few.get(place) {
-            Some(nanos) => nanos.store(known.nanos, Ordering::Relaxed),
-            None => self.record(place, methods, Duration::from_nanos(known.nanos.into())),
-        }
-    }
-
     /// Records a measurement. After one slow run, the next runs are scheduled; several fast runs are needed to run
     /// inline again.
     pub(crate) fn record(&self, place: usize, methods: usize, elapsed: Duration) {
         let others = || self.others.get_or_init(|| Others::of(methods));
-        let Some(nanos) = self.few.get(place).or_else(|| others().get(place)) else { return };
+        let Some(RunTime { nanos, unmeasured_runs }) = self.few.get(place).or_else(|| others().get(place)) else {
+            return;
+        };
         let measured = u32::try_from(elapsed.as_nanos()).unwrap_or(u32::MAX).max(1);
         let now = match nanos.load(Ordering::Relaxed) {
             0 => measured,
@@ -175,13 +171,11 @@ impl Estimates {
             known => known - (known - measured) / 4,
         };
         nanos.store(now, Ordering::Relaxed);
+        unmeasured_runs.store(SAMPLE_EVERY, Ordering::Relaxed);
     }
 }
 
-/// Returns `true` if this run of a short method has to be measured.
-///
-/// Each thread counts its own runs. Two cores that call one actor would otherwise fetch a shared counter from each
-/// other on every call.
+/// Returns `true` if a method is measured at its first run in an actor, although other actors know it as short.
 #[inline]
 pub(crate) fn is_sample() -> bool {
     thread_local! {
@@ -242,11 +236,16 @@ mod tests {
     }
 
     #[test]
-    fn a_short_method_is_measured_again_from_time_to_time() {
-        let estimates = Estimates::default();
-        estimates.record(0, 1, Duration::from_nanos(50));
-        let measured = (0..1000).filter(|_| estimates.judge(0, LIMIT) == RunMode::InlineAndMeasure).count();
-        assert!(measured > 0);
+    fn a_short_method_is_measured_again_whatever_runs_in_between() {
+        for others in 0..130 {
+            let estimates = Estimates::default();
+            (0..2).for_each(|place| estimates.record(place, 2, Duration::from_nanos(50)));
+            let unmeasured = (0..1000).take_while(|_| {
+                (0..others).for_each(|_| _ = estimates.judge(1, LIMIT));
+                estimates.judge(0, LIMIT) == RunMode::Inline
+            });
+            assert_eq!(unmeasured.count(), usize::from(SAMPLE_EVERY));
+        }
     }
 
     #[test]

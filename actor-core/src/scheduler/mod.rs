@@ -3,13 +3,15 @@
 pub(crate) mod abandon;
 pub(crate) mod budget;
 pub(crate) mod coarse_clock;
+pub(crate) mod cohort;
 pub(crate) mod dispatcher;
 pub(crate) mod estimate;
 pub(crate) mod future_set;
-pub(crate) mod home;
+pub(crate) mod inline;
 pub(crate) mod parking;
 pub(crate) mod pool;
 pub(crate) mod round;
 pub(crate) mod shelf;
+pub(crate) mod turns;
 pub(crate) mod woken_queue;
 pub(crate) mod yielding;

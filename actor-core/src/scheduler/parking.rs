@@ -1,7 +1,7 @@
 //! Work that waits for a moment, without a task and without timers.
 //!
-//! Such work is parked at a spot, which is its waker. One timer for each system ends the stay of all that is still parked
-//! after a tick. That work gets a task, which sets the timers of its deadlines, and drops it when its runtime ends.
+//! A parker keeps such work, and is its waker. Each system has one timer, which ticks while any work is parked. What is still
+//! parked at a tick gets a task, which sets the timers of its deadlines, and drops it when its runtime ends.
 
 use std::{
     cell::Cell,
@@ -17,28 +17,28 @@ use actor_wire::{after, lock};
 const TICK: Duration = Duration::from_millis(20);
 
 thread_local! {
-    /// The address of the spot whose work this thread polls; 0 for none.
+    /// The address of the parker whose work this thread polls; 0 for none.
     static POLLED: Cell<usize> = const { Cell::new(0) };
-    /// A spot at which nothing was parked.
-    static UNUSED: Cell<Option<Spot>> = const { Cell::new(None) };
+    /// A parker at which nothing was parked.
+    static UNUSED: Cell<Option<Parker>> = const { Cell::new(None) };
 }
 
 /// Work that can be parked.
 pub(crate) trait Parked: Send {
     /// Has the work polled again after the actors that are ready.
-    fn go_on_soon(self: Box<Self>);
+    fn reschedule(self: Box<Self>);
     /// Gives the work a task.
-    fn outstay(self: Box<Self>);
+    fn spawn_task(self: Box<Self>);
 }
 
-/// Where one piece of work is parked between its polls.
+/// Keeps one piece of work between its polls.
 #[derive(Clone)]
-pub(crate) struct Spot(Arc<Occupancy>);
+pub(crate) struct Parker(Arc<SharedParker>);
 
-struct Occupancy(Mutex<Stay>);
+struct SharedParker(Mutex<ParkerState>);
 
 #[derive(Default)]
-struct Stay {
+struct ParkerState {
     work: Option<Box<dyn Parked>>,
     /// `true` if the work was woken since its poll began.
     is_woken: bool,
@@ -46,23 +46,23 @@ struct Stay {
     is_listed: bool,
 }
 
-/// The spots that the next tick of a system looks at.
+/// The parkers that the next tick of a system looks at.
 #[derive(Default, Clone)]
-pub(crate) struct Lot(Arc<Mutex<Vec<Spot>>>);
+pub(crate) struct ParkedList(Arc<Mutex<Vec<Parker>>>);
 
-impl Spot {
+impl Parker {
     pub(crate) fn new() -> Self {
-        UNUSED.try_with(Cell::take).ok().flatten().unwrap_or_else(|| Self(Arc::new(Occupancy(Mutex::default()))))
+        UNUSED.try_with(Cell::take).ok().flatten().unwrap_or_else(|| Self(Arc::new(SharedParker(Mutex::default()))))
     }
 
-    /// Leaves the spot to the next work, unless something can still wake it.
-    pub(crate) fn vacate(self) {
+    /// Leaves the parker to the next work, unless something can still wake it.
+    pub(crate) fn recycle(self) {
         if Arc::strong_count(&self.0) == 1 {
             let _ = UNUSED.try_with(|unused| unused.set(Some(self)));
         }
     }
 
-    /// Calls `poll` with the waker of this spot. If the work is pending then, it has to be parked or polled again.
+    /// Calls `poll` with the waker of this parker. If the work is pending then, it has to be parked or polled again.
     pub(crate) fn poll<R>(&self, poll: impl FnOnce(&Waker) -> R) -> R {
         lock(&self.0.0).is_woken = false;
         let waker = Waker::from(self.0.clone());
@@ -72,56 +72,56 @@ impl Spot {
         polled
     }
 
-    /// Keeps `work` until it is woken, or until the next tick of `lot`.
-    pub(crate) fn park(self, lot: &Lot, work: Box<dyn Parked>, set_timer: impl FnOnce(Instant, Tick)) {
-        let mut stay = lock(&self.0.0);
-        if stay.is_woken {
-            drop(stay);
-            return work.go_on_soon();
+    /// Keeps `work` until it is woken, or until the next tick of `list`.
+    pub(crate) fn park(self, list: &ParkedList, work: Box<dyn Parked>, set_timer: impl FnOnce(Instant, Tick)) {
+        let mut state = lock(&self.0.0);
+        if state.is_woken {
+            drop(state);
+            return work.reschedule();
         }
-        stay.work = Some(work);
-        if mem::replace(&mut stay.is_listed, true) {
+        state.work = Some(work);
+        if mem::replace(&mut state.is_listed, true) {
             return;
         }
-        drop(stay);
-        let mut spots = lock(&lot.0);
-        spots.push(self);
-        if spots.len() == 1 {
-            drop(spots);
-            set_timer(after(TICK), Tick(lot.clone()));
+        drop(state);
+        let mut parkers = lock(&list.0);
+        parkers.push(self);
+        if parkers.len() == 1 {
+            drop(parkers);
+            set_timer(after(TICK), Tick(list.clone()));
         }
     }
 }
 
-impl Wake for Occupancy {
+impl Wake for SharedParker {
     fn wake(self: Arc<Self>) {
         self.wake_by_ref();
     }
 
     fn wake_by_ref(self: &Arc<Self>) {
-        let mut stay = lock(&self.0);
-        stay.is_woken = true;
-        let work = stay.work.take();
-        drop(stay);
+        let mut state = lock(&self.0);
+        state.is_woken = true;
+        let work = state.work.take();
+        drop(state);
         if let Some(work) = work {
-            work.go_on_soon();
+            work.reschedule();
         }
     }
 }
 
-/// Ends the stay of all parked work when it is dropped: after a tick, or with its runtime.
-pub(crate) struct Tick(Lot);
+/// Gives all parked work a task when it is dropped: after a tick, or with its runtime.
+pub(crate) struct Tick(ParkedList);
 
 impl Drop for Tick {
     fn drop(&mut self) {
-        let spots = mem::take(&mut *lock(&self.0.0));
-        for spot in spots {
-            let mut stay = lock(&spot.0.0);
-            stay.is_listed = false;
-            let work = stay.work.take();
-            drop(stay);
+        let parkers = mem::take(&mut *lock(&self.0.0));
+        for parker in parkers {
+            let mut state = lock(&parker.0.0);
+            state.is_listed = false;
+            let work = state.work.take();
+            drop(state);
             if let Some(work) = work {
-                work.outstay();
+                work.spawn_task();
             }
         }
     }

@@ -18,7 +18,8 @@ use std::{
 use actor_wire::lock;
 use tokio::runtime::Id;
 
-use super::{parking::Lot, shelf::Shelf};
+use super::{cohort::Cohort, parking::ParkedList, shelf::Shelf};
+use crate::BoxFuture;
 
 /// How long a system's work stays on one thread after two threads have been in each other's way. Actors that keep
 /// calling one actor are faster on one thread.
@@ -59,6 +60,13 @@ pub(crate) trait Ready: Send {
     fn abandon(self: Box<Self>);
 }
 
+/// An actor system, as far as a dispatcher needs it.
+pub(crate) trait Executor: Sync {
+    fn pool(&self) -> Option<&Arc<Pool>>;
+    /// Runs a task. Without a runtime, it is dropped.
+    fn spawn(&self, task: BoxFuture<'static, ()>);
+}
+
 /// Ready work, the oldest first.
 pub(crate) type Queue = VecDeque<Box<dyn Ready>>;
 
@@ -78,7 +86,9 @@ pub(crate) struct Pool {
     shared: Mutex<PoolState>,
     /// `true` if work waits here. A hint for rounds that have work of their own.
     pub(crate) waiting: AtomicBool,
-    pub(crate) parked: Lot,
+    pub(crate) parked: ParkedList,
+    /// The replies that methods have delegated, for which a shutdown waits.
+    pub(crate) delegated: Cohort,
     /// The runtime of the system's tasks, once one of them has run actors.
     pub(crate) runtime: OnceLock<Option<Id>>,
     /// `true` once the system waits for its actors, in order to shut down.

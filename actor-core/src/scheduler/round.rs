@@ -1,13 +1,16 @@
 //! Rounds: tasks that run ready actors one after the other.
 //!
-//! An actor that has something to do gets no task of its own. It becomes *ready*: it joins a queue of the thread whose
-//! method has sent it a message, and runs there when that method has ended. A *round* is the task that works through
-//! such a queue. Actors that become ready elsewhere wait in a [`Pool`], where rounds look for more work. If no round is
-//! about to look there, a new one begins. If a method blocks its thread, the watchdog moves that thread's queue to the pool.
+//! An actor that has something to do gets no task of its own. It becomes *ready*: it joins the queue of the thread whose
+//! method has sent it a message. Actors that become ready elsewhere wait in the system's [`Pool`], which spawns a *round*
+//! unless one is about to begin. A round does this:
 //!
-//! A round takes the actor that has waited longest, and then those that became ready by that, the newest one first. So
-//! the work that follows from one message is done together, while its data is in the processor's cache. Actors that
-//! start others end before the next ones begin. After a few microseconds, it is the next waiting actor's turn.
+//! 1. It takes what waits in the pool as the queue of its thread.
+//! 2. It runs the actor that has waited longest. For a few microseconds it then runs those that became ready by that, the
+//!    newest one first, while their data is in the processor's cache. Then it repeats this step.
+//! 3. Before a method that may take long, it moves its queue to the pool. If a short method blocks, the watchdog does that.
+//! 4. After each [`STRETCH`] of work it balances: it takes more from the pool, or gives half of a long queue to a new round.
+//! 5. After [`ROUND_MAX`], or when tokio's budget is spent, it yields to timers and sockets.
+//! 6. It ends when its queue and the pool are empty, or when another round can take the little that is left.
 
 use std::{
     borrow::Cow,
@@ -16,43 +19,27 @@ use std::{
     mem::{self, ManuallyDrop},
     pin::Pin,
     sync::{Arc, Weak, atomic::Ordering::Relaxed},
-    task::{Context, Poll, ready},
-    time::Duration,
+    task::{Context, Poll, Waker},
 };
 
 use actor_wire::now;
 
 use super::{
     abandon::abandon,
-    budget::{for_many, poll_full_budget},
-    home::{self, come_home},
+    budget::has_budget_remaining,
+    inline::{self, begin_to_run},
     pool::{Pool, PoolState, Queue, Ready, RoundsLook, join, waited},
     shelf::ThreadQueue,
+    turns::{NEWEST_FIRST, OVERHEAD, ROUND_MAX, STRETCH, STRETCHES_MAX, UNKNOWN_NANOS},
     yielding::{wake_later, wake_yielded, workers},
 };
-use crate::{ActorSystem, Settings, call::surroundings::as_method, catch_panic};
+use crate::{ActorSystem, Settings, call::frame::as_method, catch_panic};
 
-/// The estimated work of a round between two looks at the clock, in nanoseconds.
-pub(crate) const STRETCH: u32 = 50_000;
-/// An actor pauses after this much estimated work, however few messages that were. In nanoseconds. A count of
-/// messages would let a backlog of slow methods starve timers and sockets.
-pub(crate) const TURN_MAX: u32 = 100_000;
-/// The time that is assumed for work without an estimate, in nanoseconds.
-pub(crate) const UNKNOWN_NANOS: u32 = 1000;
-/// The cost of running an actor, beside its methods, in nanoseconds.
-pub(super) const OVERHEAD: u32 = 40;
-/// How long a round may keep its thread from timers, sockets and other tasks.
-pub(super) const ROUND_MAX: Duration = Duration::from_micros(200);
 /// A pause of about 1 us, in turns of a short loop.
 const PAUSE: u32 = 64;
 /// How many actors a round lets another thread add before it takes them. Batches disturb that thread less often, but
 /// much larger ones are slower.
 const BATCH: u32 = 96;
-/// The longest round in virtual time, where none passes while actors run. In stretches.
-pub(super) const STRETCHES_MAX: u32 = 8;
-/// How long the newest actors go first before the one that has waited longest, in estimated nanoseconds. Short methods
-/// take less than half of their estimate, which includes reading the clock.
-pub(super) const NEWEST_FIRST: u32 = 16_000;
 /// Waiting work that takes longer than this is worth another thread, in nanoseconds.
 const BACKLOG_MAX: u32 = 50_000;
 /// A round with less waiting work than this joins another one, in nanoseconds.
@@ -138,7 +125,8 @@ fn next(in_order: bool) -> Option<Box<dyn Ready>> {
             return queue.pop_back();
         }
         let next = queue.pop_front();
-        // New actors stay new. Messages then collect at the few oldest ones, and most others are idle when one arrives.
+        // Actors that became ready since the last `keep_order` still go first. The oldest ones then wait long enough to
+        // collect several messages, and most others are idle when one arrives, which is the cheapest case.
         IN_ORDER.replace(queue.len().min(old.saturating_sub(1)));
         next
     })
@@ -156,15 +144,14 @@ fn with_ready<R>(run: impl FnOnce(&mut Queue) -> R) -> R {
 /// Calls `run`, which runs actors on a task of the system with these settings. Meanwhile, `ready` is the queue of this
 /// thread. `is_round` is `false` if `run` does not work through it.
 fn with_queue(settings: &Settings, pool: &Arc<Pool>, is_round: bool, ready: &mut Queue, run: &mut dyn FnMut()) {
-    come_home(settings);
     let mut queue = ThreadQueue::new(pool.shelf());
     queue.with(|queue| mem::swap(queue, ready));
     let outer = (
-        OF.replace(home::key(settings)),
+        OF.replace(inline::key(settings)),
         READY.replace(ManuallyDrop::new(Some(queue))),
         POOL.replace(is_round.then(|| pool.clone())),
     );
-    as_method(|| for_many(run));
+    as_method(run);
     with_ready(|queue| mem::swap(queue, ready));
     OF.set(outer.0);
     drop(ManuallyDrop::into_inner(READY.replace(outer.1)));
@@ -172,7 +159,8 @@ fn with_queue(settings: &Settings, pool: &Arc<Pool>, is_round: bool, ready: &mut
 }
 
 /// Polls the task of an actor. Actors that become ready meanwhile run in a round afterwards.
-pub(crate) fn collect<S: ActorSystem>(system: &S, run: &mut dyn FnMut()) {
+pub(crate) fn collect<S: ActorSystem>(system: &S, task: &Waker, run: &mut dyn FnMut()) {
+    begin_to_run(system.settings().pool.as_deref(), task);
     let (pool, mut ready) = (pool_of(system), Queue::new());
     with_queue(system.settings(), &pool, false, &mut ready, run);
     if !ready.is_empty() {
@@ -181,12 +169,12 @@ pub(crate) fn collect<S: ActorSystem>(system: &S, run: &mut dyn FnMut()) {
 }
 
 /// A thread whose round pauses while a method runs that may take long. Dropping this ends the pause.
-pub(crate) struct Away {
+pub(crate) struct HandOff {
     of: usize,
     pool: Option<Arc<Pool>>,
 }
 
-impl Drop for Away {
+impl Drop for HandOff {
     fn drop(&mut self) {
         OF.set(self.of);
         if let Some(pool) = &self.pool {
@@ -198,7 +186,7 @@ impl Drop for Away {
 /// Lets other threads run the work that is ready on this one, until the result is dropped. With `apart`, they may also
 /// run what becomes ready meanwhile.
 #[inline(never)]
-pub(crate) fn step_aside<S: ActorSystem>(system: &S, apart: bool) -> Option<Away> {
+pub(crate) fn hand_off_queue<S: ActorSystem>(system: &S, apart: bool) -> Option<HandOff> {
     let of = OF.get();
     if of == 0 || workers() == 1 {
         return None;
@@ -214,13 +202,13 @@ pub(crate) fn step_aside<S: ActorSystem>(system: &S, apart: bool) -> Option<Away
     if apart {
         OF.set(0);
     }
-    Some(Away { of, pool })
+    Some(HandOff { of, pool })
 }
 
 /// Lets other threads run the tasks that are ready on this one, and wait for sockets, while this thread is busy.
 pub(crate) fn free_thread<S: ActorSystem>(system: &S) {
     wake_yielded();
-    // The second time wakes another thread, even if no task was ready.
+    // tokio wakes another thread when a task moves to the shared queue. The first empty task does so, even if none was ready.
     free_next_task(system);
     free_next_task(system);
 }
@@ -236,7 +224,7 @@ fn free_next_task<S: ActorSystem>(system: &S) {
 /// Returns a number that identifies the system.
 #[inline]
 fn key<S: ActorSystem>(system: &S) -> usize {
-    home::key(system.settings())
+    inline::key(system.settings())
 }
 
 /// Returns the system's own pool, or else the pool that this thread used last, or a new one.
@@ -289,7 +277,6 @@ impl Pool {
                 pool: self.clone(),
                 ready: Queue::new(),
                 stage: RoundStage::Coming,
-                has_waited_for_budget: false,
             };
             // Without a runtime the round is dropped, and abandons all work that waits here.
             drop(system.execute(Box::pin(round)));
@@ -306,7 +293,6 @@ struct Round<S: ActorSystem> {
     /// The ready work, while the round is not being polled.
     ready: Queue,
     stage: RoundStage,
-    has_waited_for_budget: bool,
 }
 
 #[derive(Clone, Copy, PartialEq)]
@@ -323,7 +309,6 @@ impl<S: ActorSystem> Future for Round<S> {
     type Output = ();
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
-        ready!(poll_full_budget(&mut self.has_waited_for_budget, cx.waker()));
         if mem::replace(&mut self.stage, RoundStage::Running) == RoundStage::Coming {
             let mut shared = self.pool.lock();
             shared.coming = false;
@@ -334,6 +319,7 @@ impl<S: ActorSystem> Future for Round<S> {
             self.ready = ready;
         }
         let (mut ready, mut is_over) = (mem::take(&mut self.ready), false);
+        begin_to_run(self.system.settings().pool.as_deref(), cx.waker());
         with_queue(self.system.settings(), &self.pool, true, &mut ready, &mut || is_over = self.run());
         self.ready = ready;
         if is_over {
@@ -357,24 +343,27 @@ impl<S: ActorSystem> Round<S> {
         // When it is the turn of the actor that has waited longest, whatever is new.
         let mut in_order_at = 0;
         // `true` if another thread has added several pieces of work one after the other.
-        let mut is_fed = with_ready(|queue| queue.len() > 1);
+        let mut has_producer = with_ready(|queue| queue.len() > 1);
         loop {
             let in_order = spent >= in_order_at;
             if in_order {
                 in_order_at = spent + NEWEST_FIRST;
             }
             let Some(ready) = next(in_order) else {
-                if is_fed && workers() > 1 {
+                if has_producer && workers() > 1 {
                     paused += self.pool.gather();
                 }
                 let Some(mut queue) = self.pool.take() else { return true };
-                is_fed = queue.len() > 1;
+                has_producer = queue.len() > 1;
                 with_ready(|ready| join(ready, &mut queue));
                 keep_order();
                 continue;
             };
             spent = spent.saturating_add(ready.run()).saturating_add(OVERHEAD);
             turns += 1;
+            if !has_budget_remaining() {
+                return false;
+            }
             if spent.saturating_add(paused) < STRETCH {
                 continue;
             }
@@ -449,7 +438,7 @@ pub(crate) struct RunOnce<F>(pub(crate) F);
 impl<F: FnOnce() + Send> Ready for RunOnce<F> {
     fn run(self: Box<Self>) -> u32 {
         let _ = catch_panic(self.0);
-        1000
+        UNKNOWN_NANOS
     }
 
     fn abandon(self: Box<Self>) {

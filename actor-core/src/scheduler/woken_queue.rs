@@ -2,16 +2,13 @@
 
 use std::{
     collections::VecDeque,
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    },
+    sync::Arc,
     task::{Wake, Waker},
 };
 
 use actor_wire::wake;
 
-use crate::cell::sync::{Mutex, lock};
+use crate::cell::sync::{AtomicBool, Mutex, Ordering, lock};
 
 /// The keys of the futures that one task has to poll.
 #[derive(Debug)]
@@ -65,7 +62,9 @@ impl WokenQueue {
 impl KeyWaker {
     /// Returns the waker for the next poll. Wakes count again from now on.
     pub fn for_poll(self: &Arc<Self>) -> Waker {
-        self.is_queued.store(false, Ordering::SeqCst);
+        // A wake that has found the flag set queues nothing, so this poll has to see what came before it. A store would
+        // not synchronize with that wake.
+        self.is_queued.swap(false, Ordering::AcqRel);
         Waker::from(self.clone())
     }
 }
@@ -76,7 +75,7 @@ impl Wake for KeyWaker {
     }
 
     fn wake_by_ref(self: &Arc<Self>) {
-        if self.is_queued.swap(true, Ordering::SeqCst) {
+        if self.is_queued.swap(true, Ordering::AcqRel) {
             return;
         }
         let task = {

@@ -24,6 +24,8 @@ const OVERTIME_MAX: Duration = Duration::from_micros(100);
 const STRETCH: u32 = 128;
 
 thread_local! {
+    /// Set while this thread runs a method that has not proved short.
+    static MAY_BE_LONG: Cell<bool> = const { Cell::new(false) };
     static YIELDED: (Arc<Yielded>, Waker) = {
         let yielded = Yielded::of_this_thread();
         (yielded.clone(), yielded.into())
@@ -115,6 +117,33 @@ pub fn wake_yielded_on(runtime: &Handle) {
         .filter_map(|(_, thread)| thread.upgrade())
         .collect();
     threads.iter().for_each(|yielded| yielded.wake_all());
+}
+
+/// While this value exists, this thread runs a method that has not proved short.
+pub(crate) struct LongMethod {
+    outer: bool,
+}
+
+impl LongMethod {
+    pub(crate) fn begin() -> Self {
+        Self { outer: MAY_BE_LONG.replace(true) }
+    }
+}
+
+impl Drop for LongMethod {
+    fn drop(&mut self) {
+        MAY_BE_LONG.set(self.outer);
+    }
+}
+
+/// Lets another thread run the task that was just woken, if this one runs a method that may take long.
+///
+/// tokio keeps the task that was woken last for the current thread. Spawning one more task releases it.
+#[doc(hidden)]
+pub fn release_woken_task() {
+    if MAY_BE_LONG.get() && workers() > 1 {
+        tokio::spawn(async {});
+    }
 }
 
 impl Yielded {

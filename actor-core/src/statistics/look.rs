@@ -3,18 +3,15 @@
 use actor_wire::now;
 
 use crate::{
-    ActorState, CallScope, DistributedActor, IdOf, MethodInfo, MethodTypes, RunningCall, WaitingJob,
-    cell::{
-        actor_cell::ActorCell,
-        mailbox::{LongRun, Seen},
-    },
+    ActorState, ActorSystem, CallScope, MethodInfo, MethodTypes, RunningCall, WaitingJob,
+    cell::mailbox::{LongRun, Seen},
     lifecycle::end_listeners::LinkState,
-    system::AnyLocalActor,
+    system::ActorCell,
 };
 
 /// Describes an actor, with at most `waiting_max` of the calls that wait for it. Links are listed only if there is room
 /// for calls.
-pub(crate) fn look<A: DistributedActor>(cell: &ActorCell<A>, waiting_max: usize) -> ActorState<IdOf<A>> {
+pub(crate) fn look<S: ActorSystem>(cell: &ActorCell<S>, waiting_max: usize) -> ActorState<S::ActorId> {
     let mut seen = cell.mailbox.look(waiting_max);
     if seen.runs.is_empty() && cell.is_busy() {
         add_latest(&mut seen, &cell.methods());

@@ -39,7 +39,7 @@ use self::{
     table::{MethodCounters, Table},
     thread::THREADS_MAX,
 };
-use crate::{ExitReason, MethodInfo, NodeId};
+use crate::{ExitReason, MethodInfo, NodeId, SystemError};
 use actor_wire::{lock, now};
 
 /// How long errors of methods are recorded after a tool has asked for them.
@@ -57,6 +57,8 @@ pub struct Statistics {
     reported: Reported,
     exits: Recent<ExitEvent>,
     failures: Recent<FailureEvent>,
+    /// The ids of actors that could not start, each with the error for its callers.
+    start_failures: Recent<(String, SystemError)>,
     /// By type, how many actors have failed.
     failed_actors: Mutex<BTreeMap<&'static str, u64>>,
     /// The number of the recording of flows that is under way; zero if there is none.
@@ -74,7 +76,7 @@ pub struct Statistics {
 
 impl Statistics {
     /// Counts a call that begins or has ended.
-    #[inline]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     pub fn count(&self, method: &'static MethodInfo, side: CallSide) {
         match self.own_table().and_then(|table| table.known(method, side)) {
             Some(entry) => entry.count(true),
@@ -288,6 +290,23 @@ impl Statistics {
         self.exits.for_each(look);
     }
 
+    pub(crate) fn start_failed(&self, actor: String, error: SystemError) {
+        self.start_failures.push(now(), |_| (actor, error));
+    }
+
+    /// Returns the error for a call of this actor, if it is one of the latest that could not start. Callers on other
+    /// nodes need this, because their references do not keep the actor's cell.
+    #[doc(hidden)]
+    pub fn start_failure(&self, actor: &str) -> Option<SystemError> {
+        let mut found = None;
+        self.start_failures.for_each(|(id, error)| {
+            if id == actor {
+                found = Some(error.clone());
+            }
+        });
+        found
+    }
+
     /// Calls `look` for the latest failures, newest first.
     pub fn failures(&self, look: impl FnMut(&FailureEvent)) {
         self.failures.for_each(look);
@@ -344,6 +363,7 @@ impl Default for Statistics {
             reported: Reported::default(),
             exits: Recent::default(),
             failures: Recent::default(),
+            start_failures: Recent::default(),
             failed_actors: Mutex::default(),
             recording: AtomicU64::new(0),
             recordings: AtomicU64::new(0),

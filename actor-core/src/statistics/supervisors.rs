@@ -47,9 +47,7 @@ pub struct Supervisors(Mutex<Vec<Weak<dyn DescribeSupervisor>>>);
 impl Supervisors {
     /// Adds a supervisor, until it is dropped.
     pub fn add(&self, supervisor: Weak<dyn DescribeSupervisor>) {
-        let mut all = lock(&self.0);
-        all.retain(|known| known.strong_count() > 0);
-        all.push(supervisor);
+        crate::push_and_tidy(&mut lock(&self.0), supervisor, |known| known.strong_count() > 0);
     }
 
     /// Returns what the supervisors report.

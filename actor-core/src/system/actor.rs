@@ -2,8 +2,8 @@
 
 use std::any::Any;
 
-use super::{Job, entry::MethodKinds};
-use crate::{ActorSystem, Context, Entry, ExitReason, MethodInfo, Target, Terminated};
+use super::{Downcast, entry::MethodKinds};
+use crate::{ActorSystem, Context, Entry, ExitReason, Method, MethodInfo, Target, Terminated};
 
 /// An actor that can be called through a reference.
 ///
@@ -23,20 +23,28 @@ pub trait Callable: Send {
     type Methods: Proxy<Self>;
     /// The context of running methods: `Context<Self>` for an actor, [`ProtocolContext`](crate::ProtocolContext) for a
     /// protocol.
-    type Context: ?Sized + Send + Sync;
+    type Context: ?Sized + Send + Sync + Downcast<Self>;
     /// Calls of short methods, which the mailbox stores without a box.
     #[doc(hidden)]
     type Message: Message<Self>;
     /// The methods that references can call.
     #[doc(hidden)]
     const CALLED: &'static [&'static MethodInfo] = &[];
+    /// Returns those methods with the generic arguments in their names, for a generic protocol.
+    #[doc(hidden)]
+    const __INSTANCE: Option<fn() -> &'static [&'static MethodInfo]> = None;
+}
+
+/// Returns the methods that references to `A` can call, as calls name them.
+#[doc(hidden)]
+#[must_use]
+pub fn methods_of<A: ?Sized + Callable>() -> &'static [&'static MethodInfo] {
+    if let Some(instance) = A::__INSTANCE { instance() } else { A::CALLED }
 }
 
 /// A one-way message that needs no box.
 #[doc(hidden)]
 pub trait Message<A: ?Sized + Callable>: Sized + Send + 'static {
-    /// Returns the method that the message calls.
-    fn method(&self) -> &'static MethodInfo;
     /// Passes the method and its arguments to `open`.
     fn open<O: Open<A>>(self, open: O) -> O::Output;
 }
@@ -47,21 +55,7 @@ pub trait Open<A: ?Sized + Callable> {
     /// The result.
     type Output;
     /// Handles a message that calls `M` with these arguments.
-    fn with<M: OneWay<A>>(self, args: M::Args) -> Self::Output;
-}
-
-/// A method, as far as a [`Message`] needs it. Implemented for each `Method`.
-#[doc(hidden)]
-#[allow(private_interfaces, reason = "only this crate uses the items")]
-pub trait OneWay<A: ?Sized + Callable>: 'static {
-    /// The method's arguments.
-    type Args: Send + 'static;
-    /// The method's description.
-    const INFO: &'static MethodInfo;
-    /// Runs the method.
-    fn invoke<'a>(actor: &'a mut A, context: &'a A::Context, args: Self::Args) -> impl Future + Send + 'a;
-    /// Returns a job that runs the method.
-    fn job(args: Self::Args) -> Box<Job<A>>;
+    fn with<M: Method<A>>(self, args: M::Args) -> Self::Output;
 }
 
 /// The proxy that [`ActorRef`](crate::ActorRef) dereferences to.

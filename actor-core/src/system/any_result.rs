@@ -81,7 +81,7 @@ impl<R: Reply<S::Requirement>, S: ActorSystem> AnyResult<S> for ResultSlot<R, S>
     }
 }
 
-/// The future of a method that begins on its caller's task.
+/// The future of a method that has begun.
 pub(crate) struct BegunMethod<S: ActorSystem> {
     pub(crate) future: Box<dyn MethodFuture<S>>,
     /// The key under which the future's memory is kept when it has ended. `None` if it is too large.
@@ -94,11 +94,29 @@ pub(crate) trait MethodFuture<S: ActorSystem>: Any + Send {
     fn poll_method(&mut self, cx: &mut Context<'_>, receive: &mut dyn FnMut(&mut dyn AnyResult<S>)) -> Poll<()>;
 }
 
-impl<S: ActorSystem, F: Future<Output: AnyResult<S>> + Send + 'static> MethodFuture<S> for Pin<Box<F>> {
+impl<S: ActorSystem, F: Future<Output: MethodOutput<S>> + Send + 'static> MethodFuture<S> for Pin<Box<F>> {
     fn poll_method(&mut self, cx: &mut Context<'_>, receive: &mut dyn FnMut(&mut dyn AnyResult<S>)) -> Poll<()> {
         let Poll::Ready(mut result) = self.as_mut().poll(cx) else { return Poll::Pending };
-        receive(&mut result);
+        if let Some(result) = result.as_result() {
+            receive(result);
+        }
         Poll::Ready(())
+    }
+}
+
+/// The output of such a future: a result, or nothing if the future has delivered it.
+pub(crate) trait MethodOutput<S: ActorSystem> {
+    fn as_result(&mut self) -> Option<&mut dyn AnyResult<S>> {
+        None
+    }
+}
+
+impl<S: ActorSystem> MethodOutput<S> for () {}
+
+impl<R: Reply<S::Requirement>, S: ActorSystem> MethodOutput<S> for ResultSlot<R, S> {
+    #[inline(always)]
+    fn as_result(&mut self) -> Option<&mut dyn AnyResult<S>> {
+        Some(self)
     }
 }
 

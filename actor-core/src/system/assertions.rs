@@ -100,7 +100,7 @@ pub const fn assert_own_impl<A, F: HasOwnImpl<A>>() {}
 /// compiler skips them, and explains them if it finds no other method.
 #[diagnostic::on_unimplemented(
     message = "this method of `{A}` is not distributed, so it cannot be called through a reference",
-    label = "put `#[distributed]` on the method"
+    label = "put `#[distributed]` or `#[local]` on the method"
 )]
 pub trait PutDistributedOnTheMethod<A: ?Sized> {}
 

@@ -6,7 +6,7 @@ use bytes::Bytes;
 
 use crate::{
     ActorSystem, Arguments, Callable, Codec, CodecError, EncodeBuffer, FailureOf, InvocationEncoder, Method,
-    MethodInfo, Reply, SystemError, SystemFailure, catch_panic,
+    MethodInfo, Reply, SystemError, SystemFailure, call::local_only::check_encodable, catch_panic,
 };
 
 /// Encodes the result of `method`, or its own error, under the requirement `Q`. For a
@@ -40,6 +40,7 @@ pub(crate) fn record_with<S: ActorSystem>(
     method: &'static MethodInfo,
     arguments: RecordWith<'_, S>,
 ) -> Result<S::Encoder, S::Error> {
+    check_encodable(method, "this call would have to be encoded")?;
     let mut encoder = system.make_invocation_encoder_for(id, method);
     match arguments(&mut encoder).and_then(|()| encoder.done()) {
         Ok(()) => Ok(encoder),

@@ -1,41 +1,90 @@
 //! The entries of an actor's dispatch table. `cell/execute.rs` fills them.
 
-use std::any::Any;
+use std::{any::Any, marker::PhantomData};
 
-use super::{BeginMethod, Job, LocalActor, lend::Lend};
-use crate::{
-    ActorSystem, Callable, CancelToken, DecoderOf, FailureOf, HandlerOf, IncomingCall, MethodInfo, MethodTypes,
+use super::{
+    ActorCell, AnyActor, Job,
+    access::{Access, Lend},
+    any_result::BegunMethod,
+    instance::Instance,
 };
+use crate::{ActorSystem, Callable, CancelToken, IncomingCall, MethodInfo, MethodTypes, call::parts::CallParts};
 
 /// One entry of a dispatch table.
 pub struct Entry<A: Callable> {
-    pub(crate) info: &'static MethodInfo,
-    pub(crate) types: MethodTypes,
-    pub(crate) execute: Execute<A>,
-    pub(crate) record: RecordArguments<A>,
-    pub(crate) ready: Option<fn(&A) -> bool>,
-    pub(crate) interleaves: bool,
-    pub(crate) lend: fn() -> Option<LendOf<A>>,
-    /// Set for a method of a protocol that interleaves in this actor. Makes its job of the arguments and the receiver
-    /// of a job for the protocol's trait object.
-    pub(crate) shared_job: Option<SharedJob<A>>,
-    /// For a caller that runs the method on its own task.
-    pub(crate) begin: BeginMethod<A::System>,
+    pub(crate) any: AnyEntry<A::System>,
+    pub(crate) actor: PhantomData<fn(&A)>,
 }
+
+/// An [`Entry`], for code that does not know the actor's type.
+pub(crate) struct AnyEntry<S: ActorSystem> {
+    /// Lacks the generic arguments of a protocol: see [`called`](Self::called).
+    pub(crate) info: &'static MethodInfo,
+    pub(crate) instance: Option<Instance>,
+    pub(crate) types: MethodTypes,
+    /// `None` for a method under `#[local]`.
+    pub(crate) execute: Option<Execute<S>>,
+    /// `None` for a method under `#[local]`.
+    pub(crate) record: Option<Record<S>>,
+    /// The condition that calls wait for.
+    pub(crate) ready: Option<fn(&mut dyn AnyActor<S>) -> bool>,
+    /// Set if the method interleaves.
+    pub(crate) lend: Option<fn() -> Option<Lend<S>>>,
+    /// Set for a method of a protocol that interleaves in this actor.
+    pub(crate) shared_job: Option<SharedJob<S>>,
+    /// Set for a method that can wait or interleave, unless it delegates its reply.
+    pub(crate) begin: Option<BeginMethod<S>>,
+}
+
+impl<S: ActorSystem> AnyEntry<S> {
+    /// Returns the description by which calls are dispatched.
+    #[inline]
+    pub(crate) fn called(&self) -> &'static MethodInfo {
+        self.instance.map_or(self.info, |instance| instance())
+    }
+
+    /// Returns `true` if this is the entry of `method`.
+    #[inline]
+    pub(crate) fn is_of(&self, method: &MethodInfo) -> bool {
+        match self.instance {
+            None => self.info.hash() == method.hash(),
+            // Two types can have one name, for example in two versions of a crate.
+            Some(instance) => std::ptr::eq(instance(), method),
+        }
+    }
+}
+
+impl<S: ActorSystem> Clone for AnyEntry<S> {
+    fn clone(&self) -> Self {
+        *self
+    }
+}
+
+impl<S: ActorSystem> Copy for AnyEntry<S> {}
 
 /// Proof that the state of `A` can be shared between threads.
 #[doc(hidden)]
-pub type LendOf<A> = Lend<A, <A as Callable>::Context>;
+pub type LendOf<A> = Lend<<A as Callable>::System>;
 
-/// Records arguments that were [taken](Work::take_arguments) out of a job.
-pub(crate) type RecordArguments<A> =
-    fn(&mut dyn Any, &mut <<A as Callable>::System as ActorSystem>::Encoder) -> Result<(), FailureOf<A>>;
+/// Decodes the arguments of another node's call, and runs or queues the method.
+type Execute<S> = fn(
+    &ActorCell<S>,
+    <S as ActorSystem>::Decoder,
+    <S as ActorSystem>::ResultHandler,
+    IncomingCall,
+) -> Option<CancelToken>;
 
-pub(crate) type SharedJob<A> = fn(args: &mut dyn Any, receiver: &mut dyn Any) -> Option<Box<Job<A>>>;
+/// Records arguments that were [taken](super::AnyWork::take_arguments) out of a job.
+type Record<S> = fn(&mut dyn Any, &mut <S as ActorSystem>::Encoder) -> Result<(), <S as ActorSystem>::Error>;
 
-pub(crate) type Execute<A> = fn(&dyn LocalActor<A>, DecoderOf<A>, HandlerOf<A>, IncomingCall) -> Option<CancelToken>;
+/// Makes the job of a method from the parts of a job for the protocol's trait object.
+pub(crate) type SharedJob<S> =
+    fn(args: &mut dyn Any, receiver: &mut dyn Any, call: &mut Option<Box<CallParts>>) -> Option<Box<Job<S>>>;
 
-/// The kinds of methods that an actor has. The code for the other kinds is not compiled for it.
+/// Returns the future of a method. Takes the arguments out of an `Option`.
+pub(crate) type BeginMethod<S> = fn(Access<S>, args: &mut dyn Any) -> Option<BegunMethod<S>>;
+
+/// The kinds of methods that an actor has.
 pub(crate) struct MethodKinds {
     pub(crate) has_async: bool,
     pub(crate) has_interleaving: bool,
@@ -45,9 +94,9 @@ pub(crate) struct MethodKinds {
 impl MethodKinds {
     pub(crate) const fn of<A: Callable>(mut methods: &[Entry<A>]) -> Self {
         let mut kinds = Self { has_async: false, has_interleaving: false, has_conditions: false };
-        while let [first, rest @ ..] = methods {
-            kinds.has_async |= first.info.is_async();
-            kinds.has_interleaving |= first.interleaves;
+        while let [Entry { any: first, .. }, rest @ ..] = methods {
+            kinds.has_async |= first.begin.is_some();
+            kinds.has_interleaving |= first.lend.is_some();
             kinds.has_conditions |= first.ready.is_some();
             methods = rest;
         }

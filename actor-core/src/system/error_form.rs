@@ -63,6 +63,16 @@ macro_rules! __error_form {
     }};
 }
 
+/// Returns the form of the error of a method under `#[local]`. Each error keeps its type, and only a `CallError` changes.
+#[doc(hidden)]
+#[macro_export]
+macro_rules! __local_error_form {
+    ($result:ty) => {{
+        use $crate::__macro::NoForm as _;
+        $crate::__macro::first_form(&[<$crate::__macro::Forms<(), $result>>::NESTED_LOCALLY])
+    }};
+}
+
 /// Returns the first of the forms that are possible. If there is none, the compiler reports that the error does not meet
 /// the requirement.
 #[must_use]
@@ -106,6 +116,11 @@ impl<Q: Codec<R::Error>, R: Fallible> Forms<Q, R> {
     pub const ENCODED: Option<u8> = Some(ENCODED);
 }
 
+impl<R: Fallible<Error: ErrorForm<NESTED>>> Forms<(), R> {
+    /// The error is a `CallError`, and need not be encoded.
+    pub const NESTED_LOCALLY: Option<u8> = Some(NESTED);
+}
+
 /// An error around the `CallError` of a method without an error of its own. It could be encoded, but released nodes send
 /// and expect a [`TextError`].
 pub trait AroundNever {}
@@ -130,6 +145,8 @@ macro_rules! forms {
             const ENCODED: Option<u8> = None;
             /// The error is not such a one.
             const AROUND_NEVER: Option<u8> = None;
+            /// The error is no `CallError`.
+            const NESTED_LOCALLY: Option<u8> = None;
             $(
                 /// The form is not possible.
                 const $form: Option<u8> = None;

@@ -145,7 +145,7 @@ pub const fn joined_name<const LENGTH: usize>(bytes: &Option<[u8; LENGTH]>) -> &
 pub const fn assert_extends<A: Callable, const LENGTH: usize>(all: &[Entry<A>], start: usize) {
     let (mut hashes, mut position) = ([0; LENGTH], 0);
     while position < LENGTH {
-        hashes[position] = all[position].info.hash();
+        hashes[position] = all[position].any.info.hash();
         if position >= start {
             assert_new_name(&hashes, position);
         }

@@ -7,7 +7,7 @@ use std::{
     sync::{Arc, Mutex, OnceLock, Weak},
 };
 
-use super::{AnyLocalActor, LocalActor};
+use super::{ActorCell, ViewOf};
 use crate::{ActorSystem, CallScope, Callable, CancelToken, ExitReason, Hold, IdOf, Presence};
 
 /// The context of a running method: its actor, its system and its caller.
@@ -64,16 +64,17 @@ pub(crate) struct RemoteTarget<A: ?Sized + Callable> {
     pub(crate) hold: Option<Hold>,
     /// The local handle of an actor that can move, and may run here at times.
     pub(crate) home: Option<(Local<A>, Arc<Presence>)>,
+    pub(crate) credential: Option<crate::Credential>,
 }
 
 /// A reference to an actor in this process. Keeps the actor alive.
-pub struct Local<A: ?Sized + Callable>(pub(crate) Arc<dyn LocalActor<A>>);
+pub struct Local<A: ?Sized + Callable>(pub(crate) Arc<ActorCell<A::System>>, pub(crate) ViewOf<A>);
 
 /// A weak reference to an actor in this process. Does not keep the actor alive.
-pub struct WeakLocal<A: ?Sized + Callable>(pub(crate) Weak<dyn LocalActor<A>>);
+pub struct WeakLocal<A: ?Sized + Callable>(pub(crate) Weak<ActorCell<A::System>>, pub(crate) ViewOf<A>);
 
 /// A reference to an actor of any type on this system. Keeps the actor alive.
-pub struct AnyLocal<S: ActorSystem>(pub(crate) Arc<dyn AnyLocalActor<S>>);
+pub struct AnyLocal<S: ActorSystem>(pub(crate) Arc<ActorCell<S>>);
 
 /// A weak reference to an actor of any type on this system. Does not keep the actor alive.
-pub struct WeakAnyLocal<S: ActorSystem>(pub(crate) Weak<dyn AnyLocalActor<S>>);
+pub struct WeakAnyLocal<S: ActorSystem>(pub(crate) Weak<ActorCell<S>>);

@@ -1,13 +1,19 @@
 //! The methods of actors.
 
-use std::{marker::PhantomData, sync::Arc};
+use std::{any::Any, marker::PhantomData, sync::Arc};
 
 use actor_wire::Described;
 
 use crate::{
-    Arguments, CallError, Callable, Context, Delegated, FailureOf, MethodInfo, MethodTypes, Never, Reply,
+    Arguments, CallError, CallScope, Callable, Context, Delegated, FailureOf, MethodInfo, MethodTypes, Never, Reply,
     RequirementOf,
-    system::{LendOf, Message, Open, assertions::ReentrantState, lend::Lend},
+    call::frame::MethodKind,
+    system::{
+        AnyActor, LendOf, Message, Open,
+        access::{Lend, LentState, TypedActor, no_state},
+        assertions::ReentrantState,
+        instance::Instance,
+    },
 };
 
 /// A distributed method of `A`.
@@ -19,8 +25,12 @@ pub trait Method<A: ?Sized + Callable>: 'static {
     type Args: Arguments<RequirementOf<A>>;
     /// The method's result.
     type Reply: Reply<RequirementOf<A>>;
-    /// The method's description.
+    /// The method's description. In a generic protocol, its name lacks the generic arguments.
     const INFO: &'static MethodInfo;
+
+    /// Returns the description by which calls are dispatched, for a method of a generic protocol.
+    #[doc(hidden)]
+    const INSTANCE: Option<Instance> = None;
 
     /// Runs the method.
     ///
@@ -30,6 +40,10 @@ pub trait Method<A: ?Sized + Callable>: 'static {
         context: &'a A::Context,
         args: Self::Args,
     ) -> impl Future<Output = Returned<Self, A>> + Send + 'a;
+
+    /// `false` for a `fn`, and for an `async fn` in which the macro sees no await.
+    #[doc(hidden)]
+    const CAN_WAIT: bool = Self::INFO.is_async();
 
     /// `true` if the method returns its reply in a [`Delegated`]. [`delegate`](Self::delegate) then runs it, and `invoke`
     /// is never called.
@@ -93,12 +107,45 @@ pub trait Method<A: ?Sized + Callable>: 'static {
         let _ = (actor, context, args);
         std::future::pending()
     }
+
+    /// Runs such a method if it delegates its reply.
+    #[doc(hidden)]
+    fn delegate_shared<'a>(
+        actor: &'a A,
+        context: &'a A::Context,
+        args: Self::Args,
+    ) -> impl Future<Output = Delegated<DeclaredOf<Self, A>>> + Send + 'a {
+        let _ = (actor, context, args);
+        std::future::pending()
+    }
 }
 
 /// Creates the proof for a state that is `Sync`.
 #[must_use]
 pub fn lend<A: ReentrantState + Callable<Context = Context<A>> + 'static>() -> LendOf<A> {
-    Lend(|actor, context| Arc::new((actor, context)))
+    Lend(|actor| {
+        let Some(parts) = TypedActor::<A>::of(actor).parts.take() else { no_state() };
+        Arc::new(parts)
+    })
+}
+
+impl<A: Callable + Sync + 'static> LentState<A::System> for (A, Context<A>) {
+    fn context_for(&self, scope: CallScope) -> Box<dyn Any + Send + Sync> {
+        Box::new(self.1.for_call(Some(scope)))
+    }
+
+    fn give_back(self: Arc<Self>, actor: &mut dyn AnyActor<A::System>) {
+        TypedActor::<A>::of(actor).parts = Arc::into_inner(self);
+    }
+}
+
+/// Returns how a job of `M` begins.
+pub(crate) const fn kind_of<M: Method<A>, A: ?Sized + Callable>() -> MethodKind {
+    match (M::INTERLEAVES, M::CAN_WAIT || M::DELEGATES) {
+        (true, _) => MethodKind::Shared,
+        (false, true) => MethodKind::Async,
+        (false, false) => MethodKind::Sync,
+    }
 }
 
 /// A call at its first poll.
@@ -126,7 +173,14 @@ pub type Returned<M, A> = Result<ValueOf<M, A>, ThrownOf<M, A>>;
 pub type CallResult<M, A> = Result<ValueOf<M, A>, CallError<ThrownOf<M, A>, FailureOf<A>>>;
 
 pub(crate) const fn types_of<A: ?Sized + Callable, M: Method<A>>() -> MethodTypes {
-    MethodTypes::of::<RequirementOf<A>, MethodOf<A, M>>()
+    // In a constant, the branch that is not taken adds no code to the program.
+    const {
+        if M::INFO.is_local() {
+            MethodTypes::UNDESCRIBED
+        } else {
+            MethodTypes::of::<RequirementOf<A>, MethodOf<A, M>>()
+        }
+    }
 }
 
 /// Describes a method, for [`MethodTypes`].
@@ -134,15 +188,12 @@ struct MethodOf<A: ?Sized, M>(PhantomData<(M, A)>);
 
 impl<A: ?Sized + Callable, M: Method<A>> Described<RequirementOf<A>> for MethodOf<A, M> {
     const INFO: &'static MethodInfo = M::INFO;
+    const INSTANCE: Option<Instance> = M::INSTANCE;
     type Args = M::Args;
     type Reply = M::Reply;
 }
 
 impl<A: ?Sized + Callable> Message<A> for Never {
-    fn method(&self) -> &'static MethodInfo {
-        match *self {}
-    }
-
     fn open<O: Open<A>>(self, _: O) -> O::Output {
         match self {}
     }

@@ -1,9 +1,11 @@
 //! The trait of actor systems. The files beside this one define what it names: actors, their handles, and their methods.
 
+pub(crate) mod access;
 mod actor;
 pub(crate) mod any_result;
 pub(crate) mod assertions;
 pub(crate) mod bare;
+mod cell;
 pub(crate) mod chain;
 pub(crate) mod constructor;
 pub(crate) mod encoding;
@@ -11,8 +13,8 @@ mod entry;
 pub(crate) mod error_form;
 pub(crate) mod extension;
 mod handles;
-pub(crate) mod lend;
-mod local;
+pub(crate) mod instance;
+pub(crate) mod local_method;
 pub(crate) mod method;
 pub(crate) mod packed;
 pub(crate) mod protocol;
@@ -22,11 +24,13 @@ mod work;
 use std::{any::Any, sync::Arc, time::Instant};
 
 use self::any_result::{Awaited, untyped};
-pub use self::{actor::*, entry::*, handles::*};
-pub(crate) use self::{local::*, work::*};
+pub use self::{actor::*, entry::*, handles::*, work::Downcast};
+pub(crate) use self::{cell::*, work::*};
 use crate::{
     ActorIdentity, BoxFuture, CallError, DeadLetter, InvocationDecoder, InvocationEncoder, LinkSignal, MethodInfo,
-    OnceNumbers, RemoteCall, Reply, ResultHandler, Settings, Statistics, SystemFailure, Terminated, catch_panic,
+    OnceNumbers, RemoteCall, Reply, ResultHandler, Settings, Statistics, SystemError, SystemFailure, Terminated,
+    catch_panic,
+    scheduler::pool::{Executor, Pool},
 };
 
 /// A guard that a reference to a remote actor keeps until its last clone is dropped: see [`ActorSystem::hold`].
@@ -63,7 +67,7 @@ pub trait ActorSystem: Clone + Send + Sync + 'static {
     /// at the call's deadline by themselves, which saves a timer for each call.
     ///
     /// Otherwise the runtime drops them 5 ms after the deadline, and the call fails with
-    /// [`Deadline`](crate::SystemError::Deadline).
+    /// [`Deadline`](SystemError::Deadline).
     const ENFORCES_DEADLINES: bool = false;
 
     /// Returns a new id that was never used before.
@@ -80,8 +84,8 @@ pub trait ActorSystem: Clone + Send + Sync + 'static {
     /// References to a local actor have the id and the system that it was spawned with.
     ///
     /// # Errors
-    /// If the id is known to be unusable. Return [`UnknownActor`](crate::SystemError::UnknownActor) for a local actor that
-    /// has ended, [`WrongType`](crate::SystemError::WrongType) for one that is not an `A`, and any error that is not executed
+    /// If the id is known to be unusable. Return [`UnknownActor`](SystemError::UnknownActor) for a local actor that
+    /// has ended, [`WrongType`](SystemError::WrongType) for one that is not an `A`, and any error that is not executed
     /// for an unknown node.
     fn resolve<A: Callable<System = Self> + ?Sized + 'static>(
         &self,
@@ -106,7 +110,7 @@ pub trait ActorSystem: Clone + Send + Sync + 'static {
     /// - Calls and one-way messages to one node must arrive in the order of their first polls.
     /// - If the future is dropped, the receiving system must cancel the [`CancelToken`](crate::CancelToken) of the call.
     /// - Decode the reply with [`Reply::decode_value`] or [`Reply::decode_error`]. If that fails, return
-    ///   [`SystemError::BadReply`](crate::SystemError::BadReply).
+    ///   [`SystemError::BadReply`].
     fn remote_call<R: Reply<Self::Requirement>>(
         &self,
         target: &Self::ActorId,
@@ -147,6 +151,15 @@ pub trait ActorSystem: Clone + Send + Sync + 'static {
     /// Asks a remote actor to stop after the calls and messages that were sent to it before. The default does nothing.
     fn remote_stop_after_queue(&self, target: &Self::ActorId) {
         let _ = target;
+    }
+
+    /// Passes a request to [kill](crate::ActorRef::kill) a remote actor to [`AnyLocal::kill`] there, and returns its result.
+    ///
+    /// Send the request even if the future is never polled. The default fails with
+    /// [`UnknownMethod`](SystemError::UnknownMethod).
+    fn remote_kill(&self, target: &Self::ActorId) -> BoxFuture<'static, Result<(), Self::Error>> {
+        let _ = target;
+        Box::pin(async { Err(SystemError::UnknownMethod { method: "kill".into() }.into()) })
     }
 
     /// Waits for the end of a remote actor. The default returns `NoSuchActor` at once.
@@ -246,6 +259,16 @@ pub trait ActorSystem: Clone + Send + Sync + 'static {
     fn hold(&self, id: &Self::ActorId) -> Option<Hold> {
         let _ = id;
         None
+    }
+}
+
+impl<S: ActorSystem> Executor for S {
+    fn pool(&self) -> Option<&Arc<Pool>> {
+        self.settings().pool.as_ref()
+    }
+
+    fn spawn(&self, task: BoxFuture<'static, ()>) {
+        drop(self.execute(task));
     }
 }
 

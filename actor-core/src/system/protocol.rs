@@ -31,6 +31,17 @@ pub trait Protocol<A: DistributedActor>:
     fn of(actor: &mut A) -> &mut Self;
 }
 
+/// The protocol `P`, or one that it extends.
+#[diagnostic::on_unimplemented(
+    message = "the protocol `{Self}` is not a supertrait of `{P}`",
+    label = "convert a reference to the actor itself, or resolve its id"
+)]
+#[doc(hidden)]
+pub trait SupertraitOf<P: ?Sized + Callable>:
+    Callable<System = P::System, Context = ProtocolContext> + 'static
+{
+}
+
 /// Marks an actor that implements the protocol `P` under `#[distributed_actor]`.
 #[diagnostic::on_unimplemented(
     message = "`{Self}` has no impl of the protocol `{P}` under `#[distributed_actor]`",
@@ -151,7 +162,7 @@ pub trait ProtocolSlot<P: ?Sized, const NUMBER: usize>: Mark<OwnImpl> {}
 /// If the context belongs to an actor of another type. The runtime passes an actor only its own.
 #[doc(hidden)]
 pub fn own_context<A: DistributedActor>(context: &ProtocolContext) -> &Context<A> {
-    #[allow(clippy::panic, reason = "an `ActorCell<A>` passes its own `Context<A>`, and nothing else does")]
+    #[allow(clippy::panic, reason = "a view passes its actor's own `Context<A>`, and nothing else does")]
     let Some(context) = context.downcast_ref() else { panic!("this is the context of another actor") };
     context
 }

@@ -1,41 +1,45 @@
 //! The items of a mailbox. Their methods are in `cell/job.rs`.
 
-use std::{any::Any, marker::PhantomData};
+use std::any::Any;
 
-use crate::{BoxFuture, Callable, MethodInfo, call::parts::CallParts};
+use super::{AnyActor, MethodTable, access::Access};
+use crate::{
+    ActorSystem, BoxFuture, Callable, MethodInfo,
+    call::{frame::MethodKind, parts::CallParts},
+};
 
 /// An item in an actor's mailbox.
-pub(crate) enum Envelope<A: ?Sized + Callable> {
-    /// A short one-way message.
-    Message(A::Message),
+pub(crate) enum Envelope<S: ActorSystem> {
+    /// A one-way message without options. Its arguments wait in a queue of the actor's own message type, in the same order.
+    Message(&'static MessageInfo),
     /// Any other work.
-    Job(Box<Job<A>>),
+    Job(Box<Job<S>>),
+}
+
+/// The method that a message calls.
+pub(crate) struct MessageInfo {
+    pub(crate) method: &'static MethodInfo,
+    pub(crate) kind: MethodKind,
 }
 
 /// A piece of work that waits for its actor's turn, with the arguments of its call. Always boxed, because it is moved
 /// often.
-pub(crate) struct Job<A: ?Sized + Callable, W: ?Sized = dyn Work<A>> {
-    /// `None` for work that is not a method call.
-    pub(crate) method: Option<&'static MethodInfo>,
-    pub(crate) kind: JobKind,
-    /// `None` for a one-way message with neither a deadline nor a trace, as most have.
-    pub(crate) call: Option<Box<CallParts>>,
-    pub(crate) actor: PhantomData<fn(&A)>,
+pub(crate) struct Job<S: ActorSystem, W: ?Sized = dyn AnyWork<S>> {
+    pub(crate) head: JobHead,
+    pub(crate) system: std::marker::PhantomData<fn(&S)>,
     pub(crate) work: W,
 }
 
-/// How a job runs.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum JobKind {
-    /// To its end, as a `fn`.
-    Now,
-    /// As an `async fn`.
-    Async,
-    /// Interleaved with others of its kind.
-    Shared,
+/// What the mailbox knows of a job.
+pub(crate) struct JobHead {
+    /// `None` for work that is not a method call.
+    pub(crate) method: Option<&'static MethodInfo>,
+    pub(crate) kind: MethodKind,
+    /// `None` for a one-way message with neither a deadline nor a trace, as most have.
+    pub(crate) call: Option<Box<CallParts>>,
 }
 
-/// What a [`Work`] holds of its call. One function returns both, because each method has a copy of it.
+/// What a work holds of its call. One function returns both, because each method has a copy of it.
 #[derive(Clone, Copy)]
 pub(crate) enum WorkPart {
     /// The arguments, as a tuple.
@@ -44,28 +48,18 @@ pub(crate) enum WorkPart {
     Receiver,
 }
 
-/// The work of a job. `run`, `begin` or `share` is called once.
-pub(crate) trait Work<A: ?Sized + Callable>: Send {
+/// The work of a job. `run` or `begin` is called once.
+pub(crate) trait AnyWork<S: ActorSystem>: Send {
     /// Runs a `fn`.
-    fn run(&mut self, actor: &mut A, context: &A::Context) {
-        let _ = (actor, context);
-    }
+    fn run(&mut self, _: &mut dyn AnyActor<S>) {}
 
-    /// Begins an `async fn`.
-    fn begin<'a>(&mut self, actor: &'a mut A, context: &'a A::Context) -> BoxFuture<'a, ()> {
-        let _ = (actor, context);
-        Box::pin(std::future::ready(()))
-    }
-
-    /// Begins a method that interleaves with others.
-    fn share<'a>(&mut self, actor: &'a A, context: &'a A::Context) -> BoxFuture<'a, ()> {
-        let _ = (actor, context);
-        Box::pin(std::future::ready(()))
+    /// Begins an `async fn`, or a method that interleaves.
+    fn begin<'a>(&mut self, _: &'a mut Access<S>) -> BoxFuture<'a, ()> {
+        nothing()
     }
 
     /// Returns a part of the call, or `None` if it is out of reach.
-    fn part(&mut self, part: WorkPart) -> Option<&mut dyn Any> {
-        let _ = part;
+    fn part(&mut self, _: WorkPart) -> Option<&mut dyn Any> {
         None
     }
 
@@ -74,3 +68,57 @@ pub(crate) trait Work<A: ?Sized + Callable>: Send {
         None
     }
 }
+
+/// An [`AnyWork`] that needs the actor as an `A`, which may be a protocol.
+pub(crate) trait Work<A: ?Sized + Callable>: Send {
+    fn run(&mut self, _: &mut A, _: &A::Context) {}
+
+    fn begin<'a>(&mut self, _: &'a mut A, _: &'a A::Context) -> BoxFuture<'a, ()> {
+        nothing()
+    }
+
+    /// Begins a method that interleaves with others.
+    fn share<'a>(&mut self, _: &'a A, _: &'a A::Context) -> BoxFuture<'a, ()> {
+        nothing()
+    }
+
+    fn part(&mut self, _: WorkPart) -> Option<&mut dyn Any> {
+        None
+    }
+
+    fn take_arguments(&mut self) -> Option<Box<dyn Any + Send>> {
+        None
+    }
+}
+
+/// Returns the future of work that has nothing to begin.
+pub(crate) fn nothing<'a>() -> BoxFuture<'a, ()> {
+    Box::pin(std::future::ready(()))
+}
+
+/// How references of type `A` get at the actor in a cell. Implemented by the two types of contexts: an actor's own
+/// references know its type, and those of a protocol carry a [`ProtocolView`].
+#[doc(hidden)]
+#[allow(private_interfaces, private_bounds, reason = "only this crate uses the items")]
+pub trait Downcast<A: ?Sized + Callable> {
+    /// Returns the actor and its context.
+    fn open(view: ViewOf<A>, actor: &mut dyn AnyActor<A::System>) -> (&mut A, &Self);
+    /// Creates a job.
+    fn job(view: ViewOf<A>, head: JobHead, work: impl Work<A> + 'static) -> Box<Job<A::System>>;
+    /// Gives an idle actor its next message.
+    fn put_message(actor: &mut dyn AnyActor<A::System>, message: A::Message);
+}
+
+/// `None` if `A` is the actor's own type.
+pub(crate) type ViewOf<A> = Option<fn() -> ProtocolView<A>>;
+
+/// One type of actor, as the protocol `P` sees it.
+pub(crate) struct ProtocolView<P: ?Sized + Callable> {
+    pub(crate) open: OpenAs<P>,
+    pub(crate) job: JobOf<P>,
+    pub(crate) methods: MethodTable<P::System>,
+}
+
+type OpenAs<P> = fn(&mut dyn AnyActor<<P as Callable>::System>) -> (&mut P, &<P as Callable>::Context);
+
+type JobOf<P> = fn(JobHead, Box<dyn Work<P>>) -> Box<Job<<P as Callable>::System>>;

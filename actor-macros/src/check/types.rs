@@ -1,20 +1,21 @@
 //! Checks for types that visibly cannot be sent. For all others, the generated code lets rustc decide.
 
 use syn::{
-    GenericArgument, Lifetime, ParenthesizedGenericArguments, Type, TypeFnPtr, TypeImplTrait, TypeParamBound,
-    TypeReference, parse_quote,
-    visit::{self, Visit},
+    GenericArgument, Lifetime, ParenthesizedGenericArguments, TraitBound, Type, TypeFnPtr, TypeImplTrait,
+    TypeParamBound, TypeReference, parse_quote,
+    visit::Visit,
     visit_mut::{self, VisitMut},
 };
 
 use crate::{
+    attr::LOCAL,
     diagnostics::Errors,
     shape::{Role, Shape, Spelling, position},
     tokens::{has_arguments, is_named, last_segment, peeled, text},
 };
 
-/// Checks the type of a parameter.
-pub(crate) fn parameter(ty: &Type, errors: &mut Errors) {
+/// Checks the type of a parameter. `kind` is the attribute of its method.
+pub(crate) fn parameter(ty: &Type, kind: &str, errors: &mut Errors) {
     if let Type::Reference(reference) = peeled(ty)
         && is_named(&reference.elem, "Context")
         && has_arguments(&reference.elem)
@@ -22,27 +23,29 @@ pub(crate) fn parameter(ty: &Type, errors: &mut Errors) {
         errors.at(ty, "callers do not pass the context: mark it with `#[ctx]`, as in `#[ctx] ctx: &Context<Self>`");
         return;
     }
-    remaining_borrows(ty, Role::Parameter, errors);
+    remaining_borrows(ty, Role::Parameter, kind == LOCAL, errors);
 }
 
 /// Checks the type of a result.
-pub(crate) fn result(ty: &Type, errors: &mut Errors) {
+pub(crate) fn result(ty: &Type, kind: &str, errors: &mut Errors) {
     if let Type::Never(never) = peeled(ty) {
-        errors.at(never, "a distributed method cannot return `!`: remove the return type");
+        errors.at(never, format!("a {kind} method cannot return `!`: remove the return type"));
         return;
     }
-    remaining_borrows(ty, Role::Result, errors);
+    remaining_borrows(ty, Role::Result, kind == LOCAL, errors);
 }
 
 /// Reports what the owned form of a type still borrows.
-fn remaining_borrows(ty: &Type, role: Role, errors: &mut Errors) {
+fn remaining_borrows(ty: &Type, role: Role, is_local: bool, errors: &mut Errors) {
     let owned = Shape::of(ty, role).owned(Spelling::Plain, position(ty));
-    Borrows { whole: &owned, role, errors }.visit_type(&owned);
+    Borrows { whole: &owned, role, is_local, errors }.visit_type(&owned);
 }
 
 struct Borrows<'a> {
     whole: &'a Type,
     role: Role,
+    /// `true` for a method under `#[local]`, which may pass whatever lives for `'static`.
+    is_local: bool,
     errors: &'a mut Errors,
 }
 
@@ -61,11 +64,17 @@ impl<'ast> Visit<'ast> for Borrows<'_> {
         Owned.visit_type_mut(&mut owned);
         let (travels, owned) = (self.travels(), text(&owned));
         let is_static = reference.lifetime.as_ref().is_some_and(|lifetime| lifetime.ident == "static");
+        if is_static && self.is_local {
+            return self.visit_type(&reference.elem);
+        }
         let message = match (self.role, reference.mutability, peeled(&reference.elem)) {
             (Role::Parameter, Some(_), _) => {
                 format!(
                     "the actor gets a copy, and cannot change the caller's value: write `{owned}`, and return what has changed"
                 )
+            }
+            (_, _, Type::TraitObject(_)) if self.is_local => {
+                "a trait object cannot be lent to a call: put it into a `Box` or an `Arc`".to_owned()
             }
             (_, _, Type::TraitObject(_)) => "a trait object cannot be sent: write a type".to_owned(),
             (Role::Parameter, None, _) if is_static => {
@@ -84,11 +93,21 @@ impl<'ast> Visit<'ast> for Borrows<'_> {
 
     fn visit_type_impl_trait(&mut self, ty: &'ast TypeImplTrait) {
         let message = match (self.role, output_of_future(ty)) {
+            (Role::Parameter, _) | (Role::Result, None) if self.is_local => {
+                "a call needs one known type: write it instead of `impl Trait`, or `Box<dyn Trait + Send>`".into()
+            }
             (Role::Parameter, _) => "the actor must know the type that it gets: write one, or `impl Into<Type>`".into(),
             (Role::Result, Some(output)) => format!("write `async fn` and `-> {}`, without the future", text(output)),
             (Role::Result, None) => "the caller must know the type: write it instead of `impl Trait`".into(),
         };
         self.errors.at(ty, message);
+    }
+
+    /// A bound with `for<'a>` borrows nothing.
+    fn visit_trait_bound(&mut self, bound: &'ast TraitBound) {
+        if bound.lifetimes.is_none() {
+            self.visit_path(&bound.path);
+        }
     }
 
     /// The types in function signatures are not sent, so they may be borrowed.
@@ -120,7 +139,7 @@ impl VisitMut for Owned {
     }
 }
 
-fn output_of_future(ty: &TypeImplTrait) -> Option<&Type> {
+pub(crate) fn output_of_future(ty: &TypeImplTrait) -> Option<&Type> {
     struct Output<'ast>(Option<&'ast Type>);
     impl<'ast> Visit<'ast> for Output<'ast> {
         fn visit_generic_argument(&mut self, argument: &'ast GenericArgument) {
@@ -129,7 +148,6 @@ fn output_of_future(ty: &TypeImplTrait) -> Option<&Type> {
             {
                 self.0 = Some(&assoc.ty);
             }
-            visit::visit_generic_argument(self, argument);
         }
     }
     let is_future = |bound: &TypeParamBound| match bound {

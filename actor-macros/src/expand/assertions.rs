@@ -52,7 +52,8 @@ pub(crate) fn expand(common: &Common<'_>, method: &Method) -> TokenStream {
     }
 }
 
-/// Checks that the parameters, the result and the error meet the serialization requirement.
+/// Checks that the parameters, the result and the error meet the serialization requirement. Those of a local method
+/// need only be `Send`.
 fn travel(common: &Common<'_>, method: &Method, parts: Vec<TokenStream>) -> TokenStream {
     let mut questions = Vec::new();
     let name = &method.ident;
@@ -70,11 +71,15 @@ fn travel(common: &Common<'_>, method: &Method, parts: Vec<TokenStream>) -> Toke
     }
     let (user, system) = (method.ident.span(), &common.system);
     let support = tokens::located(common.support.clone(), user);
-    let question = quote_spanned! {user=>
-        fn #name<__T: ::core::marker::Send + 'static>()
-        where
-            #support::RequirementIn<#system>: #support::Codec<__T>
-        {}
+    let question = if method.options.local {
+        quote_spanned!(user=> fn #name<__T: #support::LocalValue>() {})
+    } else {
+        quote_spanned! {user=>
+            fn #name<__T: ::core::marker::Send + 'static>()
+            where
+                #support::RequirementIn<#system>: #support::Codec<__T>
+            {}
+        }
     };
     quote!(#question #(#questions)*)
 }

@@ -46,11 +46,22 @@ pub(crate) struct View {
 /// Generates the view of `viewed`, a protocol or the marker of a further impl. The view dereferences to `rest`.
 pub(crate) fn view(common: &Common<'_>, viewed: &TokenStream, rest: &TokenStream) -> View {
     let support = &common.support;
-    let mut generics = common.of_codec.clone();
-    generics.params.push(parse_quote!(__Called: ?::core::marker::Sized + #support::Callable + 'static));
-    generics.params.push(parse_quote!(__Rest));
-    let (declared, arguments, bounds) = generics.split_for_impl();
+    let [mut generics, mut of_viewed] = [(); 2].map(|()| common.of_codec.clone());
+    if common.instance.is_some() {
+        generics = Generics::default();
+    }
+    for generics in [&mut generics, &mut of_viewed] {
+        generics.params.push(parse_quote!(__Called: ?::core::marker::Sized + #support::Callable + 'static));
+        generics.params.push(parse_quote!(__Rest));
+    }
+    let ((declared, arguments, bounds), (of_viewed, _, viewed_bounds)) =
+        (generics.split_for_impl(), of_viewed.split_for_impl());
     let ty = quote!(dyn __View #arguments);
+    // All instances of a generic protocol have one view, so their supertraits become a part of its `__Rest`.
+    let (methods, rest) = match common.instance {
+        Some(_) => (quote!(dyn __View<__Called, #rest>), &quote!(__Rest)),
+        None => (ty.clone(), rest),
+    };
     let deref = deref(common, &generics, &ty, (&quote!(__Called), rest), &quote!(#support::Viewed::__target(self)));
     let items = quote! {
         pub trait __View #declared: #support::Viewed<__Called> #bounds {}
@@ -59,8 +70,8 @@ pub(crate) fn view(common: &Common<'_>, viewed: &TokenStream, rest: &TokenStream
         impl #declared __View #arguments for #support::Target<__Called> #bounds {}
 
         #[automatically_derived]
-        impl #declared #support::View<__Called, __Rest> for #viewed #bounds {
-            type Methods = #ty;
+        impl #of_viewed #support::View<__Called, __Rest> for #viewed #viewed_bounds {
+            type Methods = #methods;
             #[inline]
             fn methods(__target: &#support::Target<__Called>) -> &Self::Methods {
                 __target

@@ -42,6 +42,8 @@ pub(crate) struct Common<'a> {
     pub(crate) bounded: Generics,
     /// The generics of the codec trait: those of the impl, without the lifetime of a protocol's object.
     pub(crate) of_codec: Generics,
+    /// The type that stands for the instance of a generic protocol: see `instance.rs`.
+    pub(crate) instance: Option<TokenStream>,
     /// The names of the generic parameters.
     pub(crate) parameters: Vec<Ident>,
 }
@@ -83,7 +85,9 @@ impl<'a> Common<'a> {
         let is_lifetime = |parameter: &GenericParam| matches!(parameter, GenericParam::Lifetime(_));
         of_codec.params = of_codec.params.into_iter().filter(|parameter| !is_lifetime(parameter)).collect();
         let is_generic = !of_codec.params.is_empty();
+        let of_instance = tokens::parameter_names(&actor.instance_generics());
         let mut common = Self {
+            instance: (!of_instance.is_empty()).then(|| quote!(__Instance<#(#of_instance),*>)),
             actor,
             checked,
             implementor: ty.clone(),
@@ -125,15 +129,40 @@ impl<'a> Common<'a> {
 
     /// Returns the marker of the variant of `method` that runs on `ty`.
     pub(crate) fn marker(&self, method: &Method) -> TokenStream {
-        let (support, Names { marker, .. }) = (&self.support, Names::of(method));
-        if self.actor.is_protocol && !self.is_object { quote!(#marker<#support::OnActor>) } else { quote!(#marker) }
+        let support = &self.support;
+        if self.actor.is_protocol && !self.is_object {
+            self.marker_of(method, &quote!(#support::OnActor))
+        } else if self.instance.is_some() {
+            self.marker_of(method, &quote!(#support::OnObject))
+        } else {
+            Names::of(method).marker.into_token_stream()
+        }
+    }
+
+    /// Returns the marker of one variant of a protocol's method.
+    pub(crate) fn marker_of(&self, method: &Method, kind: &TokenStream) -> TokenStream {
+        let (Names { marker, .. }, instance) = (Names::of(method), self.instance.iter());
+        quote!(#marker<#kind #(, #instance)*>)
     }
 
     /// Returns the owned types of a method's parameters, as a tuple that depends on the method's checks.
     pub(crate) fn arguments(&self, method: &Method) -> TokenStream {
         let (support, Names { is_result, .. }) = (&self.support, Names::of(method));
         let types = method.parameters().map(|parameter| self.spelled_out(&parameter.ty));
-        quote!(#support::Checked<(#(#types,)*), { #is_result }>)
+        let arguments = self.arguments_type(method, quote!((#(#types,)*)));
+        quote!(#support::Checked<#arguments, { #is_result }>)
+    }
+
+    /// Returns the type of the arguments of `method`, given that of their `tuple`.
+    pub(crate) fn arguments_type(&self, method: &Method, tuple: TokenStream) -> TokenStream {
+        let support = &self.support;
+        if method.options.local { quote!(#support::LocalArguments<#tuple>) } else { tuple }
+    }
+
+    /// Returns the value or the pattern of the arguments of `method`, given that of their `tuple`.
+    pub(crate) fn arguments_value(&self, method: &Method, tuple: TokenStream) -> TokenStream {
+        let support = &self.support;
+        if method.options.local { quote!(#support::LocalArguments(#tuple)) } else { tuple }
     }
 
     /// Returns `true` if these types do not depend on the impl's generics, so that rustc can check them on their own.
@@ -209,6 +238,7 @@ pub(crate) fn declare_marker(common: &Common<'_>, method: &Method) -> TokenStrea
     let (Method { visibility, condition, .. }, Names { marker, .. }) = (method, Names::of(method));
     let support = &common.support;
     let body = match common.actor.is_protocol {
+        true if common.instance.is_some() => quote!(<__Kind, __Of> { __Impossible(__Kind, __Of) }),
         true => quote!(<__Kind = #support::OnObject> { __Impossible(__Kind) }),
         false => quote!({}),
     };

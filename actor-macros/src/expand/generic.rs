@@ -71,6 +71,9 @@ fn declaration(common: &Common<'_>, name: &Ident, bounds: &[TokenStream], condit
 /// they are written.
 fn of_method(common: &Common<'_>, method: &Method) -> Vec<TokenStream> {
     let mut bounds = Vec::new();
+    if method.options.local {
+        return bounds;
+    }
     for parameter in method.parameters() {
         if !common.is_concrete(common.spelled_out(&parameter.ty)) {
             add(&mut bounds, vec![codec_of(common, &parameter.ty)]);

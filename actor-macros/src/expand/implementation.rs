@@ -68,8 +68,9 @@ fn concrete(implementation: &Implementation) -> TokenStream {
     quote! {
         const _: [(); #state] = [];
 
-        static __IMPLEMENTATION: #support::Implementation<#ty> = #support::Implementation::of::<#protocol>();
-        #support::inventory::submit! { #support::RegisteredImplementation(&__IMPLEMENTATION) }
+        static __IMPLEMENTATION: #support::AnyImplementation<<#ty as #support::Callable>::System> =
+            #support::Implementation::<#ty>::of::<#protocol>();
+        #support::inventory::submit! { #support::RegisteredImplementation::of::<#ty>(&__IMPLEMENTATION) }
 
         const __HAS_OWN_IMPL: ::core::primitive::bool = {
             use #support::NotMarked as _;
@@ -96,8 +97,19 @@ fn concrete(implementation: &Implementation) -> TokenStream {
 fn generic(implementation: &Implementation) -> TokenStream {
     let Implementation { protocol, ty, ident, generics, options, .. } = implementation;
     let (support, ty) = (support(options), ty.to_token_stream());
-    let number = numbers::number(ident, Series::GenericProtocols, &tokens::text(protocol));
     let (declared, _, bounds) = generics.split_for_impl();
+    if implementation.is_open {
+        // No slot can name all instances, so each is added when a reference is converted. This slot is never read: it
+        // only demands an impl of the actor's own.
+        let entry = quote!(#support::inventory::submit! { #support::RegisteredImplementation::open::<#ty>() });
+        let entry = (!tokens::has_arguments(&implementation.ty)).then_some(entry);
+        return quote! {
+            #[automatically_derived]
+            impl #declared #support::ProtocolSlot<#protocol, { ::core::primitive::usize::MAX }> for #ty #bounds {}
+            #entry
+        };
+    }
+    let number = numbers::number(ident, Series::GenericProtocols, &tokens::text(protocol));
     let part = index_in_instance(implementation).map(|index| {
         let part = chain::part(&support, generics, (&ty, &ty), &quote!(#protocol), options.reentrant.is_some());
         quote!(const __INDEX: ::core::primitive::usize = #index; #part)

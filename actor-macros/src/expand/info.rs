@@ -57,6 +57,10 @@ pub(crate) fn expand(common: &Common<'_>, position: &TokenStream, method: &Metho
     let constructs = method.options.spawn;
     let is_exclusive = matches!(method.receiver, Receiver::Exclusive);
     let of_protocol = actor.is_protocol;
+    let (local, registration) = match method.options.local {
+        true => (Some(quote!(.local())), None),
+        false => (None, Some(quote!(#condition #support::inventory::submit! { #support::Registered(&#info) }))),
+    };
     quote! {
         #condition
         static #info: #support::MethodInfo = #support::MethodInfo::new(#support::MethodParts {
@@ -77,10 +81,9 @@ pub(crate) fn expand(common: &Common<'_>, position: &TokenStream, method: &Metho
             is_exclusive: #is_exclusive,
             of_protocol: #of_protocol,
             position: #position,
-        }) #cancellable;
+        }) #cancellable #local;
 
-        #condition
-        #support::inventory::submit! { #support::Registered(&#info) }
+        #registration
     }
 }
 

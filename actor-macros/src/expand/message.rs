@@ -17,8 +17,7 @@ pub(crate) fn expand(common: &Common<'_>) -> TokenStream {
         return TokenStream::new();
     }
     let conditions: Vec<_> = methods.iter().map(|method| &method.condition).collect();
-    let (markers, infos): (Vec<_>, Vec<_>) =
-        methods.iter().map(|method| Names::of(method)).map(|names| (names.marker, names.info)).unzip();
+    let markers: Vec<_> = methods.iter().map(|method| Names::of(method).marker).collect();
     let arguments: Vec<_> = methods.iter().map(|method| common.arguments(method)).collect();
     // A message is moved in words just after it was written. A shorter discriminant would stall the processor. An enum
     // with a `repr` needs a variant in every configuration.
@@ -32,13 +31,6 @@ pub(crate) fn expand(common: &Common<'_>) -> TokenStream {
 
         #[automatically_derived]
         impl #support::Message<#checked> for __Message {
-            #[inline]
-            fn method(&self) -> &'static #support::MethodInfo {
-                match *self {
-                    #(#conditions __Message::#markers(..) => &#infos,)*
-                    __Message::__Impossible(__never) => match __never {},
-                }
-            }
             #[inline]
             fn open<__Open: #support::Open<#checked>>(self, __open: __Open) -> __Open::Output {
                 match self {

@@ -6,7 +6,7 @@ use quote::{ToTokens, quote};
 use super::{
     assertions, borrowing,
     common::{Common, Names, declare_marker, future},
-    info, message, reply,
+    info, instance, message, reply,
 };
 use crate::model::{Argument, Method, Receiver};
 
@@ -35,10 +35,14 @@ pub(crate) fn implementation(common: &Common<'_>, method: &Method) -> TokenStrea
                 ::core::option::Option::Some(<#ty>::#ready);
         }
     });
-    let follow = follow(common, method);
+    let never_waits = (method.asynchronous.is_some() && !method.may_await && !method.delegates).then(|| {
+        quote!(
+            const CAN_WAIT: ::core::primitive::bool = false;
+        )
+    });
+    let (follow, instance) = (follow(common, method), instance::of_method(common, method));
     let invoke = match (common.actor.options.reentrant, method.receiver) {
         (Some(_), Receiver::Shared(_)) => interleave(common, method),
-        _ if method.delegates => delegate(common, method),
         (_, Receiver::Shared(_)) if common.actor.is_protocol && !common.is_object => may_interleave(common, method),
         _ => invoke(common, method),
     };
@@ -49,6 +53,8 @@ pub(crate) fn implementation(common: &Common<'_>, method: &Method) -> TokenStrea
             type Args = #arguments;
             type Reply = #reply;
             const INFO: &'static #support::MethodInfo = &#info;
+            #instance
+            #never_waits
             #ready
             #follow
             #invoke
@@ -61,8 +67,12 @@ pub(crate) fn implementation(common: &Common<'_>, method: &Method) -> TokenStrea
 fn interleave(common: &Common<'_>, method: &Method) -> TokenStream {
     let Common { support, ty, .. } = common;
     let lend = assertions::reentrant_state(common);
-    let alone = header(common, method, &quote!(invoke), &quote!(&'__call mut #ty));
-    let (shared, body) = (header(common, method, &quote!(invoke_shared), &quote!(&'__call #ty)), body(common, method));
+    let invoke = header(common, method, &quote!(invoke), &quote!(&'__call mut #ty));
+    let alone = match method.delegates {
+        true => never_invoked(common, method),
+        false => quote!(#invoke { <Self as #support::Method<#ty>>::invoke_shared(__actor, __context, __arguments) }),
+    };
+    let (shared, body) = (shared_header(common, method), body(common, method));
     quote! {
         const INTERLEAVES: ::core::primitive::bool = true;
 
@@ -71,7 +81,7 @@ fn interleave(common: &Common<'_>, method: &Method) -> TokenStream {
             ::core::option::Option::Some(__lend())
         }
 
-        #alone { <Self as #support::Method<#ty>>::invoke_shared(__actor, __context, __arguments) }
+        #alone
         #shared { #body }
     }
 }
@@ -80,15 +90,15 @@ fn interleave(common: &Common<'_>, method: &Method) -> TokenStream {
 fn may_interleave(common: &Common<'_>, method: &Method) -> TokenStream {
     let Common { support, ty, .. } = common;
     let (protocol, alone) = (common.protocol(), invoke(common, method));
-    let shared = header(common, method, &quote!(invoke_shared), &quote!(&'__call #ty));
+    let shared = shared_header(common, method);
     let mut body = body(common, method);
     if method.asynchronous.is_some() {
         // The future cannot hold a reference to a state that is not known to be `Sync`.
-        let (call, result) = (call(common, method), converted(common, method, &split(common), &quote!(__method.await)));
-        let names = (0..method.parameters().count()).map(argument);
-        let lent = lent(common, method);
+        let (call, result) =
+            (call(common, method), converted(common, method, &split(common, method), &quote!(__method.await)));
+        let (unpack, lent) = (unpack(common, method), lent(common, method));
         body = quote! {
-            let (#(#names,)*) = __arguments;
+            #unpack
             let __shared = #support::share::<#ty, dyn #protocol>(__actor);
             async move {
                 #lent
@@ -117,7 +127,8 @@ fn may_interleave(common: &Common<'_>, method: &Method) -> TokenStream {
 fn follow(common: &Common<'_>, method: &Method) -> Option<TokenStream> {
     let Common { support, ty, .. } = common;
     let is_cursor = |ty: &syn::Type| ty.to_token_stream().to_string().trim_end_matches([' ', '>']).ends_with("Cursor");
-    let mut cursors = method.parameters().enumerate().filter(|(_, parameter)| is_cursor(&parameter.ty));
+    let parameters = method.parameters().enumerate().filter(|_| !method.options.local);
+    let mut cursors = parameters.filter(|(_, parameter)| is_cursor(&parameter.ty));
     let (Some((position, cursor)), None, Receiver::Shared(_)) = (cursors.next(), cursors.next(), method.receiver)
     else {
         return None;
@@ -134,25 +145,40 @@ fn follow(common: &Common<'_>, method: &Method) -> Option<TokenStream> {
     })
 }
 
+/// Generates the code that runs a method which has the actor to itself.
 fn invoke(common: &Common<'_>, method: &Method) -> TokenStream {
-    let ty = &common.ty;
-    let (header, body) = (header(common, method, &quote!(invoke), &quote!(&'__call mut #ty)), body(common, method));
+    let (ty, body) = (&common.ty, body(common, method));
+    let actor = quote!(&'__call mut #ty);
+    if method.delegates {
+        let (invoke, delegate) = (never_invoked(common, method), delegating(common, method, &quote!(delegate), &actor));
+        return quote!(#invoke #delegate { #body });
+    }
+    let header = header(common, method, &quote!(invoke), &actor);
     quote!(#header { #body })
 }
 
-/// Generates the code that runs a method which returns its reply in a `Delegated<..>`.
-fn delegate(common: &Common<'_>, method: &Method) -> TokenStream {
-    let Common { support, ty, .. } = common;
-    let actor = quote!(&'__call mut #ty);
-    let invoke = header(common, method, &quote!(invoke), &actor);
-    let output = quote!(#support::Delegated<#support::DeclaredOf<Self, #ty>>);
-    let delegate = header_of(common, method, &quote!(delegate), &actor, &output);
-    let body = run(common, method, &quote!(::core::convert::identity));
+/// Generates the items that say that a method returns its reply in a `Delegated<..>`.
+fn never_invoked(common: &Common<'_>, method: &Method) -> TokenStream {
+    let ty = &common.ty;
+    let invoke = header(common, method, &quote!(invoke), &quote!(&'__call mut #ty));
     quote! {
         const DELEGATES: ::core::primitive::bool = true;
         #invoke { ::core::future::pending() }
-        #delegate { #body }
     }
+}
+
+fn shared_header(common: &Common<'_>, method: &Method) -> TokenStream {
+    let ty = &common.ty;
+    match method.delegates {
+        true => delegating(common, method, &quote!(delegate_shared), &quote!(&'__call #ty)),
+        false => header(common, method, &quote!(invoke_shared), &quote!(&'__call #ty)),
+    }
+}
+
+/// Generates the header of a function whose future returns a `Delegated<..>`.
+fn delegating(common: &Common<'_>, method: &Method, name: &TokenStream, actor: &TokenStream) -> TokenStream {
+    let Common { support, ty, .. } = common;
+    header_of(common, method, name, actor, &quote!(#support::Delegated<#support::DeclaredOf<Self, #ty>>))
 }
 
 fn header(common: &Common<'_>, method: &Method, name: &TokenStream, actor: &TokenStream) -> TokenStream {
@@ -180,11 +206,14 @@ fn header_of(
 }
 
 fn body(common: &Common<'_>, method: &Method) -> TokenStream {
-    run(common, method, &split(common))
+    run(common, method, &split(common, method))
 }
 
-fn split(common: &Common<'_>) -> TokenStream {
+fn split(common: &Common<'_>, method: &Method) -> TokenStream {
     let Common { support, ty, .. } = common;
+    if method.delegates {
+        return quote!(::core::convert::identity);
+    }
     quote!(<Self::Reply as #support::Reply<#support::RequirementOf<#ty>>>::split)
 }
 
@@ -197,16 +226,22 @@ pub(crate) fn run(common: &Common<'_>, method: &Method, split: &TokenStream) -> 
     } else {
         TokenStream::new()
     };
-    let names = method.parameters().enumerate().map(|(index, _)| argument(index));
+    let unpack = unpack(common, method);
     let run = match method.asynchronous {
         Some(_) => quote!(async move { #lent #result }),
         None => quote!(#lent ::core::future::ready(#result)),
     };
     quote! {
         #shared_state
-        let (#(#names,)*) = __arguments;
+        #unpack
         #run
     }
+}
+
+fn unpack(common: &Common<'_>, method: &Method) -> TokenStream {
+    let names = (0..method.parameters().count()).map(argument);
+    let pattern = common.arguments_value(method, quote!((#(#names,)*)));
+    quote!(let #pattern = __arguments;)
 }
 
 /// Generates the reply for what the user's function has `returned`.

@@ -11,6 +11,7 @@ mod generic;
 mod hooks;
 mod implementation;
 mod info;
+mod instance;
 mod message;
 mod method;
 mod numbers;

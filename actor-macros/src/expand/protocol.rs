@@ -6,14 +6,15 @@
 use proc_macro2::TokenStream;
 use quote::{format_ident, quote, quote_spanned};
 use syn::{
-    FnArg, Generics, ItemTrait, ReturnType, TraitItem, TraitItemFn, TypeImplTrait, TypeParamBound, parse_quote,
+    FnArg, GenericArgument, Generics, ItemTrait, PathArguments, ReturnType, TraitBound, TraitItem, TraitItemFn,
+    TypeImplTrait, TypeParamBound, parse_quote,
     visit_mut::{self, VisitMut},
 };
 
 use super::{
     borrowing, chain,
     common::{Common, Names, allow},
-    generic, method, proxy, reply, table,
+    generic, instance, method, proxy, reply, table,
 };
 use crate::{
     model::{Actor, Method},
@@ -28,8 +29,12 @@ pub(crate) fn expand(mut item: ItemTrait, protocol: &Actor) -> TokenStream {
     let (of_object, _, object_bounds) = common.of_codec.split_for_impl();
     item.colon_token.get_or_insert_default();
     item.supertraits.push(parse_quote!(#object));
-    for (function, method) in functions(&mut item).zip(&protocol.methods) {
-        declare(function, method, &common);
+    let mut valid = protocol.methods.iter().peekable();
+    for function in functions(&mut item) {
+        let is_refused_with_context = || tokens::mentions(&function.sig.inputs, &[format_ident!("Context")]);
+        let method = valid.next_if(|method| method.ident == function.sig.ident);
+        let uses_context = method.map_or_else(is_refused_with_context, Method::uses_context);
+        declare(function, uses_context, &common);
     }
     let (condition, allow) = (&protocol.condition, allow());
     let (declaration, implementation) = (proxy::declaration(&common), proxy::implementation(&common));
@@ -43,9 +48,10 @@ pub(crate) fn expand(mut item: ItemTrait, protocol: &Actor) -> TokenStream {
     let (ident, actor, names) = (common.protocol(), &implementor.ty, table::names_are_new(&common));
     let (entries, list) = (table::entries(&implementor, &quote!()), table::list(&common));
     let (view, probes) = (view(&common, &supertraits), &supertraits.probes);
+    let (instance, upcast) = (instance::declaration(&common), upcast(&common, &any_object));
+    let unbounded = instance::unbounded(&common.of_codec);
     let reachable = supertraits.reachable(&implementor);
     let (declared, _, bounds) = reachable.split_for_impl();
-    let message = format!("`{{Self}}` must be a distributed actor to implement `{}`", protocol.ident);
     quote! {
         #item
 
@@ -56,11 +62,6 @@ pub(crate) fn expand(mut item: ItemTrait, protocol: &Actor) -> TokenStream {
         #[doc(hidden)]
         #condition
         #allow
-        #[diagnostic::on_unimplemented(
-            message = #message,
-            label = "put `#[distributed_actor]` on this impl",
-            note = "a method of the protocol takes the context of its actor"
-        )]
         pub trait #object_name #of_object: ::core::marker::Send #object_bounds {
             #(#object_signatures;)*
         }
@@ -69,6 +70,7 @@ pub(crate) fn expand(mut item: ItemTrait, protocol: &Actor) -> TokenStream {
         #allow
         const _: () = {
             #probes
+            #instance
             #implementation
             #view
             #(#methods)*
@@ -77,9 +79,10 @@ pub(crate) fn expand(mut item: ItemTrait, protocol: &Actor) -> TokenStream {
             #names
             #list
             #object_impl
+            #upcast
 
             #[automatically_derived]
-            impl #of_object #support::IsProtocol for dyn #ident #object_bounds {}
+            impl #unbounded #support::IsProtocol for dyn #ident {}
 
             #[automatically_derived]
             impl #declared #support::Protocol<#actor> for dyn #ident #bounds {
@@ -94,7 +97,8 @@ pub(crate) fn expand(mut item: ItemTrait, protocol: &Actor) -> TokenStream {
 
 /// The supertraits of a protocol, some of which may be protocols, too.
 struct Supertraits {
-    /// The trait object of each, and whether it is a protocol. That is not known if it depends on the actor system.
+    /// The trait object of each, and whether it is a protocol. That is not known if its only argument depends on the actor
+    /// system, or if it has a const parameter.
     objects: Vec<(TokenStream, Option<TokenStream>)>,
     /// The constants that ask the compiler.
     probes: TokenStream,
@@ -105,26 +109,16 @@ impl Supertraits {
         let (support, mut objects, mut probes) = (&common.support, Vec::new(), TokenStream::new());
         for (index, bound) in item.supertraits.iter().enumerate() {
             let TypeParamBound::Trait(bound) = bound else { continue };
-            // A protocol has no arguments but its system.
-            let last = bound.path.segments.last().map(|last| last.arguments.clone()).unwrap_or_default();
-            let is_plain = match &last {
-                syn::PathArguments::AngleBracketed(list) => {
-                    matches!(Vec::from_iter(&list.args)[..], [syn::GenericArgument::Type(_)])
-                }
-                other => other.is_none(),
-            };
-            if !is_plain || tokens::mentions(bound, &[format_ident!("Self")]) {
-                continue;
-            }
+            let Some(probed) = probed(bound, common) else { continue };
             let (object, name) = (quote!(dyn #bound), format_ident!("__IS_PROTOCOL_{index}"));
-            if tokens::mentions(bound, &common.parameters) {
+            if tokens::mentions(&probed, &common.parameters) {
                 objects.push((object, None));
                 continue;
             }
             probes.extend(quote! {
                 const #name: ::core::primitive::bool = {
                     use #support::NotProtocol as _;
-                    <#support::MaybeProtocol<#object>>::IS_PROTOCOL
+                    <#support::MaybeProtocol<dyn #probed>>::IS_PROTOCOL
                 };
             });
             objects.push((object, Some(quote!(#name))));
@@ -157,6 +151,41 @@ impl Supertraits {
     }
 }
 
+/// Returns the trait by which the compiler can tell whether a supertrait is a protocol, or `None` if it is visibly none.
+///
+/// A constant cannot name generic parameters, so `()` stands in for them. That is not needed for a lone actor system.
+fn probed(bound: &TraitBound, common: &Common<'_>) -> Option<TraitBound> {
+    let mut probed = Some(bound.clone()).filter(|bound| !tokens::mentions(bound, &[format_ident!("Self")]))?;
+    let list = match &mut probed.path.segments.last_mut()?.arguments {
+        PathArguments::None => return Some(probed),
+        PathArguments::Parenthesized(_) => return None,
+        PathArguments::AngleBracketed(list) => &mut list.args,
+    };
+    let has_stand_ins = common.instance.is_some() || list.len() > 1;
+    let constants: Vec<_> = common.generics.const_params().map(|parameter| parameter.ident.clone()).collect();
+    for argument in list {
+        let is_constant = match &*argument {
+            GenericArgument::Type(ty) => constants.iter().any(|constant| tokens::is_named(ty, &constant.to_string())),
+            GenericArgument::Const(_) => true,
+            _ => return None,
+        };
+        if has_stand_ins && !is_constant && tokens::mentions(&*argument, &common.parameters) {
+            *argument = parse_quote!(());
+        }
+    }
+    Some(probed)
+}
+
+/// Generates the impl by which a reference to any protocol that extends this one converts into a reference to it.
+fn upcast(common: &Common<'_>, any_object: &Common<'_>) -> TokenStream {
+    let (support, protocol, object) = (&common.support, common.protocol(), &any_object.ty);
+    let (declared, _, bounds) = any_object.generics.split_for_impl();
+    quote! {
+        #[automatically_derived]
+        impl #declared #support::SupertraitOf<#object> for dyn #protocol #bounds {}
+    }
+}
+
 /// Generates the view through which the protocol's methods are called on an actor, or on a protocol that extends it.
 fn view(common: &Common<'_>, supertraits: &Supertraits) -> TokenStream {
     let (support, protocol, called) = (&common.support, common.protocol(), quote!(__Called));
@@ -182,7 +211,7 @@ fn functions(item: &mut ItemTrait) -> impl Iterator<Item = &mut TraitItemFn> {
 }
 
 /// Rewrites the user's declaration: the future of an `async fn` has to be `Send`, and trait objects lack the method.
-fn declare(function: &mut TraitItemFn, method: &Method, common: &Common<'_>) {
+fn declare(function: &mut TraitItemFn, uses_context: bool, common: &Common<'_>) {
     let Common { support, system, .. } = common;
     let signature = &mut function.sig;
     if let Some(keyword) = signature.asyncness.take() {
@@ -206,8 +235,13 @@ fn declare(function: &mut TraitItemFn, method: &Method, common: &Common<'_>) {
         if let Some(body) = &mut function.default {
             *body = parse_quote!({ async move #body });
         }
+    } else if let ReturnType::Type(_, ty) = &mut signature.output
+        && let syn::Type::ImplTrait(future) = &mut **ty
+        && !tokens::mentions(&future.bounds, &[format_ident!("Send")])
+    {
+        future.bounds.push(parse_quote!(::core::marker::Send));
     }
-    let bound = match (method.uses_context(), &common.codec) {
+    let bound = match (uses_context, &common.codec) {
         (false, _) => quote!(::core::marker::Sized),
         (true, None) => quote!(#support::DistributedActor),
         (true, Some(_)) => quote!(#support::DistributedActor<System = #system>),
@@ -267,7 +301,6 @@ fn object_impl(implementor: &Common<'_>) -> TokenStream {
     let methods = actor.methods.iter().map(|method| object_method(implementor, method));
     quote! {
         #[automatically_derived]
-        #[diagnostic::do_not_recommend]
         impl #declared #object for #ty #bounds {
             #(#methods)*
         }

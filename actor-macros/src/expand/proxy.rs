@@ -1,13 +1,13 @@
 //! Expands the proxy: the type that an `ActorRef` derefs to.
 
 use proc_macro2::{Ident, TokenStream};
-use quote::quote;
-use syn::{Generics, parse_quote};
+use quote::{ToTokens, quote};
+use syn::{GenericParam, Generics, parse_quote};
 
 use super::{
     borrowing, chain,
-    common::{Common, Names, allow},
-    message, numbers, table,
+    common::{Common, allow},
+    instance, message, numbers, table,
 };
 use crate::{model::Method, tokens};
 
@@ -90,6 +90,7 @@ fn callable(common: &Common<'_>, proxy: &TokenStream) -> TokenStream {
     let Common { support, implementor, generics, .. } = common;
     let (declared, _, bounds) = generics.split_for_impl();
     let (message, called) = (message::name(common), table::called(common, &quote!(1)));
+    let instance = instance::of_protocol(common);
     let ((system_name, system), (context_name, context)) = match common.number {
         Some(1..) => (
             numbers::public_name(support, &quote!(__System), &common.system),
@@ -108,11 +109,15 @@ fn callable(common: &Common<'_>, proxy: &TokenStream) -> TokenStream {
             type Message = #message;
             type Context = #context;
             const CALLED: &'static [&'static #support::MethodInfo] = #called;
+            #instance
         }
     }
 }
 
 /// Generates the function that calls `method` on `target`. That is of `common.ty`, unless `called` names a generic actor.
+///
+/// In the view of a generic protocol, the function has the protocol's parameters. So a call selects one of the actor's
+/// instances by its arguments.
 pub(crate) fn method(
     common: &Common<'_>,
     method: &Method,
@@ -121,14 +126,24 @@ pub(crate) fn method(
 ) -> TokenStream {
     let support = &common.support;
     let Method { visibility, attributes, condition, .. } = method;
-    let (ident, Names { marker, .. }) = (tokens::borrowed(&method.ident), Names::of(method));
-    let (generics, parameters, arguments) = borrowing::taken(common, method);
+    let ident = tokens::borrowed(&method.ident);
+    let (mut generics, parameters, tuple) = borrowing::taken(common, method);
+    let arguments = common.arguments_value(method, tuple);
     let (marker, ty, bounds) = match called {
-        None => (quote!(#marker), &common.ty, None),
+        None => (common.marker(method), &common.ty, None),
         Some(called) => {
-            let marker = quote!(#marker<#support::KindOf<#called>>);
+            let marker = common.marker_of(method, &quote!(#support::KindOf<#called>));
             let types = method.parameters().map(|parameter| &parameter.ty);
-            let bounds = quote!(where #marker: #support::Method<#called, Args = (#(#types,)*)>);
+            let types = common.arguments_type(method, quote!((#(#types,)*)));
+            let mut bounds = quote!(where #marker: #support::Method<#called, Args = #types>);
+            if common.instance.is_some() {
+                let (system, lifetimes) = (&common.system, &method.lifetimes);
+                let mut own = common.of_codec.clone();
+                own.params.extend(lifetimes.iter().map(|lifetime| -> GenericParam { parse_quote!(#lifetime) }));
+                let predicates = own.where_clause.iter().flat_map(|clause| &clause.predicates);
+                bounds.extend(quote!(, #called: #support::Callable<System = #system> #(, #predicates)*));
+                generics = own.split_for_impl().0.into_token_stream();
+            }
             (marker, called, Some(bounds))
         }
     };

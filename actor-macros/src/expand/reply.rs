@@ -38,6 +38,9 @@ pub(crate) fn declared(common: &Common<'_>, method: &Method) -> TokenStream {
 pub(crate) fn reply(common: &Common<'_>, method: &Method) -> TokenStream {
     let (support, Names { is_result, form, .. }) = (&common.support, Names::of(method));
     let declared = declared(common, method);
+    if method.options.local {
+        return quote!(#support::LocalReply<#declared, { #is_result }>);
+    }
     quote!(#support::ReplyOf<#declared, { #is_result }, { #form }>)
 }
 
@@ -60,6 +63,9 @@ pub(crate) fn form(common: &Common<'_>, method: &Method) -> TokenStream {
     let Some(result) = method.result.as_ref().and_then(|result| with_same_error(common, result)) else {
         return quote!(0);
     };
+    if method.options.local {
+        return quote!(#support::local_error_form!(#result));
+    }
     if !is_generic(common, system) {
         return quote!(#support::error_form!(#support::RequirementIn<#system>, #result, true));
     }

@@ -121,7 +121,7 @@ fn each_kind_of_unnameable_type_has_its_own_error() {
     let hidden = "the caller must know the type: write it instead of `impl Trait`";
     assert_eq!(error_of("fn hello(&self) -> impl ToString"), hidden);
     let future = "write `async fn` and `-> Option<u8>`, without the future";
-    assert_eq!(error_of("fn hello(&self) -> impl std::future::Future<Output = Option<u8>> + Send"), future);
+    assert_eq!(error_of("async fn hello(&self) -> impl std::future::Future<Output = Option<u8>> + Send"), future);
     let never = "a distributed method cannot return `!`: remove the return type";
     assert_eq!(error_of("fn hello(&self) -> !"), never);
 }
@@ -326,21 +326,17 @@ fn a_reentrant_actor_has_methods_that_interleave() {
     }
     let aside = "`when` does not work in a reentrant actor: wait inside the method instead";
     assert_eq!(errors("reentrant", "impl Greeter { #[distributed(when = ready)] fn a(&self) {} }"), [aside]);
-    let delegated = "a reentrant actor is free while a method with `&self` waits: return the reply itself, without \
-                     `Delegated`";
     let methods = "#[distributed] fn a(&self) -> Delegated<u8> {} #[distributed] fn b(&mut self) -> Delegated<u8> {}";
-    assert_eq!(errors("reentrant", &format!("impl Greeter {{ {methods} }}")), [delegated]);
+    assert_eq!(errors("reentrant", &format!("impl Greeter {{ {methods} }}")), [""; 0]);
     // If the only such method is invalid, only its own error is reported.
     assert_eq!(errors("reentrant", "impl Greeter { #[distributed] fn a(&self, name: &mut u8) {} }").len(), 1);
 }
 
 #[test]
 fn a_protocol_has_methods_that_mean_the_same_for_all_its_actors() {
-    let generic = "a protocol can be generic only over its actor system: remove this, or name it in `system = ..`";
     let actor = "callers do not know the type of the actor: write `dyn Clock` instead of `Self`";
     for (item, said) in [
-        ("trait Clock<T> { fn now(&self) -> T; }", generic),
-        ("trait Clock<'a> { fn now(&self); }", generic),
+        ("trait Clock<'a> { fn now(&self); }", "a protocol cannot borrow: remove the lifetime"),
         ("trait Clock {}", "a protocol needs at least one method"),
         ("unsafe trait Clock { fn now(&self); }", "an actor's impl cannot be `unsafe`: remove the keyword"),
         ("trait Clock { fn now(&self); type Time; }", "a protocol can only have methods: move this to another trait"),
@@ -359,7 +355,7 @@ fn a_protocol_has_methods_that_mean_the_same_for_all_its_actors() {
         assert_eq!(errors("", item), [said], "{item}");
     }
     assert!(errors("system = S", "trait Clock<S: ActorSystem = Node> { fn now(&self); }").is_empty());
-    assert_eq!(errors("system = S", "trait Clock<S: ActorSystem, T> { fn now(&self) -> T; }"), [generic]);
+    assert_eq!(errors("system = S", "trait Clock<S: ActorSystem, T> { fn now(&self) -> T; }"), [""; 0]);
     let interleave = "each actor decides whether it is reentrant: put `reentrant` on the impl";
     assert_eq!(errors("reentrant", "trait Clock { fn now(&self); }"), [interleave]);
     assert!(errors("", "trait Clock: Sync { fn now(&self, #[ctx] ctx: &Context<Self>) {} }").is_empty());
@@ -409,4 +405,47 @@ fn all_errors_are_found_at_once() {
     let errors =
         errors_of("#[distributed(fast)] unsafe fn id<T>(self, a: &mut str, #[ctx] c: u8) -> impl Copy {} fn b() {}");
     assert_eq!(errors.len(), 8);
+}
+
+#[test]
+fn a_local_method_may_pass_what_is_static_and_has_no_name_on_the_wire() {
+    for signature in [
+        "fn a(&self, text: &'static str, sink: &'static dyn Log) -> Result<&'static [u8], &'static str>",
+        "fn a(&self, lent: &[&str], check: Box<dyn for<'a> Fn(&'a str) -> &'a str + Send>) -> Delegated<&'static str>",
+    ] {
+        assert_eq!(errors_of(&format!("#[local(urgent, complete)] {signature} {{}}")), [""; 0]);
+    }
+    let options = "`#[local]` takes `complete`, `cancellable`, `urgent`, `when = method` and `result`";
+    for (method, said) in [
+        ("#[local(name = \"b\")] fn a(&self)", &*format!("unknown option `name`: {options}")),
+        ("#[local(spawn)] fn a(&self)", &format!("unknown option `spawn`: {options}")),
+        ("#[local] #[local] fn a(&self)", "`#[local]` is given twice: put all options into one"),
+        ("#[distributed] #[local] fn a(&self)", "a method is either `#[distributed]` or `#[local]`: keep one"),
+        ("#[local] fn a()", "a local method needs `&mut self` or `&self`"),
+        ("#[local] fn a(&self) -> &str", "a result is sent to the caller, so it cannot be borrowed: write `String`"),
+        (
+            "#[local] fn a(&self, log: &dyn Log)",
+            "a trait object cannot be lent to a call: put it into a `Box` or an `Arc`",
+        ),
+        (
+            "#[local] fn a(&self, run: impl FnOnce())",
+            "a call needs one known type: write it instead of `impl Trait`, or `Box<dyn Trait + Send>`",
+        ),
+    ] {
+        assert_eq!(errors_of(&format!("{method} {{}}")), [said]);
+    }
+    assert_eq!(errors_of("#[local] #[on_start] fn a(&mut self) {}").len(), 1);
+    let in_impl = "the protocol decides this for all actors: put `#[local]` into the trait";
+    assert_eq!(errors("", "impl Clock for Sundial { #[local] fn now(&self) {} }"), [in_impl]);
+    // The attribute of another crate is left alone.
+    assert_eq!(errors_of("#[other::local] fn a() {}"), [""; 0]);
+}
+
+#[test]
+fn an_impl_for_all_instances_of_a_protocol_is_not_reentrant() {
+    let open = "an impl for all instances of a protocol cannot be `reentrant`: write one for each instance";
+    assert_eq!(errors("reentrant", "impl<E> Sink<E> for Log {}"), [open]);
+    for determined in ["impl<E> Sink<E> for Log<E> {}", "impl<I: Iterator<Item = E>, E> Sink<E> for Log<I> {}"] {
+        assert_eq!(errors("reentrant", determined), [""; 0]);
+    }
 }

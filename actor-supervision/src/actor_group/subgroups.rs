@@ -16,8 +16,7 @@ impl<S> Subgroups<S> {
     pub(super) fn add(&self, group: &Arc<Shared<S>>) -> bool {
         let mut groups = actor_wire::lock(&self.0);
         let Some(groups) = &mut *groups else { return false };
-        groups.retain(|group| !group.lifecycle.has_ended());
-        groups.push(group.clone());
+        actor_core::push_and_tidy(groups, group.clone(), |group| !group.lifecycle.has_ended());
         true
     }
 

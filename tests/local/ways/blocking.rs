@@ -1,12 +1,16 @@
 //! A method that blocks holds up only its actor.
 
 use std::{
+    future::poll_fn,
     sync::mpsc,
+    task::Poll,
     thread,
     time::{Duration, Instant},
 };
 
-use distributed_actor::{ActorRef, Dispatcher, Node, SpawnOptions, snapshot::SnapshotRequest};
+use actor_testkit::in_own_process;
+use distributed_actor::{ActorRef, Dispatcher, Node, Publisher, SpawnOptions, snapshot::SnapshotRequest};
+use futures::StreamExt;
 use tokio::{
     runtime::{Builder, Handle},
     task::{block_in_place, yield_now},
@@ -62,6 +66,45 @@ fn it_goes_on_while_the_sender_blocks_in_place() {
     in_all_ways(KINDS, &[Caller::Main], "served", |scene| {
         sends_and_blocks(scene, scene.way.kind == Kind::Async, true, false)
     });
+}
+
+#[test]
+fn a_subscriber_gets_an_item_while_its_publisher_blocks() {
+    // This holds for a method that has not proved short, and other tests would prove that for the whole process.
+    in_own_process(publishes_and_blocks);
+}
+
+fn publishes_and_blocks() {
+    for route in [Route::Local, Route::Remote, Route::Protocol, Route::Dispatcher, Route::BlockingDispatcher] {
+        let stage = Stage::new(4, route);
+        for (kind, awaits_first) in [(Kind::Plain, false), (Kind::Async, false), (Kind::Async, true)] {
+            let scene = stage.scene(Way { kind, age: Age::New, route, caller: Caller::Worker });
+            let (publisher, (tell, told)) = (Publisher::<u32>::new(), mpsc::channel());
+            let (mut items, is_waiting) = (publisher.subscribe(), tell.clone());
+            stage.runtime.spawn(poll_fn(move |cx| match items.poll_next_unpin(cx) {
+                Poll::Ready(item) => {
+                    tell.send(item).unwrap();
+                    Poll::Ready(())
+                }
+                Poll::Pending => {
+                    is_waiting.send(None).unwrap();
+                    Poll::Pending
+                }
+            }));
+            assert_eq!(told.recv_timeout(LONG), Ok(None));
+            let publishes = Script::new(async move {
+                if awaits_first {
+                    yield_now().await;
+                }
+                publisher.publish(7);
+                let received = told.recv_timeout(LONG / 2);
+                // The method is long however soon the item has arrived.
+                thread::sleep(Duration::from_millis(2));
+                Ok(format!("{received:?}"))
+            });
+            assert_eq!(scene.call(publishes), "Ok(Some(Ok(7)))", "{:?}", scene.way);
+        }
+    }
 }
 
 /// Returns a script that waits for calls of another actor without an await.

@@ -4,7 +4,12 @@
 
 mod blocking;
 mod giving_up;
+mod inputs;
+mod killing;
+mod pools;
 mod probe;
+mod reserving;
+mod rig;
 mod sizes;
 mod stopping;
 mod surroundings;

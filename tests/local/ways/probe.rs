@@ -26,7 +26,7 @@ impl Script {
         Self::new(script.map(|()| Ok(String::new())))
     }
 
-    async fn run(self) -> Seen {
+    pub(super) async fn run(self) -> Seen {
         let Some(number) = self.0 else { return Ok(String::new()) };
         let script = SCRIPTS.lock().unwrap()[number].take().unwrap();
         script.await
@@ -62,6 +62,26 @@ impl Probe {
 
     #[distributed(cancellable)]
     pub(super) async fn loose(&mut self, script: Script) -> Result<String, String> {
+        script.run().await
+    }
+
+    #[local]
+    pub(super) fn plain_here(&self, script: Script) -> Result<String, String> {
+        script.run_now()
+    }
+
+    #[local]
+    pub(super) async fn waits_here(&mut self, script: Script) -> Result<String, String> {
+        script.run().await
+    }
+
+    #[local(complete)]
+    pub(super) async fn whole_here(&mut self, script: Script) -> Result<String, String> {
+        script.run().await
+    }
+
+    #[local(cancellable)]
+    pub(super) async fn loose_here(&mut self, script: Script) -> Result<String, String> {
         script.run().await
     }
 

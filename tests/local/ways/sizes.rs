@@ -1,12 +1,14 @@
-//! Many timers, and long chains of actors.
+//! Many timers, subscribers and watches, and long chains of actors.
 
 use std::time::Instant;
 
-use distributed_actor::{Dispatcher, Node, SpawnOptions};
+use actor_testkit::Network;
+use distributed_actor::{ActorRef, Dispatcher, Node, Publisher, SpawnOptions, Terminated};
+use futures::FutureExt;
 use tokio::runtime::Builder;
 
 use super::{
-    probe::{Begin, Hooked, Probe},
+    probe::{Begin, Hooked, Probe, Script},
     way::LONG,
 };
 
@@ -17,6 +19,28 @@ async fn many_timers_and_children_of_one_actor_do_not_take_quadratic_time() {
     actor.begin(Begin::TimersAndChildren(50_000)).await.unwrap();
     assert!(began.elapsed() < LONG, "{:?}", began.elapsed());
     assert_eq!(node.actor_count(), 50_001);
+}
+
+#[test]
+fn many_subscribers_do_not_take_quadratic_time() {
+    let (publisher, began) = (Publisher::<u32>::new(), Instant::now());
+    let _kept = Vec::from_iter((0..200_000).take_while(|_| began.elapsed() < LONG).map(|_| publisher.subscribe()));
+    assert_eq!(publisher.publish(0), 200_000);
+}
+
+#[tokio::test(start_paused = true)]
+async fn many_watches_of_one_remote_actor_do_not_take_quadratic_time() {
+    let [node, client] = Network::seeded(55).nodes().await;
+    let (actor, began) = (node.spawn(Probe::default()), Instant::now());
+    let seen: ActorRef<Probe> = client.resolve(actor.id()).unwrap();
+    let mut watches = Vec::from_iter((0..100_000).map(|_| seen.terminated()));
+    watches.iter_mut().for_each(|watch| assert_eq!(watch.now_or_never(), None));
+    let last = watches.pop().unwrap();
+    drop(watches);
+    assert!(began.elapsed() < LONG, "{:?}", began.elapsed());
+    seen.plain(Script::default()).await.unwrap();
+    actor.stop().await;
+    assert_eq!(last.await, Terminated::Stopped);
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use actor_testkit::Network;
-use distributed_actor::{ActorRef, Node, Terminated};
+use distributed_actor::{ActorRef, Node, Outcome, Overflow, SpawnOptions, SystemError, Terminated};
 use tokio::time::{Instant, sleep};
 
 use super::{
@@ -33,7 +33,7 @@ fn numbers(count: u32) -> Vec<String> {
 
 #[test]
 fn a_shutdown_runs_all_accepted_messages() {
-    for route in [Route::Local, Route::Protocol, Route::Dispatcher, Route::BlockingDispatcher, Route::Entity] {
+    for route in Route::all().filter(|route| !route.is_remote()) {
         for (age, caller) in [(Age::New, Caller::Main), (Age::Warm, Caller::Worker), (Age::Busy, Caller::PlainThread)] {
             let (stage, log) = (Stage::new(2, route), Log::default());
             let scene = stage.scene(Way { kind: Kind::Async, age, route, caller });
@@ -196,7 +196,25 @@ async fn what_comes_after_the_request_to_stop_does_not_run() {
     let probe = node.spawn(Probe::default());
     probe.waits(slowly(&log, "before")).send().unwrap();
     let stopped = ActorRef::stop_after_queue(&probe);
-    probe.plain(log.noting("after")).await.unwrap_err();
+    let refused = SystemError::ActorStopped { outcome: Outcome::NotExecuted };
+    assert_eq!(probe.plain(log.noting("sent")).send(), Err(refused.clone()));
+    assert_eq!(probe.waits(log.noting("with options")).timeout(SECOND).send(), Err(refused.clone()));
+    assert_eq!(ActorRef::<dyn Scripted>::from(&probe).plain_too(log.noting("too")).send(), Err(refused.clone()));
+    assert_eq!(probe.plain(log.noting("cast")).cast().await, Err(refused.clone()));
+    assert_eq!(probe.plain(log.noting("called")).await, Err(refused.into()));
     stopped.await;
-    assert_eq!(log.entries(), ["before"]);
+    assert_eq!((log.entries(), node.dead_letters()), (vec!["before".into()], 0));
+}
+
+#[tokio::test(start_paused = true)]
+async fn what_comes_after_the_request_to_stop_evicts_nothing() {
+    let (node, log) = (node().await, Log::default());
+    let options = SpawnOptions::new().mailbox(4).overflow(Overflow::DropOldest);
+    let probe = node.spawn_with(Probe::default(), options);
+    // The first one has found the actor idle, and takes no room.
+    (0..5).for_each(|number| probe.waits(slowly(&log, number)).send().unwrap());
+    let stopped = ActorRef::stop_after_queue(&probe);
+    (0..10).for_each(|_| drop(probe.plain(log.noting("after")).send().unwrap_err()));
+    assert_eq!(stopped.await, Terminated::Stopped);
+    assert_eq!((log.entries(), node.dead_letters()), (numbers(5), 0));
 }

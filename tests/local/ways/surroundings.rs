@@ -13,7 +13,7 @@ use actor_testkit::in_own_process;
 use distributed_actor::{Dispatcher, Node, SpawnOptions};
 use futures::{FutureExt, future::join_all};
 use tokio::{
-    runtime::Handle,
+    runtime::{Builder, Handle},
     sync::Mutex,
     task::{self, coop::consume_budget},
     time::sleep,
@@ -61,6 +61,47 @@ fn a_method_has_the_runtime_and_the_stack_of_its_program() {
 }
 
 #[test]
+fn a_warm_method_does_not_run_in_a_runtime_that_its_caller_has_entered() {
+    let (stage, other) = (Stage::new(4, Route::Local), Builder::new_multi_thread().worker_threads(1).build().unwrap());
+    for &kind in KINDS {
+        let scene = stage.scene(Way { kind, age: Age::Warm, route: Route::Local, caller: Caller::Worker });
+        let (callee, other) = (scene.callee.clone(), other.handle().clone());
+        let seen = scene.as_caller(async move {
+            callee.warm_up().await;
+            let mut call = callee.call(Script::new(async { Ok(Handle::current().id().to_string()) }));
+            std::future::poll_fn(|cx| {
+                let _entered = other.enter();
+                call.poll_unpin(cx)
+            })
+            .await
+        });
+        assert_eq!(seen.unwrap(), stage.runtime.handle().id().to_string());
+    }
+}
+
+#[test]
+fn a_thread_that_was_a_worker_runs_no_method_within_spawn_blocking() {
+    let stage = Stage::new(1, Route::Local);
+    for &kind in KINDS {
+        let scene = stage.scene(Way { kind, age: Age::Warm, route: Route::Local, caller: Caller::Worker });
+        for _ in 0..10 {
+            let callee = scene.callee.clone();
+            // Another thread becomes the worker, and this one is left to `spawn_blocking`.
+            scene.as_caller(async move {
+                callee.warm_up().await;
+                task::block_in_place(|| Handle::current().block_on(tokio::spawn(async {}))).unwrap();
+            });
+            let callee = scene.callee.clone();
+            let blocking = stage.runtime.spawn_blocking(move || {
+                let peeks = Script::new(async { Ok(OF_CALLER.try_with(|()| ()).is_ok().to_string()) });
+                Handle::current().block_on(OF_CALLER.scope((), callee.call(peeks)))
+            });
+            assert_eq!(stage.runtime.block_on(blocking).unwrap().unwrap(), "false");
+        }
+    }
+}
+
+#[test]
 fn a_caller_that_has_used_up_its_stack_does_not_run_the_method() {
     let stage = Stage::new(2, Route::Local);
     for &kind in KINDS {
@@ -95,16 +136,19 @@ fn a_method_that_sleeps_does_not_need_the_runtime_of_its_sender() {
     });
 }
 
-/// Counts how often it gets a free lock at once.
+/// Counts how often it gets a free lock. A `fn` has to get it at once.
 fn takes_locks() -> Script {
     Script::new(async {
-        let lock = Mutex::new(());
-        Ok((0..100).filter(|_| lock.lock().now_or_never().is_some()).count().to_string())
+        let count = Mutex::new(0);
+        for _ in 0..100 {
+            *count.lock().await += 1;
+        }
+        Ok(count.into_inner().to_string())
     })
 }
 
 #[test]
-fn a_method_does_not_share_the_budget_of_its_caller_or_of_other_methods() {
+fn no_method_fails_or_starves_because_its_caller_or_other_methods_have_spent_the_budget() {
     in_all_ways(KINDS, &[Caller::Worker, Caller::Main], "100", |scene| {
         let callee = scene.callee.clone();
         let mut seen = scene.as_caller(async move {
@@ -120,20 +164,43 @@ fn a_method_does_not_share_the_budget_of_its_caller_or_of_other_methods() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn messages_do_not_share_a_budget() {
+async fn no_message_fails_or_starves_because_others_have_spent_the_budget() {
     let (node, log) = (Node::builder().start().await.unwrap(), Log::default());
     let probe = node.spawn(Probe::default());
     for number in 0..400 {
         let log = log.clone();
-        let script = Script::of(async move { log.note((0..100).all(|_| consume_budget().now_or_never().is_some())) });
+        let script = Script::of(async move {
+            for _ in 0..100 {
+                consume_budget().await;
+            }
+            log.note(number);
+        });
         if number % 4 == 0 { probe.waits(script).send() } else { probe.plain(script).send() }.unwrap();
     }
     probe.plain(Script::default()).await.unwrap();
-    assert_eq!(log.entries(), ["true"; 400]);
+    assert_eq!(log.entries(), Vec::from_iter((0..400).map(|number| number.to_string())));
 }
 
 #[tokio::test]
-async fn a_method_that_never_waits_yields_when_its_own_budget_is_spent() {
+async fn a_method_that_spends_every_budget_starves_neither_other_methods_nor_their_timers() {
+    let node = Node::builder().start().await.unwrap();
+    let (greedy, other, log) = (node.spawn(Probe::default()), node.spawn(Probe::default()), Log::default());
+    let seen = log.clone();
+    let spins = greedy.waits(Script::of(async move {
+        while seen.entries().is_empty() {
+            consume_budget().await;
+        }
+    }));
+    let works = async {
+        assert_eq!(other.waits(takes_locks()).await.unwrap(), "100");
+        other.waits(Script::of(sleep(Duration::from_millis(1)))).await.unwrap();
+        log.note("done");
+    };
+    tokio::join!(spins, works).0.unwrap();
+}
+
+#[tokio::test]
+async fn a_method_that_never_waits_yields_when_the_budget_is_spent() {
     let node = Node::builder().start().await.unwrap();
     let probe = node.spawn(Probe::default());
     for _ in 0..100 {
@@ -222,7 +289,7 @@ fn current_spans() -> String {
 /// Returns the spans in which a call that fails and a message have run.
 fn spans_of_methods(scene: &Scene<'_>, of_remote: &str) -> String {
     // A span ends at its process. Only its trace context goes on.
-    if matches!(scene.way.route, Route::Remote | Route::Member) {
+    if scene.way.route.is_remote() {
         return of_remote.into();
     }
     let (log, callee, awaits) = (Log::default(), scene.callee.clone(), scene.way.kind == Kind::Async);

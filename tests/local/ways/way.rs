@@ -1,12 +1,8 @@
 //! The ways in which a method can run.
 
-use std::{
-    sync::atomic::{AtomicU32, Ordering::Relaxed},
-    thread,
-    time::Duration,
-};
+use std::{thread, time::Duration};
 
-use distributed_actor::{ActorRef, CallError, Dispatcher, MemoryStore, Node, SpawnOptions};
+use distributed_actor::{ActorRef, CallError, Dispatcher, Node, SpawnOptions};
 use futures::{FutureExt, future::BoxFuture};
 use tokio::{
     runtime::{Builder, Runtime},
@@ -45,9 +41,36 @@ pub(super) enum Route {
     /// To a member of a cluster, which reads its connections on threads of its own.
     Member,
     Protocol,
+    /// To a method under `#[local]`.
+    LocalMethod,
     Dispatcher,
     BlockingDispatcher,
     Entity,
+    /// A pool of one worker, which keeps the order of calls.
+    Pool,
+    /// The reference is older than its actor.
+    Reserved,
+}
+
+impl Route {
+    /// Returns the routes whose features are enabled.
+    pub(super) fn all() -> impl Iterator<Item = Self> {
+        let core = [
+            Self::Local,
+            Self::Remote,
+            Self::Protocol,
+            Self::LocalMethod,
+            Self::Dispatcher,
+            Self::BlockingDispatcher,
+            Self::Pool,
+            Self::Reserved,
+        ];
+        core.into_iter().chain([Self::Member, Self::Entity].into_iter().filter(|_| cfg!(feature = "optional")))
+    }
+
+    pub(super) fn is_remote(self) -> bool {
+        matches!(self, Self::Remote | Self::Member)
+    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -82,7 +105,6 @@ pub(super) const CALLERS: &[Caller] = &[
 
 /// Runs a scenario for all ages and routes, and demands that it observes `expected` each time.
 pub(super) fn in_all_ways(kinds: &[Kind], callers: &[Caller], expected: &str, scenario: fn(&Scene<'_>) -> String) {
-    use Route::{BlockingDispatcher, Dispatcher, Entity, Local, Member, Protocol, Remote};
     let by = |route| {
         let (stage, mut wrong) = (Stage::new(4, route), Vec::new());
         for age in [Age::New, Age::Warm, Age::Busy] {
@@ -97,8 +119,8 @@ pub(super) fn in_all_ways(kinds: &[Kind], callers: &[Caller], expected: &str, sc
         wrong
     };
     let wrong: Vec<_> = thread::scope(|scope| {
-        let routes = [Local, Remote, Member, Protocol, Dispatcher, BlockingDispatcher, Entity];
-        routes.map(|route| scope.spawn(move || by(route))).into_iter().flat_map(|ran| ran.join().unwrap()).collect()
+        let threads = Vec::from_iter(Route::all().map(|route| scope.spawn(move || by(route))));
+        threads.into_iter().flat_map(|ran| ran.join().unwrap()).collect()
     });
     assert!(wrong.is_empty(), "expected {expected}, but: {wrong:#?}");
 }
@@ -113,13 +135,16 @@ pub(super) struct Stage {
 
 impl Stage {
     pub(super) fn new(workers: usize, route: Route) -> Self {
+        // Each runtime has open files, and many stages exist at once. macOS allows 256, unless a process asks for more.
+        rlimit::increase_nofile_limit(8192).unwrap();
         let [runtime, of_client] = [workers, 1].map(|workers| {
             Builder::new_multi_thread().worker_threads(workers).thread_stack_size(STACK).enable_all().build().unwrap()
         });
         let builder = Node::builder().listen("mem://?").call_timeout(LONG);
         let builder = match route {
             Route::Member => builder.join(None::<&str>),
-            Route::Entity => builder.entities::<Probe>(MemoryStore::new()),
+            #[cfg(feature = "optional")]
+            Route::Entity => builder.entities::<Probe>(distributed_actor::MemoryStore::new()),
             _ => builder,
         };
         let node = runtime.block_on(builder.start()).unwrap();
@@ -129,16 +154,27 @@ impl Stage {
     }
 
     pub(super) fn scene(&self, way: Way) -> Scene<'_> {
-        static KEYS: AtomicU32 = AtomicU32::new(0);
         let _runtime = self.runtime.enter();
         let on = |dispatcher| self.node.spawn_with(Probe::default(), SpawnOptions::new().dispatcher(&dispatcher));
         let near = match way.route {
             Route::Dispatcher => on(Dispatcher::new()),
             Route::BlockingDispatcher => on(Dispatcher::blocking().unwrap()),
-            Route::Entity => self.node.entity(KEYS.fetch_add(1, Relaxed).to_string()),
+            #[cfg(feature = "optional")]
+            Route::Entity => {
+                use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
+                static KEYS: AtomicU32 = AtomicU32::new(0);
+                self.node.entity(KEYS.fetch_add(1, Relaxed).to_string())
+            }
+            Route::Pool => self.node.spawn_pool(1, Probe::default),
+            Route::Reserved => {
+                let (probe, reserved) = self.node.reserve::<Probe>();
+                probe.whole(Script::default()).send().unwrap();
+                reserved.spawn(Probe::default());
+                probe
+            }
             _ => self.node.spawn(Probe::default()),
         };
-        let near = Callee { probe: near, kind: way.kind, is_protocol: way.route == Route::Protocol };
+        let near = Callee { probe: near, kind: way.kind, route: way.route };
         let callee = match way.route {
             Route::Remote | Route::Member => {
                 Callee { probe: self.client.resolve(near.probe.id()).unwrap(), ..near.clone() }
@@ -164,17 +200,22 @@ impl Stage {
 pub(super) struct Callee {
     pub(super) probe: ActorRef<Probe>,
     kind: Kind,
-    is_protocol: bool,
+    route: Route,
 }
 
 macro_rules! with_call {
     ($callee:expr, $script:expr, |$call:ident| $then:expr) => {{
-        let (Callee { probe, kind, is_protocol }, script) = ($callee.clone(), $script);
+        let (Callee { probe, kind, route }, script) = ($callee.clone(), $script);
         async move {
             let protocol = ActorRef::<dyn Scripted>::from(&probe);
+            let (is_protocol, is_local) = (route == Route::Protocol, route == Route::LocalMethod);
             match kind {
                 Kind::Plain if is_protocol => with_call!($call = protocol.plain_too(script), $then),
                 Kind::Async if is_protocol => with_call!($call = protocol.waits_too(script), $then),
+                Kind::Plain if is_local => with_call!($call = probe.plain_here(script), $then),
+                Kind::Async if is_local => with_call!($call = probe.waits_here(script), $then),
+                Kind::Complete if is_local => with_call!($call = probe.whole_here(script), $then),
+                Kind::Cancellable if is_local => with_call!($call = probe.loose_here(script), $then),
                 Kind::Plain => with_call!($call = probe.plain(script), $then),
                 Kind::Async => with_call!($call = probe.waits(script), $then),
                 Kind::Complete => with_call!($call = probe.whole(script), $then),

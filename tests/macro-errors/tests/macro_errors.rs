@@ -15,6 +15,7 @@ use std::{
 use serde_json::Value;
 
 const LIBRARIES: [&str; 4] = ["actor_core", "actor_testkit", "distributed_actor", "serde"];
+const WITH_OPTIONAL_PARTS: bool = cfg!(feature = "optional");
 const FOLDER: &str = env!("CARGO_MANIFEST_DIR");
 
 #[test]
@@ -39,8 +40,9 @@ fn libraries() -> Vec<String> {
     {
         cargo.env_remove(name);
     }
-    cargo.args(["test", "--workspace", "--test", "macro_errors", "--no-run", "--message-format=json"]);
-    let output = cargo.current_dir(FOLDER).output().unwrap();
+    cargo.args(["test", "--test", "macro_errors", "--no-run", "--message-format=json"]);
+    cargo.args(WITH_OPTIONAL_PARTS.then_some("--workspace"));
+    let output = cargo.current_dir(Path::new(FOLDER).join("../..")).output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     let mut arguments = Vec::new();
     for line in String::from_utf8(output.stdout).unwrap().lines() {
@@ -57,6 +59,7 @@ fn libraries() -> Vec<String> {
 
 fn programs(folder: &Path) -> Vec<PathBuf> {
     let paths = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
+    let paths = paths.filter(|path| WITH_OPTIONAL_PARTS || !(path.ends_with("process") || path.ends_with("protobuf")));
     let paths = paths.flat_map(|path| if path.is_dir() { programs(&path) } else { vec![path] });
     paths.filter(|path| path.extension().is_some_and(|extension| extension == "rs")).collect()
 }
@@ -76,10 +79,13 @@ fn check(program: &Path, libraries: &[String]) -> bool {
     let output = rustc.arg(program.strip_prefix(FOLDER).unwrap()).current_dir(FOLDER).output().unwrap();
     assert!(!output.status.success(), "{} compiles", program.display());
     let (errors, file) = (portable(&String::from_utf8_lossy(&output.stderr)), program.with_extension("stderr"));
-    if env::var_os("UPDATE_EXPECT").is_some() {
+    if WITH_OPTIONAL_PARTS && env::var_os("UPDATE_EXPECT").is_some() {
         fs::write(&file, &errors).unwrap();
     }
-    let is_expected = fs::read_to_string(&file).is_ok_and(|expected| expected.lines().eq(errors.lines()));
+    // The compiler's hints list the types of optional parts, so the whole text is compared only when those are built.
+    let counts = |line: &&str| WITH_OPTIONAL_PARTS || line.starts_with("error");
+    let is_expected = fs::read_to_string(&file)
+        .is_ok_and(|expected| expected.lines().filter(counts).eq(errors.lines().filter(counts)));
     if !is_expected {
         println!("{} differs from:\n\n{errors}", file.display());
     }

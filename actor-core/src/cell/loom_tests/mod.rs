@@ -77,7 +77,7 @@ impl Actor {
                 None
             }
             Pushed::Queued { ticket, .. } => Some(ticket),
-            Pushed::Ended(job) => {
+            Pushed::Ended(job) | Pushed::Closed(job) => {
                 self.refused.lock().unwrap().push(job);
                 None
             }
@@ -107,7 +107,7 @@ impl Actor {
     fn send(&self, job: u32) {
         match self.mailbox.take_for_later() {
             Some(state) => self.run_here(state, job),
-            None => match self.mailbox.send(job, || 0) {
+            None => match self.mailbox.send(job, || 0, |_| ()) {
                 Sent::Start(state) => self.work(state),
                 Sent::Queued => {}
                 Sent::NotPlain(job) => {

@@ -41,6 +41,30 @@ fn loom_a_member_that_is_woken_is_polled_again() {
     });
 }
 
+#[test]
+fn loom_a_poll_sees_what_came_before_a_wake_that_found_the_member_queued() {
+    use loom::sync::atomic::AtomicBool;
+    loom::model(|| {
+        let (mut futures, is_ready) = (FutureSet::new(), Arc::new(AtomicBool::new(false)));
+        let (place, member) = futures.reserve();
+        futures.settle(place, Some(is_ready.clone()));
+        member.wake_by_ref();
+        let other = thread::spawn(move || {
+            is_ready.store(true, Ordering::Release);
+            member.wake();
+        });
+        let mut poll = || {
+            let Some((is_ready, place, _)) = futures.next_woken() else { return false };
+            let has_ended = is_ready.load(Ordering::Acquire);
+            futures.settle(place, Some(is_ready));
+            has_ended
+        };
+        let has_ended = poll();
+        other.join().unwrap();
+        assert!(has_ended || poll());
+    });
+}
+
 type Cell = ReplyCell<u32, Never, SystemError>;
 
 #[test]

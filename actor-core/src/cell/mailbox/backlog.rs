@@ -18,11 +18,22 @@ pub(crate) trait MailboxItem {
     /// Returns `true` if the job simply waits for its turn: it is not urgent, does not interleave, descends from no call,
     /// and cannot be cancelled.
     fn is_plain(&self) -> bool;
+    /// Returns `true` for a call or message, and `false` for other work.
+    fn is_call(&self) -> bool {
+        true
+    }
+    /// Returns `true` if the job only marks a place in the queue.
+    fn is_mark(&self) -> bool {
+        false
+    }
     /// Returns the method, and the call that the job descends from.
     fn describe(&self) -> (Option<&'static MethodInfo>, Option<CallScope>) {
         (None, None)
     }
 }
+
+/// The arguments of queued messages, in their order: a queue of the actor's own message type.
+pub(crate) type PackedMessages = Option<Box<dyn Any + Send>>;
 
 /// The result of pushing a job.
 pub(crate) enum Pushed<S, J> {
@@ -34,6 +45,8 @@ pub(crate) enum Pushed<S, J> {
     Full(J),
     /// The job descends from a running call, and so cannot wait for it.
     Deadlock(J),
+    /// The actor stops before the job's turn would come.
+    Closed(J),
     /// The actor has ended.
     Ended(J),
 }
@@ -85,8 +98,8 @@ pub(super) const NO_TICKET: u64 = 0;
 pub(super) struct MailboxState<J> {
     pub(super) stop: Stop,
     pub(super) ended: bool,
-    /// The number of the running call, if others can descend from it; 0 for none.
-    pub(super) running: u64,
+    /// `true` if the actor stops after the jobs that wait now.
+    pub(super) closed: bool,
     /// Where the tickets of the next backlog begin. Callers may still have tickets of the last one.
     pub(super) tickets: u32,
     /// Created when something waits.
@@ -96,6 +109,7 @@ pub(super) struct MailboxState<J> {
 pub(super) struct Backlog<J> {
     /// Ordered by ticket. Urgent jobs have lower tickets.
     pub(super) queue: VecDeque<QueuedJob<J>>,
+    pub(super) packed: PackedMessages,
     /// Jobs that were taken out of the queue, and wait for the condition of their method.
     pub(super) aside: VecDeque<J>,
     pub(super) next_ticket: u64,
@@ -152,18 +166,19 @@ impl<J: MailboxItem> MailboxState<J> {
         self.backlog.as_mut()?.sharing.as_mut()
     }
 
-    /// Queues `job` behind the running ones. Sets `activity` to the waker of the jobs that interleave, if this job may
+    /// Queues `job` behind the `running` call. Sets `activity` to the waker of the jobs that interleave, if this job may
     /// join them.
     pub(super) fn push<S>(
         &mut self,
         job: J,
         excess: usize,
         room: usize,
+        running: u64,
         descends: impl FnOnce(&J, &dyn Fn(u64) -> bool) -> bool,
         activity: &mut Option<Waker>,
     ) -> Pushed<S, J> {
         let is_shared = job.is_shared();
-        let running = self.running;
+        let closed = self.closed;
         let backlog = self.backlog();
         if let Some(sharing) = &backlog.sharing {
             if descends(&job, &|call| sharing.calls.contains(&call)) {
@@ -182,8 +197,12 @@ impl<J: MailboxItem> MailboxState<J> {
         } else if running != 0 && descends(&job, &|call| call == running) {
             return Pushed::Deadlock(job);
         }
+        if closed && job.is_call() {
+            return Pushed::Closed(job);
+        }
         let has_room = backlog.queue.len() < room;
-        if !has_room && backlog.queue.len() - room >= excess {
+        // Nothing that was accepted may be evicted for work that will not run.
+        if !has_room && !closed && backlog.queue.len() - room >= excess {
             return Pushed::Full(job);
         }
         let is_urgent = job.is_urgent();
@@ -242,6 +261,7 @@ impl<J> Backlog<J> {
     fn after(used: u64) -> Box<Self> {
         Box::new(Self {
             queue: VecDeque::new(),
+            packed: None,
             aside: VecDeque::new(),
             next_ticket: FIRST_TICKET + used,
             next_urgent: NO_TICKET + 1 + used,

@@ -204,6 +204,7 @@ const _: () = {
             { __withdraw_error_form },
         >;
         const INFO: &'static actors::__macro::MethodInfo = &__withdraw_info;
+        const CAN_WAIT: ::core::primitive::bool = false;
         fn invoke<'__call>(
             __actor: &'__call mut shop::Account,
             __context: &'__call actors::__macro::Context<shop::Account>,
@@ -335,6 +336,7 @@ const _: () = {
             { __move_error_form },
         >;
         const INFO: &'static actors::__macro::MethodInfo = &__move_info;
+        const CAN_WAIT: ::core::primitive::bool = false;
         fn invoke<'__call>(
             __actor: &'__call mut shop::Account,
             __context: &'__call actors::__macro::Context<shop::Account>,
@@ -415,15 +417,6 @@ const _: () = {
     }
     #[automatically_derived]
     impl actors::__macro::Message<__Checked> for __Message {
-        #[inline]
-        fn method(&self) -> &'static actors::__macro::MethodInfo {
-            match *self {
-                #[cfg(feature = "cash")]
-                __Message::__withdraw(..) => &__withdraw_info,
-                __Message::__move(..) => &__move_info,
-                __Message::__Impossible(__never) => match __never {}
-            }
-        }
         #[inline]
         fn open<__Open: actors::__macro::Open<__Checked>>(
             self,

@@ -599,6 +599,7 @@ const _: () = {
             { __size_error_form },
         >;
         const INFO: &'static ::distributed_actor::__macro::MethodInfo = &__size_info;
+        const CAN_WAIT: ::core::primitive::bool = false;
         fn invoke<'__call>(
             __actor: &'__call mut Cache<T, N>,
             __context: &'__call ::distributed_actor::__macro::Context<Cache<T, N>>,

@@ -59,11 +59,6 @@ pub struct ClockMethods<'__object>(
     clippy::pedantic,
     clippy::nursery
 )]
-#[diagnostic::on_unimplemented(
-    message = "`{Self}` must be a distributed actor to implement `Clock`",
-    label = "put `#[distributed_actor]` on this impl",
-    note = "a method of the protocol takes the context of its actor"
-)]
 pub trait __ClockObject: ::core::marker::Send {
     fn __now<'__call>(
         &'__call mut self,
@@ -826,7 +821,6 @@ const _: () = {
         ];
     }
     #[automatically_derived]
-    #[diagnostic::do_not_recommend]
     impl<
         __Actor: Clock
             + ::distributed_actor::__macro::DistributedActor<
@@ -872,6 +866,14 @@ const _: () = {
             ::std::boxed::Box::pin(<__Actor as Clock>::ring(__actor))
         }
     }
+    #[automatically_derived]
+    impl<
+        __Object: ?::core::marker::Sized + __ClockObject
+            + ::distributed_actor::__macro::Callable<
+                System = ::distributed_actor::__macro::DefaultSystem,
+                Context = ::distributed_actor::__macro::ProtocolContext,
+            >,
+    > ::distributed_actor::__macro::SupertraitOf<__Object> for dyn Clock {}
     #[automatically_derived]
     impl ::distributed_actor::__macro::IsProtocol for dyn Clock {}
     #[automatically_derived]

@@ -190,6 +190,7 @@ const _: () = {
             { __resolve_error_form },
         >;
         const INFO: &'static ::distributed_actor::__macro::MethodInfo = &__resolve_info;
+        const CAN_WAIT: ::core::primitive::bool = false;
         const INTERLEAVES: ::core::primitive::bool = true;
         fn lend() -> ::core::option::Option<
             ::distributed_actor::__macro::LendOf<Directory>,
@@ -381,13 +382,6 @@ const _: () = {
     }
     #[automatically_derived]
     impl ::distributed_actor::__macro::Message<__Checked> for __Message {
-        #[inline]
-        fn method(&self) -> &'static ::distributed_actor::__macro::MethodInfo {
-            match *self {
-                __Message::__insert(..) => &__insert_info,
-                __Message::__Impossible(__never) => match __never {}
-            }
-        }
         #[inline]
         fn open<__Open: ::distributed_actor::__macro::Open<__Checked>>(
             self,

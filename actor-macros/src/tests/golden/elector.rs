@@ -286,6 +286,7 @@ const _: () = {
             { __elect_error_form },
         >;
         const INFO: &'static ::distributed_actor::__macro::MethodInfo = &__elect_info;
+        const CAN_WAIT: ::core::primitive::bool = false;
         fn invoke<'__call>(
             __actor: &'__call mut Elector<S>,
             __context: &'__call ::distributed_actor::__macro::Context<Elector<S>>,

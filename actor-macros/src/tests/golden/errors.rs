@@ -220,13 +220,6 @@ const _: () = {
     #[automatically_derived]
     impl ::distributed_actor::__macro::Message<__Checked> for __Message {
         #[inline]
-        fn method(&self) -> &'static ::distributed_actor::__macro::MethodInfo {
-            match *self {
-                __Message::__sound(..) => &__sound_info,
-                __Message::__Impossible(__never) => match __never {}
-            }
-        }
-        #[inline]
         fn open<__Open: ::distributed_actor::__macro::Open<__Checked>>(
             self,
             __open: __Open,

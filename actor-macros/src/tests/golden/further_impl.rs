@@ -277,6 +277,7 @@ const _: () = {
             { __find_error_form },
         >;
         const INFO: &'static ::distributed_actor::__macro::MethodInfo = &__find_info;
+        const CAN_WAIT: ::core::primitive::bool = false;
         fn invoke<'__call>(
             __actor: &'__call mut super::Shop,
             __context: &'__call ::distributed_actor::__macro::Context<super::Shop>,

@@ -17,11 +17,12 @@ impl Light for Sundial {}
 )]
 const _: () = {
     const _: [(); ::distributed_actor::__macro::assert_state::<Sundial>()] = [];
-    static __IMPLEMENTATION: ::distributed_actor::__macro::Implementation<Sundial> = ::distributed_actor::__macro::Implementation::of::<
-        dyn Light,
-    >();
+    static __IMPLEMENTATION: ::distributed_actor::__macro::AnyImplementation<
+        <Sundial as ::distributed_actor::__macro::Callable>::System,
+    > = ::distributed_actor::__macro::Implementation::<Sundial>::of::<dyn Light>();
     ::distributed_actor::__macro::inventory::submit! {
-        ::distributed_actor::__macro::RegisteredImplementation(& __IMPLEMENTATION)
+        ::distributed_actor::__macro::RegisteredImplementation::of:: < Sundial > (&
+        __IMPLEMENTATION)
     }
     const __HAS_OWN_IMPL: ::core::primitive::bool = {
         use ::distributed_actor::__macro::NotMarked as _;

@@ -18,7 +18,7 @@ impl Greeter {
     }
 
     #[distributed]
-    fn future(&mut self) -> impl Future<Output = Vec<u8>> + Send {
+    async fn future(&mut self) -> impl Future<Output = Vec<u8>> + Send {
         std::future::ready(Vec::new())
     }
 }

@@ -3,8 +3,8 @@
 use distributed_actor::{ActorRef, distributed_actor};
 
 #[distributed_actor]
-trait Generic<T> {
-    fn hello(&mut self, value: T);
+trait Borrowing<'a> {
+    fn hello(&mut self, value: u8);
 }
 
 #[distributed_actor]

@@ -1,0 +1,290 @@
+//! The frame of a running method: what it passes on to the calls that it makes.
+//!
+//! A thread-local points to the frame while the method is polled. A task that the method starts with `tokio::spawn` does
+//! not inherit it.
+
+use std::{
+    cell::{Cell, OnceCell},
+    sync::Arc,
+    time::Instant,
+};
+
+use super::{metadata::Metadata, scope::Named};
+use crate::{CallScope, MethodInfo, TraceParent, catch_panic};
+
+scoped_tls_hkt::scoped_thread_local!(static CURRENT: for<'a> Current<'a>);
+
+thread_local! {
+    static MODE: Cell<Mode> = const { Cell::new(Mode(0)) };
+    /// Set when a method yields because it has made many calls.
+    static HAS_YIELDED: Cell<bool> = const { Cell::new(false) };
+}
+
+#[derive(Clone, Copy)]
+struct Current<'a> {
+    frame: &'a Frame,
+    /// `None` for code that is not a method, but acts for a call.
+    actor: Option<&'a dyn OpensScope>,
+}
+
+/// The most frequently needed facts, which can be read without access to the frame.
+///
+/// The lowest bits are the flags from [`IN_METHOD`] to [`IN_UNLOADING`]. Above them is the
+/// number of calls that the method or the main work has made without waiting, since it was last polled. All this is one
+/// number because it is read just after it was written: the processor would stall if only a part of it had been written.
+#[derive(Clone, Copy)]
+struct Mode(u32);
+
+/// Set while this thread runs a method of an actor.
+const IN_METHOD: u32 = 1;
+/// Set if [`CURRENT`] is the frame of the running method.
+const HAS_FRAME: u32 = 2;
+/// Set if the running method was called with metadata.
+const HAS_METADATA: u32 = 4;
+/// Set while this thread runs the main work of an actor.
+const IN_MAIN: u32 = 8;
+/// Set if the running method was called with a trace.
+const HAS_TRACE: u32 = 16;
+/// Set if the change of the running method has to be saved.
+const IN_STORED_METHOD: u32 = 32;
+/// Set while this thread drops the state of a stored actor.
+const IN_UNLOADING: u32 = 64;
+const STEP: u32 = 128;
+
+impl Mode {
+    fn has(self, flag: u32) -> bool {
+        self.0 & flag != 0
+    }
+}
+
+/// The number of calls that a method may make without waiting before other tasks of its thread run.
+const STEPS_MAX: u32 = 128;
+
+/// The three ways in which a method begins.
+#[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum MethodKind {
+    /// It runs to its end: a `fn`, or an `async fn` without an await.
+    #[default]
+    Sync,
+    /// It may wait, and has the actor to itself meanwhile.
+    Async,
+    /// It interleaves with others of its kind.
+    Shared,
+}
+
+/// A running method, as its own calls see it.
+#[derive(Default)]
+pub(crate) struct Frame {
+    /// `None` for work that is not a method call.
+    pub(crate) method: Option<&'static MethodInfo>,
+    pub(crate) kind: MethodKind,
+    pub(crate) deadline: Option<Instant>,
+    /// The scope of the caller.
+    pub(crate) parent: Option<CallScope>,
+    /// Created when it is needed, as when the method calls another actor. Most methods do not.
+    scope: OnceCell<CallScope>,
+}
+
+/// An actor that runs a method.
+pub(crate) trait OpensScope {
+    /// Lets other calls descend from a running method. Returns the number of its call, and the actor.
+    fn open_call(&self, kind: MethodKind) -> Option<(u64, Arc<dyn Named>)>;
+}
+
+impl Frame {
+    #[inline(always)]
+    pub(crate) fn new(method: Option<&'static MethodInfo>, kind: MethodKind) -> Self {
+        Self { method, kind, deadline: None, parent: None, scope: OnceCell::new() }
+    }
+
+    /// Returns the scope, if it has been created.
+    #[inline]
+    pub(crate) fn scope(&self) -> Option<&CallScope> {
+        self.scope.get()
+    }
+
+    /// Returns the scope, and creates it if necessary. A call with a trace or metadata has to do this when it begins.
+    pub(crate) fn open(&self, actor: &dyn OpensScope, trace: Option<TraceParent>) -> Option<&CallScope> {
+        if let Some(scope) = self.scope() {
+            return Some(scope);
+        }
+        let (method, (call, actor)) = (self.method?.name(), actor.open_call(self.kind)?);
+        let scope = CallScope::enter_method(call, actor, method, self.deadline, trace, self.parent.clone());
+        Some(self.scope.get_or_init(|| scope))
+    }
+
+    /// Runs user code as a part of this call, and catches its panic.
+    #[inline(always)]
+    pub(crate) fn catch<R>(&self, actor: Option<&dyn OpensScope>, run: impl FnOnce() -> R) -> Result<R, PanicText> {
+        self.enter(actor, || catch_panic(run))
+    }
+
+    #[inline(always)]
+    fn enter<R>(&self, actor: Option<&dyn OpensScope>, run: impl FnOnce() -> R) -> R {
+        let facts = match self.scope() {
+            Some(scope) => {
+                let has_metadata = if scope.0.metadata.is_some() { HAS_METADATA } else { 0 };
+                HAS_FRAME | has_metadata | if scope.trace().is_some() { HAS_TRACE } else { 0 }
+            }
+            // A `fn` awaits no calls, so without a scope it has nothing to pass on. Any `async fn` may ask for its scope.
+            None if self.kind == MethodKind::Sync && !self.method.is_some_and(MethodInfo::is_async) => 0,
+            None => HAS_FRAME,
+        };
+        let _restore = RestoreMode(MODE.replace(Mode(IN_METHOD | facts)));
+        CURRENT.set(Current { frame: self, actor }, run)
+    }
+}
+
+/// The message of a panic, if it has one.
+pub(crate) type PanicText = Option<Box<str>>;
+
+/// Runs a `fn` that has nothing to pass on, and catches its panic.
+#[inline(always)]
+pub(crate) fn catch_without_frame(run: impl FnOnce()) -> Result<(), PanicText> {
+    let _restore = RestoreMode(MODE.replace(Mode(IN_METHOD)));
+    catch_panic(run)
+}
+
+/// The frame of code that acts for the call with this scope.
+impl From<Option<CallScope>> for Frame {
+    fn from(scope: Option<CallScope>) -> Self {
+        Self { kind: MethodKind::Async, scope: scope.map_or_else(OnceCell::new, OnceCell::from), ..Self::default() }
+    }
+}
+
+/// Runs `run` as a part of the call with this frame. The frame is not `Sync`, so futures have to borrow it mutably.
+pub(crate) fn within<R>(frame: &mut Frame, run: impl FnOnce() -> R) -> R {
+    frame.enter(None, run)
+}
+
+impl CallScope {
+    /// Returns the scope of the method that this thread is polling.
+    #[must_use]
+    #[inline]
+    pub fn current() -> Option<Self> {
+        if MODE.get().has(HAS_FRAME) { current_scope() } else { None }
+    }
+}
+
+fn current_scope() -> Option<CallScope> {
+    CURRENT.with(|Current { frame, actor }| frame.scope().or_else(|| frame.open(actor?, None)).cloned())
+}
+
+/// Returns `true` if this thread runs a method, hook or constructor of an actor. Messages sent there must not wait for
+/// room: the receiver may be waiting for the sender.
+#[doc(hidden)]
+#[inline]
+#[must_use]
+pub fn in_method() -> bool {
+    MODE.get().has(IN_METHOD)
+}
+
+/// Returns the trace of the running method.
+pub(crate) fn current_trace() -> Option<TraceParent> {
+    if MODE.get().has(HAS_TRACE) { CURRENT.with(|current| current.frame.scope()?.trace()) } else { None }
+}
+
+/// Returns `true` if the running method has a trace or metadata, which its calls and messages inherit.
+#[inline]
+pub(crate) fn has_trace_or_metadata() -> bool {
+    MODE.get().has(HAS_TRACE | HAS_METADATA)
+}
+
+/// Returns the metadata of the running method.
+pub(crate) fn current_metadata() -> Option<Arc<Metadata>> {
+    if MODE.get().has(HAS_METADATA) { CURRENT.with(|current| current.frame.scope()?.0.metadata.clone()) } else { None }
+}
+
+/// Returns `true` if this thread runs a method, or the main work of an actor. The tokio task around it also runs others, so
+/// the calls of each are counted by [`may_go_on`], and not by tokio.
+#[inline]
+pub(crate) fn has_own_budget() -> bool {
+    MODE.get().has(IN_METHOD | IN_MAIN)
+}
+
+/// Counts one more call that was made without waiting. Returns `true` if the running method may continue at once.
+#[inline]
+pub(crate) fn may_go_on() -> bool {
+    let mode = MODE.get();
+    let may = mode.0 < STEPS_MAX * STEP;
+    if may {
+        MODE.replace(Mode(mode.0 + STEP));
+    } else {
+        MODE.replace(Mode(mode.0 % STEP));
+        HAS_YIELDED.set(true);
+    }
+    may
+}
+
+/// Runs `poll`. Also returns `true` if a method has used up its budget in it, and so can go on without being woken.
+pub(crate) fn notice_yield<R>(poll: impl FnOnce() -> R) -> (R, bool) {
+    HAS_YIELDED.set(false);
+    let polled = poll();
+    (polled, HAS_YIELDED.get())
+}
+
+/// Runs `run` as a part of a method.
+#[cfg_attr(not(debug_assertions), inline(always))]
+pub(crate) fn as_method<R>(run: impl FnOnce() -> R) -> R {
+    let mode = MODE.get();
+    let _restore = RestoreMode(mode);
+    MODE.replace(Mode(mode.0 & !(IN_STORED_METHOD | IN_UNLOADING) | IN_METHOD));
+    run()
+}
+
+/// Runs `run` as a part of a method whose change has to be saved. Other actors that it calls do not inherit this.
+pub(crate) fn as_stored_method<R>(run: impl FnOnce() -> R) -> R {
+    with_flag(IN_STORED_METHOD, run)
+}
+
+#[inline]
+pub(crate) fn in_stored_method() -> bool {
+    MODE.get().has(IN_STORED_METHOD)
+}
+
+/// Runs `run`, which drops the state of a stored actor.
+pub(crate) fn as_unloading(run: impl FnOnce()) {
+    with_flag(IN_UNLOADING, run);
+}
+
+pub(crate) fn in_unloading() -> bool {
+    MODE.get().has(IN_UNLOADING)
+}
+
+fn with_flag<R>(flag: u32, run: impl FnOnce() -> R) -> R {
+    let _restore = RestoreMode(MODE.replace(Mode(MODE.get().0 & !(IN_STORED_METHOD | IN_UNLOADING) | flag)));
+    run()
+}
+
+/// Runs `run` as the main work of an actor, even if this thread runs a method.
+#[inline]
+pub(crate) fn as_main<R>(run: impl FnOnce() -> R) -> R {
+    let _restore = RestoreMode(MODE.replace(Mode(IN_MAIN)));
+    run()
+}
+
+struct RestoreMode(Mode);
+
+impl Drop for RestoreMode {
+    #[inline]
+    fn drop(&mut self) {
+        MODE.replace(self.0);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::ChainLink;
+
+    #[test]
+    fn the_outer_scope_is_back_after_a_panic() {
+        let link = ChainLink { call: 1, actor: "a".into(), method: "m".into() };
+        let mut inner = Frame::from(CallScope::from_links(vec![link], None));
+        let result =
+            std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| within(&mut inner, || panic!("expected"))));
+        assert!(result.is_err());
+        assert!(CallScope::current().is_none());
+        assert!(inner.scope().is_some());
+    }
+}

@@ -1,0 +1,225 @@
+//! The three ways in which a method begins: as a `fn`, as an `async fn`, and as one that shares its actor.
+//!
+//! Every method goes through one of them, whether it runs on its caller's task (`admission.rs`) or from the mailbox
+//! (`activity.rs`). Its [`RunningJob`] is on the stack, and moves to the heap only if the method waits.
+
+use std::{
+    mem,
+    pin::Pin,
+    task::{Context, Poll, Waker},
+};
+
+use super::{
+    interleaving::PendingSet,
+    running_job::{Interruption, PendingJob, RunningJob, note_running},
+    spare,
+};
+use crate::{
+    ActorSystem, MethodInfo, SystemError,
+    call::{
+        frame::{MethodKind, PanicText, catch_without_frame},
+        result_to::{Delivering, MethodSource},
+    },
+    scheduler::budget::without_budget,
+    system::{
+        ActorCell, AnyActor, CellState, JobEnd, PendingMethod,
+        access::{Access, Held, Returning},
+        any_result::BegunMethod,
+    },
+};
+
+/// The state after a job, and how the job has ended. Or, as an error, the method if it is pending after its first poll. It is
+/// then polled again without being woken.
+pub(super) type Ran<S> = Result<(Box<CellState<S>>, JobEnd), PendingMethod<S>>;
+
+impl<S: ActorSystem> ActorCell<S> {
+    /// Runs a `fn`, and closes its job if it [needs one](RunningJob::is_needed). If it panics, returns the error for its caller.
+    #[inline(always)]
+    pub(super) fn run_sync(
+        &self,
+        state: &mut CellState<S>,
+        method: Option<&'static MethodInfo>,
+        mut job: Option<&mut RunningJob>,
+        mut run: impl FnMut(&mut dyn AnyActor<S>),
+    ) -> Result<(), Box<SystemError>> {
+        let ran = if let Some(job) = &mut job {
+            state.enter(job);
+            let ran = job.run(self, || {
+                without_budget(|| run(&mut *state.actor));
+                Poll::Ready(())
+            });
+            state.leave(job);
+            ran.map(|_| job.close(self))
+        } else {
+            method.inspect(|method| self.count_begun(method));
+            let _running = note_running(&self.system, method);
+            catch_without_frame(|| without_budget(|| run(&mut *state.actor)))
+        };
+        ran.map_err(|text| self.sync_panicked(state, method, job, text))
+    }
+
+    #[cold]
+    fn sync_panicked(
+        &self,
+        state: &CellState<S>,
+        method: Option<&'static MethodInfo>,
+        job: Option<&mut RunningJob>,
+        text: PanicText,
+    ) -> Box<SystemError> {
+        state.note_panic(self, method, &text);
+        let mut late = RunningJob::new(method, MethodKind::Sync);
+        Box::new(job.unwrap_or(&mut late).fail(self, Interruption::Panicked(text)).0)
+    }
+
+    /// Begins an `async fn` that has the actor to itself. Ends `job`, unless the method is pending.
+    #[inline(always)]
+    pub(super) fn begin_async(
+        &self,
+        mut state: Box<CellState<S>>,
+        job: &mut RunningJob,
+        source: &mut impl MethodSource<S>,
+    ) -> Ran<S> {
+        state.enter(job);
+        let returning = Returning::expect();
+        let mut method = source.begin(Access::Alone(Held::new(state)));
+        let polled = self.poll_first(&mut method, job, source);
+        match returning.take() {
+            Some(mut state) if matches!(polled, Ok(Poll::Ready(()))) => {
+                state.leave(job);
+                job.close(self);
+                Ok((state, JobEnd::Done))
+            }
+            state => self.go_on_alone(state, method, polled.err(), job, source),
+        }
+    }
+
+    #[inline(never)]
+    fn go_on_alone(
+        &self,
+        state: Option<Box<CellState<S>>>,
+        method: Option<BegunMethod<S>>,
+        panic: Option<PanicText>,
+        job: &mut RunningJob,
+        source: &mut impl MethodSource<S>,
+    ) -> Ran<S> {
+        let rest = self.rest_of(method, job, source);
+        match state.zip(panic) {
+            Some((state, text)) => Ok(self.end_alone(state, job, Err(Interruption::Panicked(text)))),
+            None => Err(Box::pin(Alone(PendingJob::new(self.arc(), mem::take(job), rest)))),
+        }
+    }
+
+    fn end_alone(
+        &self,
+        mut state: Box<CellState<S>>,
+        job: &mut RunningJob,
+        ran: Result<(), Interruption>,
+    ) -> (Box<CellState<S>>, JobEnd) {
+        state.leave(job);
+        if let Err(Interruption::Panicked(text)) = &ran {
+            state.note_panic(self, job.frame.method, text);
+        }
+        (state, job.end(self, ran))
+    }
+
+    /// Begins a method beside those that are pending in `set`. Ends `job`, or adds it to them.
+    pub(super) fn begin_shared(
+        &self,
+        set: &mut PendingSet<S>,
+        job: &mut RunningJob,
+        source: &mut impl MethodSource<S>,
+    ) {
+        let mut method = source.begin(Access::Shared(set.lend(job)));
+        let polled = self.poll_first(&mut method, job, source);
+        if let Ok(Poll::Ready(())) = polled {
+            return job.close(self);
+        }
+        let rest = self.rest_of(method, job, source);
+        match polled {
+            Err(text) => set.note_end(job.end(self, Err(Interruption::Panicked(text)))),
+            Ok(_) => set.add(Some(PendingJob::new(self.arc(), mem::take(job), rest))),
+        }
+    }
+
+    /// Polls a method for the first time, and takes it if it has returned, as most do.
+    #[inline(always)]
+    fn poll_first(
+        &self,
+        method: &mut Option<BegunMethod<S>>,
+        job: &mut RunningJob,
+        source: &mut impl MethodSource<S>,
+    ) -> Result<Poll<()>, PanicText> {
+        let Some(BegunMethod { future, .. }) = method else { return Ok(Poll::Ready(())) };
+        // A method that is pending is polled again with a waker.
+        let polled = job.run(self, || {
+            future.poll_method(&mut Context::from_waker(Waker::noop()), &mut |result| source.receive(result))
+        });
+        if let Some(method) = method.take_if(|_| matches!(polled, Ok(Poll::Ready(())))) {
+            spare::keep_future(method.key, method.future);
+        }
+        polled
+    }
+
+    /// Lets the caller wait for a method that has not returned.
+    fn rest_of(
+        &self,
+        method: Option<BegunMethod<S>>,
+        job: &mut RunningJob,
+        source: &mut impl MethodSource<S>,
+    ) -> Option<Delivering<S>> {
+        let (receiver, call) = source.wait(job.frame.parent.as_ref());
+        if let Some(call) = call {
+            job.follow_caller(self, call);
+        }
+        method.map(|method| receiver.send_later(method))
+    }
+}
+
+impl<S: ActorSystem> CellState<S> {
+    /// Shows a job's call in the actor's context.
+    #[inline(always)]
+    fn enter(&mut self, job: &RunningJob) {
+        if let Some(scope) = job.frame.scope() {
+            self.actor.set_scope(Some(scope.clone()));
+        }
+    }
+
+    /// Undoes that.
+    #[inline(always)]
+    fn leave(&mut self, job: &RunningJob) {
+        if job.frame.scope().is_some() {
+            self.actor.set_scope(None);
+        }
+    }
+
+    /// Records a panic as the reason for the actor's end.
+    fn note_panic(&self, cell: &ActorCell<S>, method: Option<&'static MethodInfo>, text: &PanicText) {
+        self.shared().panicked(method, text.as_deref().filter(|_| cell.system.settings().send_panic_text));
+    }
+}
+
+/// A pending job that has the actor to itself.
+struct Alone<S: ActorSystem>(PendingJob<S>);
+
+/// Nothing in it is structurally pinned.
+impl<S: ActorSystem> Unpin for Alone<S> {}
+
+impl<S: ActorSystem> Future for Alone<S> {
+    type Output = (Box<CellState<S>>, JobEnd);
+
+    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
+        let (pending, returning) = (&mut self.0, Returning::expect());
+        let (Poll::Ready(ran), Some(state)) = (pending.poll(cx), returning.take()) else { return Poll::Pending };
+        Poll::Ready(pending.cell.end_alone(state, &mut pending.job, ran))
+    }
+}
+
+impl<S: ActorSystem> Drop for Alone<S> {
+    fn drop(&mut self) {
+        let returning = Returning::expect();
+        self.0.abandon();
+        if let Some(state) = returning.take() {
+            self.0.cell.discard(state);
+        }
+    }
+}

@@ -1,0 +1,93 @@
+//! The part of a mailbox for methods that interleave: which calls run, and which thread has their pending set.
+
+use std::{any::Any, task::Waker};
+
+use actor_wire::{store_waker, wake};
+
+use super::{Mailbox, MailboxItem, backlog::Sharing};
+use crate::call::enqueue::Stop;
+
+/// What an activity does next beside the jobs that interleave.
+pub(crate) enum NextShared<J> {
+    /// Run this job, too.
+    Job(J),
+    /// Nothing for now.
+    None,
+    /// Cancel all of them.
+    StopNow,
+}
+
+impl<S, J: MailboxItem> Mailbox<S, J> {
+    /// Adds a call to those that interleave. If it has no number, nothing can descend from it.
+    pub(crate) fn begin_shared(&self, call: Option<u64>) {
+        let mut inner = self.lock();
+        let sharing = inner.backlog().sharing.get_or_insert_with(Sharing::default);
+        sharing.calls.extend(call);
+    }
+
+    /// Removes a call that has ended from those that interleave.
+    pub(crate) fn end_shared(&self, call: u64) {
+        if let Some(sharing) = self.lock().sharing() {
+            sharing.calls.remove(&call);
+        }
+    }
+
+    /// Takes the pending jobs for a caller that begins another one on its own task, if no job would be overtaken.
+    #[inline]
+    pub(crate) fn borrow_pending(&self) -> Option<Box<dyn Any + Send>> {
+        let mut inner = self.lock();
+        if inner.needs_attention() {
+            return None;
+        }
+        inner.sharing().filter(|sharing| sharing.nested.is_empty())?.pending.take()
+    }
+
+    /// Takes the pending jobs for their activity. If a caller has them, `waker` is woken when they are back.
+    pub(crate) fn take_pending(&self, waker: &Waker) -> Option<Box<dyn Any + Send>> {
+        let mut inner = self.lock();
+        let sharing = inner.sharing()?;
+        if sharing.pending.is_none() {
+            store_waker(&mut sharing.wants_pending, waker);
+        }
+        sharing.pending.take()
+    }
+
+    /// Leaves the pending jobs to the next thread that wants them. Drops them if the actor has ended.
+    #[inline]
+    pub(crate) fn leave_pending(&self, pending: Box<dyn Any + Send>) {
+        let mut inner = self.lock();
+        let Some(sharing) = inner.sharing() else { return };
+        sharing.pending = Some(pending);
+        let activity = sharing.wants_pending.take();
+        drop(inner);
+        wake(activity);
+    }
+
+    /// Returns a job that may run beside the `pending` jobs that interleave. If there is none, `waker` is woken when
+    /// there is one, or when all of them have to be cancelled.
+    pub(crate) fn next_shared(&self, pending: usize, waker: &Waker) -> NextShared<J> {
+        // Dropped after the lock.
+        let _replaced;
+        let mut inner = self.lock();
+        if inner.stop == Stop::Now {
+            return NextShared::StopNow;
+        }
+        if let Some(waiting) = inner.next_nested() {
+            return NextShared::Job(waiting.job);
+        }
+        if pending < self.room()
+            && inner.can_share_more()
+            && let Some((job, admitted)) = inner.pop(self.room())
+        {
+            self.update(&mut inner);
+            drop(inner);
+            wake(admitted);
+            return NextShared::Job(job);
+        }
+        let activity = &mut inner.backlog().activity;
+        if !activity.as_ref().is_some_and(|known| known.will_wake(waker)) {
+            _replaced = activity.replace(waker.clone());
+        }
+        NextShared::None
+    }
+}

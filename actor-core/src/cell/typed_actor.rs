@@ -1,0 +1,213 @@
+//! The code that is compiled for each type of actor. The rest of the cell reaches it through pointers.
+
+use std::{
+    any::{Any, TypeId, type_name},
+    collections::VecDeque,
+    mem,
+    sync::{Arc, OnceLock},
+};
+
+use actor_wire::{drop_safely, now_or_never};
+
+use super::{
+    execute::begin_alone,
+    implementation::Implementation,
+    mailbox::{KEPT_LENGTH_MAX, PackedMessages},
+    spare,
+};
+use crate::{
+    ActorSystem, BoxFuture, CallScope, Callable, Context, DistributedActor, ExitReason, IdOf, Local, Method,
+    Terminated,
+    call::{enqueue::WhenFull, frame::MethodKind, result_to::Receiver},
+    system::{
+        ActorType, AnyActor, CellState, Downcast, Envelope, Job, Message, MessageInfo, MethodKinds, Open,
+        SharedContext,
+        access::{Held, Messages, TypedActor, no_state},
+        any_result::BegunMethod,
+        method::kind_of,
+    },
+};
+
+impl<A: DistributedActor> TypedActor<A> {
+    pub(crate) const TYPE: &'static ActorType<A::System> = &ActorType {
+        name: type_name::<A>,
+        id: TypeId::of::<A>,
+        own_methods: |position| if position < A::METHODS.len() { Some(&A::METHODS[position].any) } else { None },
+        own_methods_count: A::METHODS.len(),
+        protocols: Implementation::<A>::all,
+        begin_message: if MethodKinds::of(A::METHODS).has_async { Some(Self::begin_message) } else { None },
+        on_stop: if A::HAS_ON_STOP { Some(Self::on_stop) } else { None },
+        completes: A::__COMPLETES,
+        has_conditions: A::HAS_CONDITIONS,
+        is_reentrant: A::IS_REENTRANT,
+        needs_drop: mem::needs_drop::<A>(),
+    };
+
+    /// Creates the state of a cell, in the memory of an ended actor if there is one.
+    pub(crate) fn state(actor: A, context: Context<A>) -> Box<CellState<A::System>> {
+        let mut state = match spare::take_state(TypeId::of::<Self>()) {
+            Some(state) => state,
+            None => CellState::new(Box::new(Self { parts: None, first: None, taken: Messages(VecDeque::new()) })),
+        };
+        Self::of(&mut *state.actor).parts = Some((actor, context));
+        state
+    }
+
+    #[inline(always)]
+    fn next_message(&mut self) -> Option<A::Message> {
+        if let message @ Some(_) = self.first.take() {
+            return message;
+        }
+        let Messages(taken) = &mut self.taken;
+        let message = taken.pop_front();
+        if taken.is_empty() && taken.capacity() > KEPT_LENGTH_MAX {
+            *taken = VecDeque::new();
+        }
+        message
+    }
+
+    #[allow(clippy::question_mark, reason = "`?` adds functions for each actor")]
+    fn begin_message(mut state: Held<A::System>) -> Option<BegunMethod<A::System>> {
+        let Some(message) = Self::of(state.actor()).next_message() else { return None };
+        message.open(Begin(state))
+    }
+
+    fn on_stop<'a>(actor: &'a mut dyn AnyActor<A::System>, reason: &'a ExitReason) -> BoxFuture<'a, ()> {
+        let (actor, context) = Self::open(actor);
+        Box::pin(async move {
+            if !context.is_unstarted {
+                actor.__on_stop(context, reason).await;
+            }
+        })
+    }
+}
+
+impl<A: DistributedActor> AnyActor<A::System> for TypedActor<A> {
+    fn set_scope(&mut self, scope: Option<CallScope>) {
+        self.parts().1.scope = scope;
+    }
+
+    fn shared(&self) -> &OnceLock<Arc<SharedContext<A::System>>> {
+        let Some((_, context)) = &self.parts else { no_state() };
+        &context.shared
+    }
+
+    fn run_message(&mut self) {
+        if let Some(message) = self.next_message() {
+            let (actor, context) = self.parts();
+            message.open(Run(actor, context));
+        }
+    }
+
+    fn take_messages(&mut self, queued: &mut PackedMessages) -> usize {
+        mem::swap(&mut self.taken.0, messages_in(queued));
+        self.taken.0.len()
+    }
+
+    fn return_messages(&mut self, queued: &mut PackedMessages) {
+        let queued = messages_in(queued);
+        while let Some(message) = queued.pop_front() {
+            self.taken.0.push_back(message);
+        }
+        mem::swap(&mut self.taken.0, queued);
+    }
+
+    fn on_terminated(&mut self, who: IdOf<A>, how: Terminated) -> BoxFuture<'_, ()> {
+        let (actor, context) = self.parts();
+        Box::pin(actor.__on_terminated(context, who, how))
+    }
+
+    fn clear(&mut self) {
+        drop_safely(self.parts.take());
+        while let Some(message) = self.next_message() {
+            drop_safely(message);
+        }
+    }
+}
+
+#[inline]
+fn messages_in<M: Send + 'static>(queued: &mut PackedMessages) -> &mut VecDeque<M> {
+    let queued: &mut dyn Any = match queued {
+        Some(queued) => &mut **queued,
+        None => &mut **queued.insert(Box::new(Messages::<M>(VecDeque::new()))),
+    };
+    let Some(Messages(messages)) = queued.downcast_mut() else { no_state() };
+    messages
+}
+
+impl<A: ?Sized + Callable> Local<A> {
+    /// Queues a one-way message that has no options. Returns it as a job if it needs more than its turn.
+    #[inline(always)]
+    pub(crate) fn send_message<M: Method<A>>(&self, args: M::Args, full: WhenFull) -> Option<Box<Job<A::System>>> {
+        let info = const { &MessageInfo { method: M::INFO, kind: kind_of::<M, A>() } };
+        match M::pack(args, |message| self.send_packed(info, message, full)) {
+            Ok(job) => job,
+            Err(args) => Some(Job::invoke::<M, A>(self.1, args, Receiver::OneWay, None)),
+        }
+    }
+
+    #[inline(never)]
+    fn send_packed(
+        &self,
+        info: &'static MessageInfo,
+        message: A::Message,
+        full: WhenFull,
+    ) -> Option<Box<Job<A::System>>> {
+        let (cell, mut message) = (&*self.0, Some(message));
+        if cell.packs_messages() {
+            if let Some(mut state) = cell.mailbox.take_for_later() {
+                A::Context::put_message(&mut *state.actor, message?);
+                state.packed = 1;
+                cell.schedule(state, Some(Envelope::Message(info)));
+                return None;
+            }
+            cell.queue_plain(Envelope::Message(info), full, &mut |queued| {
+                if let Some(message) = message.take() {
+                    messages_in(queued).push_back(message);
+                }
+            });
+        }
+        Some(message?.open(IntoJob))
+    }
+}
+
+/// Opens a message by running its `fn`.
+struct Run<'a, A: DistributedActor>(&'a mut A, &'a Context<A>);
+
+impl<A: DistributedActor> Open<A> for Run<'_, A> {
+    type Output = ();
+
+    #[inline]
+    fn with<M: Method<A>>(self, args: M::Args) {
+        if const { !M::CAN_WAIT } {
+            now_or_never(M::invoke(self.0, self.1, args));
+        }
+    }
+}
+
+/// Opens a message by creating the future of its `async fn`.
+struct Begin<S: ActorSystem>(Held<S>);
+
+impl<A: DistributedActor> Open<A> for Begin<A::System> {
+    type Output = Option<BegunMethod<A::System>>;
+
+    #[inline(always)]
+    fn with<M: Method<A>>(self, args: M::Args) -> Self::Output {
+        if const { matches!(kind_of::<M, A>(), MethodKind::Async) } {
+            Some(begin_alone::<A, M>(self.0, args))
+        } else {
+            None
+        }
+    }
+}
+
+/// Opens a message by putting it into a job.
+struct IntoJob;
+
+impl<A: ?Sized + Callable> Open<A> for IntoJob {
+    type Output = Box<Job<A::System>>;
+
+    fn with<M: Method<A>>(self, args: M::Args) -> Self::Output {
+        Job::invoke::<M, A>(None, args, Receiver::OneWay, None)
+    }
+}

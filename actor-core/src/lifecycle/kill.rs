@@ -1,0 +1,73 @@
+//! Ends an actor without waiting for its running methods.
+
+use std::future::poll_fn;
+
+use crate::{
+    ActorRef, ActorSystem, AnyLocal, BoxFuture, Callable, CancelToken, FailureOf, SystemError, Terminated,
+    call::{cancel::CancelOnDrop, enqueue::Stop},
+    push_and_tidy,
+};
+
+impl<A: ?Sized + Callable> ActorRef<A> {
+    /// Ends the actor at the next await of its running method, even if that hangs. Skips the method under `#[on_stop]`.
+    ///
+    /// The running calls and the queued ones fail with `ActorStopped`. This also cuts short a `complete` method. The exit
+    /// reason is [`Killed`](crate::Exit::Killed), which counts as a failure for linked actors and for supervisors.
+    ///
+    /// The request takes effect even if the result is dropped. Await the result to wait until the actor's state is gone. A
+    /// method that blocks its thread has no next await, and is waited for.
+    ///
+    /// - **A pool** ends with all its workers.
+    /// - **A supervised actor** is restarted as after a crash, and keeps its queued calls.
+    /// - **An entity** loses the change of its running method, and is loaded again for its next call.
+    ///
+    /// This is an associated function, so that it hides no method of the actor.
+    ///
+    /// # Errors
+    /// - [`SystemError::UnknownActor`] if the actor has ended already.
+    /// - [`SystemError::UnknownMethod`] if its node is of version 0.1.2 or earlier, or [`SystemError::Storage`] for an
+    ///   entity there. The actor goes on running.
+    /// - For an actor on another node, the errors of a call. The request needs the permission for `stop`.
+    ///
+    #[doc = include_str!("../examples/kill.md")]
+    pub fn kill(this: &Self) -> BoxFuture<'static, Result<(), FailureOf<A>>> {
+        let Some(local) = Self::local(this) else { return this.system().remote_kill(this.id()) };
+        let killed = local.erase().kill();
+        Box::pin(async { Ok(killed.await?) })
+    }
+}
+
+impl<S: ActorSystem> AnyLocal<S> {
+    /// Kills the actor like [`ActorRef::kill`]. The result waits until its state is gone.
+    ///
+    /// # Errors
+    /// [`SystemError::UnknownActor`] if the actor has ended already.
+    pub fn kill(&self) -> impl Future<Output = Result<(), SystemError>> + Send + use<S> {
+        let gone = self.begin_kill().map(CancelOnDrop);
+        async move {
+            let gone = gone?;
+            poll_fn(|cx| if gone.0.poll(cx.waker()) { Ok(()).into() } else { std::task::Poll::Pending }).await
+        }
+    }
+
+    /// Returns a token that is cancelled when the present state is gone.
+    fn begin_kill(&self) -> Result<CancelToken, SystemError> {
+        let (cell, gone) = (&*self.0, CancelToken::new());
+        // The lock makes sure that the request does not reach a later state.
+        let mut link_state = cell.listeners().link_state();
+        if link_state.over.is_some() {
+            return Err(SystemError::UnknownActor { actor: cell.id.to_string().into() });
+        }
+        if cell.owner().is_some_and(|owner| owner.is_vacant()) {
+            gone.cancel();
+            return Ok(gone);
+        }
+        push_and_tidy(&mut link_state.links.kills, CancelOnDrop(gone.clone()), |kill| !kill.0.is_cancelled());
+        let idle = cell.mailbox.stop(Stop::Now);
+        drop(link_state);
+        if let Some(state) = idle {
+            cell.finish_elsewhere(state, Terminated::Stopped);
+        }
+        Ok(gone)
+    }
+}

@@ -1,0 +1,111 @@
+//! References that exist before their actors.
+
+use std::{
+    fmt,
+    future::poll_fn,
+    marker::PhantomData,
+    sync::{Arc, Mutex},
+    task::{Poll, Waker},
+};
+
+use actor_wire::lock;
+
+use super::{hooks, options::SpawnOptions};
+use crate::{
+    ActorRef, ActorSystem, Callable, CancelToken, Context, DistributedActor, Exit, ExitReason, Local, Terminated,
+    WeakLocal,
+    system::{ActorCell, CellCore, access::TypedActor},
+};
+
+/// Returns a reference to an actor that does not exist yet, and what spawns it.
+pub fn reserve<A: DistributedActor>(system: &A::System) -> (ActorRef<A>, Reserved<A>) {
+    let core = CellCore::new(system.assign_id::<A>(), system.unguarded());
+    let cell = ActorCell::spawn(core, TypedActor::<A>::TYPE, SpawnOptions::<A>::new().into(), None, &mut |_| None);
+    let reservation = Reservation::of(&cell);
+    system.actor_ready::<A>(&cell.id, WeakLocal(cell.me.clone(), None));
+    (ActorRef::of_local(Local(cell, None)), Reserved { reservation, actor: PhantomData })
+}
+
+/// The right to spawn an actor whose reference exists already: see `Node::reserve`.
+///
+/// If this is dropped, the waiting calls and all later ones fail with `UnknownActor`, whose text names the cause. `stop`,
+/// `kill` and the node's shutdown end a reservation, too.
+#[must_use = "calls fail if the reservation is dropped before its actor is spawned"]
+pub struct Reserved<A: Callable> {
+    reservation: Arc<Reservation<A::System>>,
+    actor: PhantomData<fn(A)>,
+}
+
+impl<A: DistributedActor> Reserved<A> {
+    /// Spawns the actor. It runs its method under `#[on_start]`, and then the calls that have waited.
+    ///
+    /// If the reservation has been ended, this drops `actor` without running its hooks.
+    pub fn spawn(self, actor: A) {
+        let Some(cell) = self.reservation.take() else { return };
+        if cell.mailbox.is_stopping() {
+            return cell.finish(None, Terminated::Stopped);
+        }
+        let context = Context::new(cell.system.clone(), cell.id.clone(), WeakLocal(cell.me.clone(), None));
+        let state = TypedActor::state(actor, context);
+        if A::HAS_ON_START { cell.schedule(state, Some(hooks::start::<A>().into())) } else { cell.give_back(state) }
+    }
+}
+
+impl<A: Callable> Drop for Reserved<A> {
+    fn drop(&mut self) {
+        self.reservation.give_up();
+    }
+}
+
+impl<A: Callable> fmt::Debug for Reserved<A> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Reserved").finish_non_exhaustive()
+    }
+}
+
+/// Stands for the holder of a state that does not exist yet. To its mailbox, the actor is busy.
+struct Reservation<S: ActorSystem> {
+    /// `None` once the actor was spawned, or has ended.
+    cell: Mutex<Option<Arc<ActorCell<S>>>>,
+    is_taken: CancelToken,
+}
+
+impl<S: ActorSystem> Reservation<S> {
+    fn of(cell: &Arc<ActorCell<S>>) -> Arc<Self> {
+        cell.mailbox.revive();
+        let this = Arc::new(Self { cell: Mutex::new(Some(cell.clone())), is_taken: CancelToken::new() });
+        // A shutdown would wait in vain for the queued calls, unless the reservation is made by work that it waits for.
+        let (watched, ends_at_shutdown) = (this.clone(), !cell.system.settings().is_draining());
+        drop(cell.system.execute(Box::pin(async move {
+            let stopped = poll_fn(|cx| watched.poll_stopped(ends_at_shutdown, cx.waker()));
+            if watched.is_taken.or_cancelled(stopped).await.is_some()
+                && let Some(cell) = watched.take()
+            {
+                cell.finish(None, Terminated::Stopped);
+            }
+        })));
+        this
+    }
+
+    /// Waits for a request to stop, as a running method would. The lock keeps this from displacing the waker of a real one.
+    fn poll_stopped(&self, ends_at_shutdown: bool, waker: &Waker) -> Poll<()> {
+        let is_stopped = lock(&self.cell).as_ref().is_none_or(|cell| {
+            cell.mailbox.poll_stop_now(waker)
+                || cell.mailbox.is_stopping()
+                || (ends_at_shutdown && cell.system.settings().is_draining())
+        });
+        if is_stopped { Poll::Ready(()) } else { Poll::Pending }
+    }
+
+    fn take(&self) -> Option<Arc<ActorCell<S>>> {
+        self.is_taken.cancel();
+        lock(&self.cell).take()
+    }
+
+    fn give_up(&self) {
+        let Some(cell) = self.take() else { return };
+        let reason = ExitReason::new(Exit::StartFailed, "its reservation was dropped");
+        cell.note_start_failure(&reason);
+        cell.finish_vacant(Terminated::Failed(Box::new(reason)));
+    }
+}

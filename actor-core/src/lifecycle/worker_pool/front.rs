@@ -1,0 +1,219 @@
+//! The cell that a pool's references lead to. It is busy for as long as the pool has calls, and so is drained, stopped and
+//! restarted like any actor.
+
+use std::{
+    any::Any,
+    pin::Pin,
+    sync::{Arc, Mutex, OnceLock, Weak},
+    task::{Context, Poll, ready},
+};
+
+use actor_wire::lock;
+
+use super::workers::{AnyFactory, Workers, cell_options};
+use crate::{
+    ActorSystem, BoxFuture, CallScope, Dispatcher, ExitReason, Terminated,
+    call::enqueue::Stop,
+    cell::mailbox::PackedMessages,
+    lifecycle::{restart_state::RestartState, start_gate::StartGate},
+    system::{
+        ActorCell, ActorType, AnyActor, CellState, JobEnd, PendingMethod, SharedContext, StateOwner, access::no_state,
+        nothing,
+    },
+};
+
+/// The owner of a pool's front.
+pub(super) struct Front<S: ActorSystem> {
+    count: usize,
+    factory: Arc<dyn AnyFactory<S>>,
+    /// Where the workers run.
+    dispatcher: Option<Dispatcher>,
+    /// Set for a supervised pool.
+    restart_state: Option<Arc<RestartState>>,
+    /// The workers of the present state.
+    workers: Mutex<Weak<Workers<S>>>,
+}
+
+impl<S: ActorSystem> Front<S> {
+    pub(super) fn new(
+        count: usize,
+        factory: Arc<dyn AnyFactory<S>>,
+        dispatcher: Option<Dispatcher>,
+        restart_state: Option<Arc<RestartState>>,
+    ) -> Arc<Self> {
+        Arc::new(Self { count, factory, dispatcher, restart_state, workers: Mutex::default() })
+    }
+
+    pub(super) fn spawn(
+        self: Arc<Self>,
+        system: &S,
+        actor_type: &'static ActorType<S>,
+        gate: Option<Arc<StartGate>>,
+    ) -> Arc<ActorCell<S>> {
+        let core = self.factory.core(system);
+        let cell = ActorCell::spawn(core, actor_type, cell_options(None), Some(self.clone()), &mut |_| None);
+        self.occupy(&cell, gate);
+        self.factory.announce(&cell);
+        cell
+    }
+
+    /// Gives the front new workers.
+    fn occupy(&self, cell: &ActorCell<S>, gate: Option<Arc<StartGate>>) {
+        let workers = Workers::new(cell, self.count, self.factory.clone(), self.dispatcher.as_ref(), gate);
+        *lock(&self.workers) = Arc::downgrade(&workers);
+        cell.occupy(
+            CellState::new(Box::new(FrontState { workers: Some(workers.clone()), shared: OnceLock::new() })),
+            None,
+        );
+        workers.start();
+    }
+
+    fn restarts(&self) -> Option<&dyn StateOwner<S>> {
+        Some(self.restart_state.as_deref()?)
+    }
+}
+
+/// Gives a supervised pool that has ended new workers.
+pub(in crate::lifecycle) fn restart<S: ActorSystem>(cell: &ActorCell<S>, gate: Arc<StartGate>) {
+    if let Some(front) = cell.owner().and_then(|owner| (owner as &dyn Any).downcast_ref::<Front<S>>()) {
+        front.occupy(cell, Some(gate));
+    }
+}
+
+impl<S: ActorSystem> StateOwner<S> for Front<S> {
+    fn may_return(&self) -> bool {
+        self.restarts().is_some_and(StateOwner::may_return)
+    }
+
+    fn is_supervised(&self) -> bool {
+        self.restarts().is_some_and(StateOwner::is_supervised)
+    }
+
+    fn drop_state(&self, state: Option<Box<CellState<S>>>) {
+        CellState::end(state);
+    }
+
+    fn state_has_ended(&self, cell: &ActorCell<S>, reason: &ExitReason) -> bool {
+        self.restarts().is_some_and(|restarts| restarts.state_has_ended(cell, reason))
+    }
+
+    fn is_vacant(&self) -> bool {
+        self.restarts().is_some_and(StateOwner::is_vacant)
+    }
+
+    fn hides_stop_hook(&self) -> bool {
+        self.factory.worker_type().on_stop.is_none()
+    }
+
+    fn bounds_mailbox(&self) -> bool {
+        true
+    }
+
+    fn sees_jobs(&self) -> bool {
+        true
+    }
+
+    fn state_is_needed(&self, _: &ActorCell<S>) {
+        let workers = lock(&self.workers).upgrade();
+        workers.inspect(|workers| workers.hand_out());
+    }
+
+    /// Returns the job to the queue. Serving begins at the first poll, when the jobs that were taken with it are back, too.
+    fn prepare(
+        &self,
+        cell: &Arc<ActorCell<S>>,
+        mut state: Box<CellState<S>>,
+    ) -> Result<Box<CellState<S>>, PendingMethod<S>> {
+        if let Some(job) = state.first.take() {
+            cell.mailbox.put_first(job);
+        }
+        let workers = FrontState::workers_of(&mut *state.actor);
+        Err(Box::pin(Serving { front: cell.clone(), workers, state: Some(state), ended: None }))
+    }
+}
+
+/// The activity of a front. It lasts until no call is queued or running, or until the workers have ended.
+struct Serving<S: ActorSystem> {
+    front: Arc<ActorCell<S>>,
+    workers: Arc<Workers<S>>,
+    state: Option<Box<CellState<S>>>,
+    /// Set once the pool stops.
+    ended: Option<BoxFuture<'static, ()>>,
+}
+
+/// Nothing in it is structurally pinned.
+impl<S: ActorSystem> Unpin for Serving<S> {}
+
+impl<S: ActorSystem> Future for Serving<S> {
+    type Output = (Box<CellState<S>>, JobEnd);
+
+    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
+        let Self { front, workers, state, ended } = &mut *self;
+        let end = if front.mailbox.poll_stop_now(cx.waker()) || front.mailbox.is_stopping() {
+            if ended.is_none() && !front.may_return() {
+                front.refuse_waiting();
+            }
+            // Polled again, because refusing has dropped the waker.
+            workers.stop(if front.mailbox.poll_stop_now(cx.waker()) { Stop::Now } else { Stop::AfterCurrent });
+            ready!(ended.get_or_insert_with(|| workers.ended()).as_mut().poll(cx));
+            JobEnd::StoppedNow
+        } else {
+            ready!(workers.poll_served(cx.waker()));
+            JobEnd::Done
+        };
+        state.take().map_or(Poll::Pending, |state| Poll::Ready((state, end)))
+    }
+}
+
+/// The stop hook of an idle front.
+pub(super) fn stop_workers<'a, S: ActorSystem>(actor: &'a mut dyn AnyActor<S>, _: &'a ExitReason) -> BoxFuture<'a, ()> {
+    let workers = FrontState::workers_of(actor);
+    Box::pin(async move {
+        workers.stop(Stop::AfterCurrent);
+        workers.ended().await;
+    })
+}
+
+/// The state of a front. No job runs on it.
+struct FrontState<S: ActorSystem> {
+    /// `None` once the state has ended.
+    workers: Option<Arc<Workers<S>>>,
+    shared: OnceLock<Arc<SharedContext<S>>>,
+}
+
+impl<S: ActorSystem> FrontState<S> {
+    fn workers_of(actor: &mut dyn AnyActor<S>) -> Arc<Workers<S>> {
+        let Some(Self { workers: Some(workers), .. }) = (actor as &mut dyn Any).downcast_mut() else { no_state() };
+        workers.clone()
+    }
+}
+
+impl<S: ActorSystem> AnyActor<S> for FrontState<S> {
+    fn set_scope(&mut self, _: Option<CallScope>) {}
+
+    fn shared(&self) -> &OnceLock<Arc<SharedContext<S>>> {
+        &self.shared
+    }
+
+    fn run_message(&mut self) {}
+
+    fn take_messages(&mut self, _: &mut PackedMessages) -> usize {
+        0
+    }
+
+    fn return_messages(&mut self, _: &mut PackedMessages) {}
+
+    fn on_terminated(&mut self, _: S::ActorId, _: Terminated) -> BoxFuture<'_, ()> {
+        nothing()
+    }
+
+    fn clear(&mut self) {
+        self.workers.take().inspect(|workers| workers.stop(Stop::Now));
+    }
+}
+
+impl<S: ActorSystem> Drop for FrontState<S> {
+    fn drop(&mut self) {
+        self.clear();
+    }
+}

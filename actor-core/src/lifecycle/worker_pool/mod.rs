@@ -1,0 +1,116 @@
+//! Pools: several workers behind one reference.
+//!
+//! The reference leads to the pool's *front*: a cell with the workers' methods and the one queue, whose state is the
+//! workers (`front.rs`). It runs no job itself, but hands each one to a worker that is free (`workers.rs`, `load.rs`). The job
+//! takes a *turn* along, which frees the worker when it is dropped (`turn.rs`). Each worker is an ordinary actor whose state
+//! is replaced when it ends.
+
+mod front;
+mod load;
+mod turn;
+mod workers;
+
+use std::{fmt, marker::PhantomData, sync::Arc};
+
+pub(super) use self::front::restart;
+use self::{
+    front::{Front, stop_workers},
+    workers::{AnyFactory, OnStarted},
+};
+use super::{
+    hooks::{run_start, unattended},
+    restart_state::RestartState,
+    start_gate::StartGate,
+};
+use crate::{
+    ActorRef, ActorSystem, Callable, Context, Dispatcher, DistributedActor, Local, WeakLocal,
+    system::{ActorCell, ActorType, CellCore, CellState, Job, access::TypedActor},
+};
+
+/// The number of a pool's workers, and the function that makes them.
+pub struct WorkerFactory<A: Callable> {
+    count: usize,
+    factory: Arc<dyn AnyFactory<A::System>>,
+    actor: PhantomData<fn() -> A>,
+}
+
+impl<A: DistributedActor> WorkerFactory<A> {
+    /// The type of a front. Conditions and interleaving are left to the workers.
+    const FRONT: &'static ActorType<A::System> = &ActorType {
+        begin_message: None,
+        on_stop: Some(stop_workers),
+        has_conditions: false,
+        is_reentrant: false,
+        needs_drop: true,
+        ..*TypedActor::<A>::TYPE
+    };
+
+    /// # Panics
+    /// If `count` is 0.
+    #[track_caller]
+    pub fn new(count: usize, make: impl Fn() -> A + Send + Sync + 'static) -> Self {
+        assert!(count > 0, "a pool needs at least one worker");
+        Self { count, factory: Arc::new(Factory::<A>(Box::new(make))), actor: PhantomData }
+    }
+
+    /// Spawns a pool without a supervisor.
+    pub fn spawn(&self, system: &A::System) -> ActorRef<A> {
+        ActorRef::of_local(Local(self.spawn_cell(system, None, None), None))
+    }
+
+    /// Spawns a pool, and returns its front. The gate of a supervised pool learns when all workers have started.
+    pub(super) fn spawn_cell(
+        &self,
+        system: &A::System,
+        dispatcher: Option<Dispatcher>,
+        supervised: Option<(Arc<RestartState>, Arc<StartGate>)>,
+    ) -> Arc<ActorCell<A::System>> {
+        let (restart_state, gate) = supervised.unzip();
+        let front = Front::new(self.count, self.factory.clone(), dispatcher, restart_state);
+        front.spawn(system, Self::FRONT, gate)
+    }
+}
+
+impl<A: Callable> Clone for WorkerFactory<A> {
+    fn clone(&self) -> Self {
+        Self { count: self.count, factory: self.factory.clone(), actor: PhantomData }
+    }
+}
+
+impl<A: Callable> fmt::Debug for WorkerFactory<A> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("WorkerFactory").field("count", &self.count).finish_non_exhaustive()
+    }
+}
+
+/// All of a pool that is compiled for each type of worker.
+struct Factory<A>(Box<dyn Fn() -> A + Send + Sync>);
+
+impl<A: DistributedActor> AnyFactory<A::System> for Factory<A> {
+    fn worker_type(&self) -> &'static ActorType<A::System> {
+        TypedActor::<A>::TYPE
+    }
+
+    fn core(&self, system: &A::System) -> CellCore<A::System> {
+        CellCore::new(system.assign_id::<A>(), system.unguarded())
+    }
+
+    fn announce(&self, cell: &ActorCell<A::System>) {
+        cell.system.actor_ready::<A>(&cell.id, WeakLocal(cell.me.clone(), None));
+    }
+
+    fn state(&self, cell: &ActorCell<A::System>) -> Box<CellState<A::System>> {
+        let context = Context::new(cell.system.clone(), cell.id.clone(), WeakLocal(cell.me.clone(), None));
+        TypedActor::state((self.0)(), context)
+    }
+
+    fn start_job(&self, on_started: OnStarted) -> Box<Job<A::System>> {
+        unattended(move |actor: &mut A, context| {
+            Box::pin(async move {
+                if run_start(actor, context).await && context.exit_reason().is_none() {
+                    on_started();
+                }
+            })
+        })
+    }
+}

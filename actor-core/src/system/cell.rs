@@ -1,0 +1,216 @@
+//! The cell of an actor in this process. Its methods are in `cell/`.
+//!
+//! A cell does not know its actor's type, so its code is compiled once for each system. It reaches the actor through
+//! [`AnyActor`] and [`ActorType`].
+
+use std::{
+    any::{Any, TypeId},
+    ops::Deref,
+    sync::{Arc, OnceLock, Weak},
+};
+
+use super::{AnyEntry, Envelope, SharedContext, access::Held, any_result::BegunMethod};
+use crate::{
+    ActorSystem, AnyLocal, BoxFuture, CallScope, Dispatcher, ExitReason, MethodInfo, Presence, SystemError, Terminated,
+    WeakAnyLocal,
+    call::reply_cell::ReplyReceiver,
+    cell::mailbox::{Mailbox, PackedMessages},
+    lifecycle::end_listeners::EndListeners,
+    scheduler::estimate::Estimates,
+};
+
+/// One actor in this process.
+pub(crate) struct ActorCell<S: ActorSystem> {
+    pub(crate) mailbox: Mailbox<Box<CellState<S>>, Envelope<S>>,
+    pub(crate) core: CellCore<S>,
+    pub(crate) actor_type: &'static ActorType<S>,
+    /// Set if the actor has unusual options. Boxed, because that is rare.
+    pub(crate) rare: Option<Box<RareOptions<S>>>,
+    pub(crate) me: Weak<Self>,
+}
+
+impl<S: ActorSystem> Deref for ActorCell<S> {
+    type Target = CellCore<S>;
+
+    #[inline(always)]
+    fn deref(&self) -> &CellCore<S> {
+        &self.core
+    }
+}
+
+/// The part of a cell that announces the actor's end, which may be after the cell is gone.
+#[derive(Clone)]
+pub(crate) struct CellCore<S: ActorSystem> {
+    pub(crate) id: S::ActorId,
+    pub(crate) system: S,
+    /// Created when the first listener for the actor's end appears.
+    pub(crate) listeners: OnceLock<Arc<ListenersOf<S>>>,
+}
+
+pub(crate) type ListenersOf<S> = EndListeners<<S as ActorSystem>::ActorId, WeakAnyLocal<S>>;
+
+/// The part of an actor that the mailbox guards. Only its holder may run methods.
+pub(crate) struct CellState<S: ActorSystem> {
+    pub(crate) actor: Box<dyn AnyActor<S>>,
+    /// The job to begin with at the actor's next turn, if it is not in the mailbox.
+    pub(crate) first: Option<Envelope<S>>,
+    /// For how many of the next messages `actor` has the arguments. Those of the others are in the mailbox.
+    pub(crate) packed: usize,
+    /// The cell, while the actor waits for its turn. `None` if the state only waits to be dropped.
+    pub(crate) cell: Option<Arc<ActorCell<S>>>,
+}
+
+/// The user's value with its context and its next messages. `TypedActor` implements this.
+pub(crate) trait AnyActor<S: ActorSystem>: Any + Send {
+    /// Sets the call that the context describes.
+    fn set_scope(&mut self, scope: Option<CallScope>);
+    /// Returns what all contexts of the actor share.
+    fn shared(&self) -> &OnceLock<Arc<SharedContext<S>>>;
+    /// Runs the next message, which calls a `fn`.
+    fn run_message(&mut self);
+    /// Takes the arguments of all messages from the mailbox, when it has none left. Returns their number.
+    fn take_messages(&mut self, queued: &mut PackedMessages) -> usize;
+    /// Puts back the arguments that it has taken.
+    fn return_messages(&mut self, queued: &mut PackedMessages);
+    /// Runs the method under `#[on_terminated]`.
+    fn on_terminated(&mut self, who: S::ActorId, how: Terminated) -> BoxFuture<'_, ()>;
+    /// Drops the user's value and messages. Another actor of the same type may then use the memory.
+    fn clear(&mut self);
+}
+
+/// What all actors of one type have in common.
+pub(crate) struct ActorType<S: ActorSystem> {
+    pub(crate) name: fn() -> &'static str,
+    pub(crate) id: fn() -> TypeId,
+    pub(crate) own_methods: MethodTable<S>,
+    pub(crate) own_methods_count: usize,
+    /// Returns the implementations of protocols, each an `AnyImplementation`.
+    pub(crate) protocols: fn() -> &'static [&'static (dyn Any + Send + Sync)],
+    /// Returns the future of the next message, which calls an `async fn`. `None` if the actor has no such method.
+    pub(crate) begin_message: Option<BeginMessage<S>>,
+    pub(crate) on_stop: Option<StopHook<S>>,
+    /// What the actor has chosen for methods whose callers give up: see [`Settings::completes`](crate::Settings::completes).
+    pub(crate) completes: Option<bool>,
+    pub(crate) has_conditions: bool,
+    pub(crate) is_reentrant: bool,
+    pub(crate) needs_drop: bool,
+}
+
+/// Returns the method at this position of an impl.
+pub(crate) type MethodTable<S> = fn(usize) -> Option<&'static AnyEntry<S>>;
+
+pub(crate) type BeginMessage<S> = fn(Held<S>) -> Option<BegunMethod<S>>;
+
+pub(crate) type StopHook<S> = for<'a> fn(&'a mut dyn AnyActor<S>, &'a ExitReason) -> BoxFuture<'a, ()>;
+
+/// Options that few actors have.
+pub(crate) struct RareOptions<S: ActorSystem> {
+    /// `None` if jobs wait for room.
+    pub(crate) overflow: Option<OverflowPolicy<S>>,
+    pub(crate) dispatcher: Option<Dispatcher>,
+    pub(crate) estimates: Estimates,
+    pub(crate) is_local_only: bool,
+    pub(crate) owner: Option<Arc<dyn StateOwner<S>>>,
+    /// What [`StateOwner::sees_jobs`] returns.
+    pub(crate) owner_sees_jobs: bool,
+    /// `true` if messages may leave the mailbox out of order, or are looked into. Each then needs a job of its own.
+    pub(crate) boxes_messages: bool,
+}
+
+/// Decides what happens to a job that finds the mailbox full, by its method and its arguments.
+pub(crate) type OverflowPolicy<S> =
+    Box<dyn Fn(Option<&'static MethodInfo>, Option<&mut dyn Any>) -> OverflowAction<S> + Send + Sync>;
+
+/// An [`Overflow`](crate::Overflow) whose functions have decided.
+pub(crate) enum OverflowAction<S: ActorSystem> {
+    Wait,
+    Reject,
+    DropNewest,
+    DropOldest,
+    Redirect(AnyLocal<S>),
+}
+
+/// Owns an actor whose state comes and goes, because it is restarted or kept in a store, or whose jobs run elsewhere.
+pub(crate) trait StateOwner<S: ActorSystem>: Any + Send + Sync {
+    /// Returns `true` if the actor may get another state.
+    fn may_return(&self) -> bool;
+    /// Returns `true` if the owner stops the actor in its turn, so that system shutdown can skip it.
+    fn is_supervised(&self) -> bool;
+    /// Drops a state that has ended.
+    fn drop_state(&self, state: Option<Box<CellState<S>>>);
+    /// Called when the actor can get another state. Returns `false` if there will be none after all.
+    fn state_has_ended(&self, cell: &ActorCell<S>, reason: &ExitReason) -> bool;
+
+    /// Returns `true` if the actor waits for its next state.
+    fn is_vacant(&self) -> bool;
+
+    /// Returns `true` if the stop hook of the actor's type runs none of the user's code, so that a shutdown can skip it.
+    fn hides_stop_hook(&self) -> bool {
+        false
+    }
+
+    /// Returns `true` if a message that cannot wait fails when the mailbox is full.
+    fn bounds_mailbox(&self) -> bool {
+        false
+    }
+
+    /// Returns what says whether an actor that can move runs on this system now.
+    fn presence(&self) -> Option<&Arc<Presence>> {
+        None
+    }
+
+    /// Returns `true` if the owner has to see each job. Only then are the methods below called. Never changes.
+    fn sees_jobs(&self) -> bool {
+        false
+    }
+
+    /// Returns `true` if calls of the method have to pass [`prepare`](Self::prepare), and so may not run on their caller's
+    /// task.
+    fn guards(&self, _: &MethodInfo) -> bool {
+        false
+    }
+
+    /// Returns `true` if a caller that has taken the state may read it.
+    fn may_read(&self) -> bool {
+        true
+    }
+
+    /// Called when a job was queued. The actor may be without a state.
+    fn state_is_needed(&self, _: &ActorCell<S>) {}
+
+    /// Prepares `state.first`, the job that runs next. The error is work that the job has to wait for.
+    fn prepare(&self, _: &Arc<ActorCell<S>>, state: Box<CellState<S>>) -> Result<Box<CellState<S>>, PendingMethod<S>> {
+        Ok(state)
+    }
+}
+
+/// A pending method, with the actor's state. Its output says what the method's end means for the actor.
+pub(crate) type PendingMethod<S> = BoxFuture<'static, (Box<CellState<S>>, JobEnd)>;
+
+/// What the end of one job means for its actor.
+pub(crate) enum JobEnd {
+    /// The actor goes on.
+    Done,
+    /// The actor ends with the job.
+    Panicked,
+    /// The actor was asked to end.
+    StoppedNow,
+}
+
+/// The result of queueing a job: its ticket if it waits, and `None` if it runs or has run.
+pub(crate) type Enqueued<S> = Result<Option<Ticket<S>>, Refused>;
+
+/// Identifies a waiting job.
+pub(crate) struct Ticket<S: ActorSystem> {
+    pub(crate) number: u64,
+    /// `true` if there was room for it in the mailbox when it was queued.
+    pub(crate) has_room: bool,
+    /// Set if another actor's mailbox took the job.
+    pub(crate) redirected: Option<AnyLocal<S>>,
+}
+
+/// Why a job was not accepted, and the receiver of its result.
+pub(crate) struct Refused {
+    pub(crate) error: SystemError,
+    pub(crate) answer: Option<Arc<dyn ReplyReceiver>>,
+}

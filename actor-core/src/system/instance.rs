@@ -1,0 +1,98 @@
+//! The descriptions of the methods of generic protocols.
+//!
+//! `Subscriber<Price>` and `Subscriber<Trade>` must differ in the names of their methods, by which calls are dispatched. A
+//! `static` cannot be generic, and a constant cannot name a type. So each instance gets its descriptions at its first use.
+
+use std::{
+    any::{TypeId, type_name},
+    cell::RefCell,
+    collections::BTreeMap,
+    sync::Mutex,
+};
+
+use actor_wire::lock;
+
+use crate::MethodInfo;
+
+type Methods = &'static [&'static MethodInfo];
+
+/// Returns the description of a method of one instance.
+pub type Instance = fn() -> &'static MethodInfo;
+
+/// Returns the description of the method `$method` of `$actor`. It is a macro, so that it adds no function to a method.
+macro_rules! info_of {
+    ($method:ty, $actor:ty) => {
+        match <$method as $crate::Method<$actor>>::INSTANCE {
+            Some(instance) => instance(),
+            None => <$method as $crate::Method<$actor>>::INFO,
+        }
+    };
+}
+
+pub(crate) use info_of;
+
+/// The program has a fixed number of instances, which limits both tables.
+static INSTANCES: Mutex<BTreeMap<TypeId, Methods>> = Mutex::new(BTreeMap::new());
+
+thread_local! {
+    /// Those that this thread has used, so that calls share no lock.
+    static USED: RefCell<BTreeMap<TypeId, Methods>> = const { RefCell::new(BTreeMap::new()) };
+}
+
+/// Returns the descriptions of the `generic` methods for one instance. `I` belongs to their protocol alone, and has the
+/// instance's generic arguments.
+#[must_use]
+pub fn instance<I: 'static>(generic: Methods) -> Methods {
+    methods_of(TypeId::of::<I>(), type_name::<I>(), generic)
+}
+
+#[inline(never)]
+fn methods_of(id: TypeId, name: &str, generic: Methods) -> Methods {
+    let shared = || {
+        *lock(&INSTANCES).entry(id).or_insert_with(|| {
+            let arguments = arguments_in(name);
+            Vec::from_iter(generic.iter().map(|method| &*Box::leak(Box::new(method.with_arguments(&arguments))))).leak()
+        })
+    };
+    // A thread that is ending may have lost its table.
+    USED.try_with(|used| *used.borrow_mut().entry(id).or_insert_with(shared)).unwrap_or_else(|_| shared())
+}
+
+/// Returns the generic arguments in the name of the type `I`, as they stand in the names of methods.
+///
+/// Types keep their modules, because `billing::Event` must not pass for `shipping::Event`. What differs between compilers
+/// is left out: lifetimes, spaces, and the modules of the standard library. Paths have dots, so that `::` in the name of
+/// a method still separates the protocol from its module and from the method.
+fn arguments_in(name: &str) -> String {
+    let arguments = name.split_once("::__Instance").map_or(name, |(_, arguments)| arguments);
+    let arguments = arguments.replace("<'_>", "").replace("'_, ", "").replace("'_ ", "").replace(" + '_", "");
+    let is_in_path = |sign: char| sign.is_alphanumeric() || matches!(sign, '_' | ':' | '{' | '}' | '#');
+    let mut out = String::new();
+    for piece in arguments.split_inclusive(|sign| !is_in_path(sign)) {
+        let is_standard = ["std::", "core::", "alloc::"].iter().any(|root| piece.starts_with(root));
+        let piece = if is_standard { piece.rsplit("::").next().unwrap_or(piece) } else { piece };
+        let piece = if matches!(piece, "dyn " | "mut ") { piece } else { piece.trim_end() };
+        out.push_str(&piece.replace("::", "."));
+    }
+    out
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{borrow::Cow, collections::HashMap, fmt::Debug};
+
+    use super::*;
+
+    struct __Instance<T>(T);
+
+    #[test]
+    fn arguments_keep_the_modules_of_users_and_lose_what_depends_on_the_compiler() {
+        fn arguments<T>() -> String {
+            arguments_in(type_name::<__Instance<T>>())
+        }
+        assert_eq!(arguments::<HashMap<String, Vec<(u8, [i64; 3])>>>(), "<HashMap<String,Vec<(u8,[i64;3])>>>");
+        assert_eq!(arguments::<(Cow<'static, str>, &'static str)>(), "<(Cow<str>,&str)>");
+        assert_eq!(arguments::<Box<dyn Debug + Send>>(), "<Box<dyn Debug+Send>>");
+        assert_eq!(arguments::<Option<crate::CancelToken>>(), "<Option<actor_core.call.cancel.CancelToken>>");
+    }
+}

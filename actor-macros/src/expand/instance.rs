@@ -1,0 +1,56 @@
+//! Expands what tells the instances of a generic protocol apart: see `instance.rs` of `actor-core`.
+//!
+//! The type `__Instance` has the protocol's generic arguments, without its actor system. The markers of the methods carry
+//! it, so one actor can implement several instances.
+
+use proc_macro2::TokenStream;
+use quote::quote;
+use syn::{GenericParam, Generics, parse_quote};
+
+use super::{
+    common::{Common, Names},
+    table,
+};
+use crate::model::Method;
+
+/// Generates the type, and the list of the descriptions that all instances start from.
+pub(crate) fn declaration(common: &Common<'_>) -> TokenStream {
+    if common.instance.is_none() {
+        return TokenStream::new();
+    }
+    let (support, called) = (&common.support, table::called(common, &quote!(1)));
+    let generics = unbounded(&common.actor.instance_generics());
+    let types = generics.type_params().map(|parameter| &parameter.ident);
+    quote! {
+        pub struct __Instance #generics (#(::core::marker::PhantomData<fn(&#types)>),*);
+        const __GENERIC: &[&#support::MethodInfo] = #called;
+    }
+}
+
+/// Generates the item of the `Callable` impl that lists the methods of the instance.
+pub(crate) fn of_protocol(common: &Common<'_>) -> Option<TokenStream> {
+    let (support, instance) = (&common.support, common.instance.as_ref()?);
+    Some(quote! {
+        const __INSTANCE: ::core::option::Option<fn() -> &'static [&'static #support::MethodInfo]> =
+            ::core::option::Option::Some(|| #support::instance::<#instance>(__GENERIC));
+    })
+}
+
+/// Generates the item of the `Method` impl that describes the method in the instance.
+pub(crate) fn of_method(common: &Common<'_>, method: &Method) -> Option<TokenStream> {
+    let (support, instance, Names { info, .. }) = (&common.support, common.instance.as_ref()?, Names::of(method));
+    Some(quote! {
+        const INSTANCE: ::core::option::Option<#support::Instance> =
+            ::core::option::Option::Some(|| #support::instance::<#instance>(__GENERIC)[#info.position()]);
+    })
+}
+
+/// Returns the parameters without their bounds and defaults.
+pub(crate) fn unbounded(generics: &Generics) -> Generics {
+    let parameters = generics.params.iter().map(|parameter| match parameter {
+        GenericParam::Type(syn::TypeParam { ident, .. }) => quote!(#ident: ?::core::marker::Sized),
+        GenericParam::Const(syn::ConstParam { ident, ty, .. }) => quote!(const #ident: #ty),
+        GenericParam::Lifetime(parameter) => quote!(#parameter),
+    });
+    if generics.params.is_empty() { Generics::default() } else { parse_quote!(<#(#parameters),*>) }
+}

@@ -1,0 +1,1 @@
+//! Empty: only a package with a library can have its features enabled by another one.
