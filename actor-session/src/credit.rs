@@ -1,5 +1,8 @@
 //! Credit: room at the receiver for messages (`docs/protocol.md`, section 6).
 
+/// The most credit that is collected before it is returned. On a long path, the sender misses it for a round trip.
+const BATCH_MAX: u64 = 1024 * 1024;
+
 /// Credit for sending.
 #[derive(Debug, Default)]
 pub(crate) struct CreditOut {
@@ -65,7 +68,7 @@ impl CreditIn {
     /// Creates the credit for a window. `largest` is the cost of the largest message. Credit is returned in batches.
     /// They are small enough that the credit held back never blocks that message.
     pub(crate) fn new(window: u64, largest: u64) -> Self {
-        let threshold = (window / 4).min(window.saturating_sub(largest)).max(1);
+        let threshold = (window / 4).min(window.saturating_sub(largest)).clamp(1, BATCH_MAX);
         Self { window, held: 0, consumed: 0, threshold }
     }
 
@@ -107,7 +110,7 @@ impl CreditIn {
     pub(crate) fn grow(&mut self, by: u64) {
         self.window = self.window.saturating_add(by);
         self.consumed = self.consumed.saturating_add(by);
-        self.threshold = self.window / 4;
+        self.threshold = BATCH_MAX.min(self.window / 4);
     }
 
     #[inline]

@@ -7,6 +7,11 @@ use super::{
     frame::CallId,
 };
 
+/// This part of the slots is kept for the actors that have few calls in flight.
+const RESERVED_PART: usize = 64;
+/// An actor with this part of the slots has many calls in flight.
+const LARGE_PART: usize = 16;
+
 /// How much of a call was sent to the peer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum FlightStage {
@@ -55,6 +60,24 @@ impl Flights {
     #[inline]
     pub(crate) fn has_room(&self) -> bool {
         !self.free.is_empty() || self.slots.len() < self.limit
+    }
+
+    /// Returns `true` if only the reserved slots are free.
+    #[inline]
+    pub(crate) fn is_crowded(&self) -> bool {
+        self.in_flight().saturating_add(self.limit / RESERVED_PART) >= self.limit
+    }
+
+    /// Returns `true` if the free slots are reserved for other actors than this one. `is_strict` says that some actor
+    /// has been held back already. Each further one then gets only a part of what is left.
+    pub(crate) fn is_over_share(&self, instance: u64, is_strict: bool) -> bool {
+        if !self.is_crowded() || !self.has_room() {
+            return false;
+        }
+        let free = self.limit.saturating_sub(self.in_flight());
+        let share = if is_strict { free.div_ceil(2) } else { self.limit / LARGE_PART };
+        let own = self.slots.iter().filter(|flight| flight.instance == instance && flight.stage != FlightStage::Free);
+        own.take(share).count() == share
     }
 
     /// Returns the slot that [`take`](Self::take) takes next, if there is room.

@@ -91,8 +91,12 @@ pub mod feature {
     pub const PAUSE: u64 = 1 << 5;
     /// The node reads lists of bytes in values with names.
     pub const BYTE_LISTS: u64 = 1 << 6;
+    /// The node reads a credential at the front of a call's chain.
+    pub const CREDENTIALS: u64 = 1 << 7;
+    /// The node reads packed values, which have each name once.
+    pub const PACKED: u64 = 1 << 8;
     /// The features that a node announces.
-    pub const ALL: u64 = NAMED | ENTITY_NAMES | REMINDERS | JSON | PAUSE | BYTE_LISTS;
+    pub const ALL: u64 = NAMED | ENTITY_NAMES | REMINDERS | JSON | PAUSE | BYTE_LISTS | CREDENTIALS | PACKED;
 }
 
 /// A range of protocol versions, inclusive.

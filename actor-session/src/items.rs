@@ -101,6 +101,10 @@ pub(crate) struct OutgoingStream {
     pub(crate) has_ended: bool,
     pub(crate) is_end_sent: bool,
     pub(crate) is_closed: bool,
+    /// `true` if the source has no end of its own, so that a shutdown does not wait for one.
+    pub(crate) is_endless: bool,
+    /// `true` from the end of a shutdown's hooks until the source has no item ready.
+    pub(crate) is_behind: bool,
 }
 
 /// A stream from the peer. It is forgotten when its end has arrived and it has no reader.
@@ -162,6 +166,8 @@ impl OutgoingStream {
             has_ended: false,
             is_end_sent: false,
             is_closed: false,
+            is_endless: false,
+            is_behind: false,
         }
     }
 

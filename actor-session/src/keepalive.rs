@@ -150,6 +150,15 @@ impl Keepalive {
         }
     }
 
+    /// Returns when the ping was sent that the next pong answers, if that is certain.
+    pub(crate) fn only_ping(&self) -> Option<Instant> {
+        self.timed.filter(|_| self.unanswered == 1)
+    }
+
+    pub(crate) fn unanswered(&self) -> u32 {
+        self.unanswered
+    }
+
     /// Returns the latest measured time from a ping to its answer.
     pub(crate) fn round_trip(&self) -> Option<Duration> {
         self.round_trip

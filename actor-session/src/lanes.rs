@@ -119,6 +119,22 @@ impl Lanes {
         !self.lanes.is_empty() && self.lanes.contains_key(&key)
     }
 
+    /// Returns `true` if a cast waits, or if replies or items wait or are in flight on a stream for large messages.
+    pub(crate) fn has_deliveries(&self) -> bool {
+        self.lanes.iter().any(|(key, lane)| {
+            !matches!(key, LaneKey::To(_))
+                || lane.messages.iter().any(|message| matches!(message.what, What::Cast { .. }))
+        })
+    }
+
+    /// Returns the casts that were not sent completely. Those to one actor are in order.
+    pub(crate) fn casts(&self) -> Vec<&Pending> {
+        let messages = self.turns.iter().filter_map(|key| self.lanes.get(key)).flat_map(|lane| &lane.messages);
+        messages
+            .filter_map(|message| if let What::Cast { request, .. } = &message.what { Some(&**request) } else { None })
+            .collect()
+    }
+
     /// Notes that a stream has arrived up to this position, and removes the lanes that have nothing left.
     pub(crate) fn arrived(&mut self, stream: usize, until: u64) {
         let streams = &mut self.streams;

@@ -18,9 +18,12 @@
 mod assembly;
 mod backlogs;
 mod byte_stream;
+mod chain;
 mod close;
+mod congestion;
 mod counted;
 mod credit;
+mod delivery_rate;
 mod errors;
 mod event;
 mod flights;
@@ -38,6 +41,8 @@ mod links;
 pub mod message_buffer;
 mod methods;
 mod output;
+mod pacer;
+mod passing;
 mod paused;
 mod reply_bytes;
 mod request;
@@ -45,11 +50,15 @@ mod secret;
 mod session;
 #[cfg(test)]
 mod tests;
+mod unconfirmed;
 mod window;
 mod wire;
 
 #[doc(hidden)]
-pub use self::byte_stream::ByteStreamId;
+pub use self::{
+    byte_stream::ByteStreamId,
+    chain::{begin_chain, split_chain},
+};
 pub use self::{
     close::{CloseReason, Fault, Goodbye},
     event::{

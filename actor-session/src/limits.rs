@@ -32,7 +32,8 @@ pub struct Limits {
     pub connections_per_listener_max: usize,
     /// Maximum number of connections from one remote address or, with IPv6, from one /64 network. Default: 64.
     ///
-    /// `NodeBuilder::trusted_proxy` exempts an address.
+    /// `NodeBuilder::trusted_proxy` exempts an address. Clients on the same machine, over loopback or a Unix socket, are
+    /// exempt unless you change this limit.
     pub connections_per_address_max: usize,
 
     /// Maximum length of the encoded arguments or result of one call, without headers, in bytes. *Announced.*
@@ -44,6 +45,9 @@ pub struct Limits {
     /// Maximum size of the messages that a connection has received for this node and that are not consumed yet, in
     /// bytes. One half is for calls and casts, the other for replies. *Announced.* Default: 16 MiB; at least twice
     /// `message_length_max`.
+    ///
+    /// Each half also limits what one round trip carries. To fill a long link with large calls, set this on both nodes to
+    /// three times the bytes that you keep in flight, and raise `inbound_bytes_per_node_max` by the same factor.
     pub inbound_bytes_max: u64,
     /// Maximum memory for data received from peers, on all connections together, in bytes. Default: 256 MiB.
     ///
@@ -145,7 +149,7 @@ pub struct Limits {
     /// same applies to a peer that takes none of the replies that wait for it.
     pub message_stall_max: Duration,
     /// Maximum time for which a stream may stand still: no item is sent, and none is taken. After that, it ends with
-    /// the error `Deadline`. Default: 1 h.
+    /// the error `Deadline`. It applies to streams between nodes, in both directions. Default: unlimited.
     pub stream_idle_max: Duration,
     /// Maximum time for which the transport may accept none of the pending bytes. After that, the connection ends.
     /// Default: 5 s.
@@ -153,7 +157,8 @@ pub struct Limits {
     /// Time that a peer has to reconnect after its connection was lost. Until then, the actors that it holds references
     /// to stay alive. Default: 15 s.
     pub reconnect_time_max: Duration,
-    /// Maximum time that a shutdown waits for calls in progress. Default: 10 s.
+    /// Maximum time that a shutdown waits for accepted calls, messages and streams, and for peers to receive them.
+    /// Default: 10 s.
     pub drain_time_max: Duration,
     /// Number of protocol anomalies that are tolerated from a peer. One more ends the connection. Default: 100.
     pub anomalies_max: u32,
@@ -318,7 +323,7 @@ impl Default for Limits {
             ping_interval: Duration::from_secs(1),
             silence_max: Duration::from_secs(5),
             message_stall_max: Duration::from_secs(30),
-            stream_idle_max: Duration::from_secs(60 * 60),
+            stream_idle_max: actor_wire::FOR_EVER,
             write_stall_max: Duration::from_secs(5),
             reconnect_time_max: Duration::from_secs(15),
             drain_time_max: Duration::from_secs(10),

@@ -7,7 +7,8 @@ use super::event::CallKey;
 /// Largest number of actors with a queue. A peer returns too little credit in advance to have a tenth as many full.
 const ACTORS_MAX: usize = 1024;
 
-/// A queue for each actor that is paused, or was resumed and has not got all of its requests yet.
+/// A queue for each actor that is paused, was resumed and has not got all of its requests yet, or has used up its share of
+/// the calls in flight.
 #[derive(Debug, Default)]
 pub(crate) struct PausedActors {
     queues: BTreeMap<u64, ActorQueue>,
@@ -40,6 +41,13 @@ impl PausedActors {
         let was_paused = std::mem::replace(&mut self.queues.entry(instance).or_default().is_paused, is_paused);
         self.remove_if_over(instance);
         was_paused != is_paused
+    }
+
+    /// Gives an actor a queue, so that its waiting requests hold up no others. A request has to be pushed next.
+    pub(crate) fn hold_back(&mut self, instance: u64) {
+        if self.queues.len() < ACTORS_MAX {
+            self.queues.entry(instance).or_default();
+        }
     }
 
     #[inline]

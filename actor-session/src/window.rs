@@ -5,6 +5,8 @@
 
 use std::time::{Duration, Instant};
 
+use crate::{congestion::Congestion, delivery_rate::DeliveryRate, pacer::Pacer};
+
 /// Bytes that may be in flight while the round trip is measured. At other times the minimum depends on whether small
 /// messages are sent.
 const WINDOW_MIN: u64 = 128 * 1024;
@@ -28,8 +30,20 @@ const NEAR: Duration = Duration::from_micros(200);
 const SHARE_AGE: Duration = Duration::from_millis(50);
 /// So many small messages make it likely that more follow, if none is older than that when the next one comes.
 const SHARE_FROM: u32 = 4;
-/// Least time between two measurements of the round trip. A measurement begins when nothing is in flight, and causes a
-/// pause on a long path.
+/// From this round trip on, a path is long. Timers are then precise enough to pace chunks, and a late report shows a queue
+/// rather than a busy thread.
+const LONG: Duration = Duration::from_millis(8);
+/// The window on other paths, in multiples of what they carry in a round trip.
+const SHORT_GAIN: f64 = 2.0;
+/// On a long path, at most the chunks of this part of a round trip leave at once.
+const BURST: f64 = 0.125;
+/// A longer round trip that was measured among the peer's chunks is taken for the queue of a slow link.
+const CROSSED_MAX: Duration = Duration::from_millis(250);
+/// The most that is assumed instead, if no round trip is known. Few paths on the ground take longer.
+const ASSUMED_MAX: Duration = Duration::from_millis(400);
+/// About so many chunks of a window give a sample of the rate.
+const SAMPLES: u64 = 64;
+/// Least time between two measurements of the round trip. A measurement begins when nothing is in flight.
 const SAMPLE_AGE: Duration = Duration::from_secs(1);
 /// Age of a measurement after which the sender pauses until nothing is in flight, so that it can measure again.
 const DRAIN_AGE: Duration = Duration::from_secs(10);
@@ -51,9 +65,11 @@ impl Bounds {
 
 /// The sender's side.
 ///
-/// The window is twice the number of bytes that the path carries in one round trip without queueing. There is then
-/// always something to send, and bytes wait in buffers for about as long as they travel. The throughput is measured in
-/// rounds. Each lasts from the sending of a chunk to the report that it has arrived.
+/// The window is up to twice the number of bytes that the path carries in one round trip without queueing, at the highest
+/// rate of the last two rounds. There is then always something to send, and bytes wait in buffers for at most as long as
+/// they travel. A round lasts from the sending of a chunk to the report that it has arrived.
+///
+/// On a long path, the factor falls when a queue builds up, and the window is sent at an even pace.
 #[derive(Debug, Default)]
 pub(crate) struct WindowOut {
     bounds: Bounds,
@@ -68,9 +84,14 @@ pub(crate) struct WindowOut {
     /// Set while the round trip is measured: the value of `arrived` that ends the measurement, and when the last of
     /// those bytes was sent.
     measured: Option<(u64, Instant)>,
-    /// The measured round trip, or a later round that was shorter, and the time of the measurement.
+    /// Bytes of the peer's chunks that have arrived since the latest measurement began.
+    crossed: u64,
+    /// The measured round trip, or a later one that was shorter, and the time of the measurement.
     round_trip: Option<(Duration, Instant)>,
     round: Option<Round>,
+    rate: DeliveryRate,
+    congestion: Congestion,
+    pacer: Pacer,
     /// `true` while the sender pauses until nothing is in flight.
     drains: bool,
     /// Small messages are expected until this time.
@@ -83,8 +104,6 @@ pub(crate) struct WindowOut {
 
 #[derive(Debug)]
 struct Round {
-    began: Instant,
-    arrived_before: u64,
     /// The round ends when `arrived` reaches this value.
     ends: u64,
     /// `true` if something may have waited for the window.
@@ -112,16 +131,59 @@ impl WindowOut {
     /// Returns `true` if another chunk may be sent.
     #[inline]
     pub(crate) fn is_open(&self) -> bool {
-        // Send no more than the minimum while the round trip is measured. With the whole window in flight, a round trip
-        // of 20 us was measured as 400 us.
+        // Send no more than the minimum while a short round trip is measured. With the whole window in flight, a round
+        // trip of 20 us was measured as 400 us.
         let length = match (self.measured, self.shared) {
-            (Some(_), _) => self.bounds.least,
-            (None, Some(_)) if self.round_trip.is_some_and(|(time, _)| time < NEAR) => self.bounds.least / SHARED_NEAR,
-            (None, Some(_)) if self.length <= self.bounds.least => self.bounds.least / SHARED,
-            (None, Some(_)) => self.length,
-            (None, None) => self.length.max(self.in_patience).min(self.most),
+            (Some(_), _) if !self.is_long() => self.bounds.least,
+            (_, Some(_)) if self.round_trip.is_some_and(|(time, _)| time < NEAR) => self.bounds.least / SHARED_NEAR,
+            (_, Some(_)) if self.length <= self.bounds.least => self.bounds.least / SHARED,
+            (_, Some(_)) => self.length,
+            (_, None) => self.length.max(self.in_patience).min(self.most),
         };
-        !self.drains && self.on_its_way() < length
+        !self.drains && self.on_its_way() < length && self.paced_until().is_none()
+    }
+
+    /// Returns `true` if the path is known to be [long](LONG).
+    #[inline]
+    pub(crate) fn is_long(&self) -> bool {
+        self.long_round_trip().is_some()
+    }
+
+    #[inline]
+    fn long_round_trip(&self) -> Option<Duration> {
+        self.round_trip.map(|(time, _)| time).filter(|time| *time >= LONG)
+    }
+
+    /// Returns the time until which the pace holds back chunks. It never holds back the minimum.
+    #[inline]
+    pub(crate) fn paced_until(&self) -> Option<Instant> {
+        self.pacer.paused_until().filter(|_| self.on_its_way() >= self.bounds.least)
+    }
+
+    /// Lets chunks go on if the time of [`paced_until`](Self::paced_until) has come.
+    #[inline]
+    pub(crate) fn advance(&mut self, now: Instant) {
+        self.pacer.advance(now);
+    }
+
+    /// Counts bytes of the peer's chunks that have arrived.
+    pub(crate) fn cross(&mut self, length: u64) {
+        self.crossed = self.crossed.saturating_add(length);
+    }
+
+    /// Returns `true` if the round trip should be measured with a ping: the peer sends many chunks, and this side has sent
+    /// none. Once the peer has filled the path, all reports wait behind its chunks.
+    #[inline]
+    pub(crate) fn wants_ping(&self) -> bool {
+        self.crossed >= self.bounds.least && self.round_trip.is_none() && self.measured.is_none()
+    }
+
+    /// Notes the time from a ping to its answer. On a short path, that says little about chunks, which take much longer.
+    pub(crate) fn note_ping(&mut self, now: Instant, time: Duration) {
+        if time >= LONG {
+            let (known, _) = self.round_trip.get_or_insert((time, now));
+            *known = time.min(*known);
+        }
     }
 
     /// Notes that a small message overtakes waiting chunks.
@@ -152,13 +214,20 @@ impl WindowOut {
         if was_empty && !self.is_empty() {
             let age = self.round_trip.map(|(_, at)| now.saturating_duration_since(at));
             if age.is_none_or(|age| age >= SAMPLE_AGE) {
-                self.measured = Some((self.sent, now));
+                (self.measured, self.crossed) = (Some((self.sent, now)), 0);
             }
             self.round = None;
+            self.rate.restart(now, self.arrived);
         }
-        let (sent, arrived_before) = (self.sent, self.arrived);
-        let round = self.round.get_or_insert(Round { began: now, arrived_before, ends: sent, was_full: false });
-        round.was_full |= sent.saturating_sub(arrived_before) >= self.length;
+        if !self.is_empty() {
+            self.rate.send(now, self.sent, self.bounds.news.max(self.length / SAMPLES));
+        }
+        if let Some(round_trip) = self.long_round_trip() {
+            let part = length as f64 / (self.length as f64 * self.congestion.gains(round_trip).pace);
+            self.pacer.send(now, round_trip.mul_f64(part.min(1.0)), round_trip.mul_f64(BURST));
+        }
+        let is_full = self.on_its_way() >= self.length || self.paced_until().is_some();
+        self.round.get_or_insert(Round { ends: self.sent, was_full: false }).was_full |= is_full;
     }
 
     /// Counts bytes that the receiver reports. Returns `false` if that many were not in flight.
@@ -167,9 +236,13 @@ impl WindowOut {
             return false;
         }
         self.moved = Some(now);
+        self.advance(now);
         self.arrived = self.arrived.saturating_add(length);
         if let Some((_, sent)) = self.measured.take_if(|(until, _)| *until <= self.arrived) {
-            self.round_trip = Some((now.saturating_duration_since(sent), now));
+            self.end_measurement(now, now.saturating_duration_since(sent));
+        }
+        if let Some(delay) = self.rate.arrive(now, self.arrived) {
+            self.resize(now, delay);
         }
         if let Some(round) = self.round.take_if(|round| round.ends <= self.arrived) {
             self.end_round(now, &round);
@@ -178,21 +251,34 @@ impl WindowOut {
         true
     }
 
-    fn end_round(&mut self, now: Instant, round: &Round) {
-        let Some((known, sampled)) = self.round_trip else { return };
-        let elapsed = now.saturating_duration_since(round.began);
-        let round_trip = known.min(elapsed);
-        self.round_trip = Some((round_trip, sampled));
-        if round.was_full {
-            let arrived = u128::from(self.arrived.saturating_sub(round.arrived_before));
-            let carried_in = |time: Duration| {
-                let carried = arrived.saturating_mul(time.as_nanos()).checked_div(elapsed.as_nanos());
-                u64::try_from(carried.unwrap_or_default()).unwrap_or(u64::MAX)
-            };
-            self.length = carried_in(round_trip).saturating_mul(2).clamp(self.bounds.least, self.most);
-            self.in_patience = carried_in(PATIENCE).min(self.bounds.least.saturating_mul(ALONE));
+    fn end_measurement(&mut self, now: Instant, time: Duration) {
+        // The report may have waited behind the peer's chunks. If both sides took that for the path, each would lengthen
+        // the other's queue without end. On a path that has really become longer, both windows shrink to the minimum.
+        let least = self.bounds.least;
+        let is_doubtful = self.crossed > 0 && (self.crossed.max(self.length) > least || time > CROSSED_MAX);
+        let most = self.long_round_trip().unwrap_or(ASSUMED_MAX);
+        self.round_trip = Some((if is_doubtful { time.min(most) } else { time }, now));
+    }
+
+    /// Sets the window after a report that came `delay` after its chunk was sent.
+    fn resize(&mut self, now: Instant, delay: Duration) {
+        let Some((known, _)) = &mut self.round_trip else { return };
+        *known = delay.min(*known);
+        let (round_trip, mut gain) = (*known, SHORT_GAIN);
+        if self.is_long() {
+            self.congestion.report(now, delay, round_trip, self.rate.carried_in(round_trip));
+            gain = self.congestion.gains(round_trip).window;
         }
-        self.drains = now.saturating_duration_since(sampled) >= DRAIN_AGE;
+        self.length = self.rate.carried_in(round_trip.mul_f64(gain)).clamp(self.bounds.least, self.most);
+        self.in_patience = self.rate.carried_in(PATIENCE).min(self.bounds.least.saturating_mul(ALONE));
+    }
+
+    fn end_round(&mut self, now: Instant, round: &Round) {
+        // A lower rate says nothing about the path if the sender had little to send, or if nothing has queued.
+        if round.was_full && (self.congestion.is_queued() || !self.is_long()) {
+            self.rate.age();
+        }
+        self.drains = self.round_trip.is_some_and(|(_, sampled)| now.saturating_duration_since(sampled) >= DRAIN_AGE);
     }
 }
 
@@ -282,6 +368,12 @@ mod tests {
                         self.news.push_back((self.free + self.round_trip, self.receiver.take()));
                     }
                 }
+                let is_first = |at: &Instant| self.news.front().is_none_or(|(news, _)| at < news);
+                if let Some(at) = self.window.paced_until().filter(is_first) {
+                    self.now = at;
+                    self.window.advance(at);
+                    continue;
+                }
                 let (at, arrived) = self.news.pop_front().expect("a closed window, and nothing that would open it");
                 self.now = at;
                 bytes += arrived;
@@ -299,6 +391,43 @@ mod tests {
         assert!(bytes > 225_000_000, "{bytes} of 250,000,000");
         let length = sending.window.length;
         assert!(length < 6_000_000, "about twice of what the path carries, 2,500,000, and not {length}");
+    }
+
+    #[test]
+    fn the_window_doubles_with_each_round_trip() {
+        // Six round trips lead from the minimum to the most.
+        let mut sending = Sending::new(1_000_000_000, Duration::from_millis(125));
+        sending.run(1);
+        let bytes = sending.run(1);
+        assert!(bytes > 7 * MOST, "{bytes} in eight round trips");
+    }
+
+    #[test]
+    fn the_window_follows_a_path_that_becomes_slower_or_faster() {
+        let mut sending = Sending::new(50_000_000, Duration::from_millis(50));
+        sending.run(2);
+        sending.rate = 5_000_000;
+        sending.run(3);
+        assert!(sending.window.length < 500_000, "the path carries 250,000: {:?}", sending.window);
+        sending.rate = 100_000_000;
+        sending.run(1);
+        let bytes = sending.run(1);
+        assert!(bytes > 90_000_000, "{bytes} of 100,000,000");
+    }
+
+    #[test]
+    fn a_report_that_may_have_waited_behind_the_peers_chunks_makes_the_round_trip_no_longer() {
+        let (short, long) = (Duration::from_millis(50), Duration::from_millis(80));
+        let slow = 2 * CROSSED_MAX;
+        let cases = [(0, slow, slow), (1, slow, short), (WINDOW_MIN, long, long), (WINDOW_MIN + 1, long, short)];
+        for (crossed, measured, expected) in cases {
+            let (mut window, now) = (WindowOut::new(CHUNK, MOST), Instant::now());
+            window.note_ping(now, short);
+            window.send(now + SAMPLE_AGE, CHUNK as usize);
+            window.cross(crossed);
+            assert!(window.arrive(now + SAMPLE_AGE + measured, CHUNK.into()));
+            assert_eq!(window.long_round_trip(), Some(expected), "{crossed}");
+        }
     }
 
     #[test]

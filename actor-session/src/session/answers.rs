@@ -11,6 +11,7 @@ use crate::{
     frame::{CallId, Frame},
     inbound::InboundState,
     lanes::{LaneKey, What},
+    passing::Place,
 };
 
 impl Session {
@@ -61,6 +62,8 @@ impl Session {
             && payload.len() <= self.agreed.chunk_length_max as usize
             && self.replies_out.take(self.replies_out.cost(length))
         {
+            // Replies of the node itself may never cease: it answers each packet of a relayed connection.
+            self.needs_receipt |= instance != 0;
             self.wire.main.output.message(&Frame::Reply { id, thrown, total: None, payload });
             self.inbound.release(id, self.wire.main.output.epoch());
             return;
@@ -113,13 +116,34 @@ impl Session {
             let length = answer.body.len() as u64;
             let cost = if matches!(answer.what, What::Reply { .. }) { self.replies_out.cost(length) } else { 0 };
             if !self.replies_out.take(cost) {
+                if self.let_answer_pass() {
+                    continue;
+                }
                 return;
             }
             if let Some(answer) = self.answers.pop_front() {
                 self.answers_bytes = self.answers_bytes.saturating_sub(length);
+                self.passing_answers.begin(answer.what.is_cut(length, self.agreed.chunk_length_max));
                 self.begin_answer(answer);
             }
         }
+    }
+
+    /// Moves a short reply to the front of the waiting ones. Returns `false` if none may pass.
+    fn let_answer_pass(&mut self) -> bool {
+        if !self.window_out.is_long() {
+            return false;
+        }
+        let places = self.answers.iter().map(|Answer { instance, what, body, .. }| {
+            // The report of an end may be a receipt. It keeps its place, as a reply of the node does.
+            let instance = if matches!(what, What::Terminated { .. }) { 0 } else { *instance };
+            let cost = body.len() as u64;
+            Some(Place { instance, cost, is_large: what.is_cut(cost, self.agreed.chunk_length_max) })
+        });
+        let position = self.passing_answers.choose(places, &self.agreed);
+        let Some(answer) = position.and_then(|position| self.answers.remove(position)) else { return false };
+        self.answers.push_front(answer);
+        true
     }
 
     /// Answers with an error a call that never ran. The error need not wait for other replies.
@@ -147,6 +171,7 @@ impl Session {
         if what.is_cut(body.len() as u64, self.agreed.chunk_length_max) || self.lanes.contains(lane) {
             return self.queue(lane, what, body);
         }
+        self.needs_receipt |= matches!(what, What::Reply { .. });
         let output = &mut self.wire.main.output;
         let (id, frame) = match what {
             What::Reply { id, thrown } => (id, Frame::Reply { id, thrown, total: None, payload: &[] }),

@@ -133,6 +133,7 @@ impl Session {
         bulk.arrived = bulk.arrived.saturating_add(bytes);
         let arrived = bulk.arrived;
         self.lanes.arrived(stream, arrived);
+        self.unconfirmed.arrived_on_bulk(stream, arrived);
         self.flights.arrived(stream, arrived);
         true
     }
@@ -140,6 +141,7 @@ impl Session {
     /// Reports to the peer how many bytes of chunked messages have arrived.
     pub(super) fn tell_arrival(&mut self) {
         let bytes = self.window_in.take();
+        self.window_out.cross(bytes);
         if self.wire.bulk.is_empty() {
             return self.wire.main.output.frame(&Frame::Arrived { stream: 0, bytes });
         }

@@ -9,8 +9,9 @@ use std::{
 use actor_wire::{CodecError, EncodeBuffer, FOR_EVER, Postcard, Reads, SystemError, store_waker};
 use bytes::Bytes;
 
-use super::{Session, keep_earlier};
+use super::{Leaving, Session, keep_earlier};
 use crate::{
+    chain::split_chain,
     close::clip,
     event::{CallKey, CastKey, OutgoingCall, Recipient, ReplyBody},
     flights::FlightStage,
@@ -60,6 +61,7 @@ impl Session {
         body: &mut EncodeBuffer,
     ) -> Result<CallKey, SystemError> {
         self.admit(call, body)?;
+        let call = &self.for_peer(call);
         // Only the rare cases need the time.
         let now = move || call.deadline.checked_sub(remaining).unwrap_or(call.deadline);
         let mut deadline = call.deadline;
@@ -68,6 +70,7 @@ impl Session {
         }
         self.timeout_moved |= keep_earlier(&mut self.deadline_next, deadline);
         if let Some(payload) = self.small(call.instance, body)
+            && !self.flights.is_crowded()
             && let Some(slot) = self.flights.next_slot()
             && let cost = self.requests_out.cost(cost_length(call, payload))
             && self.requests_out.take(cost)
@@ -95,6 +98,7 @@ impl Session {
         mut body: EncodeBuffer,
     ) -> Result<CallKey, SystemError> {
         self.admit(call, &mut body)?;
+        let call = &self.for_peer(call);
         let deadline = call.deadline.min(self.latest_deadline(now));
         self.timeout_moved |= keep_earlier(&mut self.deadline_next, deadline);
         let pending = Pending { behind, ..self.pending(false, Some(deadline), call, body) };
@@ -113,6 +117,10 @@ impl Session {
         mut body: EncodeBuffer,
     ) -> Result<CastKey, SystemError> {
         self.admit(call, &mut body)?;
+        if self.leaving >= Leaving::Finishing {
+            return Err(SystemError::ShuttingDown);
+        }
+        let call = &self.for_peer(call);
         let deadline = (call.timeout < FOR_EVER).then(|| call.deadline.min(self.latest_deadline(now)));
         if let Some(payload) = self.small(call.instance, &body)
             && self.casts_out.has(1)
@@ -122,6 +130,7 @@ impl Session {
             let method = self.method_index(None, &call.method);
             let request = request_of(method, remaining_ms(now, deadline), call, payload);
             self.wire.main.output.message(&Frame::Cast { slot: 0, request });
+            self.cast_sent(call.instance, &call.method);
             return Ok(CastKey(None));
         }
         if let Some(deadline) = deadline {
@@ -204,9 +213,10 @@ impl Session {
     #[inline]
     #[doc(hidden)]
     pub fn reads(&self) -> Reads {
-        match self.lacking & (feature::NAMED | feature::BYTE_LISTS) {
+        match self.lacking & (feature::NAMED | feature::BYTE_LISTS | feature::PACKED) {
             0 => Reads::All,
-            feature::BYTE_LISTS => Reads::Names,
+            feature::PACKED => Reads::ByteLists,
+            lacking if lacking & feature::NAMED == 0 => Reads::Names,
             _ => Reads::Compact,
         }
     }
@@ -218,16 +228,23 @@ impl Session {
         if self.may_send_names() { Ok(()) } else { Postcard::check_compact(body) }
     }
 
-    /// Rewrites the calls and casts that have waited for a peer of an earlier release. Fails those that it cannot read.
+    /// Returns the call without its credential, if the peer reads none.
+    #[inline(always)]
+    fn for_peer<'a>(&self, call: &OutgoingCall<'a>) -> OutgoingCall<'a> {
+        let chain = if self.lacking & feature::CREDENTIALS == 0 { call.chain } else { split_chain(call.chain).1 };
+        OutgoingCall { chain, ..*call }
+    }
+
+    /// Rewrites the calls and casts that have waited, for the peer's release and limit. Fails those that it cannot read.
     pub(super) fn refuse_unreadable(&mut self) {
         let reads = self.reads();
-        if reads == Reads::All {
-            return;
-        }
         for key in self.waiting.clone() {
             let Some(pending) = self.calls.waiting(key) else { continue };
             self.waiting_bytes = self.waiting_bytes.saturating_sub(pending.length());
-            pending.body.adapt_to(reads);
+            pending.body.fit(reads, self.agreed.message_length_max);
+            if self.lacking & feature::CREDENTIALS != 0 {
+                pending.chain = pending.chain.slice_ref(split_chain(&pending.chain).1);
+            }
             self.waiting_bytes = self.waiting_bytes.saturating_add(pending.length());
             if reads == Reads::Compact
                 && let Err(error) = Postcard::check_compact(&pending.body)
@@ -243,7 +260,7 @@ impl Session {
     #[inline]
     fn admit(&self, call: &OutgoingCall<'_>, body: &mut EncodeBuffer) -> Result<(), SystemError> {
         self.check_open()?;
-        body.adapt_to(self.reads());
+        body.fit(self.reads(), self.agreed.message_length_max);
         if let Err(error) = self.check_readable(body) {
             return Err(unreadable(call.method.name, &error));
         }
@@ -252,7 +269,10 @@ impl Session {
             return Err(SystemError::MessageTooLarge { length: length as u64, limit });
         }
         let why = if call.chain.len() > CHAIN_LENGTH_MAX {
-            "the call chain is longer than 8 KiB"
+            match call.chain {
+                [0, ..] => "the credential, with the metadata and the call chain, is longer than 8 KiB",
+                _ => "the call chain is longer than 8 KiB",
+            }
         } else if call.method.name.len() > METHOD_NAME_LENGTH_MAX {
             "the method's name is longer than 1 KiB"
         } else if call.method.signature.len() > SIGNATURE_LENGTH_MAX {
@@ -320,7 +340,11 @@ impl Session {
     ) -> CallKey {
         self.waiting_bytes = self.waiting_bytes.saturating_add(pending.length());
         let expires = pending.deadline.unwrap_or(call.deadline);
+        let is_cast = pending.is_cast;
         let key = self.calls.insert(expires, call.timeout, recipient, CallState::Waiting(Box::new(pending)));
+        if is_cast {
+            self.calls.mark_cast(key);
+        }
         self.waiting.push_back(key);
         self.begin_waiting(now);
         key

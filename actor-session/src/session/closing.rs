@@ -2,7 +2,7 @@
 
 use actor_wire::{NetworkError, NodeId, SystemError, Terminated};
 
-use super::Session;
+use super::{Leaving, Session};
 use crate::{
     byte_stream::ByteStream,
     close::{ALL_ANSWERED, CloseReason},
@@ -20,9 +20,8 @@ impl Session {
     /// Pending events are dropped. They are replaced by one [`Event::Cancel`] for each call of the peer that is still
     /// running, and one [`Event::Terminated`] for each watched actor of the peer. Replies to those calls are ignored.
     pub fn close(&mut self, why: &CloseReason, peer: NodeId) {
-        let network = NetworkError::new(peer, why.to_string());
-        let unsent = SystemError::Connect { address: peer.to_string().into(), why: network.to_string().into() };
-        self.end(&SystemError::Network(network.clone()), unsent, &Terminated::NodeLost(network));
+        let (sent, unsent) = errors_of(why, peer);
+        self.end(&sent, unsent, &Terminated::NodeLost(NetworkError::new(peer, why.to_string())));
     }
 
     /// Closes a session that could not be attached. All calls fail with this error, now and later.
@@ -72,11 +71,14 @@ impl Session {
             self.wire.iter_mut().for_each(|stream| stream.output.seal(&Frame::Goodbye { code, text }));
         }
         self.failed = Some(reason.clone());
+        self.leaving = self.leaving.min(Leaving::Finishing);
         Err(reason)
     }
 
     /// Frees the memory that is no longer needed to send or receive.
     fn let_go(&mut self) {
+        self.leaving = Leaving::No;
+        self.unconfirmed = Default::default();
         self.lanes.clear();
         self.answers.clear();
         self.answers_bytes = 0;
@@ -96,4 +98,11 @@ impl Session {
         self.schema_asked = None;
         self.keepalive = None;
     }
+}
+
+/// Returns the errors of the requests that were sent when a session ends, and of those that were not.
+pub(super) fn errors_of(why: &CloseReason, peer: NodeId) -> (SystemError, SystemError) {
+    let network = NetworkError::new(peer, why.to_string());
+    let unsent = SystemError::Connect { address: peer.to_string().into(), why: network.to_string().into() };
+    (SystemError::Network(network), unsent)
 }

@@ -137,7 +137,10 @@ impl Session {
                 let call = flight.call;
                 self.release_flight(id.slot);
                 match call {
-                    Some(key) => self.finish(key, Ok(reply_body(thrown, replies.take(payload))), cost),
+                    Some(key) => {
+                        self.unconfirmed.call_answered(key.generation);
+                        self.finish(key, Ok(reply_body(thrown, replies.take(payload))), cost);
+                    }
                     None => {
                         self.replies_in.consume(cost);
                         self.events.push_back(Event::LateReply);

@@ -7,6 +7,7 @@ mod closing;
 mod control;
 mod incoming;
 mod items;
+mod leaving;
 mod pausing;
 mod receive;
 mod requests;
@@ -22,6 +23,7 @@ use std::{
 
 use actor_wire::{EncodeBuffer, SystemError, later};
 
+use self::leaving::Leaving;
 use crate::{
     backlogs::{Backlogs, Load},
     byte_stream::ByteStreams,
@@ -41,8 +43,10 @@ use crate::{
     limits::Limits,
     links::Links,
     methods::RemoteMethod,
+    passing::Passing,
     paused::PausedActors,
     request::Calls,
+    unconfirmed::Unconfirmed,
     window::{WindowIn, WindowOut},
 };
 
@@ -118,6 +122,7 @@ pub struct Session {
     /// Calls and casts that have not begun, in order. Some may have been cancelled since: `waiting_stale` counts them.
     waiting: VecDeque<CallKey>,
     waiting_stale: usize,
+    passing_requests: Passing,
     /// Calls and casts that have left that queue to wait for their actor.
     paused: PausedActors,
     /// Bytes of both.
@@ -145,6 +150,16 @@ pub struct Session {
     /// When the owner has planned to run next, at the latest.
     turn_planned: Option<Instant>,
 
+    // What the peer has received.
+    leaving: Leaving,
+    unconfirmed: Unconfirmed,
+    /// `true` if a cast, a reply or items may arrive after the latest request for a receipt.
+    needs_receipt: bool,
+    /// The position among the casts that the awaited receipt confirms.
+    receipt_asked: Option<u64>,
+    /// The position among the casts that the next pong confirms.
+    casts_pinged: u64,
+
     // Calls and casts of the peer.
     inbound: Inbound,
     /// Number of methods that the peer has defined, minus the number of requests it has sent since.
@@ -162,6 +177,7 @@ pub struct Session {
     /// Replies that wait for credit, in order.
     answers: VecDeque<Answer>,
     answers_bytes: u64,
+    passing_answers: Passing,
     /// The time since which the peer has taken none of them.
     answers_wait_since: Option<Instant>,
     replies_out: CreditOut,
@@ -245,7 +261,7 @@ impl Session {
         self.framing = Framing { checksum, length_max: limits.chunk_length_max.saturating_add(FRAME_OVERHEAD_MAX) };
         self.wire.attach(bulk_streams, checksum, limits.methods_max);
         self.lanes = Lanes::with_streams(bulk_streams);
-        self.window_out = WindowOut::new(limits.chunk_length_max, window);
+        self.window_out = WindowOut::new(limits.chunk_length_max, limits.inbound_bytes_max);
         self.window_in = WindowIn::new(limits.chunk_length_max);
         self.keepalive = Some(Keepalive::new(now));
         self.hearsay = Some(Rate::new(now));

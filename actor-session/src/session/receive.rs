@@ -4,7 +4,7 @@ use std::time::Instant;
 
 use bytes::{Bytes, BytesMut};
 
-use super::Session;
+use super::{Session, leaving::RECEIPT_INSTANCE};
 use crate::{
     byte_stream::ByteStreamId,
     close::CloseReason,
@@ -12,6 +12,7 @@ use crate::{
     frame::{Frame, FrameError, Pause},
     input::prefix_length,
     items::ItemsHead,
+    keepalive::Keepalive,
     links::Verdict,
     methods::MethodKey,
     reply_bytes::ReplyBytes,
@@ -54,7 +55,7 @@ impl Session {
         bulk: Option<usize>,
         input: &mut BytesMut,
     ) -> Result<bool, CloseReason> {
-        if let Some(reason) = &self.failed {
+        if let Some(reason) = self.failed.as_ref().filter(|_| !self.has_left()) {
             input.clear();
             return Err(reason.clone());
         }
@@ -125,6 +126,12 @@ impl Session {
                 self.window_in.hurry();
             }
         }
+        if self.window_out.wants_ping()
+            && self.failed.is_none()
+            && self.keepalive.as_ref().is_some_and(|keepalive| keepalive.round_trip().is_none())
+        {
+            self.measure_round_trip(now);
+        }
         Ok(())
     }
 
@@ -164,10 +171,19 @@ impl Session {
             Frame::Ping => {
                 let is_usual =
                     self.keepalive.as_mut().is_none_or(|keepalive| keepalive.receive_ping(now, &self.limits));
+                // On a quiet connection, the peer may always be the first to ping.
+                if self.unconfirmed.has_casts_on_first_stream() {
+                    self.measure_round_trip(now);
+                }
                 if is_usual { Ok(()) } else { self.anomaly("pings too often") }
             }
             Frame::Pong => {
+                let timed = self.keepalive.as_ref().and_then(Keepalive::only_ping);
                 let is_answer = self.keepalive.as_mut().is_none_or(|keepalive| keepalive.receive_pong(now));
+                if let Some(sent) = timed {
+                    self.window_out.note_ping(now, now.saturating_duration_since(sent));
+                }
+                self.unconfirmed.confirm(self.casts_pinged);
                 if is_answer { Ok(()) } else { self.anomaly("a pong without a ping") }
             }
             Frame::DefineMethod { index, hash, name, signature, structure } => {
@@ -191,6 +207,10 @@ impl Session {
             Frame::Unwatch { instance } => {
                 let verdict = self.links.receive_unwatch(instance);
                 self.judge(verdict, Event::Unwatch { instance }, "the end of a watch that does not exist")
+            }
+            Frame::Terminated { instance: RECEIPT_INSTANCE, .. } if self.receipt_asked.is_some() => {
+                self.unconfirmed.confirm(self.receipt_asked.take().unwrap_or_default());
+                Ok(())
             }
             Frame::Terminated { instance, how } => {
                 let verdict = self.links.receive_terminated(instance);
@@ -219,6 +239,7 @@ impl Session {
                 return Err(CloseReason::CreditOverflow { of });
             }
         }
+        self.unconfirmed.credited(casts);
         Ok(())
     }
 

@@ -9,10 +9,12 @@ use super::{Session, calls::remaining_ms};
 use crate::{
     byte_stream::ByteStreamId,
     event::{CallKey, Delivery, ReplyBody},
-    flights::FlightStage,
+    flights::{FlightStage, Flights},
     frame::{CallId, Frame, Request},
     lanes::{LaneKey, Message, What},
     methods::{Index, MethodKey},
+    passing::Place,
+    paused::PausedActors,
     reply_bytes::COPIED_MAX,
     request::{CallState, Pending, Queued},
 };
@@ -24,7 +26,25 @@ impl Session {
             return;
         }
         // The queues take turns.
-        while self.take_first_waiting(now) | self.begin_resumed(now) {}
+        while self.take_first_waiting(now) | self.begin_resumed(now) || self.let_request_pass() {}
+    }
+
+    /// Moves a short request to the front of the connection's queue. Returns `false` if none may pass.
+    fn let_request_pass(&mut self) -> bool {
+        if !self.window_out.is_long() {
+            return false;
+        }
+        let chunk = self.agreed.chunk_length_max as usize;
+        let places = self.waiting.iter().map(|key| {
+            let pending = self.calls.waiting(*key)?;
+            // A request that stays behind those to another actor keeps its place, as one to the node does.
+            let instance = if pending.behind == pending.instance { pending.instance } else { 0 };
+            Some(Place { instance, cost: pending.length(), is_large: pending.body.len() > chunk })
+        });
+        let position = self.passing_requests.choose(places, &self.agreed);
+        let Some(key) = position.and_then(|position| self.waiting.remove(position)) else { return false };
+        self.waiting.push_front(key);
+        true
     }
 
     /// Takes the first request out of the connection's queue. Returns `false` if there is none, or if it has no room.
@@ -34,6 +54,9 @@ impl Session {
             Some(pending) => {
                 let (length, whole_length) = (pending.body.len() as u64, pending.length());
                 let limit = self.agreed.message_length_max;
+                if length <= limit && pending.is_over_share(&self.flights, &self.paused) {
+                    self.paused.hold_back(pending.behind);
+                }
                 // The peer may have a lower limit than this node.
                 if length > limit {
                     self.waiting_bytes = self.waiting_bytes.saturating_sub(whole_length);
@@ -41,6 +64,7 @@ impl Session {
                 } else if let Some(place) = self.paused.push(pending.behind, key, whole_length) {
                     pending.place = Some(place);
                 } else if self.take_room(key) {
+                    self.passing_requests.begin(length > self.agreed.chunk_length_max.into());
                     self.begin(now, key);
                 } else {
                     return false;
@@ -60,7 +84,9 @@ impl Session {
         if pending.is_cast {
             self.casts_out.has(1) && self.requests_out.take(cost) && self.casts_out.take(1)
         } else {
-            self.flights.has_room() && self.requests_out.take(cost)
+            self.flights.has_room()
+                && !pending.is_over_share(&self.flights, &self.paused)
+                && self.requests_out.take(cost)
         }
     }
 
@@ -73,6 +99,7 @@ impl Session {
         let length = pending.length();
         self.waiting_bytes = self.waiting_bytes.saturating_sub(length);
         let body = std::mem::take(&mut pending.body);
+        self.needs_receipt |= pending.is_delivery();
         let lane = LaneKey::To(pending.instance);
         let whole = body.len() <= self.agreed.chunk_length_max as usize && !self.lanes.contains(lane);
         let id = if pending.is_cast {
@@ -94,6 +121,7 @@ impl Session {
 
     /// Appends a message to a lane.
     pub(super) fn queue(&mut self, lane: LaneKey, what: What, body: EncodeBuffer) {
+        self.needs_receipt |= !matches!(what, What::Call { .. });
         let (total, payload) = (body.len() as u64, VecDeque::from(body.into_segments()));
         self.lanes.push(lane, Message { what, payload, total, begun: false, _counted: self.unsent.count(total) });
     }
@@ -106,6 +134,9 @@ impl Session {
             None => Frame::Cast { slot: 0, request },
         };
         self.wire.main.output.frame_of_pieces(&frame, &body.into_segments());
+        if id.is_none() {
+            self.cast_sent(pending.instance, &pending.method.key());
+        }
     }
 
     /// Returns the method's index. A new method is first defined at the peer.
@@ -198,6 +229,11 @@ impl Session {
 }
 
 impl Pending {
+    /// Returns `true` for a call whose actor has used up its share of the calls in flight.
+    fn is_over_share(&self, flights: &Flights, paused: &PausedActors) -> bool {
+        !self.is_cast && flights.is_over_share(self.instance, !paused.is_empty())
+    }
+
     pub(super) fn request(&self, now: Instant, method: u32, total: Option<u64>) -> Request<'_> {
         Request {
             instance: self.instance,

@@ -5,9 +5,7 @@ use std::time::{Duration, Instant};
 use actor_wire::{Outcome, SystemError, later};
 
 use super::Session;
-use crate::{
-    assembly::Assembly, close::CloseReason, event::CallKey, frame::Frame, keepalive::Keepalive, request::CallState,
-};
+use crate::{assembly::Assembly, close::CloseReason, event::CallKey, keepalive::Keepalive, request::CallState};
 
 /// If the owner is later than this, it has not been running.
 const LATE: Duration = Duration::from_millis(50);
@@ -21,7 +19,7 @@ impl Session {
             return self.deadline_next;
         }
         let keepalive = self.keepalive.as_ref().map(|keepalive| keepalive.next_timeout(&self.limits));
-        [self.deadline_next, self.expiry_next, self.stall_next, self.streams.check_at, keepalive]
+        [self.deadline_next, self.expiry_next, self.stall_next, self.paced_until(), self.streams.check_at, keepalive]
             .into_iter()
             .flatten()
             .min()
@@ -31,7 +29,7 @@ impl Session {
     #[doc(hidden)]
     pub fn measure_round_trip(&mut self, now: Instant) {
         if self.keepalive.as_mut().is_some_and(|keepalive| keepalive.measure(now)) {
-            self.wire.main.output.frame(&Frame::Ping);
+            self.ping();
         }
     }
 
@@ -79,8 +77,9 @@ impl Session {
     pub fn handle_timeout(&mut self, now: Instant) -> Result<(), CloseReason> {
         self.end_overdue_calls(now);
         if let Some(reason) = &self.failed {
-            return Err(reason.clone());
+            return if self.has_left() { Ok(()) } else { Err(reason.clone()) };
         }
+        self.window_out.advance(now);
         self.check_streams(now);
         if self.expiry_next.is_some_and(|expiry| expiry <= now) {
             self.refuse_overdue(now);
@@ -97,7 +96,7 @@ impl Session {
             }
         }
         match self.keepalive.as_mut().map(|keepalive| keepalive.handle_timeout(now, &self.limits)) {
-            Some(Ok(true)) => self.wire.main.output.frame(&Frame::Ping),
+            Some(Ok(true)) => self.ping(),
             Some(Err(reason)) => return self.fail(reason),
             Some(Ok(false)) | None => {}
         }

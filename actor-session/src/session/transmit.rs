@@ -17,6 +17,10 @@ use crate::{
 /// With this many bytes of small messages, a caller does not wait for others to add theirs. That is about 150 calls,
 /// which the peer can run while the next ones are made.
 const SEND_LENGTH: usize = 8 * 1024;
+/// The fewest messages that count as such. A write costs as much as several calls of a few kibibytes.
+const SEND_MESSAGES: usize = 8;
+/// With this many bytes, a caller does not wait however few messages they are. The peer reads as much at once.
+const SEND_LENGTH_MAX: usize = 64 * 1024;
 
 /// Smallest half, in messages, that is worth sending separately. A write, and waking the peer, cost as much as several
 /// messages.
@@ -58,6 +62,7 @@ impl Session {
         if self.wire.main.output.messages() > begin_streams && !self.lanes.is_empty() {
             self.window_out.share(now);
         }
+        self.window_out.advance(now);
         self.write_what_is_due();
         let mut moved = self.wire.main.output.take(out);
         if self.wire.bulk.is_empty() {
@@ -66,6 +71,7 @@ impl Session {
         moved = moved.saturating_add(self.transmit_bulk(now, budget, bulk));
         self.bytes_out = self.bytes_out.saturating_add(moved as u64);
         self.note_stall();
+        self.timeout_moved |= moved > 0 && self.paced_until().is_some();
         if moved > 0 {
             self.wire.main.output.next_epoch();
         }
@@ -173,7 +179,9 @@ impl Session {
     #[inline]
     pub fn has_enough(&self, expected: usize) -> bool {
         let half = self.half(self.flights.in_flight().saturating_add(expected));
-        half.is_some_and(|half| self.wire.main.output.messages() >= half) || self.wire.main.output.len() >= SEND_LENGTH
+        let (messages, length) = (self.wire.main.output.messages(), self.wire.main.output.len());
+        half.is_some_and(|half| messages >= half)
+            || length >= SEND_LENGTH && (messages >= SEND_MESSAGES || length >= SEND_LENGTH_MAX)
     }
 
     /// Returns the number of callers that have not taken their replies yet.
@@ -210,6 +218,12 @@ impl Session {
             self.stall_next = self.stall_end();
             self.timeout_moved = true;
         }
+    }
+
+    /// Returns the time until which waiting chunks are held back, so that they do not leave in one burst.
+    #[inline]
+    pub(super) fn paced_until(&self) -> Option<Instant> {
+        self.window_out.paced_until().filter(|_| !self.lanes.is_empty())
     }
 
     /// Returns the time at which waiting chunks will have waited for too long, if there are any.
@@ -286,6 +300,13 @@ impl Session {
             {
                 let end = self.wire.bulk.get(stream).map_or(0, |bulk| bulk.end_after(moved));
                 flight.bulk_end = Some((stream, end));
+            }
+            if let (true, What::Cast { request, .. }) = (is_done, &message.what) {
+                let method = request.method.key();
+                match bulk.and_then(|stream| Some((stream, self.wire.bulk.get(stream)?.end_after(moved)))) {
+                    Some((stream, end)) => self.unconfirmed.push_on_bulk(request.instance, &method, stream, end),
+                    None => self.cast_sent(request.instance, &method),
+                }
             }
             if is_done {
                 lane.pop_front();

@@ -144,7 +144,7 @@ fn a_million_calls_that_are_cancelled_at_once_leave_nothing_behind() {
     // All slots stay taken until the handlers have finished, cancelled or not.
     let next = pair.call(1, 5);
     pair.settle();
-    assert_eq!(pair.server.events.len(), 2048);
+    assert_eq!(pair.server.events.len(), 2 * (1024 - 16), "16 slots are kept for other actors");
     for event in std::mem::take(&mut pair.server.events) {
         if let Event::Call(key, _) = event {
             pair.server.session.reply(key, Reply::System(SystemError::Cancelled));

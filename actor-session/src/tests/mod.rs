@@ -1,6 +1,7 @@
 //! Tests of the protocol in virtual time, with two sessions, or with one session and a peer that is driven by hand.
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
+mod line;
 mod pair;
 mod raw;
 
@@ -19,7 +20,9 @@ mod hostile;
 mod incomplete;
 mod items;
 mod lanes;
+mod long_links;
 mod names;
+mod passing;
 mod pausing;
 #[cfg(loom)]
 mod races;

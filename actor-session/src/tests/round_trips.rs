@@ -111,6 +111,18 @@ fn many_bytes_are_enough_for_a_write() {
 }
 
 #[test]
+fn calls_of_some_kibibytes_share_a_write() {
+    for (length, enough) in [(6 * 1024, 8), (16 * 1024, 4)] {
+        let mut pair = Pair::new();
+        for _ in 0..enough {
+            assert!(!pair.client.session.has_enough(0), "{length} bytes");
+            pair.call(1, length);
+        }
+        assert!(pair.client.session.has_enough(0), "{length} bytes");
+    }
+}
+
+#[test]
 fn the_methods_own_error_and_the_systems_error_arrive_as_what_they_are() {
     let mut pair = Pair::new();
     let thrown = pair.call(1, 0);

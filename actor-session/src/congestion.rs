@@ -1,0 +1,71 @@
+//! Decides from the delay of reports how far the sender may go beyond the rate that a long path has shown.
+//!
+//! A report travels as the reply to a small call does, so its delay is what such a call would take.
+
+use std::time::{Duration, Instant};
+
+/// The gains until the path is full. The window doubles with each round trip.
+const START: Gains = Gains { window: 2.0, pace: 1.5 };
+/// The pace on a full path.
+const PACE: f64 = 1.1;
+/// Queues are measured in round trips, but at least in this time. Radio links and busy machines delay reports by some
+/// milliseconds without any queue.
+const UNIT_MIN: Duration = Duration::from_millis(60);
+/// A longer queue shows that the path is full, if it lasts for as long.
+const QUEUE_FULL: f64 = 0.25;
+/// On a full path, the window has room for a queue of `ROOM - SLOPE * queue`, within these bounds. The queue settles at a
+/// third of a round trip.
+const ROOM: f64 = 0.8;
+const SLOPE: f64 = 1.5;
+const ROOM_MIN: f64 = 0.2;
+const ROOM_MAX: f64 = 0.5;
+
+/// Factors by which the sender goes beyond the measured rate.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Gains {
+    /// The window, in multiples of what the path carries in a round trip.
+    pub(crate) window: f64,
+    /// The windows that may be sent in a round trip.
+    pub(crate) pace: f64,
+}
+
+/// What the delays of reports have shown.
+#[derive(Debug, Default)]
+pub(crate) struct Congestion {
+    /// The time that the latest report took beyond a round trip: see [`UNIT_MIN`].
+    queue: f64,
+    /// Since when all reports have waited in a queue.
+    queued_since: Option<Instant>,
+    /// What the path carried in a round trip when it was last full, unless it has carried twice as much since.
+    full_at: Option<u64>,
+}
+
+impl Congestion {
+    /// Notes a report that came `delay` after its chunk was sent. The path has `carried` so many bytes in a `round_trip`.
+    pub(crate) fn report(&mut self, now: Instant, delay: Duration, round_trip: Duration, carried: u64) {
+        let unit = round_trip.max(UNIT_MIN);
+        self.queue = delay.saturating_sub(round_trip).div_duration_f64(unit);
+        self.queued_since = self.is_queued().then(|| self.queued_since.unwrap_or(now));
+        // Jitter delays some reports, and a full path all of them.
+        if self.queued_since.is_some_and(|since| now.saturating_duration_since(since) >= unit.mul_f64(QUEUE_FULL)) {
+            self.full_at = Some(carried);
+        }
+        // The limit may have been a transport that was still speeding up.
+        self.full_at.take_if(|full| carried / 2 > *full);
+    }
+
+    /// Returns `true` if the latest report has waited in a queue.
+    pub(crate) fn is_queued(&self) -> bool {
+        self.queue > QUEUE_FULL
+    }
+
+    /// Returns the gains for a path with this round trip, which is not zero.
+    pub(crate) fn gains(&self, round_trip: Duration) -> Gains {
+        if self.full_at.is_none() {
+            return START;
+        }
+        let room = (ROOM - SLOPE * self.queue).clamp(ROOM_MIN, ROOM_MAX);
+        let window = 1.0 + room * round_trip.max(UNIT_MIN).div_duration_f64(round_trip);
+        Gains { window: window.min(START.window), pace: PACE }
+    }
+}

@@ -1,0 +1,63 @@
+//! Short messages that pass large ones which wait for credit (`docs/protocol.md`, section 5).
+//!
+//! On a long path, credit takes whole round trips to return. A short message for another actor need not wait for that: it
+//! would overtake the large ones in their lanes anyway.
+
+use crate::hello::Announced;
+
+/// How many messages of a queue are looked at.
+const PASSED_MAX: usize = 64;
+/// The messages that pass a large one take at most this part of the inbound bytes, so that it gets its credit in the end.
+const PART: u64 = 64;
+
+/// Decides which messages pass a queue.
+#[derive(Debug, Default)]
+pub(crate) struct Passing {
+    /// Bytes that have passed since a large message began.
+    bytes: u64,
+}
+
+/// What matters of a message.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Place {
+    /// The actor whose messages it stays behind.
+    pub(crate) instance: u64,
+    /// The credit that it costs.
+    pub(crate) cost: u64,
+    pub(crate) is_large: bool,
+}
+
+impl Passing {
+    /// Returns the position of a message that goes before the other `waiting` ones, and counts it. `None` stands for a
+    /// cancelled message.
+    ///
+    /// Only the first short message may pass, so the short ones keep their order.
+    pub(crate) fn choose(&mut self, waiting: impl Iterator<Item = Option<Place>>, agreed: &Announced) -> Option<usize> {
+        let mut passed = Vec::new();
+        for (position, place) in waiting.take(PASSED_MAX).enumerate() {
+            let Some(Place { instance, cost, is_large }) = place else { continue };
+            // A message of the node itself, which has the number 0, may concern any actor.
+            if instance == 0 {
+                break;
+            } else if is_large {
+                passed.push(instance);
+                continue;
+            }
+            let bytes = self.bytes.saturating_add(cost);
+            if passed.is_empty() || passed.contains(&instance) || bytes > agreed.inbound_bytes_max / PART {
+                break;
+            }
+            self.bytes = bytes;
+            return Some(position);
+        }
+        None
+    }
+
+    /// Notes that a message of the queue begins.
+    #[inline]
+    pub(crate) fn begin(&mut self, is_large: bool) {
+        if is_large {
+            self.bytes = 0;
+        }
+    }
+}

@@ -1,0 +1,158 @@
+//! The last steps of a node that shuts down: it learns what the peer has received (`docs/protocol.md`, section 7).
+
+use actor_wire::{ActorId, DeadLetter, NodeId};
+
+use super::{Session, closing::errors_of};
+use crate::{
+    close::{CloseReason, Goodbye},
+    frame::Frame,
+    methods::MethodKey,
+};
+
+/// An instance number that no actor has. Nodes of all releases answer a watch of it at once, when they have served all
+/// requests before it. Unlike a call, that needs no slot, credit or permission.
+pub(super) const RECEIPT_INSTANCE: u64 = u64::MAX;
+
+/// How far this node has come in leaving.
+#[derive(Debug, Default, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Leaving {
+    #[default]
+    No,
+    /// The node asks for receipts.
+    Begun,
+    /// New casts are refused, so that the queues run empty.
+    Finishing,
+    /// The goodbye is sent, and what the peer has sent before it read the goodbye is still taken.
+    Listening,
+}
+
+impl Session {
+    /// Asks the peer to confirm what was sent, unless it has done so or is being asked. A node that shuts down calls
+    /// this again and again.
+    #[doc(hidden)]
+    pub fn ask_for_receipt(&mut self) {
+        self.leaving = self.leaving.max(Leaving::Begun);
+        if self.receipt_asked.is_none() && self.needs_receipt && self.is_attached() && self.failed.is_none() {
+            self.needs_receipt = self.may_overtake_deliveries();
+            self.receipt_asked = Some(self.unconfirmed.position());
+            self.wire.main.output.frame(&Frame::Watch { instance: RECEIPT_INSTANCE });
+        }
+    }
+
+    /// Refuses new casts from now on. Subscriptions count as [sending](Self::sends_streams) until they have sent the
+    /// items that they have now.
+    #[doc(hidden)]
+    pub fn finish_sending(&mut self) {
+        self.leaving = self.leaving.max(Leaving::Finishing);
+        for sending in self.streams.sending.values_mut() {
+            sending.is_behind = true;
+            self.wakers.extend(sending.waker.take());
+        }
+    }
+
+    /// Notes that a stream has no end of its own, like a subscription. `has_items` is `false` if its source waits.
+    #[doc(hidden)]
+    pub fn note_endless(&mut self, stream: u64, has_items: bool) {
+        if let Some(sending) = self.streams.sending.get_mut(&stream) {
+            sending.is_endless = true;
+            sending.is_behind &= has_items;
+        }
+    }
+
+    /// Returns `true` if a stream to the peer has items that a shutdown waits for.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn sends_streams(&self) -> bool {
+        self.streams.sending.values().any(|sending| !sending.is_over() && (!sending.is_endless || sending.is_behind))
+    }
+
+    /// Takes no more items for the streams to the peer, and sends no end: their readers learn of the connection's end.
+    /// `spares_endless` leaves out the [endless](Self::note_endless) ones.
+    #[doc(hidden)]
+    pub fn cut_streams(&mut self, spares_endless: bool) {
+        for sending in self.streams.sending.values_mut().filter(|sending| !(spares_endless && sending.is_endless)) {
+            sending.has_ended = true;
+            self.wakers.extend(sending.waker.take());
+        }
+    }
+
+    /// Returns `true` if casts wait for room or for a connection, or their senders have not taken the outcome.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_waiting_casts(&self) -> bool {
+        self.calls.has_casts()
+    }
+
+    /// Returns `true` if the peer has confirmed all casts, replies and items, and none waits to be sent.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_delivered(&self) -> bool {
+        !self.needs_receipt
+            && self.receipt_asked.is_none()
+            && self.answers.is_empty()
+            && !self.calls.has_waiting_deliveries()
+    }
+
+    /// Says [goodbye](Self::goodbye) for a shutdown, but goes on receiving. The owner must not execute any more calls.
+    #[doc(hidden)]
+    pub fn leave(&mut self) {
+        if self.failed.is_none() {
+            self.ask_for_receipt();
+            self.goodbye(Goodbye::ShuttingDown);
+            self.leaving = Leaving::Listening;
+        }
+    }
+
+    /// Returns `true` after [`leave`](Self::leave), until the session fails or is closed.
+    #[doc(hidden)]
+    #[inline]
+    #[must_use]
+    pub fn has_left(&self) -> bool {
+        self.leaving == Leaving::Listening
+    }
+
+    /// Returns a dead letter for each accepted cast that would be lost if the session were [closed](Self::close) now.
+    ///
+    /// Casts that were sent but not confirmed count only while this node shuts down, and their outcome is unknown.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn lost_casts(&self, why: &CloseReason, peer: NodeId) -> Vec<DeadLetter> {
+        let (sent, unsent) = errors_of(why, peer);
+        let mut lost = Vec::new();
+        // A peer that shuts down reports what arrives too late. It may stop reading the other streams before the first.
+        let has_peer_left = *why == CloseReason::PeerGoodbye(Goodbye::ShuttingDown);
+        if self.leaving != Leaving::No && !has_peer_left {
+            lost.extend(self.unconfirmed.on_first_stream().map(|cast| (cast, &sent)));
+        }
+        if self.leaving != Leaving::No || has_peer_left {
+            lost.extend(self.unconfirmed.on_bulk().map(|cast| (cast, &sent)));
+        }
+        lost.extend(self.lanes.casts().into_iter().map(|cast| ((cast.instance, &*cast.method.name), &unsent)));
+        // Casts to the node itself are no messages of a user.
+        lost.retain(|((instance, _), _)| *instance != 0);
+        let actor = |instance| ActorId::new(peer, instance).to_string();
+        lost.into_iter()
+            .map(|((instance, method), error)| DeadLetter::new(actor(instance), method, error.clone()))
+            .collect()
+    }
+
+    /// Returns `true` if a frame that is written now may arrive before a cast, a reply or items that have begun.
+    fn may_overtake_deliveries(&self) -> bool {
+        self.lanes.has_deliveries() || self.unconfirmed.on_bulk().next().is_some()
+    }
+
+    /// Notes that a cast was written to the first stream.
+    #[inline]
+    pub(super) fn cast_sent(&mut self, instance: u64, method: &MethodKey<'_>) {
+        self.needs_receipt = true;
+        self.unconfirmed.push(instance, method, self.calls.generation());
+    }
+
+    /// Sends a ping. Its answer confirms the casts before it, unless it may be taken for that of an earlier ping.
+    pub(super) fn ping(&mut self) {
+        if self.keepalive.as_ref().is_some_and(|keepalive| keepalive.unanswered() == 1) {
+            self.casts_pinged = self.unconfirmed.position();
+        }
+        self.wire.main.output.frame(&Frame::Ping);
+    }
+}
