@@ -9,9 +9,11 @@ COPY . .
 RUN cargo build --locked --release --example orders --features gateway,postgres,tls
 
 FROM debian:trixie-slim
+# Root certificates, for a managed database or other services with public certificates.
+RUN apt-get update && apt-get install --yes --no-install-recommends ca-certificates && rm -r /var/lib/apt/lists
 COPY --from=build /app/target/release/examples/orders /usr/local/bin/
 USER 1000
 # Other nodes, and clients.
 EXPOSE 5301 8080
-# The program itself has to receive SIGTERM, so no shell stands in between.
-ENTRYPOINT ["orders"]
+# Each connection is an open file, and the usual soft limit is 1,024. With `exec`, the program itself receives SIGTERM.
+ENTRYPOINT ["sh", "-c", "ulimit -n \"$(ulimit -H -n)\"; exec orders \"$@\"", "orders"]

@@ -32,7 +32,7 @@ spec:
     spec:
       # 5 s before SIGTERM, at most 44 s for the shutdown, and a margin.
       terminationGracePeriodSeconds: 60
-      securityContext: { runAsNonRoot: true, runAsUser: 1000, fsGroup: 1000 }
+      securityContext: { runAsNonRoot: true, runAsUser: 1000, fsGroup: 1000, seccompProfile: { type: RuntimeDefault } }
       containers:
         - name: orders
           image: registry.example/orders:1
@@ -47,13 +47,14 @@ spec:
             - { name: ORDERS_CLUSTER_NAME, value: orders }
             # The wildcard in the certificate covers this name, and the program lets only such names join. It needs no entry in DNS.
             - { name: ORDERS_NAME, value: $(POD_NAME).orders.internal }
-            - { name: ORDERS_LISTEN, value: "tls://0.0.0.0:5301" }
-            - { name: ORDERS_ADVERTISE, value: "tls://$(POD_IP):5301" }
+            # These addresses suit pods with IPv4 and with IPv6.
+            - { name: ORDERS_LISTEN, value: "tls://[::]:5301" }
+            - { name: ORDERS_ADVERTISE, value: "tls://[$(POD_IP)]:5301" }
             - { name: ORDERS_DISCOVER, value: "tls://orders-nodes:5301" }
             - { name: ORDERS_TLS_CERT, value: /run/tls/tls.crt }
             - { name: ORDERS_TLS_KEY, value: /run/tls/tls.key }
             - { name: ORDERS_TLS_CA, value: /run/tls/ca.crt }
-            - { name: GATEWAY_ADDRESS, value: "0.0.0.0:8080" }
+            - { name: GATEWAY_ADDRESS, value: "[::]:8080" }
             - name: DATABASE_PASSWORD
               valueFrom: { secretKeyRef: { name: orders, key: database-password } }
             - name: DATABASE_URL

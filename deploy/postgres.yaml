@@ -19,7 +19,8 @@ spec:
   template:
     metadata: { labels: { app: orders-database } }
     spec:
-      securityContext: { fsGroup: 999 }    # the group `postgres` of the image, which has to read the key
+      # 999 is the user and the group `postgres` of the image, which have to read the key.
+      securityContext: { runAsNonRoot: true, runAsUser: 999, fsGroup: 999, fsGroupChangePolicy: OnRootMismatch, seccompProfile: { type: RuntimeDefault } }
       containers:
         - name: postgres
           image: postgres:17
@@ -34,6 +35,7 @@ spec:
             - { name: PGDATA, value: /data/postgres }
             - name: POSTGRES_PASSWORD
               valueFrom: { secretKeyRef: { name: orders, key: database-password } }
+          securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] } }
           readinessProbe: { exec: { command: [pg_isready, -U, orders] }, periodSeconds: 5 }
           volumeMounts: [{ name: data, mountPath: /data }, { name: tls, mountPath: /run/tls, readOnly: true }]
       volumes:

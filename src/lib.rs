@@ -27,7 +27,7 @@
 //!
 //! // Usually in another process:
 //! let client = Node::builder().start().await?;
-//! let greeter: ActorRef<Greeter> = client.lookup(server.address(), "greeter").await?;
+//! let greeter: ActorRef<Greeter> = client.service(server.address(), "greeter")?;
 //! assert_eq!(greeter.hello("world".into()).await?, "Hello, world!");
 //! # Ok(())
 //! # }
@@ -210,7 +210,8 @@
 //! A node is reached by its address. The scheme selects the transport: `tcp://`, `unix://`, `tls://`, `quic://`,
 //! `ws://`, `wss://`, `nats://` or `mem://`. A node can have several at once, and [your own](transport::Transport).
 //!
-//! [`Node::lookup`] finds an actor that another node has registered. [`Node::spawn_on`] starts one there:
+//! [`Node::service`] and [`Node::lookup`] find an actor that another node has registered.
+//! [`Node::spawn_on`] starts one there:
 //!
 //! ```
 //! # use distributed_actor::{Node, distributed_actor};
@@ -362,10 +363,10 @@
 #[cfg(feature = "console")]
 pub use actor_console::Console;
 pub use actor_core::{
-    ActorId, ActorRef, Bytes, Call, CallError, Caller, CancelToken, Cast, Context, DeadLetter, Delegated, Dispatcher,
-    ExactlyOnce, Exit, ExitReason, Group, IncomingCall, Monitor, NetworkError, NodeId, Outcome, Overflow, ReminderTime,
-    SpawnOptions, SystemError, Terminated, Termination, TextError, Timer, TraceParent, TracePropagator, WeakRef,
-    broadcast, distributed, distributed_actor,
+    ActorId, ActorRef, Attachment, Bytes, Call, CallError, Caller, CancelToken, Cast, Context, DeadLetter, Delegated,
+    Dispatcher, ExactlyOnce, Exit, ExitReason, Group, IncomingCall, Monitor, NetworkError, NodeId, Outcome, Overflow,
+    ReminderTime, Reserved, SpawnOptions, SystemError, Terminated, Termination, TextError, Timer, TraceParent,
+    TracePropagator, WeakRef, broadcast, distributed, distributed_actor,
 };
 #[cfg(feature = "etcd")]
 pub use actor_entity::EtcdStore;

@@ -1,6 +1,9 @@
 //! Waits for the signal that ends the process.
 
-use std::{process, thread, time::Duration};
+use std::{future::poll_fn, process, task::Poll, thread, time::Duration};
+
+#[cfg(windows)]
+use tokio::signal::windows;
 
 /// Signals that follow the first one within this time count as the same request. `timeout`, for example, signals a
 /// process twice.
@@ -10,6 +13,9 @@ const REPEATED_WITHIN: Duration = Duration::from_millis(100);
 ///
 /// `kill`, systemd and Kubernetes send `SIGTERM`. When the future completes, call
 /// [`Node::shutdown`](crate::Node::shutdown).
+///
+/// On Windows, Ctrl+Break, a closed console and a shutdown of the system count as `SIGTERM`. After the last two, Windows
+/// gives the process only about 5 s to end.
 ///
 /// The next signal after that ends the process at once, so that a second Ctrl+C cuts a long shutdown short. The exit
 /// code is then 130 for `SIGINT` and 143 for `SIGTERM`, as a shell reports them.
@@ -75,7 +81,6 @@ impl Signals {
 
     /// Waits for the next signal, and returns its exit code.
     async fn next(&mut self) -> i32 {
-        use std::{future::poll_fn, task::Poll};
         poll_fn(|cx| {
             let arrived = self.0.iter_mut().find_map(|(signal, code)| match signal.poll_recv(cx) {
                 Poll::Ready(Some(())) => Some(*code),
@@ -87,20 +92,40 @@ impl Signals {
     }
 }
 
-/// Ctrl+C, the only such signal on this platform.
-#[cfg(not(unix))]
-struct Signals;
+/// The events of the console that ask a process to end.
+///
+/// A logoff is not among them, because Windows reports the logoff of any user to all services.
+#[cfg(windows)]
+struct Signals {
+    interrupt: Option<windows::CtrlC>,
+    pause: Option<windows::CtrlBreak>,
+    close: Option<windows::CtrlClose>,
+    shutdown: Option<windows::CtrlShutdown>,
+}
 
-#[cfg(not(unix))]
+#[cfg(windows)]
 impl Signals {
     fn new() -> Self {
-        Self
+        Self {
+            interrupt: windows::ctrl_c().ok(),
+            pause: windows::ctrl_break().ok(),
+            close: windows::ctrl_close().ok(),
+            shutdown: windows::ctrl_shutdown().ok(),
+        }
     }
 
+    /// Waits for the next event, and returns its exit code.
     async fn next(&mut self) -> i32 {
-        if tokio::signal::ctrl_c().await.is_err() {
-            std::future::pending::<()>().await;
-        }
-        130
+        const ARRIVED: Poll<Option<()>> = Poll::Ready(Some(()));
+        poll_fn(|cx| {
+            if self.interrupt.as_mut().is_some_and(|event| event.poll_recv(cx) == ARRIVED) {
+                return Poll::Ready(130);
+            }
+            let has_arrived = self.pause.as_mut().is_some_and(|event| event.poll_recv(cx) == ARRIVED)
+                || self.close.as_mut().is_some_and(|event| event.poll_recv(cx) == ARRIVED)
+                || self.shutdown.as_mut().is_some_and(|event| event.poll_recv(cx) == ARRIVED);
+            if has_arrived { Poll::Ready(143) } else { Poll::Pending }
+        })
+        .await
     }
 }

@@ -46,6 +46,8 @@ pub enum ProblemKind {
     StoreDamaged,
     /// A store has states under a name that no type of entities has, as after a type was renamed.
     UnclaimedStates,
+    /// Reminders of entities are due, and their type has no method under `#[on_reminder]`.
+    UnhandledReminder,
 }
 
 impl Problem {
@@ -72,6 +74,7 @@ impl ProblemKind {
         Self::SharedStore,
         Self::UnreadableState,
         Self::UnclaimedStates,
+        Self::UnhandledReminder,
         Self::FailingPost,
         Self::MemberUnreachable,
         Self::MemberDead,
@@ -96,6 +99,7 @@ impl ProblemKind {
             Self::StoreDown => ("store_down", "the store does not work"),
             Self::StoreDamaged => ("store_damaged", "the store is damaged"),
             Self::SharedStore => ("shared_store", "another cluster uses the same store"),
+            Self::UnhandledReminder => ("unhandled_reminder", "a due reminder has no method"),
             Self::UnreadableState => ("unreadable_state", "the state of an entity cannot be read"),
             Self::UnclaimedStates => ("unclaimed_states", "the store has states that no type of entities claims"),
             Self::FailingPost => ("failing_post", "a post keeps failing"),

@@ -40,10 +40,12 @@ pub use self::{
     node::{
         Node,
         calls::{
+            admission::Admission,
             encoded::{Encoded, EncodedItems, WrittenArguments},
             error_policy::ErrorPolicy,
         },
         connect::{
+            given::{Accept, PeerConnection},
             identity::PeerIdentity,
             peers::PeerInfo,
             refused::{RefusedConnection, RefusedReason},
@@ -56,13 +58,15 @@ pub use self::{
         },
     },
     transport::{
-        Address, Connection, DialTarget, IntoAddress, Listener, MessageConnection, Proof, Receiver, Refusal, Sender,
-        Transport, TransportError, connect_to_any, handshake_connection, message_connection, stream_connection,
+        Address, Connection, DialTarget, IntoAddress, IntoAddresses, Listener, MessageConnection, Proof, Receiver,
+        Refusal, Sender, Transport, TransportError, connect_to_any, handshake_connection, message_connection,
+        stream_connection,
     },
 };
 
 #[doc(hidden)]
 pub mod __private {
+    pub use actor_core::PeerProcess;
     pub use inventory;
 
     #[cfg(feature = "entities")]
@@ -75,8 +79,10 @@ pub mod __private {
         extensions::gateway::json_callee::{GatewayForms, decode_base64},
         node::calls::encoded::{ErrorJudge, ErrorReport},
         transport::{
+            bound::BoundSocket,
             connection::{Carries, Proven},
             messages::next_message,
+            open_files::{FileUser, warn_of_few_files},
             stream::{Halves, stream_halves},
         },
     };

@@ -7,16 +7,20 @@ use serde::{Deserialize, Serialize};
 
 mod convert;
 mod diagnosis;
+mod gateway;
 mod histogram;
 mod metric;
 mod side;
 
-#[doc(hidden)]
-pub use self::metric::{Metric, MetricKind};
 pub use self::{
     diagnosis::{DeadMember, Diagnosis, DurationSnapshot, EntitySnapshot, FailingPostSnapshot, StoreSnapshot},
     histogram::Histogram,
     side::Side,
+};
+#[doc(hidden)]
+pub use self::{
+    gateway::{Counted, GatewayCounters, GatewayReport},
+    metric::{Metric, MetricKind},
 };
 
 /// The maximum number of actors or entities that one report lists.

@@ -22,8 +22,10 @@ def number(file, pattern):
 
 def shutdown_time():
     limits, steps = durations("actor-session/src/limits.rs"), durations("actor-transport/src/node/shutdown.rs")
-    # A goodbye's time is also the margin of each of the two rounds of hooks.
-    counts = {"SAVE_TIME_MIN": 1, "LAST_MESSAGES_TIME_MIN": 1, "GOODBYE_TIME": 4, "DRAIN_POLL": 2, "GOODBYE_POLL": 1}
+    steps |= durations("actor-transport/src/node/link/leaving.rs")
+    counts = {"SAVE_TIME_MIN": 1, "LAST_MESSAGES_TIME_MIN": 1, "HOOK_MARGIN": 2, "DRAIN_POLL": 2, "RECEIPT_POLL": 1}
+    # Relayed connections end before the others. The wait for quiet peers is a part of the drain time.
+    counts |= {"GOODBYE_TIME": 4, "GOODBYE_POLL": 3, "REPORT_TIME_MAX": 1, "QUIET_TIME_MAX": 0}
     return math.ceil(
         durations("actor-gateway/src/server/shared.rs")["DRAIN_TIME_MAX"]
         + durations("actor-transport/src/extensions/cluster/state.rs")["LEAVE_TIME_MAX"]
@@ -39,6 +41,10 @@ class ShutdownTime(unittest.TestCase):
         self.assertEqual(number("docs/deployment.md", r"it takes at most (\d+) s"), shutdown_time())
         steps = re.findall(r"\| (\d+) s \|$", (ROOT / "docs/deployment.md").read_text(), re.MULTILINE)
         self.assertEqual(sum(map(int, steps)), shutdown_time())
+
+    def test_no_other_page_names_it(self):
+        pages = [page.name for page in (ROOT / "docs").glob("*.md") if f" {shutdown_time()} s" in page.read_text()]
+        self.assertEqual(pages, ["deployment.md"])
 
     def test_the_manifest_allows_the_pause_and_the_longest_shutdown(self):
         grace = number("deploy/orders.yaml", r"terminationGracePeriodSeconds: (\d+)")

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use actor_testkit::Heap;
-use distributed_actor::{Node, distributed_actor};
+use distributed_actor::{Node, SpawnOptions, distributed_actor};
 
 use crate::isolated::isolated_in_virtual_time;
 
@@ -89,5 +89,24 @@ fn no_kind_of_call_allocates_more_than_it_has_to() {
         // both nodes. Lower a limit when its count has fallen.
         let limits = [0, 0, 0, 0, 12, 16, 5, 5, 2, 17, 21];
         assert!(counted.iter().zip(limits).all(|((_, count), limit)| *count <= limit), "{counted:#?}");
+    });
+}
+
+#[test]
+fn an_idle_actor_does_not_keep_the_memory_of_a_burst() {
+    isolated_in_virtual_time(async {
+        let node = Node::builder().start().await.unwrap();
+        for has_options in [false, true] {
+            let actor = node.spawn_with(Counter, SpawnOptions::new().mailbox(1 << 20));
+            let before = Heap::now().bytes;
+            for number in 0..100_000 {
+                let message = actor.plain(number);
+                if has_options { message.timeout(Duration::from_secs(60)).send() } else { message.send() }.unwrap();
+            }
+            assert!(Heap::now().bytes > before + (2 << 20));
+            actor.plain(0).await.unwrap();
+            let kept = Heap::now().bytes.saturating_sub(before);
+            assert!(kept < 200 << 10, "{kept} bytes");
+        }
     });
 }

@@ -222,7 +222,7 @@ fn two_hundred_and_fifty_six_bogus_names_leave_nothing_behind() {
         for number in 0..256 {
             let found = client.lookup::<Worker>(scene.server.address(), &format!("bogus{number}")).await;
             assert!(matches!(found.map(drop), Err(SystemError::UnknownName { .. })));
-            let found = client.lookup::<Worker>(format!("tcp://127.1.0.{number}:1"), "x").await;
+            let found = client.lookup::<Worker>(format!("mem://absent{number}"), "x").await;
             assert!(matches!(found.map(drop), Err(SystemError::Connect { .. })));
         }
         assert_eq!(client.peers().len(), 1);

@@ -2,7 +2,8 @@
 
 use std::{
     env,
-    io::{BufRead, BufReader, Read, Write},
+    fs::File,
+    io::{BufRead, BufReader, Write},
     process::{Child, Command, Stdio},
     time::{Duration, Instant},
 };
@@ -12,7 +13,7 @@ use distributed_actor::{ActorRef, Limits, Node};
 use tokio::net::TcpStream;
 
 use crate::isolated::isolated;
-use crate::support::{self, Worker};
+use crate::support::Worker;
 
 /// Set in the process that runs out of descriptors.
 const STARVED: &str = "TEST_STARVED";
@@ -39,10 +40,22 @@ fn the_process_that_runs_out_of_descriptors() {
         node.register("worker", &worker).unwrap();
         println!("\nlistens {}", node.address());
         std::io::stdout().flush().unwrap();
-        tokio::task::spawn_blocking(|| std::io::stdin().read_to_end(&mut Vec::new()).unwrap()).await.unwrap();
+        tokio::task::spawn_blocking(hold_all_descriptors_for_a_while).await.unwrap();
         println!("lines {}", log.busiest_second());
         node.shutdown().await;
     });
+}
+
+/// Takes all descriptors at the first line of input, frees them at the second, and returns at its end. Connections cannot
+/// use them up, because the listener keeps a reserve.
+fn hold_all_descriptors_for_a_while() {
+    let mut input = std::io::stdin().lines();
+    input.next();
+    let files: Vec<File> = std::iter::from_fn(|| File::open("/dev/null").ok()).collect();
+    println!("holds {}", files.len());
+    input.next();
+    drop(files);
+    input.next();
 }
 
 struct Starved(Child);
@@ -55,6 +68,10 @@ impl Drop for Starved {
 }
 
 impl Starved {
+    fn go_on(&mut self) {
+        writeln!(self.0.stdin.as_mut().unwrap()).unwrap();
+    }
+
     /// Processor time so far.
     fn processor_time(&self) -> Duration {
         let stat = std::fs::read_to_string(format!("/proc/{}/stat", self.0.id())).unwrap();
@@ -90,11 +107,14 @@ fn a_process_out_of_descriptors_does_not_spin_and_recovers_within_a_second() {
 
         let client = Node::builder().start().await.unwrap();
         let remote: ActorRef<Worker> = client.lookup(&*address, "worker").await.unwrap();
+        starved.go_on();
+        said("holds ");
         let mut held = Vec::new();
         for _ in 0..DESCRIPTORS * 2 {
             held.push(TcpStream::connect(address.strip_prefix("tcp://").unwrap()).await.unwrap());
         }
-        support::until(|| starved.descriptors() >= DESCRIPTORS).await;
+        // It may have inherited some with higher numbers.
+        assert!(starved.descriptors() >= DESCRIPTORS);
         let (before, started) = (starved.processor_time(), Instant::now());
         while started.elapsed() < Duration::from_secs(2) {
             assert_eq!(remote.halve(8).timeout(Duration::from_secs(2)).await.unwrap(), 4);
@@ -104,6 +124,7 @@ fn a_process_out_of_descriptors_does_not_spin_and_recovers_within_a_second() {
         assert!(share < 0.05, "it takes {:.1} % of a processor", share * 100.0);
 
         drop(held);
+        starved.go_on();
         let freed = Instant::now();
         let late = Node::builder().start().await.unwrap();
         let found: ActorRef<Worker> = late.lookup(&*address, "worker").await.unwrap();

@@ -13,15 +13,12 @@ use std::{
 };
 
 use actor_testkit::{Heap, RawPeer};
-use actor_transport::protocol::{CallId, ChunkOf, Frame, Handshake, HelloConfig, Request};
+use actor_transport::protocol::{CallId, ChunkOf, Frame, HelloConfig, Request};
 use distributed_actor::{ActorId, ActorRef, Limits, MethodInfo, Node, NodeId, TcpTransport, distributed_actor};
 use tokio::{
-    io::{AsyncReadExt, AsyncWriteExt},
-    net::TcpStream,
     runtime::{Builder, Runtime},
     time::sleep,
 };
-use transport_websocket::WebSocketTransport;
 
 use crate::isolated::undisturbed;
 
@@ -101,8 +98,9 @@ fn measure<F: Future<Output = Option<()>> + Send + 'static>(
 ) {
     let runtime = |threads| Builder::new_multi_thread().worker_threads(threads).enable_all().build().unwrap();
     let (serving, calling, attacking): (Runtime, Runtime, Runtime) = (runtime(2), runtime(1), runtime(1));
-    let server = Node::builder().transport(WebSocketTransport::new());
-    let server = server.listen("tcp://127.0.0.1:0").listen("ws://127.0.0.1:0");
+    let server = Node::builder().listen("tcp://127.0.0.1:0");
+    #[cfg(feature = "optional")]
+    let server = server.transport(distributed_actor::WebSocketTransport::new()).listen("ws://127.0.0.1:0");
     let server = serving.block_on(server.start()).unwrap();
     let victim = server.spawn(Victim);
     let friend = server.spawn(Victim);
@@ -292,8 +290,15 @@ fn watches_without_end() {
     });
 }
 
+#[cfg(feature = "optional")]
 #[test]
 fn websocket_messages_without_content() {
+    use actor_transport::protocol::Handshake;
+    use tokio::{
+        io::{AsyncReadExt, AsyncWriteExt},
+        net::TcpStream,
+    };
+
     besiege(|target| async move {
         let address = target.server.addresses().iter().find(|address| address.scheme() == "ws")?.clone();
         let mut stream = TcpStream::connect(address.rest().trim_end_matches('/')).await.ok()?;

@@ -279,7 +279,8 @@ async fn a_peer_holds_references_to_as_many_actors_as_it_may() {
     let refused = system(door.login("Bob".into()).await);
     assert!(matches!(refused, SystemError::BadReply { .. }), "{refused:?}");
     assert!(refused.to_string().contains("references to 3 actors"), "{refused}");
-    assert_eq!(Arc::strong_count(&life), NO_SESSION + 3);
+    // The refused session ends on the server, which may be after its caller has got the error.
+    until(|| Arc::strong_count(&life) == NO_SESSION + 3).await;
     sessions.pop();
     until(|| Arc::strong_count(&life) == NO_SESSION + 2).await;
     door.login("Bob".into()).await.unwrap();

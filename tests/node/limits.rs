@@ -37,17 +37,15 @@ async fn calls_beyond_those_in_flight_wait_in_order() {
             })
             .collect();
         until(|| begun.load(Ordering::SeqCst) == 1).await;
-        // When all slots are taken, a call to an idle actor waits too, and was not executed when its time is over.
+        // When the actor has all the slots that it may take, a further call waits, and was not executed when its time is over.
         loop {
-            match free.seen().timeout(Duration::from_millis(20)).await {
-                Ok(_) => tokio::task::yield_now().await,
-                Err(CallError::System(SystemError::Deadline { outcome, .. })) => {
-                    assert_eq!(outcome, Outcome::NotExecuted);
-                    break;
-                }
+            match remote.seen().timeout(Duration::from_millis(20)).await {
+                Err(CallError::System(SystemError::Deadline { outcome: Outcome::NotExecuted, .. })) => break,
+                Err(CallError::System(SystemError::Deadline { .. })) => {}
                 other => panic!("{other:?}"),
             }
         }
+        assert!(free.seen().await.unwrap().is_empty(), "an idle actor still answers");
         gate.add_permits(1500);
         for (number, answered) in join_all(calls).await.into_iter().enumerate() {
             assert_eq!(answered.unwrap().unwrap(), number as u64);
@@ -289,8 +287,10 @@ async fn plain_tcp_beyond_this_machine_has_to_be_asked_for() {
     }
     let node = Node::builder().listen("tcp://0.0.0.0:0").danger_allow_plaintext().start().await.unwrap();
     assert!(node.address().as_str().starts_with("tcp://0.0.0.0:"));
-    for address in ["tcp://localhost:0", "tcp://127.0.0.2:0"] {
-        Node::builder().listen(address).start().await.unwrap();
+    Node::builder().listen("tcp://localhost:0").start().await.unwrap();
+    // macOS has no second loopback address.
+    if std::net::TcpListener::bind("127.0.0.2:0").is_ok() {
+        Node::builder().listen("tcp://127.0.0.2:0").start().await.unwrap();
     }
 }
 
@@ -465,4 +465,26 @@ async fn messages_of_disconnected_peers_do_not_count_towards_the_node_limit() {
     let client = network.node().await;
     let asking: ActorRef<Worker> = client.resolve(local.id()).unwrap();
     asking.note(1, vec![0; 900_000].into()).await.unwrap();
+}
+
+/// The writer's timer sends the chunks that the pace holds back. The simulated network carries 2 MiB in a round trip.
+#[tokio::test(start_paused = true)]
+async fn large_calls_use_a_long_link_and_a_small_one_passes_them() {
+    const ROUND_TRIP: Duration = Duration::from_millis(100);
+    let network = Network::seeded(1);
+    network.latency(ROUND_TRIP / 2);
+    let [server, client] = network.nodes().await;
+    let (_large, large) = place(&server, &client, Worker::default()).await;
+    let (_small, small) = place(&server, &client, Worker::default()).await;
+    let bytes = Bytes::from(vec![7; 1 << 20]);
+    let echoes = |count| join_all((0..count).map(|_| async { large.shared(bytes.clone()).await.unwrap() }));
+    echoes(16).await;
+    let began = tokio::time::Instant::now();
+    let (_, waited) = tokio::join!(echoes(28), async {
+        tokio::time::sleep(ROUND_TRIP / 4).await;
+        small.seen().await.unwrap();
+        began.elapsed() - ROUND_TRIP / 4
+    });
+    assert!(waited < ROUND_TRIP * 3 / 2, "{waited:?}");
+    assert!(began.elapsed() < 18 * ROUND_TRIP, "{:?}", began.elapsed());
 }

@@ -10,10 +10,11 @@ use std::{
 use distributed_actor::{ActorRef, Limits, Node, Outcome, SystemError, Terminated};
 use tokio::time::timeout;
 
-use crate::support::{self, Worker, system};
+use crate::support::{self, REFUSAL_TIME_MAX, Worker, system};
 
 const LISTEN: &str = "TEST_LISTEN";
 /// Where the certificates are, if they are needed.
+#[cfg(feature = "optional")]
 const CERTIFICATES: &str = "TEST_CERTIFICATES";
 
 /// The other process: does nothing unless it was started by one of the tests.
@@ -23,6 +24,7 @@ fn the_other_process() {
     let runtime = tokio::runtime::Runtime::new().unwrap();
     runtime.block_on(async {
         let builder = Node::builder();
+        #[cfg(feature = "optional")]
         let builder = match env::var(CERTIFICATES) {
             Ok(directory) => builder.transport(quic::transport_from(directory.as_ref())),
             Err(_) => builder,
@@ -117,7 +119,7 @@ async fn a_process_that_is_killed_is_lost_at_once_and_its_successor_is_another_n
     }
     assert!(matches!(watch.await.unwrap(), Terminated::NodeLost(lost) if lost.node().to_string() == other.id));
     assert!(started.elapsed() < Duration::from_secs(1), "{:?}", started.elapsed());
-    let error = system(timeout(Duration::from_secs(2), remote.halve(8)).await.unwrap());
+    let error = system(timeout(REFUSAL_TIME_MAX, remote.halve(8)).await.unwrap());
     assert!(matches!(&error, SystemError::Connect { .. }), "{error:?}");
     other.process.wait().unwrap();
 
@@ -187,6 +189,7 @@ async fn a_process_that_is_frozen_is_given_up_and_comes_back() {
     assert_eq!(support::sessions(&client), 1);
 }
 
+#[cfg(feature = "optional")]
 mod quic {
     use std::path::Path;
 

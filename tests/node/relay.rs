@@ -220,3 +220,20 @@ async fn relays_that_point_at_each_other_end_the_search() {
     let error = system(timeout(Duration::from_secs(2), remote.halve(2)).await.unwrap());
     assert!(matches!(error, SystemError::Connect { .. }), "{error:?}");
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_shutdown_delivers_messages_and_replies_through_a_relay() {
+    let scene = scene("mem://?", Worker::default()).await;
+    scene.remote.note(1, vec![7; 1 << 20].into()).cast().await.unwrap();
+    let began = tokio::time::Instant::now();
+    scene.guest.shutdown().await;
+    assert!(began.elapsed() < Duration::from_millis(500), "{:?}", began.elapsed());
+    assert_eq!((scene.local.seen().await.unwrap(), scene.guest.dead_letters()), (vec![1], 0));
+
+    let scene = self::scene("mem://?", Worker::default()).await;
+    let (slept, ()) = tokio::join!(scene.remote.sleep(Duration::from_secs(3)), async {
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        scene.host.shutdown().await;
+    });
+    slept.unwrap();
+}

@@ -15,7 +15,7 @@ use actor_transport::protocol::{Frame, Handshake, HelloConfig, Progress, Reject}
 use bytes::{Bytes, BytesMut};
 use distributed_actor::{ActorId, ActorRef, Limits, Node, NodeId, Outcome, SystemError, TcpTransport, Transport};
 use futures::future::join_all;
-use support::{Worker, now, outcome, pair, place, sessions, system, until_in_time, worker};
+use support::{REFUSAL_TIME_MAX, Worker, now, outcome, pair, place, sessions, system, until_in_time, worker};
 use tokio::{
     net::TcpListener,
     sync::Semaphore,
@@ -297,7 +297,7 @@ async fn a_refused_connection_is_said_at_once() {
     let port = TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap().port();
     let (server, client) = pair("tcp://127.0.0.1:0").await;
     let address = format!("tcp://127.0.0.1:{port}");
-    let found = timeout(Duration::from_secs(2), client.lookup::<Worker>(&address, "worker")).await.unwrap();
+    let found = timeout(REFUSAL_TIME_MAX, client.lookup::<Worker>(&address, "worker")).await.unwrap();
     match found.unwrap_err() {
         error @ SystemError::Connect { .. } => {
             assert!(error.to_string().contains(&address), "{error}");
@@ -307,7 +307,7 @@ async fn a_refused_connection_is_said_at_once() {
     }
     let (_kept, remote) = worker(&server, &client).await;
     server.shutdown().await;
-    match timeout(Duration::from_secs(2), remote.seen()).await.unwrap() {
+    match timeout(REFUSAL_TIME_MAX, remote.seen()).await.unwrap() {
         Err(distributed_actor::CallError::System(error @ SystemError::Connect { .. })) => {
             assert_eq!(error.outcome(), Outcome::NotExecuted);
         }

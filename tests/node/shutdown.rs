@@ -195,7 +195,17 @@ async fn handles_that_references_give_out_do_not_keep_a_node_running() {
     // The client runs as long as its reference does.
     drop(client);
     let again = Node::builder().listen(&address).start().await.unwrap();
-    assert!(matches!(system(remote.seen().await), SystemError::NodeReplaced { new, .. } if new == again.id()));
+    // If a dial was refused meanwhile, calls fail with that error until the next one.
+    let answered = async {
+        loop {
+            match system(remote.seen().await) {
+                SystemError::Connect { .. } => tokio::task::yield_now().await,
+                error => return error,
+            }
+        }
+    };
+    let error = timeout(Duration::from_secs(30), answered).await.unwrap();
+    assert!(matches!(error, SystemError::NodeReplaced { new, .. } if new == again.id()), "{error}");
 }
 
 /// References outlive their node, and report what has happened to it.

@@ -246,3 +246,13 @@ async fn keys_in_each_encoding_of_cert_manager_are_read() {
         assert_eq!(start(with(Vec::new(), &files)).await.connect(server.address()).await.unwrap(), server.id());
     }
 }
+
+#[tokio::test]
+async fn one_form_of_an_advertised_address_suits_both_families() {
+    for (ip, announced) in [("127.0.0.1", "tcp://127.0.0.1:7"), ("::1", "tcp://[::1]:7")] {
+        let variables =
+            [("SHOP_LISTEN", "tcp://127.0.0.1:0".to_owned()), ("SHOP_ADVERTISE", format!("tcp://[{ip}]:7"))];
+        let node = Node::builder().from_vars("SHOP", variables).unwrap().start().await.unwrap();
+        assert_eq!(node.address().as_str(), announced);
+    }
+}

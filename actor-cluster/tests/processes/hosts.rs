@@ -107,6 +107,7 @@ impl Hosts {
 impl Drop for Hosts {
     fn drop(&mut self) {
         self.heal();
+        self.node.close();
     }
 }
 

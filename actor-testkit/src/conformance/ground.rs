@@ -202,6 +202,9 @@ pub fn run(subject: impl TransportUnderTest, test: Test) {
     run_case(Box::new(subject), test, false);
 }
 
+/// The number of open files that the suite asks the operating system for.
+const OPEN_FILES: u64 = 8192;
+
 /// A running test.
 pub type Case<'a> = Pin<Box<dyn Future<Output = ()> + 'a>>;
 
@@ -210,6 +213,8 @@ pub type Test = fn(&Ground) -> Case<'_>;
 
 /// Runs a test. If the transport `is_faulty`, a test that hangs is given up early.
 pub(super) fn run_case(subject: Box<dyn TransportUnderTest>, test: Test, is_faulty: bool) {
+    // Many tests run at once, each with several nodes. macOS lets a process open only 256 files, unless it asks for more.
+    let _ = rlimit::increase_nofile_limit(OPEN_FILES);
     let runtime = Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
     runtime.block_on(async {
         let patience = Patience::new(subject.patience());

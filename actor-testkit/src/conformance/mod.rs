@@ -32,6 +32,8 @@ mod ground;
 #[doc(hidden)]
 pub mod large;
 #[doc(hidden)]
+pub mod leaving;
+#[doc(hidden)]
 pub mod limits;
 #[doc(hidden)]
 pub mod order;

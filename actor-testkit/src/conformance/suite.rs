@@ -138,6 +138,13 @@ macro_rules! __conformance_cases {
                 ten_nodes_connect_to_one_at_once
                 a_node_does_not_connect_to_itself
             }
+            leaving {
+                a_large_message_just_before_a_shutdown_arrives
+                messages_that_wait_for_a_connection_and_for_credit_arrive_before_the_shutdown_ends
+                a_large_reply_that_is_finished_during_a_shutdown_arrives
+                a_stream_that_is_being_read_finishes_before_the_shutdown
+                messages_that_cross_the_shutdown_of_their_receiver_have_run_or_are_reported
+            }
             breaks {
                 a_connection_that_is_reset_at_any_stage_leaves_its_callers_with_the_truth
                 a_connection_that_the_server_loses_at_any_stage_leaves_its_callers_with_the_truth

@@ -154,20 +154,7 @@ impl Network {
     /// Only the node's own tasks are frozen. Tasks of `tokio::spawn` and dispatchers with their own threads go on. If the
     /// test calls an actor of the node through a local reference, the method may run on the test's task.
     ///
-    /// # Examples
-    /// ```
-    /// # use std::time::Duration;
-    /// # use actor_testkit::Network;
-    /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
-    /// # async fn main() {
-    /// let network = Network::seeded(7);
-    /// let [a, _b, _c] = network.cluster(|node| node).await;
-    /// network.freeze(&a);
-    /// tokio::time::sleep(Duration::from_secs(60)).await;
-    /// assert_eq!(a.cluster().view().alive(), 3); // it has noticed nothing
-    /// network.resume(&a);
-    /// # }
-    /// ```
+    #[cfg_attr(not(doctest), doc = include_str!("../examples/freeze.md"))]
     pub fn freeze(&self, node: &Node) {
         self.pause(node);
         if let Some(freezer) = self.lock().freezers.get(&place(node)) {

@@ -28,20 +28,7 @@ impl Network {
     /// # Panics
     /// Outside a tokio runtime, if a node cannot start, or if the nodes have not found each other within 30 s.
     ///
-    /// # Examples
-    /// ```
-    /// # use actor_testkit::Network;
-    /// # use distributed_actor::{MemoryStore, distributed_actor};
-    /// # #[derive(Default, serde::Serialize, serde::Deserialize)]
-    /// # struct Account { cents: u64 }
-    /// # #[distributed_actor]
-    /// # impl Account { #[distributed] fn balance(&self) -> u64 { self.cents } }
-    /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
-    /// # async fn main() {
-    /// let (network, store) = (Network::seeded(7), MemoryStore::new());
-    /// let [a, b, c] = network.cluster(|node| node.entities::<Account>(store.clone())).await;
-    /// # }
-    /// ```
+    #[cfg_attr(not(doctest), doc = include_str!("../examples/cluster.md"))]
     #[allow(clippy::panic, reason = "a test that cannot set its nodes up has failed")]
     pub async fn cluster<const N: usize>(&self, mut build: impl FnMut(NodeBuilder) -> NodeBuilder) -> [Node; N] {
         let first = self.lock().named;

@@ -5,16 +5,18 @@ use std::time::Duration;
 use actor_core::{ActorId, ActorRef, Bytes, Context, distributed_actor};
 use actor_transport::Node;
 
+use super::mail::Mail;
 use crate::Ledger;
 
 /// Records in the ledger which calls it executes.
 pub(super) struct Clerk {
     ledger: Ledger,
+    mail: Mail,
 }
 
 impl Clerk {
-    pub(super) fn new(ledger: &Ledger) -> Self {
-        Self { ledger: ledger.clone() }
+    pub(super) fn new(ledger: &Ledger, mail: &Mail) -> Self {
+        Self { ledger: ledger.clone(), mail: mail.clone() }
     }
 }
 
@@ -29,6 +31,12 @@ impl Clerk {
     pub(super) fn note(&mut self, call: u64, load: Bytes) -> usize {
         self.ledger.executed(call);
         load.len()
+    }
+
+    #[distributed]
+    pub(super) fn post(&mut self, #[ctx] ctx: &Context<Self>, load: Bytes) {
+        drop(load);
+        self.mail.ran(ctx.id());
     }
 
     #[distributed]

@@ -4,6 +4,7 @@
 
 mod caller;
 mod clerk;
+mod mail;
 mod trouble;
 mod world;
 
@@ -21,8 +22,9 @@ use crate::{LogLines, Panics, Tally, network::Random};
 /// A random test run that follows from its seed.
 ///
 /// Callers on several nodes call, cast, relay, drop and watch. Meanwhile the network has latency, jitter, slow lines,
-/// partitions, one-way cuts, resets, and connections that break at a certain byte, and nodes pause, crash and restart.
-/// At the end the network is healed, and the [invariants](crate::Invariants) must hold.
+/// partitions, one-way cuts, resets, and connections that break at a certain byte, and nodes pause, crash, shut down and restart.
+/// At the end the network is healed, and the [invariants](crate::Invariants) must hold. A seventh one holds for each shutdown:
+/// a message that was accepted has run, or was reported as a dead letter.
 ///
 /// ```
 /// use actor_testkit::Scenario;
@@ -119,7 +121,7 @@ async fn run(world: World, mut random: Random) -> (Option<ScenarioReport>, Vec<S
     }
     violations.extend(world.rest().await);
     violations.extend(world.recovers().await);
-    violations.extend(world.end().await);
+    violations.extend(world.end(&mut random).await);
     let (trace_hash, deliveries) = world.trace();
     match world.ledger().check() {
         Ok(calls) => {

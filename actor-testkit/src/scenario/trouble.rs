@@ -55,7 +55,12 @@ async fn once(world: &World, random: &mut Random) {
             world.say(format!("resume {}", one.name()));
         }
         12 | 13 => {
-            world.say(format!("crash {}", one.name()));
+            if kind == 13 {
+                world.say(format!("shut down {}", one.name()));
+                world.shut_down(&one, amount).await;
+            } else {
+                world.say(format!("crash {}", one.name()));
+            }
             world.crash(&one);
             sleep(Duration::from_millis(amount * 2)).await;
             world.restart(&one).await;

@@ -12,7 +12,10 @@ use tokio::{
     time::{Instant, sleep},
 };
 
-use super::clerk::{Clerk, pair};
+use super::{
+    clerk::{Clerk, pair},
+    mail::Mail,
+};
 use crate::{Ledger, Network, network::Random};
 
 /// Longer than any call, handshake or silence. Anything still running after this time hangs.
@@ -25,6 +28,7 @@ const TIME: Duration = Duration::from_secs(10);
 pub(super) struct World {
     network: Network,
     ledger: Ledger,
+    mail: Mail,
     state: Arc<Mutex<WorldState>>,
 }
 
@@ -41,7 +45,7 @@ struct WorldState {
 
 impl World {
     pub(super) fn new(seed: u64) -> Self {
-        Self { network: Network::seeded(seed), ledger: Ledger::new(), state: Arc::default() }
+        Self { network: Network::seeded(seed), ledger: Ledger::new(), mail: Mail::default(), state: Arc::default() }
     }
 
     pub(super) fn network(&self) -> &Network {
@@ -83,13 +87,14 @@ impl World {
     }
 
     fn set_up(&self, builder: NodeBuilder) -> NodeBuilder {
-        builder.limits(self.lock().limits.clone())
+        let mail = self.mail.clone();
+        builder.limits(self.lock().limits.clone()).on_dead_letter(move |letter| mail.reported(letter))
     }
 
     /// Starts two clerks on a node. They live as long as the node.
     fn open(&self, node: &Node) {
         for name in ["clerk", "other"] {
-            let clerk = node.spawn(Clerk::new(&self.ledger));
+            let clerk = node.spawn(Clerk::new(&self.ledger, &self.mail));
             node.register(name, &clerk).unwrap();
             self.lock().clerks.push(*clerk.id());
         }
@@ -127,6 +132,30 @@ impl World {
             here.take_if(|here| here.id() == node.id());
         }
         self.network.crash(node);
+    }
+
+    /// Shuts a node down, whatever the state of the network, just after it has accepted messages to all clerks.
+    pub(super) async fn shut_down(&self, node: &Node, amount: u64) {
+        self.network.resume(node);
+        self.post(node, &self.clerks_of(&self.nodes()), amount);
+        node.shutdown().await;
+    }
+
+    /// Sends some small and large messages to each of these clerks.
+    fn post(&self, from: &Node, clerks: &[ActorId], amount: u64) {
+        for clerk in clerks.iter().filter_map(|clerk| from.resolve::<Clerk>(clerk).ok()) {
+            for number in 0..amount % 7 {
+                let length = if (amount + number).is_multiple_of(3) { amount * 10 } else { 10 };
+                if clerk.post(vec![7; usize::try_from(length).unwrap_or(0)].into()).send().is_ok() {
+                    self.mail.accepted(clerk.id());
+                }
+            }
+        }
+    }
+
+    fn clerks_of(&self, nodes: &[Node]) -> Vec<ActorId> {
+        let is_there = |clerk: &&ActorId| nodes.iter().any(|node| node.id() == clerk.node());
+        self.lock().clerks.iter().filter(is_there).copied().collect()
     }
 
     pub(super) async fn restart(&self, node: &Node) {
@@ -209,19 +238,31 @@ impl World {
         noted.map(drop).map_err(|error| format!("call: {error}"))
     }
 
-    /// Shuts down all nodes. Returns the violation if any task remains.
-    pub(super) async fn end(&self) -> Option<String> {
-        let nodes: Vec<_> = self.lock().nodes.drain(..).flatten().collect();
-        for node in &nodes {
-            node.shutdown().await;
+    /// Shuts down all nodes, one by one, while messages are in flight between them. Returns the violations.
+    pub(super) async fn end(&self, random: &mut Random) -> Vec<String> {
+        let mut nodes: Vec<_> = self.lock().nodes.drain(..).flatten().collect();
+        // A node that has crashed may have lost what it had received.
+        let clerks = self.clerks_of(&nodes);
+        sleep(Duration::from_secs(1)).await;
+        let mut violations = self.mail.check(&clerks, false);
+        for (from, to) in nodes.iter().flat_map(|from| nodes.iter().map(move |to| (from, to))) {
+            // A break that was planned earlier may still lie ahead.
+            self.network.break_after(from, to, u64::MAX / 2);
         }
-        drop(nodes);
+        while !nodes.is_empty() {
+            let living = self.clerks_of(&nodes);
+            nodes.iter().for_each(|node| self.post(node, &living, random.below(2000)));
+            sleep(Duration::from_micros(random.below(8000))).await;
+            nodes.remove(0).shutdown().await;
+        }
         let tasks = || Handle::current().metrics().num_alive_tasks();
         let end = Instant::now() + REST;
         while tasks() > 0 && Instant::now() < end {
             sleep(Duration::from_millis(50)).await;
         }
-        (tasks() > 0).then(|| format!("invariant 4: {} tasks are left", tasks()))
+        violations.extend(self.mail.check(&clerks, true));
+        violations.extend((tasks() > 0).then(|| format!("invariant 4: {} tasks are left", tasks())));
+        violations
     }
 
     fn nodes(&self) -> Vec<Node> {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use actor_testkit::{Network, remote, remote_with};
 use distributed_actor::{
-    ActorRef, CallError, Context, Exit, MemoryStore, Node, Outcome, SystemError, TestContext, distributed_actor,
+    ActorRef, CallError, Context, Exit, Node, Outcome, SystemError, TestContext, distributed_actor,
     transport::MemoryTransport,
 };
 use serde::{Deserialize, Serialize};
@@ -193,33 +193,11 @@ async fn a_frozen_node_can_crash_and_restart() {
     assert_eq!(client.connect(server.address()).await, Ok(server.id()));
 }
 
-#[tokio::test(start_paused = true)]
-async fn a_frozen_node_wakes_as_the_owner_of_an_entity_that_has_moved_and_loses_no_change() {
-    let (network, store) = (Network::seeded(3), MemoryStore::new());
-    let nodes: [Node; 3] = network.cluster(|node| node.entities::<Tally>(store.clone())).await;
-    let tallies = nodes.each_ref().map(|node| node.entity::<Tally>("a"));
-    for tally in &tallies {
-        tally.add(1).await.unwrap();
-    }
-    let owner = tallies.iter().position(ActorRef::is_local).unwrap();
-    let (stale, other) = (&tallies[owner], &tallies[(owner + 1) % 3]);
-
-    network.freeze(&nodes[owner]);
-    sleep(60 * SECOND).await;
-    assert_eq!(other.add(1).timeout(60 * SECOND).exactly_once().await, Ok(4));
-    assert!(stale.is_local() && nodes[owner].cluster().view().alive() == 3, "it has noticed nothing");
-
-    network.resume(&nodes[owner]);
-    assert_ne!(stale.add(1).await, Ok(4), "the old owner has answered from its old state");
-    sleep(60 * SECOND).await;
-    assert!(matches!(other.add(0).exactly_once().await, Ok(4 | 5)));
-}
-
 #[test]
 fn a_test_context_shows_how_an_ordinary_actor_would_end() {
     let (mut tally, ctx) = (Tally::default(), TestContext::default().provide(1u64));
     assert_eq!(tally.add(1, &ctx), 2);
-    assert!(!ctx.is_stopping() && ctx.exit_reason().is_none() && ctx.posts().is_empty());
+    assert!(!ctx.is_stopping() && ctx.exit_reason().is_none());
     assert_eq!(ctx.actor_ref().id(), ctx.id());
     tally.add(97, &ctx);
     assert!(ctx.is_stopping());

@@ -4,7 +4,6 @@
 
 mod conformance_memory;
 mod contract_loopback;
-mod contract_protobuf;
 mod guide_system;
 mod in_memory;
 mod loopback;

@@ -28,6 +28,23 @@ impl NodeBuilder {
     ///
     /// Pass a store, or [`Entities`](EntityOptions) to set more than that. Needs the feature `entities`.
     ///
+    /// # When entities move
+    /// - If a host joins, some entities move to it. Each first gets up to a minute to finish its pending calls.
+    /// - If a host shuts down, its entities get the drain time to finish their calls. The host forwards late messages
+    ///   for up to 0.75 s, and `ctx.peer()` then returns that host, not the sender. A one-way message that takes more
+    ///   than 250 ms to reach the host is lost.
+    /// - If a host cannot reach the store, other hosts run its entities. They begin 0.3 s after an error of the store,
+    ///   or after 3.3 s of silence.
+    /// - While an entity moves, concurrent calls may overtake each other, and a call with a stream as an argument may
+    ///   fail.
+    ///
+    /// # Costs
+    /// Each method with `&mut self` asks the store whether its node is still the owner, even if it changes nothing. If
+    /// a method panics, or has posted more than the limit allows, the node claims the row and decodes the state again.
+    ///
+    /// Any call of an unknown key creates an empty row in the store. If nothing is saved, the row is removed when the
+    /// entity is unloaded. After a crash, an hourly sweep removes it.
+    ///
     #[cfg_attr(not(doctest), doc = include_str!("../examples/entity.md"))]
     #[must_use]
     pub fn entities<A>(mut self, store: impl Into<EntityOptions<A>>) -> Self
@@ -49,7 +66,7 @@ impl NodeBuilder {
             is_shared,
             host: Box::new(move |inner| {
                 let node = Node::without_guard(inner.clone());
-                Host::<A>::new(&node, inner.id, options, Arc::new(Owners(inner.clone())))
+                Host::<A>::erased(&node, inner.id, options, Arc::new(Owners(inner.clone())))
             }),
         });
         self.label(label(kind_of::<A>()), store).label(FORMAT_LABEL.0, FORMAT_LABEL.1)

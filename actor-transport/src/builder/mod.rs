@@ -8,7 +8,7 @@ pub(crate) mod test_context;
 #[cfg(feature = "entities")]
 pub(crate) mod test_post;
 
-use std::{fmt, net::IpAddr, sync::Arc, time::Duration};
+use std::{collections::HashMap, fmt, net::IpAddr, sync::Arc, time::Duration};
 
 use actor_core::{BoxFuture, DeadLetter, MethodInfo, NodeId, Settings, SystemError, TracePropagator};
 
@@ -19,6 +19,7 @@ use crate::{
     extensions::cluster::{Discovery, Membership, discovery::Contained, join::Joining},
     node::{
         Node, OnDeadLetter,
+        calls::admission::{Admission, Admit},
         calls::error_policy::ErrorPolicy,
         connect::{
             identity::{Authorize, PeerIdentity},
@@ -26,6 +27,7 @@ use crate::{
         },
         runtimes::WrapTask,
     },
+    transport::bound::BoundSocket,
 };
 
 /// Configures and starts a [`Node`].
@@ -36,6 +38,8 @@ pub struct NodeBuilder {
     pub(crate) id: Option<NodeId>,
     pub(crate) name: String,
     pub(crate) listen: Vec<Result<Address, SystemError>>,
+    /// The sockets for those of `listen` that are bound already.
+    pub(crate) sockets: HashMap<Address, BoundSocket>,
     pub(crate) advertise: Vec<Result<Address, SystemError>>,
     /// The environment variables that addresses come from, for errors.
     pub(crate) sources: Vec<(Address, String)>,
@@ -49,6 +53,7 @@ pub struct NodeBuilder {
     pub(crate) plaintext: bool,
     pub(crate) trusted_proxies: Vec<IpAddr>,
     pub(crate) authorize: Option<Authorize>,
+    pub(crate) admit: Option<Admit>,
     pub(crate) shared_secret: Option<[u8; 32]>,
     pub(crate) cluster_name: Option<String>,
     pub(crate) joining: Joining,
@@ -89,10 +94,37 @@ impl NodeBuilder {
         self
     }
 
+    /// Accepts connections on a TCP or Unix listener that exists already. Can be called several times.
+    ///
+    /// The listener may come from systemd, or have options of your own. It can be one of tokio or of the standard library,
+    /// or a plain descriptor. Its address has the scheme `tcp` or `unix`, with the same rules as in
+    /// [`listen`](Self::listen). The node does not remove the file of a Unix socket.
+    ///
+    /// ```
+    /// # use actor_transport::Node;
+    /// let listener = std::net::TcpListener::bind("127.0.0.1:0")?;
+    /// let builder = Node::builder().listen_on(listener);
+    /// # Ok::<(), std::io::Error>(())
+    /// ```
+    #[must_use]
+    pub fn listen_on(
+        mut self,
+        #[cfg(unix)] listener: impl std::os::fd::AsFd,
+        #[cfg(windows)] listener: impl std::os::windows::io::AsSocket,
+    ) -> Self {
+        self.listen.push(BoundSocket::of(&listener).map(|(address, socket)| {
+            self.sockets.insert(address.clone(), socket);
+            address
+        }));
+        self
+    }
+
     /// Announces this address to other nodes, in place of those on which the node listens with the same scheme.
     ///
     /// Use it for a node that listens on `0.0.0.0`, or is behind NAT or a published port. Can be called several times.
     /// Port 0 stands for the port of the listener. A `wss` address can stand for a `ws` listener behind a proxy.
+    ///
+    /// A node never announces `0.0.0.0` or `localhost` to a peer on another machine.
     ///
     /// ```
     /// # use actor_transport::Node;
@@ -252,7 +284,7 @@ impl NodeBuilder {
     /// |---|---|
     /// | `distributed_actor::Node::lookup` | find actors by name, and entities by key |
     /// | `distributed_actor::Node::watch` | learn when an actor ends |
-    /// | `distributed_actor::Node::stop` | stop any actor |
+    /// | `distributed_actor::Node::stop` | stop or kill any actor |
     /// | `distributed_actor::Node::link` | link its actors to those of this node; also needs `stop` and `watch` |
     /// | `distributed_actor::Node::hold` | keep actors alive through references from a third node |
     /// | `distributed_actor::Node::relay` | reach other nodes through this one |
@@ -284,6 +316,41 @@ impl NodeBuilder {
     #[must_use]
     pub fn authorize(mut self, hook: impl Fn(&PeerIdentity, &MethodInfo) -> bool + Send + Sync + 'static) -> Self {
         self.authorize = Some(Box::new(hook));
+        self
+    }
+
+    /// Sets a hook that checks each call and message of another node, by its
+    /// [credential](actor_core::ActorRef::with_credential), its metadata, its method or its peer.
+    ///
+    /// The hook returns the call to admit it, and may [attach values](Admission::with) for the method. If it returns an
+    /// error, the call fails with [`SystemError::Unauthorized`] and that text, and its arguments are not decoded. The
+    /// hook runs after that of [`authorize`](Self::authorize), on the task that serves the peer, so it must not block.
+    /// If it panics, the call is refused.
+    ///
+    /// It also sees the node's operations in the table of `authorize`, such as `stop` and `export_entity`, and the methods
+    /// that peers post to or subscribe to as live values. These have no credential, and get no attached values. So in a
+    /// cluster, admit the members by their [`peer`](Admission::peer). Only `lookup` and `watch` pass unseen, so that a
+    /// client can find the actor that it will call.
+    ///
+    /// The hook does not see calls within this node, which include those of its gateway. A stream is checked once, with
+    /// its call.
+    ///
+    /// ```
+    /// # use actor_transport::Node;
+    /// struct User(&'static str);
+    ///
+    /// let builder = Node::builder().admit(|call| match call.credential() {
+    ///     Some("a long random token") => Ok(call.with(User("admin"))),
+    ///     _ if call.method().method() == "log_in" => Ok(call),
+    ///     _ => Err("log in first"),
+    /// });
+    /// ```
+    #[must_use]
+    pub fn admit<E: fmt::Display>(
+        mut self,
+        hook: impl Fn(Admission<'_>) -> Result<Admission<'_>, E> + Send + Sync + 'static,
+    ) -> Self {
+        self.admit = Some(Box::new(move |call| hook(call).map(|call| call.values).map_err(|why| why.to_string())));
         self
     }
 

@@ -13,6 +13,7 @@ use crate::{
         gateway::json_callee::JsonCalls,
         inspect::snapshot::Inspection,
         relay::tunnels::Tunnels,
+        services::Services,
         spawn::construct::Spawning,
     },
     node::{
@@ -88,7 +89,13 @@ impl NodeBuilder {
                         .into(),
                 ));
             }
-            let listener = OwnRuntime::listen(own_runtime.as_ref(), transport, address).await;
+            let listener = match self.sockets.remove(address) {
+                Some(socket) => {
+                    let _runtime = own_runtime.as_ref().map(|own| own.handle().enter());
+                    transport.listen_on(address, socket)
+                }
+                None => OwnRuntime::listen(own_runtime.as_ref(), transport, address).await,
+            };
             listeners.push(listener.map_err(|error| match error {
                 // The full text of this error would repeat the address.
                 TransportError::Address { why, .. } => wrong(why),
@@ -136,6 +143,7 @@ impl NodeBuilder {
             #[cfg(feature = "entities")]
             Arc::new(crate::extensions::entities::live::shared::Queries::default()),
             Arc::new(ForeignActors::default()),
+            Arc::new(Services::default()),
             Arc::new(JsonCalls),
             Arc::new(Spawning::default()),
             Arc::new(Tunnels::default()),
@@ -154,8 +162,8 @@ impl NodeBuilder {
         settings.send_panic_text = self.send_panic_text;
         let mut runtimes = Runtimes::new(own_runtime);
         runtimes.wrap_task = self.wrap_task;
-        let Self { name, limits, errors, authorize, on_dead_letter, .. } = self;
-        let parts = NodeParts { id, name, addresses, limits, settings, errors, authorize, on_dead_letter };
+        let Self { name, limits, errors, authorize, admit, on_dead_letter, .. } = self;
+        let parts = NodeParts { id, name, addresses, limits, settings, errors, authorize, admit, on_dead_letter };
         Inner::new(parts, runtimes, connector, extensions)
     }
 }

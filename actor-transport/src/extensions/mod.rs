@@ -7,4 +7,5 @@ pub(crate) mod foreign;
 pub(crate) mod gateway;
 pub(crate) mod inspect;
 pub(crate) mod relay;
+pub(crate) mod services;
 pub(crate) mod spawn;

@@ -6,8 +6,8 @@ use std::{
 };
 
 use actor_core::{
-    ActorId, AnyLocal, BoxFuture, CancelToken, EncodeBuffer, Hold, IncomingCall, MethodInfo, MethodTypes, NodeId,
-    SystemError,
+    ActorId, AnyLocal, BoxFuture, CancelToken, EntityNames, Hold, IncomingCall, MethodInfo, MethodTypes, NodeId,
+    SystemError, Terminated,
 };
 use bytes::Bytes;
 
@@ -113,7 +113,7 @@ pub(crate) trait Extension: Any + Send + Sync {
         None
     }
 
-    /// Removes the references from a message that the extension sends in a way of its own. It may append to `body`.
+    /// Removes the references from a message that the extension sends in a way of its own. `names` follow the message.
     ///
     /// # Errors
     /// Fails with the reason if the message cannot be sent to this peer.
@@ -121,7 +121,7 @@ pub(crate) trait Extension: Any + Send + Sync {
         &self,
         link: &Link,
         references: &mut Vec<Passed>,
-        body: &mut EncodeBuffer,
+        names: &mut EntityNames,
     ) -> Result<(), Box<str>> {
         Ok(())
     }
@@ -195,11 +195,25 @@ pub(crate) trait Route: Send + Sync {
         false
     }
 
-    /// Returns `true` if the actors last as long as the node, so that a watch ends only with it.
-    fn never_ends(&self) -> bool {
-        false
+    /// Returns what waits for the actor's end, if that is not found by the id.
+    fn watch(&self, inner: &Arc<Inner>, id: &ActorId) -> Option<BoxFuture<'static, Terminated>> {
+        None
+    }
+
+    /// Calls `signal` with the plain actor that the id stands for, if there is one.
+    fn signal(&self, inner: &Arc<Inner>, id: &ActorId, signal: Signal) {}
+
+    /// Returns what kills the actor, or `None` if it cannot be killed.
+    fn kill(&self, inner: &Arc<Inner>, id: &ActorId) -> Option<Killing> {
+        None
     }
 }
+
+/// Kills an actor, and waits until its state is gone.
+pub(crate) type Killing = BoxFuture<'static, Result<(), SystemError>>;
+
+/// Stops a plain actor, or links to it.
+pub(crate) type Signal = Box<dyn Fn(&Node, &ActorId) + Send + Sync>;
 
 /// A connection that an extension is making.
 pub(crate) type Dialing = BoxFuture<'static, Result<Box<dyn Connection>, SystemError>>;

@@ -7,8 +7,8 @@ use std::{
 };
 
 use actor_core::{
-    ActorId, ActorRef, Callable, DistributedActor, MethodSchema, MethodTypes, NodeId, SpawnOptions, SystemError, spawn,
-    spawn_with, try_spawn_with,
+    ActorId, ActorRef, Callable, DistributedActor, MethodSchema, MethodTypes, NodeId, Reserved, SpawnOptions,
+    SystemError, WorkerFactory, reserve, spawn, spawn_with, try_spawn_with,
 };
 
 use super::{Guard, Inner, Link, Node, NodeStage, actors::lookup, connect::peers::PeerInfo};
@@ -111,6 +111,52 @@ impl Node {
         try_spawn_with(self, SpawnOptions::new(), init)
     }
 
+    /// Spawns `workers` actors behind one reference with one queue. Each call goes to a worker that is free.
+    ///
+    /// Use the reference like that of one actor: register it, send it to other nodes, or convert it to a protocol.
+    ///
+    /// - **Order.** Calls leave the queue in order, and then run side by side, so they may begin and end in any order.
+    ///   Await a call before you make one that depends on it.
+    /// - **State.** Each worker is an actor with its own id, state and hooks, and its [`Context`](actor_core::Context)
+    ///   concerns that worker alone. A method with `&mut self` changes one worker. Put shared state into an `Arc`.
+    /// - **Reentrant workers.** A call with `&self` goes to the worker with the fewest pending calls that is not
+    ///   computing. A call with `&mut self` waits for a worker without pending calls, and holds up the calls behind it.
+    /// - **Failures.** `factory` replaces a worker that panics or stops itself. A worker that has taken no call is replaced
+    ///   after 100 ms. If `factory` panics, or the method under `#[on_start]` fails, the whole pool fails with that reason.
+    /// - **A full queue** acts like a full mailbox: calls and casts wait, and `send` fails with `Overloaded`.
+    /// - **`when`.** The call waits at the worker that took it, which goes on with other calls. The worker checks the
+    ///   condition again whenever any worker has ended a call.
+    /// - **Ends.** `stop`, `stop_after_queue`, `kill`, a shutdown and the drop of the last reference act on all workers.
+    ///
+    /// A worker that awaits a call of its own pool needs another worker to be free. Otherwise the call fails at its deadline,
+    /// and not with `Deadlock`. For a supervised pool, see `Child::pool`.
+    ///
+    /// # Panics
+    /// If `workers` is 0.
+    ///
+    #[cfg_attr(not(doctest), doc = include_str!("../examples/spawn_pool.md"))]
+    #[must_use = "a pool ends when the last reference to it is dropped; `retain` keeps it without one"]
+    #[track_caller]
+    pub fn spawn_pool<A: DistributedActor<System = Self>>(
+        &self,
+        workers: usize,
+        factory: impl Fn() -> A + Send + Sync + 'static,
+    ) -> ActorRef<A> {
+        WorkerFactory::new(workers, factory).spawn(self)
+    }
+
+    /// Returns a reference to an actor that does not exist yet, and the [`Reserved`] that spawns it.
+    ///
+    /// The reference can be used at once. Its calls wait in the mailbox, until their deadlines at the latest.
+    ///
+    /// Two actors that hold each other's references keep each other alive until one is stopped. To avoid that,
+    /// [`downgrade`](ActorRef::downgrade) one of the references.
+    ///
+    #[cfg_attr(not(doctest), doc = include_str!("../examples/reserve.md"))]
+    pub fn reserve<A: DistributedActor<System = Self>>(&self) -> (ActorRef<A>, Reserved<A>) {
+        reserve(self)
+    }
+
     /// Keeps a local actor alive until it is stopped or [released](Self::release), or the node closes.
     ///
     /// # Errors
@@ -152,7 +198,14 @@ impl Node {
 
     /// Looks up the actor that is registered under `name` on the node at `address`.
     ///
+    /// The reference belongs to that one actor, so its calls fail for good once that node is restarted. For a reference
+    /// that finds the name again, use [`service`](Self::service).
+    ///
     /// The lookup times out after the node's default call timeout, 10 s.
+    ///
+    /// Behind a load balancer, the lookup reaches any node. To reconnect, this node dials the balancer up to 64 times
+    /// until the same node answers, and then tries that node's own addresses. If that node has ended, calls fail with
+    /// `Connect`.
     ///
     /// # Errors
     /// - [`SystemError::BadAddress`] if the address is invalid or no transport serves it.
@@ -170,14 +223,9 @@ impl Node {
         name: &str,
     ) -> Result<ActorRef<A>, SystemError> {
         // Keeps the actor alive until there is a reference to it.
-        let found = lookup::lookup(&self.inner, &address.into_address()?, name, A::CALLED).await;
-        // The other node knows the actor, and not the type by which this one calls it.
-        let (id, _held) = found.map_err(|error| match error {
-            SystemError::WrongType { actor, .. } => {
-                SystemError::WrongType { actor, expected: std::any::type_name::<A>().into() }
-            }
-            error => error,
-        })?;
+        let found =
+            lookup::lookup(&self.inner, &address.into_address()?, name, actor_core::__macro::methods_of::<A>()).await;
+        let (id, _held) = found.map_err(|error| lookup::naming_type(error, std::any::type_name::<A>()))?;
         self.resolve(&id)
     }
 
@@ -199,6 +247,10 @@ impl Node {
     }
 
     /// Connects to the node at `address` and returns its id. Reuses an existing connection.
+    ///
+    /// If a host name has several IP addresses, the node tries the next one when one fails, or is silent for 250 ms. To
+    /// reach a peer that has several addresses, it tries those with `mem` and `unix` first, and the others in the order
+    /// in which it learned them.
     ///
     /// # Errors
     /// - [`SystemError::BadAddress`] if the address is invalid or no transport serves it.
@@ -263,14 +315,21 @@ impl Node {
     /// Shuts the node down gracefully.
     ///
     /// The node leaves its cluster and stops listening. New calls from other nodes fail with `ShuttingDown`. Accepted
-    /// calls and messages, local ones too, may finish within the drain time (10 s). Then entities are saved, all actors are
-    /// stopped, parents before their children, and the peers are notified. However long the calls have taken, methods under
+    /// calls and messages, local ones too, and streams to other nodes may finish within the drain time (10 s). Entities are
+    /// saved, and all actors are stopped, parents before their children. However long the calls have taken, methods under
     /// `#[on_stop]` have their own time (10 s).
+    ///
+    /// The shutdown is finished when the peers have received the node's messages, replies and items, or when the time is up.
+    /// Each message that is left becomes a [dead letter](crate::NodeBuilder::on_dead_letter). Its error has the outcome
+    /// `Unknown` if it was sent, but the peer has not confirmed it. A peer that has fallen silent holds the shutdown up until it
+    /// is given up (5 s). The node does not wait for the replies to its own calls, unless a method makes them or they send a
+    /// stream.
     ///
     /// In a method or hook of one of the node's actors, this begins the shutdown and returns at once.
     ///
     /// # Cancel safety
-    /// If the future is dropped, the node stays in the state that it has reached. A second call continues from there.
+    /// If the future is dropped, the shutdown goes on in a task. Call this again to wait for it, or [`close`](Self::close) to
+    /// cut it short.
     ///
     #[cfg_attr(not(doctest), doc = include_str!("../examples/shutdown.md"))]
     pub async fn shutdown(&self) {

@@ -20,7 +20,7 @@ use tokio::sync::Notify;
 use super::{
     Inner, Node, NodeStage, OnDeadLetter,
     actors::{kept::KeptActors, lent::LentActors, table::Actors},
-    calls::{error_policy::ErrorPolicy, passing::is_noting},
+    calls::{admission::Admit, error_policy::ErrorPolicy, passing::is_noting},
     connect::{connector::Connector, identity::Authorize, peers::Peers},
     extension::Extensions,
     link::memory::Memory,
@@ -40,12 +40,14 @@ pub(crate) struct NodeParts {
     pub(crate) settings: Settings,
     pub(crate) errors: ErrorPolicy,
     pub(crate) authorize: Option<Authorize>,
+    pub(crate) admit: Option<Admit>,
     pub(crate) on_dead_letter: Option<OnDeadLetter>,
 }
 
 impl Inner {
     pub(crate) fn new(parts: NodeParts, runtimes: Runtimes, connector: Connector, extensions: Extensions) -> Arc<Self> {
-        let NodeParts { id, name, addresses, limits, settings, errors, authorize, on_dead_letter } = parts;
+        let NodeParts { id, name, addresses, limits, settings, errors, authorize, admit, on_dead_letter } = parts;
+        let kept = Arc::new(KeptActors::new());
         Arc::new(Self {
             inbound: Memory::new(limits.inbound_bytes_per_node_max),
             outbound: Memory::new(limits.outbound_bytes_per_node_max),
@@ -56,15 +58,17 @@ impl Inner {
             settings,
             errors,
             authorize,
+            admit,
             runtimes,
             connector,
             peers: Peers::new(),
-            actors: Actors::new(),
-            kept: KeptActors::new(),
+            actors: Actors::new(kept.clone()),
+            kept,
             lent: LentActors::new(),
             held: Arc::default(),
             state: AtomicU8::new(NodeStage::Running as u8),
             closed: Notify::new(),
+            parting: tokio::sync::Mutex::default(),
             was_dropped: AtomicBool::new(false),
             // Call numbers have 64 bits and count up from a start that comes from the node's random id.
             next_call: AtomicU64::new((id.to_bits() as u64) | 1),

@@ -81,12 +81,13 @@ pub(crate) struct Inner {
     pub(crate) settings: Settings,
     pub(crate) errors: ErrorPolicy,
     authorize: Option<Authorize>,
+    admit: Option<calls::admission::Admit>,
     pub(crate) runtimes: Runtimes,
     pub(crate) connector: Connector,
     pub(crate) peers: Peers<Link>,
     pub(crate) actors: Actors<Node>,
     /// Actors that are registered or retained.
-    pub(crate) kept: KeptActors<Node>,
+    pub(crate) kept: Arc<KeptActors<Node>>,
     /// Actors that this node keeps alive for other nodes.
     pub(crate) lent: LentActors<Node>,
     /// Actors that other nodes keep alive for this one.
@@ -98,6 +99,8 @@ pub(crate) struct Inner {
     /// The [`NodeStage`].
     state: AtomicU8,
     closed: Notify,
+    /// Held while a shutdown says goodbye to the peers, so that no other call of `shutdown` returns before that.
+    parting: tokio::sync::Mutex<()>,
     /// `true` if the node has closed because its last handle was dropped.
     was_dropped: AtomicBool,
     next_call: AtomicU64,

@@ -27,13 +27,8 @@ impl OwnRuntime {
         if Handle::current().runtime_flavor() != RuntimeFlavor::MultiThread {
             return None;
         }
-        let runtime = Builder::new_multi_thread()
-            .worker_threads(WORKERS)
-            .thread_name("node")
-            // For DNS lookups.
-            .max_blocking_threads(4)
-            .enable_all()
-            .build();
+        // The usual limit of blocking threads stays: each name whose server is silent takes one.
+        let runtime = Builder::new_multi_thread().worker_threads(WORKERS).thread_name("node").enable_all().build();
         match runtime {
             Ok(runtime) => Some(Self(Some(runtime))),
             Err(error) => {

@@ -60,6 +60,14 @@ impl Runtimes {
         self.actors.spawn(self.wrapped(task))
     }
 
+    /// Drops a future that belongs to the runtime which serves connections. Its parts may spawn tasks as they end.
+    pub(super) fn drop_on_io(&self, future: BoxFuture<'static, ()>) {
+        // No runtime can be entered while the thread's locals are being destroyed.
+        let is_ending = Handle::try_current().is_err_and(|error| error.is_thread_local_destroyed());
+        let _entered = (!is_ending).then(|| self.io.enter());
+        drop(future);
+    }
+
     fn wrapped(&self, task: BoxFuture<'static, ()>) -> BoxFuture<'static, ()> {
         match &self.wrap_task {
             Some(wrap) => wrap(task),

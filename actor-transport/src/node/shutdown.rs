@@ -2,6 +2,7 @@
 
 use std::{
     future::poll_fn,
+    pin::pin,
     sync::{Arc, atomic::Ordering},
     task::Poll,
     time::{Duration, Instant},
@@ -11,36 +12,66 @@ use actor_core::{ActorId, AnyLocal, BoxFuture, CallScope, Drain, in_method, late
 use actor_wire::now;
 use tokio::runtime::Handle;
 
-use super::{Inner, Link, Node, NodeStage, calls::reply::NodeReply, extension::ShutdownStep, watchdog};
+use super::{
+    Inner, Link, Node, NodeStage, calls::reply::NodeReply, extension::ShutdownStep, link::leaving, runtimes::before,
+    streams::remote::has_unfinished_streams, watchdog,
+};
 use crate::protocol::{Goodbye, Session};
 
 /// Pause between checks whether the last accepted call has ended. This is the most by which a shutdown is late.
 const DRAIN_POLL: Duration = Duration::from_millis(5);
-/// Pause between checks whether a connection has a moment without calls, in which the node can say goodbye.
-const GOODBYE_POLL: Duration = Duration::from_millis(1);
 /// Time for extensions to save their state, if slow calls have used up the drain time. What takes longer is saved while
 /// the other actors stop.
 const SAVE_TIME_MIN: Duration = Duration::from_secs(1);
 /// Time for the messages that hooks have sent, if the drain time is used up.
 const LAST_MESSAGES_TIME_MIN: Duration = Duration::from_secs(1);
-/// Time to send the goodbyes. Then the connections are cut.
-const GOODBYE_TIME: Duration = Duration::from_millis(100);
+/// Lets a hook that uses all of its time end by its own limit.
+const HOOK_MARGIN: Duration = Duration::from_millis(100);
+
+/// A shutdown that its caller polls. If the caller drops it, a task finishes it: the shutdown itself drops a task that
+/// belongs to one of the node's actors.
+struct Unfinished {
+    stages: Option<BoxFuture<'static, ()>>,
+    /// The runtime to which the timers of the stages belong.
+    runtime: Handle,
+}
+
+impl Unfinished {
+    async fn finish(mut self) {
+        // If the stages panic, they must not be polled again.
+        poll_fn(|cx| {
+            self.stages =
+                self.stages.take().and_then(|mut stages| stages.as_mut().poll(cx).is_pending().then_some(stages));
+            if self.stages.is_some() { Poll::Pending } else { Poll::Ready(()) }
+        })
+        .await;
+    }
+}
+
+impl Drop for Unfinished {
+    fn drop(&mut self) {
+        if let Some(stages) = self.stages.take() {
+            self.runtime.spawn(stages);
+        }
+    }
+}
 
 impl Inner {
     /// `handle` keeps the node from being closed by the drop of other handles meanwhile.
     pub(crate) async fn shutdown(self: &Arc<Self>, handle: &Node) {
+        self.refuse_new_calls();
+        let node = handle.clone();
+        let stages = Box::pin(async move { node.inner.shut_down_in_stages().await });
         if self.is_called_by_own_actor() {
             // The shutdown waits for this method, and for its actor's hook.
-            self.refuse_new_calls();
-            let node = handle.clone();
-            return drop(self.runtimes.run(Box::pin(async move { node.inner.shut_down_in_stages().await })));
+            return drop(self.runtimes.run(stages));
         }
-        if Handle::try_current().is_ok() {
-            return self.shut_down_in_stages().await;
+        if let Ok(runtime) = Handle::try_current() {
+            return Unfinished { stages: Some(stages), runtime }.finish().await;
         }
-        let inner = self.clone();
+        let stages = Unfinished { stages: Some(stages), runtime: self.runtimes.actors.clone() };
         let stages = Box::pin(async move {
-            inner.shut_down_in_stages().await;
+            stages.finish().await;
             Ok(())
         });
         let hooks = self.limits.hook_time_max.saturating_mul(2);
@@ -65,40 +96,38 @@ impl Inner {
 
     /// Each stage has time of its own, so that a slow call takes none from the stages after it.
     async fn shut_down_in_stages(self: &Arc<Self>) {
-        self.refuse_new_calls();
         if self.stage() == NodeStage::Closed {
-            return;
+            return drop(self.parting.lock().await);
         }
         // Before anything stops, so that no other node starts something new with this one.
         self.take_step(ShutdownStep::Leave).await;
-        self.connector.stop_listening();
+        self.connector.listening.stop(&self.runtimes);
         let deadline = later(now(), self.limits.drain_time_max);
+        let receipts = pin!(leaving::ask_for_receipts(self));
+        let deadline = before(receipts, self.finish_work(deadline)).await.unwrap_or(deadline);
+        let mut links = self.peers.links();
+        leaving::deliver(&links, deadline).await;
+        let _parting = self.parting.lock().await;
+        // Relayed links go first, because they need the others.
+        let (relayed, direct): (Vec<_>, Vec<_>) = self.stop_all().into_iter().partition(|link| link.is_relayed());
+        leaving::part(&relayed, deadline).await;
+        leaving::part(&direct, deadline).await;
+        links.extend(relayed.into_iter().chain(direct));
+        leaving::await_reports(&links).await;
+    }
+
+    /// Runs what was accepted, saves, and runs the hooks. Returns the deadline for what has to be delivered then.
+    async fn finish_work(self: &Arc<Self>, deadline: Instant) -> Instant {
         let _ = tokio::time::timeout_at(deadline.into(), self.take_step(ShutdownStep::Drain)).await;
         let mut actors = Drain::new(Node::without_guard(self.clone()));
-        self.drain(deadline, &mut actors).await;
+        self.drain(deadline, &mut actors, Link::serves_calls).await;
         let end = deadline.max(later(now(), SAVE_TIME_MIN));
         let is_saved = tokio::time::timeout_at(end.into(), self.take_step(ShutdownStep::Save)).await.is_ok();
-        self.drain(deadline, &mut actors).await;
-        self.stop_in_order(deadline, is_saved, &mut actors).await;
-        let links = self.stop_all();
-        let _ = tokio::time::timeout(GOODBYE_TIME, async {
-            for link in &links {
-                while !link.is_closed() && !link.say_goodbye_if_idle(&Goodbye::ShuttingDown) {
-                    tokio::time::sleep(GOODBYE_POLL).await;
-                }
-            }
-        })
-        .await;
-        links.iter().for_each(|link| link.say_goodbye(Goodbye::ShuttingDown));
-        let _ = tokio::time::timeout(GOODBYE_TIME, async {
-            for link in &links {
-                link.gone().await;
-            }
-        })
-        .await;
-        for link in links {
-            link.abort();
-        }
+        // Streams end before the actors do, which may feed them. Entities need not wait for that to move on.
+        self.drain(deadline, &mut actors, |link| link.serves_calls() || has_unfinished_streams(link)).await;
+        // Otherwise the end of an actor could look like the end of its stream.
+        self.peers.links().iter().for_each(|link| link.with(|session| session.cut_streams(true)));
+        self.stop_in_order(deadline, is_saved, &mut actors).await
     }
 
     async fn take_step(self: &Arc<Self>, step: ShutdownStep) {
@@ -111,13 +140,12 @@ impl Inner {
     /// Returns `true` for a request of a peer that is served although the node is shutting down.
     #[cold]
     pub(crate) fn serves_while_leaving(&self, instance: u64, request: &NodeReply, body: &[u8]) -> bool {
-        self.stage() == NodeStage::Draining
-            && self.extensions.iter().any(|extension| extension.serves_while_leaving(self, instance, request, body))
+        self.extensions.iter().any(|extension| extension.serves_while_leaving(self, instance, request, body))
     }
 
-    /// Waits until the calls and messages that were accepted have run.
-    async fn drain(self: &Arc<Self>, deadline: Instant, actors: &mut Drain<Node>) {
-        while now() < deadline && self.peers.links().iter().any(|link| link.serves_calls()) {
+    /// Waits until no link `is_busy`, and the calls and messages that were accepted have run.
+    async fn drain(self: &Arc<Self>, deadline: Instant, actors: &mut Drain<Node>, is_busy: fn(&Link) -> bool) {
+        while now() < deadline && self.peers.links().iter().any(|link| is_busy(link)) {
             tokio::time::sleep(DRAIN_POLL).await;
         }
         self.drain_actors(deadline, actors).await;
@@ -130,7 +158,9 @@ impl Inner {
     }
 
     /// Runs the `on_stop` hooks, and what they send. Supervisors stop their own children.
-    async fn stop_in_order(self: &Arc<Self>, deadline: Instant, is_saved: bool, actors: &mut Drain<Node>) {
+    ///
+    /// Returns the deadline, which is later if the messages of hooks need time.
+    async fn stop_in_order(self: &Arc<Self>, deadline: Instant, is_saved: bool, actors: &mut Drain<Node>) -> Instant {
         let [first, children] = stop_parents_first(&self.actors.all());
         let has_hooks = !first.is_empty() || !children.is_empty();
         let mut ends = vec![all_ended(&first), all_ended(&children)];
@@ -139,8 +169,7 @@ impl Inner {
             ends.extend(self.extensions.iter().filter_map(|extension| extension.shut_down(self, ShutdownStep::Stop)));
         }
         self.cancel_overdue_calls();
-        // The margin lets a hook that uses all of its time end by its own limit.
-        let hook_time = self.limits.hook_time_max.saturating_add(GOODBYE_TIME);
+        let hook_time = self.limits.hook_time_max.saturating_add(HOOK_MARGIN);
         let ended = poll_fn(|cx| {
             ends.retain_mut(|end| end.as_mut().poll(cx).is_pending());
             if ends.is_empty() { Poll::Ready(()) } else { Poll::Pending }
@@ -150,9 +179,14 @@ impl Inner {
             children.iter().for_each(AnyLocal::stop);
             let _ = tokio::time::timeout_at(later(now(), hook_time).into(), all_ended(&children)).await;
         }
-        if has_hooks {
-            self.drain_actors(deadline.max(later(now(), LAST_MESSAGES_TIME_MIN)), actors).await;
+        if !has_hooks {
+            return deadline;
         }
+        let deadline = deadline.max(later(now(), LAST_MESSAGES_TIME_MIN));
+        self.drain_actors(deadline, actors).await;
+        // The hooks may have sent messages to entities, which have to be found first.
+        let _ = tokio::time::timeout_at(deadline.into(), self.take_step(ShutdownStep::Save)).await;
+        deadline
     }
 
     /// Cancels the calls of peers that are left after the drain, if their actors have to stop in order.
@@ -171,8 +205,11 @@ impl Inner {
     /// Closes the node at once.
     pub(crate) fn close(self: &Arc<Self>) {
         if self.stage() != NodeStage::Closed {
-            self.connector.stop_listening();
-            self.stop_all().iter().for_each(|link| link.say_goodbye(Goodbye::Done));
+            self.connector.listening.stop(&self.runtimes);
+            let mut links = self.stop_all();
+            // Relayed links go first, because they need the others.
+            links.sort_by_key(|link| !link.is_relayed());
+            links.iter().for_each(|link| link.say_goodbye(Goodbye::Done));
         }
     }
 
@@ -187,9 +224,7 @@ impl Inner {
         for actor in self.actors.all() {
             actor.stop_now();
         }
-        // Relayed links go first, because they need the others.
-        let (relayed, direct): (Vec<_>, Vec<_>) = self.peers.close().into_iter().partition(|link| link.is_relayed());
-        [relayed, direct].concat()
+        self.peers.close()
     }
 }
 

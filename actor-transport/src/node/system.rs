@@ -14,7 +14,7 @@ use actor_core::{
 
 use super::{
     Node,
-    actors::signals::{LINK, STOP, ask_to_stop_after_queue},
+    actors::signals::{LINK, STOP, ask_to_stop_after_queue, kill},
     calls::{
         any_value::{Encodable, Thrown},
         arguments::{NodeDecoder, NodeEncoder},
@@ -103,7 +103,9 @@ impl ActorSystem for Node {
     }
 
     fn remote_stop(&self, target: &ActorId) {
-        if target.node() != self.inner.id {
+        if let Some(route) = self.inner.extensions.route(target) {
+            route.signal(&self.inner, target, Box::new(Self::remote_stop));
+        } else if target.node() != self.inner.id {
             let _ = self.inner.link_by_id(target.node()).map(|link| STOP.tell(&link, &target.instance()));
         } else if let Ok(actor) = self.inner.local(target) {
             actor.stop();
@@ -111,11 +113,17 @@ impl ActorSystem for Node {
     }
 
     fn remote_stop_after_queue(&self, target: &ActorId) {
-        if target.node() != self.inner.id {
+        if let Some(route) = self.inner.extensions.route(target) {
+            route.signal(&self.inner, target, Box::new(Self::remote_stop_after_queue));
+        } else if target.node() != self.inner.id {
             let _ = self.inner.link_by_id(target.node()).map(|link| ask_to_stop_after_queue(&link, target.instance()));
         } else if let Ok(actor) = self.inner.local(target) {
             actor.stop_after_queue();
         }
+    }
+
+    fn remote_kill(&self, target: &ActorId) -> BoxFuture<'static, Result<(), SystemError>> {
+        kill(&self.inner, target)
     }
 
     fn remote_terminated(&self, target: &ActorId) -> BoxFuture<'static, Terminated> {
@@ -124,7 +132,10 @@ impl ActorSystem for Node {
     }
 
     fn remote_link(&self, target: &ActorId, from: &ActorId, signal: LinkSignal) {
-        if target.node() != self.inner.id {
+        if let Some(route) = self.inner.extensions.route(target) {
+            let from = *from;
+            route.signal(&self.inner, target, Box::new(move |node, to| node.remote_link(to, &from, signal.clone())));
+        } else if target.node() != self.inner.id {
             let _ =
                 self.inner.link_by_id(target.node()).map(|link| LINK.tell(&link, &(target.instance(), *from, signal)));
         } else if let Ok(actor) = self.inner.local(target) {

@@ -138,6 +138,14 @@ fn stand_in(inner: &Arc<Inner>, runtime: &Handle, has_spare: bool) {
             link.with(|session| session.end_overdue_calls(passed));
         }
     }
+    // A peer that misses pings closes its connection. A simulation misses them on purpose, and has to repeat exactly.
+    let missed = now().checked_sub(inner.limits.ping_interval);
+    if !has_spare
+        && inner.runtimes.wrap_task.is_none()
+        && links.iter().any(|link| link.is_attached() && link.next_timeout().is_some_and(|at| Some(at) <= missed))
+    {
+        inner.fall_behind();
+    }
     if has_spare {
         // The worker that wakes up for this task looks after the sockets and timers afterwards.
         runtime.spawn(Box::pin(async {}) as BoxFuture<'static, ()>);

@@ -31,4 +31,7 @@ impl Metric {
     pub const LOADED: Self = Self("actor.entities.loaded", Gauge, "Entities that are loaded, by type.");
     pub const STORE_TIME: Self = Self("actor.store.request.duration", Histogram, "Time of requests to the store.");
     pub const STORE_ERRORS: Self = Self("actor.store.errors", Counter, "Requests to the store that have failed.");
+    pub const SOCKETS: Self = Self("actor.gateway.sockets", Gauge, "Open WebSockets of the gateway.");
+    pub const SUBSCRIBERS: Self = Self("actor.gateway.subscribers", Gauge, "Open streams of the gateway's clients.");
+    pub const REFUSALS: Self = Self("actor.gateway.refusals", Counter, "Requests that the gateway refused, by reason.");
 }

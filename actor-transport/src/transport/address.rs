@@ -222,6 +222,51 @@ impl IntoAddress for String {
     }
 }
 
+/// Converts one address, or an array, slice or `Vec` of them, into a list.
+pub trait IntoAddresses {
+    /// Converts `self` into addresses.
+    ///
+    /// # Errors
+    /// [`SystemError::BadAddress`] if a text is not a valid address.
+    fn into_addresses(self) -> Result<Vec<Address>, SystemError>;
+}
+
+impl<T: IntoAddress> IntoAddresses for T {
+    fn into_addresses(self) -> Result<Vec<Address>, SystemError> {
+        [self].into_addresses()
+    }
+}
+
+impl<T: IntoAddress, const N: usize> IntoAddresses for [T; N] {
+    fn into_addresses(self) -> Result<Vec<Address>, SystemError> {
+        Vec::from(self).into_addresses()
+    }
+}
+
+impl<T: IntoAddress> IntoAddresses for Vec<T> {
+    fn into_addresses(self) -> Result<Vec<Address>, SystemError> {
+        self.into_iter().map(T::into_address).collect()
+    }
+}
+
+impl<T: IntoAddress + Clone> IntoAddresses for &[T] {
+    fn into_addresses(self) -> Result<Vec<Address>, SystemError> {
+        self.to_vec().into_addresses()
+    }
+}
+
+impl<T: IntoAddress + Clone, const N: usize> IntoAddresses for &[T; N] {
+    fn into_addresses(self) -> Result<Vec<Address>, SystemError> {
+        self.to_vec().into_addresses()
+    }
+}
+
+impl<T: IntoAddress + Clone> IntoAddresses for &Vec<T> {
+    fn into_addresses(self) -> Result<Vec<Address>, SystemError> {
+        self.clone().into_addresses()
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

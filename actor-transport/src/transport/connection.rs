@@ -1,6 +1,6 @@
 //! The connection of all built-in transports: two halves, which a handshake may have to produce first.
 
-use actor_core::BoxFuture;
+use actor_core::{BoxFuture, PeerProcess};
 use async_trait::async_trait;
 use tokio::io::{AsyncRead, AsyncWrite};
 
@@ -44,17 +44,20 @@ pub struct Carries {
     pub bulk_streams: usize,
     /// See [`Connection::has_costly_writes`].
     pub has_costly_writes: bool,
+    /// The process at the other end of a Unix socket.
+    pub process: Option<PeerProcess>,
 }
 
 impl Carries {
     /// One stream, on which no bit can change.
-    pub const INTACT: Self = Self { checksum: false, bulk_streams: 0, has_costly_writes: false };
+    pub const INTACT: Self = Self { checksum: false, bulk_streams: 0, has_costly_writes: false, process: None };
 
     pub(crate) fn of(connection: &dyn Connection) -> Self {
         Self {
             checksum: !connection.keeps_integrity(),
             bulk_streams: connection.bulk_streams().min(BULK_STREAMS_MAX),
             has_costly_writes: connection.has_costly_writes(),
+            process: connection.process(),
         }
     }
 
@@ -118,6 +121,10 @@ impl Connection for StagedConnection {
 
     fn has_costly_writes(&self) -> bool {
         self.carries.has_costly_writes
+    }
+
+    fn process(&self) -> Option<PeerProcess> {
+        self.carries.process
     }
 
     fn split(self: Box<Self>) -> Halves {

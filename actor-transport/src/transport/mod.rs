@@ -1,11 +1,13 @@
 //! What a transport implements: connections that carry bytes in order.
 
 mod address;
+pub(crate) mod bound;
 pub(crate) mod connection;
 mod error;
 mod handshake;
 pub(crate) mod messages;
 pub(crate) mod names;
+pub(crate) mod open_files;
 mod proof;
 mod refusal;
 pub(crate) mod sockets;
@@ -24,7 +26,7 @@ use bytes::{Bytes, BytesMut};
 #[cfg(feature = "proofs")]
 pub use self::proof::PeerCertificate;
 pub use self::{
-    address::{Address, IntoAddress},
+    address::{Address, IntoAddress, IntoAddresses},
     connection::stream_connection,
     error::TransportError,
     handshake::handshake_connection,
@@ -49,6 +51,15 @@ pub trait Transport: Send + Sync + 'static {
     /// # Errors
     /// Fails if the transport cannot listen on this address.
     async fn listen(&self, address: &Address) -> Result<Box<dyn Listener>, TransportError>;
+
+    /// Accepts connections on a socket that listens at `address` already.
+    ///
+    /// # Errors
+    /// Fails if the transport cannot use such a socket.
+    #[doc(hidden)]
+    fn listen_on(&self, address: &Address, socket: bound::BoundSocket) -> Result<Box<dyn Listener>, TransportError> {
+        Err(socket.refused(address))
+    }
 
     /// Connects to an address. The caller limits the time.
     ///
@@ -148,6 +159,12 @@ pub trait Listener: Send + 'static {
     /// # Cancel safety
     /// No connection may be lost when the future is dropped.
     async fn accept(&mut self) -> Result<Box<dyn Connection>, TransportError>;
+
+    /// Returns `true` if each connection is an open file of the process, as a socket is. The node then refuses
+    /// connections before the process reaches its limit. The default is `false`.
+    fn opens_files(&self) -> bool {
+        false
+    }
 }
 
 /// A connection that carries bytes in order, in both directions.
@@ -201,6 +218,12 @@ pub trait Connection: Send + 'static {
     /// The node then sends a batch of calls or replies in one write. Otherwise it sends the first half early.
     fn has_costly_writes(&self) -> bool {
         false
+    }
+
+    /// Returns the process at the other end of a Unix socket.
+    #[doc(hidden)]
+    fn process(&self) -> Option<actor_core::PeerProcess> {
+        None
     }
 
     /// Splits the connection into its two halves, for two tasks.

@@ -145,6 +145,7 @@ async fn a_method_that_blocks_its_callers_task_holds_up_no_connection() {
     caller.await.unwrap().unwrap();
 }
 
+#[cfg(feature = "optional")]
 #[tokio::test]
 async fn a_member_of_a_cluster_loses_only_one_of_its_own_threads_to_methods_that_block() {
     let scene = Scene::new(|builder| builder.join(None::<&str>)).await;

@@ -4,8 +4,10 @@ mod blocked_threads;
 mod departed_clients;
 mod other_threads;
 mod part;
-#[cfg(target_os = "linux")]
+#[cfg(all(feature = "optional", target_os = "linux"))]
 mod paused_processes;
+#[cfg(feature = "optional")]
 mod restarts;
+mod slow_callee;
 mod slow_shutdown;
 mod stuck_actors;

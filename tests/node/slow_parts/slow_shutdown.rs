@@ -2,7 +2,7 @@
 
 use std::{sync::atomic::Ordering::SeqCst, time::Duration};
 
-use distributed_actor::{Limits, Node, Outcome, Streaming};
+use distributed_actor::{Limits, Outcome, Streaming};
 
 use super::part::{TCP, eventually, place};
 use crate::support::{pair_with, system};
@@ -45,6 +45,7 @@ async fn a_cast_that_never_ends_costs_only_its_own_actor_the_stop_hook() {
     server.all_actors_ended().await;
 }
 
+#[cfg(feature = "optional")]
 #[tokio::test]
 async fn supervised_actors_stop_in_order_after_a_slow_call() {
     use distributed_actor::supervision::{Child, Strategy, Supervisor};
@@ -69,8 +70,11 @@ async fn supervised_actors_stop_in_order_after_a_slow_call() {
     assert_eq!(shared.log(), ["stopped"; 2]);
 }
 
+#[cfg(feature = "optional")]
 mod entities {
     use std::sync::Mutex;
+
+    use distributed_actor::Node;
 
     use bytes::Bytes;
     use distributed_actor::{MemoryStore, distributed_actor};

@@ -97,7 +97,8 @@ impl Transport for MemoryTransport {
     }
 
     async fn connect(&self, address: &Address) -> Result<Box<dyn Connection>, TransportError> {
-        let refused = |why: &str| TransportError::Other(format!("nothing listens at {address}{why}"));
+        let refused =
+            |why: &str| io::Error::new(io::ErrorKind::ConnectionRefused, format!("nothing listens at {address}{why}"));
         let (sender, number) = {
             let mut listening = self.lock();
             listening.connections += 1;

@@ -71,7 +71,7 @@ async fn encrypted(
     authority: &str,
     socket: Box<dyn Socket>,
 ) -> Result<Box<dyn Socket>, TransportError> {
-    let (config, name) = (Arc::new(servers.tls_config()?), transport_security::server_name(authority)?);
+    let (config, name) = (Arc::new(servers.tls_config(authority)?), transport_security::server_name(authority)?);
     Ok(Box::new(transport_security::connect(config, name, socket).await?))
 }
 

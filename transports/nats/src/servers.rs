@@ -123,7 +123,7 @@ impl Servers {
             .max_reconnects(1)
             .ignore_discovered_servers()
             .require_tls(self.has_tls())
-            .tls_client_config(self.tls_config()?)
+            .tls_client_config(self.tls_config(authority)?)
             .event_callback(move |event| {
                 let _ = sender.send(event);
                 std::future::ready(())
@@ -177,10 +177,15 @@ impl Servers {
     /// Returns the user's configuration, or one that trusts no server.
     ///
     /// The client's own default panics in a program that has two cryptography libraries.
-    pub(crate) fn tls_config(&self) -> Result<ClientConfig, TransportError> {
+    #[cfg_attr(not(feature = "tls"), allow(unused_variables, reason = "no server is trusted"))]
+    pub(crate) fn tls_config(&self, authority: &str) -> Result<ClientConfig, TransportError> {
         #[cfg(feature = "tls")]
         if let Some(tls) = &self.access.tls {
-            let mut config = ClientConfig::clone(&tls.client_config(transport_security::Alpn::Node));
+            // Servers announce each other by IP addresses, which their certificates seldom contain.
+            let is_ip = transport_security::host(authority).parse::<std::net::IpAddr>().is_ok();
+            let is_announced_ip = is_ip && !self.named.iter().any(|named| named == authority);
+            let named = if is_announced_ip { &self.named[..] } else { &[] };
+            let mut config = tls.client_config_also_for(transport_security::Alpn::Node, named);
             config.alpn_protocols.clear();
             return Ok(config);
         }

@@ -30,6 +30,20 @@ const PROBE_TIME: Duration = Duration::from_secs(1);
 /// A transport over a NATS server.
 ///
 /// Clones share their settings, but no connections.
+///
+/// Long messages are split to fit the server's `max_payload`. A slow node delays only its own peers, because two nodes
+/// have at most 4 MiB in flight in each direction.
+///
+/// # Failures
+/// - If another node already listens at a subject, a second one fails to start. If both start at the same moment, peers
+///   refuse a connection to the wrong one.
+/// - If a message is lost or damaged, or the server crashes, the connection between two nodes ends.
+/// - If the servers form a [cluster](Self::cluster), a node whose server is down uses another one. Its own server tells
+///   it of the others. A second, idle connection hears of servers that join later.
+/// - Servers announce each other by IP address. Such a server's certificate may contain that address, or the host name
+///   of a server that you have named.
+/// - When a server announces that it will shut down (lame duck mode), connections move to another one. That may be
+///   behind the same address, as with `no_advertise`. Calls wait for a quarter of a second, and none fails.
 #[derive(Default)]
 pub struct NatsTransport {
     security: Security,

@@ -29,6 +29,12 @@ const UNVALIDATED_MAX: usize = 128;
 ///
 /// When a node has shut down, its address becomes free a moment later, once the last packets of its connections have
 /// had time to arrive.
+///
+/// Messages above 16 KiB travel apart from small ones, on eight QUIC streams in each direction. A peer that is silent
+/// for 10 s is disconnected, even if `Limits::silence_max` is longer.
+///
+/// If a node refuses a peer's certificate, it sends the reason in a single packet. If that is lost, the peer sees only
+/// that the connection was reset.
 #[derive(Debug, Clone)]
 pub struct QuicTransport {
     tls: Tls,

@@ -32,6 +32,19 @@ use crate::{
 /// Clones share their settings. [New certificates](Self::set_identity) apply from the next connection on. Existing
 /// connections continue.
 ///
+/// Only TLS 1.3 is supported, without session resumption. A certificate file may contain a chain, and the key may be
+/// PKCS #1, PKCS #8 or SEC1.
+///
+/// # Names
+/// A node's name must be one of the subject alternative names in its certificate. A wildcard such as `*.shop.example`
+/// matches one label of a name.
+///
+/// | a node dials | the server's certificate must contain |
+/// |---|---|
+/// | a host name | that name |
+/// | an IP address | that address, or the domain name by which the dialing node discovers its cluster |
+/// | an IP address, to reach a node that it already knows | the same as in the row above, or that node's name |
+///
 /// # Examples
 /// ```no_run
 /// # use transport_security::{CertificateError, Identity, Tls, Trust};
@@ -212,11 +225,23 @@ impl Tls {
     /// Returns the rustls configuration for a connection to `target`, which may accept more names than the host's.
     #[must_use]
     pub fn client_config_for(&self, alpn: Alpn, target: &DialTarget) -> Arc<ClientConfig> {
+        Arc::new(self.changed_client_config(alpn, |verifier| verifier.target = Some(target.clone())))
+    }
+
+    /// Returns a configuration that also accepts the certificates of the hosts in these `host:port`s.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn client_config_also_for(&self, alpn: Alpn, authorities: &[String]) -> ClientConfig {
+        let hosts = authorities.iter().filter_map(|authority| crate::server_name(authority).ok());
+        self.changed_client_config(alpn, |verifier| verifier.other_hosts = hosts.collect())
+    }
+
+    fn changed_client_config(&self, alpn: Alpn, change: impl FnOnce(&mut Verifier)) -> ClientConfig {
         let current = self.current();
-        let mut config = ClientConfig::clone(&current.client.get(alpn));
-        let verifier = Verifier { target: Some(target.clone()), ..current.verifier.clone() };
+        let (mut config, mut verifier) = (ClientConfig::clone(&current.client.get(alpn)), current.verifier.clone());
+        change(&mut verifier);
         config.dangerous().set_certificate_verifier(Arc::new(verifier));
-        Arc::new(config)
+        config
     }
 
     /// Returns the rustls configuration for the next incoming connection, or `None` without an identity.
@@ -281,7 +306,13 @@ impl Current {
         spiffe: &SpiffeServers,
     ) -> Result<Self, CertificateError> {
         let own_names = identity.map(|identity| identity.names().to_vec()).unwrap_or_default();
-        let verifier = Verifier { usual: verifier(trust)?, own_names, spiffe: spiffe.clone(), target: None };
+        let verifier = Verifier {
+            usual: verifier(trust)?,
+            own_names,
+            spiffe: spiffe.clone(),
+            target: None,
+            other_hosts: Vec::new(),
+        };
         let client = client(identity, verifier.clone())?;
         let server = identity.map(|identity| server(identity, trust, takes_anonymous)).transpose()?;
         Ok(Self {

@@ -24,6 +24,8 @@ pub(crate) struct Verifier {
     pub(crate) own_names: Vec<String>,
     pub(crate) spiffe: SpiffeServers,
     pub(crate) target: Option<DialTarget>,
+    /// Hosts whose certificates are accepted in place of the dialed one's.
+    pub(crate) other_hosts: Vec<ServerName<'static>>,
 }
 
 impl Verifier {
@@ -42,11 +44,14 @@ impl ServerCertVerifier for Verifier {
         ocsp: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        match self.usual.verify_server_cert(certificate, intermediates, host, ocsp, now) {
+        let verify = |host: &ServerName<'_>| self.usual.verify_server_cert(certificate, intermediates, host, ocsp, now);
+        match verify(host) {
             // rustls checks the name last: the issuer, dates, usage and revocations have passed.
             Err(Error::InvalidCertificate(
                 CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },
-            )) if self.accepts(&names(certificate)) => Ok(ServerCertVerified::assertion()),
+            )) if self.accepts(&names(certificate)) || self.other_hosts.iter().any(|host| verify(host).is_ok()) => {
+                Ok(ServerCertVerified::assertion())
+            }
             verified => verified,
         }
     }

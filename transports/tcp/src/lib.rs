@@ -9,7 +9,8 @@ use std::{
 };
 
 use actor_transport::{
-    Address, Connection, DialTarget, Listener, Transport, TransportError, connect_to_any, stream_connection,
+    __private::BoundSocket, Address, Connection, DialTarget, Listener, Transport, TransportError, connect_to_any,
+    stream_connection,
 };
 use async_trait::async_trait;
 use tokio::net::{TcpListener, TcpStream, lookup_host};
@@ -39,6 +40,11 @@ impl Transport for TcpTransport {
         Ok(Box::new(Accepting { listener, address }))
     }
 
+    fn listen_on(&self, address: &Address, socket: BoundSocket) -> Result<Box<dyn Listener>, TransportError> {
+        let BoundSocket::Tcp(listener) = socket else { return Err(socket.refused(address)) };
+        Ok(Box::new(Accepting { listener: TcpListener::from_std(listener)?, address: address.clone() }))
+    }
+
     async fn connect(&self, address: &Address) -> Result<Box<dyn Connection>, TransportError> {
         connect_to_any(self, address).await
     }
@@ -65,6 +71,10 @@ struct Accepting {
 
 #[async_trait]
 impl Listener for Accepting {
+    fn opens_files(&self) -> bool {
+        true
+    }
+
     fn address(&self) -> Address {
         self.address.clone()
     }

@@ -6,7 +6,10 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use actor_transport::{Address, Connection, Listener, Transport, TransportError, stream_connection};
+use actor_transport::{
+    __private::{BoundSocket, Carries, PeerProcess, Proven, stream_halves},
+    Address, Connection, Listener, Transport, TransportError,
+};
 use async_trait::async_trait;
 use tokio::net::{UnixListener, UnixStream};
 
@@ -51,6 +54,12 @@ impl Transport for UnixTransport {
         Ok(Box::new(Accepting::bind(absolute(address)?, self.mode).await?))
     }
 
+    fn listen_on(&self, address: &Address, socket: BoundSocket) -> Result<Box<dyn Listener>, TransportError> {
+        let BoundSocket::Unix(listener) = socket else { return Err(socket.refused(address)) };
+        let (listener, path) = (UnixListener::from_std(listener)?, absolute(address)?);
+        Ok(Box::new(Accepting { listener, path, address: address.clone(), file: None }))
+    }
+
     async fn connect(&self, address: &Address) -> Result<Box<dyn Connection>, TransportError> {
         let path = absolute(address)?;
         connection(UnixStream::connect(&path).await?, &path)
@@ -71,8 +80,9 @@ struct Accepting {
     listener: UnixListener,
     path: PathBuf,
     address: Address,
-    /// Device and inode of the socket file. If they differ, another process has replaced it.
-    file: (u64, u64),
+    /// Device and inode of the socket file. If they differ, another process has replaced it. `None` if the file is
+    /// not this listener's to remove.
+    file: Option<(u64, u64)>,
 }
 
 impl Accepting {
@@ -87,7 +97,7 @@ impl Accepting {
             bound => bound?,
         };
         fs::set_permissions(&path, fs::Permissions::from_mode(mode))?;
-        let file = file(&path)?;
+        let file = Some(file(&path)?);
         Ok(Self { listener, path, address, file })
     }
 }
@@ -105,6 +115,10 @@ fn file(path: &Path) -> io::Result<(u64, u64)> {
 
 #[async_trait]
 impl Listener for Accepting {
+    fn opens_files(&self) -> bool {
+        true
+    }
+
     fn address(&self) -> Address {
         self.address.clone()
     }
@@ -117,7 +131,7 @@ impl Listener for Accepting {
 
 impl Drop for Accepting {
     fn drop(&mut self) {
-        if file(&self.path).is_ok_and(|there| there == self.file) {
+        if file(&self.path).is_ok_and(|there| Some(there) == self.file) {
             // The file may already be gone, and a destructor cannot return an error.
             let _ = fs::remove_file(&self.path);
         }
@@ -132,5 +146,7 @@ fn connection(stream: UnixStream, path: &Path) -> Result<Box<dyn Connection>, Tr
         None => format!("{}, user {}", path.display(), peer.uid()),
     };
     let (reader, writer) = stream.into_split();
-    Ok(stream_connection(reader, writer, remote, true))
+    let process = Some(PeerProcess { user: peer.uid(), id: peer.pid().and_then(|id| id.try_into().ok()) });
+    let halves = stream_halves(reader, writer, TransportError::Io);
+    Ok(Carries { process, ..Carries::INTACT }.established(remote, halves, Proven::default()))
 }

@@ -120,6 +120,10 @@ struct Accepting {
 
 #[async_trait]
 impl Listener for Accepting {
+    fn opens_files(&self) -> bool {
+        true
+    }
+
     fn address(&self) -> Address {
         self.address.clone()
     }

@@ -8,9 +8,21 @@ use crate::Address;
 const WITH_PORT: [&str; 3] = ["tcp", "tls", "quic"];
 const WITH_PATH: [&str; 2] = ["ws", "wss"];
 
+/// Lets one manifest write `[$(POD_IP)]` for both families of addresses.
+fn unbracket_ipv4(address: &str) -> String {
+    let parts = address.split_once("://[").and_then(|(scheme, rest)| Some((scheme, rest.split_once(']')?)));
+    match parts {
+        Some((scheme, (host, rest))) if host.parse::<std::net::Ipv4Addr>().is_ok() => {
+            format!("{scheme}://{host}{rest}")
+        }
+        _ => address.into(),
+    }
+}
+
 pub(super) fn address(text: &str) -> Result<Address, String> {
     let lower = text.split_once("://").map(|(scheme, rest)| format!("{}://{rest}", scheme.to_ascii_lowercase()));
-    let address: Address = lower.as_deref().unwrap_or(text).parse().map_err(|error| format!("{error}"))?;
+    let address: Address =
+        unbracket_ipv4(lower.as_deref().unwrap_or(text)).parse().map_err(|error| format!("{error}"))?;
     let authority = match address.scheme() {
         scheme if WITH_PORT.contains(&scheme) => address.host_and_port(),
         scheme if WITH_PATH.contains(&scheme) => address.authority(),

@@ -8,7 +8,7 @@ use tokio::time::{sleep, sleep_until};
 
 use super::{line::PLACE_TIME_MAX, names::is_name, table::Entities};
 use crate::node::{
-    Inner,
+    Inner, NodeStage,
     actors::lookup::LOOK_UP,
     calls::{operation::NODE_INSTANCE, reply::NodeReply},
     extension::Extension,
@@ -22,6 +22,9 @@ const SEARCH_TIME_MAX: Duration = Duration::from_secs(2);
 /// Returns `true` for a request that the node still serves while it shuts down: a look-up of an entity, which waits
 /// until the entity is saved, or a one-way message to one, which its sender cannot repeat.
 pub(crate) fn concerns_moving_entity(inner: &Inner, instance: u64, request: &NodeReply, body: &[u8]) -> bool {
+    if inner.stage() == NodeStage::Closed {
+        return false;
+    }
     if instance == NODE_INSTANCE {
         let name = Postcard::take_own::<String>(body);
         return *request.method().name == *LOOK_UP.name() && name.is_ok_and(|(name, _)| is_name(&name));

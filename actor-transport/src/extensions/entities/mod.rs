@@ -24,7 +24,7 @@ pub(crate) mod types;
 
 use std::{any::TypeId, sync::Arc};
 
-use actor_core::{ActorId, ActorRef, AnyLocal, BoxFuture, DistributedActor, EncodeBuffer, Hold, NodeId, SystemError};
+use actor_core::{ActorId, ActorRef, AnyLocal, BoxFuture, DistributedActor, EntityNames, Hold, NodeId, SystemError};
 use actor_entity::{EntityId, kind_of};
 
 use self::{
@@ -49,7 +49,7 @@ use crate::{
             reply::NodeReply,
             send::{RoutedCall, RoutedReply},
         },
-        extension::{Extension, Route, ShutdownStep},
+        extension::{Extension, Killing, Route, ShutdownStep},
     },
     snapshot::{Diagnosis, NodeSnapshot, SnapshotRequest},
 };
@@ -107,9 +107,9 @@ impl Extension for Entities {
         &self,
         link: &Link,
         references: &mut Vec<Passed>,
-        body: &mut EncodeBuffer,
+        names: &mut EntityNames,
     ) -> Result<(), Box<str>> {
-        name_entities(link, references, body)
+        name_entities(link, references, names)
     }
 
     fn problems(&self, inner: &Inner, problems: &mut Vec<Problem>) {
@@ -179,13 +179,22 @@ impl Route for Entities {
     }
 
     fn reference_encoded(&self, id: &ActorId) {
-        actor_core::EntityNames::note(id.node(), || self.id_of(id.node()).map(|id| table_name(&id)));
+        EntityNames::note(id.node(), || self.id_of(id.node()).map(|id| table_name(&id)));
     }
 
     fn resign(&self, inner: &Inner, id: &ActorId) {
         if let Some(number) = self.forget_number(id) {
             inner.actors.remove(number);
         }
+    }
+
+    fn kill(&self, inner: &Arc<Inner>, id: &ActorId) -> Option<Killing> {
+        let (inner, entity) =
+            (inner.clone(), self.id_of(id.node()).ok_or(SystemError::UnknownNode { node: id.node() }));
+        Some(Box::pin(async move {
+            let entity = entity?;
+            requests::send(&inner, entity.kind(), entity.key(), requests::Kill).await
+        }))
     }
 
     fn stores_results(&self) -> bool {

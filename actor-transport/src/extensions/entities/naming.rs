@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use actor_core::{EncodeBuffer, EntityNames};
+use actor_core::EntityNames;
 
 use super::{
     names::look_up_name,
@@ -16,14 +16,14 @@ use crate::{
 /// A peer with the default limits closes the connection after so many introductions in a second.
 const INTRODUCTIONS_MAX: usize = 10_000;
 
-/// Appends the names to the message. A peer that may not expect them there is sent introductions instead.
+/// Adds the names to those that follow the message. A peer that may not expect them there is sent introductions instead.
 ///
 /// # Errors
 /// If the peer takes only introductions, and there are too many.
 pub(crate) fn name_entities(
     link: &Link,
     references: &mut Vec<Passed>,
-    body: &mut EncodeBuffer,
+    names: &mut EntityNames,
 ) -> Result<(), Box<str>> {
     // Entities are named, and never lent.
     let named = references.extract_if(.., |passed| matches!(passed, Passed::Actor { id, .. } if id.is_entity()));
@@ -46,9 +46,7 @@ pub(crate) fn name_entities(
         }
     };
     if appends {
-        let mut names = EntityNames::default();
         entities.iter().for_each(|(node, id)| names.insert(*node, &table_name(id)));
-        names.to_table().inspect(|table| body.put_slice(table.bytes()));
     } else if entities.len() > INTRODUCTIONS_MAX {
         let peer = link.peer();
         return Err(format!(

@@ -7,6 +7,7 @@ use actor_core::{
     MethodInfo, NameTable, PostAddress, RemoteCall, Signature, SystemError,
 };
 use actor_entity::{Attempt, Delivery, EntityId, Receipt};
+use actor_wire::Reads;
 use bytes::Bytes;
 
 use super::{
@@ -59,13 +60,18 @@ impl EntitySystem for Node {
         Some(PostAddress::entity(entity.kind(), entity.key()))
     }
 
-    fn stored_arguments(&self, NodeEncoder { body, references, failed, .. }: NodeEncoder) -> Result<Bytes, Box<str>> {
+    fn stored_arguments(
+        &self,
+        NodeEncoder { mut body, references, failed, .. }: NodeEncoder,
+    ) -> Result<Bytes, Box<str>> {
         let passing = references.iter().find_map(|passed| match passed {
             Passed::Actor { id, .. } if id.is_entity() => None,
             Passed::Actor { .. } => Some("a reference to an ordinary actor"),
             Passed::Departing(_) | Passed::Arriving(_) => Some("a stream"),
         });
         let refusal = passing.map(|what| format!("a post cannot contain {what}, which ends with its process").into());
+        // Release 0.1.2 may receive the post, or load it. A long one travels in parts.
+        body.adapt_to(Reads::ByteLists);
         failed.or(refusal).map_or_else(|| Ok(body.into_bytes()), Err)
     }
 }
@@ -166,7 +172,7 @@ fn run(
         moved.next().filter(|_| moved.next().is_none())
     });
     let (method, types) = found.ok_or_else(|| SystemError::UnknownMethod { method: signature.name().into() })?;
-    link.map_or(Ok(()), |link| link.may_call(method))?;
+    link.map_or(Ok(()), |link| link.may_use(method))?;
     let (context, names) = (inner.decode_context(), NameTable::at_end_of(bytes));
     // A post that was stored by another version is read like a call of a peer with that version.
     let (written, own) = (signature.written_for(types, &context)?, Signature::of(method, types, &context));

@@ -18,6 +18,7 @@ use super::{
 };
 use crate::node::{
     Inner, Link, Node, NodeStage,
+    actors::signals::STOP,
     calls::operation::{Handler, Needs, Operation, Permission, Responder},
     extension::Extension,
 };
@@ -41,8 +42,10 @@ static RETRY: Transfer =
     Operation::new(Permission::new("distributed_actor::Node::retry_posts"), Needs::Other(&IMPORT.permission));
 static DROP: Transfer =
     Operation::new(Permission::new("distributed_actor::Node::drop_posts"), Needs::Other(&DELETE.permission));
+static KILL: Transfer =
+    Operation::new(Permission::new("distributed_actor::Node::kill_entity"), Needs::Other(&STOP.permission));
 
-pub(crate) fn handlers() -> [Handler; 8] {
+pub(crate) fn handlers() -> [Handler; 9] {
     [
         KEYS.handler(serve::<Keys>),
         EXPORT.handler(serve::<Export>),
@@ -52,6 +55,7 @@ pub(crate) fn handlers() -> [Handler; 8] {
         POSTS.handler(serve::<Posts>),
         RETRY.handler(serve::<RetryPosts>),
         DROP.handler(serve::<DropPosts>),
+        KILL.handler(serve::<Kill>),
     ]
 }
 
@@ -323,5 +327,21 @@ impl Request for DropPosts {
 
     fn run<'a>(self, host: &'a dyn AnyHost<Node>, key: &'a str) -> BoxFuture<'a, Result<usize, SystemError>> {
         Box::pin(async move { host.drop_posts(key, &self.0).await })
+    }
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct Kill;
+
+impl Request for Kill {
+    type Answer = ();
+    const CHANGES: bool = true;
+
+    fn operation() -> &'static Transfer {
+        &KILL
+    }
+
+    fn run<'a>(self, host: &'a dyn AnyHost<Node>, key: &'a str) -> BoxFuture<'a, Result<(), SystemError>> {
+        Box::pin(async move { host.entity(key).ok_or(SystemError::ShuttingDown)?.kill().await })
     }
 }

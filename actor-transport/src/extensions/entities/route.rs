@@ -7,7 +7,7 @@ use std::{
 
 use actor_core::{ActorId, AnyLocal, BoxFuture, IncomingCall, MethodInfo, NodeId, Outcome, RemoteCall, SystemError};
 use actor_entity::EntityId;
-use actor_wire::{KeptMessage, lock, now};
+use actor_wire::{lock, now};
 use tokio::sync::oneshot;
 
 use super::{
@@ -21,12 +21,11 @@ use crate::{
     extensions::cluster::state::board,
     node::{
         Inner, Node,
-        actors::lent::KeepAlive,
         calls::{
-            arguments::{NodeDecoder, NodeEncoder},
+            arguments::NodeDecoder,
             encoded::Encoded,
             encoded_reply::EncodedReply,
-            passing::Passed,
+            recorded_arguments::RecordedArguments,
             send::{RoutedCall, RoutedReply},
         },
         extension::Extension,
@@ -222,43 +221,6 @@ impl Drop for LinedUp<'_> {
     }
 }
 
-/// An encoded invocation, which can be sent several times.
-struct Recorded {
-    body: KeptMessage,
-    actors: Vec<(ActorId, Option<KeepAlive<Node>>)>,
-    /// The streams among the arguments. `None` once they were sent: then the invocation cannot be repeated.
-    streams: Mutex<Option<Vec<Passed>>>,
-    is_json: bool,
-    failed: Option<Box<str>>,
-}
-
-impl Recorded {
-    fn new(NodeEncoder { body, references, is_json, failed }: NodeEncoder) -> Self {
-        let (mut actors, mut streams) = (Vec::new(), Vec::new());
-        for passed in references {
-            match passed {
-                Passed::Actor { id, keep } => actors.push((id, keep)),
-                stream => streams.push(stream),
-            }
-        }
-        Self { body: body.keep(), actors, streams: Mutex::new(Some(streams)), is_json, failed }
-    }
-
-    fn copy(&self) -> NodeEncoder {
-        let (body, failed) = (self.body.copy(), self.failed.clone());
-        let mut copy = NodeEncoder { body, references: Vec::new(), is_json: self.is_json, failed };
-        copy.references = self.actors.iter().map(|(id, keep)| Passed::Actor { id: *id, keep: keep.clone() }).collect();
-
-        let mut streams = lock(&self.streams);
-        match streams.take() {
-            Some(sent) if sent.is_empty() => *streams = Some(sent),
-            Some(sent) => copy.references.extend(sent),
-            None => copy.failed = Some("its streams were sent already".into()),
-        }
-        copy
-    }
-}
-
 /// Calls an entity, wherever it runs.
 pub(crate) async fn call_entity(inner: Arc<Inner>, call: RoutedCall) -> Result<RoutedReply, SystemError> {
     let answer = send_to_entity(inner, call, false, |node, id, to, mut call| match to {
@@ -294,9 +256,9 @@ async fn send_to_entity(
     is_one_way: bool,
     send: fn(Node, &EntityId, Destination, RoutedCall) -> Sending,
 ) -> Result<Option<RoutedReply>, SystemError> {
-    let (route, recorded) = (Entities::of(&inner).known(&target)?, Recorded::new(arguments));
+    let (route, recorded) = (Entities::of(&inner).known(&target)?, RecordedArguments::new(arguments));
     let (node, id, sent) = (Node::without_guard(inner.clone()), route.id.clone(), options.clone());
-    let bytes = recorded.body.length() as u64;
+    let bytes = recorded.length();
     let copy = move || RoutedCall { target, method, arguments: recorded.copy(), options: sent.clone() };
     let send = Box::new(move |to| send(node.clone(), &id, to, copy()));
     EntityRequest { inner, route, is_one_way, bytes, send }.reach(&options).await

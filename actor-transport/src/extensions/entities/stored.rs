@@ -100,8 +100,8 @@ impl StoredEntities {
     /// Returns the version, the state, the reminders and the open posts of an entity as JSON.
     ///
     /// Returns `None` if it has neither a state nor open posts. This also works for a state that the entity's type cannot
-    /// read. If the store has lost some of the entity's posts or results, the JSON has the others, and a field `damage`.
-    /// Remove that field, delete the entity, and import the JSON.
+    /// read. If the store has lost some of the entity's lines, entries, posts or results, the JSON has the others, and a
+    /// field `damage` that says what is missing. Remove that field, delete the entity, and import the JSON.
     ///
     /// # Errors
     /// - [`SystemError::Storage`] if the store fails, the record is damaged, or the running method takes more than 5 s.
@@ -115,12 +115,24 @@ impl StoredEntities {
     ///
     /// A former owner can no longer save. A running method is ended after 5 s.
     ///
-    /// The entity's open posts stay. Those in the JSON are taken only under their own key, by an entity without a state
-    /// and without open posts, as in another store. They are sent at once, so import their receivers first.
+    /// Cursors stay valid, unless you have edited the lines of their log.
+    ///
+    /// # Open posts
+    /// The entity's own open posts stay. The posts in the JSON are added only when you bring an entity back under the
+    /// key that it was exported from, and the store has neither a state nor open posts under that key.
+    ///
+    /// The added posts wait until their host has had no import of this type for 10 s, or for
+    /// [`retry_posts`](Self::retry_posts). So import entities that post to each other without a pause, and import the
+    /// types that receive posts first.
     ///
     /// # Errors
-    /// [`SystemError::BadArguments`] if the entity's type cannot read the JSON, which changes nothing. Otherwise as
-    /// [`export`](Self::export).
+    /// As for [`export`](Self::export). In these cases the error is [`SystemError::BadArguments`], and nothing changes:
+    ///
+    /// - The entity's type cannot read the JSON, or the JSON has the field `damage`.
+    /// - The entity exists and has run a post since the export, whose effect would be lost. Export it again. Or delete
+    ///   it first, to give that effect up.
+    /// - The entity exists and lacks an open post of the JSON. If that post has run since, remove it from `posts.open`.
+    ///   Otherwise delete the entity first.
     pub async fn import(&self, key: &str, json: &str) -> Result<(), SystemError> {
         send(&self.inner, &self.kind, key, Import(json.into())).await
     }
@@ -148,6 +160,8 @@ impl StoredEntities {
 
     /// Returns the open posts of an entity, those to each receiver in order. A loaded entity stays loaded.
     ///
+    /// This and the other methods for posts also work for a deleted entity.
+    ///
     /// Needs the permission for [`export`](Self::export).
     ///
     /// # Errors
@@ -170,6 +184,8 @@ impl StoredEntities {
     ///
     /// Their reply methods do not run, and later posts go on. A post may have run already, and an attempt that is under
     /// way may still run it. The entity is unloaded as for [`delete`](Self::delete), whose permission this needs.
+    ///
+    /// If you drop a post that has run, its receiver keeps a short row in the store even after it is deleted.
     ///
     /// # Errors
     /// As [`export`](Self::export).

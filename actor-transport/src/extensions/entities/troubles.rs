@@ -35,6 +35,12 @@ pub(crate) fn store_problems(inner: &Inner) -> Vec<Problem> {
             let more = if others.is_empty() { String::new() } else { format!(" (and at least {} more)", others.len()) };
             problems.push(Problem::new(ProblemKind::FailingPost, false, format!("{}{more}", describe_post(first))));
         }
+        if let Some((count, id, name)) = report.unhandled_reminders {
+            let message = format!(
+                "{kind} has no method under `#[on_reminder]`, so the reminders of {count} entities wait, such as `{name}` of {id}"
+            );
+            problems.push(Problem::new(ProblemKind::UnhandledReminder, false, message));
+        }
         for (id, why) in report.unreadable {
             problems.push(Problem::new(ProblemKind::UnreadableState, false, format!("entity {id}: {why}")));
         }

@@ -2,11 +2,15 @@
 
 pub(crate) mod table;
 
-use std::{any::TypeId, future::poll_fn, sync::Arc};
+use std::{
+    any::TypeId,
+    future::{pending, poll_fn},
+    sync::Arc,
+};
 
 use actor_core::{
     ActorId, ActorRef, AnyLocal, AnyRef, BoxFuture, CallError, CallSide, CancelToken, DeadLetter, ErrorType, Hold,
-    MethodList, Outcome, SystemError,
+    MethodList, Outcome, SystemError, Terminated,
 };
 use actor_wire::now;
 
@@ -109,8 +113,9 @@ impl Route for ForeignActors {
     }
 
     /// Nothing tells when such a service ends, and the next call may find it again.
-    fn never_ends(&self) -> bool {
-        true
+    fn watch(&self, inner: &Arc<Inner>, _: &ActorId) -> Option<BoxFuture<'static, Terminated>> {
+        let inner = inner.clone();
+        Some(Box::pin(async move { inner.unless_closed(pending()).await.unwrap_or(Terminated::Stopped) }))
     }
 }
 

@@ -7,12 +7,15 @@ use metrics::{
     Histogram, Label, Unit, counter, describe_counter, describe_gauge, describe_histogram, gauge, histogram,
 };
 
-use super::{health::problems, snapshot::running_by_type};
+use super::{
+    health::problems,
+    snapshot::{Inspection, running_by_type},
+};
 #[cfg(feature = "entities")]
-use crate::{extensions::entities::table::Entities, node::extension::Extension};
+use crate::extensions::entities::table::Entities;
 use crate::{
     health::ProblemKind,
-    node::{Inner, Node},
+    node::{Inner, Node, extension::Extension},
     snapshot::{Metric, MetricKind},
 };
 
@@ -34,6 +37,8 @@ impl Node {
     /// | `actor.entities.loaded` | `entity.type` | a gauge |
     /// | `actor.store.request.duration` | `entity.type` | a histogram, in seconds |
     /// | `actor.store.errors` | `entity.type` | a counter |
+    /// | `actor.gateway.sockets`, `actor.gateway.subscribers` | | gauges, if the node has a gateway |
+    /// | `actor.gateway.refusals` | `reason` | a counter |
     ///
     /// Needs the feature `metrics`. Use [`Histogram::BOUNDS`](crate::snapshot::Histogram::BOUNDS) as the exporter's buckets.
     pub fn publish_metrics(&self, period: Duration) {
@@ -45,8 +50,9 @@ impl Node {
 fn describe() {
     let calls = [Metric::SERVED, Metric::CALLED, Metric::SERVED_FAILED, Metric::CALLED_FAILED];
     let node = [Metric::RUNNING, Metric::DEAD_LETTERS, Metric::LATE_REPLIES, Metric::PROBLEMS, Metric::READY];
+    let gateway = [Metric::SOCKETS, Metric::SUBSCRIBERS, Metric::REFUSALS];
     for Metric(name, kind, help) in
-        [&calls[..], &node, &[Metric::LOADED, Metric::STORE_TIME, Metric::STORE_ERRORS]].concat()
+        [&calls[..], &node, &gateway, &[Metric::LOADED, Metric::STORE_TIME, Metric::STORE_ERRORS]].concat()
     {
         match kind {
             MetricKind::Counter => describe_counter!(name, Unit::Count, help),
@@ -75,6 +81,13 @@ async fn publish(inner: Arc<Inner>, period: Duration) {
             counter!(Metric::STORE_ERRORS.0, labels.clone()).absolute(report.errors);
             let before = published.entry((name, hosted.host.kind().to_owned(), None)).or_default();
             record(&histogram!(name, labels), &report.latencies, before);
+        }
+        if let Some(report) = Inspection::of(&inner).gateways.report() {
+            gauge!(Metric::SOCKETS.0).set(report.sockets as f64);
+            gauge!(Metric::SUBSCRIBERS.0).set(report.subscribers as f64);
+            for (reason, count) in report.refusals {
+                counter!(Metric::REFUSALS.0, "reason" => reason).absolute(count);
+            }
         }
         let problems = problems(&inner);
         for kind in ProblemKind::ALL {

@@ -1,6 +1,7 @@
 //! What a node reports about itself: snapshots, problems and metrics.
 
 pub(crate) mod diagnose;
+mod gateway;
 pub(crate) mod health;
 #[cfg(feature = "metrics")]
 pub(crate) mod metrics;
@@ -8,6 +9,7 @@ pub(crate) mod snapshot;
 
 use self::{
     diagnose::DIAGNOSE,
+    gateway::GATEWAY_REPORT,
     snapshot::{INSPECT, Inspection, SNAPSHOT, details, snapshot_in_steps},
 };
 use crate::node::{calls::operation::Handler, extension::Extension};
@@ -16,6 +18,7 @@ impl Extension for Inspection {
     fn operations(&self) -> Vec<Handler> {
         vec![
             INSPECT.handler(|link, actor, reply| reply.send(details(&link.inner, &actor))),
+            GATEWAY_REPORT.handler(|link, (), reply| reply.send(Ok(Self::of(&link.inner).gateways.report()))),
             // These two may take milliseconds.
             SNAPSHOT.handler(|link, request, reply| {
                 let inner = link.inner.clone();

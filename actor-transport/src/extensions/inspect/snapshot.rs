@@ -17,8 +17,8 @@ use crate::{
         extension::Extension,
     },
     snapshot::{
-        ActorDetails, ActorSummary, ConnectionSnapshot, ExitRecord, FailureRecord, Flow, NodeSnapshot, RunningMethod,
-        SnapshotRequest, TypeSnapshot, WaitingCall,
+        ActorDetails, ActorSummary, ConnectionSnapshot, ExitRecord, FailureRecord, Flow, GatewayCounters, NodeSnapshot,
+        RunningMethod, SnapshotRequest, TypeSnapshot, WaitingCall,
     },
 };
 
@@ -38,11 +38,12 @@ pub(crate) struct Inspection {
     begun: Instant,
     /// Actors whose oldest waiting call was the same at the last snapshots, and since when.
     waiting: Mutex<HashMap<u64, (u64, Instant)>>,
+    pub(super) gateways: Arc<GatewayCounters>,
 }
 
 impl Inspection {
     pub(crate) fn new() -> Self {
-        Self { begun: now(), waiting: Mutex::default() }
+        Self { begun: now(), waiting: Mutex::default(), gateways: Arc::default() }
     }
 }
 

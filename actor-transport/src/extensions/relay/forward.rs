@@ -119,7 +119,8 @@ fn accept_tunnel(link: &Arc<Link>, route: Vec<NodeId>, number: u64, reply: Respo
     match tunnel::open(link.clone(), back, TunnelNumber { is_openers: false, number }) {
         Ok(tunnel) => {
             reply.send(Ok(Hops(Some(route))));
-            link.inner.runtimes.serve(Box::pin(welcome_unlisted(link.inner.clone(), tunnel)));
+            let welcome = welcome_unlisted(link.inner.clone(), tunnel, Vec::new());
+            link.inner.runtimes.serve(Box::pin(async { drop(welcome.await) }));
         }
         Err(error) => reply.send(Err(error)),
     }

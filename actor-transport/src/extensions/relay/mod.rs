@@ -7,14 +7,20 @@ pub(crate) mod tunnels;
 
 use std::sync::Arc;
 
-use actor_core::NodeId;
+use actor_core::{NodeId, Postcard};
 
-use self::{packet::RELAY, tunnels::Tunnels};
+use self::{
+    packet::{Packet, RELAY},
+    tunnels::Tunnels,
+};
 use crate::{
     Address,
     node::{
         Inner, Link,
-        calls::operation::Handler,
+        calls::{
+            operation::{Handler, NODE_INSTANCE},
+            reply::NodeReply,
+        },
         extension::{Dialing, Extension},
     },
     protocol::CloseReason,
@@ -36,6 +42,13 @@ impl Extension for Tunnels {
         if addresses.iter().all(|address| address.through().is_some()) && !link.is_relayed() {
             addresses.extend(Address::of_relay(link.peer()));
         }
+    }
+
+    /// The tunnels that end here carry the node's last messages and its goodbye.
+    fn serves_while_leaving(&self, inner: &Inner, instance: u64, request: &NodeReply, body: &[u8]) -> bool {
+        instance == NODE_INSTANCE
+            && *request.method().name == *RELAY.name()
+            && matches!(Postcard::take_own(body), Ok((Packet::Data { route, .. }, _)) if route.last() == Some(&inner.id))
     }
 
     fn peer_lost(&self, link: &Link, why: &CloseReason) {

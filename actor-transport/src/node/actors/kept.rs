@@ -14,6 +14,9 @@ use actor_wire::lock;
 
 use super::table::InstanceHasher;
 
+/// How many names keep their numbers although no actor has them, at least.
+const SPARE_NUMBERS: usize = 64;
+
 pub(crate) struct KeptActors<S: ActorSystem> {
     table: Mutex<KeptTable<S>>,
     /// Number of kept actors. Most nodes keep few, and an actor that ends takes no lock if there are none.
@@ -24,6 +27,9 @@ struct KeptTable<S: ActorSystem> {
     actors: HashMap<u64, Kept<S>, BuildHasherDefault<InstanceHasher>>,
     /// `None` for a name that is reserved for an actor that is being spawned.
     names: HashMap<String, Option<ActorId>>,
+    /// Instance numbers that stand for whichever actor has a name, in both directions.
+    numbers: HashMap<String, u64>,
+    numbered: HashMap<u64, String>,
     closed: bool,
 }
 
@@ -39,7 +45,13 @@ struct Kept<S: ActorSystem> {
 
 impl<S: ActorSystem> KeptActors<S> {
     pub(crate) fn new() -> Self {
-        let table = KeptTable { actors: HashMap::default(), names: HashMap::new(), closed: false };
+        let table = KeptTable {
+            actors: HashMap::default(),
+            names: HashMap::new(),
+            numbers: HashMap::new(),
+            numbered: HashMap::new(),
+            closed: false,
+        };
         Self { table: Mutex::new(table), count: AtomicUsize::new(0) }
     }
 
@@ -115,6 +127,47 @@ impl<S: ActorSystem> KeptActors<S> {
         let table = lock(&self.table);
         let id = (*table.names.get(name)?)?;
         Some((id, table.actors.get(&id.instance())?.actor.clone()))
+    }
+
+    /// Returns the id of the actor with this name.
+    pub(crate) fn id(&self, name: &str) -> Option<ActorId> {
+        *lock(&self.table).names.get(name)?
+    }
+
+    /// Returns the instance number that stands for whichever actor has this name. `mint` makes a new one.
+    pub(crate) fn name_number(&self, name: &str, mint: impl FnOnce() -> u64) -> u64 {
+        let KeptTable { names, numbers, numbered, .. } = &mut *lock(&self.table);
+        if let Some(number) = numbers.get(name) {
+            return *number;
+        }
+        if numbers.len() > 2 * names.len() + SPARE_NUMBERS {
+            numbers.retain(|name, _| names.contains_key(name));
+            numbered.retain(|_, name| names.contains_key(name));
+        }
+        let number = mint();
+        numbers.insert(name.into(), number);
+        numbered.insert(number, name.into());
+        number
+    }
+
+    pub(crate) fn is_name_number(&self, instance: u64) -> bool {
+        lock(&self.table).numbered.contains_key(&instance)
+    }
+
+    /// Returns the actor that has the name with this number.
+    pub(crate) fn by_name_number(&self, number: u64) -> Option<AnyLocal<S>> {
+        let table = lock(&self.table);
+        let id = (*table.names.get(table.numbered.get(&number)?)?)?;
+        Some(table.actors.get(&id.instance())?.actor.clone())
+    }
+
+    /// Ends the number of a name, if this is one, because a call to it was refused. That call will be sent again, so
+    /// those behind it must not reach the name's next actor first.
+    pub(crate) fn retire_name_number(&self, instance: u64) {
+        let mut table = lock(&self.table);
+        if let Some(name) = table.numbered.remove(&instance) {
+            table.numbers.remove(&name);
+        }
     }
 
     /// Removes an actor that has ended, and its names.

@@ -122,13 +122,13 @@ impl<S: ActorSystem> LentActors<S> {
         drop(gone);
     }
 
-    /// Ends all loans to a peer that is gone for good.
-    pub(crate) fn forget(&self, peer: NodeId) {
+    /// Ends all loans to a peer that is gone. Returns the ids of their actors.
+    pub(crate) fn forget(&self, peer: NodeId) -> Vec<ActorId> {
         let mut loans = lock(&self.loans);
         let gone = loans.peers.remove(&peer);
         loans.count -= gone.as_ref().map_or(0, HashMap::len);
         self.note_if_empty(loans);
-        drop(gone);
+        gone.unwrap_or_default().into_keys().collect()
     }
 
     fn note_if_empty(&self, loans: MutexGuard<'_, Loans<S>>) {

@@ -72,8 +72,7 @@ async fn named_at(
         Ok(Err(error)) => return Err(error),
         Err(_) => return Err(call.deadline_passed(actor_core::Outcome::NotExecuted)),
     };
-    let hashes: Vec<u64> = methods.iter().take(METHODS_MAX).map(|method| method.hash()).collect();
-    let id = LOOK_UP.ask_behind(&link, None, &Sought(name.to_owned(), Some(hashes)), &call).await?;
+    let id = LOOK_UP.ask_behind(&link, None, &Sought(name.to_owned(), Some(hashes_of(methods))), &call).await?;
     Ok((id, Some(inner.hold_from(link.peer(), &id))))
 }
 
@@ -84,14 +83,32 @@ pub(super) fn serve(link: &Arc<Link>, Sought(name, methods): Sought, reply: Resp
     else {
         return;
     };
-    reply.send(match inner.kept.actor(&name) {
-        Some((id, actor)) if !has_any(&actor, &methods.unwrap_or_default()) => {
+    // The peer holds a reference from now on.
+    reply.send(registered(inner, &name, &methods.unwrap_or_default()).and_then(|id| link.lend_own([&id]).map(|()| id)));
+}
+
+/// Returns the actor of this node that has the name, and one of the methods with these hashes unless there are none.
+pub(crate) fn registered(inner: &Inner, name: &str, methods: &[u64]) -> Result<ActorId, SystemError> {
+    match inner.kept.actor(name) {
+        Some((id, actor)) if has_any(&actor, methods) => Ok(id),
+        Some((id, _)) => {
             Err(SystemError::WrongType { actor: id.to_string().into(), expected: "type that was looked up".into() })
         }
-        // The peer holds a reference from now on.
-        Some((id, _)) => link.lend_own([&id]).map(|()| id),
         None => Err(SystemError::UnknownName { name: name.into() }),
-    });
+    }
+}
+
+/// Returns the hashes by which an actor with these methods is recognized.
+pub(crate) fn hashes_of(methods: &[&MethodInfo]) -> Vec<u64> {
+    methods.iter().filter(|method| !method.is_local()).take(METHODS_MAX).map(|method| method.hash()).collect()
+}
+
+/// Completes the error of a look-up. The other node knows the actor, and not the type by which this one calls it.
+pub(crate) fn naming_type(error: SystemError, type_name: &str) -> SystemError {
+    match error {
+        SystemError::WrongType { actor, .. } => SystemError::WrongType { actor, expected: type_name.into() },
+        error => error,
+    }
 }
 
 /// Returns `true` if the actor has one of the methods with these hashes, or there are none.

@@ -12,7 +12,7 @@ pub(crate) mod watches;
 
 use self::{
     lookup::LOOK_UP,
-    signals::{LINK, STOP, STOP_AFTER_QUEUE},
+    signals::{KILL, LINK, STOP, STOP_AFTER_QUEUE},
 };
 use super::{Link, calls::operation::Handler, extension::Extension};
 use crate::protocol::CloseReason;
@@ -26,6 +26,7 @@ impl Extension for SharedActors {
             LOOK_UP.handler(lookup::serve),
             STOP.handler(signals::stop),
             STOP_AFTER_QUEUE.handler(signals::stop_after_queue),
+            KILL.handler(signals::serve_kill),
             LINK.handler(signals::link_signal),
         ];
         own.into_iter().chain(references::operations()).collect()

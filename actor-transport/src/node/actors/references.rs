@@ -5,7 +5,7 @@
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-use actor_core::{ActorId, EncodeBuffer, NameTable, NodeId, SystemError};
+use actor_core::{ActorId, EncodeBuffer, EntityNames, NameTable, NodeId, SystemError};
 use actor_wire::now;
 use bytes::Bytes;
 
@@ -31,6 +31,10 @@ const BATCH_MAX: usize = 1024;
 const RETURN_PAUSE: Duration = Duration::from_millis(100);
 /// How long one such attempt waits for the connection.
 const RETURN_STEP: Duration = Duration::from_secs(1);
+/// Pause between later attempts, for a peer that may want to call back. Through a load balancer, each attempt takes many
+/// connections.
+const CALLBACK_PAUSE: Duration = Duration::from_secs(1);
+const BALANCED_CALLBACK_PAUSE: Duration = Duration::from_secs(30);
 /// How long actors live on after a peer has said goodbye. Other nodes that received references from the peer ask for
 /// the actors in this time.
 const GOODBYE_PAUSE: Duration = Duration::from_secs(1);
@@ -123,13 +127,13 @@ impl Inner {
         }
         if (self.lent.has(peer) || !held.is_empty()) && self.lent.await_return(peer) {
             self.clone().run_until_closed(move |inner| async move {
-                if inner.comes_back(peer).await {
+                let is_back = inner.comes_back(peer).await;
+                let lent = if is_back { Vec::new() } else { inner.lent.forget(peer) };
+                inner.lent.await_no_more(peer);
+                if is_back || inner.returns_for_callbacks(peer, lent).await {
                     inner.lent.check_all(peer);
                     inner.check_loans();
-                } else {
-                    inner.lent.forget(peer);
                 }
-                inner.lent.await_no_more(peer);
             });
         }
     }
@@ -183,12 +187,42 @@ impl Inner {
         }
         false
     }
+
+    /// Goes on dialing a server for as long as one of the actors runs that it was sent, because it may have no way to reach
+    /// them by itself. Returns `true` once it is connected, and has them on loan again.
+    async fn returns_for_callbacks(self: &Arc<Self>, peer: NodeId, mut lent: Vec<ActorId>) -> bool {
+        let kept = |id: &ActorId| match self.passed(id) {
+            Passed::Actor { id, keep } => Some((id, keep?)),
+            _ => None,
+        };
+        // Entries are checked from the end, so that many loans cost little.
+        while let Some(id) = lent.last().filter(|_| self.addresses.is_empty() || self.peers.is_server(peer)) {
+            if kept(id).is_none() {
+                lent.pop();
+                continue;
+            }
+            match self.link_by_id(peer) {
+                Ok(link) => link.settled().await,
+                Err(SystemError::Connect { .. }) => {}
+                Err(_) => return false,
+            }
+            if self.peers.attached(peer).is_some() {
+                // Collected first, because this may drop an actor.
+                let loans: Vec<_> = lent.iter().filter_map(kept).collect();
+                return self.lent.lend(&self.limits, peer, loans.into_iter()).is_ok();
+            }
+            let is_balanced =
+                self.peers.addresses(peer).iter().any(|address| self.connector.known_at.is_shared(address));
+            tokio::time::sleep(if is_balanced { BALANCED_CALLBACK_PAUSE } else { CALLBACK_PAUSE }).await;
+        }
+        false
+    }
 }
 
 impl Link {
     /// Prepares the peer for references in a message that is about to be sent: tells it the addresses of the actors'
     /// nodes, and keeps the actors alive for it. Also begins to send the message's streams, and adds their numbers and
-    /// what extensions append to `body`.
+    /// the names of extensions to `body`.
     ///
     /// # Errors
     /// Fails if the peer, or all peers together, would have references to more actors than allowed, or if too many
@@ -201,9 +235,11 @@ impl Link {
     fn pass_some(&self, mut references: Vec<Passed>, body: &mut EncodeBuffer) -> Result<(), Box<str>> {
         let streams = references.extract_if(.., |passed| !matches!(passed, Passed::Actor { .. })).collect();
         send_streams(self, streams, body)?;
+        let mut names = EntityNames::default();
         for extension in self.inner.extensions.iter() {
-            extension.send_references(self, &mut references, body)?;
+            extension.send_references(self, &mut references, &mut names)?;
         }
+        names.to_table().inspect(|table| body.put_slice(table.bytes()));
         self.lend(references)
     }
 

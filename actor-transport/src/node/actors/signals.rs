@@ -1,13 +1,16 @@
-//! Stops actors of other nodes, and links actors across nodes.
+//! Stops and kills actors of other nodes, and links actors across nodes.
 
 use std::sync::Arc;
 
-use actor_core::{ActorId, LinkSignal, RemoteCall, SystemError};
+use actor_core::{ActorId, BoxFuture, LinkSignal, RemoteCall, SystemError};
+use actor_wire::now_or_never;
+use tokio::sync::oneshot;
 
 use super::watch::WATCH;
 use crate::node::{
-    Link,
+    Inner, Link,
     calls::operation::{Needs, Operation, Permission, Responder},
+    extension::Killing,
 };
 
 pub(crate) static STOP: Operation<u64, ()> =
@@ -15,6 +18,9 @@ pub(crate) static STOP: Operation<u64, ()> =
 
 pub(crate) static STOP_AFTER_QUEUE: Operation<u64, ()> =
     Operation::new(Permission::new("distributed_actor::Node::stop_after_queue"), Needs::Other(&STOP.permission));
+
+pub(crate) static KILL: Operation<u64, ()> =
+    Operation::new(Permission::new("distributed_actor::Node::kill"), Needs::Other(&STOP.permission));
 
 /// Carries a signal for an actor of the peer, from the actor that it is linked to.
 pub(crate) static LINK: Operation<(u64, ActorId, LinkSignal), ()> =
@@ -39,6 +45,45 @@ pub(super) fn stop_after_queue(link: &Arc<Link>, instance: u64, reply: Responder
         actor.stop_after_queue();
     }
     reply.send(Ok(()));
+}
+
+/// Kills an actor, wherever it runs. The request goes on if the result is dropped.
+pub(crate) fn kill(inner: &Arc<Inner>, target: &ActorId) -> BoxFuture<'static, Result<(), SystemError>> {
+    let (tell, told) = oneshot::channel();
+    let killing = begin_kill(inner, target);
+    let mut killing: BoxFuture<'static, ()> = Box::pin(async move { drop(tell.send(async { killing?.await }.await)) });
+    // The first poll queues the request of a route, ahead of later calls.
+    if now_or_never(killing.as_mut()).is_none() {
+        inner.runtimes.run(killing);
+    }
+    Box::pin(async { told.await.unwrap_or(Err(SystemError::ShuttingDown)) })
+}
+
+fn begin_kill(inner: &Arc<Inner>, target: &ActorId) -> Result<Killing, SystemError> {
+    if let Some(route) = inner.extensions.route(target) {
+        return route.kill(inner, target).ok_or_else(cannot_kill);
+    } else if target.node() == inner.id {
+        return Ok(Box::pin(inner.local(target)?.kill()));
+    }
+    let asking = KILL.ask(&inner.link_by_id(target.node())?, &target.instance());
+    Ok(Box::pin(async {
+        // Earlier releases take an operation that they do not know for a constructor.
+        asking
+            .await
+            .map_err(|error| if let SystemError::UnknownConstructor { .. } = error { cannot_kill() } else { error })
+    }))
+}
+
+fn cannot_kill() -> SystemError {
+    SystemError::UnknownMethod { method: KILL.name().into() }
+}
+
+pub(super) fn serve_kill(link: &Arc<Link>, instance: u64, reply: Responder<()>) {
+    let Some(actor) = link.inner.actors.open_to_peers(instance) else {
+        let actor = ActorId::new(link.inner.id, instance).to_string().into();
+        return reply.send(Err(SystemError::UnknownActor { actor }));
+    };
+    reply.later(actor.kill());
 }
 
 /// Passes a signal from an actor of the peer to an actor of this node that it links to.

@@ -5,7 +5,7 @@ use std::{
     collections::{BTreeMap, HashMap, VecDeque},
     hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hasher},
     sync::{
-        Mutex, MutexGuard,
+        Arc, Mutex, MutexGuard,
         atomic::{AtomicU64, Ordering},
     },
     thread,
@@ -14,6 +14,8 @@ use std::{
 use actor_core::{ActorSystem, AnyLocal, WeakAnyLocal};
 use actor_wire::lock;
 use tokio::sync::Notify;
+
+use super::kept::KeptActors;
 
 /// Number of parts of the table. Each has its own lock, which is enough for threads that spawn and look up at the same
 /// time.
@@ -34,6 +36,8 @@ pub(crate) struct Actors<S: ActorSystem> {
     next_block: AtomicU64,
     /// Notified when a part becomes empty, for tasks that wait until no actors are left.
     emptied: Notify,
+    /// Knows the numbers that stand for names.
+    kept: Arc<KeptActors<S>>,
 }
 
 /// Alone on its cache line, because one thread writes to it.
@@ -56,13 +60,14 @@ struct Part<S: ActorSystem> {
 pub(crate) type Shard<S> = HashMap<u64, WeakAnyLocal<S>, BuildHasherDefault<InstanceHasher>>;
 
 impl<S: ActorSystem> Actors<S> {
-    pub(crate) fn new() -> Self {
+    pub(crate) fn new(kept: Arc<KeptActors<S>>) -> Self {
         let part = |_| Mutex::new(Part { actors: Shard::default(), started: Vec::new(), ended: VecDeque::new() });
         Self {
             shards: std::array::from_fn(part),
             next: Default::default(),
             next_block: AtomicU64::new(0),
             emptied: Notify::new(),
+            kept,
         }
     }
 
@@ -127,7 +132,7 @@ impl<S: ActorSystem> Actors<S> {
 
     pub(crate) fn get(&self, instance: u64) -> Option<AnyLocal<S>> {
         let weak = self.part(instance).actors.get(&instance).cloned();
-        weak?.upgrade()
+        weak.map_or_else(|| self.kept.by_name_number(instance), |weak| weak.upgrade())
     }
 
     /// Returns the actor, unless it is closed to other nodes.
@@ -246,13 +251,13 @@ mod tests {
 
     #[test]
     fn one_thread_numbers_actors_without_a_gap() {
-        let actors = Actors::<Node>::new();
+        let actors = Actors::<Node>::new(Arc::new(KeptActors::new()));
         assert!((1..=1000).all(|number| actors.mint() == number));
     }
 
     #[test]
     fn threads_never_get_the_same_number() {
-        let actors = Actors::<Node>::new();
+        let actors = Actors::<Node>::new(Arc::new(KeptActors::new()));
         let numbers = Mutex::new(BTreeSet::new());
         thread::scope(|scope| {
             for _ in 0..2 * SHARDS {

@@ -72,9 +72,8 @@ pub(crate) async fn watch(inner: &Arc<Inner>, target: ActorId) -> Terminated {
         }
     }
 
-    if inner.extensions.route(&target).is_some_and(|route| route.never_ends()) {
-        inner.unless_closed(pending::<()>()).await;
-        return Terminated::Stopped;
+    if let Some(ended) = inner.extensions.route(&target).and_then(|route| route.watch(inner, &target)) {
+        return ended.await;
     }
     if target.node() == inner.id {
         return match inner.local(&target) {

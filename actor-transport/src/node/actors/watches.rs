@@ -18,7 +18,7 @@ pub(crate) struct Watches {
 #[derive(Default)]
 struct WatchTable {
     /// The tasks that wait here, by the instance number of the peer's actor.
-    ours: BTreeMap<u64, Vec<oneshot::Sender<Terminated>>>,
+    ours: BTreeMap<u64, Watchers>,
     /// Number of entries in `ours`, over all actors.
     waiting: usize,
     /// The ends of this node's actors that the peer watches. They are not awaited in tasks, because a peer can begin
@@ -27,6 +27,26 @@ struct WatchTable {
     /// The actors in `theirs` whose futures were woken.
     woken: BTreeSet<u64>,
     lost: Option<Terminated>,
+}
+
+/// The tasks that wait for one actor. Those that have given up are removed in batches, which keeps that linear.
+#[derive(Default)]
+struct Watchers {
+    senders: Vec<oneshot::Sender<Terminated>>,
+    /// How many have given up since the last batch.
+    given_up: usize,
+}
+
+impl Watchers {
+    fn len(&self) -> usize {
+        self.senders.len() - self.given_up
+    }
+
+    fn tidy(&mut self) {
+        self.senders.retain(|sender| !sender.is_closed());
+        self.senders.reserve(self.senders.len());
+        self.given_up = 0;
+    }
 }
 
 impl Watches {
@@ -48,13 +68,15 @@ impl Watches {
         let WatchTable { ours, waiting: in_all, .. } = &mut *state;
         let waiting = ours.entry(instance).or_default();
         *in_all -= waiting.len();
-        waiting.retain(|waiting| !waiting.is_closed());
-        let told = if waiting.is_empty() { tell() } else { Ok(()) };
+        if waiting.senders.len() == waiting.senders.capacity() {
+            waiting.tidy();
+        }
+        let told = if waiting.senders.is_empty() { tell() } else { Ok(()) };
         if told.is_ok() {
-            waiting.push(sender);
+            waiting.senders.push(sender);
         }
         *in_all += waiting.len();
-        if waiting.is_empty() {
+        if waiting.senders.is_empty() {
             ours.remove(&instance);
         }
         told.map(|()| receiver)
@@ -65,16 +87,19 @@ impl Watches {
         lock(&self.state).waiting
     }
 
-    /// Removes watches of an actor that were given up. `tell` notifies the peer, and is called only if no watch is
+    /// Notes that one watch of an actor was given up. `tell` notifies the peer, and is called only if no watch is
     /// left.
     pub(crate) fn remove_closed(&self, instance: u64, tell: impl FnOnce()) {
         let mut state = lock(&self.state);
         let WatchTable { ours, waiting: in_all, .. } = &mut *state;
         let Some(waiting) = ours.get_mut(&instance) else { return };
         *in_all -= waiting.len();
-        waiting.retain(|waiting| !waiting.is_closed());
+        waiting.given_up += 1;
+        if waiting.given_up >= waiting.len() {
+            waiting.tidy();
+        }
         *in_all += waiting.len();
-        if waiting.is_empty() {
+        if waiting.senders.is_empty() {
             ours.remove(&instance);
             tell();
         }
@@ -88,7 +113,7 @@ impl Watches {
             state.waiting -= ended.len();
             ended
         };
-        for waiting in ended {
+        for waiting in ended.senders {
             let _ = waiting.send(how.clone());
         }
     }
@@ -146,7 +171,7 @@ impl Watches {
     pub(crate) fn lose(&self, how: &Terminated) {
         let WatchTable { ours, .. } =
             std::mem::replace(&mut *lock(&self.state), WatchTable { lost: Some(how.clone()), ..WatchTable::default() });
-        for waiting in ours.into_values().flatten() {
+        for waiting in ours.into_values().flat_map(|watchers| watchers.senders) {
             let _ = waiting.send(how.clone());
         }
     }

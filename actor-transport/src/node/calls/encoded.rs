@@ -6,6 +6,8 @@ use actor_core::{ErrorType, Schema, SystemError};
 use bytes::Bytes;
 use futures_core::Stream;
 
+use crate::node::{Node, actors::lent::KeepAlive};
+
 /// Arguments or a result, in the encoding that nodes use.
 #[derive(Default)]
 #[non_exhaustive]
@@ -17,6 +19,8 @@ pub struct Encoded {
     /// Set for a method's own error.
     #[doc(hidden)]
     pub report: Option<Box<ErrorReport>>,
+    /// Keeps the actors alive that the values refer to, until they are decoded.
+    pub(crate) actors: Vec<KeepAlive<Node>>,
 }
 
 /// What a gateway needs to report a method's own error.
@@ -41,7 +45,7 @@ impl Encoded {
     /// Creates a message from encoded values, and the streams that they refer to.
     #[must_use]
     pub fn new(body: Bytes, streams: Vec<EncodedItems>) -> Self {
-        Self { body, streams, report: None }
+        Self { body, streams, report: None, actors: Vec::new() }
     }
 }
 

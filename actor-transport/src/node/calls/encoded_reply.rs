@@ -14,7 +14,7 @@ use tokio::sync::oneshot;
 
 use super::{
     any_value::{Encodable, Thrown},
-    encoded::{Encoded, EncodedItems, ErrorJudge, ErrorReport},
+    encoded::{Encoded, ErrorJudge, ErrorReport},
     error_policy::opaque_text_of,
     passing::{ItemBatch, ItemSource, Passed, noting},
 };
@@ -141,13 +141,21 @@ impl Encoded {
     }
 
     fn departing_as(body: EncodeBuffer, passed: Vec<Passed>, is_json: bool, is_for_gateway: bool) -> Self {
-        let streams = passed.into_iter().filter_map(|passed| match passed {
-            Passed::Departing(stream) => {
-                Some(Box::pin(ReturnedItems { source: Some(stream.source), is_json, is_for_gateway }) as EncodedItems)
+        let mut encoded = Self::new(body.into_bytes(), Vec::new());
+        for passed in passed {
+            match passed {
+                Passed::Departing(stream) => {
+                    encoded.streams.push(Box::pin(ReturnedItems {
+                        source: Some(stream.source),
+                        is_json,
+                        is_for_gateway,
+                    }));
+                }
+                Passed::Actor { keep, .. } => encoded.actors.extend(keep),
+                Passed::Arriving(_) => {}
             }
-            Passed::Actor { .. } | Passed::Arriving(_) => None,
-        });
-        Self::new(body.into_bytes(), streams.collect())
+        }
+        encoded
     }
 }
 

@@ -1,5 +1,6 @@
 //! Sends and serves calls and operations.
 
+pub(crate) mod admission;
 pub(crate) mod any_value;
 pub(crate) mod arguments;
 pub(crate) mod callee_versions;
@@ -8,6 +9,7 @@ pub(crate) mod encoded_reply;
 pub(crate) mod error_policy;
 pub(crate) mod operation;
 pub(crate) mod passing;
+pub(crate) mod recorded_arguments;
 pub(crate) mod recorded_reply;
 pub(crate) mod reply;
 pub(crate) mod reply_cell;

@@ -14,6 +14,7 @@ use bytes::Bytes;
 use serde::{Serialize, de::DeserializeOwned};
 
 use super::{
+    admission::admit_request,
     reply::NodeReply,
     send::{PendingCast, PendingReply, begin, begin_cast, key_of, outgoing},
 };
@@ -25,7 +26,8 @@ pub(crate) const NODE_INSTANCE: u64 = 0;
 /// Something that the `authorize` hook allows or refuses.
 pub(crate) struct Permission {
     info: MethodInfo,
-    /// `true` if a node without a hook also grants it to peers that have no certificate.
+    /// `true` if a node without a hook also grants it to peers that have no certificate. The `admit` hook is not
+    /// asked for it.
     is_public: bool,
 }
 
@@ -68,7 +70,8 @@ impl Permission {
     /// # Errors
     /// [`SystemError::Unauthorized`] if it has not, or if the hook panicked.
     pub(crate) fn check(&self, link: &Link) -> Result<(), SystemError> {
-        link.authorize(&self.info, self.is_public)
+        link.authorize(&self.info, self.is_public)?;
+        if self.is_public { Ok(()) } else { admit_request(link, &self.info) }
     }
 }
 

@@ -146,6 +146,12 @@ impl NodeReply {
         let error = self.link.inner.without_panic_text(error);
         match &self.origin {
             &Origin::Call(key) => {
+                if matches!(
+                    error,
+                    SystemError::UnknownActor { .. } | SystemError::ActorStopped { outcome: Outcome::NotExecuted }
+                ) {
+                    self.link.inner.kept.retire_name_number(self.instance);
+                }
                 self.link.no_longer_running(key);
                 self.link.with(|session| session.reply(key, Reply::System(error)));
             }
@@ -163,14 +169,16 @@ impl NodeReply {
         let key = match &self.origin {
             Origin::Call(key) => *key,
             Origin::Once(once) => {
-                body.adapt_to(self.link.session.peek(|session| session.reads()));
+                let (reads, limit) =
+                    self.link.session.peek(|session| (session.reads(), session.agreed().message_length_max));
+                body.fit(reads, limit);
                 return once.record(!thrown, &std::mem::take(body).into_bytes());
             }
             Origin::Cast(_) => return,
         };
         self.link.no_longer_running(key);
         let is_taken = self.link.with(|session| {
-            body.adapt_to(session.reads());
+            body.fit(session.reads(), session.agreed().message_length_max);
             let (length, limit) = (body.len() as u64, self.link.room_for_reply(session, body.len()));
             if length > limit {
                 return session.reply(key, Reply::System(SystemError::ReplyTooLarge { length, limit }));

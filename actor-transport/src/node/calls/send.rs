@@ -29,7 +29,7 @@ use crate::{
         runtimes::before,
         streams::remote::{end_with_call, is_list},
     },
-    protocol::{CallKey, CastKey, MethodKey, OutgoingCall, ReplyBody, feature},
+    protocol::{CallKey, CastKey, MethodKey, OutgoingCall, ReplyBody, begin_chain, feature},
 };
 
 /// A link. It is only reference-counted if the handle does not hold it.
@@ -95,13 +95,15 @@ pub(crate) fn outgoing<'a>(
 
 #[inline]
 pub(crate) fn encode_chain(call: &RemoteCall, is_json: bool) -> Vec<u8> {
-    if call.parent.is_none() && call.once.is_none() && !is_json { Vec::new() } else { encode_links(call, is_json) }
+    let is_empty = call.parent.is_none() && call.once.is_none() && call.credential.is_none() && !is_json;
+    if is_empty { Vec::new() } else { encode_links(call, is_json) }
 }
 
 fn encode_links(call: &RemoteCall, is_json: bool) -> Vec<u8> {
     let links = ChainContent { parent: call.parent.clone(), once: call.once, is_json }.to_links();
+    let front = call.credential.as_ref().map(|credential| begin_chain(credential.reveal().as_bytes()));
     // A chain consists of strings and numbers, so encoding it cannot fail.
-    postcard::to_allocvec(&links).unwrap_or_default()
+    postcard::to_extend(&links, front.unwrap_or_default()).unwrap_or_default()
 }
 
 /// Adds the method's name to an error. The protocol does not always know it.
@@ -145,7 +147,9 @@ impl Calling<'_> {
     fn poll_unsent(&mut self, cx: &mut Context<'_>, result: &mut dyn AnyResult<Node>) -> Poll<Ended> {
         let Self { node, target, method, invocation, call, reply, structure, .. } = self;
         let is_plain = node.known_link(target.node()).is_some() || node.is_plain_and_remote(target);
-        let Some(arguments) = invocation.as_mut().filter(|_| is_plain) else { return self.poll_routed(cx, result) };
+        let Some(arguments) = invocation.as_mut().filter(|_| is_plain && !node.inner.is_behind()) else {
+            return self.poll_routed(cx, result);
+        };
         let sent = node.send_call(target, method, arguments, call, structure, cx.waker());
         *invocation = None;
         *reply = Some(sent.map_err(|error| node.call_failed(method, call, error))?);
@@ -156,8 +160,9 @@ impl Calling<'_> {
     fn poll_routed(&mut self, cx: &mut Context<'_>, result: &mut dyn AnyResult<Node>) -> Poll<Ended> {
         let Self { node, target, method, invocation, call, routed, .. } = self;
         if let Some(arguments) = invocation.take() {
-            *routed =
-                Some(node.call_by_route(RoutedCall { target: *target, method, arguments, options: call.clone() }));
+            let call = RoutedCall { target: *target, method, arguments, options: call.clone() };
+            let is_plain = node.is_plain_and_remote(target);
+            *routed = Some(if is_plain { Box::pin(node.clone().call_encoded(call)) } else { node.call_by_route(call) });
         }
         let answer = ready!(routed.as_mut().ok_or(SystemError::Cancelled)?.as_mut().poll(cx))?;
         let (decoded, elapsed) = answer.decode(&node.inner, result);
@@ -220,7 +225,8 @@ impl RoutedReply {
             Self::OfThisNode { result, elapsed } => (result, elapsed),
         };
         let (is_value, context) = (encoded.is_ok(), inner.decode_context());
-        let (Ok(Encoded { body, streams, .. }) | Err(Encoded { body, streams, .. })) = encoded;
+        let (Ok(encoded) | Err(encoded)) = encoded;
+        let Encoded { body, streams, actors: _alive, .. } = encoded;
         let mut streams: Vec<_> = streams.into_iter().map(Some).collect();
         let read = || decode(body, |body| result.decode(is_value, body, &context));
         (decode_here(&mut streams, &context, read), elapsed)
@@ -243,6 +249,14 @@ impl Node {
 
     /// Calls a plain actor of another node, and leaves the reply encoded. The first poll sends the call.
     pub(crate) async fn call_encoded(self, call: RoutedCall) -> Result<RoutedReply, SystemError> {
+        if !self.inner.is_behind() {
+            return self.call_now(call).await;
+        }
+        let (inner, options) = (self.inner.clone(), call.options.clone());
+        Box::pin(inner.in_turn(&options, Box::pin(self.call_now(call)))).await
+    }
+
+    async fn call_now(self, call: RoutedCall) -> Result<RoutedReply, SystemError> {
         let RoutedCall { target, method, mut arguments, options } = call;
         let (failed, mut structure) = (|error| self.call_failed(method, &options, error), 0);
         if arguments.is_json {
@@ -275,7 +289,7 @@ impl Node {
         &self,
         target: &ActorId,
         method: &'static MethodInfo,
-        mut arguments: NodeEncoder,
+        arguments: NodeEncoder,
         options: RemoteCall,
     ) -> Result<(), SystemError> {
         if self.known_link(target.node()).is_none()
@@ -284,6 +298,21 @@ impl Node {
             self.inner.statistics.flow(method, None);
             return route.cast(&self.inner, RoutedCall { target: *target, method, arguments, options }).await;
         }
+        if self.inner.is_behind() {
+            let (node, target, call) = (self.clone(), *target, options.clone());
+            let cast = Box::pin(async move { node.cast_now(&target, method, arguments, options).await });
+            return Box::pin(self.inner.in_turn(&call, cast)).await;
+        }
+        self.cast_now(target, method, arguments, options).await
+    }
+
+    async fn cast_now(
+        &self,
+        target: &ActorId,
+        method: &'static MethodInfo,
+        mut arguments: NodeEncoder,
+        options: RemoteCall,
+    ) -> Result<(), SystemError> {
         self.inner.statistics.flow(method, Some(target.node()));
         let link = self.link_to(target, method, &mut arguments)?;
         let chain = encode_chain(&options, false);

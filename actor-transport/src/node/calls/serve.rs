@@ -6,14 +6,15 @@ use std::{
 };
 
 use actor_core::{
-    ActorId, AnyLocal, CallScope, CancelToken, ChainContent, DeadLetter, IncomingCall, MethodInfo, MethodTypes,
-    Postcard, Refusal, SystemError, TraceParent,
+    ActorId, AnyLocal, CallScope, CancelToken, ChainContent, Credential, DeadLetter, IncomingCall, MethodInfo,
+    MethodTypes, Postcard, Refusal, SystemError, TraceParent,
 };
 use actor_wire::now;
 use bytes::Bytes;
 use tokio::task::block_in_place;
 
 use super::{
+    admission::admit_call,
     arguments::NodeDecoder,
     encoded::WrittenArguments,
     operation::NODE_INSTANCE,
@@ -27,7 +28,7 @@ use crate::{
         extension::{BeginService, Service},
         link::{reader_state::ReaderState, takeover},
     },
-    protocol::{CloseReason, Event, InboundCall, InboundKey, RemoteMethod},
+    protocol::{CloseReason, Event, InboundCall, InboundKey, RemoteMethod, split_chain},
 };
 
 /// A method that keeps a reader's thread for this long is reported.
@@ -143,7 +144,7 @@ impl ReaderTurn<'_> {
         match ancestry {
             None => incoming.parent = self.link.caller().cloned(),
             Some(ancestry) => {
-                let ChainContent { parent, once, is_json } = match chain(&ancestry.chain, self.link) {
+                let ChainContent { parent, once, is_json } = match chain(&ancestry.chain, self.link, &mut incoming) {
                     Ok(chain) => chain,
                     Err(error) => return reply.fail(error),
                 };
@@ -246,10 +247,10 @@ fn execute(
     callee: &Callee,
     body: Bytes,
     mut reply: NodeReply,
-    incoming: IncomingCall,
+    mut incoming: IncomingCall,
 ) {
     let Callee { runner, info, written, .. } = callee;
-    if let Err(error) = link.may_call(info) {
+    if let Err(error) = admit_call(link, info, &mut incoming) {
         return reply.fail(error);
     }
     let (key, is_slow) = (reply.key(), callee.is_slow_to_decode(link, body.len()));
@@ -270,8 +271,8 @@ fn execute(
 /// Runs a call whose arguments are the pieces of JSON.
 #[inline(never)]
 fn execute_json(link: &Arc<Link>, reader: &mut Option<Box<ReaderState>>, callee: &Callee, call: Arrived) {
-    let (Arrived { body, mut reply, incoming, .. }, info) = (call, callee.info);
-    if let Err(error) = link.may_call(info) {
+    let (Arrived { body, mut reply, mut incoming, .. }, info) = (call, callee.info);
+    if let Err(error) = admit_call(link, info, &mut incoming) {
         return reply.fail(error);
     }
     // Other versions of a method, services and stored results all need values with their types.
@@ -349,8 +350,12 @@ fn after_takeover(link: &Link, method: &MethodInfo, arrived: Instant, call: Opti
     }
 }
 
-/// Decodes the chain of calls that came with a call.
-fn chain(encoded: &[u8], link: &Link) -> Result<ChainContent, SystemError> {
+/// Decodes the chain of calls that came with a call, and puts its credential into `call`.
+fn chain(encoded: &[u8], link: &Link, call: &mut IncomingCall) -> Result<ChainContent, SystemError> {
+    let (credential, encoded) = split_chain(encoded);
+    if link.inner.admit.is_some() {
+        call.credential = credential.and_then(|credential| str::from_utf8(credential).ok()).map(Credential::new);
+    }
     if encoded.is_empty() {
         return Ok(ChainContent::default());
     }

@@ -161,10 +161,20 @@ impl Serving {
             return Ok(actor);
         }
         self.actors.remove(&instance);
-        let actor = self.inner.local(&ActorId::new(self.inner.id, instance))?;
+        let actor = self.inner.local(&ActorId::new(self.inner.id, instance)).map_err(|error| match &error {
+            // The hook has not been asked yet whether this peer may know anything of the actor.
+            SystemError::UnknownActor { actor } if self.inner.authorize.is_none() && self.inner.admit.is_none() => {
+                self.inner.statistics.start_failure(actor).unwrap_or(error)
+            }
+            _ => error,
+        })?;
         if actor.is_local_only() {
             let why = format!("actor {} is closed to other nodes", ActorId::new(self.inner.id, instance)).into();
             return Err(SystemError::Unauthorized { why });
+        }
+        // A name may have another actor by the next call.
+        if self.inner.kept.is_name_number(instance) {
+            return Ok(actor);
         }
         if self.actors.len() >= ACTORS_MAX {
             self.actors.clear();

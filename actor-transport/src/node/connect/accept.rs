@@ -3,16 +3,13 @@
 use std::{
     collections::HashMap,
     future::poll_fn,
-    net::IpAddr,
+    net::{IpAddr, Ipv4Addr, Ipv6Addr},
     pin::pin,
-    sync::{
-        Arc, Mutex,
-        atomic::{AtomicBool, Ordering},
-    },
+    sync::{Arc, Mutex, OnceLock},
     time::Duration,
 };
 
-use actor_core::{BoxFuture, Pauses};
+use actor_core::{BoxFuture, Pauses, SystemError};
 use actor_wire::lock;
 use bytes::BytesMut;
 use tokio::{
@@ -22,20 +19,25 @@ use tokio::{
 
 use super::{
     announced::retain_meaningful,
-    dial::{receive, send},
-    identity::check,
+    dial::{not_connected, receive, send},
+    identity::{PeerValues, check},
     network::{network_of, site_of},
     refused::RefusedReason,
     turns::{Turn, Turns},
 };
 use crate::{
+    Address, Limits,
     node::{
         Inner, Link, NodeStage,
         link::{reader, writer},
         runtimes::before,
     },
-    protocol::{CloseReason, Goodbye, Handshake, HelloConfig, PeerHello, Progress, Reject},
-    transport::{Connection, Listener, Receiver, Sender, connection::Carries},
+    protocol::{CloseReason, Goodbye, Handshake, HelloConfig, PeerHello, Progress, Reject, survives},
+    transport::{
+        Connection, Listener, Receiver, Sender,
+        connection::Carries,
+        open_files::{FileUser, warn_of_few_files},
+    },
 };
 
 /// Pauses after a connection could not be accepted, for example for lack of file descriptors.
@@ -46,15 +48,17 @@ const REFUSALS_MAX: usize = 32;
 
 /// Starts a task that accepts connections until the node ends.
 pub(crate) fn listen(inner: &Arc<Inner>, listener: Box<dyn Listener>) {
-    let task = inner.runtimes.serve(Box::pin(accept(inner.clone(), listener)));
-    lock(&inner.connector.listeners).push(task.abort_handle());
+    if listener.opens_files() {
+        warn_of_few_files();
+    }
+    inner.connector.listening.start(&inner.runtimes, Box::pin(accept(inner.clone(), listener)));
 }
 
 async fn accept(inner: Arc<Inner>, mut listener: Box<dyn Listener>) {
     let turns = Turns::new(inner.limits.handshakes_pending_max);
     let refusals = Arc::new(Semaphore::new(REFUSALS_MAX));
-    let open = Arc::new(Open::new(&inner));
-    let mut pauses = PAUSES;
+    let open = Arc::new(Open::new(&inner, &listener.address()));
+    let (mut pauses, opens_files) = (PAUSES, listener.opens_files());
     loop {
         match listener.accept().await {
             Ok(connection) => {
@@ -63,9 +67,15 @@ async fn accept(inner: Arc<Inner>, mut listener: Box<dyn Listener>) {
                 let site = site_of(&remote);
                 // Connections beyond the handshake limit wait for their turn. Those beyond the connection limit do not
                 // wait, or a single address could keep all others out.
-                if let Some(slot) = open.make_room(&remote, &site, &turns).await {
+                let lacks_files = opens_files && !FileUser::Peer.has_room();
+                if lacks_files && let Some(line) = inner.connector.lines.admit("open files") {
+                    tracing::warn!(skipped = line.skipped, "refusing nodes for lack of open files; raise `ulimit -n`");
+                }
+                if !lacks_files && let Some(slot) = open.make_room(&remote, &site, &turns).await {
                     inner.runtimes.serve(Box::pin(welcome(inner.clone(), connection, turns.queue(&site), slot)));
-                } else if let Ok(permit) = refusals.clone().try_acquire_owned() {
+                } else if (!opens_files || FileUser::Refusal.has_room())
+                    && let Ok(permit) = refusals.clone().try_acquire_owned()
+                {
                     inner.runtimes.serve(Box::pin(turn_away(inner.clone(), connection, permit)));
                 } else {
                     inner.connector.refused(&remote, RefusedReason::Rejected(Reject::TooManyConnections));
@@ -101,9 +111,18 @@ async fn welcome(inner: Arc<Inner>, connection: Box<dyn Connection>, mut turn: T
 }
 
 /// Performs the handshake of a connection that has not come through a listener.
-pub(crate) async fn welcome_unlisted(inner: Arc<Inner>, connection: Box<dyn Connection>) {
-    let inbound = InboundConnection::new(&inner, &*connection);
-    greet(&inbound, connection, true).await;
+pub(crate) async fn welcome_unlisted(
+    inner: Arc<Inner>,
+    connection: Box<dyn Connection>,
+    values: PeerValues,
+) -> Result<Arc<Link>, SystemError> {
+    let inbound = InboundConnection { values: Mutex::new(values), ..InboundConnection::new(&inner, &*connection) };
+    let link = greet(&inbound, connection, true).await;
+    link.ok_or_else(|| match inbound.refusal.get() {
+        Some(reason) => not_connected(&inbound.remote, reason.is_about_identity(), reason.to_string()),
+        None if inner.stage() == NodeStage::Closed => SystemError::ShuttingDown,
+        None => not_connected(&inbound.remote, false, "the connection has failed during the handshake".into()),
+    })
 }
 
 /// Returns the link for a connection that a peer has dialed, if this connection is to have one.
@@ -140,17 +159,18 @@ async fn greet(inbound: &InboundConnection<'_>, connection: Box<dyn Connection>,
 struct InboundConnection<'a> {
     inner: &'a Arc<Inner>,
     remote: String,
-    /// `true` once the refusal was reported. The handshake may go on for a while, so that the peer can read the reason.
-    is_told_of: AtomicBool,
+    /// Set once the refusal was reported. The handshake may go on for a while, so that the peer can read the reason.
+    refusal: OnceLock<RefusedReason>,
+    values: Mutex<PeerValues>,
 }
 
 impl<'a> InboundConnection<'a> {
     fn new(inner: &'a Arc<Inner>, connection: &dyn Connection) -> Self {
-        Self { inner, remote: connection.remote(), is_told_of: AtomicBool::new(false) }
+        Self { inner, remote: connection.remote(), refusal: OnceLock::new(), values: Mutex::default() }
     }
 
     fn refused(&self, reason: RefusedReason) {
-        if !self.is_told_of.swap(true, Ordering::Relaxed) {
+        if self.refusal.set(reason.clone()).is_ok() {
             self.inner.connector.refused(&self.remote, reason);
         }
     }
@@ -191,9 +211,12 @@ async fn shake_hands(
         }
     };
     retain_meaningful(&mut hello.addresses, &inbound.remote, &proof);
+    let allowed = if admitted { check(&proof, &hello) } else { Err(Reject::TooManyConnections) };
+    if allowed.is_ok() && survives(inner.id, hello.node) {
+        inner.connector.crossings.admit_larger().await;
+    }
     // `link_for` takes effect at once, so it comes last.
-    let room = if admitted { Ok(()) } else { Err(Reject::TooManyConnections) };
-    let decision = room.and_then(|()| check(&proof, &hello)).and_then(|()| link_for(inner, &hello));
+    let decision = allowed.and_then(|()| link_for(inner, &hello));
     let link = match decision {
         Ok(link) => link,
         Err(reject) => {
@@ -205,7 +228,8 @@ async fn shake_hands(
     };
     // Attach the link before sending the answer, so that a simultaneous dial of this node finds it taken.
     let agreed = handshake.accept().ok()?;
-    if !link.attach(agreed, proof, inbound.remote.clone(), carries) {
+    let values = std::mem::take(&mut *lock(&inbound.values));
+    if !link.attach(agreed, proof, inbound.remote.clone(), carries, values) {
         return None;
     }
     if let Err(error) = send(&mut handshake, &mut *sender).await {
@@ -238,7 +262,8 @@ async fn part(mut handshake: Handshake, mut receiver: Box<dyn Receiver>, mut sen
 struct Open {
     in_all_max: usize,
     per_network_max: usize,
-    trusted_proxies: Vec<IpAddr>,
+    /// The addresses to which `per_network_max` does not apply.
+    unlimited: Vec<IpAddr>,
     state: Mutex<(usize, HashMap<String, usize>)>,
 }
 
@@ -257,11 +282,20 @@ enum Full {
 }
 
 impl Open {
-    fn new(inner: &Inner) -> Self {
+    fn new(inner: &Inner, address: &Address) -> Self {
+        let (mut per_network_max, mut unlimited) =
+            (inner.limits.connections_per_address_max, inner.connector.trusted_proxies.clone());
+        // The clients on this machine are not one stranger, unless the user has set a limit.
+        if per_network_max == Limits::default().connections_per_address_max {
+            unlimited.extend([IpAddr::from(Ipv4Addr::LOCALHOST), Ipv6Addr::LOCALHOST.into()]);
+            if inner.is_local(address) {
+                per_network_max = usize::MAX;
+            }
+        }
         Self {
             in_all_max: inner.limits.connections_per_listener_max,
-            per_network_max: inner.limits.connections_per_address_max,
-            trusted_proxies: inner.connector.trusted_proxies.clone(),
+            per_network_max,
+            unlimited,
             state: Mutex::default(),
         }
     }
@@ -280,11 +314,11 @@ impl Open {
 
     fn admit(self: &Arc<Self>, remote: &str) -> Result<ConnectionSlot, Full> {
         let network = network_of(remote);
-        let is_proxy = remote.parse().is_ok_and(|remote: IpAddr| self.trusted_proxies.contains(&remote.to_canonical()));
+        let is_unlimited = remote.parse().is_ok_and(|remote: IpAddr| self.unlimited.contains(&remote.to_canonical()));
         let mut state = lock(&self.state);
         let (in_all, by_network) = &mut *state;
         let here = by_network.get(&network).copied().unwrap_or(0);
-        if here >= self.per_network_max && !is_proxy {
+        if here >= self.per_network_max && !is_unlimited {
             return Err(Full::Network);
         }
         if *in_all >= self.in_all_max {

@@ -1,21 +1,26 @@
 //! What a node needs to make and accept connections.
 
-use std::{net::IpAddr, sync::Mutex};
+use std::net::IpAddr;
 
 use actor_core::{LogLimit, NodeId, OneLine, catch_panic};
-use actor_wire::lock;
-use tokio::task::AbortHandle;
 
 use super::{
+    catching_up::CatchingUp,
+    crossing::Crossings,
+    listening::Listening,
     peers::KnownAddresses,
     refused::{OnRefused, RefusedConnection, RefusedReason},
+    resolver::Resolver,
     transports::Transports,
 };
 use crate::{Address, TransportError, protocol::Secret, transport::Connection};
 
 pub(crate) struct Connector {
-    pub(super) transports: Transports,
-    pub(super) known_at: KnownAddresses,
+    pub(crate) transports: Transports,
+    pub(crate) known_at: KnownAddresses,
+    pub(super) resolver: Resolver,
+    pub(super) crossings: Crossings,
+    pub(super) catching_up: CatchingUp,
     /// The address of a node that does not listen.
     pub(crate) nowhere: Address,
     pub(crate) trusted_proxies: Vec<IpAddr>,
@@ -24,8 +29,7 @@ pub(crate) struct Connector {
     pub(crate) on_refused: Option<OnRefused>,
     /// Limits the lines about incoming connections.
     pub(super) lines: LogLimit,
-    /// The tasks that accept connections.
-    pub(super) listeners: Mutex<Vec<AbortHandle>>,
+    pub(crate) listening: Listening,
 }
 
 impl Connector {
@@ -35,13 +39,16 @@ impl Connector {
         Self {
             transports,
             known_at: KnownAddresses::default(),
+            resolver: Resolver::default(),
+            crossings: Crossings::default(),
+            catching_up: CatchingUp::default(),
             nowhere,
             trusted_proxies: Vec::new(),
             shared_secret: None,
             cluster_name: None,
             on_refused: None,
             lines: LogLimit::default(),
-            listeners: Mutex::default(),
+            listening: Listening::default(),
         }
     }
 
@@ -72,12 +79,6 @@ impl Connector {
         }
         if let Some(hook) = self.on_refused.as_ref().filter(|_| !reason.is_usual()) {
             let _ = catch_panic(|| hook(&RefusedConnection::new(remote.to_owned(), reason)));
-        }
-    }
-
-    pub(crate) fn stop_listening(&self) {
-        for task in lock(&self.listeners).drain(..) {
-            task.abort();
         }
     }
 }

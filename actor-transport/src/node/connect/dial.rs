@@ -9,6 +9,7 @@ use tokio::time::{timeout, timeout_at};
 
 use super::{
     announced::retain_meaningful,
+    crossing::OpenHello,
     identity::{check, is_id_for},
     peers::Ownership,
     refused::RefusedReason,
@@ -36,6 +37,8 @@ use crate::{
 
 /// How long to wait for the connection that the peer prefers, before dialing again.
 const DUPLICATE_WAIT: Duration = Duration::from_secs(1);
+/// How long calls wait for a peer that was gone at the last attempt, if refusals are slow.
+const RETURN_WAIT: Duration = Duration::from_millis(100);
 /// The id that a dialer expects in order to learn which node is at an address. No node has it.
 const NO_NODE: NodeId = NodeId::from_bits(0);
 /// How often in a row the same other node has to answer before it counts as a replacement: at an address that the
@@ -61,6 +64,19 @@ async fn dial(link: &Arc<Link>) {
     {
         return;
     }
+    let Some(error) = inner.peers.slow_refusal(node) else { return try_addresses(link).await };
+    if timeout(RETURN_WAIT, try_addresses(link)).await.is_err() {
+        inner.peers.begin_probing(node);
+        if inner.peers.give_up(link) {
+            // The dial begins anew, on a link for which no call waits.
+            drop(inner.link_by_id(node));
+            link.fail(error);
+        }
+    }
+}
+
+async fn try_addresses(link: &Arc<Link>) {
+    let (inner, node, begun) = (&link.inner, link.peer(), now());
     let mut tried = String::new();
     let mut last = String::new();
     let mut replaced = None;
@@ -120,7 +136,9 @@ async fn dial(link: &Arc<Link>) {
         return link.fail(SystemError::NodeReplaced { old: node, new });
     }
     let error = not_connected(&tried, refused, last);
-    inner.peers.failed(node, is_gone.then(|| error.clone()), |failures| backoff(inner, failures));
+    inner.peers.failed(node, is_gone.then(|| error.clone()), now().saturating_duration_since(begun), |failures| {
+        backoff(inner, failures)
+    });
     link.fail(error);
 }
 
@@ -155,7 +173,7 @@ async fn reach(inner: &Arc<Inner>, address: &Address, node: NodeId, sessions: u6
 
 /// Returns the error for calls that wait for a connection. `refused` is `true` if one side did not accept the other's
 /// identity.
-fn not_connected(tried: &str, refused: bool, why: String) -> SystemError {
+pub(super) fn not_connected(tried: &str, refused: bool, why: String) -> SystemError {
     if refused {
         SystemError::Unauthorized { why: format!("{tried}: {why}").into() }
     } else {
@@ -182,6 +200,8 @@ pub(crate) struct Connected {
     receiver: Box<dyn Receiver>,
     sender: Box<dyn Sender>,
     rest: BytesMut,
+    /// Kept until the link has the connection.
+    open_hello: Option<OpenHello>,
 }
 
 impl Connected {
@@ -194,7 +214,7 @@ impl Connected {
 
     /// Begins the session on this connection, unless the link has got another connection in the meantime.
     pub(crate) fn begin(self, link: &Arc<Link>) {
-        if link.attach(self.agreed, self.proof, self.remote, self.carries) {
+        if link.attach(self.agreed, self.proof, self.remote, self.carries, Vec::new()) {
             link.set_sender(self.sender, self.carries.bulk_streams);
             reader::start(link, self.receiver, self.rest, self.carries);
         }
@@ -205,7 +225,7 @@ impl Connected {
 pub(crate) enum Failure {
     /// Another node answers at the address.
     Replaced(NodeId),
-    /// There is already a connection, or one is being made.
+    /// There is already a connection, or one is being made, or the node has dialed itself.
     Duplicate,
     /// One side does not accept the other's identity.
     Refused(String),
@@ -216,12 +236,28 @@ pub(crate) enum Failure {
     Other(String),
 }
 
+impl Failure {
+    /// Returns the error for a node that could not be reached at this address.
+    fn at(self, address: &str) -> SystemError {
+        match self {
+            Self::Replaced(node) => not_connected(address, false, format!("node {node} answers there")),
+            Self::Duplicate => not_connected(address, false, Reject::Duplicate.to_string()),
+            Self::Refused(why) => not_connected(address, true, why),
+            Self::Address(why) => SystemError::BadAddress { address: address.into(), why: why.into() },
+            Self::Gone(why) | Self::Other(why) => not_connected(address, false, why),
+        }
+    }
+}
+
 impl From<TransportError> for Failure {
     fn from(error: TransportError) -> Self {
         match error {
             TransportError::Refused(_) | TransportError::RefusedByPeer(_) => Self::Refused(error.to_string()),
             TransportError::Address { why, .. } => Self::Address(why),
-            TransportError::Io(error) if error.kind() == io::ErrorKind::ConnectionRefused => {
+            // A socket in the file system is removed with its listener.
+            TransportError::Io(error)
+                if matches!(error.kind(), io::ErrorKind::ConnectionRefused | io::ErrorKind::NotFound) =>
+            {
                 Self::Gone(error.to_string())
             }
             error => Self::Other(error.to_string()),
@@ -245,7 +281,7 @@ impl From<RefusedReason> for Failure {
         match &reason {
             RejectedByPeer(Reject::NodeReplaced { actual })
             | Handshake(HandshakeError::NodeReplaced { actual, .. }) => Self::Replaced(*actual),
-            RejectedByPeer(Reject::Duplicate) => Self::Duplicate,
+            RejectedByPeer(Reject::Duplicate | Reject::SelfConnection) => Self::Duplicate,
             RejectedByPeer(Reject::Unauthorized(_)) => Self::Refused(reason.to_string()),
             _ if !reason.is_about_identity() => Self::Other(reason.to_string()),
             Handshake(error) => Self::Refused(format!("refused the peer: {error}")),
@@ -267,9 +303,8 @@ impl Inner {
 
     /// Returns the link to the node that answers at `address`. By then the link is attached, or has failed.
     ///
-    /// The node at the address is first asked for its id, on a separate connection, and then dialed like any other.
-    /// Without the id, two nodes that dial each other at the same time would keep both connections, because they would
-    /// have no common rule to choose one.
+    /// This takes one connection, unless there may be another one to that node. The node is then first asked for its id, and
+    /// dialed like any other, so that both nodes have a common rule to choose one connection.
     pub(crate) fn link_at<'a>(
         self: &'a Arc<Self>,
         address: &'a Address,
@@ -278,6 +313,12 @@ impl Inner {
     }
 
     async fn find_at(self: &Arc<Self>, address: &Address) -> Result<Arc<Link>, SystemError> {
+        self.caught_up().await;
+        if let Some(node) = self.peer_at(address) {
+            let ended =
+                || not_connected(address.as_str(), false, "the connection that the node was given has ended".into());
+            return self.peers.attached(node).ok_or_else(ended);
+        }
         self.connector.transports.serving(address)?;
         let attached = || self.connector.known_at.get(address).and_then(|node| self.peers.attached(node));
         if let Some(link) = attached() {
@@ -288,7 +329,22 @@ impl Inner {
         if let Some(link) = attached() {
             return Ok(link);
         }
-        let node = self.who_is_at(address).await?;
+        let expected = self.peers.may_have_link_at(address).then_some(NO_NODE);
+        let mut answer = connect(self, address, expected, 0).await;
+        if expected.is_none() && matches!(answer, Err(Failure::Duplicate)) {
+            answer = connect(self, address, Some(NO_NODE), 0).await;
+        }
+        let node = match answer {
+            Ok(connection) => {
+                let node = connection.agreed.peer().node;
+                match self.adopt_at(address, connection) {
+                    Some(link) => return Ok(link),
+                    None => node,
+                }
+            }
+            Err(Failure::Replaced(node)) => node,
+            Err(failure) => return Err(failure.at(address.as_str())),
+        };
         self.connector.known_at.set(address, node);
         if node == self.id {
             let why = "it is this node itself".into();
@@ -302,25 +358,34 @@ impl Inner {
             Some(_) => self.connector.known_at.is_shared(address),
             None => false,
         };
-        if found_others && let Some(link) = self.link_to_any_at(address).await {
+        // A load balancer may not lead to the same node again.
+        if found_others
+            && let Ok(connection) = connect(self, address, None, 0).await
+            && let Some(link) = self.adopt_at(address, connection)
+        {
             return Ok(link);
         }
         Ok(link)
     }
 
-    /// Begins a session with whichever node answers, for a load balancer that does not lead to the same node again.
-    async fn link_to_any_at(self: &Arc<Self>, address: &Address) -> Option<Arc<Link>> {
-        let connection = connect(self, address, None, 0).await.ok()?;
-        let hello = connection.hello();
-        self.connector.known_at.set(address, hello.node);
-        self.peers.answered(hello.node, address);
-        // The link was not dialed, so the connection competes with others as an incoming one does.
-        let accepted = self.peers.decide(self.id, &hello, |order| Link::new(self, hello.node, order)).ok()?;
+    /// Begins a session with whichever node has answered at `address`.
+    fn adopt_at(self: &Arc<Self>, address: &Address, connection: Connected) -> Option<Arc<Link>> {
+        let node = connection.agreed.peer().node;
+        self.connector.known_at.set(address, node);
+        self.peers.answered(node, address);
+        self.adopt(connection).ok()
+    }
+
+    /// Begins a session on a connection that was not dialed for a link.
+    fn adopt(self: &Arc<Self>, mut connection: Connected) -> Result<Arc<Link>, Reject> {
+        let (hello, _open) = (connection.hello(), connection.open_hello.take());
+        // The peer has accepted this connection, and so rejects any other dial of this node.
+        let accepted = self.peers.take_connection(&hello, true, |order| Link::new(self, hello.node, order))?;
         if accepted.is_new {
             writer::start(&accepted.link);
         }
         connection.begin(&accepted.link);
-        Some(accepted.link)
+        Ok(accepted.link)
     }
 
     /// Puts addresses that do not leave the machine first. Otherwise the order stays.
@@ -329,7 +394,7 @@ impl Inner {
         [local, others].concat()
     }
 
-    fn is_local(&self, address: &Address) -> bool {
+    pub(super) fn is_local(&self, address: &Address) -> bool {
         self.connector.transports.get(address).is_some_and(|transport| transport.is_local())
     }
 
@@ -370,21 +435,6 @@ impl Inner {
         self.addresses.contains(address) || self.connector.known_at.get(address) == Some(self.id)
     }
 
-    /// Asks for the id of the node at `address`. A node reveals its id when a dialer expects another one.
-    async fn who_is_at(self: &Arc<Self>, address: &Address) -> Result<NodeId, SystemError> {
-        let (refused, why) = match connect(self, address, Some(NO_NODE), 0).await {
-            Ok(connection) => return Ok(connection.agreed.peer().node),
-            Err(Failure::Replaced(node)) => return Ok(node),
-            Err(Failure::Duplicate) => (false, Reject::Duplicate.to_string()),
-            Err(Failure::Refused(why)) => (true, why),
-            Err(Failure::Address(why)) => {
-                return Err(SystemError::BadAddress { address: address.to_string().into(), why: why.into() });
-            }
-            Err(Failure::Gone(why) | Failure::Other(why)) => (false, why),
-        };
-        Err(not_connected(address.as_str(), refused, why))
-    }
-
     /// Connects to the node at `address`, and returns its id.
     pub(crate) fn connect(self: &Arc<Self>, address: Address) -> BoxFuture<'_, Result<NodeId, SystemError>> {
         let inner = self.clone();
@@ -394,6 +444,15 @@ impl Inner {
         });
         Box::pin(self.runtimes.on_runtime(self.settings.call_timeout, connecting))
     }
+}
+
+/// Begins a session with the node at the other end of a connection that the program has made.
+pub(super) async fn greet_over(inner: Arc<Inner>, connection: Box<dyn Connection>) -> Result<Arc<Link>, SystemError> {
+    let (remote, time) = (connection.remote(), inner.limits.handshake_time_max);
+    let connected = timeout(time, shake_hands(&inner, connection, None, 0, false)).await;
+    let silent = || Failure::Other(format!("no reply within {} ms", time.as_millis()));
+    let connected = connected.unwrap_or_else(|_| Err(silent())).map_err(|failure| failure.at(&remote))?;
+    inner.adopt(connected).map_err(|reject| not_connected(&remote, false, reject.to_string()))
 }
 
 /// Connects and performs the handshake, within the time limit of a dial. `sessions` is the number of earlier sessions
@@ -417,13 +476,14 @@ async fn try_sockets(
     let node = expected.unwrap_or(NO_NODE);
     if let Some(dialing) = inner.extensions.iter().find_map(|extension| extension.dial(inner, address, node)) {
         let attempt: Connecting<'_> =
-            Box::pin(async move { shake_hands(inner, dialing.await?, expected, sessions).await });
+            Box::pin(async move { shake_hands(inner, dialing.await?, expected, sessions, true).await });
         return timeout_at(until, attempt).await.map_err(silent)?;
     }
     let transports = &inner.connector.transports;
     let transport = transports.get(address).ok_or_else(|| Failure::Other(transports.none_fits()))?;
-    let sockets = timeout_at(until, transport.sockets_of(address)).await.map_err(silent)??;
-    let is_asking = expected == Some(NO_NODE);
+    let sockets =
+        timeout_at(until, inner.connector.resolver.sockets_of(transport, address)).await.map_err(silent)??;
+    let is_asking = node == NO_NODE;
     // The outer error lets the next IP address be tried.
     let attempt = |target: Option<DialTarget>| async move {
         let attempt: Connecting<'_> = Box::pin(async move {
@@ -431,7 +491,7 @@ async fn try_sockets(
                 Some(target) => transport.connect_to(address, target).await?,
                 None => transport.connect(address).await?,
             };
-            shake_hands(inner, connection, expected, sessions).await
+            shake_hands(inner, connection, expected, sessions, true).await
         });
         match timeout_at(until, attempt).await.map_err(silent)? {
             Err(Failure::Replaced(node)) if is_asking && node != inner.id => Ok(Err(Failure::Replaced(node))),
@@ -464,11 +524,15 @@ async fn shake_hands(
     mut connection: Box<dyn Connection>,
     expected: Option<NodeId>,
     sessions: u64,
+    can_dial_again: bool,
 ) -> Result<Connected, Failure> {
     connection.establish().await?;
     let (proof, remote, carries) = (connection.proof(), connection.remote(), Carries::of(&*connection));
     let secret = inner.connector.secret(&*connection)?;
     let (mut receiver, mut sender) = connection.split();
+    let open_hello = if expected.is_none() { inner.connector.crossings.open_hello() } else { None };
+    // If that is not safe, the node only asks for the id.
+    let expected = expected.or((open_hello.is_none() && can_dial_again).then_some(NO_NODE));
     let mut own = HelloConfig { secret, ..inner.hello(expected, sessions) };
     retain_meaningful(&mut own.addresses, &remote, &proof);
     let mut handshake = Handshake::dial(own);
@@ -486,7 +550,7 @@ async fn shake_hands(
                     part(inner, agreed, carries, &mut *sender, &reject).await;
                     return Err(RefusedReason::Rejected(reject).into());
                 }
-                return Ok(Connected { agreed, proof, remote, carries, receiver, sender, rest });
+                return Ok(Connected { agreed, proof, remote, carries, receiver, sender, rest, open_hello });
             }
             Ok(Some(Progress::Rejected(reject))) => return Err(RefusedReason::RejectedByPeer(reject).into()),
             Ok(Some(Progress::Offered(_)) | None) => {}

@@ -1,14 +1,17 @@
 //! The identity of a peer, and how it is proven.
 
-use std::sync::Arc;
+use std::{any::Any, sync::Arc};
 
-use actor_core::{MethodInfo, NodeId, SystemError};
+use actor_core::{MethodInfo, NodeId, PeerProcess, SystemError};
 
 use super::network::network_of;
 use crate::{
     Proof,
     protocol::{Agreed, PeerHello, Reject},
 };
+
+/// What the program attaches to a connection, for the methods that the peer calls.
+pub(crate) type PeerValues = Vec<Box<dyn Any + Send + Sync>>;
 
 /// The identity of a peer, as passed to the hook of [`NodeBuilder::authorize`](crate::NodeBuilder::authorize).
 #[derive(Debug, Clone)]
@@ -20,13 +23,14 @@ pub struct PeerIdentity {
     proof: Proof,
     shares_secret: bool,
     account: Arc<str>,
+    process: Option<PeerProcess>,
 }
 
 impl PeerIdentity {
-    pub(crate) fn new(agreed: &Agreed, proof: Proof, remote: String) -> Self {
+    pub(crate) fn new(agreed: &Agreed, proof: Proof, remote: String, process: Option<PeerProcess>) -> Self {
         let peer = agreed.peer();
         let (node, name, shares_secret) = (peer.node, peer.name.clone(), agreed.shares_secret());
-        let mut identity = Self { node, name, remote, proof, shares_secret, account: Arc::default() };
+        let mut identity = Self { node, name, remote, proof, shares_secret, account: Arc::default(), process };
         identity.account = match identity.proven_name() {
             Some(name) => format!("`{name}`").into(),
             None => network_of(&identity.remote).into(),
@@ -99,6 +103,12 @@ impl PeerIdentity {
     #[must_use]
     pub fn remote(&self) -> &str {
         &self.remote
+    }
+
+    /// Returns the id of the user that runs the peer, if it has connected over a Unix socket.
+    #[must_use]
+    pub fn user_id(&self) -> Option<u32> {
+        Some(self.process?.user)
     }
 }
 

@@ -2,12 +2,17 @@
 
 pub(crate) mod accept;
 pub(crate) mod announced;
+pub(crate) mod catching_up;
 pub(crate) mod connector;
+pub(crate) mod crossing;
 pub(crate) mod dial;
+pub(crate) mod given;
 pub(crate) mod identity;
+pub(crate) mod listening;
 pub(crate) mod network;
 pub(crate) mod peers;
 pub(crate) mod refused;
+pub(crate) mod resolver;
 pub(crate) mod transports;
 pub(crate) mod trust;
 pub(crate) mod turns;

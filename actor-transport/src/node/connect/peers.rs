@@ -24,6 +24,8 @@ const HEARSAY_MAX: usize = 8192;
 /// The longest pause between attempts to reach a member of the cluster, so that calls succeed soon after a partition
 /// ends. Also applies to addresses without a listener, because such an attempt is short.
 const SHORT_PAUSE_MAX: Duration = Duration::from_millis(500);
+/// Calls do not wait for a refusal that has taken this long before.
+const SLOW_REFUSAL_MIN: Duration = Duration::from_secs(1);
 /// Maximum number of addresses remembered for one node.
 const ADDRESSES_MAX: usize = 16;
 /// Maximum number of addresses for which a node remembers who answered.
@@ -76,7 +78,20 @@ struct KnownNode<L> {
     retry_at: Option<Instant>,
     /// The error of calls until `retry_at`, set if none of the peer's addresses had a listener.
     gone: Option<SystemError>,
+    refusal: RefusalSpeed,
+    /// `true` if the peer was found at an address, as a server is by its clients.
+    is_server: bool,
     dial: Dial,
+}
+
+/// How long it takes to learn that a peer's addresses have no listener.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum RefusalSpeed {
+    Fast,
+    /// Too long for calls to wait, as on Windows.
+    Slow,
+    /// The same, and a dial is under way for which no call waits.
+    Probing,
 }
 
 /// The state of the dial for a link that is not attached.
@@ -154,7 +169,8 @@ impl<L: PeerLink> Peers<L> {
             return Err(SystemError::NodeReplaced { old: node, new });
         }
         if let Some(link) = &peer.link {
-            return Ok((link.clone(), false));
+            let gone = peer.gone.clone().filter(|_| peer.refusal == RefusalSpeed::Probing);
+            return gone.map_or_else(|| Ok((link.clone(), false)), Err);
         }
         if peer.addresses.is_empty() {
             return Err(SystemError::UnknownNode { node });
@@ -180,6 +196,17 @@ impl<L: PeerLink> Peers<L> {
         hello: &PeerHello,
         open: impl FnOnce(SessionOrder) -> Arc<L>,
     ) -> Result<AcceptedLink<L>, Reject> {
+        self.take_connection(hello, survives(hello.node, own), open)
+    }
+
+    /// Makes a connection the link to its node, unless there is another one. `wins` says whether it goes before a dial of
+    /// this node that is under way.
+    pub(crate) fn take_connection(
+        &self,
+        hello: &PeerHello,
+        wins: bool,
+        open: impl FnOnce(SessionOrder) -> Arc<L>,
+    ) -> Result<AcceptedLink<L>, Reject> {
         let mut table = lock(&self.table);
         if table.closed {
             return Err(Reject::ShuttingDown);
@@ -190,7 +217,8 @@ impl<L: PeerLink> Peers<L> {
         let peer = peers.entry(hello.node).or_default();
         let mut superseded = None;
         let known = match peer.link.take() {
-            Some(link) if link.is_attached() => {
+            // Another thread may be about to attach an accepted connection.
+            Some(link) if link.is_attached() || (peer.dial == Dial::Accepted && !link.is_closed()) => {
                 // A dialer that knows of this session must have lost it. Any other dial crossed it on the way.
                 if hello.expected.is_none() || hello.sessions < peer.sessions {
                     peer.link = Some(link);
@@ -200,7 +228,7 @@ impl<L: PeerLink> Peers<L> {
                 None
             }
             Some(link) if link.is_closed() => None,
-            Some(link) if peer.dial != Dial::UnderWay || survives(hello.node, own) => Some(link),
+            Some(link) if peer.dial != Dial::UnderWay || wins => Some(link),
             Some(link) => {
                 peer.link = Some(link);
                 return Err(Reject::Duplicate);
@@ -257,9 +285,8 @@ impl<L: PeerLink> Peers<L> {
     pub(crate) fn answered(&self, node: NodeId, address: &Address) {
         let mut table = lock(&self.table);
         let peer = table.named(node);
-        peer.failures = 0;
-        peer.retry_at = None;
-        peer.replaced_by = None;
+        peer.is_server = true;
+        peer.is_back();
         peer.addresses.retain(|known| known != address);
         peer.addresses.insert(0, address.clone());
         peer.addresses.truncate(ADDRESSES_MAX);
@@ -314,16 +341,47 @@ impl<L: PeerLink> Peers<L> {
         table.forget_next = table.peers.values().filter_map(|peer| peer.forget_at).min();
     }
 
-    /// Records a failed dial. The next one has to wait. If the addresses had no listener, calls fail with `gone` until
-    /// then.
-    pub(crate) fn failed(&self, node: NodeId, gone: Option<SystemError>, pause: impl FnOnce(u32) -> Duration) {
+    /// Records a dial that has failed after `time`. The next one has to wait. If the addresses had no listener, calls fail
+    /// with `gone` until then.
+    pub(crate) fn failed(
+        &self,
+        node: NodeId,
+        gone: Option<SystemError>,
+        time: Duration,
+        pause: impl FnOnce(u32) -> Duration,
+    ) {
         if let Some(peer) = lock(&self.table).peers.get_mut(&node) {
+            peer.refusal = if time < SLOW_REFUSAL_MIN { RefusalSpeed::Fast } else { RefusalSpeed::Slow };
             peer.gone = gone;
             let pause = pause(peer.failures);
             let pause = if peer.is_member || peer.gone.is_some() { pause.min(SHORT_PAUSE_MAX) } else { pause };
             peer.retry_at = Some(later(now(), pause));
             peer.failures = peer.failures.saturating_add(1);
         }
+    }
+
+    /// Returns the error of the last dial, if that was refused slowly and calls wait for the present one.
+    pub(crate) fn slow_refusal(&self, node: NodeId) -> Option<SystemError> {
+        lock(&self.table).peers.get(&node).filter(|peer| peer.refusal == RefusalSpeed::Slow)?.gone.clone()
+    }
+
+    /// Lets calls fail with the error of the last dial, until the next one has ended.
+    pub(crate) fn begin_probing(&self, node: NodeId) {
+        if let Some(peer) = lock(&self.table).peers.get_mut(&node) {
+            peer.refusal = RefusalSpeed::Probing;
+        }
+    }
+
+    /// Returns `true` if this node has found the peer at an address, and no cluster looks after it.
+    pub(crate) fn is_server(&self, node: NodeId) -> bool {
+        lock(&self.table).peers.get(&node).is_some_and(|peer| peer.is_server && !peer.is_member)
+    }
+
+    /// Returns `true` if a node with this address is connected or being dialed, or is a member, which may be at any time.
+    pub(crate) fn may_have_link_at(&self, address: &Address) -> bool {
+        let is_there =
+            |peer: &KnownNode<L>| (peer.link.is_some() || peer.is_member) && peer.addresses.contains(address);
+        lock(&self.table).peers.values().any(is_there)
     }
 
     pub(crate) fn retry_at(&self, node: NodeId) -> Option<Instant> {
@@ -478,6 +536,8 @@ impl<L> Default for KnownNode<L> {
             failures: 0,
             retry_at: None,
             gone: None,
+            refusal: RefusalSpeed::Fast,
+            is_server: false,
             dial: Dial::Waiting,
         }
     }
@@ -487,10 +547,12 @@ impl<L> KnownNode<L> {
     fn began(&mut self, hello: &PeerHello) {
         self.sessions = self.sessions.max(hello.sessions).saturating_add(1);
         self.forget_at = None;
-        self.failures = 0;
-        self.retry_at = None;
-        self.replaced_by = None;
+        self.is_back();
         self.learn_own(hello.addresses.iter().filter_map(|address| address.parse().ok()));
+    }
+
+    fn is_back(&mut self) {
+        (self.failures, self.retry_at, self.gone, self.replaced_by) = (0, None, None, None);
     }
 
     fn learn_own(&mut self, addresses: impl IntoIterator<Item = Address>) {
@@ -544,6 +606,11 @@ impl KnownAddresses {
         known.nodes.insert(address.clone(), node);
     }
 
+    /// Has the next look-up at this address ask which node is there, even if the last one is still connected.
+    pub(crate) fn forget(&self, address: &Address) {
+        lock(&self.0).nodes.remove(address);
+    }
+
     pub(crate) fn is_shared(&self, address: &Address) -> bool {
         lock(&self.0).shared.contains(address)
     }
@@ -561,5 +628,55 @@ impl KnownAddresses {
         // Remove the locks that no task holds or waits for.
         known.asking.retain(|_, turn| Arc::strong_count(turn) > 1);
         known.asking.entry(address.clone()).or_default().clone()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use bytes::BytesMut;
+
+    use super::*;
+    use crate::{
+        Limits,
+        protocol::{Handshake, HelloConfig, Progress, Session},
+    };
+
+    const OWN: NodeId = NodeId::from_bits(1);
+    const PEER: NodeId = NodeId::from_bits(2);
+
+    /// A link whose connection is not attached yet.
+    struct Unattached;
+
+    impl PeerLink for Unattached {
+        fn peer(&self) -> NodeId {
+            PEER
+        }
+
+        fn is_attached(&self) -> bool {
+            false
+        }
+
+        fn is_closed(&self) -> bool {
+            false
+        }
+
+        fn stats(&self) -> SessionStats {
+            Session::new(Limits::default()).stats()
+        }
+    }
+
+    #[test]
+    fn two_connections_that_arrive_at_once_never_get_the_same_link() {
+        let config = |node| HelloConfig::new(node, Limits::default());
+        let mut wire = BytesMut::from(&Handshake::dial(config(PEER)).transmit().unwrap()[..]);
+        let Ok(Some(Progress::Offered(mut hello))) = Handshake::listen(config(OWN)).receive(&mut wire) else {
+            panic!("a hello is offered")
+        };
+        let peers = Peers::new();
+        let first = peers.decide(OWN, &hello, |_| Arc::new(Unattached)).unwrap();
+        assert!(matches!(peers.decide(OWN, &hello, |_| Arc::new(Unattached)), Err(Reject::Duplicate)));
+        (hello.expected, hello.sessions) = (Some(OWN), 1);
+        let second = peers.decide(OWN, &hello, |_| Arc::new(Unattached)).unwrap();
+        assert!(second.is_new && Arc::ptr_eq(&second.superseded.unwrap(), &first.link));
     }
 }

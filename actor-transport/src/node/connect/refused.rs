@@ -105,14 +105,18 @@ impl From<TransportError> for RefusedReason {
 
 impl fmt::Display for RefusedReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        const CURE: &str =
+            "see `connections_per_address_max` and `connections_per_listener_max` in the server's `Limits`";
         match self {
             Self::Certificate(refusal) => write!(f, "refused the peer: {refusal}"),
             Self::CertificateByPeer(refusal) => write!(f, "refused by the peer: {refusal}"),
             Self::Handshake(error) => error.fmt(f),
+            Self::Rejected(reject @ Reject::TooManyConnections) => write!(f, "refused the peer: {reject} ({CURE})"),
+            Self::RejectedByPeer(reject @ Reject::TooManyConnections) => write!(f, "refused by the peer: {reject} ({CURE})"),
             Self::Rejected(reject) => write!(f, "refused the peer: {reject}"),
             Self::RejectedByPeer(reject) => write!(f, "refused by the peer: {reject}"),
             Self::TimedOut => f.write_str("no handshake in time"),
-            Self::Displaced => f.write_str("too many pending handshakes from this network"),
+            Self::Displaced => f.write_str("too many pending handshakes from this network (see `handshakes_pending_max` and `connections_per_listener_max` in `Limits`)"),
             Self::Broken(why) => f.write_str(why),
         }
     }

@@ -6,7 +6,7 @@ use actor_core::{OneLine, SystemError, Terminated};
 use actor_session::Session;
 use actor_wire::lock;
 
-use super::shared_session::Outbox;
+use super::shared_session::{Outbox, SentBy};
 use crate::{
     node::Link,
     protocol::{CloseReason, Goodbye},
@@ -15,6 +15,9 @@ use crate::{
 impl Link {
     /// Ends the link for the given reason.
     pub(crate) fn end(self: &Arc<Self>, why: &CloseReason) {
+        // However the peer answers the goodbye of a shutdown, that goodbye is the cause.
+        let left = CloseReason::OwnGoodbye(Goodbye::ShuttingDown);
+        let why = if !why.has_peer_ended() && self.session.peek(Session::has_left) { &left } else { why };
         if !self.is_closed() {
             tracing::debug!(peer = %self.peer, why = %OneLine(why), "a link has ended");
         }
@@ -33,19 +36,22 @@ impl Link {
         self.close(&CloseReason::OwnGoodbye(goodbye));
     }
 
-    /// Says goodbye if all calls of the peer are answered. It then knows that the later ones were not executed.
-    pub(crate) fn say_goodbye_if_idle(&self, goodbye: &Goodbye) -> bool {
-        let is_idle = self.with(|session| {
-            let is_idle = session.stats().calls_in == 0;
-            if is_idle {
-                session.goodbye(goodbye.clone());
+    /// Says goodbye for a shutdown, and reads on. Returns `false` if it waits for a moment at which all calls of the
+    /// peer are answered. The peer then knows that the later ones were not executed.
+    pub(crate) fn leave(&self, only_if_idle: bool) -> bool {
+        if !self.is_attached() {
+            if !self.is_closed() {
+                self.close(&CloseReason::OwnGoodbye(Goodbye::ShuttingDown));
             }
-            is_idle
-        });
-        if is_idle {
-            self.say_goodbye(goodbye.clone());
+            return true;
         }
-        is_idle
+        self.session.update(SentBy::ThisTask, |session| {
+            let leaves = !only_if_idle || session.stats().calls_in == 0;
+            if leaves {
+                session.leave();
+            }
+            leaves
+        })
     }
 
     /// Closes the link. Calls that were sent fail as lost, and waiting calls fail as not connected.
@@ -60,10 +66,13 @@ impl Link {
     }
 
     fn close_with(&self, why: &CloseReason, close: &dyn Fn(&mut Session)) {
-        self.with(|session| {
+        let lost_casts = self.with(|session| {
+            let lost_casts = session.lost_casts(why, self.peer);
             close(session);
             self.closed.store(true, Ordering::Release);
+            lost_casts
         });
+        lost_casts.iter().for_each(|letter| self.inner.dead_letter(letter));
         let running = std::mem::take(&mut *lock(&self.running));
         for token in running.into_tokens() {
             token.cancel();

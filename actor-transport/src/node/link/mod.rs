@@ -2,6 +2,7 @@
 
 pub(crate) mod closing;
 pub(crate) mod guard;
+pub(crate) mod leaving;
 pub(crate) mod memory;
 pub(crate) mod reader;
 pub(crate) mod reader_state;
@@ -34,7 +35,10 @@ use super::{
     Inner, Link,
     actors::watches::Watches,
     calls::callee_versions::CalleeVersions,
-    connect::{identity::PeerIdentity, peers::PeerLink},
+    connect::{
+        identity::{PeerIdentity, PeerValues},
+        peers::PeerLink,
+    },
 };
 use crate::{
     Proof,
@@ -152,23 +156,26 @@ impl Link {
     }
 
     /// Returns `true` if calls or casts of the peer are running, or their answers are not sent yet.
-    ///
-    /// A link that is still being dialed serves no calls, whatever waits for its connection.
     pub(crate) fn serves_calls(&self) -> bool {
-        self.casts.load(Ordering::Acquire) > 0
-            || self.session.peek(|session| {
-                let has_to_send = session.is_attached() && session.wants_transmit() && !session.is_closed();
-                session.stats().calls_in > 0 || has_to_send
-            })
+        self.casts.load(Ordering::Acquire) > 0 || self.session.peek(Session::stats).calls_in > 0
     }
 
     /// Gives the session its connection. Returns `false` if it already has one, or is closed.
-    pub(crate) fn attach(&self, agreed: Agreed, proof: Proof, remote: String, carries: Carries) -> bool {
-        let identity = PeerIdentity::new(&agreed, proof, remote);
+    pub(crate) fn attach(
+        &self,
+        agreed: Agreed,
+        proof: Proof,
+        remote: String,
+        carries: Carries,
+        values: PeerValues,
+    ) -> bool {
+        let identity = PeerIdentity::new(&agreed, proof, remote, carries.process);
         let attached = self.with(|session| {
             let free = !session.is_attached() && !session.is_closed();
             if free {
-                let peer = Peer::new(identity.node(), identity.proven_name(), identity.remote());
+                let peer =
+                    Peer::of_process(identity.node(), identity.proven_name(), identity.remote(), carries.process)
+                        .with_values(values);
                 let _ = self.caller.set(CallScope::of_peer(peer));
                 let _ = self.identity.set(identity);
                 session.attach_to(now(), agreed, carries.checksum, carries.bulk_streams);
@@ -273,6 +280,11 @@ impl Link {
     /// [`SystemError::Unauthorized`] if it may not, or if the hook panicked.
     pub(crate) fn may_call(&self, method: &MethodInfo) -> Result<(), SystemError> {
         self.authorize(method, !method.constructs())
+    }
+
+    /// Checks that the peer may use a method without calling it, by a post or a subscription.
+    pub(crate) fn may_use(&self, method: &MethodInfo) -> Result<(), SystemError> {
+        self.may_call(method).and_then(|()| super::calls::admission::admit_request(self, method))
     }
 
     /// Calls the `authorize` hook. Without a hook, peers without a certificate on a transport that uses certificates

@@ -82,6 +82,8 @@ async fn read(mut reader: Box<ReaderState>, mut is_serving: bool) -> Option<()> 
             }
             if let Err(why) = taken {
                 link.end(&why);
+                // A peer that has left reports the last messages. A transport may take no more once its receiver is gone.
+                link.session.flush_now();
                 return None;
             }
             if reader.incoming().has_more || turn.is_over() {

@@ -8,7 +8,7 @@ use std::{
     task::{Context, Poll, Waker, ready},
 };
 
-use actor_core::{Outcome, PendingChange, SystemError};
+use actor_core::{Outcome, PendingChange, SystemError, push_and_tidy, release_woken_task};
 use actor_wire::{lock, wake};
 use futures_core::Stream;
 
@@ -111,10 +111,8 @@ impl<T> Publisher<T> {
     {
         let queue = Queue { items: VecDeque::new(), waker: None, end: None };
         let queue = Arc::new(Mutex::new(queue));
-        let mut subscribers = lock(&self.subscribers);
-        subscribers.retain(is_subscribed);
-        subscribers.push(queue.clone());
-        Streaming::from_results(Subscription(queue))
+        push_and_tidy(&mut lock(&self.subscribers), queue.clone(), is_subscribed);
+        Streaming::endless(Subscription(queue))
     }
 
     /// Sends an item to all subscribers, without waiting. Returns their number.
@@ -124,7 +122,12 @@ impl<T> Publisher<T> {
     {
         let mut subscribers = lock(&self.subscribers);
         let change = if subscribers.is_empty() { None } else { PendingChange::current() };
-        subscribers.retain(|queue| is_subscribed(queue) && self.push(queue, (item.clone(), change.clone())));
+        let mut has_woken = false;
+        subscribers
+            .retain(|queue| is_subscribed(queue) && self.push(queue, (item.clone(), change.clone()), &mut has_woken));
+        if has_woken {
+            release_woken_task();
+        }
         subscribers.len()
     }
 
@@ -135,8 +138,9 @@ impl<T> Publisher<T> {
     }
 
     /// Adds an item to a queue. Returns `false` if the subscription has ended.
-    fn push(&self, queue: &Mutex<Queue<T>>, item: (T, Option<PendingChange>)) -> bool {
+    fn push(&self, queue: &Mutex<Queue<T>>, item: (T, Option<PendingChange>), has_woken: &mut bool) -> bool {
         let mut queue = lock(queue);
+        *has_woken |= queue.waker.is_some();
         if queue.items.len() >= self.queue_length_max {
             match self.slow {
                 SlowSubscriber::Skips => drop(queue.items.pop_front()),
@@ -183,6 +187,7 @@ impl<T> Drop for Publisher<T> {
                 None if PendingChange::is_unloading() => End::Unloaded,
                 None => End::Finished,
             });
+            release_woken_task();
         }
     }
 }

@@ -3,9 +3,13 @@
 use std::{
     any::type_name,
     borrow::Cow,
+    cell::Cell,
     mem,
     pin::Pin,
-    sync::{Arc, Mutex, OnceLock, atomic::Ordering},
+    sync::{
+        Arc, Mutex, OnceLock,
+        atomic::{AtomicUsize, Ordering},
+    },
     task::{Context, Poll, ready},
     time::Instant,
 };
@@ -26,7 +30,7 @@ use crate::{
         },
         link::shared_session::SentBy,
     },
-    protocol::{InboundItems, ItemsRoom, OutgoingItems},
+    protocol::{InboundItems, ItemsRoom, OutgoingItems, Session},
 };
 
 /// Number of batches of items that are sent together.
@@ -37,6 +41,26 @@ const DECODED_MAX: u32 = 512;
 
 /// Length of a stream's number where a message refers to it, and of the number of such streams, in bytes.
 const NUMBER_LENGTH: usize = 8;
+
+thread_local! {
+    /// Set when the source that is being polled turns out to be endless. This is seen through any adapter of streams.
+    static IS_ENDLESS: Cell<bool> = const { Cell::new(false) };
+}
+
+/// Notes that the source which is being polled has no end of its own, so that a shutdown does not wait for one.
+pub(super) fn note_endless() {
+    IS_ENDLESS.set(true);
+}
+
+/// Counts the streams that are arguments of a link's pending calls. A goodbye would cancel such a call, even if all of
+/// its items have arrived.
+#[derive(Default)]
+struct Uploads(AtomicUsize);
+
+/// Returns `true` if the link has streams to the peer that a shutdown waits for.
+pub(crate) fn has_unfinished_streams(link: &Link) -> bool {
+    link.session.peek(Session::sends_streams) || link.state::<Uploads>().0.load(Ordering::Relaxed) > 0
+}
 
 /// Dropped together with the argument or the result that the stream was part of. If that was an argument of a call, the
 /// call has ended, and will not refer to the stream any more.
@@ -68,6 +92,7 @@ impl Drop for Ticket {
             && self.0.ends_with_call.load(Ordering::Relaxed)
         {
             link.with(|session| session.abandon_items(*number));
+            link.state::<Uploads>().0.fetch_sub(1, Ordering::Relaxed);
         }
     }
 }
@@ -102,8 +127,20 @@ pub(crate) fn send_streams(link: &Link, streams: Vec<Passed>, body: &mut EncodeB
         if let (Passed::Departing(stream), Some(this)) = (passed, link.this()) {
             let Departing { source, sent } = *stream;
             let number = link.with(|session| session.open_items(now())).map_err(|error| error.to_string())?;
+            // Without its ticket, nothing would end the count.
+            if sent.ends_with_call.load(Ordering::Relaxed) && Arc::strong_count(&sent) > 1 {
+                link.state::<Uploads>().0.fetch_add(1, Ordering::Relaxed);
+            }
             let _ = sent.on.set((this.clone(), number));
-            let sending = ItemSender { link: this, number, source, items: OutgoingItems::default(), is_over: false };
+            let sending = ItemSender {
+                link: this,
+                number,
+                source,
+                items: OutgoingItems::default(),
+                is_over: false,
+                is_endless: false,
+                is_dry: false,
+            };
             link.inner.runtimes.run(Box::pin(sending));
             body.put_slice(&number.to_le_bytes());
             count += 1;
@@ -135,6 +172,9 @@ struct ItemSender {
     /// Items that the reader had no room for.
     items: OutgoingItems,
     is_over: bool,
+    is_endless: bool,
+    /// `true` if the source had no item ready in this poll, and all earlier ones are queued.
+    is_dry: bool,
 }
 
 impl Future for ItemSender {
@@ -145,7 +185,12 @@ impl Future for ItemSender {
         loop {
             let queued = self.poll_queue(cx, began);
             // On this task, because waking the writer for each batch takes longer than to send it.
-            self.link.session.update(SentBy::ThisTask, |_| ());
+            let has_items = !mem::take(&mut self.is_dry);
+            self.link.session.update(SentBy::ThisTask, |session| {
+                if self.is_endless {
+                    session.note_endless(self.number, has_items);
+                }
+            });
             match queued {
                 Poll::Ready(true) if now().saturating_duration_since(began) < BATCH_TIME_MAX => {}
                 Poll::Ready(true) => {
@@ -177,7 +222,10 @@ impl ItemSender {
             if now.saturating_duration_since(began) > BATCH_TIME_MAX {
                 break;
             }
-            if self.fill(cx, room, now).is_pending() && self.items.count == 0 {
+            IS_ENDLESS.set(false);
+            self.is_dry = self.fill(cx, room, now).is_pending() && self.items.count == 0;
+            self.is_endless |= IS_ENDLESS.get();
+            if self.is_dry {
                 return Poll::Pending;
             }
         }

@@ -22,7 +22,7 @@ use serde::{
     ser::Error as _,
 };
 
-use super::remote::{DecodeItems, Reading, Ticket};
+use super::remote::{DecodeItems, Reading, Ticket, note_endless};
 use crate::node::calls::passing::{Departing, ItemBatch, ItemSource};
 
 /// A stream that can be an argument or a result of a distributed method.
@@ -44,9 +44,20 @@ use crate::node::calls::passing::{Departing, ItemBatch, ItemSource};
 ///
 /// Dropping the reading end drops the source. A stream neither occupies its actor nor keeps it alive.
 ///
+/// # Shutdown
+/// If the source's node [shuts down](crate::Node::shutdown), a stream to another node has the drain time to finish.
+/// Otherwise it ends with [`SystemError::Network`]. The shutdown does not wait for the end of a
+/// [`Publisher`](crate::Publisher)'s subscription, but delivers what was published. The reader's node waits for a stream
+/// only while one of its methods reads it.
+///
+/// The actors keep running while the shutdown waits for streams. A subscription ends with `Network`, or with `None` if
+/// the publisher's actor has an `#[on_stop]` method. A call that sends a stream gets the drain time, also if that is a
+/// subscription. A stream within one node gets none.
+///
 /// # Deadlines
 /// The deadline of a call that returns a stream applies until the reader has the stream. After that, the stream may
-/// take any time. It ends if no item is sent or read for [`Limits::stream_idle_max`](crate::Limits::stream_idle_max).
+/// take any time, and be quiet for any time, unless one of the two nodes sets
+/// [`Limits::stream_idle_max`](crate::Limits::stream_idle_max). Nodes of version 0.1.2 and earlier set it to 1 h by default.
 ///
 /// A method that takes a stream runs until it has read it. So a call of such a method may take 1 h, unless
 /// [`Call::timeout`](actor_core::Call::timeout) sets another limit.
@@ -124,7 +135,12 @@ impl<T> Streaming<T> {
     ///
     /// The reader gets the error as [`SystemError::Opaque`], with its text. A [`SystemError`] is passed on as it is.
     pub fn from_results<E: Display + 'static>(stream: impl Stream<Item = Result<T, E>> + Send + 'static) -> Self {
-        Self::of(Items::Results(Box::pin(Results(Box::pin(stream)))))
+        Self::of(Items::Results(Box::pin(Results { stream: Box::pin(stream), is_endless: false })))
+    }
+
+    /// Creates a stream that lasts as long as its actor or its reader. A shutdown does not wait for its end.
+    pub(crate) fn endless(stream: impl Stream<Item = Result<T, SystemError>> + Send + 'static) -> Self {
+        Self::of(Items::Results(Box::pin(Results { stream: Box::pin(stream), is_endless: true })))
     }
 
     /// Returns the next item, or `None` if the stream has finished.
@@ -224,6 +240,7 @@ impl<T: Serialize + DeserializeOwned + Send + 'static> Serialize for Streaming<T
             Items::Sent(_) => return Err(S::Error::custom("the stream was sent already")),
             // A made-up stream shows how its items are written.
             Items::Listed(items) if Trial::is_running() => return items.as_slice().serialize(serializer),
+            _ if Trial::is_of_received_value() => return (0_usize, Follows::<T>::new()).serialize(serializer),
             _ if Trial::is_running() => return Err(only_sent()),
             _ => {}
         }
@@ -331,13 +348,19 @@ impl<T> Stream for Ready<T> {
 }
 
 /// A stream whose errors become system errors.
-struct Results<S>(Pin<Box<S>>);
+struct Results<S> {
+    stream: Pin<Box<S>>,
+    is_endless: bool,
+}
 
 impl<T, E: Display + 'static, S: Stream<Item = Result<T, E>>> Stream for Results<S> {
     type Item = Result<T, SystemError>;
 
     fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
-        let next = ready!(self.0.as_mut().poll_next(cx));
+        if self.is_endless {
+            note_endless();
+        }
+        let next = ready!(self.stream.as_mut().poll_next(cx));
         Poll::Ready(next.map(|item| {
             item.map_err(|error| match (&error as &dyn Any).downcast_ref::<SystemError>() {
                 Some(error) => error.clone(),

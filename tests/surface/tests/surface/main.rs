@@ -1,7 +1,9 @@
 //! Programs as users write them.
 
 mod borrowing;
+mod feeding;
 mod in_memory;
+mod in_one_process;
 mod messages;
 mod protocols;
 mod released;

@@ -10,6 +10,7 @@ use std::{
 use actor_core::{ActorId, MethodInfo, Outcome, Pauses, Place, SystemError};
 use actor_entity::Progress;
 use futures_util::{
+    StreamExt as _,
     future::{Either, select},
     stream,
 };
@@ -38,6 +39,8 @@ use crate::{
 pub(super) const USER: &str = "user";
 /// The users in one update, which has to fit into a message.
 const USERS_TOGETHER: usize = 64;
+/// By default, nodes of version 0.1.2 and earlier end a stream that has stood still for this long.
+const IDLE_TIME_MAX: Duration = Duration::from_secs(60 * 60);
 
 /// The feeds of a node. A feed's task ends with its last receiver.
 #[derive(Default)]
@@ -187,7 +190,7 @@ struct Watching {
 
 impl Watching {
     async fn run(&self) {
-        let (wishes, heartbeat) = (self.wishes.clone(), self.inner.limits.stream_idle_max / 3);
+        let (wishes, heartbeat) = (self.wishes.clone(), self.inner.limits.stream_idle_max.min(IDLE_TIME_MAX) / 3);
         let opening: Opening = Arc::new(move || begin_attempt(&wishes, heartbeat));
         let mut pauses = Pauses::OF_CALLS;
         loop {
@@ -261,5 +264,5 @@ fn begin_attempt(wishes: &Sender<Wishes>, heartbeat: Duration) -> (Vec<u64>, Str
         let sent_check = sent_check.max(update.as_ref()?.check);
         Some((update?, (wishes, sent_check)))
     });
-    (methods, Streaming::new(updates))
+    (methods, Streaming::endless(updates.map(Ok)))
 }

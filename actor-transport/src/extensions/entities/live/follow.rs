@@ -51,7 +51,7 @@ impl<T: Send + 'static, C: CursorParameter> Followed<Node, C> for Entries<T> {
     {
         Box::pin(async move {
             let user = query.metadata().find_map(|(key, value)| (key == USER).then(|| Arc::from(value)));
-            let visit = Visit::begin(&query.system().inner, *query.actor(), M::INFO)?;
+            let visit = Visit::begin(&query.system().inner, *query.actor(), query.method())?;
             let (time, shifts) = (query.timeout(), visit.feed.shifts.clone());
             let set_cursor = |query: &mut Query<M, A>, cursor: Cursor| {
                 if let Some(argument) = query.cursor().and_then(|any| any.downcast_mut::<C>()) {

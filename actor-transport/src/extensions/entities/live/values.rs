@@ -85,7 +85,7 @@ impl LiveSystem for Node {
 fn request<M: Method<A>, A: Callable<System = Node> + ?Sized + 'static>(
     query: &mut Query<M, A>,
 ) -> Result<LiveRequest, SystemError> {
-    let (entity, method) = (*query.actor(), M::INFO);
+    let (entity, method) = (*query.actor(), query.method());
     let refuse = |why: &str| Err(SystemError::Unencodable { method: method.name().into(), why: why.into() });
     if !entity.is_entity() {
         return refuse("only an entity has live values; an ordinary actor can return the stream of a `Publisher`");

@@ -108,7 +108,7 @@ pub(super) async fn open(
                 Err(SystemError::UnknownMethod { .. }) => {
                     let (number, notices) = ask::<ShortNotice>(&node, (host, &WATCH), request(), call).await?;
                     let notices = notices.map_ok(|(progress, checked)| Notice { progress, checked, readers: None });
-                    (number, Streaming::from_results(notices))
+                    (number, Streaming::endless(notices))
                 }
                 answer => answer?,
             };
@@ -141,7 +141,7 @@ pub(crate) fn handlers() -> Vec<Handler> {
     };
     let short = |link: &Arc<Link>, body: &Bytes, reply: NodeReply| match serve(link, body) {
         Ok((number, notices)) => {
-            let notices = Streaming::from_results(notices.map_ok(|notice| (notice.progress, notice.checked)));
+            let notices = Streaming::endless(notices.map_ok(|notice| (notice.progress, notice.checked)));
             reply.on_return::<Answer<ShortNotice>>(&(number, notices));
         }
         Err(error) => reply.fail(error),
@@ -160,7 +160,7 @@ fn serve(link: &Arc<Link>, body: &Bytes) -> Result<Answer, SystemError> {
     let (entity, notices) = watch(&link.inner, &id, updates)?;
     let mut allowed = Err(SystemError::UnknownMethod { method: format!("a live method of {id}").into() });
     for method in methods.iter().take(METHODS_MAX).filter_map(|hash| entity.method(*hash)) {
-        allowed = allowed.or_else(|_| link.may_call(method));
+        allowed = allowed.or_else(|_| link.may_use(method));
     }
     allowed.map(|()| (number(&link.inner, &id, &entity).instance(), notices))
 }
@@ -190,5 +190,5 @@ fn watch(
         };
         Some((notice, (watch, updates, checked)))
     });
-    Ok((entity, Streaming::from_results(notices)))
+    Ok((entity, Streaming::endless(notices)))
 }

@@ -1,0 +1,36 @@
+//! Reports the figures of a node's gateways. They have an operation of their own, because a diagnosis cannot grow.
+
+use std::sync::Arc;
+
+use actor_core::{NodeId, SystemError};
+
+use super::snapshot::{Inspection, SNAPSHOT};
+use crate::{
+    node::{
+        Node,
+        calls::operation::{Needs, Operation, Permission},
+        extension::Extension as _,
+    },
+    snapshot::{GatewayCounters, GatewayReport},
+};
+
+pub(super) static GATEWAY_REPORT: Operation<(), Option<GatewayReport>> =
+    Operation::new(Permission::new("distributed_actor::Node::gateway_report"), Needs::Other(&SNAPSHOT.permission));
+
+impl Node {
+    /// Returns the counters that the node's gateways share.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn gateway_counters(&self) -> Arc<GatewayCounters> {
+        Inspection::of(&self.inner).gateways.clone()
+    }
+
+    /// Returns the figures of the gateways of another node, or of this one. Nodes up to version 0.1.2 refuse the request.
+    #[doc(hidden)]
+    pub async fn gateway_report(&self, node: NodeId) -> Result<Option<GatewayReport>, SystemError> {
+        if node == self.inner.id {
+            return Ok(self.gateway_counters().report());
+        }
+        GATEWAY_REPORT.ask(&self.inner.link_by_id(node)?, &()).await
+    }
+}

@@ -1,0 +1,61 @@
+//! The methods of a node that make references from names, without waiting.
+
+use std::any::type_name;
+
+use actor_core::{__macro::methods_of, ActorRef, Callable, SystemError};
+
+use super::role::{ExpectedType, Role};
+use crate::{IntoAddresses, Node};
+
+impl Node {
+    /// Returns a reference to whichever actor is registered under `name` at one of these addresses. Sends nothing.
+    ///
+    /// The reference connects at its first call, so the server may start later. It finds the name again after the server
+    /// was restarted, or another actor was registered. Host names are resolved for each new connection. It tries the
+    /// addresses in their order, and stays with one server until that is gone, shuts down, or loses the name.
+    ///
+    /// - **Calls** wait until the actor is found, and keep their order. A call that is known not to have run is sent
+    ///   again, until its deadline. It then fails with the reason, such as `Connect` or `UnknownName`. A call that may
+    ///   have run is never repeated: if the connection breaks meanwhile, it fails with `Network`.
+    /// - **One-way messages** wait likewise, for their own timeout or that of a call. They are not repeated once they
+    ///   have left. A server that shuts down accepts them until their senders have noticed, for up to 750 ms.
+    /// - **Monitors, links, `stop` and `kill`** concern the actor that has the name at that time. A monitor reports when that
+    ///   actor ends, when its connection is lost, or when none is found in the time of a call. The reference stays valid.
+    /// - **Streams** end with their connection. Call again for a new one. A call with a stream among its arguments is
+    ///   sent only once.
+    /// - **A copy in a message** carries the addresses and the name. Its receiver connects by itself, with its own
+    ///   transports and certificates. On a node of version 0.1.2 or earlier, calls through the copy fail with
+    ///   `UnknownNode`.
+    ///
+    /// A server of version 0.1.2 or earlier is asked again every 500 ms while it is called. Within that time, a call may
+    /// reach an actor that has lost the name, and a message may become a dead letter there.
+    ///
+    /// The reference keeps no actor alive. Its id belongs to no node, and is the same for the same addresses and name.
+    ///
+    /// # Errors
+    /// [`SystemError::BadAddress`] if an address is invalid or no transport serves it, or unless there are 1 to 64.
+    ///
+    #[cfg_attr(not(doctest), doc = include_str!("../../examples/service.md"))]
+    pub fn service<A: Callable<System = Node> + ?Sized + 'static>(
+        &self,
+        addresses: impl IntoAddresses,
+        name: &str,
+    ) -> Result<ActorRef<A>, SystemError> {
+        let expected = ExpectedType { name: type_name::<A>(), methods: methods_of::<A>() };
+        let role = Role::checked(&self.inner, addresses.into_addresses()?, name, expected)?;
+        // The reference holds the role from now on.
+        Ok(ActorRef::remote(self, role.id))
+    }
+
+    /// Returns the actor that is [registered](Node::register) under `name` on this node, which need not listen.
+    ///
+    /// # Errors
+    /// - [`SystemError::UnknownName`] if no actor has this name.
+    /// - [`SystemError::WrongType`] if the actor is not an `A`, or does not implement the protocol `A`.
+    ///
+    #[cfg_attr(not(doctest), doc = include_str!("../../examples/service.md"))]
+    pub fn find<A: Callable<System = Node> + ?Sized + 'static>(&self, name: &str) -> Result<ActorRef<A>, SystemError> {
+        let (id, _alive) = self.inner.kept.actor(name).ok_or_else(|| SystemError::UnknownName { name: name.into() })?;
+        self.resolve(&id)
+    }
+}

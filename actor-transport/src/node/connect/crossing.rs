@@ -1,0 +1,53 @@
+//! Keeps a hello that expects no particular node from crossing a dial of the node that it reaches.
+//!
+//! If two nodes dial each other, the connection of the smaller id survives. A node that does not know whom it dials cannot
+//! apply that rule to an incoming connection. So it decides on those that would lose only when it has its answer.
+
+use std::time::{Duration, Instant};
+
+use actor_wire::now;
+use tokio::{sync::watch, time::timeout};
+
+/// How long a hello or its answer may be in the network. If it takes longer and dials cross, both connections may end.
+const CROSSING_TIME_MAX: Duration = Duration::from_secs(1);
+
+#[derive(Default)]
+pub(crate) struct Crossings(watch::Sender<CrossingState>);
+
+#[derive(Default)]
+struct CrossingState {
+    /// Number of hellos that expect no particular node, and have no answer yet.
+    open_hellos: usize,
+    /// When this node has last let in a dialer with a larger id, which may not know that yet.
+    admitted_at: Option<Instant>,
+}
+
+/// A hello that expects no particular node, until it is answered.
+pub(super) struct OpenHello(watch::Sender<CrossingState>);
+
+impl Crossings {
+    /// Returns `None` if such a hello could cross a dial that was just accepted.
+    pub(super) fn open_hello(&self) -> Option<OpenHello> {
+        let is_open = self.0.send_if_modified(|state| {
+            let is_safe = state.admitted_at.is_none_or(|at| now().saturating_duration_since(at) > CROSSING_TIME_MAX);
+            state.open_hellos += usize::from(is_safe);
+            is_safe
+        });
+        is_open.then(|| OpenHello(self.0.clone()))
+    }
+
+    /// Waits until this node can decide on a dialer with a larger id.
+    pub(super) async fn admit_larger(&self) {
+        let mut state = self.0.subscribe();
+        self.0.send_modify(|state| state.admitted_at = Some(now()));
+        let _ =
+            timeout(CROSSING_TIME_MAX, async { state.wait_for(|state| state.open_hellos == 0).await.is_ok() }).await;
+        self.0.send_modify(|state| state.admitted_at = Some(now()));
+    }
+}
+
+impl Drop for OpenHello {
+    fn drop(&mut self) {
+        self.0.send_modify(|state| state.open_hellos -= 1);
+    }
+}

@@ -1,0 +1,105 @@
+//! The links of a node that shuts down. They deliver what the node has accepted, and then say goodbye.
+
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use actor_core::later;
+use actor_wire::now;
+use tokio::time::{sleep, timeout, timeout_at};
+
+use crate::{
+    node::{Inner, Link},
+    protocol::{CloseReason, Goodbye, Session},
+};
+
+/// Pause between checks whether a peer has confirmed everything.
+const RECEIPT_POLL: Duration = Duration::from_millis(5);
+/// Pause between checks whether a connection has a moment without calls, in which the node can say goodbye.
+const GOODBYE_POLL: Duration = Duration::from_millis(1);
+/// Time to find such a moment, and again the least time for the peers to close their connections.
+const GOODBYE_TIME: Duration = Duration::from_millis(100);
+/// After the goodbye, the node stops waiting for peers that send nothing for this long.
+const QUIET_TIME_MAX: Duration = Duration::from_secs(1);
+/// Time for the senders of messages that never left to report them.
+const REPORT_TIME_MAX: Duration = Duration::from_millis(300);
+
+/// Keeps asking the peers to confirm what they have received, so that a slow call leaves nothing in doubt.
+pub(crate) async fn ask_for_receipts(inner: &Inner) {
+    loop {
+        inner.peers.links().iter().for_each(|link| link.with(Session::ask_for_receipt));
+        sleep(RECEIPT_POLL).await;
+    }
+}
+
+/// Accepts no more messages, and waits until the peers have received the others, or until `deadline`.
+pub(crate) async fn deliver(links: &[Arc<Link>], deadline: Instant) {
+    links.iter().for_each(|link| link.with(Session::finish_sending));
+    let mut pending = links.to_vec();
+    loop {
+        pending.retain(|link| !link.is_closed() && !link.with(has_finished));
+        if pending.is_empty() || now() >= deadline {
+            break;
+        }
+        sleep(RECEIPT_POLL).await;
+    }
+    pending.iter().for_each(|link| link.with(|session| session.cut_streams(false)));
+}
+
+fn has_finished(session: &mut Session) -> bool {
+    if session.sends_streams() {
+        return false;
+    }
+    // Otherwise a busy subscription would always have more to deliver.
+    session.cut_streams(false);
+    session.ask_for_receipt();
+    session.has_delivered()
+}
+
+/// Says goodbye, and closes the links when their peers have done so, or at `deadline`.
+///
+/// Until then, the node reads on. So messages that cross the goodbye become dead letters, and no socket is closed with
+/// unread data, which would reset its connection and could destroy the goodbye.
+pub(crate) async fn part(links: &[Arc<Link>], deadline: Instant) {
+    let _ = timeout(GOODBYE_TIME, async {
+        for link in links {
+            while !link.is_closed() && !link.leave(true) {
+                sleep(GOODBYE_POLL).await;
+            }
+        }
+    })
+    .await;
+    for link in links {
+        link.leave(false);
+    }
+    let deadline = deadline.max(later(now(), GOODBYE_TIME));
+    let received = || links.iter().map(|link| link.session.peek(Session::stats).bytes_in).sum::<u64>();
+    loop {
+        let (before, until) = (received(), deadline.min(later(now(), QUIET_TIME_MAX)));
+        let all_gone = timeout_at(until.into(), async {
+            for link in links {
+                link.gone().await;
+            }
+        });
+        if all_gone.await.is_ok() || until == deadline || received() == before {
+            break;
+        }
+    }
+    for link in links {
+        if !link.is_closed() {
+            link.close(&CloseReason::OwnGoodbye(Goodbye::ShuttingDown));
+        }
+        link.abort();
+    }
+}
+
+/// Waits until the messages that were still queued for these closed links are dead letters. The process may end next.
+pub(crate) async fn await_reports(links: &[Arc<Link>]) {
+    let deadline = later(now(), REPORT_TIME_MAX);
+    for link in links {
+        while link.session.peek(Session::has_waiting_casts) && now() < deadline {
+            sleep(GOODBYE_POLL).await;
+        }
+    }
+}

@@ -1,0 +1,69 @@
+//! Keeps listeners from using up the process's limit of open files, which stores and outgoing connections need, too.
+
+use std::sync::Once;
+
+/// Listeners keep at most this many files free for each of their shares.
+const SHARE_MAX: u64 = 64;
+/// A share is this part of the limit.
+const SHARES_PER_LIMIT: u64 = 32;
+/// A lower limit than this is worth a warning.
+const LIMIT_MIN: u64 = 4096;
+
+/// Who asks for one more file. Each keeps more files free than the next one, which thus has room when it has none.
+#[derive(Debug, Clone, Copy)]
+pub enum FileUser {
+    /// A client of a gateway.
+    Client = 4,
+    /// Another node.
+    Peer = 2,
+    /// A connection that is told that there is no room.
+    Refusal = 1,
+}
+
+impl FileUser {
+    /// Returns `true` if the process has enough files left to keep a connection that was just accepted.
+    #[must_use]
+    pub fn has_room(self) -> bool {
+        let Some(limit) = limit() else { return true };
+        let reserve = (limit / SHARES_PER_LIMIT).min(SHARE_MAX) * self as u64;
+        lowest_free().is_none_or(|number| number < limit - reserve)
+    }
+}
+
+/// Warns if the limit is too low for a server, once in a process.
+pub fn warn_of_few_files() {
+    static WARNED: Once = Once::new();
+    if let Some(limit) = limit().filter(|limit| *limit < LIMIT_MIN) {
+        WARNED.call_once(|| {
+            tracing::warn!(limit, "the limit of open files allows few connections; raise it with `ulimit -n`");
+        });
+    }
+}
+
+#[cfg(unix)]
+fn limit() -> Option<u64> {
+    rlimit::Resource::NOFILE.get_soft().ok()
+}
+
+/// Returns the number of the next file. The system always takes the lowest free one, so all below it are in use.
+#[cfg(unix)]
+fn lowest_free() -> Option<u64> {
+    use std::os::fd::{AsFd as _, AsRawFd as _};
+
+    /// `EMFILE` on Linux, macOS and the BSDs.
+    const TOO_MANY_FILES: i32 = 24;
+    match std::io::stderr().as_fd().try_clone_to_owned() {
+        Ok(copy) => copy.as_raw_fd().try_into().ok(),
+        Err(error) => (error.raw_os_error() == Some(TOO_MANY_FILES)).then_some(u64::MAX),
+    }
+}
+
+#[cfg(not(unix))]
+fn limit() -> Option<u64> {
+    None
+}
+
+#[cfg(not(unix))]
+fn lowest_free() -> Option<u64> {
+    None
+}

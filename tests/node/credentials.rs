@@ -1,0 +1,199 @@
+//! One hook checks the calls of peers, by credentials that go no further.
+
+use std::{
+    net::IpAddr,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+
+use actor_testkit::{
+    RawPeer,
+    protocol::{Frame, HelloConfig, feature},
+};
+use distributed_actor::{
+    ActorRef, Context, Limits, MemoryTransport, Node, NodeBuilder, NodeId, Outcome, Streaming, SystemError, Transport,
+    distributed_actor,
+};
+use tokio::time::{sleep, timeout};
+
+use crate::support::{LONG, system, until};
+
+struct User(String);
+
+struct Shop;
+
+#[distributed_actor]
+trait Till {
+    fn open(&self) -> bool;
+}
+
+#[distributed_actor]
+impl Till for Shop {
+    fn open(&self) -> bool {
+        true
+    }
+}
+
+#[distributed_actor]
+impl Shop {
+    #[distributed]
+    fn user(&self, #[ctx] ctx: &Context<Self>) -> Option<String> {
+        ctx.try_get::<User>().map(|user| user.0.clone())
+    }
+
+    #[distributed]
+    async fn ask(&self, other: ActorRef<Shop>) -> Result<Option<String>, String> {
+        other.user().await.map_err(|error| error.to_string())
+    }
+
+    #[distributed]
+    async fn count(&self, mut items: Streaming<u8>) -> Streaming<usize> {
+        let mut count = 0;
+        while items.next().await.is_some() {
+            count += 1;
+        }
+        Streaming::from_iter([count])
+    }
+
+    #[distributed]
+    fn ip(&self, #[ctx] ctx: &Context<Self>) -> Option<IpAddr> {
+        ctx.peer()?.ip()
+    }
+}
+
+/// What a hook was asked: the method, the credential, and the metadata `tenant`.
+type Asked = Arc<Mutex<Vec<(&'static str, Option<String>, Option<String>)>>>;
+
+/// Returns a node that admits the credentials which begin with `token of`.
+fn guarded() -> (NodeBuilder, Asked) {
+    let asked = Asked::default();
+    let noted = asked.clone();
+    let builder = Node::builder().admit(move |call| {
+        let (credential, tenant) = (call.credential().map(Into::into), call.metadata("tenant").map(Into::into));
+        noted.lock().unwrap().push((call.method().method(), credential, tenant));
+        assert_ne!(call.credential(), Some("panic"));
+        match call.credential().and_then(|credential| credential.strip_prefix("token of ")) {
+            Some(name) => Ok(call.with(User(name.into()))),
+            None => Err("log in first"),
+        }
+    });
+    (builder, asked)
+}
+
+async fn serve(builder: NodeBuilder, address: &str) -> Node {
+    let server = builder.listen(address).start().await.unwrap();
+    server.register("shop", &server.spawn(Shop)).unwrap();
+    server
+}
+
+async fn client_of(server: &Node) -> (Node, ActorRef<Shop>) {
+    let client = Node::builder().start().await.unwrap();
+    let shop = client.lookup(server.address(), "shop").await.unwrap();
+    (client, shop)
+}
+
+#[track_caller]
+fn assert_refused(error: SystemError, reason: &str) {
+    assert!(matches!(&error, SystemError::Unauthorized { why } if why.ends_with(reason)), "{error}");
+    assert_eq!(error.outcome(), Outcome::NotExecuted);
+}
+
+#[tokio::test]
+async fn each_call_is_checked_by_the_credential_of_its_own_reference() {
+    let (builder, asked) = guarded();
+    let server = serve(builder, "tcp://127.0.0.1:0").await;
+    let (_client, shop) = client_of(&server).await;
+    let [one, other] = ["token of one", "token of other"].map(|token| ActorRef::with_credential(&shop, token));
+    for _ in 0..100 {
+        let (first, refused, second) = tokio::join!(one.user(), shop.user(), other.user().metadata("tenant", "north"));
+        assert_eq!((first.unwrap().unwrap(), second.unwrap().unwrap()), ("one".into(), "other".into()));
+        assert_refused(system(refused), "log in first");
+    }
+    assert_eq!(asked.lock().unwrap()[2], ("user", Some("token of other".into()), Some("north".into())));
+    assert_eq!(one.ip().await.unwrap(), Some([127, 0, 0, 1].into()));
+    assert_refused(system(ActorRef::with_credential(&shop, "panic").user().await), "has panicked");
+    assert_eq!(one.downgrade().upgrade().unwrap().user().await.unwrap().unwrap(), "one");
+    assert_eq!(server.find::<Shop>("shop").unwrap().user().await.unwrap(), None);
+}
+
+#[tokio::test]
+async fn no_message_stream_protocol_or_operation_gets_around_the_hook() {
+    let server = serve(guarded().0, "mem://?").await;
+    let (_client, shop) = client_of(&server).await;
+    let mine = ActorRef::with_credential(&shop, "token of me");
+    assert_refused(system(ActorRef::<dyn Till>::from(&shop).open().await), "log in first");
+    assert!(ActorRef::<dyn Till>::from(&mine).open().await.unwrap());
+    assert_refused(system(shop.count(Streaming::from_iter([1, 2])).await), "log in first");
+    assert_eq!(mine.count(Streaming::from_iter([1, 2])).await.unwrap().next().await, Some(Ok(2)));
+    mine.user().cast().await.unwrap();
+    shop.user().cast().await.unwrap();
+    until(|| server.dead_letters() > 0).await;
+    drop(shop.stop());
+    until(|| server.dead_letters() > 1).await;
+    assert_eq!(mine.user().await.unwrap().unwrap(), "me");
+    assert_eq!(server.dead_letters(), 2, "the refused message and the refused stop");
+}
+
+#[tokio::test]
+async fn a_credential_reaches_neither_a_callback_nor_the_receiver_of_its_reference() {
+    let server = serve(guarded().0, "mem://?").await;
+    let (builder, asked) = guarded();
+    let third = serve(builder, "mem://?").await;
+    let (client, shop) = client_of(&server).await;
+    let other = ActorRef::with_credential(&client.service::<Shop>(third.address(), "shop").unwrap(), "token of third");
+    let shop = ActorRef::with_credential(&shop, "token of admin");
+    let refusal = shop.ask(other.clone()).await.unwrap_err().to_string();
+    assert!(refusal.ends_with("log in first") && !format!("{shop:?} {:?}", shop.user()).contains("token"), "{refusal}");
+    assert_eq!(*asked.lock().unwrap(), [("user", None, None)]);
+    assert_eq!(other.user().await.unwrap().unwrap(), "third");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_service_keeps_its_credential_over_a_restart() {
+    let client = Node::builder().start().await.unwrap();
+    let shop = client.service::<Shop>("mem://guarded-shop", "shop").unwrap();
+    let shop = ActorRef::with_credential(&shop, "token of me");
+    for _ in 0..2 {
+        let server = serve(guarded().0, "mem://guarded-shop").await;
+        assert_eq!(shop.user().await.unwrap().unwrap(), "me");
+        server.shutdown().await;
+        sleep(Duration::from_secs(1)).await;
+    }
+}
+
+#[tokio::test]
+async fn a_long_credential_passes_and_one_beyond_the_limit_names_it() {
+    let server = serve(guarded().0, "mem://?").await;
+    let (_client, shop) = client_of(&server).await;
+    let with_length = |length| ActorRef::with_credential(&shop, format!("token of {}", "x".repeat(length)));
+    assert_eq!(with_length(8000).user().await.unwrap().unwrap().len(), 8000);
+    for length in [8200, 70_000] {
+        let error = system(with_length(length).user().await);
+        assert!(matches!(&error, SystemError::Unencodable { why, .. } if why.contains("credential")), "{error}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_peer_of_an_earlier_release_gets_the_calls_without_their_credential() {
+    for features in [feature::ALL, feature::ALL & !feature::CREDENTIALS] {
+        let memory = MemoryTransport::new();
+        let node = Node::builder().transport(memory.clone()).listen("mem://node").start().await.unwrap();
+        let mut peer = RawPeer::connect(&memory as &dyn Transport, node.address()).await.unwrap();
+        let mut hello = HelloConfig::new(NodeId::from_bits(7), Limits::default());
+        hello.features = features;
+        peer.dial(hello).await.unwrap();
+        let shop = ActorRef::<Shop>::remote(&node, distributed_actor::ActorId::new(NodeId::from_bits(7), 1));
+        let shop = ActorRef::with_credential(&shop, "secret");
+        shop.user().send().unwrap();
+        let _ = timeout(Duration::from_millis(10), shop.user()).await;
+        let mut chains = Vec::new();
+        while chains.len() < 2 {
+            let received = timeout(LONG, peer.receive()).await.unwrap().unwrap().unwrap();
+            if let Frame::Call { request, .. } | Frame::Cast { request, .. } = received.frame().unwrap() {
+                chains.push(request.chain.to_vec());
+            }
+        }
+        let expected = if features == feature::ALL { &b"\0\x06\0secret\0"[..] } else { b"\0" };
+        assert_eq!(chains, [expected; 2]);
+    }
+}
