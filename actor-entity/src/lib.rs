@@ -28,18 +28,21 @@ pub use self::{
         table::{Table, TableEntry},
     },
     host::{
-        Host,
         any_host::AnyHost,
         options::Entities,
         placement::Placement,
         report::{EntityReport, FailingPost, StoreReport},
+        typed::Host,
     },
     ledger::posts::{
         delivery::{Attempt, Delivery, Receipt, RunPost},
         listing::{OpenPost, PostStage},
     },
     live::subscribers::{Progress, Watch},
-    operations::copy::copy_store,
+    operations::{
+        copy::copy_store,
+        downgrade::{Downgraded, downgrade_store},
+    },
     record::kind::{former_kind_of, kind_of},
     store::{
         Change, Claim, Claimed, DuePage, EntityId, EntryPage, EntryStore, Epoch, Inventory, Record, Saved, StateStore,

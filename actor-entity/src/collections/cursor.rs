@@ -21,6 +21,9 @@ const ZERO_BITS_MAX: u32 = 6;
 /// A cursor stays valid on every node, and after restarts. It is sent and printed as text, and that of
 /// [`START`](Self::START) is empty. Cursors of one log are ordered like their lines. Keep the text exactly as it is,
 /// with its capitals.
+///
+/// If a restore of the store has lost the cursor's line, reading fails with [`CursorError::OtherLog`], even if a new
+/// line has taken its position. That check compares 16 random bits, so it misses one case in about 65,000.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Cursor {
     /// The id of the log; 0 at the start of any log.

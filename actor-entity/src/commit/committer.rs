@@ -12,13 +12,12 @@ use actor_core::{ActorSystem, BoxFuture, HeldReply, NodeId, OneLine, Outcome, yi
 use actor_wire::lock;
 use bytes::Bytes;
 use tokio::{
-    sync::{Notify, RwLock, oneshot},
+    sync::{Notify, RwLock, RwLockReadGuard, oneshot},
     time::{Instant, sleep, timeout},
 };
 
 use crate::{
-    Change, Claim, Claimed, DuePage, Edit, EntityId, Epoch, KeyRange, Placement, Record, Saved, StateStore, StoreError,
-    VacantPage,
+    Change, Claim, Claimed, DuePage, Edit, EntityId, Epoch, Placement, Record, Saved, StateStore, StoreError,
     commit::{
         batches::{Batch, Batches, LENGTH_MAX},
         kinds::OWN_KINDS,
@@ -118,11 +117,16 @@ impl<S: ActorSystem> Committer<S> {
         lock(&self.store).as_ref()?.damage()
     }
 
-    /// Reads all entries of an entity that this node has claimed.
-    pub(crate) async fn read_entries(&self, id: &EntityId, epoch: Epoch) -> Result<Vec<(Bytes, Bytes)>, StoreError> {
+    /// Reads the entries of an entity that this node has claimed: all, or those behind `start`.
+    pub(crate) async fn read_entries(
+        &self,
+        id: &EntityId,
+        epoch: Epoch,
+        start: Option<Bytes>,
+    ) -> Result<Vec<(Bytes, Bytes)>, StoreError> {
         let mut entries = Vec::<(Bytes, Bytes)>::new();
         loop {
-            let (id, after) = (id.clone(), entries.last().map(|(key, _)| key.clone()));
+            let (id, after) = (id.clone(), entries.last().map(|(key, _)| key).or(start.as_ref()).cloned());
             let page = self.within_limit(|store| match store.entries() {
                 Some(store) => store.read(id, epoch, after),
                 None => Box::pin(std::future::ready(Err(StoreError::new(NO_ENTRIES)))),
@@ -265,23 +269,35 @@ impl<S: ActorSystem> Committer<S> {
 
     /// Checks that the store can be written, with a row that is no entity's.
     pub(crate) async fn probe(&self) -> Result<(), StoreError> {
-        let is_ending = self.is_ending.read().await;
-        if *is_ending {
-            return Ok(());
-        }
-        let (id, mut replaces) = (EntityId::new(OWN_KINDS, "probe"), None);
+        let Some(_running) = self.unless_ending().await else { return Ok(()) };
+        let probed = self.write_own("probe", |_| Some(Bytes::from_static(b"probe"))).await;
+        // A store that names a locked row works.
+        probed.or_else(|error| error.locked().filter(|rows| !rows.is_empty()).map(drop).ok_or(error))
+    }
+
+    /// Reads a row of the library itself, and writes what `change` returns. Does nothing if another node uses it just now.
+    pub(crate) async fn write_own(
+        &self,
+        key: &str,
+        change: impl FnOnce(&[u8]) -> Option<Bytes>,
+    ) -> Result<(), StoreError> {
+        let (id, mut replaces) = (EntityId::new(OWN_KINDS, key), None);
         for _ in 0..2 {
-            match self.claim_now(vec![Claim { id: id.clone(), replaces }]).await?.pop() {
-                Some(Claimed::Held { epoch, .. }) => replaces = Some(epoch),
-                Some(Claimed::Won { epoch, .. }) => {
-                    let record = Record { bytes: Bytes::from_static(b"probe"), version: 0, remind_at: None };
+            match one_each(self.claim_now(vec![Claim { id: id.clone(), replaces }]).await, 1)?.remove(0) {
+                Claimed::Held { epoch, .. } => replaces = Some(epoch),
+                Claimed::Won { epoch, record } => {
+                    let Some(bytes) = change(&record.map(|it| it.bytes).unwrap_or_default()) else { break };
+                    let record = Record { bytes, version: 0, remind_at: None };
                     return self.within_limit(|store| store.save(vec![Change { id, epoch, record }])).await.map(drop);
                 }
-                None => return Err(StoreError::new("the store has not answered for each entity")),
             }
         }
-        // Another node probes at the same time.
         Ok(())
+    }
+
+    /// Returns what a request holds that no entity waits for, or `None` if the node shuts down.
+    pub(crate) async fn unless_ending(&self) -> Option<RwLockReadGuard<'_, bool>> {
+        Some(self.is_ending.read().await).filter(|is_ending| !**is_ending)
     }
 
     pub(crate) fn is_open(&self) -> bool {
@@ -313,33 +329,11 @@ impl<S: ActorSystem> Committer<S> {
         after: Option<(u64, EntityId)>,
         limit: usize,
     ) -> Result<DuePage, StoreError> {
-        let (kind, is_ending) = (kind.to_owned(), self.is_ending.read().await);
-        if *is_ending {
+        let (kind, Some(_running)) = (kind.to_owned(), self.unless_ending().await) else {
             return Ok(DuePage::default());
-        }
+        };
         // Looks for reminders never pause, and must not put off the check.
         self.request(|store| Box::pin(async move { store.due_of_kind(&kind, now, after, limit).await })).await
-    }
-
-    pub(crate) async fn keys(&self, range: KeyRange, limit: usize) -> Result<Vec<EntityId>, StoreError> {
-        self.request(|store| store.keys(range, limit)).await
-    }
-
-    /// Returns the kinds that have states, or `None` if the store has no inventory.
-    pub(crate) async fn kinds(&self) -> Result<Option<Vec<String>>, StoreError> {
-        let is_ending = self.is_ending.read().await;
-        if *is_ending {
-            return Ok(Some(Vec::new()));
-        }
-        self.request(|store| match store.inventory() {
-            Some(inventory) => Box::pin(async { inventory.kinds().await.map(Some) }),
-            None => Box::pin(std::future::ready(Ok(None))),
-        })
-        .await
-    }
-
-    pub(crate) async fn vacant(&self, kind: &str, after: Option<String>) -> Result<VacantPage, StoreError> {
-        self.request(|store| store.vacant(kind.into(), after)).await
     }
 
     /// Gives the store up. Later requests fail.
@@ -470,7 +464,7 @@ impl<S: ActorSystem> Committer<S> {
         }
         // Only to report the new owner, or that there is none.
         if let Some(activation) = fenced
-            && self.ask_for_owner(&activation).await == Ok(true)
+            && waiting_at_most(self.lock_wait(), self.ask_for_owner(&activation)).await == Ok(true)
         {
             self.meter.not_saved(1, WENT_BACK);
         }
@@ -487,20 +481,23 @@ impl<S: ActorSystem> Committer<S> {
         for (((activation, replies), claimed), found) in unchanged.into_iter().zip(results).zip(versions) {
             let has_version = || self.has_version(&activation, activation.version(), found);
             match claimed.map(|claimed| self.still_owns(&activation, &claimed) && has_version()) {
-                Ok(true) => replies.into_iter().for_each(HeldReply::finish_confirmed),
-                Ok(false) => activation.lose(replies, FENCED, Outcome::NotExecuted),
-                Err(error) => activation.lose(replies, &error.to_string(), Outcome::NotExecuted),
+                Err(error) if error.locked().is_some() => {
+                    let me = self.clone();
+                    let waiting = async move { finish_unchanged(&activation, replies, me.confirm(&activation).await) };
+                    drop(self.system.execute(Box::pin(waiting)));
+                }
+                confirmed => finish_unchanged(&activation, replies, confirmed),
             }
         }
     }
 
     /// Claims entities in one request. One whose row is locked fails alone.
-    async fn claim_each(&self, claims: Vec<Claim>) -> Vec<Result<Claimed, StoreError>> {
+    pub(crate) async fn claim_each(&self, claims: Vec<Claim>) -> Vec<Result<Claimed, StoreError>> {
         let mut results = Vec::with_capacity(claims.len());
         let mut batches = Batches::new(claims.into_iter().enumerate().collect(), |_| 0, self.timeout);
         while let Some((batch, _)) = batches.take() {
             let claims = batch.rows.iter().map(|(_, claim)| claim.clone()).collect();
-            match one_each(self.claim_now(claims).await, batch.rows.len()) {
+            match one_each(waiting_at_most(self.lock_wait(), self.claim_now(claims)).await, batch.rows.len()) {
                 Ok(claimed) => results.extend(batch.rows.iter().zip(claimed).map(|((at, _), it)| (*at, Ok(it)))),
                 Err(error) => {
                     let failed = match error.locked() {
@@ -572,7 +569,7 @@ impl<S: ActorSystem> Committer<S> {
             while let Some((batch, _)) = batches.take() {
                 let request = self.within_limit(|store| store.release(batch.rows.clone()));
                 // If this fails, the next owner takes the entities over.
-                let Err(error) = waiting_at_most(self.timeout / 10, request).await else { continue };
+                let Err(error) = waiting_at_most(self.lock_wait(), request).await else { continue };
                 tracing::debug!(error = %OneLine(&error), "entities could not be released");
                 let Some(locked) = error.locked() else { return };
                 batches.met_lock(batch, locked, |(id, _)| id);
@@ -634,7 +631,8 @@ impl<S: ActorSystem> Committer<S> {
         self.request(request).await.inspect(|_| self.meter.has_answered())
     }
 
-    async fn request<T>(
+    /// Sends a request that does not count as a sign of the store's life.
+    pub(crate) async fn request<T>(
         &self,
         request: impl for<'a> FnOnce(&'a dyn StateStore) -> BoxFuture<'a, Result<T, StoreError>>,
     ) -> Result<T, StoreError> {
@@ -679,6 +677,18 @@ const WENT_BACK: &str =
     "the store has lost confirmed changes, as after a restore or the promotion of a standby that lags";
 const NO_ENTRIES: &str = "its tables are stored as entries, but this store has none: a wrapper of a store has to pass \
                           `StateStore::entries` on";
+
+fn finish_unchanged<S: ActorSystem>(
+    activation: &Activation<S>,
+    replies: Vec<HeldReply>,
+    confirmed: Result<bool, StoreError>,
+) {
+    match confirmed {
+        Ok(true) => replies.into_iter().for_each(HeldReply::finish_confirmed),
+        Ok(false) => activation.lose(replies, FENCED, Outcome::NotExecuted),
+        Err(error) => activation.lose(replies, &error.to_string(), Outcome::NotExecuted),
+    }
+}
 
 fn one_each<T>(results: Result<Vec<T>, StoreError>, count: usize) -> Result<Vec<T>, StoreError> {
     match results? {

@@ -32,12 +32,17 @@ pub(crate) async fn list_kinds_regularly<S: ActorSystem>(committer: Weak<Committ
 }
 
 async fn list_kinds<S: ActorSystem>(committer: &Committer<S>, kind: &str) -> Result<Vec<String>, StoreError> {
-    if let Some(kinds) = committer.kinds().await? {
+    let Some(_running) = committer.unless_ending().await else { return Ok(Vec::new()) };
+    let listed = committer.request(|store| match store.inventory() {
+        Some(inventory) => Box::pin(async { inventory.kinds().await.map(Some) }),
+        None => Box::pin(std::future::ready(Ok(None))),
+    });
+    if let Some(kinds) = listed.await? {
         return Ok(kinds);
     }
     // Without an inventory, only one mistake is found: a moved type that has its former path as its name.
     let Some((_, name)) = kind.rsplit_once("::") else { return Ok(Vec::new()) };
     // Such a store may have no listings either.
-    let first = committer.keys(KeyRange::new(name, ""), 1).await.unwrap_or_default();
+    let first = committer.request(|store| store.keys(KeyRange::new(name, ""), 1)).await.unwrap_or_default();
     Ok(first.iter().map(|id| id.kind().into()).collect())
 }

@@ -34,7 +34,7 @@ pub(crate) async fn sweep_regularly<S: ActorSystem>(
         if !placement.is_here(&EntityId::new(&kind, "")) {
             continue;
         }
-        match committer.vacant(&kind, after.clone()).await {
+        match committer.request(|store| store.vacant(kind.to_string(), after.clone())).await {
             Ok(page) => {
                 // A release in an outdated epoch has no effect, and none removes a row that has got a state.
                 let left =

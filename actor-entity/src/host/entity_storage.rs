@@ -1,35 +1,38 @@
 //! Loads and saves the state of one entity, and does what is due for it.
 
 use std::{
+    any::Any,
     sync::{Arc, atomic::Ordering},
     time::SystemTime,
 };
 
 use actor_core::{
-    ActorId, ActorSystem, BoxFuture, DistributedActor, HeldReply, Local, OnceId, Outcome, PostMark, Presence, Storage,
-    SystemError, catch_panic,
+    ActorSystem, AnyLocal, BoxFuture, HeldReply, OnceId, Outcome, PostMark, Signature, SystemError, catch_panic,
 };
 use actor_wire::lock;
 use bytes::Bytes;
-use serde::{Serialize, de::DeserializeOwned};
 use tokio::time::Instant;
 
 use crate::{
     EntityId, Epoch, Record, StoreError,
-    collections::plain::creating,
+    collections::{
+        plain::creating,
+        scope::{self, TableChanges, Upgrade},
+    },
     host::{
-        Entity, Host, Loaded,
+        Entity, HostCore, Loaded,
         activation::{Activation, Stored},
+        entity_type::AnyState,
     },
     ledger::{
-        Ledger, Tables,
+        Ledger, Tables, journal,
         open_ledger::{OpenLedger, Update},
         posts::{marks::Verdict, receive::Receiving},
         reminders::{Tried, milliseconds},
         results::{NewResult, User},
     },
     live::subscribers::RowMark,
-    record::{self, Notes},
+    record::Notes,
     store::versions::RowVersion,
 };
 
@@ -38,12 +41,10 @@ const KEY_LENGTH_MAX: usize = 1024;
 /// The default of `Entities::keys_max`, with entries and without.
 const KEYS_MAX: usize = 1_000_000;
 const ROW_KEYS_MAX: usize = 10_000;
+/// How many activations a host keeps after their methods have failed.
+const FAILED_MAX: usize = 1024;
 
-impl<A> Host<A>
-where
-    A: DistributedActor + Default + Serialize + DeserializeOwned,
-    A::System: ActorSystem<ActorId = ActorId>,
-{
+impl<S: ActorSystem> HostCore<S> {
     /// Does what is due for an entity, and calls its next reminder. Returns `Ok(false)` if there is none, and `None` if the
     /// host was dropped in between.
     pub(crate) async fn call_reminder(&self, key: &str, tried: &Tried) -> Option<Result<bool, SystemError>> {
@@ -60,7 +61,7 @@ where
             _ => {}
         }
         let (entity, tried) = (Arc::downgrade(&entity), tried.clone());
-        Some(actor.call_reminder(move || entity.upgrade()?.take_due(&tried)).await)
+        Some(self.ty.call_reminder(&actor, Box::new(move || entity.upgrade()?.take_due(&tried))).await)
     }
 
     /// Claims an entity, if this node may run it.
@@ -90,32 +91,49 @@ where
         state: Option<&Record>,
         tables: &Tables,
         entries: Vec<(Bytes, Bytes)>,
-    ) -> Result<(A, Notes), Box<str>> {
+    ) -> Result<(AnyState, Notes), Box<str>> {
         let entries = tables.inside.as_ref().map_or(entries, |inside| inside.clone().into_iter().collect());
         // This runs the user's `Default` and `Deserialize`.
         let read = catch_panic(|| match state {
-            Some(state) => self.options.read(state, &tables.numbers, entries, &self.context),
-            None => Ok((creating(A::default), Notes::default())),
+            Some(Record { bytes, version, .. }) => {
+                let settings = &self.settings;
+                let upgrade = Upgrade { removed: &settings.removed_fields, migrates: *version != settings.version };
+                let decode = || self.ty.decode(bytes, *version, settings, &self.context);
+                let read = scope::loading(bytes, &tables.numbers, entries, upgrade, decode);
+                read.map_err(|why| format!("its state has version {version} and cannot be read: {why}").into())
+            }
+            None => Ok((creating(|| self.ty.create()), Notes::default())),
         });
         read.unwrap_or_else(|_| Err("reading its state panicked".into()))
     }
 
+    fn write(&self, state: &dyn Any, notes: &mut Notes) -> Result<(Record, Option<TableChanges>), Box<str>> {
+        let (remind_at, removed) = (notes.reminders.next()?, &self.settings.removed_fields);
+        let (bytes, tables) =
+            scope::saving(notes, removed, |notes| self.ty.encode(state, notes, removed, &self.context))?;
+        Ok((Record { bytes, version: self.settings.version, remind_at }, tables))
+    }
+
     /// Reads a row that this node has claimed. Deletes its state if that has expired.
-    async fn open(&self, id: &EntityId, epoch: Epoch, record: Option<Record>) -> Result<(A, Stored), Box<str>> {
+    async fn open(&self, id: &EntityId, epoch: Epoch, record: Option<Record>) -> Result<(AnyState, Stored), Box<str>> {
         if record.as_ref().is_some_and(|record| record.remind_at.is_some()) {
             self.alarm().note_used();
         }
         let record = record.unwrap_or_else(|| Record::deleted(&[], None));
         let ((mut ledger, mut state), rules) = (Ledger::split(record.clone())?, self.latest_rules());
         let has_expired = ledger.as_ref().is_some_and(|ledger| rules.has_expired(ledger));
-        let mut entries = Vec::new();
+        let (failed, mut entries) = (lock(&self.failed).remove(id), Vec::new());
         if let Some(ledger) = ledger.as_mut().filter(|it| it.is_long() || (it.tables.are_outside() && !has_expired)) {
-            entries = Box::pin(self.committer().read_entries(id, epoch)).await.map_err(|error| error.to_string())?;
-            ledger.read_entries(&mut entries)?;
+            entries = Box::pin(self.read_entries(id, epoch, ledger, failed.as_deref())).await?;
         }
+        let are_outside = ledger.as_ref().is_some_and(|ledger| ledger.tables.are_outside());
+        let table_entries = failed.filter(|_| are_outside).map(|_| entries.iter().cloned().collect());
         let (no_tables, kept) = (Tables::default(), state.as_ref().filter(|_| !has_expired));
         let (actor, notes) = self.read(kept, ledger.as_ref().map_or(&no_tables, |ledger| &ledger.tables), entries)?;
         let mut ledger = ledger.map(|ledger| OpenLedger::new(ledger, state.clone(), rules));
+        if let Some(open) = &mut ledger {
+            open.table_entries = table_entries;
+        }
         if let Some(open) = ledger.as_mut().filter(|_| has_expired) {
             open.delete(id);
             state = None;
@@ -124,24 +142,44 @@ where
         let has_state = state.is_some();
         // The entity stays new while it has this state. Its default may differ each time.
         if !has_state {
-            state = self.plain(&actor);
+            state = self.plain(&*actor);
         }
         Ok((actor, Stored { state, has_state, notes, ledger }))
     }
 
+    /// Completes a ledger, and returns the entries of its tables. Asks the store only for what a `failed` activation lacks.
+    async fn read_entries(
+        &self,
+        id: &EntityId,
+        epoch: Epoch,
+        ledger: &mut Ledger,
+        failed: Option<&Activation<S>>,
+    ) -> Result<Vec<(Bytes, Bytes)>, Box<str>> {
+        let read = |after| self.committer().read_entries(id, epoch, after);
+        let inherited =
+            failed.filter(|_| ledger.is_long()).and_then(|it| it.with_ledger(|open| ledger.inherit(&mut open.ledger)));
+        if ledger.is_long() && inherited.transpose()? != Some(true) {
+            let mut entries = read(None).await.map_err(|error| error.to_string())?;
+            return ledger.read_entries(&mut entries).map(|()| entries);
+        }
+        match failed.and_then(|it| it.with_ledger(|open| open.take_table_entries(&ledger.tables))?) {
+            Some(entries) => Ok(entries.into_iter().collect()),
+            None if ledger.tables.are_outside() => {
+                Ok(read(Some(Bytes::from_static(&journal::END))).await.map_err(|error| error.to_string())?)
+            }
+            None => Ok(Vec::new()),
+        }
+    }
+
     /// Returns a record by which a state is compared with another one. It has no notes, and contains its collections.
-    fn plain(&self, state: &A) -> Option<Record> {
-        let bytes = catch_panic(|| self.context.scope(|| record::unchecked(state))).ok()??;
+    fn plain(&self, state: &dyn Any) -> Option<Record> {
+        let bytes = catch_panic(|| self.context.scope(|| self.ty.encode_unchecked(state))).ok()??;
         Some(Record { bytes, version: 0, remind_at: None })
     }
 }
 
-impl<A> Entity<A>
-where
-    A: DistributedActor + Default + Serialize + DeserializeOwned,
-    A::System: ActorSystem<ActorId = ActorId>,
-{
-    async fn activate(self: Arc<Self>, actor: Local<A>) -> Result<A, SystemError> {
+impl<S: ActorSystem> Entity<S> {
+    async fn activate(self: Arc<Self>, actor: AnyLocal<S>) -> Result<AnyState, SystemError> {
         let (host, id) = (&self.host, &self.id);
         // Set first: an operator either sees this load and waits for it, or has added the gate before.
         self.is_loading.store(true, Ordering::SeqCst);
@@ -161,7 +199,7 @@ where
             storage_error(id, &why)
         })?;
         let has_ledger = stored.ledger.is_some();
-        let activation = Activation::new(id.clone(), epoch, actor.erase().downgrade(), stored);
+        let activation = Activation::new(id.clone(), epoch, actor.downgrade(), stored);
         activation.set_version(version);
         self.presence.confirm(asked_at.into_std());
         self.presence.note_call();
@@ -179,7 +217,7 @@ where
     }
 
     /// Sends the posts that are due, and saves what has changed in the ledger.
-    fn tend(&self, activation: &Arc<Activation<A::System>>) {
+    fn tend(&self, activation: &Arc<Activation<S>>) {
         let courier = &self.host.courier;
         let may_be_long = self.host.rules().may_be_long;
         activation.change_ledger(|open, epoch| {
@@ -196,16 +234,26 @@ where
     fn take_due(&self, tried: &Tried) -> Option<Box<str>> {
         let activation = self.activation()?;
         self.tend(&activation);
+        let (host, now) = (&self.host, self.host.alarm().now());
         // Without a method for them, reminders wait for a version of the program that has one.
-        let now = A::HAS_ON_REMINDER.then(|| self.host.alarm().now())?;
+        let waiting = activation.with_notes(|notes| notes.reminders.first()).filter(|(_, at)| *at <= now);
+        let unhandled = waiting.filter(|_| !host.ty.has_on_reminder()).map(|(name, _)| name);
+        let (is_posting, later_time) =
+            activation.with_ledger(|open| (open.ledger.outbox.has_work(), open.later_time())).unwrap_or_default();
+        if unhandled.is_some() || host.courier.is_stuck(&activation) {
+            host.alarm().stuck.pause(&self.id, unhandled, is_posting, now, later_time);
+        } else {
+            host.alarm().stuck.remove(&self.id);
+        }
+        let now = host.ty.has_on_reminder().then_some(now)?;
         activation.with_notes(|notes| notes.reminders.take_due(now, &mut lock(tried)))
     }
 
     /// Returns all that a method has changed.
     fn update(
         &self,
-        activation: &Activation<A::System>,
-        state: &A,
+        activation: &Activation<S>,
+        state: &dyn Any,
         reply: &mut HeldReply,
     ) -> Result<Update, SystemError> {
         let (host, mut effects) = (&self.host, reply.take_effects());
@@ -216,9 +264,9 @@ where
         }
         let renews = reply.is_mutating() || effects.as_ref().is_some_and(|effects| effects.replied.is_some());
         let is_initial = || host.plain(state).is_some_and(|plain| activation.is_initial(&plain));
-        // A method may post only while `is_new`, and must not do so twice.
+        // A method or a hook may post only while `is_new`, and must not do so twice. The post of a read creates nothing.
         let has_acted =
-            reply.is_mutating() && effects.as_ref().is_some_and(|it| !it.posts.is_empty() || it.expires_at.is_some());
+            effects.as_ref().is_some_and(|it| it.expires_at.is_some() || !(it.posts.is_empty() || reply.is_reading()));
         let stays_new = !has_acted
             && !activation.has_state()
             && activation.with_notes(|notes| notes.reminders.is_empty())
@@ -228,7 +276,7 @@ where
             return Ok(update);
         }
         activation.with_notes(|notes| {
-            let (record, tables) = host.options.write(state, notes, &host.context).map_err(|why| {
+            let (record, tables) = host.write(state, notes).map_err(|why| {
                 host.committer().meter.bad_state(&self.id, &why, "written");
                 storage_error(&self.id, &format!("its state cannot be written: {why}"))
             })?;
@@ -237,23 +285,16 @@ where
     }
 }
 
-impl<A> Storage<A> for Entity<A>
-where
-    A: DistributedActor + Default + Serialize + DeserializeOwned,
-    A::System: ActorSystem<ActorId = ActorId>,
-{
-    fn presence(&self) -> &Arc<Presence> {
-        &self.presence
-    }
-
-    fn load(&self, actor: Local<A>) -> BoxFuture<'static, Result<A, SystemError>> {
+/// The methods of [`Storage`](actor_core::Storage), for any type.
+impl<S: ActorSystem> Entity<S> {
+    pub(crate) fn load(&self, actor: AnyLocal<S>) -> BoxFuture<'static, Result<AnyState, SystemError>> {
         match self.me.upgrade() {
             Some(me) => Box::pin(me.activate(actor)),
             None => Box::pin(std::future::ready(Err(SystemError::ShuttingDown))),
         }
     }
 
-    fn confirm(&self) -> BoxFuture<'static, Result<bool, SystemError>> {
+    pub(crate) fn confirm(&self) -> BoxFuture<'static, Result<bool, SystemError>> {
         let (host, activation) = (self.host.clone(), self.activation());
         Box::pin(async move {
             let Some(activation) = activation else { return Ok(false) };
@@ -264,7 +305,7 @@ where
         })
     }
 
-    fn save(&self, state: Option<&A>, mut reply: HeldReply) {
+    pub(crate) fn save(&self, state: Option<&dyn Any>, mut reply: HeldReply) {
         let Some(activation) = self.activation() else { return };
         let update = match state.map(|state| self.update(&activation, state, &mut reply)).transpose() {
             Ok(update) => update,
@@ -284,55 +325,47 @@ where
         }
     }
 
-    fn result_of(&self, call: OnceId) -> Option<Bytes> {
+    pub(crate) fn result_of(&self, call: OnceId) -> Option<Bytes> {
         self.activation()?.with_ledger(|open| open.ledger.results.get(call))?
     }
 
-    fn keep_result(&self, call: OnceId, result: Bytes) {
-        self.keep_result_of("", call, result);
-    }
-
-    fn keep_result_of(&self, user: &str, call: OnceId, result: Bytes) {
+    pub(crate) fn keep_result(&self, user: &str, call: OnceId, result: Bytes, signature: Option<Signature>) {
         if let Some(activation) = self.activation() {
-            activation.keep_result(NewResult { user: User::named(user), call, result });
+            activation.keep_result(NewResult { user: User::named(user), call, result, signature });
         }
     }
 
-    fn has_room_for(&self, user: &str, call: OnceId) -> bool {
+    pub(crate) fn signature_of(&self, results: u64) -> Option<Signature> {
+        self.activation()?.with_ledger(|open| open.ledger.signatures.of_results(results).cloned())?
+    }
+
+    pub(crate) fn has_room_for(&self, user: &str, call: OnceId) -> bool {
         let default = || if self.host.rules().has_entry_store { KEYS_MAX } else { ROW_KEYS_MAX };
-        let (user, count_max) = (User::named(user), self.host.options.keys_max.unwrap_or_else(default));
+        let (user, count_max) = (User::named(user), self.host.settings.keys_max.unwrap_or_else(default));
         self.activation().and_then(|it| it.with_ledger(|open| open.ledger.results.has_room(user, call, count_max)))
             != Some(false)
     }
 
-    fn set_reminder(&self, name: &str, at: Option<SystemTime>) {
-        let at = at.map(|at| milliseconds(at.checked_add(self.host.options.clock_ahead).unwrap_or(at)));
+    pub(crate) fn set_reminder(&self, name: &str, at: Option<SystemTime>) {
+        let at = at.map(|at| milliseconds(at.checked_add(self.host.settings.clock_ahead).unwrap_or(at)));
         if let Some(loaded) = &*self.lock() {
             loaded.activation.with_notes(|notes| notes.reminders.set(name, at));
         }
     }
 
-    fn key(&self) -> Option<Arc<str>> {
-        Some(self.id.key().into())
-    }
-
-    fn is_new(&self) -> bool {
+    pub(crate) fn is_new(&self) -> bool {
         self.activation().is_none_or(|activation| !activation.has_state())
     }
 
-    fn present(&self) -> Vec<String> {
+    pub(crate) fn present(&self) -> Vec<String> {
         self.host.committer().watched.get(self.id.key()).map(|watchers| watchers.present()).unwrap_or_default()
     }
 
-    fn is_deleted(&self) -> bool {
-        self.activation().is_some_and(|activation| !activation.has_state() && activation.with_ledger(|_| ()).is_some())
-    }
-
-    fn admits(&self, post: &PostMark) -> bool {
+    pub(crate) fn admits(&self, post: &PostMark) -> bool {
         self.activation().is_some_and(|it| it.is_running() && it.verdict(post) == Verdict::Runs)
     }
 
-    fn unloaded(&self) {
+    pub(crate) fn unloaded(&self) {
         let loaded = self.lock().take();
         if let Some(Loaded { activation, actor }) = loaded {
             activation.end();
@@ -349,6 +382,14 @@ where
                 self.host.committer().save(activation.clone());
             }
             self.host.committer().release(activation.id.clone(), activation.release());
+            let has_entries = |open: &mut OpenLedger| open.ledger.is_long() || open.ledger.tables.are_outside();
+            if !self.is_unloading.swap(false, Ordering::Relaxed)
+                && activation.with_ledger(has_entries) == Some(true)
+                && let mut failed = lock(&self.host.failed)
+                && failed.len() < FAILED_MAX
+            {
+                failed.insert(self.id.clone(), activation.clone());
+            }
             self.host.was_unloaded();
             if activation.is_lost() {
                 self.host.watch_store();
@@ -361,24 +402,24 @@ where
     }
 }
 
-impl<A: DistributedActor> Receiving<A::System> for (Arc<Entity<A>>, Local<A>) {
-    fn running(&self) -> Option<Arc<Activation<A::System>>> {
+impl<S: ActorSystem> Receiving<S> for (Arc<Entity<S>>, AnyLocal<S>) {
+    fn running(&self) -> Option<Arc<Activation<S>>> {
         self.0.activation().filter(|activation| activation.is_running())
     }
 
-    fn load(&self) -> BoxFuture<'_, Result<Arc<Activation<A::System>>, SystemError>> {
+    fn load(&self) -> BoxFuture<'_, Result<Arc<Activation<S>>, SystemError>> {
         let (entity, actor) = self;
         Box::pin(async move {
             // The posts are checked at their turn, even if this activation has ended by then.
             let (sender, loaded) = tokio::sync::oneshot::channel();
-            let entity = entity.clone();
-            actor.when_loaded(move || drop(sender.send(entity.activation()))).await?;
+            let (ty, entity) = (&entity.host.ty, entity.clone());
+            ty.when_loaded(actor, Box::new(move || drop(sender.send(entity.activation())))).await?;
             loaded.await.ok().flatten().ok_or(SystemError::ActorStopped { outcome: Outcome::NotExecuted })
         })
     }
 
     fn check_owned(&self) -> BoxFuture<'_, Result<(), SystemError>> {
-        Box::pin(async move { self.1.call_reminder(|| None).await.map(drop) })
+        Box::pin(async move { self.0.host.ty.call_reminder(&self.1, Box::new(|| None)).await.map(drop) })
     }
 }
 

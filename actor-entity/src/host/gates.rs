@@ -22,7 +22,12 @@ impl Gates {
     /// Returns the gate of a key, which exists for as long as it is held.
     pub(crate) fn find_or_add(&self, key: &str) -> Gate {
         let mut gates = lock(&self.0);
-        gates.retain(|_, gate| gate.strong_count() > 0);
+        // Only when the table is full, so that adding takes constant time on average.
+        if gates.len() == gates.capacity() {
+            gates.retain(|_, gate| gate.strong_count() > 0);
+            let used = gates.len();
+            gates.reserve(used);
+        }
         let gate = gates.get(key).and_then(Weak::upgrade).unwrap_or_default();
         gates.insert(key.into(), Arc::downgrade(&gate));
         gate

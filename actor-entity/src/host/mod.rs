@@ -3,15 +3,16 @@
 pub(crate) mod activation;
 pub(crate) mod any_host;
 pub(crate) mod entity_storage;
+pub(crate) mod entity_type;
 pub(crate) mod gates;
 pub(crate) mod loaded;
 pub(crate) mod options;
 pub(crate) mod placement;
 pub(crate) mod report;
+pub(crate) mod typed;
 
 use std::{
     collections::{HashMap, hash_map::Entry},
-    fmt,
     future::poll_fn,
     pin::pin,
     sync::{
@@ -23,27 +24,26 @@ use std::{
 };
 
 use actor_core::{
-    ActorId, ActorSystem, AnyLocal, BoxFuture, DecodeContext, DistributedActor, Local, NodeId, Pauses, Presence,
-    SystemError, WeakLocal, spawn_stored,
+    ActorSystem, AnyLocal, BoxFuture, DecodeContext, NodeId, Pauses, Presence, SystemError, WeakAnyLocal,
 };
 use actor_wire::lock;
-use serde::{Serialize, de::DeserializeOwned};
 use tokio::{
     sync::Notify,
     time::{Instant, sleep, timeout},
 };
 
 use crate::{
-    Claim, Claimed, Delivery, Entities, EntityId, EntityReport, Epoch, KeyRange, OpenPost, Placement, Receipt, Record,
-    RunPost, StoreError, StoreReport,
+    Claim, Claimed, Delivery, EntityId, EntityReport, Epoch, KeyRange, OpenPost, Placement, Receipt, Record, RunPost,
+    StoreError, StoreReport,
     commit::{committer::Committer, kinds::list_kinds_regularly, probe::StoreProbe, sweep::sweep_regularly},
     host::{
         activation::Activation,
         any_host::AnyHost,
+        entity_type::EntityType,
         gates::Gates,
         loaded::{Listed, LoadedEntities},
+        options::Settings,
     },
-    kind_of,
     ledger::{
         former_hosts::FormerHosts,
         open_ledger::Rules,
@@ -63,81 +63,82 @@ const UNLOAD_PAUSE: Duration = Duration::from_millis(100);
 /// The pauses between questions to a former owner.
 const PAUSES: Pauses = Pauses::new(Duration::from_millis(5), Duration::from_millis(200));
 
-/// Keeps the entities of type `A` on one node. For actor systems.
-pub struct Host<A: DistributedActor> {
+/// Keeps the entities of one type on one node. It knows that type only as an [`EntityType`].
+pub(crate) struct HostCore<S: ActorSystem> {
     me: Weak<Self>,
     kind: Arc<str>,
-    system: A::System,
-    pub(crate) options: Entities<A>,
+    system: S,
+    pub(crate) ty: Box<dyn EntityType<S>>,
+    pub(crate) settings: Settings,
     rules: Rules,
     former_hosts: FormerHosts,
     placement: Arc<dyn Placement>,
     pub(crate) context: DecodeContext,
-    pub(crate) courier: Arc<Courier<A::System>>,
-    committer: Arc<Committer<A::System>>,
+    pub(crate) courier: Arc<Courier<S>>,
+    committer: Arc<Committer<S>>,
     pub(crate) gates: Gates,
     /// The entities to which this node has references, by the first part of their ids. A table by key would have to follow
     /// a pointer for each entry whenever it grows.
-    known: Mutex<HashMap<NodeId, KnownEntity<A>>>,
-    loaded: Mutex<LoadedEntities<Entity<A>>>,
+    known: Mutex<HashMap<NodeId, KnownEntity<S>>>,
+    loaded: Mutex<LoadedEntities<Entity<S>>>,
+    /// The activations that a failed method has ended since the last check for idle entities. The next load takes their
+    /// entries, instead of reading them all from the store again.
+    failed: Mutex<HashMap<EntityId, Arc<Activation<S>>>>,
     all_unloaded: Notify,
-    store_watch: Arc<StoreProbe<A::System>>,
+    store_watch: Arc<StoreProbe<S>>,
     is_closed: AtomicBool,
-    node: NodeId,
+    pub(crate) node: NodeId,
 }
 
-struct KnownEntity<A: DistributedActor> {
-    actor: WeakLocal<A>,
-    entity: Weak<Entity<A>>,
+struct KnownEntity<S: ActorSystem> {
+    actor: WeakAnyLocal<S>,
+    entity: Weak<Entity<S>>,
 }
 
-impl<A> Host<A>
-where
-    A: DistributedActor + Default + Serialize + DeserializeOwned,
-    A::System: ActorSystem<ActorId = ActorId>,
-{
-    /// Creates the host of a type on `system`, which is known to the store as `node`. Its reminders are not called yet.
-    pub(crate) fn without_reminders(
-        system: &A::System,
+impl<S: ActorSystem> HostCore<S> {
+    /// Creates the host of a type on `system`, which is known to the store as `node`. No entity is woken yet.
+    pub(crate) fn new(
+        system: &S,
         node: NodeId,
-        mut options: Entities<A>,
+        (ty, mut settings): (Box<dyn EntityType<S>>, Settings),
         placement: Arc<dyn Placement>,
     ) -> Arc<Self> {
-        let system = system.unguarded();
-        let is_shared = options.is_shared();
+        let (system, kind) = (system.unguarded(), ty.kind());
+        let is_shared = settings.is_shared();
         if !is_shared {
-            options.stale_max = Duration::MAX;
+            settings.stale_max = Duration::MAX;
         }
         let committer = Committer::new(
-            options.store.take(),
+            settings.store.take(),
             node,
             system.clone(),
             placement.clone(),
-            options.store_timeout,
-            Alarm::new(options.clock_ahead),
+            settings.store_timeout,
+            Alarm::new(settings.clock_ahead),
         );
         let milliseconds = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
-        let (lifetime, clock_ahead) = (options.expire_after.map(milliseconds), milliseconds(options.clock_ahead));
+        let (lifetime, clock_ahead) = (settings.expire_after.map(milliseconds), milliseconds(settings.clock_ahead));
         let rules = Rules { lifetime, has_entry_store: committer.has_entries(), may_be_long: false, clock_ahead };
-        let store_watch = StoreProbe::new(&committer, placement.clone(), kind_of::<A>().into());
+        let store_watch = StoreProbe::new(&committer, placement.clone(), kind.into());
         // A store of this process alone does not go away by itself.
         if is_shared {
             let checking = StoreProbe::check_regularly(Arc::downgrade(&store_watch));
             drop(system.execute(Box::pin(async move { checking.await.unwrap_or_default() })));
         }
-        let sweeping = sweep_regularly(Arc::downgrade(&committer), Arc::downgrade(&placement), kind_of::<A>().into());
+        let sweeping = sweep_regularly(Arc::downgrade(&committer), Arc::downgrade(&placement), kind.into());
         drop(system.execute(Box::pin(sweeping)));
-        drop(system.execute(Box::pin(list_kinds_regularly(Arc::downgrade(&committer), kind_of::<A>()))));
+        drop(system.execute(Box::pin(list_kinds_regularly(Arc::downgrade(&committer), kind))));
         Arc::new_cyclic(|me| Self {
             me: me.clone(),
-            kind: kind_of::<A>().into(),
+            kind: kind.into(),
             context: DecodeContext::new(system.clone()),
-            courier: Courier::new::<A>(system.clone(), placement.clone(), committer.clone(), {
+            courier: Courier::new(system.clone(), placement.clone(), committer.clone(), ty.call_reply(), {
                 let me: Weak<Self> = me.clone();
                 Box::new(move |key| me.upgrade()?.known(key)?.0.activation())
             }),
             system,
-            options,
+            ty,
+            settings,
             rules,
             former_hosts: FormerHosts::new(),
             placement,
@@ -145,6 +146,7 @@ where
             gates: Gates::default(),
             known: Mutex::default(),
             loaded: Mutex::new(LoadedEntities::new()),
+            failed: Mutex::default(),
             all_unloaded: Notify::new(),
             store_watch,
             is_closed: AtomicBool::new(false),
@@ -152,7 +154,7 @@ where
         })
     }
 
-    fn find(&self, key: &str) -> Option<Local<A>> {
+    fn find(&self, key: &str) -> Option<AnyLocal<S>> {
         let actor_id = actor_id(&self.kind, key);
         let mut known = lock(&self.known);
         if let Some(actor) = known.get(&actor_id.node()).and_then(|known| known.actor.upgrade()) {
@@ -160,7 +162,7 @@ where
         }
         let entity = Entity::new(self.me.upgrade()?, EntityId::of(self.kind.clone(), key.into()));
         let weak = Arc::downgrade(&entity);
-        let actor = spawn_stored(&self.system, actor_id, entity);
+        let actor = self.ty.spawn(&self.system, actor_id, entity);
         known.insert(actor_id.node(), KnownEntity { actor: actor.downgrade(), entity: weak });
         Some(actor)
     }
@@ -192,12 +194,10 @@ where
     }
 
     /// Returns an entity and its actor. Returns `None` only while the host is dropped.
-    pub(crate) fn with_actor(&self, key: &str) -> Option<(Arc<Entity<A>>, Local<A>)> {
+    pub(crate) fn with_actor(&self, key: &str) -> Option<(Arc<Entity<S>>, AnyLocal<S>)> {
         self.known(key).or_else(|| self.find(key).and_then(|_kept| self.known(key)))
     }
-}
 
-impl<A: DistributedActor> Host<A> {
     pub(crate) fn kind(&self) -> &str {
         &self.kind
     }
@@ -218,7 +218,7 @@ impl<A: DistributedActor> Host<A> {
         self.committer.alarm()
     }
 
-    pub(crate) fn system(&self) -> &A::System {
+    pub(crate) fn system(&self) -> &S {
         &self.system
     }
 
@@ -226,7 +226,7 @@ impl<A: DistributedActor> Host<A> {
         &*self.placement
     }
 
-    pub(crate) fn committer(&self) -> &Arc<Committer<A::System>> {
+    pub(crate) fn committer(&self) -> &Arc<Committer<S>> {
         &self.committer
     }
 
@@ -235,7 +235,7 @@ impl<A: DistributedActor> Host<A> {
     }
 
     /// Returns an entity and its actor, if there are references to it.
-    fn known(&self, key: &str) -> Option<(Arc<Entity<A>>, Local<A>)> {
+    fn known(&self, key: &str) -> Option<(Arc<Entity<S>>, AnyLocal<S>)> {
         let node = actor_id(&self.kind, key).node();
         // Upgraded without the lock, because dropping the last reference takes it.
         let known = lock(&self.known).get(&node).map(|known| (known.entity.clone(), known.actor.clone()));
@@ -243,7 +243,7 @@ impl<A: DistributedActor> Host<A> {
     }
 
     /// Removes an entity without references.
-    fn forget(&self, entity: &Entity<A>) {
+    fn forget(&self, entity: &Entity<S>) {
         let node = entity.id.actor_id().node();
         let mut known = lock(&self.known);
         // It may have been referred to again since.
@@ -255,18 +255,18 @@ impl<A: DistributedActor> Host<A> {
     }
 
     /// Notes that an entity was loaded. Unloads another one if there are too many.
-    pub(crate) fn was_loaded(&self, entity: &Arc<Entity<A>>) {
+    pub(crate) fn was_loaded(&self, entity: &Arc<Entity<S>>) {
         let (victim, begins) = {
             let mut loaded = lock(&self.loaded);
             loaded.add(entity);
-            let victim = if loaded.count > self.options.loaded_max { loaded.next_victim() } else { None };
+            let victim = if loaded.count > self.settings.loaded_max { loaded.next_victim() } else { None };
             (victim, !std::mem::replace(&mut loaded.is_checking, true))
         };
         if let Some(victim) = victim {
             victim.unload();
         }
         if begins {
-            drop(self.system.execute(Box::pin(check_regularly(self.me.clone(), self.options.idle))));
+            drop(self.system.execute(Box::pin(check_regularly(self.me.clone(), self.settings.idle))));
         }
     }
 
@@ -289,8 +289,8 @@ impl<A: DistributedActor> Host<A> {
         let actors: Vec<_> = lock(&self.known).values().map(|known| known.actor.clone()).collect();
         // All marks are queued first, so that calls which keep coming do not add up.
         let mut draining = Vec::new();
-        for actor in actors.iter().filter_map(WeakLocal::upgrade) {
-            let mut drained = Box::pin(async move { actor.drained().await });
+        for actor in actors.iter().filter_map(WeakAnyLocal::upgrade) {
+            let mut drained = self.ty.drained(&actor);
             if poll_fn(|cx| Poll::Ready(drained.as_mut().poll(cx).is_pending())).await {
                 draining.push(drained);
             }
@@ -320,10 +320,11 @@ impl<A: DistributedActor> Host<A> {
 }
 
 /// Unloads idle entities. Ends when none is loaded.
-async fn check_regularly<A: DistributedActor>(host: Weak<Host<A>>, idle: Duration) {
+async fn check_regularly<S: ActorSystem>(host: Weak<HostCore<S>>, idle: Duration) {
     loop {
         sleep(idle / UNUSED_CHECKS.into()).await;
         let Some(host) = host.upgrade() else { return };
+        drop(std::mem::take(&mut *lock(&host.failed)));
         let entities = {
             let mut loaded = lock(&host.loaded);
             loaded.is_checking = loaded.count > 0;
@@ -337,24 +338,20 @@ async fn check_regularly<A: DistributedActor>(host: Weak<Host<A>>, idle: Duratio
     }
 }
 
-impl<A> AnyHost<A::System> for Host<A>
-where
-    A: DistributedActor + Default + Serialize + DeserializeOwned,
-    A::System: ActorSystem<ActorId = ActorId>,
-{
+impl<S: ActorSystem> AnyHost<S> for HostCore<S> {
     fn kind(&self) -> &str {
         &self.kind
     }
 
     fn reads_kind(&self, kind: &str) -> bool {
-        *self.kind == *kind || self.options.former_kinds.contains(&kind)
+        *self.kind == *kind || self.settings.former_kinds.contains(&kind)
     }
 
-    fn entity(&self, key: &str) -> Option<AnyLocal<A::System>> {
-        self.find(key).map(|entity| entity.erase())
+    fn entity(&self, key: &str) -> Option<AnyLocal<S>> {
+        self.find(key)
     }
 
-    fn watch(&self, key: &str) -> Option<(AnyLocal<A::System>, Watch)> {
+    fn watch(&self, key: &str) -> Option<(AnyLocal<S>, Watch)> {
         self.begin_watch(key)
     }
 
@@ -369,7 +366,8 @@ where
 
     fn store_report(&self) -> StoreReport {
         let (failing_posts, damage) = (self.courier.failures.report(), self.committer.damage());
-        StoreReport { failing_posts, damage, ..self.committer.meter.report() }
+        let unhandled_reminders = self.alarm().stuck.unhandled(self.alarm().now());
+        StoreReport { failing_posts, damage, unhandled_reminders, ..self.committer.meter.report() }
     }
 
     fn search(&self, text: &str, limit: usize) -> Vec<EntityReport> {
@@ -398,7 +396,7 @@ where
     }
 
     fn arrive(&self, key: &str) -> bool {
-        let is_here = |(entity, _): &(Arc<Entity<A>>, _)| self.placement.is_here(&entity.id);
+        let is_here = |(entity, _): &(Arc<Entity<S>>, _)| self.placement.is_here(&entity.id);
         self.known(key).filter(is_here).map(|(entity, _)| entity.presence.set_here(true)).is_some()
     }
 
@@ -433,12 +431,11 @@ where
         &'a self,
         key: &'a str,
         delivery: &'a Delivery,
-        run: RunPost<'a, A::System>,
+        run: RunPost<'a, S>,
     ) -> BoxFuture<'a, Result<Receipt, SystemError>> {
         Box::pin(async move {
             let entity = self.with_actor(key).ok_or(SystemError::ShuttingDown)?;
-            let actor = entity.1.erase();
-            receive(&entity, &self.committer, delivery, &|attempt| run(&actor, attempt)).await
+            receive(&entity, &self.committer, delivery, &|attempt| run(&entity.1, attempt)).await
         })
     }
 
@@ -493,48 +490,45 @@ where
     }
 }
 
-impl<A: DistributedActor> fmt::Debug for Host<A> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Host").field("kind", &self.kind).field("options", &self.options).finish_non_exhaustive()
-    }
-}
-
 /// An entity that this node has a reference to, or has loaded.
-pub(crate) struct Entity<A: DistributedActor> {
+pub(crate) struct Entity<S: ActorSystem> {
     pub(crate) me: Weak<Self>,
-    pub(crate) host: Arc<Host<A>>,
+    pub(crate) host: Arc<HostCore<S>>,
     pub(crate) id: EntityId,
-    loaded: Mutex<Option<Loaded<A>>>,
+    loaded: Mutex<Option<Loaded<S>>>,
     pub(crate) presence: Arc<Presence>,
     /// How many checks in a row have found it unused.
     pub(crate) unused_checks: AtomicU8,
     /// `true` while it is in the host's list of loaded entities.
     is_listed: AtomicBool,
     pub(crate) is_loading: AtomicBool,
+    /// `true` if the host has asked the loaded state to end.
+    is_unloading: AtomicBool,
 }
 
-pub(crate) struct Loaded<A: DistributedActor> {
-    pub(crate) activation: Arc<Activation<A::System>>,
+pub(crate) struct Loaded<S: ActorSystem> {
+    pub(crate) activation: Arc<Activation<S>>,
     /// Keeps the state loaded.
-    pub(crate) actor: Local<A>,
+    pub(crate) actor: AnyLocal<S>,
 }
 
-impl<A: DistributedActor> Entity<A> {
-    fn new(host: Arc<Host<A>>, id: EntityId) -> Arc<Self> {
+impl<S: ActorSystem> Entity<S> {
+    fn new(host: Arc<HostCore<S>>, id: EntityId) -> Arc<Self> {
         let is_here = host.placement.is_here(&id) && host.placement.is_settled(&id);
         Arc::new_cyclic(|me| Self {
             me: me.clone(),
-            presence: Arc::new(Presence::new(is_here).stale_max(host.options.stale_max)),
+            presence: Arc::new(Presence::new(is_here).stale_max(host.settings.stale_max)),
             host,
             id,
             loaded: Mutex::new(None),
             unused_checks: AtomicU8::new(0),
             is_listed: AtomicBool::new(false),
             is_loading: AtomicBool::new(false),
+            is_unloading: AtomicBool::new(false),
         })
     }
 
-    pub(crate) fn activation(&self) -> Option<Arc<Activation<A::System>>> {
+    pub(crate) fn activation(&self) -> Option<Arc<Activation<S>>> {
         Some(self.lock().as_ref()?.activation.clone())
     }
 
@@ -552,8 +546,9 @@ impl<A: DistributedActor> Entity<A> {
 
     /// Unloads the entity when its running method has ended. It is loaded again if calls wait.
     pub(crate) fn unload(&self) {
-        let actor = self.lock().as_ref().map(|loaded| loaded.actor.erase());
+        let actor = self.lock().as_ref().map(|loaded| loaded.actor.clone());
         if let Some(actor) = actor {
+            self.is_unloading.store(true, Ordering::Relaxed);
             actor.stop();
         }
     }
@@ -581,26 +576,27 @@ impl<A: DistributedActor> Entity<A> {
     }
 
     /// Runs the waiting calls and unloads the entity. Those that have come since follow it to its new node.
-    async fn let_go(&self, actor: Local<A>) {
-        actor.drained().await;
+    async fn let_go(&self, actor: AnyLocal<S>) {
+        self.host.ty.drained(&actor).await;
         self.unload();
-        actor.drained().await;
+        self.host.ty.drained(&actor).await;
     }
 
     /// Drops the state at once.
     pub(crate) fn end(&self) {
-        let actor = self.lock().as_ref().map(|loaded| loaded.actor.erase());
+        let actor = self.lock().as_ref().map(|loaded| loaded.actor.clone());
         if let Some(actor) = actor {
+            self.is_unloading.store(true, Ordering::Relaxed);
             actor.stop_now();
         }
     }
 
-    pub(crate) fn lock(&self) -> MutexGuard<'_, Option<Loaded<A>>> {
+    pub(crate) fn lock(&self) -> MutexGuard<'_, Option<Loaded<S>>> {
         lock(&self.loaded)
     }
 }
 
-impl<A: DistributedActor> Listed for Entity<A> {
+impl<S: ActorSystem> Listed for Entity<S> {
     fn is_loaded(&self) -> bool {
         self.lock().is_some()
     }
@@ -614,7 +610,7 @@ impl<A: DistributedActor> Listed for Entity<A> {
     }
 }
 
-impl<A: DistributedActor> Drop for Entity<A> {
+impl<S: ActorSystem> Drop for Entity<S> {
     fn drop(&mut self) {
         self.host.forget(self);
     }

@@ -1,14 +1,12 @@
 //! How a node keeps the entities of one type.
 
-use std::{collections::BTreeMap, fmt, sync::Arc, time::Duration};
+use std::{fmt, sync::Arc, time::Duration};
 
 use actor_core::DecodeContext;
-use bytes::Bytes;
 use serde::de::DeserializeOwned;
 
 use crate::{
-    Record, StateStore,
-    collections::scope::{self, TableChanges, Upgrade},
+    StateStore,
     record::{self, Notes},
 };
 
@@ -23,7 +21,43 @@ use crate::{
 /// # struct Account;
 /// let accounts = Entities::<Account>::new(MemoryStore::new()).idle(Duration::from_secs(600)).loaded_max(50_000);
 /// ```
+///
+/// # What can be stored
+/// States are stored under the name of their type, without its module. Each instance of a generic type has its own
+/// name, such as `Cell<u8>`.
+///
+/// Before a node saves a state, it checks that the state would load unchanged. It compares only what `Serialize`
+/// writes, and ignores the order of lists. The node refuses:
+///
+/// - a `u128` or `i128` inside a type with `flatten`, `tag` or `untagged`;
+/// - a field that `skip_serializing_if` leaves out, unless its `default` gives the same value;
+/// - a field with `skip_deserializing`, unless it is in a plain struct without aliases, where it loads as its default;
+/// - a variant of an untagged enum that would be read as an earlier variant;
+/// - a value that its own `try_from` or `deserialize_with` rejects or changes;
+/// - a `Streaming`;
+/// - a value that is nested more than 8,192 levels deep.
+///
+/// # Unknown fields
+/// A program keeps the stored fields that it does not know, because a newer program may have written them. If it
+/// changes the value that has such a field, the field is kept as follows:
+///
+/// | the unknown field is in | it stays with | it is dropped when |
+/// |---|---|---|
+/// | a struct | that place in the state, even if a method assigns a new struct to it | the place becomes `None`, or another variant |
+/// | a value of a map or a `Table` | the value's key | the key is removed |
+/// | an element of a list or a set | an equal element, or else the element that has the same position and the same first field | the element is removed |
+/// | a line of a `Log` | that line. If a method builds the log again, it stays with an equal line | the line is removed |
+///
+/// In two cases, the node cannot tell where the field belongs, so it refuses the change. One call removes the element
+/// that has the field, and adds another one. Or a call moves the value to another place without changing it. If a call
+/// both moves and changes the value, that counts as removing it, and the field is dropped.
 pub struct Entities<A> {
+    pub(crate) settings: Settings,
+    pub(super) migrations: Vec<(u32, Migration<A>)>,
+}
+
+/// The part of [`Entities`] that does not depend on the type.
+pub(crate) struct Settings {
     /// Taken by the host.
     pub(crate) store: Option<Arc<dyn StateStore>>,
     pub(crate) idle: Duration,
@@ -34,44 +68,30 @@ pub struct Entities<A> {
     pub(crate) stale_max: Duration,
     pub(crate) expire_after: Option<Duration>,
     pub(crate) clock_ahead: Duration,
-    version: u32,
-    migrations: BTreeMap<u32, Migration<A>>,
-    removed_fields: Vec<Box<str>>,
+    pub(super) version: u32,
+    pub(super) removed_fields: Vec<Box<str>>,
     /// The other kinds under which the host looks for states.
     pub(crate) former_kinds: Vec<&'static str>,
 }
 
-type Migration<A> = Box<dyn Fn(&[u8], &DecodeContext) -> Result<(A, Notes), Box<str>> + Send + Sync>;
+pub(super) type Migration<A> = Box<dyn Fn(&[u8], &DecodeContext) -> Result<(A, Notes), Box<str>> + Send + Sync>;
 
 impl<A> Entities<A> {
     /// Keeps entities in this store.
     pub fn new(store: impl StateStore) -> Self {
-        Self {
-            store: Some(Arc::new(store)),
-            idle: Duration::from_secs(120),
-            loaded_max: 100_000,
-            keys_max: None,
-            store_timeout: Duration::from_secs(5),
-            stale_max: Duration::from_secs(2),
-            expire_after: None,
-            clock_ahead: Duration::ZERO,
-            version: 1,
-            migrations: BTreeMap::new(),
-            removed_fields: Vec::new(),
-            former_kinds: Vec::new(),
-        }
+        Self { settings: Settings::new(Arc::new(store)), migrations: Vec::new() }
     }
 
     /// Returns `false` if the store belongs to a single process.
     #[must_use]
     pub fn is_shared(&self) -> bool {
-        self.store.as_ref().is_none_or(|store| store.is_shared())
+        self.settings.is_shared()
     }
 
     /// Unloads an entity that was not called for this time. The default is 2 minutes.
     #[must_use]
     pub fn idle(mut self, time: Duration) -> Self {
-        self.idle = time.max(Duration::from_millis(1));
+        self.settings.idle = time.max(Duration::from_millis(1));
         self
     }
 
@@ -79,7 +99,7 @@ impl<A> Entities<A> {
     /// is 100,000.
     #[must_use]
     pub fn loaded_max(mut self, count: usize) -> Self {
-        self.loaded_max = count.max(1);
+        self.settings.loaded_max = count.max(1);
         self
     }
 
@@ -90,7 +110,7 @@ impl<A> Entities<A> {
     /// [entries](StateStore::entries), where each change writes all keys.
     #[must_use]
     pub fn keys_max(mut self, count: usize) -> Self {
-        self.keys_max = Some(count.max(1));
+        self.settings.keys_max = Some(count.max(1));
         self
     }
 
@@ -99,7 +119,7 @@ impl<A> Entities<A> {
     /// Calls whose change was not confirmed by then fail with the outcome `Unknown`.
     #[must_use]
     pub fn store_timeout(mut self, timeout: Duration) -> Self {
-        self.store_timeout = timeout;
+        self.settings.store_timeout = timeout;
         self
     }
 
@@ -108,9 +128,12 @@ impl<A> Entities<A> {
     /// Another node may take an entity over without this one knowing, during a pause or a partition. So a method with
     /// `&self` first asks the store if that has not confirmed the owner for this time. With zero, each read asks, and none
     /// is stale. A store that is not [shared](StateStore::is_shared) is not asked.
+    ///
+    /// A read that has to ask fails if the store is down. The time is measured with the monotonic clock, which on some
+    /// systems stops while the machine sleeps.
     #[must_use]
     pub fn stale_max(mut self, time: Duration) -> Self {
-        self.stale_max = time;
+        self.settings.stale_max = time;
         self
     }
 
@@ -118,11 +141,13 @@ impl<A> Entities<A> {
     /// entities stay forever.
     ///
     /// Reads and reminders do not extend the time. An entity that was stored without it gets it with its next change.
-    /// An import counts as a change.
+    /// An import counts as a change. If you change the time, the new one also counts for stored entities.
     /// [`Context::expire_after`](actor_core::Context::expire_after) sets another time for one entity.
+    ///
+    /// To apply a shorter time, one host goes through the stored rows in the background.
     #[must_use]
     pub fn expire_after(mut self, time: Duration) -> Self {
-        self.expire_after = Some(time);
+        self.settings.expire_after = Some(time);
         self
     }
 
@@ -130,7 +155,7 @@ impl<A> Entities<A> {
     #[doc(hidden)]
     #[must_use]
     pub fn clock_ahead(mut self, time: Duration) -> Self {
-        self.clock_ahead = time;
+        self.settings.clock_ahead = time;
         self
     }
 
@@ -140,7 +165,7 @@ impl<A> Entities<A> {
     /// other changes, raise the version and say how to [migrate](Self::migrate) from the old one.
     #[must_use]
     pub fn version(mut self, version: u32) -> Self {
-        self.version = version;
+        self.settings.version = version;
         self
     }
 
@@ -158,7 +183,7 @@ impl<A> Entities<A> {
     /// ```
     #[must_use]
     pub fn remove_field(mut self, name: &str) -> Self {
-        self.removed_fields.push(name.into());
+        self.settings.removed_fields.push(name.into());
         self
     }
 
@@ -187,39 +212,8 @@ impl<A> Entities<A> {
             let (old, notes) = record::decode_old(bytes, context)?;
             Ok((migrate(old), notes))
         });
-        self.migrations.insert(from, migration);
+        self.migrations.push((from, migration));
         self
-    }
-}
-
-impl<A: serde::Serialize + DeserializeOwned> Entities<A> {
-    pub(crate) fn write(
-        &self,
-        state: &A,
-        notes: &mut Notes,
-        context: &DecodeContext,
-    ) -> Result<(Record, Option<TableChanges>), Box<str>> {
-        let (remind_at, removed) = (notes.reminders.next()?, &self.removed_fields);
-        let (bytes, tables) = scope::saving(notes, removed, |notes| record::encode(state, notes, removed, context))?;
-        Ok((Record { bytes, version: self.version, remind_at }, tables))
-    }
-
-    /// Reads a state. `tables` are the numbers of its collections.
-    pub(crate) fn read(
-        &self,
-        record: &Record,
-        tables: &[u64],
-        entries: Vec<(Bytes, Bytes)>,
-        context: &DecodeContext,
-    ) -> Result<(A, Notes), Box<str>> {
-        let version = record.version;
-        let upgrade = Upgrade { removed: &self.removed_fields, migrates: version != self.version };
-        let read = scope::loading(&record.bytes, tables, entries, upgrade, || match self.migrations.get(&version) {
-            _ if version == self.version => record::decode(&record.bytes, &self.removed_fields, context),
-            Some(migrate) => migrate(&record.bytes, context),
-            None => Err(format!("this program reads version {}", self.version).into()),
-        });
-        read.map_err(|why| format!("its state has version {version} and cannot be read: {why}").into())
     }
 }
 
@@ -230,6 +224,34 @@ impl<A, S: StateStore> From<S> for Entities<A> {
 }
 
 impl<A> fmt::Debug for Entities<A> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.settings.fmt(f)
+    }
+}
+
+impl Settings {
+    fn new(store: Arc<dyn StateStore>) -> Self {
+        Self {
+            store: Some(store),
+            idle: Duration::from_secs(120),
+            loaded_max: 100_000,
+            keys_max: None,
+            store_timeout: Duration::from_secs(5),
+            stale_max: Duration::from_secs(2),
+            expire_after: None,
+            clock_ahead: Duration::ZERO,
+            version: 1,
+            removed_fields: Vec::new(),
+            former_kinds: Vec::new(),
+        }
+    }
+
+    pub(super) fn is_shared(&self) -> bool {
+        self.store.as_ref().is_none_or(|store| store.is_shared())
+    }
+}
+
+impl fmt::Debug for Settings {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Entities")
             .field("idle", &self.idle)

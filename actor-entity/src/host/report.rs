@@ -42,6 +42,9 @@ pub struct StoreReport {
     /// The kinds of which the store had states when the host last looked, which it does every hour.
     #[doc(hidden)]
     pub kinds: Vec<String>,
+    /// How many entities have due reminders that the type has no method for, and one of them with its reminder.
+    #[doc(hidden)]
+    pub unhandled_reminders: Option<(usize, EntityId, Box<str>)>,
 }
 
 /// A post that has failed, and will be tried again. For actor systems.
@@ -156,7 +159,8 @@ impl StoreMeter {
 
     /// Reports an entity for which the store has failed. It may have found the state damaged.
     pub(crate) fn not_loaded(&self, id: &EntityId, error: &StoreError) {
-        {
+        // The store works, and another node would meet the same lock.
+        if error.locked().is_none() {
             let unloaded = &mut self.lock().unloaded;
             unloaded.retain(|(known, ..)| known != id);
             unloaded.truncate(UNLOADED_MAX - 1);

@@ -24,7 +24,7 @@ use crate::Edit;
 
 /// What the key of each entry begins with, and the first key behind them.
 const START: [u8; 8] = [0; 8];
-static END: [u8; 8] = 1_u64.to_be_bytes();
+pub(crate) static END: [u8; 8] = 1_u64.to_be_bytes();
 
 /// The numbers are a stored format. An entry sorts behind those that it refers to.
 #[derive(Debug, Clone, Copy)]
@@ -67,6 +67,10 @@ impl Journal {
         if let Some(changes) = &mut self.0 {
             changes.insert(key(part, numbers), None);
         }
+    }
+
+    pub(crate) fn has_changes(&self) -> bool {
+        self.0.as_ref().is_some_and(|changes| !changes.is_empty())
     }
 
     /// Moves the changes to `edits`.

@@ -17,7 +17,7 @@
 //! | expiry | optional: `At(time)`, or `Since(time)` of the last change |
 //! | results | those of `exactly_once`, while there is no state |
 //! | tables | the numbers of the collections, their entries if these are inside the record, the number of the last edit |
-//! | reminder | optional: the time of the state's next reminder |
+//! | reminder | optional: the time of the state's next reminder, or without a state the end of the count of confirmations |
 //!
 //! The number of a post or an edit is `(epoch: u64, count: u64)`. Times are milliseconds since 1970. While a lane has
 //! work, the row's `remind_at` is 0. If there is a state, the results of calls stand in its section `results`.
@@ -36,6 +36,7 @@ pub(crate) mod posts;
 pub(crate) mod reminder_calls;
 pub(crate) mod reminders;
 pub(crate) mod results;
+pub(crate) mod stuck;
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -55,8 +56,8 @@ use crate::{
         },
         results::{KeptResults, Results},
     },
-    record::{put_results, take_results},
-    store::edit::remove_range,
+    record::{json::reminders_of, put_results, take_results},
+    store::edit::apply,
 };
 
 /// The first byte of a record with a ledger. The next one is its format, and programs that do not know that refuse it.
@@ -112,8 +113,11 @@ impl Ledger {
             (None, _) => {
                 let Some((bytes, results)) = take_results(&record.bytes) else { return Ok((None, Some(record))) };
                 let mut ledger = Self::default();
+                ledger.signatures.read_bytes(results.signatures());
                 ledger.results.read_list(results);
-                return Ok((Some(ledger), Some(Record { bytes, ..record })));
+                // The row is also due when its results end.
+                let remind_at = reminders_of(&bytes).and_then(|it| it.next()).unwrap_or(record.remind_at);
+                return Ok((Some(ledger), Some(Record { bytes, remind_at, ..record })));
             }
         };
         let parsed = if format == SHORT { Self::parse_short(encoded) } else { Self::parse_long(encoded) };
@@ -125,6 +129,7 @@ impl Ledger {
             ledger.results.read_list(results);
             bytes = without;
         }
+        ledger.marks.ends_at = remind_at.filter(|_| !has_state);
         Ok((Some(ledger), has_state.then_some(Record { bytes, version: record.version, remind_at })))
     }
 
@@ -154,7 +159,7 @@ impl Ledger {
     pub(crate) fn read_entries(&mut self, entries: &mut Vec<(Bytes, Bytes)>) -> Result<(), Box<str>> {
         let Some((count, _)) = self.entries else { return Ok(()) };
         let (own, mut receivers) = (entries.partition_point(|(key, _)| Entry::is_key(key)), HashMap::new());
-        let mut is_whole = true;
+        let (mut is_whole, found) = (true, own + self.results.len());
         for (key, value) in entries.drain(..own) {
             let read = Entry::parse(&key, &value).and_then(|entry| match entry.part {
                 Part::Signature => self.signatures.read_entry(&entry),
@@ -166,10 +171,27 @@ impl Ledger {
         }
         self.journals().into_iter().for_each(|journal| journal.set_on(true));
         is_whole &= self.loaded();
-        if own as u64 != count {
-            return Err(format!("its posts and results are {count} entries, but the store has {own} of them").into());
+        if found as u64 != count {
+            return Err(format!("its posts and results are {count} entries, but the store has {found} of them").into());
         }
         is_whole.then_some(()).ok_or_else(|| DAMAGED.into())
+    }
+
+    /// Completes a long ledger from that of an earlier activation. Returns `Ok(false)` unless that has the same entries.
+    pub(crate) fn inherit(&mut self, earlier: &mut Self) -> Result<bool, Box<str>> {
+        if self.entries != earlier.entries || earlier.journals().iter().any(|journal| journal.has_changes()) {
+            return Ok(false);
+        }
+        // Lanes and marks belong to the tasks and the revisions of their activation, so they are read again.
+        let mut edits = Vec::new();
+        earlier.signatures.put_entries();
+        earlier.outbox.put_entries();
+        earlier.marks.put_entries();
+        earlier.journals().into_iter().for_each(|journal| journal.take(&mut edits));
+        let mut entries: Vec<_> = edits.into_iter().filter_map(Edit::into_entry).collect();
+        entries.sort_unstable();
+        self.results = std::mem::take(&mut earlier.results);
+        self.read_entries(&mut entries).map(|()| true)
     }
 
     /// Returns `false` if the method of some values is missing.
@@ -213,28 +235,40 @@ impl Ledger {
         self.journals().into_iter().for_each(|journal| journal.take(edits));
         let edited = self.entries.filter(|_| edits.len() == before).map_or_else(random, |(_, edited)| edited);
         self.entries = Some((self.entry_count() as u64, edited));
-        let reminder = state.and_then(|state| state.remind_at);
+        let reminder = self.reminder(state);
         let fields = (self.entries.unwrap_or_default(), self.marks.confirmed, self.expiry, &self.tables, reminder);
         with_head(LONG, &fields, state, self.remind_at(state, lifetime))
     }
 
     /// Returns the record of a whole row with a short ledger.
     pub(crate) fn join(&mut self, state: Option<&Record>, lifetime: Option<u64>) -> Record {
-        let (mut results, mut with_results) = (self.results.to_list(), None);
-        if let Some(state) = state.filter(|_| !results.is_empty())
-            && let Some(bytes) = put_results(&state.bytes, &results)
-        {
-            (with_results, results) = (Some(Record { bytes, ..*state }), Results::default());
+        let Self { outbox, marks, signatures, expiry, tables, results, .. } = self;
+        signatures.retain(|signature| {
+            let mut values = outbox.values().chain(marks.values());
+            results.has_structure(signature.results) || values.any(|it| it.structure == signature.structure)
+        });
+        let (mut results, mut with_results) = (results.to_list(), None);
+        let is_plain = outbox.is_empty() && marks.is_empty() && expiry.is_none() && tables.numbers.is_empty();
+        if let Some(state) = state.filter(|_| !results.is_empty()) {
+            if is_plain {
+                results.set_signatures(signatures.to_bytes());
+            }
+            if let Some(bytes) = put_results(&state.bytes, &results) {
+                let remind_at = self.remind_at(Some(state), lifetime);
+                (with_results, results) = (Some(Record { bytes, remind_at, ..*state }), Results::default());
+            }
         }
-        let Self { outbox, marks, signatures, expiry, tables, .. } = self;
-        signatures.retain(|structure| outbox.values().chain(marks.values()).any(|it| it.structure == structure));
-        if outbox.is_empty() && marks.is_empty() && expiry.is_none() && results.is_empty() && tables.numbers.is_empty()
-        {
+        if is_plain && results.is_empty() {
             return with_results.or_else(|| state.cloned()).unwrap_or_else(|| Record::deleted(&[], None));
         }
-        let (results, reminder) = (results.into_stateless(), state.and_then(|state| state.remind_at));
+        let (results, reminder) = (results.into_stateless(), self.reminder(state));
         let fields = (&self.outbox, &self.marks, &self.signatures, self.expiry, results, &self.tables, reminder);
         with_head(SHORT, &fields, with_results.as_ref().or(state), self.remind_at(state, lifetime))
+    }
+
+    /// Returns the last field of the record's head.
+    fn reminder(&self, state: Option<&Record>) -> Option<u64> {
+        state.map_or(self.marks.ends_at, |state| state.remind_at)
     }
 
     /// Returns how many entries the store has for the ledger.
@@ -265,14 +299,20 @@ impl Ledger {
 
     /// Returns the next time at which something has to be done.
     pub(crate) fn next_time(&self, state: Option<&Record>, lifetime: Option<u64>) -> Option<u64> {
-        let reminder = state.and_then(|state| state.remind_at);
-        let results = self.results.ends_at().filter(|_| self.waits_for_results(state));
-        [reminder, self.outbox.next_time(), self.expires_at(lifetime), results].into_iter().flatten().min()
+        self.times(state, lifetime).min()
     }
 
-    /// Returns `true` if the entity is loaded to remove its results. A few beside a state wait for its next change.
+    /// Returns the next time of each kind of work.
+    pub(crate) fn times(&self, state: Option<&Record>, lifetime: Option<u64>) -> impl Iterator<Item = u64> + use<> {
+        let own = state.map_or_else(|| self.marks.next_time(), |state| state.remind_at);
+        let results = self.results.ends_at().filter(|_| self.waits_for_results(state));
+        [own, self.outbox.next_time(), self.expires_at(lifetime), results].into_iter().flatten()
+    }
+
+    /// Returns `true` if the entity is loaded to remove its results. A few without keys beside a state wait for its next load,
+    /// because most entities have such a result, and its caller's next call removes it.
     pub(crate) fn waits_for_results(&self, state: Option<&Record>) -> bool {
-        state.is_none() || self.is_long()
+        state.is_none() || self.is_long() || self.results.has_keys()
     }
 
     pub(crate) fn expires_at(&self, lifetime: Option<u64>) -> Option<u64> {
@@ -313,13 +353,6 @@ impl Tables {
 
     /// Makes edits to the entries inside the record.
     pub(crate) fn edit_inside(&mut self, edits: Vec<Edit>) {
-        let entries = self.inside.get_or_insert_default();
-        for edit in edits {
-            if let Some((from, to)) = edit.removed() {
-                remove_range(entries, from, to);
-            } else if let Edit::Put { key, value } = edit {
-                entries.insert(key, value);
-            }
-        }
+        apply(self.inside.get_or_insert_default(), edits);
     }
 }

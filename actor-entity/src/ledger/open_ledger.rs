@@ -1,8 +1,9 @@
 //! The ledger of a loaded entity, and how much of it is saved.
 
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
 use actor_core::{Effects, PostAddress, PostNumber, StoredValues, SystemError};
+use bytes::Bytes;
 use tokio::{sync::oneshot, time::Instant};
 
 use crate::{
@@ -12,7 +13,7 @@ use crate::{
         scope::{TableChanges, random},
     },
     ledger::{
-        Expiry, Ledger,
+        Expiry, Ledger, Tables,
         posts::{
             delivery::{Delivery, Receipt},
             lane::Unsent,
@@ -21,12 +22,15 @@ use crate::{
         reminders::milliseconds,
         results::NewResult,
     },
+    store::edit::apply,
 };
 
 /// For so long after the store has confirmed the owner, a row that is due only for its posts needs no further check.
 const CONFIRMED_TIME: Duration = Duration::from_secs(2);
 /// That time while this owner has open posts, which explain why the row is due.
 const POSTING_TIME: Duration = Duration::from_secs(60);
+/// For how many milliseconds after a write an owner may send posts: see [posts](super::posts).
+const SENDING_TIME: u64 = 60 * 60 * 1000;
 /// How many bytes of results are kept as entries, and in a row.
 const RESULT_BYTES_MAX: usize = 32 << 20;
 const ROW_RESULT_BYTES_MAX: usize = 256 * 1024;
@@ -48,6 +52,11 @@ pub(crate) struct OpenLedger {
     /// Each is sent to when its revision is durable.
     waiters: Vec<(u64, oneshot::Sender<()>)>,
     confirmed_at: Instant,
+    /// When the latest write began, and the latest that is durable. On the calendar, which goes on while a machine sleeps.
+    taken_at: u64,
+    written_at: u64,
+    /// A copy of the entries of the tables, kept by an entity whose methods have failed before.
+    pub(crate) table_entries: Option<BTreeMap<Bytes, Bytes>>,
 }
 
 /// What a host says about all its ledgers.
@@ -114,7 +123,7 @@ impl OpenLedger {
         // The store may keep entries since the record was written.
         let inside = ledger.tables.inside.take_if(|_| rules.has_entry_store);
         let edits = inside.into_iter().flatten().map(|(key, value)| Edit::Put { key, value }).collect();
-        let (waiters, confirmed_at) = (Vec::new(), Instant::now());
+        let (waiters, confirmed_at, now) = (Vec::new(), Instant::now(), rules.now());
         Box::new(Self {
             ledger,
             state,
@@ -126,6 +135,9 @@ impl OpenLedger {
             saved: 0,
             waiters,
             confirmed_at,
+            taken_at: now,
+            written_at: now,
+            table_entries: None,
         })
     }
 
@@ -147,7 +159,8 @@ impl OpenLedger {
         if let Some(effects) = effects {
             self.add_effects(*effects, &Numbering { epoch, revision, now: self.rules.now(), stamp_of })?;
         }
-        if let Some(result) = result {
+        if let Some(mut result) = result {
+            result.signature.take().into_iter().for_each(|it| self.ledger.signatures.add_for_result(it));
             let bytes_max = if self.rules.may_be_long { RESULT_BYTES_MAX } else { ROW_RESULT_BYTES_MAX };
             self.ledger.results.add(*result, bytes_max);
         }
@@ -213,6 +226,7 @@ impl OpenLedger {
         if !edits.is_empty() {
             stored.edited = edited;
         }
+        self.table_entries.iter_mut().for_each(|entries| apply(entries, edits.clone()));
         if self.rules.has_entry_store { self.edits.extend(edits) } else { stored.edit_inside(edits) }
     }
 
@@ -222,7 +236,13 @@ impl OpenLedger {
         self.removed += self.entry_count();
         let clear = self.ledger.delete(id, self.revision);
         let clear = clear.or((!self.edits.is_empty()).then_some(Edit::Clear));
-        (self.state, self.edits) = (None, clear.into_iter().collect());
+        (self.state, self.edits, self.table_entries) = (None, clear.into_iter().collect(), None);
+    }
+
+    /// Takes the copy of the tables' entries, if they are those of a stored record.
+    pub(crate) fn take_table_entries(&mut self, stored: &Tables) -> Option<BTreeMap<Bytes, Bytes>> {
+        let own = &self.ledger.tables;
+        self.table_entries.take().filter(|_| own.edited == stored.edited && own.numbers == stored.numbers)
     }
 
     /// Returns about how many entries the store keeps for the state.
@@ -233,8 +253,10 @@ impl OpenLedger {
     /// Does what is due by the clock, except for reminders and the expiry.
     pub(crate) fn tend(&mut self, epoch: u64, stamp_of: &dyn Fn(&PostAddress) -> PostNumber) {
         let numbering = Numbering { epoch, revision: self.revision + 1, now: self.rules.now(), stamp_of };
-        let has_removed =
-            self.ledger.waits_for_results(self.state.as_ref()) && self.ledger.results.remove_ended(usize::MAX);
+        // Earlier releases stored no signatures, and repeated such results until the next one was added.
+        let may_remove = self.ledger.waits_for_results(self.state.as_ref()) || self.ledger.signatures.entry_count() > 0;
+        let has_removed = (may_remove && self.ledger.results.remove_ended(usize::MAX))
+            | self.ledger.marks.tend(self.state.is_some(), numbering.now);
         // The store reports a row as due that is not, so it may have been restored. Only a write shows that.
         let is_doubted = !self.is_confirmed()
             && self.ledger.remind_at(self.state.as_ref(), self.rules.lifetime).is_none_or(|at| at > numbering.now);
@@ -274,6 +296,17 @@ impl OpenLedger {
         let next_time = self.ledger.next_time(self.state.as_ref(), self.rules.lifetime);
         let time = if self.ledger.outbox.has_work() { POSTING_TIME } else { CONFIRMED_TIME };
         self.confirmed_at.elapsed() < time && next_time.is_none_or(|at| at > self.rules.now())
+    }
+
+    /// Returns the first time after now at which something has to be done.
+    pub(crate) fn later_time(&self) -> Option<u64> {
+        let now = self.rules.now();
+        self.ledger.times(self.state.as_ref(), self.rules.lifetime).filter(|at| *at > now).min()
+    }
+
+    /// Returns `false` if the lane has to be saved again before it is sent, to show that this is still the owner.
+    pub(crate) fn may_send(&mut self, to: &PostAddress) -> bool {
+        self.rules.now().abs_diff(self.written_at) < SENDING_TIME || !self.touch(to)
     }
 
     /// Returns what a lane has to send, and the revision that has to be durable before.
@@ -338,6 +371,8 @@ impl OpenLedger {
         if std::mem::replace(&mut self.taken, self.revision) == self.revision {
             return None;
         }
+        self.taken_at = self.rules.now();
+        self.ledger.marks.tend(self.state.is_some(), self.taken_at);
         let (state, Rules { lifetime, may_be_long, .. }) = (self.state.as_ref(), self.rules);
         let (mut edits, before) = (std::mem::take(&mut self.edits), self.ledger.stored_entries());
         let record = self.ledger.write(state, lifetime, may_be_long, &mut edits);
@@ -361,7 +396,7 @@ impl OpenLedger {
     }
 
     pub(crate) fn was_saved(&mut self, revision: u64) {
-        (self.saved, self.confirmed_at) = (self.saved.max(revision), Instant::now());
+        (self.saved, self.confirmed_at, self.written_at) = (self.saved.max(revision), Instant::now(), self.taken_at);
         for (_, waiter) in self.waiters.extract_if(.., |(awaited, _)| *awaited <= revision) {
             let _ = waiter.send(());
         }

@@ -9,17 +9,16 @@ use std::{
     time::Duration,
 };
 
-use actor_core::{ActorId, ActorSystem, DistributedActor, LogLimit, NodeId, OneLine, Pauses, SystemError};
+use actor_core::{ActorSystem, LogLimit, OneLine, Pauses, SystemError};
 use actor_wire::lock;
-use serde::{Serialize, de::DeserializeOwned};
 use tokio::{
     sync::mpsc,
     time::{Instant, sleep, sleep_until, timeout},
 };
 
 use crate::{
-    Entities, EntityId, Placement,
-    host::Host,
+    EntityId,
+    host::HostCore,
     ledger::reminders::{Awaited, PAUSE, PERIOD, Tried},
 };
 
@@ -32,35 +31,25 @@ const PROBE_PERIOD: Duration = Duration::from_secs(60);
 /// The first and the longest pause before a reminder is called again that has failed.
 const AGAIN: Pauses = Pauses::new(Duration::from_secs(1), Duration::from_secs(60));
 
-impl<A> Host<A>
-where
-    A: DistributedActor + Default + Serialize + DeserializeOwned,
-    A::System: ActorSystem<ActorId = ActorId>,
-{
-    /// Creates the host of a type on `system`, which is known to the store as `node`.
-    pub fn new(system: &A::System, node: NodeId, options: Entities<A>, placement: Arc<dyn Placement>) -> Arc<Self> {
-        let host = Self::without_reminders(system, node, options, placement);
+impl<S: ActorSystem> HostCore<S> {
+    /// Begins to wake the entities that are due.
+    pub(crate) fn wake_due(self: &Arc<Self>) {
         let (called, failure_lines) = Default::default();
-        let calls = Arc::new(ReminderCalls { host: Arc::downgrade(&host), called, failure_lines });
-        drop(host.system().execute(Box::pin(calls.clone().follow_alarm())));
-        drop(host.system().execute(Box::pin(calls.look_regularly())));
-        host
+        let calls = Arc::new(ReminderCalls { host: Arc::downgrade(self), called, failure_lines });
+        drop(self.system().execute(Box::pin(calls.clone().follow_alarm())));
+        drop(self.system().execute(Box::pin(calls.look_regularly())));
     }
 }
 
 /// Calls the reminders of one type. Its tasks end when the host is closed.
-struct ReminderCalls<A: DistributedActor> {
-    host: Weak<Host<A>>,
+struct ReminderCalls<S: ActorSystem> {
+    host: Weak<HostCore<S>>,
     /// The entities whose reminders are being called. `true` if another one has become due meanwhile.
     called: Mutex<HashMap<EntityId, bool>>,
     failure_lines: LogLimit,
 }
 
-impl<A> ReminderCalls<A>
-where
-    A: DistributedActor + Default + Serialize + DeserializeOwned,
-    A::System: ActorSystem<ActorId = ActorId>,
-{
+impl<S: ActorSystem> ReminderCalls<S> {
     async fn follow_alarm(self: Arc<Self>) {
         while let Some(alarm) = self.open().map(|host| host.alarm().clone()) {
             let (ids, awaited) = alarm.rings().await;
@@ -73,13 +62,14 @@ where
     }
 
     async fn look_regularly(self: Arc<Self>) {
-        let mut probe_at = Instant::now();
+        let (mut probe_at, has_on_reminder) =
+            (Instant::now(), self.open().is_some_and(|host| host.ty.has_on_reminder()));
         while let Some(alarm) = self.open().map(|host| host.alarm().clone()) {
             let next = Instant::now() + PERIOD;
-            if !A::HAS_ON_REMINDER && !alarm.is_used() && (alarm.take_doubt() || Instant::now() >= probe_at) {
+            if !has_on_reminder && !alarm.is_used() && (alarm.take_doubt() || Instant::now() >= probe_at) {
                 probe_at = Instant::now() + self.probe().await.map_or(PERIOD, |()| PROBE_PERIOD);
             }
-            if A::HAS_ON_REMINDER || alarm.is_used() {
+            if has_on_reminder || alarm.is_used() {
                 self.look().await;
             }
             sleep_until(next.max(Instant::now() + PAUSE)).await;
@@ -140,7 +130,10 @@ where
     /// Begins to call the reminders of those entities that this node runs.
     fn begin(self: &Arc<Self>, ids: Vec<EntityId>, awaited: Option<Awaited>) {
         let Some(host) = self.open() else { return };
-        for id in ids.into_iter().filter(|id| host.placement().is_here(id)) {
+        // Only what the store reports waits for the end of a pause. This node's own alarms are news.
+        let (stuck, now) = (&host.alarm().stuck, host.alarm().now());
+        let is_paused = |id: &EntityId| awaited.is_some() && stuck.is_paused(id, now);
+        for id in ids.into_iter().filter(|id| !is_paused(id) && host.placement().is_here(id)) {
             match lock(&self.called).entry(id.clone()) {
                 Entry::Vacant(entry) => entry.insert(false),
                 Entry::Occupied(mut entry) => {
@@ -193,7 +186,7 @@ where
         }
     }
 
-    fn open(&self) -> Option<Arc<Host<A>>> {
+    fn open(&self) -> Option<Arc<HostCore<S>>> {
         self.host.upgrade().filter(|host| !host.is_closed())
     }
 }

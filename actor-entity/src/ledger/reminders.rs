@@ -16,7 +16,7 @@ use tokio::{
     time::{Instant, timeout},
 };
 
-use crate::EntityId;
+use crate::{EntityId, ledger::stuck::Stuck};
 
 /// Maximum number of reminders of one entity.
 const COUNT_MAX: usize = 1000;
@@ -95,6 +95,7 @@ const FIRST_SILENCE_MAX: Duration = Duration::from_millis(1500);
 /// The entities whose reminders a node learns of without asking the store.
 pub(crate) struct Alarm {
     state: Mutex<AlarmState>,
+    pub(crate) stuck: Stuck,
     has_changed: Notify,
     /// By how much the host's clock is ahead of the calendar.
     clock_ahead: Duration,
@@ -130,6 +131,7 @@ impl Alarm {
         };
         Self {
             state: Mutex::new(state),
+            stuck: Stuck::default(),
             has_changed: Notify::new(),
             clock_ahead,
             is_used: false.into(),
@@ -160,7 +162,8 @@ impl Alarm {
     }
 
     /// Called when entities were saved, with the times of their next reminders.
-    pub(crate) fn set<'a>(&self, saved: impl Iterator<Item = (&'a EntityId, Option<u64>)>) {
+    pub(crate) fn set<'a>(&self, saved: impl Iterator<Item = (&'a EntityId, Option<u64>)> + Clone) {
+        self.stuck.saved(saved.clone());
         let next_look = milliseconds(calendar_time() + self.clock_ahead + PERIOD);
         let AlarmState { soon, times, .. } = &mut *self.lock();
         let first = soon.first().map(|(at, _)| *at);

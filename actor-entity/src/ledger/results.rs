@@ -8,7 +8,7 @@ use std::{
     time::{Duration, UNIX_EPOCH},
 };
 
-use actor_core::{__json::stable_hash, OnceId, calendar_time};
+use actor_core::{__json::stable_hash, OnceId, Signature, calendar_time};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
@@ -18,6 +18,10 @@ use super::journal::{Entry, Journal, Part};
 const CALL_TIME_MAX: Duration = Duration::from_secs(60 * 60);
 /// How long the result of a call with a key is kept.
 const KEY_TIME: Duration = Duration::from_secs(24 * 60 * 60);
+/// For how many seconds a result that has ended may wait for later ones, so that one write removes many.
+const LINGERING_MAX: u64 = 9 * 60;
+/// Results are removed at multiples of so many seconds. Then few changes alter the store's index of times.
+const END_STEP: u64 = 30;
 /// The length of a stored `()`: the hash of its type, and the byte that tells it from an error.
 const UNIT_LENGTH: usize = 9;
 /// A result up to this length takes less room than its id, and always stays.
@@ -41,6 +45,9 @@ struct Listed {
     result: Bytes,
     #[serde(default, skip_serializing_if = "User::is_program")]
     user: User,
+    /// The first result of a record without a ledger has the signatures of all.
+    #[serde(default, skip_serializing_if = "Bytes::is_empty")]
+    signatures: Bytes,
 }
 
 /// A result in the ledger of an entity without a state: the fields of [`Listed`] without the user.
@@ -56,6 +63,7 @@ pub(crate) struct NewResult {
     pub(crate) user: User,
     pub(crate) call: OnceId,
     pub(crate) result: Bytes,
+    pub(crate) signature: Option<Signature>,
 }
 
 /// The results that callers may still ask for.
@@ -101,9 +109,26 @@ impl Results {
         self.0.is_empty()
     }
 
+    pub(crate) fn signatures(&self) -> &[u8] {
+        self.0.first().map_or(&[], |first| &first.signatures)
+    }
+
+    pub(crate) fn set_signatures(&mut self, signatures: Bytes) {
+        if let Some(first) = self.0.first_mut() {
+            first.signatures = signatures;
+        }
+    }
+
     pub(crate) fn from_stateless(results: Vec<Stateless>) -> Self {
-        let listed =
-            |(caller, number, oldest, at, result)| Listed { caller, number, oldest, at, result, user: User::UNKNOWN };
+        let listed = |(caller, number, oldest, at, result)| Listed {
+            caller,
+            number,
+            oldest,
+            at,
+            result,
+            user: User::UNKNOWN,
+            signatures: Bytes::new(),
+        };
         Self(results.into_iter().map(listed).collect())
     }
 
@@ -161,7 +186,7 @@ impl KeptResults {
     }
 
     /// Adds a result, and removes those that are no longer needed. With each call, its caller tells which these are.
-    pub(crate) fn add(&mut self, NewResult { user, call, result }: NewResult, bytes_max: usize) {
+    pub(crate) fn add(&mut self, NewResult { user, call, result, .. }: NewResult, bytes_max: usize) {
         self.remove_ended(REMOVED_MAX);
         let is_over = |(_, number): &Id| *number < call.oldest || *number == call.number;
         for id in self.of_caller(call.caller).map(|(id, _)| *id).filter(is_over).collect::<Vec<_>>() {
@@ -196,22 +221,41 @@ impl KeptResults {
         with_data.map(|(id, _)| *id).collect::<Vec<_>>().into_iter().for_each(|id| self.empty(id));
     }
 
-    /// Returns when the last result is no longer needed, in milliseconds since 1970.
+    /// Returns when results have to be removed, in milliseconds since 1970.
     pub(crate) fn ends_at(&self) -> Option<u64> {
-        self.by_end.last_key_value().map(|((end, _), _)| end.saturating_mul(1000).min(i64::MAX as u64))
+        let (((first, _), _), ((last, _), _)) = self.by_end.first_key_value().zip(self.by_end.last_key_value())?;
+        let end = first.saturating_add(LINGERING_MAX).min(*last).div_ceil(END_STEP);
+        Some(end.saturating_mul(END_STEP * 1000).min(i64::MAX as u64))
+    }
+
+    pub(crate) fn has_keys(&self) -> bool {
+        self.by_id.values().any(Kept::has_key)
+    }
+
+    /// Returns `true` if a result is written in this structure.
+    pub(crate) fn has_structure(&self, structure: u64) -> bool {
+        self.by_id.values().any(|kept| kept.result.starts_with(&structure.to_le_bytes()))
     }
 
     /// Returns the results as a row has them.
     pub(crate) fn to_list(&self) -> Results {
         let listed = |&(caller, number): &Id| {
             let Kept { oldest, at, user, result, .. } = self.by_id.get(&(caller, number))?;
-            Some(Listed { caller, number, oldest: *oldest, at: *at, result: result.clone(), user: *user })
+            Some(Listed {
+                caller,
+                number,
+                oldest: *oldest,
+                at: *at,
+                result: result.clone(),
+                user: *user,
+                signatures: Bytes::new(),
+            })
         };
         Results(self.by_end.values().filter_map(listed).collect())
     }
 
     pub(crate) fn read_list(&mut self, results: Results) {
-        for Listed { caller, number, oldest, at, result, user } in results.0 {
+        for Listed { caller, number, oldest, at, result, user, .. } in results.0 {
             self.insert((caller, number), Kept { oldest, at, user, result, order: 0 });
         }
     }
@@ -301,7 +345,8 @@ mod tests {
     fn a_result_is_kept_until_its_caller_has_it() {
         let mut results = KeptResults::default();
         let call = |caller, number, oldest| OnceId { caller, number, oldest };
-        let new = |call, result: &'static str| NewResult { user: User(0), call, result: result.into() };
+        let new =
+            |call, result: &'static str| NewResult { user: User(0), call, result: result.into(), signature: None };
         results.add(new(call(1, 1, 1), "a"), 0);
         results.add(new(call(1, 2, 1), "b"), 0);
         results.add(new(call(2, 1, 1), "c"), 0);

@@ -2,27 +2,22 @@
 
 use std::time::Duration;
 
-use actor_core::{ActorId, ActorSystem, AnyLocal, BoxFuture, DistributedActor, Storage as _};
-use serde::{Serialize, de::DeserializeOwned};
+use actor_core::{ActorSystem, AnyLocal, BoxFuture};
 
 use crate::{
     Claim, Claimed,
-    host::{Entity, Host},
+    host::{Entity, HostCore},
     live::subscribers::{RowMark, Watch},
 };
 
-impl<A> Host<A>
-where
-    A: DistributedActor + Default + Serialize + DeserializeOwned,
-    A::System: ActorSystem<ActorId = ActorId>,
-{
-    pub(crate) fn begin_watch(&self, key: &str) -> Option<(AnyLocal<A::System>, Watch)> {
+impl<S: ActorSystem> HostCore<S> {
+    pub(crate) fn begin_watch(&self, key: &str) -> Option<(AnyLocal<S>, Watch)> {
         let ((entity, actor), watchers) = (self.with_actor(key)?, self.committer().watched.get_or_add(key));
         // Asked after the watch is listed, so that no move goes unnoticed.
         if self.is_closed() || !self.placement().is_here(&entity.id) {
             return None;
         }
-        let (erased, is_shared) = (actor.erase(), self.options.stale_max != Duration::MAX);
+        let (erased, is_shared) = (actor.clone(), self.settings.stale_max != Duration::MAX);
         let check = move || -> BoxFuture<'static, ()> {
             let (entity, _known) = (entity.clone(), &actor);
             Box::pin(async move {
@@ -36,11 +31,7 @@ where
 }
 
 /// Has the subscribers read again, unless the store shows that no other node has had the entity. Does not load it.
-async fn check<A>(entity: &Entity<A>)
-where
-    A: DistributedActor + Default + Serialize + DeserializeOwned,
-    A::System: ActorSystem<ActorId = ActorId>,
-{
+async fn check<S: ActorSystem>(entity: &Entity<S>) {
     let (committer, id) = (entity.host.committer(), &entity.id);
     let Some(watchers) = committer.watched.get(id.key()) else { return };
     // One claim would find the row held by another.

@@ -6,6 +6,7 @@
 use std::{
     cell::RefCell,
     collections::{BTreeMap, HashMap, VecDeque},
+    fmt::Display,
 };
 
 use actor_core::Postcard;
@@ -37,33 +38,40 @@ pub(super) struct Exported<'a> {
     entries: &'a BTreeMap<Bytes, Bytes>,
     /// Those of each collection that was shown.
     notes: RefCell<Vec<Notes>>,
+    /// What each of them lacks.
+    losses: RefCell<Vec<Option<String>>>,
 }
 
 impl<'a> Exported<'a> {
     pub(super) fn new(entries: &'a BTreeMap<Bytes, Bytes>) -> Self {
-        Self { entries, notes: RefCell::default() }
+        Self { entries, notes: RefCell::default(), losses: RefCell::default() }
     }
 
-    /// Returns the JSON of the next collection in the state.
-    pub(super) fn show(&self, Marker { number, count, log }: Marker) -> Result<Json, Box<str>> {
-        let plain = |record: &[u8]| state_of(record, &|_| Ok(None));
-        let (mut values, mut notes) = (Vec::new(), Vec::new());
-        for (_, value) in self.entries.range(entry::key(number, 0)..entry::key(number, u64::MAX)) {
-            let (json, note) = match log {
-                Some(_) => (plain(value)?, note_of(value)),
-                None => {
-                    let (key, value) = entry::split_pair(value).ok_or("an entry is damaged")?;
-                    (Json::List(vec![plain(key)?, plain(value)?]), note_of(key))
-                }
+    /// Returns the JSON of the next collection in the state, with the entries that are intact.
+    pub(super) fn show(&self, Marker { number, count, log }: Marker) -> Json {
+        let plain = |record: &[u8]| state_of(record, &|_| Ok(None)).ok();
+        let (mut values, mut notes, mut slots) = (Vec::new(), Vec::new(), Vec::new());
+        // Lines before the first are left if the store has lost their removal.
+        let start = log.map_or(0, |(_, first)| first);
+        for (key, value) in self.entries.range(entry::key(number, start)..entry::key(number, u64::MAX)) {
+            let read = match log {
+                Some(_) => plain(value).map(|line| (line, note_of(value))),
+                None => entry::split_pair(value)
+                    .and_then(|(key, value)| Some((Json::List(vec![plain(key)?, plain(value)?]), note_of(key)))),
             };
+            let Some((json, note)) = read else { continue };
             notes.extend((!note.is_empty()).then(|| (hash_of(&json), note.to_vec())));
+            slots.extend(entry::parse_key(key).map(|(_, slot)| slot));
             values.push(json);
         }
-        if values.len() as u64 != count {
-            return Err(format!("a collection has {count} entries, but the store has {} of them", values.len()).into());
-        }
-        let values = Json::List(values);
-        if let Some((id @ 1.., first)) = log {
+        let (found, values) = (values.len() as u64, Json::List(values));
+        self.losses.borrow_mut().push((found != count).then(|| match log {
+            _ if found > count => format!("has {found} entries in place of {count}, so some were removed before"),
+            Some(_) => format!("has {found} of its {count} lines, and lacks {}", gaps(&slots, start, count)),
+            None => format!("has {found} of its {count} entries"),
+        }));
+        // A log with gaps is imported as a new one, because its cursors would skip lines.
+        if let Some((id @ 1.., first)) = log.filter(|_| found == count) {
             let runs = self.entries.range(entry::run_key(number, 0)..entry::run_key(number, u64::MAX));
             let runs =
                 runs.filter_map(|(key, value)| entry::parse_run(key, value)).map(|((_, start), mark)| (start, mark));
@@ -71,13 +79,19 @@ impl<'a> Exported<'a> {
             notes.extend(lineage.ok().map(|lineage| (hash_of(&values), lineage)));
         }
         self.notes.borrow_mut().push(notes);
-        Ok(Json::tagged(if log.is_some() { "$log" } else { "$table" }, values))
+        Json::tagged(if log.is_some() { "$log" } else { "$table" }, values)
+    }
+
+    /// Says what the collections of the state lack.
+    pub(super) fn losses(&self, state: &Json) -> Vec<String> {
+        let losses = places_in(state).into_iter().zip(self.losses.take());
+        losses.filter_map(|((_, path), loss)| Some(format!("`{path}` {}", loss?))).collect()
     }
 
     /// Returns the value of `"cursors"` for the state whose collections were shown, if it needs one.
     pub(super) fn cursors(&self, state: &Json) -> Option<Json> {
         let mut fields = BTreeMap::new();
-        for (place, notes) in places_in(state).into_iter().zip(self.notes.take()) {
+        for ((place, _), notes) in places_in(state).into_iter().zip(self.notes.take()) {
             fields
                 .extend(notes.into_iter().map(|(hash, note)| (name(&place, &hash), Json::Text(STANDARD.encode(note)))));
         }
@@ -102,7 +116,10 @@ impl Imported {
             Some(_) => None,
             None => Some(HashMap::new()),
         };
-        Ok(Self { places: places_in(state).into(), notes: notes.ok_or_else(|| malformed("cursors"))? })
+        Ok(Self {
+            places: places_in(state).into_iter().map(|(place, _)| place).collect(),
+            notes: notes.ok_or_else(|| malformed("cursors"))?,
+        })
     }
 
     /// Adds the entries of the next collection in the state to `edits`.
@@ -147,25 +164,41 @@ fn new_lineage(count: u64) -> Lineage {
     Lineage { id, first: 0, runs: [(0, random_mark(id))].into() }
 }
 
-/// Returns the places of the collections in a state, in their order.
-fn places_in(state: &Json) -> Vec<Hash> {
-    fn visit(json: &Json, place: &Sha256, places: &mut Vec<Hash>) {
-        let mut enter = |step: &[u8], part: &Json| {
+/// Names the lines of a log that are not in these slots. They are counted from 1.
+fn gaps(slots: &[u64], first: u64, count: u64) -> String {
+    let (mut gaps, mut next) = (Vec::new(), 0);
+    for index in slots.iter().map(|slot| slot.saturating_sub(first).min(count)).chain([count]) {
+        match index.saturating_sub(next) {
+            0 => {}
+            1 => gaps.push(format!("line {index}")),
+            _ => gaps.push(format!("lines {} to {index}", next + 1)),
+        }
+        next = index.saturating_add(1);
+    }
+    gaps.join(", ")
+}
+
+/// Returns the places of the collections in a state, in their order, each with its path for people.
+fn places_in(state: &Json) -> Vec<(Hash, String)> {
+    fn visit(json: &Json, place: &Sha256, path: &str, places: &mut Vec<(Hash, String)>) {
+        let mut enter = |step: &[u8], name: &dyn Display, part: &Json| {
             if matches!(part, Json::List(_) | Json::Object(_)) {
-                visit(part, &place.clone().chain_update(step).chain_update([0xff]), places);
+                visit(part, &place.clone().chain_update(step).chain_update([0xff]), &format!("{path}.{name}"), places);
             }
         };
         match json {
             _ if matches!(json.as_tagged(), Some(("$log" | "$table", _))) => {
-                places.push(place.clone().finalize().into())
+                places.push((place.clone().finalize().into(), path.into()))
             }
-            Json::List(parts) => (0_u64..).zip(parts).for_each(|(index, part)| enter(&index.to_be_bytes(), part)),
-            Json::Object(fields) => fields.iter().for_each(|(name, part)| enter(name.as_bytes(), part)),
+            Json::List(parts) => {
+                (0_u64..).zip(parts).for_each(|(index, part)| enter(&index.to_be_bytes(), &index, part))
+            }
+            Json::Object(fields) => fields.iter().for_each(|(name, part)| enter(name.as_bytes(), name, part)),
             Json::Scalar(_) | Json::Text(_) => {}
         }
     }
     let mut places = Vec::new();
-    visit(state, &Sha256::new(), &mut places);
+    visit(state, &Sha256::new(), "state", &mut places);
     places
 }
 

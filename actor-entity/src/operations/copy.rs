@@ -8,11 +8,11 @@ use crate::{
     collections::scope::random,
     commit::{batches::LENGTH_MAX, kinds::OWN_KINDS},
     ledger::Ledger,
-    operations::{entry_of, parts_of},
+    operations::parts_of,
 };
 
 /// How many rows are claimed at once. Their records are in memory together.
-const ROWS_MAX: usize = 256;
+pub(super) const ROWS_MAX: usize = 256;
 
 /// Copies all entities of a store to another one, and returns how many rows the copy has.
 ///
@@ -39,7 +39,7 @@ const ROWS_MAX: usize = 256;
 pub async fn copy_store(from: &dyn StateStore, to: &dyn StateStore) -> Result<u64, StoreError> {
     let no_inventory = || StoreError::new("the store cannot be copied: it lacks `StateStore::inventory`");
     let inventory = from.inventory().ok_or_else(no_inventory)?;
-    let owner = NodeId::from_bits(u128::from(random()) << 64 | u128::from(random()));
+    let owner = any_node();
     let (mut count, mut after) = (0, None);
     loop {
         let mut ids = inventory.rows(after).await?;
@@ -60,16 +60,21 @@ pub async fn copy_store(from: &dyn StateStore, to: &dyn StateStore) -> Result<u6
     }
 }
 
-/// A row that the copy has claimed.
-struct Row {
-    id: EntityId,
-    epoch: Epoch,
+/// Returns the id under which a tool claims rows.
+pub(super) fn any_node() -> NodeId {
+    NodeId::from_bits(u128::from(random()) << 64 | u128::from(random()))
+}
+
+/// A row that a tool has claimed.
+pub(super) struct Row {
+    pub(super) id: EntityId,
+    pub(super) epoch: Epoch,
     /// `None` if the row has nothing to keep.
-    record: Option<Record>,
+    pub(super) record: Option<Record>,
 }
 
 /// Claims rows, also those of a node that has crashed.
-async fn take_over(store: &dyn StateStore, owner: NodeId, ids: &[EntityId]) -> Result<Vec<Row>, StoreError> {
+pub(super) async fn take_over(store: &dyn StateStore, owner: NodeId, ids: &[EntityId]) -> Result<Vec<Row>, StoreError> {
     let mut claims: Vec<_> = ids.iter().map(|id| Claim { id: id.clone(), replaces: None }).collect();
     let mut rows = Vec::with_capacity(ids.len());
     for _ in 0..2 {
@@ -124,7 +129,7 @@ async fn copy_rows(
 }
 
 /// Returns the edits that write the entries of a row.
-async fn entries_of(store: &dyn StateStore, row: &Row) -> Result<Vec<Edit>, StoreError> {
+pub(super) async fn entries_of(store: &dyn StateStore, row: &Row) -> Result<Vec<Edit>, StoreError> {
     let (mut edits, mut after) = (Vec::new(), None::<Bytes>);
     let has_ledger = row.record.clone().is_some_and(|record| !matches!(Ledger::split(record), Ok((None, _))));
     let Some(entries) = store.entries().filter(|_| has_ledger) else { return Ok(edits) };
@@ -142,11 +147,11 @@ async fn entries_of(store: &dyn StateStore, row: &Row) -> Result<Vec<Edit>, Stor
 fn with_entries(record: Record, edits: Vec<Edit>) -> Result<Record, Box<str>> {
     let (remind_at, (ledger, state)) = (record.remind_at, Ledger::split(record)?);
     let mut ledger = ledger.unwrap_or_default();
-    let mut entries = edits.into_iter().filter_map(entry_of).collect();
+    let mut entries = edits.into_iter().filter_map(Edit::into_entry).collect();
     ledger.read_entries(&mut entries)?;
     ledger.tables.inside.get_or_insert_default().extend(entries);
     let joined = ledger.join(state.as_ref(), None);
-    // Only a host knows when an entity expires. Without a ledger, the time would count as that of a reminder.
+    // Only a host knows when an entity expires.
     Ok(if ledger.expiry.is_some() { Record { remind_at, ..joined } } else { joined })
 }
 
@@ -173,10 +178,10 @@ async fn save_in_parts(
     Ok(())
 }
 
-fn check(results: &[Saved], count: usize) -> Result<(), StoreError> {
+pub(super) fn check(results: &[Saved], count: usize) -> Result<(), StoreError> {
     if results.len() == count && !results.contains(&Saved::Fenced) { Ok(()) } else { Err(in_use()) }
 }
 
 fn in_use() -> StoreError {
-    StoreError::new("a node uses one of the stores: stop all nodes before you copy it")
+    StoreError::new("a node uses one of the stores: stop all nodes first")
 }

@@ -4,7 +4,7 @@
 //! that. Times are milliseconds since 1970. A table is `{"$table": [[key, value], ..]}`, and a log is
 //! `{"$log": [line, ..]}`. `collections.rs` describes `"cursors"`. An entity with open posts or marks also has
 //! [`"posts"`](super::exported_posts), and only that if it has no state. The stored results of calls are not a part of it:
-//! they stay as the row has them. If entries of the ledger are missing, `"damage"` says so, and an import refuses it.
+//! they stay as the row has them. If entries are missing, `"damage"` says so, and an import refuses it.
 
 use bytes::Bytes;
 
@@ -35,13 +35,14 @@ pub(super) struct Import {
 pub(super) fn to_json(key: &str, contents: Contents) -> Result<Option<String>, Box<str>> {
     let Contents { ledger, state, entries, damage } = contents;
     let posts = exported_posts::to_json(key, &ledger).map(|posts| ("posts".into(), posts));
+    let mut damage = Vec::from_iter(damage.map(String::from));
     let mut fields = match state {
-        Some(state) => fields_of(&state, ledger, &entries)?,
-        None if ledger.outbox.count() > 0 || damage.is_some() => Vec::new(),
+        Some(state) => fields_of(&state, ledger, &entries, &mut damage)?,
+        None if ledger.outbox.count() > 0 || !damage.is_empty() => Vec::new(),
         None => return Ok(None),
     };
     fields.extend(posts);
-    fields.extend(damage.map(|why| ("damage".into(), Json::Text(why.into()))));
+    fields.extend((!damage.is_empty()).then(|| ("damage".into(), Json::Text(damage.join("; ")))));
     let mut out = String::new();
     Json::Object(fields).print(0, &mut out).map(|()| Some(out))
 }
@@ -50,12 +51,13 @@ fn fields_of(
     state: &Record,
     Ledger { tables, expiry, .. }: Ledger,
     entries: &[(Bytes, Bytes)],
+    damage: &mut Vec<String>,
 ) -> Result<Vec<(String, Json)>, Box<str>> {
     let entries = tables.inside.unwrap_or_else(|| entries.iter().cloned().collect());
     let collections = Exported::new(&entries);
     let show = |bytes: &[u8]| {
         let marker = Marker::parse(bytes).filter(|marker| tables.numbers.contains(&marker.number));
-        marker.map(|marker| collections.show(marker)).transpose()
+        Ok(marker.map(|marker| collections.show(marker)))
     };
     let time = |at: u64| Json::Scalar(at.into());
     let reminders = reminders_of(&state.bytes)?.iter().map(|(name, at)| (name.into(), time(at))).collect();
@@ -64,6 +66,7 @@ fn fields_of(
         ("state".into(), state_of(&state.bytes, &show)?),
         ("reminders".into(), Json::Object(reminders)),
     ];
+    damage.extend(collections.losses(&fields[1].1));
     fields.extend(collections.cursors(&fields[1].1).map(|cursors| ("cursors".into(), cursors)));
     if let Some(Expiry::At(at)) = expiry {
         fields.push(("expires_at".into(), time(at)));
@@ -75,7 +78,7 @@ pub(super) fn from_json(json: &str, has_entry_store: bool) -> Result<Import, Box
     let json: Json = serde_json::from_str(json).map_err(|error| format!("it is not JSON: {error}"))?;
     let Json::Object(fields) = &json else { return Err("it has to be an object, as an export is".into()) };
     if json.get("damage").is_some() {
-        return Err("its open posts may be missing or finished: check them, and remove the field `damage`".into());
+        return Err("a part of it is lost, and its open posts may be missing or finished: check it, and remove the field `damage`".into());
     }
     if let Some((name, _)) = fields
         .iter()

@@ -2,6 +2,9 @@
 //!
 //! They are `"posts": {"sender": key, "open": [{"to": receiver, "method": name, "data": ..}, ..], "marks": ..}`. `to` and
 //! `method` are for people. `data` is an [`Exported`] post and `marks` a list of [`Mark`]s, in postcard and base64.
+//! `"received"` is the count of confirmations, in the same form. It shows whether an entity has run posts since its export.
+
+use std::collections::HashSet;
 
 use actor_core::{PostAddress, PostNumber, Postcard, StoredValues};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
@@ -10,7 +13,7 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use crate::{
     ledger::{
         Ledger,
-        posts::{lane::Unsent, listing::next_method, outbox::Place, signatures::Values},
+        posts::{lane::Unsent, listing::next_method, marks::Marks, outbox::Place, signatures::Values},
     },
     record::json::Json,
 };
@@ -20,6 +23,7 @@ pub(super) struct Posts {
     pub(super) sender: String,
     open: Vec<(PostAddress, Exported)>,
     marks: Vec<Mark>,
+    received: PostNumber,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -32,7 +36,7 @@ enum Exported {
 /// A sender, the last of its posts that has run, and the results that it has not confirmed.
 type Mark = (u128, PostNumber, Vec<(PostNumber, StoredValues)>);
 
-/// Returns `None` if the entity has neither posts nor marks.
+/// Returns `None` if the entity has no open posts, and has received none.
 pub(super) fn to_json(key: &str, ledger: &Ledger) -> Option<Json> {
     let get = |values: &Values| ledger.signatures.get(values);
     let open = ledger.outbox.all().filter_map(|post @ (to, place, call, reply)| {
@@ -53,14 +57,23 @@ pub(super) fn to_json(key: &str, ledger: &Ledger) -> Option<Json> {
         (sender, mark.last, mark.results.iter().filter_map(|(number, result)| Some((*number, get(result)?))).collect())
     });
     let (open, marks): (Vec<_>, Vec<Mark>) = (open.collect(), marks.collect());
-    (!open.is_empty() || !marks.is_empty()).then(|| {
+    (!open.is_empty() || !ledger.marks.is_empty()).then(|| {
         let sender = Json::Text(key.into());
         Json::Object(vec![
             ("sender".into(), sender),
             ("open".into(), Json::List(open)),
             ("marks".into(), encode(&marks)),
+            ("received".into(), encode(&ledger.marks.confirmed)),
         ])
     })
+}
+
+/// Returns `true` if the posts that an entity has run were run before its export, which has these `posts`.
+pub(super) fn knows_received(posts: Option<&Posts>, marks: &Marks) -> bool {
+    let Some(posts) = posts else { return marks.is_empty() };
+    let exported: HashSet<_> = posts.marks.iter().map(|(sender, last, _)| (*sender, last.0, last.1)).collect();
+    [PostNumber::default(), posts.received].contains(&marks.confirmed)
+        && marks.all().all(|(sender, mark)| exported.contains(&(sender, mark.last.0, mark.last.1)))
 }
 
 impl Posts {
@@ -72,11 +85,37 @@ impl Posts {
         open.dedup_by(|(to, post), (other, before)| {
             to == other && post.number().is_some_and(|it| Some(it) == before.number())
         });
-        Some(Self { sender: sender.clone(), open, marks: decode(json.get("marks")?)? })
+        let received = json.get("received").map_or(Some(PostNumber::default()), decode)?;
+        Some(Self { sender: sender.clone(), open, marks: decode(json.get("marks")?)?, received })
     }
 
     pub(super) fn count(&self) -> usize {
         self.open.len()
+    }
+
+    /// Adds the marks to the ledger of an entity that exists.
+    ///
+    /// # Errors
+    /// If it lacks one of the posts. It may have sent that since, or may never have had it.
+    pub(super) fn merge_into(mut self, ledger: &mut Ledger) -> Result<(), Box<str>> {
+        let own = ledger.outbox.all().map(|(to, place, ..)| match place {
+            Place::Lane(number) | Place::Replies(number, _) => (to, Some((number.0, number.1)), None),
+            Place::Delayed(at, _) => (to, None, Some(at)),
+        });
+        let (own, open): (HashSet<_>, _) = (own.collect(), std::mem::take(&mut self.open));
+        let is_missing = |(to, post): &&(PostAddress, Exported)| {
+            let at = if let Exported::Delayed { at, .. } = post { Some(*at) } else { None };
+            !own.contains(&(to, post.number().map(|number| (number.0, number.1)), at))
+        };
+        if let Some((to, _)) = open.iter().find(is_missing) {
+            return Err(format!(
+                "the entity exists, and lacks an open post of the export, to {to}: remove that from `posts.open` if it \
+                 has run, or else delete the entity first"
+            )
+            .into());
+        }
+        self.add_to(ledger);
+        Ok(())
     }
 
     /// Adds all to a ledger without open posts. The posts keep their numbers, and so their ids.

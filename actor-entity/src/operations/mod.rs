@@ -5,16 +5,18 @@
 
 mod collections;
 pub(crate) mod copy;
+pub(crate) mod downgrade;
+mod due_times;
 mod export;
 mod exported_posts;
 mod posts;
+mod rows;
 mod way_back;
 
 use std::{sync::atomic::Ordering, time::Duration};
 
-use actor_core::{ActorId, ActorSystem, DistributedActor, OneLine, Outcome, Pauses, SystemError};
+use actor_core::{ActorSystem, OneLine, Outcome, Pauses, SystemError};
 use bytes::Bytes;
-use serde::{Serialize, de::DeserializeOwned};
 use tokio::time::{Instant, sleep};
 
 use crate::{
@@ -22,21 +24,26 @@ use crate::{
     collections::entry::Marker,
     commit::{batches::LENGTH_MAX, committer::EDITS_PER_LIMIT},
     host::{
-        Host,
+        HostCore,
         entity_storage::{check_key, storage_error},
     },
     ledger::{Expiry, Ledger},
-    operations::export::{Import, from_json, to_json},
+    operations::{
+        export::{Import, from_json, to_json},
+        exported_posts::knows_received,
+    },
     store::edit::successor,
 };
 
 /// How long a running method may go on.
 const METHOD_TIME_MAX: Duration = Duration::from_secs(5);
 const PAUSES: Pauses = Pauses::new(Duration::from_millis(1), Duration::from_millis(100));
+const UNKNOWN_POSTS: &str = "the entity has run posts that the export does not know, and would lose their effects: \
+                             export it again, or delete it first to give them up";
 
 /// A row that this node has claimed. It is released when this is dropped.
-struct ClaimedRow<'a, A: DistributedActor> {
-    host: &'a Host<A>,
+struct ClaimedRow<'a, S: ActorSystem> {
+    host: &'a HostCore<S>,
     id: EntityId,
     epoch: Epoch,
     record: Option<Record>,
@@ -62,21 +69,26 @@ enum SlowMethod {
     Ends,
 }
 
-impl<A> Host<A>
-where
-    A: DistributedActor + Default + Serialize + DeserializeOwned,
-    A::System: ActorSystem<ActorId = ActorId>,
-{
+impl<S: ActorSystem> HostCore<S> {
     pub(crate) async fn list_keys(&self, range: KeyRange, limit: usize) -> Result<Vec<EntityId>, SystemError> {
         let listed = EntityId::new(&range.kind, &range.prefix);
-        self.committer().keys(range, limit).await.map_err(|error| storage_error(&listed, &error.to_string()))
+        self.committer()
+            .request(|store| store.keys(range, limit))
+            .await
+            .map_err(|error| storage_error(&listed, &error.to_string()))
     }
 
     pub(crate) async fn export_state(&self, key: &str) -> Result<Option<String>, SystemError> {
         let row = self.take_row(key, SlowMethod::GoesOn).await?;
         let failed = |why: &str| storage_error(&row.id, &format!("its state cannot be exported: {why}"));
-        let contents = row.read_despite_damage(true).await?;
-        let json = contents.and_then(|contents| to_json(key, contents)).map_err(|why| failed(&why))?;
+        let mut contents = row.read_despite_damage(true).await?.map_err(|why| failed(&why))?;
+        if self.rules().has_expired(&contents.ledger) {
+            contents.ledger.delete(&row.id, 0);
+            contents.state = None;
+            // Loading it deletes it.
+            self.alarm().set_again(row.id.clone());
+        }
+        let json = to_json(key, contents).map_err(|why| failed(&why))?;
         row.release().await;
         Ok(json)
     }
@@ -85,22 +97,35 @@ where
         let (bad, rules) = (|why| SystemError::BadArguments { method: "import_entity".into(), why }, self.rules());
         // Checked first, so that a bad import does not disturb the entity.
         let Import { state, tables, edits, expires_at, posts } = from_json(json, rules.has_entry_store).map_err(bad)?;
-        drop(self.read(state.as_ref(), &tables, edits.iter().cloned().filter_map(entry_of).collect()).map_err(bad)?);
+        drop(
+            self.read(state.as_ref(), &tables, edits.iter().cloned().filter_map(Edit::into_entry).collect())
+                .map_err(bad)?,
+        );
         let row = self.take_row(key, SlowMethod::Ends).await?;
         let Contents { mut ledger, .. } = row.read().await?.unwrap_or_default();
-        // An entity that is here already has these posts, or has sent them since. A copy must not send them again.
-        let is_new = row.state().is_none() && ledger.outbox.count() == 0;
+        let has_state = row.state().is_some() && !rules.has_expired(&ledger);
+        if has_state && !knows_received(posts.as_ref(), &ledger.marks) {
+            return Err(bad(UNKNOWN_POSTS.into()));
+        }
+        let is_new = !has_state && ledger.outbox.count() == 0;
+        let mut has_posts = false;
         match posts {
-            Some(posts) if is_new && posts.sender == key => posts.add_to(&mut ledger),
+            Some(posts) if is_new && posts.sender == key => {
+                has_posts = posts.count() > 0;
+                posts.add_to(&mut ledger);
+            }
             _ if state.is_none() => {
                 return Err(bad("it has only posts, which need their own key and a new entity".into()));
             }
+            Some(posts) if posts.sender == key => posts.merge_into(&mut ledger).map_err(bad)?,
+            // A copy must not send them again.
             Some(posts) if posts.count() > 0 => {
                 let (entity, count) = (OneLine(&row.id), posts.count());
-                tracing::warn!(%entity, count, "an import has left out its open posts: the entity exists, or has another key");
+                tracing::warn!(%entity, count, "an import has left out the open posts of another key");
             }
             _ => {}
         }
+        self.courier.failures.note_import(has_posts.then_some(&row.id));
         let renewed = rules.lifetime.filter(|_| state.is_some()).map(|_| Expiry::Since(rules.now()));
         (ledger.tables, ledger.expiry) = (tables, expires_at.map(Expiry::At).or(renewed));
         row.replace(ledger, state, edits).await
@@ -124,7 +149,7 @@ where
     }
 
     /// Unloads an entity and claims its row. The entity is not loaded until the result is dropped.
-    async fn take_row(&self, key: &str, slow: SlowMethod) -> Result<ClaimedRow<'_, A>, SystemError> {
+    async fn take_row(&self, key: &str, slow: SlowMethod) -> Result<ClaimedRow<'_, S>, SystemError> {
         check_key(key)?;
         let id = EntityId::new(self.kind(), key);
         let turn = self.gates.find_or_add(key).lock_owned().await;
@@ -148,7 +173,7 @@ where
     }
 }
 
-impl<A: DistributedActor> ClaimedRow<'_, A> {
+impl<S: ActorSystem> ClaimedRow<'_, S> {
     /// Returns the record, if it has a state.
     fn state(&self) -> Option<&Record> {
         self.record.as_ref().filter(|record| record.as_deleted().is_none())
@@ -169,7 +194,7 @@ impl<A: DistributedActor> ClaimedRow<'_, A> {
         };
         let mut entries = Vec::new();
         if ledger.is_long() || (with_tables && ledger.tables.are_outside()) {
-            let read = self.host.committer().read_entries(&self.id, self.epoch).await;
+            let read = self.host.committer().read_entries(&self.id, self.epoch, None).await;
             entries = read.map_err(|error| storage_error(&self.id, &error.to_string()))?;
         }
         let damage = ledger.read_entries(&mut entries).err();
@@ -181,6 +206,7 @@ impl<A: DistributedActor> ClaimedRow<'_, A> {
         let (committer, actor) = (self.host.committer(), self.id.to_string().into());
         let mut edits = self.stage(edits).await.map_err(|error| storage_error(&self.id, &error.to_string()))?;
         let rules = self.host.latest_rules();
+        ledger.marks.tend(state.is_some(), rules.now());
         let record = ledger.write(state.as_ref(), rules.lifetime, rules.may_be_long, &mut edits);
         // A failed attempt may have left as many entries as this one has.
         let removed = self.record.iter().chain([&record]).map(|record| Marker::entries_in(&record.bytes)).sum();
@@ -194,6 +220,7 @@ impl<A: DistributedActor> ClaimedRow<'_, A> {
                 return Err(SystemError::Storage { actor, why: error.to_string().into(), outcome: Outcome::Unknown });
             }
         }
+        committer.alarm().stuck.remove(&self.id);
         committer.alarm().set([(&self.id, remind_at)].into_iter());
         committer.meter.was_read(&self.id, None);
         self.release().await;
@@ -216,7 +243,7 @@ impl<A: DistributedActor> ClaimedRow<'_, A> {
                 return Err(StoreError::new("another node has taken it over"));
             }
         }
-        Ok(removing_others(edits.into_iter().filter_map(entry_of).map(|(key, _)| key).collect()))
+        Ok(removing_others(edits.into_iter().filter_map(Edit::into_entry).map(|(key, _)| key).collect()))
     }
 
     /// Releases the row and waits for that, so that a vacant one is gone when the operation returns.
@@ -226,16 +253,12 @@ impl<A: DistributedActor> ClaimedRow<'_, A> {
     }
 }
 
-impl<A: DistributedActor> Drop for ClaimedRow<'_, A> {
+impl<S: ActorSystem> Drop for ClaimedRow<'_, S> {
     fn drop(&mut self) {
         if !self.is_released {
             self.host.committer().release(self.id.clone(), self.epoch);
         }
     }
-}
-
-fn entry_of(edit: Edit) -> Option<(Bytes, Bytes)> {
-    if let Edit::Put { key, value } = edit { Some((key, value)) } else { None }
 }
 
 /// Divides edits into parts that a store writes well within its time limit.

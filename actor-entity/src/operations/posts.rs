@@ -1,13 +1,12 @@
 //! Lists, retries and drops open posts for an operator.
 
-use actor_core::{ActorId, ActorSystem, DistributedActor, OneLine, SystemError};
-use serde::{Serialize, de::DeserializeOwned};
+use actor_core::{ActorSystem, OneLine, SystemError};
 
 use super::{Contents, SlowMethod};
 use crate::{
     EntityId, OpenPost,
     host::{
-        Host,
+        HostCore,
         entity_storage::{check_key, storage_error},
     },
     ledger::posts::{failures::Way, listing},
@@ -16,11 +15,7 @@ use crate::{
 /// How many due entities are read at once.
 const PAGE: usize = 8192;
 
-impl<A> Host<A>
-where
-    A: DistributedActor + Default + Serialize + DeserializeOwned,
-    A::System: ActorSystem<ActorId = ActorId>,
-{
+impl<S: ActorSystem> HostCore<S> {
     /// Returns the keys of the entities with posts under way, whose rows are always due.
     pub(crate) async fn list_senders(&self) -> Result<Vec<String>, SystemError> {
         let (mut keys, mut after) = (Vec::new(), None);
@@ -51,7 +46,9 @@ where
 
     pub(crate) fn retry_posts_of(&self, key: &str) -> Result<(), SystemError> {
         check_key(key)?;
-        self.courier.failures.retry(&EntityId::new(self.kind(), key));
+        let id = EntityId::new(self.kind(), key);
+        self.courier.failures.retry(&id);
+        self.alarm().stuck.remove(&id);
         Ok(())
     }
 

@@ -5,13 +5,13 @@ use std::{
     time::Duration,
 };
 
-use actor_core::{ActorSystem, DistributedActor, OneLine, SystemError};
+use actor_core::{ActorSystem, OneLine, SystemError};
 use tokio::time::sleep;
 
 use super::{ClaimedRow, Contents};
 use crate::{
     Claim, Claimed, EntityId,
-    host::{Host, entity_storage::storage_error},
+    host::{HostCore, entity_storage::storage_error},
     ledger::Ledger,
 };
 
@@ -21,7 +21,7 @@ const PAGE: usize = 1024;
 const PASSES_MAX: usize = 10;
 const PAUSE: Duration = Duration::from_secs(1);
 
-impl<A: DistributedActor> Host<A> {
+impl<S: ActorSystem> HostCore<S> {
     /// Begins to move all long ledgers of the type back.
     pub(crate) fn shorten_ledgers(self: &Arc<Self>) {
         let shortening = shorten_all(Arc::downgrade(self));
@@ -29,8 +29,8 @@ impl<A: DistributedActor> Host<A> {
     }
 }
 
-/// Goes through the rows that have a time at which they are due, as each long ledger has.
-async fn shorten_all<A: DistributedActor>(host: Weak<Host<A>>) -> Option<()> {
+/// Goes through the rows that have a time at which they are due, as a long ledger with posts or results has.
+async fn shorten_all<S: ActorSystem>(host: Weak<HostCore<S>>) -> Option<()> {
     let open = || host.upgrade().filter(|host| !host.is_closed());
     for pass in 0..PASSES_MAX {
         let (mut after, mut is_complete) = (None, true);
@@ -58,10 +58,16 @@ async fn shorten_all<A: DistributedActor>(host: Weak<Host<A>>) -> Option<()> {
     Some(())
 }
 
-/// Returns `false` if the row has an owner.
-async fn shorten<A: DistributedActor>(host: &Host<A>, id: EntityId) -> Result<bool, SystemError> {
+/// Returns `false` if the row has an owner that runs.
+async fn shorten<S: ActorSystem>(host: &HostCore<S>, id: EntityId) -> Result<bool, SystemError> {
     let turn = host.gates.find_or_add(id.key()).lock_owned().await;
-    let claimed = host.committer().claim(Claim { id: id.clone(), replaces: None }).await;
+    let claim = |replaces| host.committer().claim(Claim { id: id.clone(), replaces });
+    let mut claimed = claim(None).await;
+    if let Ok(Claimed::Held { epoch, owner }) = claimed
+        && !host.placement().is_running(owner)
+    {
+        claimed = claim(Some(epoch)).await;
+    }
     let Claimed::Won { epoch, record } = claimed.map_err(|error| storage_error(&id, &error.to_string()))? else {
         return Ok(false);
     };

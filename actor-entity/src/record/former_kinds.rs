@@ -18,7 +18,7 @@ use bytes::Bytes;
 
 use crate::{
     Change, Claim, Claimed, DuePage, Edit, Entities, EntityId, EntryPage, EntryStore, Epoch, Inventory, KeyRange,
-    Record, Saved, StateStore, StoreError, VacantPage, kind_of,
+    Record, Saved, StateStore, StoreError, VacantPage, host::options::Settings, kind_of,
 };
 
 /// The end of a copy. The kind of its original stands before it, behind a zero byte.
@@ -31,17 +31,26 @@ impl<A: DistributedActor> Entities<A> {
     #[must_use]
     pub fn with_former_kind(mut self, former: Option<&'static str>) -> Self {
         let (kind, path) = (kind_of::<A>(), type_name::<A>());
-        let mut formers = Vec::from_iter(former.map(|kind| Former { kind, gets_copies: true }));
-        if implements_protocols::<A>() && former != Some(path) && kind != path {
-            formers.push(Former { kind: path, gets_copies: false });
-        }
-        self.former_kinds = formers.iter().map(|former| former.kind).collect();
-        if !formers.is_empty() {
-            let (owner, copies) = Default::default();
-            let wrap = |store| Arc::new(FormerKinds { store, kind, formers, owner, copies }) as _;
-            self.store = self.store.take().map(wrap);
-        }
+        add_former_kinds(&mut self.settings, kind, former, implements_protocols::<A>().then_some(path));
         self
+    }
+}
+
+/// `path` is set for a type that has the methods of protocols.
+fn add_former_kinds(
+    settings: &mut Settings,
+    kind: &'static str,
+    former: Option<&'static str>,
+    path: Option<&'static str>,
+) {
+    let mut formers = Vec::from_iter(former.map(|kind| Former { kind, gets_copies: true }));
+    let path = path.filter(|path| former != Some(path) && kind != *path);
+    formers.extend(path.map(|kind| Former { kind, gets_copies: false }));
+    settings.former_kinds = formers.iter().map(|former| former.kind).collect();
+    if !formers.is_empty() {
+        let (owner, copies) = Default::default();
+        let wrap = |store| Arc::new(FormerKinds { store, kind, formers, owner, copies }) as _;
+        settings.store = settings.store.take().map(wrap);
     }
 }
 

@@ -13,6 +13,8 @@
 //! A result has `caller`, `number` and `oldest`, which identify the call, `at` in seconds since 1970, and `result`.
 //! That is a byte string: a hash of the result's structure (8 bytes), 0 for a value or 1 for an error, and the result
 //! as it is sent. It is empty if it had to go. A result may also have `user`, the hash of the user whose call it was.
+//! In a record without a ledger, the first result also has `signatures`, as a ledger has them. The row is due when
+//! results end, so its `remind_at` need not be that of a reminder.
 //!
 //! Values are written as `rmp_serde::to_vec_named` writes them, and `is_human_readable` is `false`:
 //!

@@ -48,6 +48,11 @@ impl Edit {
         }
     }
 
+    /// Returns the key and the value that the edit puts.
+    pub(crate) fn into_entry(self) -> Option<(Bytes, Bytes)> {
+        if let Self::Put { key, value } = self { Some((key, value)) } else { None }
+    }
+
     /// Returns the range of keys that the edit removes, unless that is empty.
     pub(crate) fn removed(&self) -> Option<(&[u8], &[u8])> {
         match self {
@@ -61,6 +66,16 @@ impl Edit {
 /// Returns the first key behind this one.
 pub(crate) fn successor(key: &[u8]) -> Vec<u8> {
     [key, &[0]].concat()
+}
+
+/// Makes edits to entries in memory.
+pub(crate) fn apply(entries: &mut BTreeMap<Bytes, Bytes>, edits: Vec<Edit>) {
+    for edit in edits {
+        if let Some((from, to)) = edit.removed() {
+            remove_range(entries, from, to);
+        }
+        entries.extend(edit.into_entry());
+    }
 }
 
 /// Removes the entries from `from` to before `to`, and returns their values.

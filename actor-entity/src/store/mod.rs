@@ -44,6 +44,21 @@ use crate::{Edit, KeyRange, store::key_range::least};
 /// A store that wraps another one must pass on the methods that have defaults, too.
 ///
 /// `actor_testkit::store_contract!` generates the tests that every store must pass.
+///
+/// Nodes also write rows of their own. After an error, a node writes `distributed-actor/probe` to test whether the
+/// store works again. A store with more than a thousand rows also has a row `distributed-actor/checked/<type>`, which
+/// notes that the times at which that type's rows are due were checked.
+///
+/// # Restores
+/// The stores of this library notice that they were restored from a backup, because each change names the version of
+/// the row that it builds on. That also works through a wrapper, unless it passes requests to another task. A store of
+/// your own does not see these versions, so reads may return a state that the restore has lost until the entity's next
+/// change. The rest depends on the store:
+///
+/// - If it has [entries](Self::entries), the node claims the entity again after each change of entries, so that a
+///   restored row has an outdated epoch. That costs a second request.
+/// - If it has none, a node that keeps running through a restore writes its whole later state back with the entity's
+///   next change.
 pub trait StateStore: Send + Sync + 'static {
     /// Makes `owner` the owner of entities, and reads their state.
     ///
@@ -117,6 +132,9 @@ pub trait StateStore: Send + Sync + 'static {
     }
 
     /// Returns the store's entries, if it has them. Without them, each change writes an entity's whole state.
+    ///
+    /// Entries hold the elements of tables and logs. Open posts and the results of `exactly_once` calls also become
+    /// entries, once they take more than a kilobyte together.
     fn entries(&self) -> Option<&dyn EntryStore> {
         None
     }
@@ -124,6 +142,7 @@ pub trait StateStore: Send + Sync + 'static {
     /// Returns the lists of all that the store contains, if it has them.
     ///
     /// Without them, the store cannot be [copied](crate::copy_store), and states that no type claims may go unnoticed.
+    /// The results and deleted rows that version 0.1.2 or earlier has left then stay until their entity is loaded.
     fn inventory(&self) -> Option<&dyn Inventory> {
         None
     }

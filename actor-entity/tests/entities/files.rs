@@ -34,6 +34,18 @@ fn a_folder_belongs_to_one_store_at_a_time() {
     FileStore::open(folder.path()).unwrap();
 }
 
+/// The delay stands for Windows, which releases the lock of a dead process late.
+#[test]
+fn a_folder_opens_if_its_lock_is_released_a_moment_later() {
+    let folder = tempfile::tempdir().unwrap();
+    let first = FileStore::open(folder.path()).unwrap();
+    std::thread::spawn(move || {
+        std::thread::sleep(std::time::Duration::from_millis(50));
+        drop(first);
+    });
+    FileStore::open(folder.path()).unwrap();
+}
+
 /// References may live on: they keep neither the node nor the store.
 #[tokio::test]
 async fn a_store_can_be_opened_again_when_its_node_has_shut_down() {

@@ -188,7 +188,8 @@ async fn results_that_callers_have_are_not_kept() {
         anna.deposit(1).exactly_once().await.unwrap();
     }
     node.shutdown().await;
-    assert!(crate::one_node::stored_length(&store, "anna").await < 200);
+    // The state, one result, and the description of its types.
+    assert!(crate::one_node::stored_length(&store, "anna").await < 400);
 }
 
 #[tokio::test(start_paused = true)]
@@ -252,7 +253,7 @@ mod versions {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_result_that_was_stored_by_another_version_is_not_read_as_something_else() {
+async fn a_result_that_was_stored_by_another_version_is_converted_for_a_caller_that_repeats_its_call() {
     let (network, store) = (Network::seeded(1), MemoryStore::new());
     let server = network.node_with(|builder| builder.entities::<versions::v1::Book>(store.clone())).await;
     let client = network.node().await;
@@ -270,9 +271,7 @@ async fn a_result_that_was_stored_by_another_version_is_not_read_as_something_el
             network.restart_with(&server, |builder| builder.entities::<versions::v2::Book>(store.clone())).await
         }
     );
-    let Err(CallError::System(error)) = greeted else { panic!("{greeted:?}") };
-    assert_eq!(error.outcome(), Outcome::Executed, "{error}");
-    assert!(error.to_string().contains("stored by another version"), "{error}");
+    assert_eq!(greeted, Ok(versions::v1::Person { name: "Ann".into(), city: "Rome".into() }));
     // Its type is the same in both versions.
     assert_eq!(added, Ok(2));
     assert_eq!(book.add().await, Ok(3));

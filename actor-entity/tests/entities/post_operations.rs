@@ -165,7 +165,8 @@ async fn keys_that_were_copied_into_a_row_do_not_leave_it_due() {
     }
     node.shutdown().await;
     copy_store(&source, &target).await.unwrap();
-    assert_eq!(target.due(u64::MAX, 1).await, Ok(vec![]));
+    let now = actor_core::calendar_time().duration_since(std::time::UNIX_EPOCH).unwrap();
+    assert_eq!(target.due((now + 23 * 3600 * SECOND).as_millis() as u64, 1).await, Ok(vec![]));
     assert_eq!(purse(&purses(target).await, "anna").add(1).exactly_once().key(7).await, Ok(8));
 }
 

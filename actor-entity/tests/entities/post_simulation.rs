@@ -33,7 +33,7 @@ fn every_post_runs_despite_full_queues_upgrades_and_restores() {
     for_seeds(4, run_for_years);
 }
 
-fn for_seeds(count: u64, run: impl AsyncFn(u64)) {
+pub(crate) fn for_seeds(count: u64, run: impl AsyncFn(u64)) {
     let number = |name, default| std::env::var(name).map_or(default, |text| text.parse().unwrap());
     let first: u64 = number("ENTITY_FIRST_SEED", 0);
     for seed in first..first + number("ENTITY_SEEDS", count) {
@@ -215,10 +215,10 @@ async fn all_see(nodes: &[Node]) {
     }
 }
 
-struct Random(u64);
+pub(crate) struct Random(pub(crate) u64);
 
 impl Random {
-    fn below(&mut self, limit: usize) -> usize {
+    pub(crate) fn below(&mut self, limit: usize) -> usize {
         self.0 = self.0.wrapping_add(1).wrapping_mul(0x9e37_79b9_7f4a_7c15).rotate_left(29);
         (self.0.wrapping_mul(0xbf58_476d_1ce4_e5b9) >> 33) as usize % limit
     }

@@ -29,6 +29,8 @@ pub(crate) struct Seen {
     pub(crate) longest: BTreeMap<String, usize>,
     pub(crate) writes: usize,
     pub(crate) bytes: usize,
+    pub(crate) claims: usize,
+    pub(crate) entries_read: usize,
     /// The number of the write that fails, and whether it is made all the same.
     pub(crate) trip: Option<(usize, bool)>,
     /// If set, the next read of entries loses its row to another node.
@@ -100,6 +102,7 @@ impl Tripwire {
 
 impl StateStore for Tripwire {
     fn claim(&self, owner: NodeId, claims: Vec<Claim>) -> BoxFuture<'_, Result<Vec<Claimed>, StoreError>> {
+        self.seen(|seen| seen.claims += claims.len());
         self.store.claim(owner, claims)
     }
 
@@ -135,7 +138,9 @@ impl EntryStore for Tripwire {
             if after.is_some() && self.seen(|seen| std::mem::take(&mut seen.steals_at_read)) {
                 self.steal(id.kind(), id.key()).await;
             }
-            self.store.entries().unwrap().read(id, epoch, after).await
+            let page = self.store.entries().unwrap().read(id, epoch, after).await?;
+            self.seen(|seen| seen.entries_read += page.as_ref().map_or(0, Vec::len));
+            Ok(page)
         })
     }
 }

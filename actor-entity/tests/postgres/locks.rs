@@ -3,7 +3,7 @@
 use std::{sync::atomic::Ordering, time::Duration};
 
 use actor_entity::{Change, Claim, Claimed, EntityId, Epoch, PostgresStore, Record, StateStore};
-use distributed_actor::{ActorRef, CallError, Node, NodeId, Outcome, entities::Entities, health::ProblemKind};
+use distributed_actor::{ActorRef, CallError, Node, NodeId, Outcome, entities::Entities};
 use futures::future::join_all;
 
 use crate::{
@@ -78,7 +78,7 @@ async fn locked_rows_wait_by_themselves_while_other_entities_go_on() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs a PostgreSQL server: see .ci/servers"]
-async fn a_row_that_stays_locked_fails_alone_and_a_node_that_loads_nothing_is_not_ready() {
+async fn rows_that_stay_locked_fail_alone_and_their_node_stays_ready() {
     let address = Server::shared().database().await;
     let (administrator, (first, all)) = (client(&address).await, counters(&address, Duration::from_secs(3)).await);
     assert_eq!(add(&all, 1).await, vec![Ok(1); 50]);
@@ -93,10 +93,27 @@ async fn a_row_that_stays_locked_fails_alone_and_a_node_that_loads_nothing_is_no
     let (second, all) = counters(&address, Duration::from_secs(3)).await;
     ask(&administrator, &lock_below(49)).await;
     assert!(add(&all[..49], 1).await.iter().all(Result::is_err));
-    assert_eq!((second.health()[0].kind, second.is_ready()), (ProblemKind::StoreDown, false));
+    assert!(second.is_ready(), "{:?}", second.health());
     assert_eq!((all[49].add(0).await, second.is_ready()), (Ok(2), true));
     ask(&administrator, "COMMIT").await;
     assert_eq!(all[0].add(0).await, Ok(1));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs a PostgreSQL server: see .ci/servers"]
+async fn a_method_that_changes_nothing_waits_for_its_locked_row_by_itself() {
+    let address = Server::shared().database().await;
+    // If it held up the others, that would be for longer than their calls may take.
+    let (administrator, (_node, all)) = (client(&address).await, counters(&address, Duration::from_secs(1000)).await);
+    assert_eq!(add(&all, 1).await, vec![Ok(1); 50]);
+    ask(&administrator, &lock_below(1)).await;
+    let (unchanged, ()) = tokio::join!(add(&all[..1], 0), async {
+        for count in 2..10 {
+            assert_eq!(add(&all[1..], 1).await, vec![Ok(count); 49]);
+        }
+        ask(&administrator, "COMMIT").await;
+    });
+    assert_eq!(unchanged, [Ok(1)]);
 }
 
 /// The store cannot see such a row, so it cannot name it.

@@ -9,8 +9,7 @@ use std::{
 };
 
 use actor_core::{
-    ActorSystem, AnyLocal, BoxFuture, DistributedActor, OnceReply, Outcome, Pauses, PostAddress, PostNumber,
-    StoredValues, SystemError,
+    ActorSystem, AnyLocal, BoxFuture, OnceReply, Outcome, Pauses, PostAddress, PostNumber, StoredValues, SystemError,
 };
 use actor_wire::lock;
 use futures_util::{StreamExt, stream::FuturesUnordered};
@@ -74,22 +73,20 @@ struct Rest<S: ActorSystem> {
 }
 
 /// A post that has run, with the arguments of its reply method and its result.
-type Answered = (PostNumber, StoredValues, StoredValues);
-type Replying = Result<BoxFuture<'static, Result<(), SystemError>>, SystemError>;
-type CallReply<S> = fn(&AnyLocal<S>, &Answered, Box<dyn FnOnce() -> bool + Send>) -> Replying;
+pub(crate) type Answered = (PostNumber, StoredValues, StoredValues);
+pub(crate) type Replying = Result<BoxFuture<'static, Result<(), SystemError>>, SystemError>;
+pub(crate) type CallReply<S> = fn(&AnyLocal<S>, &Answered, Box<dyn FnOnce() -> bool + Send>) -> Replying;
 /// Returns the latest activation of the entity with a key.
 type ActivationOf<S> = Box<dyn Fn(&str) -> Option<Arc<Activation<S>>> + Send + Sync>;
 
 impl<S: ActorSystem> Courier<S> {
-    pub(crate) fn new<A: DistributedActor<System = S>>(
+    pub(crate) fn new(
         system: S,
         placement: Arc<dyn Placement>,
         committer: Arc<Committer<S>>,
+        call_reply: CallReply<S>,
         activation_of: ActivationOf<S>,
     ) -> Arc<Self> {
-        let call_reply: CallReply<S> = |actor, (number, own, result), is_next| {
-            actor.downcast::<A>().ok_or(SystemError::Cancelled)?.call_reply(*number, own, result, is_next)
-        };
         let (resting, receivers, late, entered, failures) = Default::default();
         Arc::new(Self {
             system,
@@ -108,6 +105,16 @@ impl<S: ActorSystem> Courier<S> {
     /// Returns the latest stamp that this host has from a receiver.
     pub(crate) fn stamp_of(&self, to: &PostAddress) -> PostNumber {
         lock(&self.receivers).get(to).map(|receiver| *lock(&receiver.stamp)).unwrap_or_default()
+    }
+
+    /// Returns `true` if an entity has open posts, and none of them gets on.
+    pub(crate) fn is_stuck(&self, activation: &Activation<S>) -> bool {
+        let fails = |to: &PostAddress| {
+            let way = |is_reply| Way { sender: activation.id.clone(), receiver: to.clone(), is_reply };
+            self.failures.latest(&way(false)).is_some() || self.failures.latest(&way(true)).is_some()
+        };
+        activation.with_ledger(|open| open.ledger.outbox.has_work() && open.ledger.outbox.receivers().all(fails))
+            == Some(true)
     }
 
     /// Starts the tasks that an entity's lanes lack.
@@ -184,6 +191,11 @@ impl<S: ActorSystem> Courier<S> {
             let _at_service = if to.kind().is_none() { Some(self.enter_service(activation, way).await?) } else { None };
             let (delivery, revision) = activation.with_ledger(|open| open.delivery(to, sender, count))??;
             self.committer.saved(activation, revision).await.then_some(())?;
+            if !activation.with_ledger(|open| open.may_send(to))? {
+                activation.is_running().then_some(())?;
+                may_confirm = has_rested;
+                continue;
+            }
             let (first, done) = (delivery.posts.first().map(|post| post.number), delivery.done);
             let mut receipt = self.deliver(to, delivery).await.unwrap_or_else(|error| Receipt {
                 refusal: Some(Refusal::of(&error)),
@@ -360,7 +372,7 @@ impl<S: ActorSystem> Courier<S> {
 
     /// Waits until a lane that has failed may try again. Returns `None` if the activation ends meanwhile.
     async fn pause(&self, activation: &Activation<S>, way: &Way) -> Option<()> {
-        while let Some(again_at) = self.failures.again_at(way).filter(|at| *at > Instant::now()) {
+        while let Some(again_at) = self.failures.pause_end(way).filter(|at| *at > Instant::now()) {
             sleep_until(again_at.min(Instant::now() + CHECK_PERIOD)).await;
             activation.is_running().then_some(())?;
         }

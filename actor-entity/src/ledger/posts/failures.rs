@@ -3,7 +3,7 @@
 //! They are kept outside of their senders, because a reply method that panics ends its entity's activation.
 
 use std::{
-    collections::{HashMap, VecDeque},
+    collections::{HashMap, HashSet, VecDeque},
     sync::{Mutex, MutexGuard},
     time::Duration,
 };
@@ -23,6 +23,8 @@ const SILENCE_MAX: Duration = Duration::from_secs(90);
 const REPORTED_MAX: usize = 100;
 /// How long a post without a result is reported.
 const LOST_TIME: Duration = Duration::from_secs(600);
+/// How long imported posts wait for a further import, which may be that of their receiver.
+const IMPORT_PAUSE: Duration = Duration::from_secs(10);
 
 /// The posts of one sender to one receiver, or their reply methods.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -37,6 +39,8 @@ pub(crate) struct Failures {
     by_way: Mutex<HashMap<Way, Failure>>,
     /// The latest posts whose reply methods were left out.
     lost: Mutex<VecDeque<(FailingPost, Instant)>>,
+    /// The senders whose posts were imported, and the time until which they wait.
+    imported: Mutex<Option<(HashSet<EntityId>, Instant)>>,
     lines: LogLimit,
 }
 
@@ -48,9 +52,19 @@ struct Failure {
 }
 
 impl Failures {
-    /// Returns the time of the next attempt, if the last one has failed.
-    pub(crate) fn again_at(&self, way: &Way) -> Option<Instant> {
-        Some(self.lock().get(way)?.again_at)
+    /// Returns the time of the next attempt, if the last one has failed, or if the posts wait for imports.
+    pub(crate) fn pause_end(&self, way: &Way) -> Option<Instant> {
+        let imported =
+            self.imported().as_ref().and_then(|(senders, end)| senders.contains(&way.sender).then_some(*end));
+        imported.max(self.lock().get(way).map(|failure| failure.again_at))
+    }
+
+    /// Has all imported posts wait for the next import. `sender` is set if this one has brought posts.
+    pub(crate) fn note_import(&self, sender: Option<&EntityId>) {
+        let mut imported = self.imported();
+        let mut senders = imported.take().map(|(senders, _)| senders).unwrap_or_default();
+        senders.extend(sender.cloned());
+        *imported = Some((senders, Instant::now() + IMPORT_PAUSE));
     }
 
     /// Returns the number of attempts that have failed in a row, and the last error.
@@ -60,6 +74,7 @@ impl Failures {
 
     /// Ends the pauses of a sender's posts.
     pub(crate) fn retry(&self, sender: &EntityId) {
+        self.imported().as_mut().map(|(senders, _)| senders.remove(sender));
         for (_, failure) in self.lock().iter_mut().filter(|(way, _)| way.sender == *sender) {
             (failure.again_at, failure.pauses) = (Instant::now(), PAUSES);
         }
@@ -115,6 +130,12 @@ impl Failures {
         reports.extend(lost.iter().filter(|(_, at)| now < *at + LOST_TIME).map(|(report, _)| report));
         reports.sort_unstable_by_key(|report| (u32::MAX - report.attempts, &report.sender, &report.receiver));
         reports.into_iter().take(REPORTED_MAX).cloned().collect()
+    }
+
+    fn imported(&self) -> MutexGuard<'_, Option<(HashSet<EntityId>, Instant)>> {
+        let mut imported = actor_wire::lock(&self.imported);
+        imported.take_if(|(_, end)| *end <= Instant::now());
+        imported
     }
 
     fn lock(&self) -> MutexGuard<'_, HashMap<Way, Failure>> {

@@ -7,12 +7,15 @@ use std::{
     time::Duration,
 };
 
-use actor_core::{PostMark, PostNumber};
+use actor_core::{PostMark, PostNumber, calendar_time};
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
 use super::signatures::Values;
-use crate::ledger::journal::{Entry, Journal, Part};
+use crate::ledger::{
+    journal::{Entry, Journal, Part},
+    reminders::milliseconds,
+};
 
 /// How many bytes of results are kept for one sender. Its further posts wait until it has confirmed these.
 const RESULT_BYTES_MAX: usize = 24 * 1024;
@@ -22,12 +25,20 @@ const OVERHEAD: usize = 32;
 const RECENT_MIN: usize = 32;
 const RECENT_MAX: usize = 16 * 1024;
 const RECENT_TIME: Duration = Duration::from_secs(2);
+/// For how many milliseconds an entity without a state keeps its count of confirmations: see [posts](super).
+const COUNT_TIME: u64 = 24 * 60 * 60 * 1000;
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Marks {
     open: BTreeMap<Sender, Mark>,
     /// The count at the latest confirmation.
     pub(crate) confirmed: PostNumber,
+    /// When that count ends, in milliseconds since 1970. Set while the entity has neither a state nor marks.
+    #[serde(skip)]
+    pub(crate) ends_at: Option<u64>,
+    /// `true` once the count need not be stored. It goes on in memory, because senders have stamps of this epoch.
+    #[serde(skip)]
+    has_ended: bool,
     #[serde(skip)]
     result_count: usize,
     #[serde(skip)]
@@ -99,7 +110,25 @@ impl Marks {
     }
 
     pub(crate) fn is_empty(&self) -> bool {
-        self.open.is_empty() && self.confirmed == PostNumber::default()
+        self.open.is_empty() && (self.confirmed == PostNumber::default() || self.has_ended)
+    }
+
+    /// Returns when an entity without a state has to be [tended](Self::tend).
+    pub(crate) fn next_time(&self) -> Option<u64> {
+        (self.open.is_empty() && !self.is_empty()).then(|| self.ends_at.unwrap_or(0))
+    }
+
+    /// Begins or ends the time for which the count outlives the state. Returns `true` if that has to be written.
+    pub(crate) fn tend(&mut self, has_state: bool, now: u64) -> bool {
+        if has_state {
+            (self.ends_at, self.has_ended) = (None, false);
+            return false;
+        }
+        let is_due = self.next_time().is_some_and(|at| at <= now);
+        if is_due {
+            self.has_ended = *self.ends_at.get_or_insert(now + COUNT_TIME) <= now;
+        }
+        is_due
     }
 
     pub(crate) fn values(&self) -> impl Iterator<Item = &Values> {
@@ -167,7 +196,9 @@ impl Marks {
         self.open.remove(&Sender(sender));
         self.journal.remove(Part::Mark, &key(sender));
         let PostNumber(epoch, count) = self.stamp(epoch);
-        self.confirmed = PostNumber(epoch, count + 1);
+        // Each epoch begins to count at its time, so that the counts of two stores differ.
+        self.confirmed = PostNumber(epoch, if count == 0 { milliseconds(calendar_time()) } else { count } + 1);
+        (self.ends_at, self.has_ended) = (None, false);
         self.recent.add(sender, last, self.confirmed);
         true
     }

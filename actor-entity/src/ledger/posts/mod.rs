@@ -9,8 +9,9 @@
 //! is older than the confirmation of its mark. A receiver that has forgotten a mark refuses all stamps from before its
 //! confirmation, and returns a new one. The owner of the sender saves that and sends again. A former owner cannot save.
 //!
-//! Times decide only when something is tried again or forgotten, and never whether a post runs. The one exception
-//! follows a restore of the sender's store: see [numbers].
+//! Times decide only when something is tried again or forgotten, and never whether a post runs. There are two exceptions.
+//! One follows a restore of the sender's store: see [numbers]. And a receiver without a state forgets its count after a
+//! day, so that its row can go. No repetition comes that late, because a sender sends only within an hour of a write.
 
 pub(crate) mod courier;
 pub(crate) mod delivery;

@@ -296,6 +296,11 @@ impl Outbox {
         self.lanes.get_mut(to).map(Box::as_mut)
     }
 
+    /// Returns the receivers for which something has to be sent or run now.
+    pub(crate) fn receivers(&self) -> impl Iterator<Item = &PostAddress> {
+        self.lanes.iter().filter(|(_, lane)| !lane.is_empty()).map(|(to, _)| to)
+    }
+
     /// Returns the receivers that wait only for a confirmation, each with the last post that it has run.
     pub(crate) fn unconfirmed(&self) -> impl Iterator<Item = (&PostAddress, PostNumber)> {
         self.lanes.iter().filter(|(_, lane)| lane.posts.is_empty()).filter_map(|(to, lane)| Some((to, lane.done?)))

@@ -1,6 +1,6 @@
 //! The versions of the methods that a row has encoded values of. Each is stored once.
 
-use actor_core::{Signature, StoredValues};
+use actor_core::{Postcard, Signature, StoredValues};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
@@ -24,10 +24,34 @@ impl Signatures {
     pub(crate) fn add(&mut self, StoredValues { signature, bytes }: StoredValues) -> Values {
         let structure = signature.structure;
         if self.find(structure).is_none() {
-            self.journal.put(Part::Signature, &[structure], &signature);
-            self.all.push(signature);
+            self.push(signature);
         }
         Values { structure, bytes }
+    }
+
+    /// Adds the signature of a call's stored result, unless another one describes the same results.
+    pub(crate) fn add_for_result(&mut self, signature: Signature) {
+        if self.of_results(signature.results).is_none() {
+            self.push(signature);
+        }
+    }
+
+    fn push(&mut self, signature: Signature) {
+        self.journal.put(Part::Signature, &[signature.structure], &signature);
+        self.all.push(signature);
+    }
+
+    pub(crate) fn of_results(&self, results: u64) -> Option<&Signature> {
+        self.all.iter().find(|signature| signature.results == results)
+    }
+
+    /// Encodes all for a record without a ledger.
+    pub(crate) fn to_bytes(&self) -> Bytes {
+        postcard::to_allocvec(&self.all).unwrap_or_default().into()
+    }
+
+    pub(crate) fn read_bytes(&mut self, bytes: &[u8]) {
+        self.all.extend(Postcard::read_own::<Vec<Signature>>(bytes).unwrap_or_default());
     }
 
     /// Returns the values with their method. A row in which that is missing is refused when it is loaded.
@@ -40,8 +64,8 @@ impl Signatures {
     }
 
     /// Removes those that are not used. Only for a ledger that lies in its row.
-    pub(crate) fn retain(&mut self, is_used: impl Fn(u64) -> bool) {
-        self.all.retain(|signature| is_used(signature.structure));
+    pub(crate) fn retain(&mut self, is_used: impl Fn(&Signature) -> bool) {
+        self.all.retain(is_used);
     }
 
     pub(crate) fn entry_count(&self) -> usize {

@@ -44,7 +44,8 @@ use crate::{
 /// Suits entities that change rarely, and names and singletons. A state must fit into one request, which etcd limits to
 /// 1.5 MiB by default. As long as more than half of the etcd servers run, the store works.
 ///
-/// etcd keeps former states until it is compacted, so start it with `--auto-compaction-retention`. The store speaks to
+/// etcd keeps former states until it is compacted, so start it with `--auto-compaction-retention`. If it exceeds its
+/// quota, calls fail until you run `etcdctl compact`, `etcdctl defrag` and `etcdctl alarm disarm`. The store speaks to
 /// version 3.4 or later.
 ///
 /// ```no_run
@@ -91,6 +92,12 @@ impl EtcdStore {
     /// An address is `http://host:port`, or `https://host:port` for TLS. It may name a user and PEM files, which then
     /// apply to all servers: `https://user:password@host:2379?cacert=ca.pem&cert=client.pem&key=client.key`. Without
     /// `cacert`, the system's root certificates are trusted.
+    ///
+    /// The files are read for each new connection. Percent-encode `%` in the password, and `%`, `@` and `&` in the path
+    /// of a file.
+    ///
+    /// With `https://`, the store uses gRPC. With `http://`, it uses etcd's JSON gateway, and nothing is encrypted. If
+    /// you start etcd 3.4 with a configuration file, turn that gateway on with `enable-grpc-gateway: true`.
     ///
     /// # Errors
     /// If an address or a certificate is not valid, no server answers, or the user is refused.

@@ -18,6 +18,8 @@ use std::{
     fs::{self, File},
     io::{self, ErrorKind, Write},
     path::{Path, PathBuf},
+    thread,
+    time::{Duration, Instant},
 };
 
 use fs4::fs_std::FileExt;
@@ -35,6 +37,9 @@ pub(super) const LOG: &str = "entity-log";
 const BACKUP_MARK: &str = "backup";
 const VERSION_PREFIX: &str = "distributed-actor FileStore, format ";
 const VERSION: &[u8] = b"distributed-actor FileStore, format 2\n";
+/// How long a lock may outlast its store. Windows releases the locks of a process some time after its end. On Unix, a
+/// child process that is being started shares them for a moment.
+const LOCK_PATIENCE: Duration = Duration::from_secs(1);
 
 /// A folder that this process has locked.
 pub(super) struct Folder {
@@ -49,9 +54,13 @@ impl Folder {
         let path = std::path::absolute(path)?;
         create_all(&path)?;
         let lock = File::options().write(true).create(true).truncate(false).open(path.join("lock"))?;
-        if !FileExt::try_lock_exclusive(&lock)? {
-            let why = "it is already open; clone the `FileStore` instead of opening the folder again";
-            return Err(io::Error::other(why));
+        let end = Instant::now() + LOCK_PATIENCE;
+        while !FileExt::try_lock_exclusive(&lock)? {
+            if Instant::now() >= end {
+                let why = "it is already open; clone the `FileStore` instead of opening the folder again";
+                return Err(io::Error::other(why));
+            }
+            thread::sleep(LOCK_PATIENCE / 100);
         }
         Ok(Self { path, lock })
     }

@@ -58,6 +58,9 @@ use crate::{
 ///
 /// The folder belongs to one process. Clones share it, so several types of entities can be in one store.
 ///
+/// A state may have at most 1 GiB. A running store notices damage when it loads an entity, makes a backup, or rewrites
+/// a file. The node's health then has the problem `store_damaged`.
+///
 /// ```no_run
 /// # #[tokio::main]
 /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -86,6 +89,12 @@ impl FileStore {
     ///
     /// A folder in an earlier format is migrated. Programs that know only that format then refuse it.
     ///
+    /// If a crash has cut the last write short, that write is dropped. Damage to the last writes before a power failure
+    /// looks the same, so those are dropped too.
+    ///
+    /// A folder in which a backup was copied over later files is refused. If the store is not sure that it has found
+    /// such a mixture, it opens, and the node's health has the problem `store_damaged`.
+    ///
     /// # Errors
     /// If another process, or another `FileStore`, has opened the folder, if it cannot be read, or if it is damaged. A
     /// damaged store is left as it is: see [`salvage`](Self::salvage).
@@ -109,6 +118,10 @@ impl FileStore {
     /// Copies what is intact of a damaged store to a folder that is missing or empty, and lists the rest.
     ///
     /// The damaged store must be closed, and stays as it is. This blocks, like [`open`](Self::open), which opens the copy.
+    ///
+    /// A single flipped bit in a write of up to 8 MiB is repaired, and the entities of that write are listed as
+    /// doubtful. An entity that occurred only in the destroyed bytes is in none of the lists. An entity that has lost
+    /// some of its entries cannot be loaded: export it to get the others.
     ///
     /// ```no_run
     /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -160,6 +173,12 @@ impl FileStore {
     /// Rewrites the store's files while changes go on, so that they keep nothing that was deleted or replaced before.
     ///
     /// Waits for backups that are running.
+    ///
+    /// Without this call, deleting entities frees room once about 3 % of the data is outdated. Rewriting files needs
+    /// room itself, so the store reserves some in its file `lock`: at least the size of its largest file, and 3 % of
+    /// its whole size.
+    ///
+    /// If only outdated data is damaged, the compaction leaves that data out, and succeeds.
     ///
     /// # Errors
     /// If the disk is too full even with the store's reserve, or if current data is damaged. Nothing is lost.

@@ -63,8 +63,10 @@ const REMOVAL_LOCK_WAIT: Duration = Duration::from_millis(200);
 /// several clusters apart, give each a database, or a schema with the parameter `options=-csearch_path%3Dname`.
 ///
 /// A change is durable when the server has confirmed it. If the server is restarted, or a standby takes its place, the
-/// store connects again. It works through PgBouncer in transaction mode. Its SQL is meant to suit CockroachDB and
-/// YugabyteDB, too.
+/// store connects again. It is tested only with PostgreSQL itself, and not with other databases that speak its protocol.
+///
+/// It works through PgBouncer, in session mode and in transaction mode. If PgBouncer refuses the parameter `options`,
+/// choose the schema with `ALTER ROLE .. SET search_path` instead.
 ///
 /// ```no_run
 /// # async fn example() -> Result<(), Box<dyn std::error::Error>> {
@@ -72,6 +74,38 @@ const REMOVAL_LOCK_WAIT: Duration = Duration::from_millis(200);
 /// # Ok(())
 /// # }
 /// ```
+///
+/// # Tables
+/// Without the two optional tables, the store keeps an empty row for each key that was deleted, or only called. If an
+/// administrator adds them, running nodes notice that without a restart.
+///
+/// The index `distributed_actor_entities_due_of_kind` is optional, and helps if there are many reminders. If your
+/// column `key` has another collation than `"C"`, an index on `(kind, key COLLATE "C")` makes listing keys faster. You
+/// may partition the tables, and a dump of only the schema gives a valid, empty store.
+///
+/// # Statements and locks
+/// A store and its clones together open at most 4 connections. They write the changes of many entities with one
+/// statement, of at most 8 MiB, and cancel a query that times out. For each 20,000 entries that a change writes or
+/// removes, it gets the time of [`store_timeout`](crate::Entities::store_timeout) once more.
+///
+/// Only a large import is written in parts, and it takes effect with the last one. If it fails, the entity is
+/// unchanged. The next import or deletion of that entity removes the parts that were left behind.
+///
+/// If another transaction has locked a row, only that row's entity waits. Its call fails with the outcome `NotExecuted`
+/// after `store_timeout`, and the node stays ready. A lock on a whole table holds up all entities. A node that dies
+/// leaves no row locked, because the server commits the store's statements without waiting for the node to read their
+/// results.
+///
+/// # Failover and durability
+/// To find the primary, the store first tries the host that it used last, and then another one every 250 ms.
+///
+/// Each promotion of a standby begins a new *timeline* in PostgreSQL. The store refuses a server with an older
+/// timeline, but only once it has seen the newer one. So restart the nodes after you restore a backup that has an older
+/// timeline. Behind PgBouncer, a write may still reach the former primary, but it is not confirmed.
+///
+/// If the server's wait for its synchronous standby is cancelled, the change fails with the outcome `Unknown`. If
+/// `synchronous_commit` is `off`, the store turns it on for its own transactions. It leaves
+/// `synchronous_commit = local` as it is, and cannot make up for `fsync = off`.
 #[derive(Clone)]
 pub struct PostgresStore {
     pool: Arc<Pool>,
@@ -82,9 +116,36 @@ impl PostgresStore {
     /// Connects to a database.
     ///
     /// The address is a URL such as `postgres://user:password@host/database?sslmode=verify-full`, or has the form
-    /// `host=.. user=..`. It may name several hosts, of which the store uses the one that takes writes. The parameters
-    /// `sslmode`, `sslrootcert`, `sslcert`, `sslkey` and `channel_binding` set TLS up, as they do for `psql`. The others
-    /// are those of `tokio_postgres::Config`. Of a parameter that occurs twice, the last value counts.
+    /// `host=.. user=..`. It may name several hosts, of which the store uses the one that takes writes.
+    ///
+    /// These parameters work as in `psql`: `host`, `hostaddr`, `port`, `user`, `password`, `dbname`, `options`,
+    /// `application_name`, `load_balance_hosts`, `keepalives*`, `tcp_user_timeout` and `connect_timeout`, which
+    /// defaults to 8 s for each host. If a parameter occurs twice, its last value counts. So `?host=` replaces the
+    /// hosts of a URL. The store reads neither the `PG*` environment variables nor `~/.pgpass`. Its errors never show
+    /// the password.
+    ///
+    /// # TLS
+    ///
+    /// | `sslmode` | is the connection encrypted? | what is checked in the server's certificate |
+    /// |---|---|---|
+    /// | `disable` | no | |
+    /// | `allow` | only if the server insists | as for `require` |
+    /// | `prefer` (default) | yes, unless that fails | as for `require` |
+    /// | `require` | yes | nothing, or its authority if `sslrootcert` names a file |
+    /// | `verify-ca` | yes | its authority |
+    /// | `verify-full` | yes | its authority and the host name |
+    ///
+    /// `sslrootcert` names a PEM file with the authorities to trust. The value `system` stands for those of the
+    /// operating system, and implies `verify-full`. Without `sslrootcert`, both `verify-` modes use the system's
+    /// authorities, and check the host name.
+    ///
+    /// `sslcert` and `sslkey` name a client certificate and its unencrypted key. All files are read for each new
+    /// connection, so you can renew them while the node runs. `channel_binding=require` and `sslnegotiation=direct` are
+    /// supported.
+    ///
+    /// The store can check only a certificate of X.509 version 3, which has the host among its subject alternative
+    /// names. It does not support `sslcrl`. If you need more, pass your own TLS library to
+    /// [`connect_with_tls`](Self::connect_with_tls).
     ///
     /// # Errors
     /// If the address is not valid, no server that takes writes can be reached, or the table can neither be used nor
