@@ -8,6 +8,8 @@
 //! counts are lost, because state is not carried over. Meanwhile the program prints the members and the number of
 //! calls to standard error once a second. With the feature `console`, it also serves a page that shows all this.
 
+mod parent;
+
 use std::{
     collections::BTreeMap,
     error::Error,
@@ -24,7 +26,6 @@ use distributed_actor::{
     cluster::{RandomMember, WithLabel},
     distributed_actor,
 };
-use tokio::process::{Child, Command};
 
 const NAMES: [&str; 3] = ["one", "two", "three"];
 const WORKERS: usize = 6;
@@ -61,7 +62,7 @@ async fn member(name: &str, contact: &str) -> Result<(), Box<dyn Error>> {
     let exit = distributed_actor::signal::wait_for_exit(); // from here on, no signal is missed
     let builder = Node::builder().name(name).label("role", "worker");
     let node = builder.listen("tcp://127.0.0.1:0").join([contact]).start().await?;
-    exit.await;
+    parent::or_asks_to_end(exit).await;
     node.shutdown().await;
     Ok(())
 }
@@ -72,7 +73,7 @@ async fn control() -> Result<(), Box<dyn Error>> {
     let node = Node::builder().name("control").listen("tcp://127.0.0.1:0").join(none).start().await?;
     let mut processes = BTreeMap::new();
     for name in NAMES {
-        processes.insert(name, start(&[name, node.address().as_str()])?);
+        processes.insert(name, parent::start(&[name, node.address().as_str()], Stdio::null())?);
     }
     #[cfg(feature = "console")]
     let console = distributed_actor::Console::serve(&node, "127.0.0.1:0").await?;
@@ -118,8 +119,7 @@ async fn control() -> Result<(), Box<dyn Error>> {
     node.shutdown().await;
     for name in ["one", "three"] {
         let process = processes.get_mut(name).ok_or("it was started")?;
-        let id = process.id().ok_or("it runs")?.to_string();
-        Command::new("sh").args(["-c", &format!("kill {id}")]).status().await?;
+        parent::ask_to_end(process);
         println!("{name} has ended: {}", process.wait().await?);
     }
     Ok(())
@@ -156,9 +156,4 @@ async fn show(node: Node, calls: Arc<AtomicU64>) {
         eprintln!("{:6} calls; {}", calls.load(Ordering::Relaxed), node.cluster().view());
         tokio::time::sleep(Duration::from_secs(1)).await;
     }
-}
-
-fn start(arguments: &[&str]) -> Result<Child, Box<dyn Error>> {
-    let program = std::env::current_exe()?;
-    Ok(Command::new(program).args(arguments).kill_on_drop(true).stdout(Stdio::null()).spawn()?)
 }

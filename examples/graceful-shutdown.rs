@@ -2,15 +2,16 @@
 //!
 //!     cargo run --example graceful-shutdown --features signal
 //!
-//! The program starts a server as a second process, calls it, and asks it to end with SIGTERM during the call, as
-//! Kubernetes and systemd do. The call is still answered, and the server saves its state.
+//! The program starts a server as a second process, calls it, and asks it to end during the call, as Kubernetes and
+//! systemd do with SIGTERM. The call is still answered, and the server saves its state.
+
+mod parent;
 
 use std::{error::Error, process::Stdio, time::Duration};
 
 use distributed_actor::{ActorRef, ExitReason, Node, distributed_actor, signal};
 use tokio::{
     io::{AsyncBufReadExt, BufReader},
-    process::Command,
     time::sleep,
 };
 
@@ -44,15 +45,14 @@ async fn serve() -> Result<(), Box<dyn Error>> {
     let node = Node::builder().listen("tcp://127.0.0.1:0").start().await?;
     node.register("printer", &node.spawn(Printer { pages: 0 }))?;
     println!("{}", node.address());
-    exit.await;
+    parent::or_asks_to_end(exit).await;
     node.shutdown().await; // finishes accepted calls, then stops the actors
     println!("the server has ended");
     Ok(())
 }
 
 async fn call() -> Result<(), Box<dyn Error>> {
-    let mut program = Command::new(std::env::current_exe()?);
-    let mut server = program.arg("server").stdout(Stdio::piped()).kill_on_drop(true).spawn()?;
+    let mut server = parent::start(&["server"], Stdio::piped())?;
     let mut lines = BufReader::new(server.stdout.take().ok_or("the output is piped")?).lines();
     let address = lines.next_line().await?.ok_or("the server did not start")?;
 
@@ -61,8 +61,7 @@ async fn call() -> Result<(), Box<dyn Error>> {
     let printed = tokio::spawn(async move { printer.print(3).await });
     println!("{}", lines.next_line().await?.ok_or("the server has ended")?);
 
-    let id = server.id().ok_or("the server runs")?;
-    Command::new("sh").args(["-c", &format!("kill {id}")]).status().await?;
+    parent::ask_to_end(&mut server);
     println!("the call returns {}", printed.await??);
     while let Some(line) = lines.next_line().await? {
         println!("{line}");

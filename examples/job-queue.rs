@@ -6,6 +6,8 @@
 //! The cluster runs only one queue at a time. The first process takes jobs from the queue and gives each one to the
 //! least busy worker. Then it stops the process that runs the queue. The other one takes over, and the jobs continue.
 
+mod parent;
+
 use std::{collections::BTreeSet, error::Error, process::Stdio, time::Duration};
 
 use distributed_actor::{
@@ -13,11 +15,7 @@ use distributed_actor::{
     cluster::{Key, Registry},
     distributed_actor,
 };
-use tokio::{
-    process::{Child, Command},
-    task::JoinSet,
-    time::sleep,
-};
+use tokio::{task::JoinSet, time::sleep};
 
 const WORKERS: Key<Worker> = Key::new("workers");
 const JOBS: u64 = 40;
@@ -67,7 +65,7 @@ async fn serve(name: &str, contact: &str) -> Result<(), Box<dyn Error>> {
         registry.join(&WORKERS, worker)?;
     }
     let _offer = registry.singleton("queue", 3, || Queue { jobs: JOBS });
-    exit.await;
+    parent::or_asks_to_end(exit).await;
     node.shutdown().await;
     Ok(())
 }
@@ -76,7 +74,8 @@ async fn serve(name: &str, contact: &str) -> Result<(), Box<dyn Error>> {
 async fn submit() -> Result<(), Box<dyn Error>> {
     let none: Option<&str> = None;
     let node = Node::builder().cluster_name("jobs").listen("tcp://127.0.0.1:0").join(none).start().await?;
-    let mut processes = [start("one", &node)?, start("two", &node)?];
+    let start = |name| parent::start(&[name, node.address().as_str()], Stdio::null());
+    let mut processes = [start("one")?, start("two")?];
     let registry = Registry::of(&node)?;
     let queue: ActorRef<Queue> = registry.find_within("queue", Duration::from_secs(20)).await?;
     println!("{}", run_all(&registry, &queue).await?);
@@ -84,8 +83,7 @@ async fn submit() -> Result<(), Box<dyn Error>> {
     // The process that runs the queue stops.
     let host = node.cluster().view().get(queue.id().node()).ok_or("it is a member")?.name().to_owned();
     let process = &mut processes[usize::from(host == "two")];
-    let id = process.id().ok_or("it runs")?;
-    Command::new("sh").args(["-c", &format!("kill {id}")]).status().await?;
+    parent::ask_to_end(process);
     println!("a process has ended: {}", process.wait().await?);
 
     let queue: ActorRef<Queue> = registry.find_within("queue", Duration::from_secs(20)).await?;
@@ -110,9 +108,4 @@ async fn run_all(registry: &Registry, queue: &ActorRef<Queue>) -> Result<String,
         sum += result??;
     }
     Ok(format!("{JOBS} jobs, {} nodes, sum {sum}", nodes.len()))
-}
-
-fn start(name: &str, contact: &Node) -> Result<Child, Box<dyn Error>> {
-    let mut program = Command::new(std::env::current_exe()?);
-    Ok(program.args([name, contact.address().as_str()]).kill_on_drop(true).stdout(Stdio::null()).spawn()?)
 }

@@ -12,12 +12,14 @@
 //!
 //! and wait for Ctrl+C or `kill`. Without arguments, the program starts itself twice in this way.
 
+mod parent;
+
 use std::{error::Error, net::TcpListener, process::Stdio, time::Duration};
 
 use distributed_actor::{Node, distributed_actor};
 use tokio::{
     io::{AsyncBufReadExt, BufReader},
-    process::{Child, Command},
+    process::Child,
     time::timeout,
 };
 
@@ -59,7 +61,7 @@ async fn run(listen: &str, name: &str, peer: &str, contact: Option<&String>) -> 
     let exit = distributed_actor::signal::wait_for_exit();
     println!("All work done");
 
-    exit.await;
+    parent::or_asks_to_end(exit).await;
     node.shutdown().await;
     Ok(())
 }
@@ -70,9 +72,9 @@ async fn both() -> Result<(), Box<dyn Error>> {
         let [first, second] = [free_address()?, free_address()?];
         let (node0, node1) = (&[first.as_str(), "node0", "node1"], &[second.as_str(), "node1", "node0", &first]);
         let (earlier, later): (&[&str], &[&str]) = if contact_is_late { (node1, node0) } else { (node0, node1) };
-        let earlier = start(earlier)?;
+        let earlier = parent::start(earlier, Stdio::piped())?;
         tokio::time::sleep(Duration::from_millis(700)).await;
-        until_done([earlier, start(later)?]).await?;
+        until_done([earlier, parent::start(later, Stdio::piped())?]).await?;
     }
     Ok(())
 }
@@ -85,17 +87,11 @@ async fn until_done(mut processes: [Child; 2]) -> Result<(), Box<dyn Error>> {
         println!("{line}");
     }
     for process in &mut processes {
-        let id = process.id().ok_or("it runs")?.to_string();
-        Command::new("sh").args(["-c", &format!("kill {id}")]).status().await?;
+        parent::ask_to_end(process);
         let status = timeout(Duration::from_secs(20), process.wait()).await??;
         println!("ended: {status}");
     }
     Ok(())
-}
-
-fn start(arguments: &[&str]) -> Result<Child, Box<dyn Error>> {
-    let program = std::env::current_exe()?;
-    Ok(Command::new(program).args(arguments).stdout(Stdio::piped()).kill_on_drop(true).spawn()?)
 }
 
 fn free_address() -> Result<String, Box<dyn Error>> {

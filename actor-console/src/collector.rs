@@ -5,7 +5,7 @@ use std::time::Duration;
 use actor_core::{ActorSystem, NodeId, SystemError};
 use actor_transport::{
     Node,
-    snapshot::{ActorSummary, Diagnosis, EntitySnapshot, Histogram, NodeSnapshot, SnapshotRequest},
+    snapshot::{ActorSummary, Diagnosis, EntitySnapshot, GatewayReport, Histogram, NodeSnapshot, SnapshotRequest},
 };
 use serde::Serialize;
 use tokio::{
@@ -60,6 +60,8 @@ pub(crate) struct NodeReport {
     pub(crate) snapshot: Option<NodeSnapshot>,
     /// The node's problems, stores and errors. A node of version 0.1.0 reports none.
     pub(crate) diagnosis: Option<Diagnosis>,
+    /// The figures of the node's gateways, if it has any.
+    pub(crate) gateway: Option<GatewayReport>,
     /// `true` for a member that has died.
     pub(crate) dead: bool,
 }
@@ -155,7 +157,8 @@ impl Collector {
     pub(crate) async fn metrics(&self) -> Result<String, SystemError> {
         let request = SnapshotRequest::new().limit(STUCK_MAX).without_recording();
         let snapshot = self.node.snapshot_of(self.node.id(), &request).await?;
-        Ok(metrics::text(&snapshot, &self.node.diagnose(self.node.id(), &request.limit(0)).await?))
+        let diagnosis = self.node.diagnose(self.node.id(), &request.limit(0)).await?;
+        Ok(metrics::text(&snapshot, &diagnosis, self.node.gateway_counters().report()))
     }
 }
 
@@ -184,7 +187,7 @@ pub(crate) async fn reports(node: &Node, of: Vec<(NodeId, String)>, questions: &
         if reports.iter().all(|report| report.node != member.node) {
             let error = format!("it died at {}, and no node has taken its place", member.addresses.join(", "));
             let (node, name) = (member.node, member.name);
-            reports.push(NodeReport { node, name, error, snapshot: None, diagnosis: None, dead: true });
+            reports.push(NodeReport { node, name, error, snapshot: None, diagnosis: None, gateway: None, dead: true });
         }
     }
     reports.sort_by(|a, b| (&a.name, &a.node).cmp(&(&b.name, &b.node)));
@@ -192,8 +195,15 @@ pub(crate) async fn reports(node: &Node, of: Vec<(NodeId, String)>, questions: &
 }
 
 async fn report(node: Node, id: NodeId, name: String, questions: Questions) -> NodeReport {
-    let mut report =
-        NodeReport { node: id.to_string(), name, error: String::new(), snapshot: None, diagnosis: None, dead: false };
+    let mut report = NodeReport {
+        node: id.to_string(),
+        name,
+        error: String::new(),
+        snapshot: None,
+        diagnosis: None,
+        gateway: None,
+        dead: false,
+    };
     let ask = async {
         // First, because it measures the round trips.
         if let Some(request) = &questions.diagnosis {
@@ -203,6 +213,9 @@ async fn report(node: Node, id: NodeId, name: String, questions: Questions) -> N
             let snapshot = node.snapshot_of(id, request).await?;
             report.name.clone_from(&snapshot.name);
             report.snapshot = Some(snapshot);
+        }
+        if questions.snapshot.is_some() && report.diagnosis.is_some() {
+            report.gateway = node.gateway_report(id).await.ok().flatten();
         }
         Ok::<_, SystemError>(())
     };

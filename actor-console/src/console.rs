@@ -23,6 +23,16 @@ use crate::{
 ///
 /// By default, the console can only be reached from this machine, and can change nothing. See [`ConsoleBuilder`] for
 /// other settings.
+///
+/// # JSON
+/// The page's data is at `/api/cluster`, `/api/actors?search=bank`, `/api/actors/<id>` and `/api/entities?search=anna`.
+/// If you allow the operations on stored entities, they have these paths:
+///
+/// | path | `GET` | `PUT` | `DELETE` |
+/// |---|---|---|---|
+/// | `/api/entities/keys?type=..&prefix=..` | lists keys | | |
+/// | `/api/entities/state?type=..&key=..` | exports the entity | imports it | deletes it |
+/// | `/api/entities/posts?type=..&key=..` | lists its open posts | retries them | drops the post that `&id=..` names |
 #[must_use = "the console closes when this value is dropped"]
 #[derive(Debug)]
 pub struct Console {

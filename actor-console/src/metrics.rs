@@ -5,7 +5,7 @@ use std::fmt::{Display, Write};
 use actor_transport::{
     health::ProblemKind,
     snapshot::{
-        Diagnosis, Histogram, Metric,
+        Diagnosis, GatewayReport, Histogram, Metric,
         MetricKind::{self, Counter, Gauge},
         NodeSnapshot, Side,
     },
@@ -24,7 +24,7 @@ const UPTIME: Metric = Metric("actor.node.uptime_seconds", Gauge, "Time since th
 const STREAMS: Metric = Metric("actor.node.streams", Gauge, "Open streams to and from other nodes.");
 const CONNECTIONS: Metric = Metric("actor.node.connections", Gauge, "Connections to other nodes.");
 
-pub(crate) fn text(node: &NodeSnapshot, diagnosis: &Diagnosis) -> String {
+pub(crate) fn text(node: &NodeSnapshot, diagnosis: &Diagnosis, gateway: Option<GatewayReport>) -> String {
     let mut out = Text::default();
     let name = [("node", node.name.as_str())];
 
@@ -67,6 +67,12 @@ pub(crate) fn text(node: &NodeSnapshot, diagnosis: &Diagnosis) -> String {
         out.histogram(&[("entity_type", &store.entity_type)], &store.latency);
     }
     out.each(Metric::STORE_ERRORS, "entity_type", diagnosis.stores.iter().map(|one| (&one.entity_type, one.errors)));
+
+    if let Some(gateway) = gateway {
+        out.single(Metric::SOCKETS, &name, gateway.sockets);
+        out.single(Metric::SUBSCRIBERS, &name, gateway.subscribers);
+        out.each(Metric::REFUSALS, "reason", gateway.refusals.iter().map(|(reason, count)| (reason, *count)));
+    }
     out.text
 }
 
@@ -141,7 +147,7 @@ mod tests {
         let mut diagnosis = Diagnosis::default();
         diagnosis.durations.push(method);
 
-        let text = text(&NodeSnapshot::default(), &diagnosis);
+        let text = text(&NodeSnapshot::default(), &diagnosis, None);
         let labels = r#"rpc_system_name="distributed_actor",rpc_method="bank::Vault<\"x\">/open""#;
         for line in [
             format!(r#"rpc_server_call_duration_seconds_bucket{{{labels},le="0.000001"}} 3"#),

@@ -17,6 +17,7 @@ use tokio::{
 
 use crate::{
     Client, ErrorStatus, GrpcContract,
+    catalog::failure::REFUSALS,
     http::{
         self,
         admission::{Admission, Denied},
@@ -39,6 +40,22 @@ const ANYWHERE: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::UNSPECIFIED), 
 /// An actor that is registered as `greeter` is the gRPC service `greeter.Greeter`, and its method `say_hello` is
 /// `greeter.Greeter/SayHello`, or `POST /greeter/say_hello`. Clients learn the messages by server reflection.
 ///
+/// # JSON
+/// A request fails with 400 if a field occurs twice. It also fails if a parameter is missing from the body, but was
+/// sent in another spelling (`dryRun` for `dry_run`) or in the URL's query. Inside tagged and untagged enums and
+/// flattened structs, bytes are an array of numbers. In a tagged enum or a flattened struct, `Bytes` are also read from
+/// base64.
+///
+/// If the actor is on another node, that node usually converts between JSON and its types. It does not need the feature
+/// `gateway` for that. In some cases the gateway converts the values itself, and then refuses the same values as any
+/// call does. This happens for gRPC, for a call with an `Idempotency-Key`, for a method that takes a stream or a
+/// `Cursor`, and if the actor's node has another version of the method.
+///
+/// In `/openapi.json`, a field that serde only serializes is marked `readOnly`, and one that it only deserializes is
+/// marked `writeOnly`. A tagged enum is a `oneOf` with one object for each variant. The gateway learns its structure by
+/// trying made-up values, and allows any value where that fails. In a struct with `flatten`, a field with
+/// `skip_serializing_if` is missing from the description.
+///
 #[cfg_attr(not(doctest), doc = include_str!("example.md"))]
 #[derive(Clone)]
 pub struct Gateway {
@@ -58,6 +75,7 @@ impl Gateway {
             requests_max: 1000,
             readmit_interval: Duration::from_secs(60),
             socket_rate_max: 1000,
+            socket_life_max: Duration::from_secs(15 * 60),
             ..Settings::default()
         };
         Self {
@@ -117,6 +135,11 @@ impl Gateway {
     ///
     /// Unless the gateway listens on a loopback address, it also needs [`admit`](Self::admit). All actors whose names are
     /// not listed become unreachable, as with [`expose`](Self::expose).
+    ///
+    /// A request with the header `Idempotency-Key` takes effect once. If the hook sets no `user`, the keys of callers
+    /// are told apart by its other metadata, or else by their tokens. A new key fails with 503 if its user has reached
+    /// the limit on keys. A repetition fails with 500 and the outcome `executed` if the entity had no room to keep the
+    /// result.
     #[cfg(feature = "entities")]
     #[must_use]
     pub fn expose_entities<A>(self, name: impl Into<String>) -> Self
@@ -314,6 +337,14 @@ impl Gateway {
         self
     }
 
+    /// Sets the maximum number of requests of one user, which is the metadata `user`, that are served at the same time.
+    /// Further ones are refused with 503. The default is half of [`requests_max`](Self::requests_max).
+    #[must_use]
+    pub fn requests_per_user_max(mut self, requests: usize) -> Self {
+        self.settings.requests_per_user_max = Some(requests);
+        self
+    }
+
     /// Sets the maximum number of streams that are open at the same time. Further ones are refused. The default is 10,000,
     /// or [`requests_max`](Self::requests_max) if that is more.
     #[must_use]
@@ -335,6 +366,17 @@ impl Gateway {
     #[must_use]
     pub fn socket_rate_max(mut self, messages: u32) -> Self {
         self.settings.socket_rate_max = messages.max(1);
+        self
+    }
+
+    /// Sets the time after which a WebSocket takes no further requests. That limits for how long it can use the cookies of
+    /// its handshake. The default is 15 minutes, and the least is a second.
+    ///
+    /// The generated client moves to a new socket, and lets its calls and other streams finish on the old one. A socket of
+    /// the subprotocol `gateway.v1` is closed once its calls have finished, which cuts its streams off.
+    #[must_use]
+    pub fn socket_life_max(mut self, time: Duration) -> Self {
+        self.settings.socket_life_max = time.max(Duration::from_secs(1));
         self
     }
 
@@ -418,6 +460,7 @@ impl Gateway {
     }
 
     /// Returns a client for all exposed methods: one TypeScript file without dependencies, as `GET /client.ts` does.
+    #[doc = include_str!("client.md")]
     #[must_use]
     pub fn typescript(&self) -> String {
         let mut settings = self.settings.clone();
@@ -445,6 +488,7 @@ impl Gateway {
         let shared = Shared::new(node, settings, hook);
         check_listed_methods(&shared)?;
         shared.catalog.check().map_err(|(service, why)| GatewayError::Contract { service, why })?;
+        shared.counters.note_start(&REFUSALS);
         Ok(shared)
     }
 }
@@ -498,6 +542,10 @@ impl GatewayHandle {
     /// The streams take no further item from their actors, and fail with 401. Generated clients then subscribe again, so the
     /// [hook](Gateway::admit) decides about each anew. Other gateways notice when they
     /// [ask their hooks again](Gateway::readmit_every).
+    ///
+    /// The user's WebSockets take no further requests, and are closed once their calls have finished. Only a socket without
+    /// cookies that carries the tokens of several users stays open. At other gateways, a socket keeps its cookies until the
+    /// [end of its life](Gateway::socket_life_max), so call this on each gateway.
     pub fn end_streams(&self, user: &str) -> usize {
         self.leases.end(user)
     }

@@ -2,8 +2,9 @@ import { connect } from "./api/client.js"; // for the types: curl 127.0.0.1:8080
 
 const query = new URLSearchParams(location.search);
 const name = query.get("room") || "lobby";
-const user = (sessionStorage.user = query.get("user") || sessionStorage.user || `guest-${Math.ceil(Math.random() * 999)}`);
-const room = connect("/api", { token: user, onConnection: (isOnline) => (find("offline").hidden = isOnline) }).rooms(name);
+const user = query.get("user") || sessionStorage.getItem("user") || `guest-${Math.ceil(Math.random() * 999)}`;
+sessionStorage.setItem("user", user);
+const room = connect("/api", { token: user, retryMs: Infinity, onConnection: (isOnline) => (find("offline").hidden = isOnline) }).rooms(name);
 
 const find = (id = "") => document.getElementById(id) ?? document.body;
 const show = (tag = "", className = "", textContent = "") => Object.assign(document.createElement(tag), { className, textContent });
@@ -12,11 +13,18 @@ const report = (error = new Error()) => (find("error").textContent = error.messa
 [find("room").textContent, find("user").textContent] = [name, user];
 for (const link of document.links) link.classList.toggle("open", link.textContent === name);
 
-document.forms[0].onsubmit = (event) => {
+const form = document.forms[0] ?? document.createElement("form");
+form.onsubmit = async (event) => {
   event.preventDefault();
-  room.say({ text: String(new FormData(document.forms[0]).get("text")) }).catch(report); // retried, and takes effect once
-  document.forms[0].reset();
+  const text = String(new FormData(form).get("text"));
+  const unsent = find("unsent").appendChild(show("li", "", text));
+  form.reset();
+  find("error").textContent = "";
+  await room.say({ text }).catch((error) => report(new Error(`"${text}" was not sent: ${error.message}`))); // retried, and takes effect once
+  unsent.remove();
 };
+// The messages that wait for the connection would be lost with the page.
+onbeforeunload = (event) => void (!find("offline").hidden && find("unsent").firstChild && event.preventDefault());
 
 const showLines = async () => {
   for await (const [, { user, text, at }] of room.follow()) {

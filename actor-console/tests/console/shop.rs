@@ -118,6 +118,8 @@ pub(crate) fn until(condition: impl Fn() -> bool) -> impl Future<Output = ()> {
 /// Runs a test in a process of its own, and checks that no text has broken a line of its log.
 pub(crate) fn with_log(is_time_virtual: bool, test: impl AsyncFnOnce(&CapturedLog)) {
     in_own_process(|| {
+        // A node warns of a limit as low as that of macOS.
+        rlimit::increase_nofile_limit(8192).unwrap();
         let log = CapturedLog::start();
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().start_paused(is_time_virtual).build();
         runtime.unwrap().block_on(test(&log));

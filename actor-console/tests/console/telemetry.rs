@@ -5,10 +5,15 @@ use std::{sync::Arc, time::Duration};
 use actor_console::Console;
 use actor_core::OneLine;
 use distributed_actor::{
-    ActorRef, Context, Gateway, Node, TraceParent, distributed_actor,
+    ActorRef, Context, Gateway, Node, Streaming, TraceParent, distributed_actor,
     snapshot::{Side, SnapshotRequest},
 };
-use tokio::{sync::Notify, time::sleep};
+use tokio::{
+    io::{AsyncReadExt as _, AsyncWriteExt as _},
+    net::TcpStream,
+    sync::Notify,
+    time::sleep,
+};
 
 use crate::{
     common::{get, request},
@@ -16,6 +21,16 @@ use crate::{
 };
 
 const IDS: &str = "4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7";
+
+struct Ticker;
+
+#[distributed_actor]
+impl Ticker {
+    #[distributed]
+    fn ticks(&self) -> Streaming<String> {
+        Streaming::from_iter(std::iter::repeat_n("tick".repeat(20_000), 1000))
+    }
+}
 
 #[derive(Default)]
 struct Hop {
@@ -53,6 +68,53 @@ impl Hop {
     fn quickly(&self, fails: bool) -> Result<(), String> {
         if fails { Err("out of stock".into()) } else { Ok(()) }
     }
+}
+
+#[tokio::test]
+async fn the_console_and_the_metrics_show_the_sockets_subscribers_and_refusals_of_a_gateway() {
+    let (front, other) = (listening("front").start().await.unwrap(), listening("other").start().await.unwrap());
+    other.connect(front.address()).await.unwrap();
+    front.register("ticker", &front.spawn(Ticker)).unwrap();
+    let gateway = Gateway::new(&front).bearer_token("secret").streams_max(1).serve("127.0.0.1:0").await.unwrap();
+    let mut clients = Vec::new();
+    for head in [
+        "GET /socket HTTP/1.1\r\nConnection: upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: a",
+        "POST /ticker/ticks HTTP/1.1\r\nAuthorization: Bearer secret",
+    ] {
+        let mut client = TcpStream::connect(gateway.address()).await.unwrap();
+        client.write_all(format!("{head}\r\nHost: gateway\r\n\r\n").as_bytes()).await.unwrap();
+        client.read_u8().await.unwrap();
+        clients.push(client);
+    }
+    for (header, status) in [("Authorization: Bearer secret", 503), ("Accept: */*", 401), ("Accept: */*", 401)] {
+        assert_eq!(request(gateway.address(), "POST /ticker/ticks", &[header]).await.status, status);
+    }
+
+    let [own, remote] = [&front, &other].map(|node| async { Console::serve(node, "127.0.0.1:0").await.unwrap() });
+    let (own, remote) = (own.await, remote.await);
+    let metrics = get(own.address(), "/metrics").await.body;
+    for line in [
+        r#"actor_gateway_sockets{node="front"} 1"#,
+        r#"actor_gateway_subscribers{node="front"} 1"#,
+        r#"actor_gateway_refusals_total{reason="unauthenticated"} 2"#,
+        r#"actor_gateway_refusals_total{reason="too-many-streams"} 1"#,
+        r#"actor_gateway_refusals_total{reason="foreign-origin"} 0"#,
+    ] {
+        assert!(metrics.lines().any(|one| one == line), "no {line} in {metrics}");
+    }
+    let nodes = get(remote.address(), "/api/cluster").await.json()["nodes"].take();
+    assert!(nodes[0]["gateway"]["sockets"] == 1 && nodes[1]["gateway"].is_null(), "{nodes}");
+
+    drop(clients);
+    let is_zero = |metrics: &str| {
+        ["sockets", "subscribers"].iter().all(|name| metrics.contains(&format!("gateway_{name}{{node=\"front\"}} 0")))
+    };
+    let closed = async {
+        while !is_zero(&get(own.address(), "/metrics").await.body) {
+            sleep(Duration::from_millis(10)).await;
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(60), closed).await.unwrap();
 }
 
 #[tokio::test]

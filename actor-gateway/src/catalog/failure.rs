@@ -18,6 +18,16 @@ use crate::{
     http::json::{Layout, Style},
 };
 
+/// The codes of requests that are refused for who has sent them, or for a limit. The metrics count them.
+pub(crate) const REFUSALS: [&str; 6] = [
+    "unauthenticated",
+    "permission-denied",
+    "foreign-origin",
+    "user-changed",
+    "resource-exhausted",
+    "too-many-streams",
+];
+
 /// What is needed to report the errors of a method.
 #[derive(Default)]
 pub(crate) struct ErrorForm {
@@ -175,6 +185,15 @@ impl Failure {
 
     fn name(&self) -> String {
         self.name.map_or_else(|| format!("{:?}", self.code).to_kebab_case(), Into::into)
+    }
+
+    /// Returns the reason for which the request counts as refused.
+    pub(crate) fn refusal(&self) -> Option<&'static str> {
+        let name = (self.outcome == Outcome::NotExecuted).then(|| match self.code {
+            Code::Unauthenticated => "unauthenticated".into(),
+            _ => self.name(),
+        })?;
+        REFUSALS.into_iter().find(|known| *known == name)
     }
 
     /// Returns `true` if a read may succeed when it is sent again.

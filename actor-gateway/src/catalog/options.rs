@@ -2,7 +2,7 @@
 
 use std::{borrow::Cow, net::SocketAddr, sync::Arc, time::Duration};
 
-use actor_core::{CallScope, IncomingCall, MethodInfo, OnceId, OnceKey, Repeat, TraceParent};
+use actor_core::{__json::stable_hash, CallScope, IncomingCall, MethodInfo, OnceId, OnceKey, Repeat, TraceParent};
 use actor_transport::NamedActor;
 use axum::http::{Extensions, HeaderMap};
 use tokio::{sync::OwnedSemaphorePermit, time::Instant};
@@ -15,6 +15,8 @@ use crate::{
         client::Client,
         lease::{Frames, Lease},
         shared::Shared,
+        sockets::ListedSocket,
+        user_calls::UserCall,
     },
 };
 
@@ -36,6 +38,9 @@ pub(crate) struct Options {
     /// Set until it is known whose key it is. Without a user, it is that of the token.
     idempotency: Option<Box<(Idempotency, String)>>,
     repeat: Option<Repeat>,
+    /// The socket of the request, and whether the request has a token. Set until the user is known.
+    socket: Option<(Arc<ListedSocket>, bool)>,
+    user_call: Option<UserCall>,
     /// `true` if the request has an idempotency key, but its actor is not an entity.
     pub(crate) ignores_key: bool,
     /// `true` if the request stays open. It gets a lease when it is admitted.
@@ -110,6 +115,8 @@ impl Options {
             admission: None,
             idempotency: None,
             repeat: None,
+            socket: client.socket.clone().map(|socket| (socket, client.token().is_some())),
+            user_call: None,
             ignores_key: false,
             is_lasting: false,
             lease: None,
@@ -144,6 +151,12 @@ impl Options {
         } else if self.is_lasting {
             self.lease = Some(self.grant(shared, None)?);
         }
+        if let Some(((socket, has_token), user)) = self.socket.take().zip(self.user()) {
+            socket.admit(user, has_token)?;
+        }
+        if let Some(user) = self.user().filter(|_| !self.is_lasting) {
+            self.user_call = Some(shared.user_calls.begin(user, shared.settings.requests_per_user_max())?);
+        }
         if let Some((key, token)) = self.idempotency.take().map(|sent| *sent) {
             identity.sort();
             let owner = match self.user() {
@@ -164,7 +177,12 @@ impl Options {
     }
 
     fn grant(&self, shared: &Shared, expires: Option<Instant>) -> Result<Lease, Failure> {
-        shared.leases.grant(self.user(), shared.settings.streams_per_user_max(), expires)
+        shared.leases.grant(
+            self.user(),
+            shared.settings.streams_per_user_max(),
+            expires,
+            shared.counters.count_stream(),
+        )
     }
 
     /// Returns the frames of the request's stream, for as long as its lease lasts.
@@ -177,6 +195,11 @@ impl Options {
 
     pub(crate) fn user(&self) -> Option<&str> {
         self.scope.metadata_value(USER)
+    }
+
+    /// Returns a text by which a client can tell users apart. Requests without a user have one, too.
+    pub(crate) fn user_tag(&self) -> String {
+        self.user().map_or_else(|| "none".into(), |user| format!("{:016x}", stable_hash(&[user.as_bytes()])))
     }
 
     /// Returns the options for calls that serve many requests, and a text that is equal for those which may share them.

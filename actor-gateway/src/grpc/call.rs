@@ -49,11 +49,11 @@ pub(super) async fn run(
     if let Some(entities) = shared.settings.entities.get(&service.name) {
         let mut rest = Reader(&arguments);
         let key = entities::key(rest.bytes().map_err(invalid)?).map_err(to_status)?;
-        options.admit(&shared, key).await.map_err(to_status)?;
+        options.admit(&shared, key).await.inspect_err(|failure| shared.note(failure)).map_err(to_status)?;
         actor = shared.node.referenced(&(entities.by_key)(key));
         arguments = arguments.slice_ref(rest.0);
     } else {
-        options.admit(&shared, "").await.map_err(to_status)?;
+        options.admit(&shared, "").await.inspect_err(|failure| shared.note(failure)).map_err(to_status)?;
     }
     let (items, bad_item) =
         method.stream().map(|stream| items(&method, stream.is_in(&fields).then(|| first.clone()), messages)).unzip();

@@ -108,6 +108,9 @@ impl Admission {
     }
 
     /// Ends the request's streams at this time, with the status 401. The client then has to be admitted again.
+    ///
+    /// The user stays in `ctx.present()` for 3 s, so a renewed token goes unnoticed. The same holds for any other 401
+    /// that ends a stream, unless `end_streams` was its cause.
     pub fn expire_at(&mut self, time: SystemTime) {
         self.expire_after(time.duration_since(SystemTime::now()).unwrap_or_default());
     }

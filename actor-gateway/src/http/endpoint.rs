@@ -67,7 +67,7 @@ pub(crate) struct Endpoint {
     /// The types in their human-readable forms, in which a stream is a list.
     pub(crate) schema: MethodSchema,
     /// What the schema does not show of each parameter, of the value, and of the error.
-    pub(crate) hidden_in: Vec<Hidden>,
+    pub(crate) hidden_in: Vec<Arc<Hidden>>,
     pub(crate) hidden_value: Arc<Hidden>,
     pub(crate) hidden_error: Arc<Hidden>,
     pub(crate) parameters: Vec<JsonParameter>,
@@ -93,11 +93,15 @@ impl Endpoint {
             _ => false,
         });
         let follows = has_cursors && !info.is_exclusive() && both().filter(|(_, json)| is_cursor(json, 0)).count() == 1;
-        let parameters = (info.parameters().iter().zip(both()))
-            .map(|(parameter, (compact, json))| JsonParameter {
+        let context = DecodeContext::new(node.clone()).with_json(Some(&FORMS));
+        let hidden_in: Vec<_> =
+            schema.parameters().map(|(_, schema)| Arc::new(Hidden::find(schema, &context))).collect();
+        let parameters = (info.parameters().iter().zip(both()).zip(&hidden_in))
+            .map(|((parameter, (compact, json)), hidden)| JsonParameter {
                 name: parameter.name,
                 is_optional: is_optional(json) || is_optional(compact),
                 is_cursor: follows && is_cursor(json, 0),
+                with_bytes: hidden.has_bytes().then(|| Layout::new(json, 0).with_hidden(hidden)),
             })
             .collect();
 
@@ -110,8 +114,6 @@ impl Endpoint {
             (streams.count() > item_out.iter().len()).then_some("its result contains a stream inside another value")
         };
         let has_error = !matches!(compact.error().shape(0), Shape::Opaque(name) if **name == *"Never");
-        let context = DecodeContext::new(node.clone()).with_json(Some(&FORMS));
-        let hidden_in = schema.parameters().map(|(_, schema)| Hidden::find(schema, &context)).collect();
         let [hidden_value, hidden_error] =
             [schema.value(), schema.error()].map(|schema| Arc::new(Hidden::find(schema, &context)));
         let error = ErrorForm::new(compact.error(), Layout::new(schema.error(), 0).with_hidden(&hidden_error));

@@ -20,6 +20,9 @@ use crate::server::{handover::Lasting, lease::Frames};
 /// A comment is sent after this time, so that proxies and clients know that the stream is alive.
 const COMMENT_INTERVAL: Duration = Duration::from_secs(15);
 
+/// The time between two comments for a client that has asked for a pulse. It then notices a silent connection soon.
+const PULSE_INTERVAL: Duration = Duration::from_millis(1500);
+
 /// The id of the last event of a stream that cannot go on. `EventSource` connects again after any end, and sends this id.
 pub(crate) const OVER: &str = "over";
 
@@ -29,8 +32,16 @@ pub(crate) enum Reader {
     Plain,
     /// It may come back after an error, and so needs to know the error's status.
     Resuming,
+    /// The same, with a pulse.
+    Watchful,
     /// It has sent `GET`, and may come back after any end.
     EventSource,
+}
+
+impl Reader {
+    fn comment_interval(self) -> Duration {
+        if self == Self::Watchful { PULSE_INTERVAL } else { COMMENT_INTERVAL }
+    }
 }
 
 /// Returns the event for a value. `id` and `json` are one line each.
@@ -49,9 +60,10 @@ pub(crate) struct Events {
 
 impl Events {
     pub(crate) fn respond(frames: Frames, reader: Reader) -> Response<Body> {
-        let comment = Box::pin(sleep(COMMENT_INTERVAL));
+        let comment = Box::pin(sleep(reader.comment_interval()));
         let events = Self { frames: Some(frames), reader, comment };
-        let headers = [(header::CONTENT_TYPE, "text/event-stream"), (header::CACHE_CONTROL, "no-cache")];
+        let content = if reader == Reader::Watchful { "text/event-stream; pulse" } else { "text/event-stream" };
+        let headers = [(header::CONTENT_TYPE, content), (header::CACHE_CONTROL, "no-cache")];
         // nginx would otherwise hold events back.
         let mut response = (headers, [("x-accel-buffering", "no")], Body::new(events)).into_response();
         if reader != Reader::Plain {
@@ -78,7 +90,7 @@ impl Events {
             Poll::Ready(None) => format!("event: end\n{}data: null\n\n", over()),
             Poll::Pending => {
                 ready!(self.comment.as_mut().poll(cx));
-                self.comment.as_mut().reset(Instant::now() + COMMENT_INTERVAL);
+                self.comment.as_mut().reset(Instant::now() + self.reader.comment_interval());
                 return Poll::Ready(Some(Bytes::from_static(b":\n\n")));
             }
         };

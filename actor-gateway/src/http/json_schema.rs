@@ -130,7 +130,8 @@ impl Components {
         let mut part = |at: &usize| self.hidden(hidden, *at, outer, open);
         match hidden.form(at) {
             Form::Any => json!({}),
-            // serde could not read an integer as text here.
+            // serde could not read base64, or an integer as text, here.
+            Form::Plain(Shape::Bytes) => json!({ "type": "array", "items": plain(&Shape::U8, Style::default()) }),
             Form::Plain(shape) => plain(shape, Style::default()),
             Form::Nullable(inner) => json!({ "anyOf": [part(inner), { "type": "null" }] }),
             Form::List(element) => json!({ "type": "array", "items": part(element) }),

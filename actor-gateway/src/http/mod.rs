@@ -17,4 +17,4 @@ mod serve;
 pub(crate) mod socket;
 pub(crate) mod typescript;
 
-pub(crate) use self::serve::{list, serve};
+pub(crate) use self::serve::{USER_TAG, list, serve};

@@ -5,7 +5,7 @@ use std::{borrow::Cow, collections::BTreeSet, io::Read as _, pin::pin, sync::Arc
 use actor_transport::{Encoded, EncodedItems, NamedActor};
 use axum::{
     body::{Body, Bytes, to_bytes},
-    http::{HeaderMap, HeaderValue, Method as Verb, Request, Response, StatusCode, header, request::Parts},
+    http::{HeaderMap, HeaderName, HeaderValue, Method as Verb, Request, Response, StatusCode, header, request::Parts},
     response::IntoResponse,
 };
 use futures_util::{StreamExt as _, stream};
@@ -34,6 +34,9 @@ use crate::{
 
 const JSON: &str = "application/json";
 
+/// The header that tells a generated client whose request it was.
+pub(crate) const USER_TAG: &str = "gateway-user";
+
 /// The method that a path leads to.
 struct Target<'a> {
     name: &'a str,
@@ -49,13 +52,13 @@ pub(crate) async fn serve(shared: &Arc<Shared>, client: &Client, request: Reques
     let sent = head.uri.path().strip_prefix('/').unwrap_or_default();
     let (path, is_get) = (percent_decode_str(sent).decode_utf8_lossy(), matches!(head.method, Verb::GET | Verb::HEAD));
     let is_document = matches!(&*path, "openapi.json" | "client.ts" | "client.js" | "livez" | "readyz");
-    let mut ignores_key = false;
+    let mut notes = HeaderMap::new();
     let answer = if is_document || path.ends_with(".proto") {
         if is_get { describe(shared, client, &path) } else { Err(Failure::wrong_verb("GET, HEAD")) }
     } else {
         match find(shared, client, &path, sent) {
             Ok(target) if head.method == Verb::POST || (is_get && target.takes_get()) => {
-                answer(shared, client, target, (&head, body), &mut ignores_key).await
+                answer(shared, client, target, (&head, body), &mut notes).await
             }
             Ok(target) if target.takes_get() => Err(Failure::wrong_verb("GET, HEAD, POST")),
             Err(failure) if head.method == Verb::POST || failure.code == Code::InvalidArgument => Err(failure),
@@ -63,15 +66,14 @@ pub(crate) async fn serve(shared: &Arc<Shared>, client: &Client, request: Reques
             _ => Err(Failure::wrong_verb("POST")),
         }
     };
-    let mut response =
-        answer.unwrap_or_else(|failure| match failure.is_transient() && is_get && wants_events(&head.headers) {
+    let mut response = answer.inspect_err(|failure| shared.note(failure)).unwrap_or_else(|failure| {
+        match failure.is_transient() && is_get && wants_events(&head.headers) {
             // `EventSource` gives up after any other status than 200.
             true => Events::respond(stream::iter([Err(failure)]).boxed(), Reader::EventSource),
             false => failure.to_response(),
-        });
-    if ignores_key {
-        response.headers_mut().insert(KEY_IGNORED.0, HeaderValue::from_static(KEY_IGNORED.1));
-    }
+        }
+    });
+    response.headers_mut().extend(notes);
     response
 }
 
@@ -156,12 +158,13 @@ impl Target<'_> {
     }
 }
 
+/// Calls a method. `notes` are headers for the response, whether the call succeeds or not.
 async fn answer(
     shared: &Arc<Shared>,
     client: &Client,
     target: Target<'_>,
     (head, body): (&Parts, Body),
-    ignores_key: &mut bool,
+    notes: &mut HeaderMap,
 ) -> Result<Response<Body>, Failure> {
     let Target { name, mut actor, entity, endpoint } = target;
     let is_get = head.method != Verb::POST;
@@ -181,10 +184,19 @@ async fn answer(
     let mut options = Options::read(shared, client, (&head.headers, &head.extensions), &called)?;
     options.reads_stream = endpoint.takes_stream();
     options.is_lasting |= is_live;
-    *ignores_key = options.ignores_key;
+    if options.ignores_key {
+        notes.insert(KEY_IGNORED.0, HeaderValue::from_static(KEY_IGNORED.1));
+    }
     options.style.is_marked = accepted(&head.headers).ends_with(b"; numbers=marked");
     let permit = shared.permit(is_live || endpoint.item_out.is_some())?;
     options.admit(shared, entity.as_ref().map_or("", |(_, key)| key)).await?;
+    if accepted_parameter(&head.headers, "user=").is_some_and(|tag| tag != options.user_tag().as_bytes()) {
+        return Err(Failure::new(Code::Aborted, "the user has changed since the call was made").named("user-changed"));
+    }
+    // A hook may admit reads without asking who the user is.
+    if options.style.is_marked && (options.user().is_some() || endpoint.info.is_exclusive()) {
+        notes.extend(HeaderValue::try_from(options.user_tag()).map(|tag| (HeaderName::from_static(USER_TAG), tag)));
+    }
     if let Some((entities, key)) = &entity {
         actor = shared.node.referenced(&(entities.by_key)(key));
     }
@@ -201,6 +213,7 @@ async fn answer(
 
     let reader = match entity.is_some() || options.style.is_marked {
         _ if is_get => Reader::EventSource,
+        true if accepted_parameter(&head.headers, "pulse").is_some() => Reader::Watchful,
         true => Reader::Resuming,
         false => Reader::Plain,
     };
@@ -242,6 +255,12 @@ async fn answer(
 
 fn accepted(headers: &HeaderMap) -> &[u8] {
     headers.get(header::ACCEPT).map_or(&[], HeaderValue::as_bytes)
+}
+
+/// Returns the rest of the parameter of `Accept` that has this beginning.
+fn accepted_parameter<'a>(headers: &'a HeaderMap, start: &str) -> Option<&'a [u8]> {
+    let mut parameters = accepted(headers).split(|byte| *byte == b';').skip(1);
+    parameters.find_map(|parameter| parameter.trim_ascii().strip_prefix(start.as_bytes()))
 }
 
 fn wants_events(headers: &HeaderMap) -> bool {

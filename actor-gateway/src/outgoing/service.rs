@@ -32,6 +32,21 @@ const DESCRIPTORS_MAX: usize = 16 * 1024 * 1024;
 /// A method `say_hello` calls `SayHello`. Its parameters are the fields of the request with the same names, and its result
 /// is the only field of the response. A struct may stand for a whole message.
 ///
+/// # Failures
+/// The status of a failed request becomes an error of the call:
+///
+/// - `NOT_FOUND`, and the other codes that only applications use, become the method's own error. If its error type
+///   cannot hold the status, they become `SystemError::Opaque`.
+/// - `UNKNOWN`, `RESOURCE_EXHAUSTED`, `INTERNAL` and `UNAVAILABLE` become the method's own error only if that type has
+///   a field `code`. After these codes, the method may or may not have run.
+/// - The outcome is `NotExecuted` for `UNIMPLEMENTED`, for a refused token, and for a request that was never sent.
+///
+/// A method that returns a stream returns it without waiting for the server. So the server's errors arrive as errors of
+/// the stream.
+///
+/// If a server closes its connection before it has read a request, the request is sent again. That is not possible once
+/// it has taken an item from a stream argument.
+///
 #[cfg_attr(not(doctest), doc = include_str!("service.md"))]
 #[derive(Clone)]
 pub struct GrpcService {
@@ -178,8 +193,8 @@ impl GrpcService {
     ) -> Result<ActorRef<A>, SystemError> {
         let (dialer, headers) = (self.dialer()?, self.headers()?);
         let service = self.describe(&dialer, &headers).await.map_err(|why| self.failed(why))?;
-        let methods = A::FORWARDS.iter().map(|method| {
-            let info = method.info();
+        let methods = A::FORWARDS.iter().filter(|method| !method.info().is_local()).map(|method| {
+            let info = method.called();
             let find =
                 |style: fn(&str) -> String| service.methods().find(|rpc| style(rpc.name()) == style(info.method()));
             let rpc = find(pascal).or_else(|| find(plain)).ok_or_else(|| {

@@ -11,7 +11,7 @@ use actor_core::{CallScope, MethodInfo, NodeId, Peer, catch_panic};
 use axum::http::{HeaderMap, HeaderValue, Method as Verb, Request, header};
 use tonic::Code;
 
-use crate::{catalog::failure::Failure, http::query};
+use crate::{catalog::failure::Failure, http::query, server::sockets::ListedSocket};
 
 /// A client that calls a method through a gateway: see [`Gateway::authorize`](crate::Gateway::authorize).
 #[derive(Clone)]
@@ -20,12 +20,15 @@ pub struct Client {
     token: Option<Box<str>>,
     /// Tells methods that the call comes from outside.
     scope: CallScope,
+    /// The socket that the request has come through.
+    pub(crate) socket: Option<Arc<ListedSocket>>,
 }
 
 impl Client {
     /// Describes the client of a new connection.
     pub(crate) fn new(node: NodeId, address: SocketAddr) -> Self {
-        Self { address, token: None, scope: CallScope::of_peer(Peer::new(node, None, &format!("http://{address}"))) }
+        let scope = CallScope::of_peer(Peer::new(node, None, &format!("http://{address}")));
+        Self { address, token: None, scope, socket: None }
     }
 
     /// Returns the address that the client has connected from. It may be that of a proxy.
@@ -114,15 +117,12 @@ impl Access {
         {
             return Ok(());
         }
-        let mut why = format!("the gateway is closed to web pages of {origin}");
-        let host = headers.get(header::HOST).and_then(|host| host.to_str().ok());
-        let name = origin.split_once("://").and_then(|(_, own)| own.rsplit_once(':')).map(|(name, _)| name);
-        if name.is_some() && name == host {
-            why += ": the header `Host` has no port, so have the proxy pass it on (in nginx, with `proxy_set_header Host \
-                    $host:$server_port` in place of `include proxy_params`), or name the site with `allow_origin`";
-        } else {
-            why += ": name the site with `allow_origin`, or have a proxy pass the header `Host` on";
-        }
+        let host = headers.get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
+        let why = format!(
+            "the gateway is closed to web pages of {origin}, and was asked as `{host}`: name the site with \
+             `allow_origin`, or have a proxy pass the header `Host` on unchanged (in nginx, with `proxy_set_header Host \
+             $http_host` in place of `include proxy_params`)"
+        );
         Err(Failure::new(Code::PermissionDenied, why).named("foreign-origin"))
     }
 

@@ -8,17 +8,22 @@ use std::{
         atomic::{AtomicU64, Ordering},
     },
     task::{Context, Poll, Waker},
+    time::Duration,
 };
 
 use actor_core::Outcome;
+use actor_transport::snapshot::Counted;
 use actor_wire::lock;
-use axum::http::StatusCode;
+use axum::http::{StatusCode, header};
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt as _, stream::BoxStream};
 use tokio::{sync::OwnedSemaphorePermit, task::AbortHandle, time::Instant};
 use tonic::Code;
 
-use crate::catalog::failure::Failure;
+use crate::{catalog::failure::Failure, server::sockets::Sockets};
+
+/// A user whose admission has expired stays present for this long. That is time enough to come back with a new token.
+const RENEWAL_TIME: Duration = Duration::from_secs(3);
 
 /// The items of a stream as they are sent, until a failure.
 pub(crate) type Frames = BoxStream<'static, Result<Bytes, Failure>>;
@@ -30,6 +35,7 @@ pub(crate) struct Leases {
     open: Mutex<HashMap<Arc<str>, Slots>>,
     /// Counts the calls of [`end`](Self::end).
     ends: AtomicU64,
+    pub(crate) sockets: Arc<Sockets>,
 }
 
 type Slots = HashMap<usize, Weak<Slot>>;
@@ -41,9 +47,10 @@ impl Leases {
         user: Option<&str>,
         limit: usize,
         expires: Option<Instant>,
+        counted: Counted,
     ) -> Result<Lease, Failure> {
         let user = user.map(|user| (self.clone(), Arc::from(user)));
-        let slot = Arc::new(Slot { user, state: Mutex::default() });
+        let slot = Arc::new(Slot { user, state: Mutex::new(State { counted: Some(counted), ..State::default() }) });
         if let Some((_, user)) = &slot.user {
             let mut open = lock(&self.open);
             if open.get(user).map_or(0, HashMap::len) >= limit {
@@ -56,11 +63,14 @@ impl Leases {
         Ok(Lease { slot, expires, keeper: None })
     }
 
-    /// Ends all leases of a user, and returns their number.
+    /// Ends all leases and sockets of a user, and returns the number of leases.
     pub(crate) fn end(&self, user: &str) -> usize {
         self.ends.fetch_add(1, Ordering::SeqCst);
+        self.sockets.log_out(user);
         let slots = lock(&self.open).remove(user).unwrap_or_default();
-        slots.values().filter_map(Weak::upgrade).for_each(|slot| slot.end(Failure::expired()));
+        // A page that came back at once might still have the cookie that the logout is about to delete.
+        let failure = Failure::expired().with_header(header::RETRY_AFTER, "1");
+        slots.values().filter_map(Weak::upgrade).for_each(|slot| drop(slot.end(failure.clone())));
         slots.len()
     }
 
@@ -89,6 +99,7 @@ struct State {
     end: Option<Box<Failure>>,
     is_reported: bool,
     waker: Option<Waker>,
+    counted: Option<Counted>,
 }
 
 type Held = (Frames, OwnedSemaphorePermit);
@@ -97,10 +108,10 @@ impl Lease {
     /// Ends the lease with the failure that `keep` returns. That runs on a task of its own.
     pub(crate) fn keep(&mut self, keep: impl Future<Output = Failure> + Send + 'static) {
         let slot = self.slot.clone();
-        self.keeper = Some(tokio::spawn(futures_util::FutureExt::map(keep, move |end| slot.end(end))).abort_handle());
+        self.keeper = Some(tokio::spawn(futures_util::FutureExt::map(keep, move |end| slot.lapse(end))).abort_handle());
     }
 
-    /// Returns the frames for as long as the lease lasts. At its end, they and the permit are dropped at once.
+    /// Returns the frames for as long as the lease lasts. At its end, the permit is dropped at once.
     pub(crate) fn hold(self, frames: Frames, permit: OwnedSemaphorePermit) -> Frames {
         self.slot.put((frames, permit));
         self.boxed()
@@ -120,7 +131,7 @@ impl Stream for Lease {
     fn poll_next(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         // The keeper's task may be late.
         if self.expires.is_some_and(|expires| expires <= Instant::now()) {
-            self.slot.end(Failure::expired());
+            self.slot.lapse(Failure::expired());
         }
         let held = lock(&self.slot.state).held.take();
         if let Some(mut held) = held {
@@ -139,7 +150,9 @@ impl Drop for Lease {
     fn drop(&mut self) {
         self.keeper.iter().for_each(AbortHandle::abort);
         self.slot.unlist();
-        let _held = lock(&self.slot.state).held.take();
+        let mut state = lock(&self.slot.state);
+        let _held = (state.held.take(), state.counted.take());
+        drop(state);
     }
 }
 
@@ -153,14 +166,29 @@ impl Slot {
         state.end.is_none()
     }
 
-    fn end(&self, failure: Failure) {
+    /// Ends the lease. After a 401, the stream is kept unread for a moment, because it makes its user present.
+    fn lapse(&self, failure: Failure) {
+        let may_return = self.user.is_some() && failure.status() == StatusCode::UNAUTHORIZED;
+        if let Some(frames) = self.end(failure).filter(|_| may_return) {
+            tokio::spawn(async move {
+                tokio::time::sleep(RENEWAL_TIME).await;
+                drop(frames);
+            });
+        }
+    }
+
+    /// Ends the lease, and returns its stream.
+    fn end(&self, failure: Failure) -> Option<Frames> {
         self.unlist();
-        let (_held, waker) = {
+        let (held, waker) = {
             let mut state = lock(&self.state);
             state.end.get_or_insert_with(|| Box::new(failure.with_outcome(Outcome::Executed)));
+            state.counted = None;
             (state.held.take(), state.waker.take())
         };
+        let frames = held.map(|(frames, _)| frames);
         waker.into_iter().for_each(Waker::wake);
+        frames
     }
 
     fn unlist(&self) {

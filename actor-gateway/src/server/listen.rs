@@ -1,6 +1,7 @@
 //! Accepts connections, and passes their requests on.
 
 use std::{
+    collections::VecDeque,
     net::SocketAddr,
     sync::{
         Arc,
@@ -9,6 +10,7 @@ use std::{
     time::Duration,
 };
 
+use actor_transport::__private::{FileUser, warn_of_few_files};
 use axum::{
     body::Body,
     http::{Request, Version},
@@ -23,6 +25,8 @@ use tokio::{
     io::{AsyncRead, AsyncWrite},
     net::{TcpListener, TcpStream},
     sync::{Semaphore, watch},
+    task::JoinHandle,
+    time::timeout,
 };
 
 use crate::{
@@ -38,6 +42,10 @@ use crate::{
 /// The time between two checks for idle connections. The headers of a request have at least so long to arrive.
 const HEADER_TIME_MAX: Duration = Duration::from_secs(60);
 
+/// How many connections are turned away at the same time, and how long each has for its request.
+const REFUSALS_MAX: usize = 12;
+const REFUSAL_TIME_MAX: Duration = Duration::from_secs(5);
+
 type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
 /// Serves connections until the gateway is stopped, or its node is closed.
@@ -47,17 +55,35 @@ pub(crate) async fn serve(listener: TcpListener, tls: Tls, shared: Arc<Shared>, 
     // Connections check whether they are idle when it changes, and end when its sender is dropped.
     let open = watch::Sender::new(());
     let failure_lines = actor_core::LogLimit::default();
+    warn_of_few_files();
     let accept = async {
+        let mut refusals = VecDeque::new();
         // The semaphore is never closed.
         while let Ok(permit) = connections.clone().acquire_owned().await {
             match listener.accept().await {
                 Ok((stream, address)) => {
-                    let requests = Router { shared: shared.clone(), client: Client::new(shared.node.id(), address) };
+                    let (client, is_turned_away) =
+                        (Client::new(shared.node.id(), address), !FileUser::Client.has_room());
+                    let requests = Router { shared: shared.clone(), client, is_turned_away };
                     let (tls, checks) = (tls.clone(), open.subscribe());
-                    tokio::spawn(async move {
-                        connection(stream, address, &tls, requests, checks).await;
+                    let task = tokio::spawn(async move {
+                        let serving = connection(stream, address, &tls, requests, checks);
+                        if is_turned_away {
+                            drop(timeout(REFUSAL_TIME_MAX, serving).await)
+                        } else {
+                            serving.await
+                        }
                         drop(permit);
                     });
+                    if is_turned_away {
+                        if let Some(line) = failure_lines.admit("open files") {
+                            tracing::warn!(
+                                skipped = line.skipped,
+                                "refusing clients for lack of open files; raise `ulimit -n`"
+                            );
+                        }
+                        limit_refusals(&mut refusals, task).await;
+                    }
                 }
                 // There are too many open files, for example.
                 Err(error) => {
@@ -88,19 +114,29 @@ pub(crate) async fn serve(listener: TcpListener, tls: Tls, shared: Arc<Shared>, 
     shared.sockets_closed().await;
 }
 
+/// Adds a connection that is turned away. The oldest one makes room, so that silent clients cannot keep probes out.
+async fn limit_refusals(refusals: &mut VecDeque<JoinHandle<()>>, newest: JoinHandle<()>) {
+    refusals.retain(|task| !task.is_finished());
+    refusals.push_back(newest);
+    if refusals.len() > REFUSALS_MAX
+        && let Some(oldest) = refusals.pop_front()
+    {
+        oldest.abort();
+        let _ = oldest.await;
+    }
+}
+
 async fn connection(stream: TcpStream, address: SocketAddr, tls: &Tls, requests: Router, checks: watch::Receiver<()>) {
     // Answers are short, and should not wait for more.
     let _ = stream.set_nodelay(true);
     let ended = match tls {
         Tls::Off => http_connection(stream, requests, checks).await,
         #[cfg(feature = "tls")]
-        Tls::On(acceptor) => {
-            match Box::pin(tokio::time::timeout(HEADER_TIME_MAX, acceptor.accept(stream).map_ok(Box::new))).await {
-                Ok(Ok(stream)) => http_connection(stream, requests, checks).await,
-                Ok(Err(error)) => Err(error.into()),
-                Err(_) => Err("the TLS handshake has taken too long".into()),
-            }
-        }
+        Tls::On(acceptor) => match Box::pin(timeout(HEADER_TIME_MAX, acceptor.accept(stream).map_ok(Box::new))).await {
+            Ok(Ok(stream)) => http_connection(stream, requests, checks).await,
+            Ok(Err(error)) => Err(error.into()),
+            Err(_) => Err("the TLS handshake has taken too long".into()),
+        },
     };
     if let Err(error) = ended {
         tracing::debug!(%address, error, "a connection to the gateway has failed");

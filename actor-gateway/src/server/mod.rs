@@ -8,6 +8,8 @@ pub(crate) mod router;
 pub(crate) mod service;
 pub(crate) mod settings;
 pub(crate) mod shared;
+pub(crate) mod sockets;
 pub(crate) mod tls;
+pub(crate) mod user_calls;
 
 pub(crate) use self::listen::serve;

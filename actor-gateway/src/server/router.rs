@@ -2,7 +2,7 @@
 
 use std::{convert::Infallible, sync::Arc};
 
-use actor_core::BoxFuture;
+use actor_core::{BoxFuture, SystemError};
 use axum::{
     body::{Body, HttpBody as _},
     http::{HeaderName, HeaderValue, Method as Verb, Request, Response, StatusCode, header},
@@ -25,6 +25,8 @@ use crate::{
 pub(crate) struct Router {
     pub(crate) shared: Arc<Shared>,
     pub(crate) client: Client,
+    /// `true` if the process has no file left for this connection. Only probes are answered then.
+    pub(crate) is_turned_away: bool,
 }
 
 impl Router {
@@ -49,6 +51,7 @@ impl Router {
     /// Answers a web page, or the browser that asks which requests the page may make.
     async fn answer_page(self, mut request: Request<Body>) -> Response<Body> {
         if let Err(failure) = self.shared.settings.access.check_site(request.headers()) {
+            self.shared.note(&failure);
             return failure.to_response();
         }
         let access = &self.shared.settings.access;
@@ -58,7 +61,15 @@ impl Router {
         // Cookies and any headers are for the hook. A site that only `*` admits gets neither.
         let is_trusted =
             access.has_hook && request.headers().get(header::ORIGIN).is_some_and(|site| access.lists(site.as_bytes()));
-        let exposed = ["grpc-status", "grpc-message", "grpc-status-details-bin", "outcome", "idempotency-status", "*"];
+        let exposed = [
+            "grpc-status",
+            "grpc-message",
+            "grpc-status-details-bin",
+            "outcome",
+            "idempotency-status",
+            http::USER_TAG,
+            "*",
+        ];
         let cors = CorsLayer::new()
             .allow_origin(AllowOrigin::mirror_request())
             .allow_headers(AllowHeaders::mirror_request())
@@ -91,15 +102,26 @@ impl Router {
     }
 
     async fn route(self, request: Request<Body>) -> Response<Body> {
-        let Self { shared, client } = self;
+        let Self { shared, client, is_turned_away } = self;
+        if is_turned_away {
+            let what = "the gateway's process is short of open files".into();
+            let failure = Failure::from(SystemError::Overloaded { what }).with_http(StatusCode::SERVICE_UNAVAILABLE);
+            shared.note(&failure);
+            return failure
+                .with_header(header::RETRY_AFTER, "5")
+                .with_header(header::CONNECTION, "close")
+                .to_response();
+        }
         if socket::is_asked(&shared, &request) {
-            return socket::accept(shared, client, request).unwrap_or_else(|failure| failure.to_response());
+            return socket::accept(shared.clone(), client, request)
+                .inspect_err(|failure| shared.note(failure))
+                .unwrap_or_else(|failure| failure.to_response());
         }
         let client = client.with_token(&request);
         let content = request.headers().get(header::CONTENT_TYPE).map_or(&[][..], HeaderValue::as_bytes);
         let essence = content.split(|byte| *byte == b';').next().unwrap_or_default().trim_ascii();
         match essence.strip_prefix(b"application/grpc") {
-            None => match shared.settings.access.authenticate(&client) {
+            None => match shared.settings.access.authenticate(&client).inspect_err(|failure| shared.note(failure)) {
                 Ok(()) => http::serve(&shared, &client, request).await,
                 Err(failure) => failure.to_response(),
             },
@@ -126,7 +148,10 @@ const PAGE_HEADERS: &str = "authorization content-type content-encoding grpc-tim
 
 async fn grpc(shared: Arc<Shared>, client: Client, request: Request<tonic::body::Body>) -> Response<tonic::body::Body> {
     match shared.settings.access.authenticate(&client) {
-        Err(failure) if !grpc::is_public(request.uri().path()) => grpc::to_status(failure).into_http(),
+        Err(failure) if !grpc::is_public(request.uri().path()) => {
+            shared.note(&failure);
+            grpc::to_status(failure).into_http()
+        }
         _ => grpc::serve(shared, client, request).await,
     }
 }

@@ -41,7 +41,7 @@ impl GatewayService {
         self.0.stop.send_replace(true);
     }
 
-    /// Ends the open streams of a user, and returns their number: see
+    /// Ends the open streams and the sockets of a user, and returns the number of streams: see
     /// [`GatewayHandle::end_streams`](crate::GatewayHandle::end_streams).
     pub fn end_streams(&self, user: &str) -> usize {
         self.0.leases.end(user)
@@ -60,7 +60,8 @@ impl<B: HttpBody<Data = Bytes, Error: Into<BoxError>> + Send + 'static> tower::S
     fn call(&mut self, request: Request<B>) -> Self::Future {
         let address = request.extensions().get::<ConnectInfo<SocketAddr>>();
         let address = address.map_or((Ipv4Addr::UNSPECIFIED, 0).into(), |address| address.0);
-        let router = Router { shared: self.0.clone(), client: Client::new(self.0.node.id(), address) };
+        let router =
+            Router { shared: self.0.clone(), client: Client::new(self.0.node.id(), address), is_turned_away: false };
         router.answer_boxed(request.map(Body::new))
     }
 }

@@ -29,12 +29,16 @@ pub(crate) struct Settings {
     pub(crate) body_max: usize,
     pub(crate) requests_max: usize,
     /// `None` for the default, which depends on `requests_max`.
+    pub(crate) requests_per_user_max: Option<usize>,
+    /// `None` for the default, which depends on `requests_max`.
     pub(crate) streams_max: Option<usize>,
     /// `None` for the default, which depends on `streams_max`.
     pub(crate) streams_per_user_max: Option<usize>,
     /// The time after which the hook is asked again about an open stream.
     pub(crate) readmit_interval: Duration,
     pub(crate) has_no_socket: bool,
+    /// The time after which a socket takes no further requests.
+    pub(crate) socket_life_max: Duration,
     /// The messages that are read from one socket in a second. It is at least 1.
     pub(crate) socket_rate_max: u32,
     /// The headers that the messages of a socket may have besides the usual ones, in lower case.
@@ -48,6 +52,10 @@ pub(crate) struct Settings {
 }
 
 impl Settings {
+    pub(crate) fn requests_per_user_max(&self) -> usize {
+        self.requests_per_user_max.unwrap_or(self.requests_max.div_ceil(2))
+    }
+
     pub(crate) fn streams_max(&self) -> usize {
         self.streams_max.unwrap_or(self.requests_max.max(10_000))
     }

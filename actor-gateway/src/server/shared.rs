@@ -3,14 +3,14 @@
 use std::{any::Any, sync::Arc, time::Duration};
 
 use actor_core::{ActorSystem as _, SystemError};
-use actor_transport::__private::ErrorJudge;
+use actor_transport::{__private::ErrorJudge, snapshot::GatewayCounters};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tonic::Code;
 
 use crate::{
     catalog::{Catalog, failure::Failure},
     http::{endpoint::Endpoints, hook::HookThreads},
-    server::{lease::Leases, settings::Settings},
+    server::{lease::Leases, settings::Settings, user_calls::UserCalls},
 };
 
 /// The rest of a request that is not a stream has to arrive within this time.
@@ -30,6 +30,9 @@ pub(crate) struct Shared {
     /// `true` once the gateway stops.
     pub(crate) stop: watch::Sender<bool>,
     pub(crate) leases: Arc<Leases>,
+    pub(crate) user_calls: Arc<UserCalls>,
+    /// What the console and the metrics show.
+    pub(crate) counters: Arc<GatewayCounters>,
     sockets: Arc<Semaphore>,
     requests: Arc<Semaphore>,
     streams: Arc<Semaphore>,
@@ -43,9 +46,23 @@ impl Shared {
             let statuses = settings.statuses.clone();
             Arc::new(move |error: &dyn Any| Some(Box::new(statuses.of(error)?) as Box<dyn Any + Send>)) as ErrorJudge
         });
-        let (endpoints, stop, leases) = Default::default();
+        let ((endpoints, stop, leases, user_calls), counters) = (Default::default(), node.gateway_counters());
         let sockets = Arc::new(Semaphore::new(settings.connections_max() as usize));
-        Arc::new(Self { node, catalog, endpoints, settings, judge, hook, stop, leases, sockets, requests, streams })
+        Arc::new(Self {
+            node,
+            catalog,
+            endpoints,
+            settings,
+            judge,
+            hook,
+            stop,
+            leases,
+            user_calls,
+            counters,
+            sockets,
+            requests,
+            streams,
+        })
     }
 
     pub(crate) fn node_settings(&self) -> &actor_core::Settings {
@@ -73,6 +90,11 @@ impl Shared {
         }
         let full = |_| Failure::new(Code::ResourceExhausted, "the gateway has too many sockets");
         self.sockets.clone().try_acquire_owned().map_err(full)
+    }
+
+    /// Counts a request that has failed, if the gateway has refused it.
+    pub(crate) fn note(&self, failure: &Failure) {
+        failure.refusal().into_iter().for_each(|reason| self.counters.count_refusal(reason));
     }
 
     /// Waits until all sockets are closed.

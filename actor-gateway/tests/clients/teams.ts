@@ -1,5 +1,5 @@
 // Uses the client that the gateway generates for the entity `Team`, with its socket and without.
-import { connect, GatewayError, type ClientOptions, type Kind, type Plan } from "./client.js";
+import { connect, GatewayError, isErrorOf, type ClientOptions, type Kind, type Plan } from "./client.js";
 
 function expect(actual: unknown, expected: unknown) {
   const show = (value: unknown) =>
@@ -56,13 +56,15 @@ export async function check(url: string, control: string, socket: boolean) {
   // A live value goes on after its method has failed, and after its token could not be fetched.
   const [errors, tokens] = [[] as unknown[], ["", "bob", "", ""]];
   const token = async () => (tokens.shift() ?? "bob") || Promise.reject(new Error("no network"));
-  const heard = (await open("order", { token })).last.live({}, { onError: (error) => errors.push(error.error ?? error.code) });
+  const heard = (await open("order", { token })).last.live({}, { onError: (error) => errors.push(error.error?.trim() ?? error.code) });
   const thrown = (await open("order", { token: "bob" })).last.live();
   expect([(await heard.next()).value, (await thrown.next()).value], ["6 for bob", "6 for bob"]);
   const later = heard.next();
   await tell("cut");
   await team.ban({ users: ["bob"] });
-  expect((await failure(thrown.next())).error, "bob is banned");
+  const banned: unknown = await failure(thrown.next());
+  expect(isErrorOf(team.last, banned) && banned.error.toUpperCase(), "BOB IS BANNED");
+  expect(isErrorOf(team.follow, banned), false);
   while (!errors.includes("bob is banned")) await tell("count");
   await team.say({ text: "7" });
   await team.ban({ users: [] });
@@ -73,12 +75,13 @@ export async function check(url: string, control: string, socket: boolean) {
   // What cannot go on is reported.
   const limited = await failure((await open("order", { token: "eager" })).last());
   expect([limited.status, limited.code, limited.retryAfter], [429, "resource-exhausted", 7]);
-  expect((await failure(team.follow({ after: first.value?.[0].replace(/^./, (digit) => (digit === "1" ? "2" : "1")) }).next())).code, "other-log");
+  expect((await failure(team.follow({ after: `${first.value?.[0]}`.replace(/^./, (digit) => (digit === "1" ? "2" : "1")) }).next())).code, "other-log");
   expect((await failure(connect(control, { socket }).teams("a").last.live().next())).code, "not-a-gateway");
   await tell("off");
   expect((await failure((await open("order", { retryMs: 100 })).last.live().next())).code, "no-answer");
   await tell("on");
   expect(await (await open("order", { headers: { "x-plan": "free" } })).last(), "7 for anna");
+  expect(await (await open("order", { token: "dora\n" })).last(), "7 for dora");
   expect((await team.say({ text: "x".repeat(100_000) })).length, 100_008);
 
   if (socket) {
@@ -88,7 +91,7 @@ export async function check(url: string, control: string, socket: boolean) {
     // More parts than the gateway sends without a word from the client.
     for (let line = 0; line < 40; line++) {
       await api.teams("many 0").say({ text: `${line}` });
-      expect((await all[0].next()).value, `${line} for carla`);
+      expect((await all[0]!.next()).value, `${line} for carla`);
     }
     // Node.js may upgrade a connection that an earlier request has left open.
     expect((await tell("count")) - before <= 1, true);

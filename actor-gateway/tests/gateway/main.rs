@@ -10,6 +10,8 @@ mod entities;
 mod grpc;
 mod incoming;
 mod json;
+#[cfg(unix)]
+mod open_files;
 mod outgoing;
 mod prost_store;
 mod server;

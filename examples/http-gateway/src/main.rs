@@ -5,7 +5,7 @@
 //! axum keeps the reference as its state, and calls it for each request. Here both nodes are in one process, to keep
 //! the program short.
 
-use std::{error::Error, net::SocketAddr};
+use std::{error::Error, net::SocketAddr, time::Duration};
 
 use axum::{
     Router,
@@ -41,8 +41,9 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let back = Node::builder().listen("tcp://127.0.0.1:0").start().await?;
     back.register("greeter", &back.spawn(Greeter))?;
 
-    let front = Node::builder().start().await?;
-    let greeter: ActorRef<Greeter> = front.lookup(back.address(), "greeter").await?;
+    // While the back end is down, a request waits this long for its return.
+    let front = Node::builder().call_timeout(Duration::from_secs(2)).start().await?;
+    let greeter: ActorRef<Greeter> = front.service(back.address(), "greeter")?;
     let app = Router::new().route("/hello/{name}", get(hello)).with_state(greeter);
     let listener = TcpListener::bind("127.0.0.1:0").await?;
     let address = listener.local_addr()?;

@@ -22,9 +22,21 @@ export function show(cluster, to) {
     summary: `${cluster.up.length} of ${plural(all, "node")} ${all === 1 ? "answers" : "answer"}`,
     body: [
       panel(null, null, table([["Node"], ["Address"], ["Up for", "right"], ["Actors", "right"], ["Calls per second", "right"], ["Connections", "right"], ["Streams", "right"], ["Dead letters", "right"]], cluster.nodes.map(row))),
+      gateways(cluster, cluster.up),
       all > 1 && all <= MATRIX_MAX && panel("Connections, with round trips in ms", null, h("div", { class: "body scroll" }, matrix(cluster))),
     ],
   };
+}
+
+/** The gateways of those nodes that have one. */
+function gateways(cluster, nodes) {
+  const row = ({ node, gateway: { sockets, subscribers, refusals } }) => {
+    const reasons = refusals.filter(([, many]) => many > 0);
+    return h("tr", null, h("td", null, nodeLink(cluster, node)), h("td", { class: "right" }, count(sockets)), h("td", { class: "right" }, count(subscribers)),
+      h("td", { class: "right" }, count(reasons.reduce((sum, [, many]) => sum + many, 0))), h("td", { class: "muted" }, reasons.map(([reason, many]) => `${count(many)} ${reason}`).join(", ")));
+  };
+  const rows = nodes.filter((node) => node.gateway).map(row);
+  return rows.length > 0 && panel("Gateways", null, table([["Node"], ["Sockets", "right"], ["Subscribers", "right"], ["Refused requests", "right"], ["Reasons"]], rows));
 }
 
 function matrix(cluster) {
@@ -61,6 +73,7 @@ function one(cluster, node) {
     body: [
       panel(null, null, h("div", { class: "body" }, h("dl", { class: "facts" }, fact("Up for", duration(node.uptime_seconds)), fact("Actors", count(node.actors)), fact("Calls per second", rate(node.rate)), fact("Dead letters", count(node.dead_letters)), fact("Listens on", node.addresses.join(", ") || "nothing")))),
       node.problems.length > 0 && panel("Problems", null, table([["What is wrong"], ["", "right"]], node.problems.map((problem) => h("tr", null, h("td", null, problem.message), h("td", { class: "right" }, problem.blocks_readiness && h("span", { class: "badge bad" }, "not ready")))))),
+      gateways(cluster, [node]),
       panel("Connections", null, node.connections.length ? table([["To"], ["Round trip", "right"], ["Calls out", "right"], ["Calls in", "right"], ["Waiting", "right"], ["Sent", "right"], ["Received", "right"], ["For", "right"]], node.connections.map(row)) : empty("No connections", "")),
       node.types.length > 0 && panel("Actors by type", null, table([["Type"], ["Running", "right"], ["Started", "right"], ["Crashed", "right"]], [...node.types].sort((a, b) => b.running - a.running).map(type))),
       node.entities.length > 0 && panel("Entities", null, table([["Type"], ["Loaded", "right"]], node.entities.map((one) => h("tr", null, h("td", { class: "name" }, short(one.name)), h("td", { class: "right" }, count(one.loaded)))))),

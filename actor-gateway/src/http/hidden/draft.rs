@@ -3,10 +3,10 @@
 use actor_core::{__json::Piece, DecodeContext, Schema, Shape, catch_panic};
 use serde_json::Value;
 
-use crate::http::json::{Layout, Style};
+use crate::http::json::Layout;
 
 /// The values that are tried for one type.
-const TRIALS_MAX: usize = 50_000;
+const TRIALS_MAX: usize = 200_000;
 const DEPTH_MAX: usize = 32;
 const TUPLE_LENGTH_MAX: usize = 32;
 /// The variants and fields that are told by their index, which is one byte.
@@ -129,11 +129,11 @@ impl<'a> Draft<'a> {
         self.root.put(&mut pieces);
         let error = match catch_panic(|| self.schema.echo(pieces.into(), self.context)) {
             Ok(Ok(pieces)) => {
-                let json = Layout::default().print(&pieces, Style::default()).unwrap_or_default();
+                let json = Layout::print_buffered(&pieces).unwrap_or_default();
                 return Verdict::Accepted(serde_json::from_str(&json).unwrap_or_default());
             }
             Ok(Err(error)) => error.to_string(),
-            Err(_) => return Verdict::Refused(String::new()),
+            Err(_) => return Verdict::Refused("the type has panicked".into()),
         };
         match error.strip_prefix('`').and_then(|error| error.split_once("`: ")) {
             Some((path, "it is missing")) => Verdict::Missing(path.into()),

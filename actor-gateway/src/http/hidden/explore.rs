@@ -11,9 +11,10 @@ use super::{
 /// Returns what can be found out about the hidden parts of a type.
 pub(super) fn explore(schema: &Schema, context: &DecodeContext) -> Hidden {
     let (draft, seen) = (Draft::new(schema, context), vec![false; schema.shapes().len()]);
-    let mut explorer = Explorer { schema, draft, found: Hidden::default(), seen, open: Vec::new() };
+    let mut explorer =
+        Explorer { schema, draft, found: Hidden::default(), seen, open: Vec::new(), is_outlining: false };
     if explorer.has_news(0) {
-        explorer.walk(0);
+        schema.quietly(|| explorer.walk(0));
     }
     explorer.found
 }
@@ -24,8 +25,17 @@ struct Explorer<'a> {
     found: Hidden,
     /// The nodes of the schema that were visited.
     seen: Vec<bool>,
-    /// The named types around the place, and their forms.
-    open: Vec<(String, usize)>,
+    /// The named types around the place.
+    open: Vec<Open>,
+    /// `true` while the named types inside a type are left out.
+    is_outlining: bool,
+}
+
+struct Open {
+    name: String,
+    /// Tells the type from others that have its name: its forms, with only the names of the named types inside it.
+    outline: Vec<Form>,
+    form: usize,
 }
 
 impl Explorer<'_> {
@@ -97,7 +107,7 @@ impl Explorer<'_> {
         let is_nullable = self.draft.accepts(Json::Null);
         let form = self.form_of_some();
         // The form of a type that contains itself is not known yet.
-        let is_open = self.open.iter().any(|(_, open)| *open == form);
+        let is_open = self.open.iter().any(|open| open.form == form);
         let has_null = !is_open && matches!(self.found.form(form), Form::Any | Form::Plain(Shape::Unit));
         if is_nullable && !has_null { self.add(Form::Nullable(form)) } else { form }
     }
@@ -108,19 +118,39 @@ impl Explorer<'_> {
             Expected::Object(name) | Expected::Enum(name) if !name.starts_with("struct variant") => name.clone(),
             _ => String::new(),
         };
-        if let Some((_, form)) = self.open.iter().find(|(open, _)| !name.is_empty() && *open == name) {
-            return *form;
+        if name.is_empty() {
+            let at = self.add(Form::Any);
+            self.found.forms[at] = self.form_as(&expected).unwrap_or(Form::Any);
+            return at;
+        }
+        if self.is_outlining {
+            return self.add(Form::Object(name, Vec::new()));
+        }
+        let outline = self.outline(&expected);
+        let is_known = !matches!(outline.last(), Some(Form::Any));
+        if let Some(open) = self.open.iter().find(|open| is_known && open.name == name && open.outline == outline) {
+            return open.form;
         }
         let at = self.add(Form::Any);
-        self.open.push((name, at));
-        let form = self.form_as(expected);
-        self.open.pop();
-        self.found.forms[at] = form.unwrap_or(Form::Any);
+        if is_known {
+            self.open.push(Open { name, outline, form: at });
+            self.found.forms[at] = self.form_as(&expected).unwrap_or(Form::Any);
+            self.open.pop();
+        }
         at
     }
 
-    fn form_as(&mut self, expected: Expected) -> Option<Form> {
-        if matches!(expected, Expected::Any | Expected::Tag) || !self.draft.fill_as(&expected) {
+    fn outline(&mut self, expected: &Expected) -> Vec<Form> {
+        let (forms, open) = (std::mem::take(&mut self.found.forms), std::mem::take(&mut self.open));
+        self.is_outlining = true;
+        let form = self.form_as(expected);
+        self.add(form.unwrap_or(Form::Any));
+        (self.open, self.is_outlining) = (open, false);
+        std::mem::replace(&mut self.found.forms, forms)
+    }
+
+    fn form_as(&mut self, expected: &Expected) -> Option<Form> {
+        if matches!(expected, Expected::Any | Expected::Tag) || !self.draft.fill_as(expected) {
             return None;
         }
         // A type may write something else than it reads.
@@ -128,7 +158,7 @@ impl Explorer<'_> {
             (Expected::List, None | Some(Value::Array(_))) => Form::List(self.form_of_part(false)),
             (Expected::Map, None | Some(Value::Object(_))) => Form::Map(self.form_of_part(true)),
             (Expected::Tuple(length), None | Some(Value::Array(_))) => {
-                Form::Tuple((0..length).map(|position| self.at(position, Self::form)).collect())
+                Form::Tuple((0..*length).map(|position| self.at(position, Self::form)).collect())
             }
             (Expected::Object(name), None | Some(Value::Object(_))) => {
                 let (mut cases, name) = (Vec::new(), name.rsplit(' ').next().filter(|name| !name.contains("::")));
@@ -137,14 +167,22 @@ impl Explorer<'_> {
                 Form::Object(name.filter(|name| *name != "variant").unwrap_or_default().into(), cases)
             }
             (Expected::Enum(_), _) => Form::Enum(self.variants()?),
-            (Expected::Plain(shape), written) if written.as_ref().is_none_or(|written| fits(&shape, written)) => {
-                Form::Plain(shape)
+            (Expected::Plain(shape), written) if written.as_ref().is_none_or(|written| fits(shape, written)) => {
+                Form::Plain(shape.clone())
             }
             (Expected::Other, Some(Value::String(_))) if self.draft.here().as_text().is_some() => {
                 Form::Plain(Shape::String)
             }
+            (Expected::Other, Some(Value::Array(written))) if self.is_bytes(&written) => Form::Plain(Shape::Bytes),
             _ => return None,
         })
+    }
+
+    /// Returns `true` if the type has taken the text at the place for its bytes, and also takes them as numbers.
+    fn is_bytes(&mut self, written: &[Value]) -> bool {
+        let is_same = |text: &str| text.bytes().map(Value::from).eq(written.iter().cloned());
+        self.draft.here().as_text().is_some_and(is_same)
+            && self.draft.accepts(Json::List(vec![Json::Number("1"); written.len()]))
     }
 
     fn form_of_part(&mut self, is_map: bool) -> usize {

@@ -22,6 +22,7 @@ pub(crate) struct Hidden {
 }
 
 /// The JSON of a type.
+#[derive(PartialEq)]
 pub(crate) enum Form {
     Any,
     /// A shape without parts.
@@ -36,7 +37,7 @@ pub(crate) enum Form {
     Enum(Vec<(String, Option<usize>)>),
 }
 
-#[derive(Default)]
+#[derive(Default, PartialEq)]
 pub(crate) struct Case {
     /// The names and the values of the fields that tell this case from the others.
     pub(crate) tags: Vec<(String, String)>,
@@ -45,6 +46,7 @@ pub(crate) struct Case {
     pub(crate) rest: Option<usize>,
 }
 
+#[derive(PartialEq)]
 pub(crate) struct Field {
     pub(crate) name: String,
     pub(crate) form: usize,
@@ -64,6 +66,10 @@ impl Hidden {
 
     pub(crate) fn form(&self, at: usize) -> &Form {
         self.forms.get(at).unwrap_or(&Form::Any)
+    }
+
+    pub(crate) fn has_bytes(&self) -> bool {
+        self.forms.iter().any(|form| matches!(form, Form::Plain(Shape::Bytes)))
     }
 
     pub(crate) fn is_required(&self, node: u32, field: &str) -> bool {

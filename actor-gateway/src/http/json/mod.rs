@@ -30,6 +30,6 @@ pub fn fuzz(data: &[u8]) {
     if let Ok(expected) = parse(data) {
         assert_eq!(printed.map(|text| parse(text.as_bytes()).ok()), Ok(Some(expected)));
     }
-    let parameter = JsonParameter { name: "name", is_optional: true, is_cursor: false };
+    let parameter = JsonParameter { name: "name", is_optional: true, is_cursor: false, with_bytes: None };
     drop(arguments(&[parameter], data, std::str::from_utf8(data).ok(), None));
 }

@@ -5,6 +5,8 @@ use std::borrow::Cow;
 use actor_core::__json::Piece;
 use serde::{Deserialize, de::IgnoredAny};
 
+use super::write::Layout;
+
 /// Arrays and objects may be nested this deep, as in serde_json.
 const DEPTH_MAX: usize = 128;
 
@@ -14,6 +16,8 @@ pub(crate) struct JsonParameter {
     pub(crate) is_optional: bool,
     /// `true` if the method follows a log from here. Without a value, that is its start.
     pub(crate) is_cursor: bool,
+    /// Set if the type has bytes inside a tagged enum or a flattened struct.
+    pub(crate) with_bytes: Option<Layout>,
 }
 
 impl JsonParameter {
@@ -51,7 +55,13 @@ pub(crate) fn arguments(
         Piece::Text(parameter.name).put(&mut arguments);
         match (resumed.filter(|_| parameter.is_cursor), value) {
             (Some(cursor), _) => Piece::Text(cursor).put(&mut arguments),
-            (_, Some(value)) => arguments.extend_from_slice(value),
+            (_, Some(value)) => match &parameter.with_bytes {
+                Some(layout) => {
+                    let json = layout.print_argument(value).map_err(|why| format!("`{}`: {why}", parameter.name))?;
+                    arguments.extend(self::pieces(json.as_bytes())?);
+                }
+                None => arguments.extend_from_slice(value),
+            },
             _ => absent(parameter, &others, query)?.put(&mut arguments),
         }
     }

@@ -3,6 +3,7 @@
 use std::{fmt::Display, sync::Arc};
 
 use actor_core::{__json::Piece, Schema, Shape};
+use actor_transport::__private::decode_base64;
 use base64::{display::Base64Display, engine::general_purpose::STANDARD};
 use serde::Serialize;
 
@@ -72,10 +73,21 @@ impl Layout {
     }
 
     fn print_with(&self, pieces: &[u8], style: Style, sorts: bool) -> Result<String, String> {
-        let mut printer =
-            Printer { layout: self, style, sorts, input: pieces, out: Vec::with_capacity(pieces.len() + 16) };
-        printer.value(self.root.as_ref().map_or(Position::Unknown, |(_, at)| Position::At(*at)), 0)?;
-        String::from_utf8(printer.out).map_err(|error| error.to_string())
+        Printer { style, sorts, ..Printer::new(self, pieces) }.print(self.start())
+    }
+
+    /// Returns the JSON of a value as `serde_json` writes it.
+    pub(crate) fn print_buffered(pieces: &[u8]) -> Result<String, String> {
+        Printer::new(&Self::default(), pieces).print(Position::Buffered)
+    }
+
+    /// Returns the JSON of an argument, with numbers in place of the base64 that serde's buffer would take for the bytes.
+    pub(crate) fn print_argument(&self, pieces: &[u8]) -> Result<String, String> {
+        Printer { is_argument: true, ..Printer::new(self, pieces) }.print(self.start())
+    }
+
+    fn start(&self) -> Position {
+        self.root.as_ref().map_or(Position::Unknown, |(_, at)| Position::At(*at))
     }
 }
 
@@ -95,6 +107,8 @@ struct Printer<'a> {
     style: Style,
     /// `true` if the parts of maps and sets without an order are sorted.
     sorts: bool,
+    /// `true` if the pieces were read from JSON, in which structs and maps look alike.
+    is_argument: bool,
     input: &'a [u8],
     out: Vec<u8>,
 }
@@ -104,6 +118,16 @@ type Printed = Result<(), &'static str>;
 const INCOMPLETE: &str = "the type's `Serialize` has written an incomplete value";
 
 impl<'a> Printer<'a> {
+    fn new(layout: &'a Layout, input: &'a [u8]) -> Self {
+        let out = Vec::with_capacity(input.len() + 16);
+        Self { layout, style: Style::default(), sorts: false, is_argument: false, input, out }
+    }
+
+    fn print(mut self, place: Position) -> Result<String, String> {
+        self.value(place, 0)?;
+        String::from_utf8(self.out).map_err(|error| error.to_string())
+    }
+
     fn value(&mut self, place: Position, depth: usize) -> Printed {
         if depth > DEPTH_MAX {
             return Err("the value is nested too deeply");
@@ -116,7 +140,9 @@ impl<'a> Printer<'a> {
         // All integers of a `serde_json::Value` have 64 bits.
         let is_big =
             |size: u128| self.style.is_marked && (!is_buffered || matches!(form, Form::Plain(_)) || size >= EXACT_MAX);
-        match Piece::take(&mut self.input).ok_or(INCOMPLETE)? {
+        let is_map = self.is_argument && (matches!(shape, Shape::Map(..)) || matches!(form, Form::Map(_)));
+        let piece = Piece::take(&mut self.input).ok_or(INCOMPLETE)?;
+        match if is_map && piece == Piece::Object { Piece::Map } else { piece } {
             Piece::Null => self.put(()),
             Piece::Bool(value) => self.put(value),
             Piece::Unsigned(number, true) if is_big(number) => self.out.extend(format!("{number}E0").bytes()),
@@ -130,6 +156,9 @@ impl<'a> Printer<'a> {
             Piece::F32(number) => self.float(number),
             Piece::F64(number) => self.float(number),
             Piece::Char(text) => self.put(text),
+            Piece::Text(text) if self.is_argument && *form == Form::Plain(Shape::Bytes) => {
+                self.put(decode_base64(text, false).map_err(|_| "expected an array, or bytes in base64")?);
+            }
             Piece::Text(text) => self.put(text),
             Piece::Bytes(bytes) if is_buffered => self.put(bytes),
             Piece::Bytes(bytes) => self.quote(Base64Display::new(bytes, &STANDARD)),
@@ -195,7 +224,7 @@ impl<'a> Printer<'a> {
         let is_compound = |shape: &Shape| {
             matches!(shape, Shape::Bytes | Shape::List(_) | Shape::Map(..) | Shape::Tuple(_) | Shape::Struct(..))
         };
-        let has_names = if Piece::is_end(self.input) {
+        let has_names = if Piece::is_end(self.input) && !self.is_argument {
             !is_compound(self.shape(self.resolve(key)).0)
         } else {
             has_names(self.input)

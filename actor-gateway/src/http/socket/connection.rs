@@ -6,6 +6,7 @@ use actor_core::SystemError;
 use futures_util::{FutureExt as _, SinkExt as _, StreamExt as _, stream::SelectAll};
 use tokio::{
     io::{AsyncRead, AsyncWrite},
+    sync::watch,
     time::{Instant, sleep, sleep_until},
 };
 use tokio_tungstenite::{
@@ -19,24 +20,46 @@ use tonic::Code;
 
 use super::{
     exchange::{Control, Exchange, Handshake, Outgoing, refusal},
-    message::{self, HEAD_LENGTH_MAX, HEARTBEAT, Order, Post, Violation},
+    flow::Flow,
+    message::{self, CLOSING, HEAD_LENGTH_MAX, HEARTBEAT, LOGGED_OUT, Order, Post, Violation},
 };
-use crate::{call::within, catalog::failure::Failure, server::shared::DRAIN_TIME_MAX};
+use crate::{
+    call::within,
+    catalog::failure::Failure,
+    server::{
+        shared::DRAIN_TIME_MAX,
+        sockets::{Fate, closing},
+    },
+};
 
 /// The time between two heartbeats.
 const BEAT_INTERVAL: Duration = Duration::from_secs(15);
 /// A socket is closed after this many heartbeats without an answer to a ping, or without a request.
 const QUIET_BEATS_MAX: u8 = 4;
-/// The time for a client to take one write.
+/// The time for a client to take one write, and the time if far too many replies wait for it.
 const WRITE_TIME_MAX: Duration = Duration::from_secs(60);
+const OVERFULL_TIME_MAX: Duration = Duration::from_secs(5);
+/// The time for both sides to send their frames that close the socket.
+const CLOSE_TIME_MAX: Duration = Duration::from_secs(1);
 /// The requests of a socket that wait for the head of their answer, and those that are open at all.
 const CALLS_MAX: usize = 256;
 const OPEN_MAX: usize = 4096;
-/// The messages that are written together.
+/// The messages that are written together, until they have this many bytes.
 const MESSAGES_TOGETHER: usize = 64;
+const BYTES_TOGETHER: usize = 64 * 1024;
+/// While the replies of a socket fill its memory, a request with a longer body is refused. Others wait.
+const WAITING_BODY_MAX: usize = 64 * 1024;
 
 /// Why a socket is closed. `None` if the client has gone.
 type End = Option<(CloseCode, String)>;
+
+/// Why a socket takes no further requests. A later variant replaces an earlier one.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Closing {
+    Aged,
+    LoggedOut,
+    Stopping,
+}
 
 struct Connection<S> {
     socket: WebSocketStream<S>,
@@ -45,16 +68,24 @@ struct Connection<S> {
     open: HashMap<u64, Arc<Control>>,
     /// Each request that waits for the head of its answer has a clone.
     calls: Arc<()>,
+    flow: Arc<Flow>,
     /// The time at which the client's messages so far would all have come at the highest rate.
     paced_until: Instant,
     /// The heartbeats since the client's last message, and since its last request was open.
     silent_beats: u8,
     idle_beats: u8,
-    is_stopping: bool,
+    /// How much the client had received when its window was last found full, and for how many heartbeats.
+    stalled: Option<(u64, u8)>,
+    closing: Option<Closing>,
 }
 
 /// Serves a socket until it is closed.
-pub(super) async fn serve(stream: impl AsyncRead + AsyncWrite + Unpin, handshake: Handshake) {
+pub(super) async fn serve(
+    stream: impl AsyncRead + AsyncWrite + Unpin,
+    handshake: Handshake,
+    is_paced: bool,
+    fate: watch::Receiver<Fate>,
+) {
     let length_max = Some(handshake.shared.settings.body_max.saturating_add(HEAD_LENGTH_MAX));
     // Each socket has its read buffer all the time, and most messages are short.
     let config = WebSocketConfig::default().read_buffer_size(512).write_buffer_size(16 * 1024);
@@ -65,71 +96,143 @@ pub(super) async fn serve(stream: impl AsyncRead + AsyncWrite + Unpin, handshake
         exchanges: SelectAll::new(),
         open: HashMap::new(),
         calls: Arc::default(),
+        flow: Flow::new(is_paced),
         paced_until: Instant::now(),
         silent_beats: 0,
         idle_beats: 0,
-        is_stopping: false,
+        stalled: None,
+        closing: None,
     };
-    let Err(end) = connection.run().await;
+    let mut lost = fate.clone();
+    let end = tokio::select! {
+        Err(end) = connection.run(fate) => end,
+        () = lost.wait_for(|fate| *fate == Fate::Lost).map(drop) => Some((CloseCode::Away, "the socket was replaced".into())),
+    };
     connection.exchanges.clear();
-    let frame = end.map(|(code, reason)| CloseFrame { code, reason: reason.into() });
-    let _ = within(Duration::from_secs(1), Box::pin(connection.socket.close(frame))).await;
+    let _ = within(CLOSE_TIME_MAX, Box::pin(connection.close(end))).await;
 }
 
 impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
-    async fn run(&mut self) -> Result<std::convert::Infallible, End> {
+    async fn run(&mut self, mut fate: watch::Receiver<Fate>) -> Result<std::convert::Infallible, End> {
         let (mut beat, mut stopping) = (pin!(sleep(BEAT_INTERVAL)), pin!(self.handshake.shared.stopping()));
+        // The end of the socket's life, and later the end of the time for its last requests.
+        let mut limit = pin!(sleep(self.handshake.shared.settings.socket_life_max));
         // A client that sends too fast is read more slowly. It may send the messages of one second at once.
         let mut pause: Option<std::pin::Pin<Box<tokio::time::Sleep>>> = None;
-        while !(self.is_stopping && self.open.is_empty()) {
+        if self.flow.is_paced {
+            Box::pin(self.write(Message::text(HEARTBEAT))).await?;
+        }
+        while !self.is_done() {
+            let before = self.closing;
             let reply = tokio::select! {
-                Some(outgoing) = self.exchanges.next() => Some(self.finish(outgoing)),
+                outgoing = self.exchanges.next(), if !self.exchanges.is_empty() => outgoing.map(|outgoing| self.finish(outgoing)),
                 message = self.socket.next(), if pause.is_none() => {
                     pause = self.pace().map(|until| Box::pin(sleep_until(until)));
                     self.receive(message)?
                 }
                 Some(()) = futures_util::future::OptionFuture::from(pause.as_mut()) => pause.take().and(None),
-                () = &mut stopping, if !self.is_stopping => {
-                    self.is_stopping = true;
-                    beat.as_mut().reset(Instant::now() + DRAIN_TIME_MAX);
-                    None
+                () = &mut stopping, if before < Some(Closing::Stopping) => self.begin_closing(Closing::Stopping),
+                () = fate.wait_for(|fate| *fate == Fate::LoggedOut).map(drop), if before < Some(Closing::LoggedOut) => {
+                    self.begin_closing(Closing::LoggedOut)
                 }
+                () = &mut limit, if !self.lets_streams_finish() => match before {
+                    Some(_) => break,
+                    None => self.begin_closing(Closing::Aged),
+                },
                 () = &mut beat => {
-                    if self.is_stopping {
-                        break;
-                    }
                     beat.as_mut().reset(Instant::now() + BEAT_INTERVAL);
                     self.count_beat()?;
                     Box::pin(self.write(Message::Ping(Default::default()))).await?;
                     Some(Message::text(HEARTBEAT))
                 }
             };
+            if self.closing != before {
+                limit.as_mut().reset(Instant::now() + DRAIN_TIME_MAX);
+            }
             if let Some(reply) = reply {
                 // In a box, so that a socket that waits does not keep the memory.
                 Box::pin(self.write(reply)).await?;
             }
         }
-        Err(Some((CloseCode::Away, "the server is shutting down".into())))
+        // The streams of a user who has logged out have their last events ready.
+        for _ in 0..2 * self.open.len() {
+            let Some(Some(outgoing)) = tokio::task::unconstrained(self.exchanges.next()).now_or_never() else { break };
+            let message = self.finish(outgoing);
+            Box::pin(self.write(message)).await?;
+        }
+        Err(Some(match self.closing {
+            Some(Closing::Aged) => (CloseCode::Normal, "the socket has reached the end of its life".into()),
+            Some(Closing::LoggedOut) => (CloseCode::Normal, "the admission of the socket's user has ended".into()),
+            _ => (CloseCode::Away, "the server is shutting down".into()),
+        }))
+    }
+
+    /// Refuses further requests. Returns the notice for a client that understands it.
+    fn begin_closing(&mut self, why: Closing) -> Option<Message> {
+        self.closing = Some(why);
+        self.flow.is_paced.then(|| Message::text(if why == Closing::LoggedOut { LOGGED_OUT } else { CLOSING }))
+    }
+
+    /// Returns `true` if the client has been notified, and so moves to another socket what can be moved.
+    fn lets_streams_finish(&self) -> bool {
+        self.flow.is_paced && self.closing == Some(Closing::Aged)
+    }
+
+    fn is_done(&self) -> bool {
+        match self.closing {
+            None => false,
+            // The client closes it. A request that has crossed the notice is then refused, instead of being cut off.
+            Some(_) if self.lets_streams_finish() => false,
+            Some(Closing::Stopping) => self.open.is_empty(),
+            Some(_) => Arc::strong_count(&self.calls) == 1,
+        }
+    }
+
+    /// Sends the frame that closes the socket, or the answer to that of the client.
+    async fn close(&mut self, end: End) {
+        let Some((code, reason)) = end else { return drop(self.socket.flush().await) };
+        if self.socket.close(Some(CloseFrame { code, reason: reason.into() })).await.is_ok() {
+            // With unread data, the connection would be reset, and the client might lose the frame.
+            while let Some(Ok(_)) = self.socket.next().await {}
+        }
     }
 
     /// Writes a message, and those that are ready behind it.
     async fn write(&mut self, first: Message) -> Result<(), End> {
-        let stopping = self.handshake.shared.stopping();
+        let (stopping, flow) = (self.handshake.shared.stopping(), self.flow.clone());
         let writing = async {
-            self.socket.feed(first).await?;
+            let mut length = self.feed(first).await?;
             for _ in 1..MESSAGES_TOGETHER {
-                let Some(Some(outgoing)) = self.exchanges.next().now_or_never() else { break };
+                let next = (length < BYTES_TOGETHER).then(|| self.exchanges.next().now_or_never());
+                let Some(Some(Some(outgoing))) = next else { break };
                 let message = self.finish(outgoing);
-                self.socket.feed(message).await?;
+                length += self.feed(message).await?;
             }
             self.socket.flush().await
+        };
+        let overdue = async {
+            let end = Instant::now() + WRITE_TIME_MAX;
+            sleep(OVERFULL_TIME_MAX).await;
+            while Instant::now() < end && !flow.is_overfull() {
+                sleep(OVERFULL_TIME_MAX).await;
+            }
         };
         tokio::select! {
             biased;
             written = writing => written.map_err(|_| None),
-            () = async { sleep(WRITE_TIME_MAX).await } => Err(None),
+            () = overdue => Err(None),
             () = stopping.then(|()| sleep(DRAIN_TIME_MAX)) => Err(None),
         }
+    }
+
+    /// Buffers a message, and returns its length.
+    async fn feed(&mut self, message: Message) -> Result<usize, Error> {
+        let length = message.len();
+        self.socket.feed(message).await?;
+        if let Some(position) = self.flow.write(length) {
+            self.socket.feed(Message::text(message::mark(position))).await?;
+        }
+        Ok(length)
     }
 
     fn finish(&mut self, Outgoing { text, ends }: Outgoing) -> Message {
@@ -147,7 +250,15 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
     fn count_beat(&mut self) -> Result<(), End> {
         self.silent_beats += 1;
         self.idle_beats = if self.open.is_empty() { self.idle_beats + 1 } else { 0 };
-        match self.silent_beats.max(self.idle_beats) {
+        self.stalled = self.flow.stalled_at().map(|now| match self.stalled {
+            Some((before, beats)) if before == now => (now, beats + 1),
+            _ => (now, 0),
+        });
+        let stalled_beats = self.stalled.map_or(0, |(_, beats)| beats);
+        match self.silent_beats.max(self.idle_beats).max(stalled_beats) {
+            _ if stalled_beats > 0 && self.flow.is_overfull() => {
+                Err(Some((CloseCode::Policy, "the replies are not read".into())))
+            }
             ..=QUIET_BEATS_MAX => Ok(()),
             _ => Err(Some((CloseCode::Normal, "the socket is not used".into()))),
         }
@@ -165,21 +276,31 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             _ => return Err(None),
         };
         match message::parse(text.into()).map_err(violated)? {
-            (id, Order::Post(_)) if self.open.contains_key(&id) => return Err(violated(Violation::IdInUse)),
-            (id, Order::Post(post)) => {
-                return Ok(self.begin(id, *post).err().map(|failure| to_message(refusal(id, &failure))));
+            Order::Post(id, _) if self.open.contains_key(&id) => return Err(violated(Violation::IdInUse)),
+            Order::Post(id, post) => {
+                let refused = self.begin(id, post).inspect_err(|failure| self.handshake.shared.note(failure));
+                return Ok(refused.err().map(|failure| to_message(refusal(id, &failure))));
             }
             // The request may have ended meanwhile.
-            (id, Order::Read(count)) => self.open.get(&id).into_iter().for_each(|control| control.read(count)),
-            (id, Order::Cancel) => self.open.remove(&id).into_iter().for_each(|control| control.cancel()),
+            Order::Read(id, count) => self.open.get(&id).into_iter().for_each(|control| control.read(count)),
+            Order::Cancel(id) => self.open.remove(&id).into_iter().for_each(|control| control.cancel()),
+            Order::Ping => return Ok(Some(Message::text(HEARTBEAT))),
+            Order::Mark(mark) => self.flow.confirm(mark),
+            Order::Lost(name) => self.handshake.shared.leases.sockets.report_lost(&name),
         }
         Ok(None)
     }
 
-    fn begin(&mut self, id: u64, post: Post) -> Result<(), Failure> {
-        self.idle_beats = 0;
-        if self.is_stopping {
-            return Err(Failure::of_system(&SystemError::ShuttingDown));
+    fn begin(&mut self, id: u64, post: Option<Box<Post>>) -> Result<(), Failure> {
+        match self.closing {
+            Some(Closing::Stopping) => return Err(Failure::of_system(&SystemError::ShuttingDown)),
+            Some(_) => return Err(closing()),
+            None => self.idle_beats = 0,
+        }
+        let post =
+            *post.ok_or_else(|| Failure::new(Code::InvalidArgument, "the name or value of a header is invalid"))?;
+        if post.body.len() > WAITING_BODY_MAX && self.flow.is_full() {
+            return Err(Failure::new(Code::ResourceExhausted, "the socket has too many replies that are not read"));
         }
         if self.open.len() >= OPEN_MAX {
             let why = format!("the socket has {OPEN_MAX} open requests already");
@@ -191,7 +312,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
                 format_args!("the socket has {CALLS_MAX} calls already"),
             ));
         }
-        let (exchange, control) = Exchange::begin(&self.handshake, (id, post), &self.calls)?;
+        let (exchange, control) = Exchange::begin(&self.handshake, (id, post), &self.calls, &self.flow)?;
         self.exchanges.push(exchange);
         self.open.insert(id, control);
         Ok(())

@@ -11,14 +11,17 @@ use std::{
 
 use actor_core::Outcome;
 use axum::{
-    body::{Body, HttpBody as _, to_bytes},
+    body::{Body, Bytes, HttpBody as _, to_bytes},
     http::{Extensions, HeaderName, HeaderValue, Request, Response, header, request::Parts},
 };
-use futures_util::{FutureExt as _, Stream, task::AtomicWaker};
+use futures_util::{FutureExt as _, Stream};
 use tokio::task::JoinHandle;
 use tonic::Code;
 
-use super::message::{self, Post};
+use super::{
+    flow::{Flow, Held, Waiter},
+    message::{self, Post},
+};
 use crate::{
     Client,
     catalog::failure::Failure,
@@ -30,6 +33,9 @@ use crate::{
 const UNREAD_MAX: u32 = 16;
 /// Events that are ready together are joined, until a part has this many bytes.
 const PART_LENGTH: usize = 16 * 1024;
+/// On a paced socket, longer texts are cut into parts of this length. Other answers can then come between them, and the
+/// client sees that a slow link works.
+const PACED_PART_LENGTH: usize = 8 * 1024;
 
 /// The headers that a message may always have. A proxy may rely on being the only one to set any other.
 const OWN_HEADERS: [&str; 9] = [
@@ -74,8 +80,11 @@ impl Handshake {
             let why = format!("a message cannot have the header `{name}` (see `Gateway::socket_header`)");
             return Err(Failure::new(Code::InvalidArgument, why).named("header-refused"));
         }
-        let has_token = headers.contains_key(header::AUTHORIZATION);
-        for (name, value) in self.headers.iter().filter(|(name, _)| !has_token || name != header::AUTHORIZATION) {
+        // A proxy may have set it, and the hook may trust it for that reason.
+        if self.headers.iter().any(|(name, _)| name == header::AUTHORIZATION) {
+            headers.remove(header::AUTHORIZATION);
+        }
+        for (name, value) in &self.headers {
             headers.append(name, value.clone());
         }
         let mut request = Request::new(Body::from(body));
@@ -90,18 +99,18 @@ impl Handshake {
 pub(super) struct Control {
     unread: AtomicU32,
     is_cancelled: AtomicBool,
-    waker: AtomicWaker,
+    waiter: Arc<Waiter>,
 }
 
 impl Control {
     pub(super) fn read(&self, count: u32) {
         self.unread.store(self.unread.load(Ordering::Relaxed).saturating_sub(count), Ordering::Relaxed);
-        self.waker.wake();
+        self.waiter.waker.wake();
     }
 
     pub(super) fn cancel(&self) {
         self.is_cancelled.store(true, Ordering::Relaxed);
-        self.waker.wake();
+        self.waiter.waker.wake();
     }
 }
 
@@ -109,23 +118,32 @@ impl Control {
 pub(super) struct Exchange {
     id: u64,
     control: Arc<Control>,
+    flow: Arc<Flow>,
+    /// What has to be sent before the stage goes on.
+    rest: Option<(Bytes, Held)>,
     stage: Stage,
+    /// A clone of the socket's counter of calls, until the request has its answer or the head of its stream.
+    counted: Option<Arc<()>>,
 }
 
 enum Stage {
-    /// The call has a task, so that it ends and frees its permit even while the client does not read. `_counted` is a
-    /// clone of the socket's counter of calls.
-    Calling {
-        task: Task,
-        _counted: Arc<()>,
-    },
+    /// The call has a task, so that it ends and frees its permit even while the client does not read.
+    Calling(Task),
     Streaming(Body),
     Ending,
     Over,
 }
 
-/// Returns the first message, and the rest of a stream. Dropping it cancels the call.
-struct Task(JoinHandle<(Vec<u8>, Option<Body>)>);
+/// Dropping it cancels the call.
+struct Task(JoinHandle<Answer>);
+
+struct Answer {
+    first: Vec<u8>,
+    /// A body that is too long for the first message.
+    rest: Bytes,
+    held: Held,
+    stream: Option<Body>,
+}
 
 impl Drop for Task {
     fn drop(&mut self) {
@@ -146,31 +164,74 @@ impl Exchange {
         handshake: &Handshake,
         (id, post): (u64, Post),
         calls: &Arc<()>,
+        flow: &Arc<Flow>,
     ) -> Result<(Self, Arc<Control>), Failure> {
         let request = handshake.request(post)?;
         let (shared, client) = (handshake.shared.clone(), handshake.client.clone().with_token(&request));
         shared.settings.access.authenticate(&client)?;
-        let task =
-            Task(tokio::spawn(async move { first_message(id, http::serve(&shared, &client, request).await).await }));
-        let control = Arc::new(Control::default());
-        Ok((Self { id, control: control.clone(), stage: Stage::Calling { task, _counted: calls.clone() } }, control))
+        let (flow, own_flow) = (flow.clone(), flow.clone());
+        let task = Task(tokio::spawn(async move {
+            let call = async { answer(id, http::serve(&shared, &client, request).await, &own_flow).await };
+            own_flow.run(std::pin::pin!(call)).await
+        }));
+        let (control, counted) = (Arc::new(Control::default()), Some(calls.clone()));
+        Ok((Self { id, control: control.clone(), flow, rest: None, stage: Stage::Calling(task), counted }, control))
     }
 
-    /// Returns the events that are ready as one part, or `None` at the end.
-    fn poll_part(&mut self, cx: &mut Context<'_>) -> Poll<Option<Vec<u8>>> {
-        let mut part: Option<Vec<u8>> = None;
+    fn poll_message(&mut self, cx: &mut Context<'_>) -> Poll<Vec<u8>> {
+        if let Stage::Calling(task) = &mut self.stage {
+            let Ok(Answer { first, rest, held, stream }) = ready!(task.0.poll_unpin(cx)) else {
+                self.stage = Stage::Over;
+                let failure = Failure::new(Code::Unknown, "the request was interrupted");
+                return Poll::Ready(refusal(self.id, &failure.with_outcome(Outcome::Unknown)));
+            };
+            if rest.is_empty() {
+                (self.stage, self.counted) = (stream.map_or(Stage::Over, Stage::Streaming), None);
+            } else {
+                (self.stage, self.rest) = (Stage::Ending, Some((rest, held)));
+            }
+            return Poll::Ready(first);
+        }
+        // An event that has begun is finished in any case, so that a page that does not read it holds no memory here.
+        if self.rest.is_none() && matches!(self.stage, Stage::Streaming(_)) {
+            if self.control.unread.load(Ordering::Relaxed) >= UNREAD_MAX
+                || !self.flow.has_room(&self.control.waiter, true)
+            {
+                return Poll::Pending;
+            }
+            self.rest = ready!(self.poll_events(cx)).map(|events| (events.clone(), self.flow.hold(events.len())));
+        }
+        let Some((rest, _)) = &mut self.rest else {
+            self.stage = Stage::Over;
+            return Poll::Ready(message::end(self.id));
+        };
+        if !self.flow.has_room(&self.control.waiter, false) {
+            return Poll::Pending;
+        }
+        let part = rest.split_to(if self.flow.is_paced { part_length(rest) } else { rest.len() });
+        self.rest.take_if(|(rest, _)| rest.is_empty());
+        self.control.unread.fetch_add(1, Ordering::Relaxed);
+        Poll::Ready(message::part(self.id, &part))
+    }
+
+    /// Returns the events that are ready, or `None` at the end.
+    fn poll_events(&mut self, cx: &mut Context<'_>) -> Poll<Option<Bytes>> {
+        let (mut events, mut length) = (Vec::new(), 0);
         while let Stage::Streaming(body) = &mut self.stage
-            && part.as_ref().is_none_or(|part| part.len() < PART_LENGTH)
+            && length < PART_LENGTH
         {
-            match (Pin::new(body).poll_frame(cx).map(|frame| frame?.ok()?.into_data().ok()), &mut part) {
-                (Poll::Ready(Some(event)), Some(part)) => part.extend_from_slice(&event),
-                (Poll::Ready(Some(event)), None) => part = Some(message::part(self.id, &event)),
-                (Poll::Ready(None), _) => self.stage = Stage::Ending,
-                (Poll::Pending, Some(_)) => break,
-                (Poll::Pending, None) => return Poll::Pending,
+            match Pin::new(body).poll_frame(cx).map(|frame| frame?.ok()?.into_data().ok()) {
+                Poll::Ready(Some(event)) => {
+                    length += event.len();
+                    events.push(event);
+                }
+                Poll::Ready(None) => self.stage = Stage::Ending,
+                Poll::Pending if events.is_empty() => return Poll::Pending,
+                Poll::Pending => break,
             }
         }
-        Poll::Ready(part)
+        // Subscribers share a single event.
+        Poll::Ready(if events.len() > 1 { Some(events.concat().into()) } else { events.pop() })
     }
 }
 
@@ -178,42 +239,34 @@ impl Stream for Exchange {
     type Item = Outgoing;
 
     fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Outgoing>> {
-        let this = &mut *self;
-        this.control.waker.register(cx.waker());
-        let text = match &mut this.stage {
-            _ if this.control.is_cancelled.load(Ordering::Relaxed) => return Poll::Ready(None),
-            Stage::Over => return Poll::Ready(None),
-            Stage::Calling { task, .. } => {
-                let lost = |_| {
-                    let failure = Failure::new(Code::Unknown, "the request was interrupted");
-                    (refusal(this.id, &failure.with_outcome(Outcome::Unknown)), None)
-                };
-                let (text, rest) = ready!(task.0.poll_unpin(cx)).unwrap_or_else(lost);
-                this.stage = rest.map_or(Stage::Over, Stage::Streaming);
-                text
-            }
-            Stage::Streaming(_) if this.control.unread.load(Ordering::Relaxed) >= UNREAD_MAX => return Poll::Pending,
-            Stage::Streaming(_) | Stage::Ending => {
-                let part = ready!(this.poll_part(cx));
-                this.control.unread.fetch_add(1, Ordering::Relaxed);
-                part.unwrap_or_else(|| {
-                    this.stage = Stage::Over;
-                    message::end(this.id)
-                })
-            }
-        };
-        Poll::Ready(Some(Outgoing { text, ends: matches!(this.stage, Stage::Over).then_some(this.id) }))
+        self.control.waiter.waker.register(cx.waker());
+        if self.control.is_cancelled.load(Ordering::Relaxed) || matches!(self.stage, Stage::Over) {
+            return Poll::Ready(None);
+        }
+        let text = ready!(self.poll_message(cx));
+        let ends = matches!(self.stage, Stage::Over).then_some(self.id);
+        self.counted.take_if(|_| ends.is_some());
+        Poll::Ready(Some(Outgoing { text, ends }))
     }
 }
 
-async fn first_message(id: u64, response: Response<Body>) -> (Vec<u8>, Option<Body>) {
+/// Returns the length of the next part of a text, which ends between two characters.
+fn part_length(text: &[u8]) -> usize {
+    let is_inside = |at: usize| text.get(at).is_some_and(|byte| byte & 0xc0 == 0x80);
+    (PACED_PART_LENGTH..).find(|at| !is_inside(*at)).map_or(text.len(), |at| at.min(text.len()))
+}
+
+async fn answer(id: u64, response: Response<Body>, flow: &Arc<Flow>) -> Answer {
     let (head, body) = response.into_parts();
-    let head = (head.status.as_u16(), &head.headers);
-    if body.size_hint().exact().is_none() {
-        return (message::answer(id, head, true, &[]), Some(body));
-    }
-    // A body of a known length is in memory.
-    (message::answer(id, head, false, &to_bytes(body, usize::MAX).await.unwrap_or_default()), None)
+    let (mut rest, stream) = match body.size_hint().exact() {
+        // A body of a known length is in memory.
+        Some(_) => (to_bytes(body, usize::MAX).await.unwrap_or_default(), None),
+        None => (Bytes::new(), Some(body)),
+    };
+    let held = flow.hold(rest.len());
+    let is_whole = stream.is_none() && (!flow.is_paced || rest.len() <= PACED_PART_LENGTH);
+    let body = if is_whole { std::mem::take(&mut rest) } else { Bytes::new() };
+    Answer { first: message::answer(id, (head.status.as_u16(), &head.headers), !is_whole, &body), rest, held, stream }
 }
 
 /// Returns the answer to a request that has failed.

@@ -11,14 +11,20 @@ use serde_json::json;
 pub(super) const HEAD_LENGTH_MAX: usize = 64 * 1024;
 const HEADERS_MAX: usize = 100;
 
-/// A message of a client, about the request with the id that comes with it.
+/// A message of a client. The first number is the id of a request.
 #[derive(Debug, PartialEq)]
 pub(super) enum Order {
-    /// Begins a request.
-    Post(Box<Post>),
+    /// Begins a request. `None` if one of its headers is invalid.
+    Post(u64, Option<Box<Post>>),
     /// The client has read this many more parts of a stream.
-    Read(u32),
-    Cancel,
+    Read(u64, u32),
+    Cancel(u64),
+    /// Asks for a heartbeat.
+    Ping,
+    /// The client has received this mark.
+    Mark(u64),
+    /// The client no longer hears from its socket with this name.
+    Lost(String),
 }
 
 #[derive(Debug, PartialEq)]
@@ -37,46 +43,55 @@ pub(super) enum Violation {
         "a message has to be text that begins with a line of JSON, with `id` and one of `path`, `read` and `cancel`"
     )]
     Malformed,
-    #[error("the path or a header of a request is invalid")]
-    Request,
+    #[error("the path of a request is invalid")]
+    Path,
     #[error("the id is that of a request that is still open")]
     IdInUse,
 }
 
 #[derive(Deserialize)]
 struct Head {
-    id: u64,
+    id: Option<u64>,
     path: Option<String>,
     #[serde(default)]
     headers: BTreeMap<String, String>,
     read: Option<u32>,
     #[serde(default)]
     cancel: bool,
+    #[serde(default)]
+    ping: bool,
+    mark: Option<u64>,
+    lost: Option<String>,
 }
 
 /// Reads a message of a client.
-pub(super) fn parse(mut message: Bytes) -> Result<(u64, Order), Violation> {
+pub(super) fn parse(mut message: Bytes) -> Result<Order, Violation> {
     let length = message.iter().take(HEAD_LENGTH_MAX).position(|byte| *byte == b'\n');
     let head = message.split_to(length.map_or(message.len(), |length| length + 1));
     if head.len() > HEAD_LENGTH_MAX {
         return Err(Violation::LongHead);
     }
-    let Head { id, path, headers, read, cancel } = serde_json::from_slice(&head).map_err(|_| Violation::Malformed)?;
-    let order = match (path, read, cancel) {
+    let Head { id, path, headers, read, cancel, ping, mark, lost } =
+        serde_json::from_slice(&head).map_err(|_| Violation::Malformed)?;
+    Ok(match (id, (path, read, cancel), (ping, mark, lost)) {
         _ if headers.len() > HEADERS_MAX => return Err(Violation::LongHead),
-        (Some(path), None, false) => {
+        (Some(id), (Some(path), None, false), _) => {
             let path = path.starts_with('/').then(|| PathAndQuery::try_from(path).ok()).flatten();
+            let path = path.ok_or(Violation::Path)?.into();
+            // As in HTTP, the white space around a value is not a part of it.
             let header = |(name, value): (String, String)| {
-                HeaderName::try_from(name).ok().zip(HeaderValue::try_from(value).ok())
+                HeaderName::try_from(name).ok().zip(HeaderValue::try_from(value.trim_ascii()).ok())
             };
-            let (path, headers) = path.zip(headers.into_iter().map(header).collect()).ok_or(Violation::Request)?;
-            Order::Post(Box::new(Post { path: path.into(), headers, body: message }))
+            let headers: Option<HeaderMap> = headers.into_iter().map(header).collect();
+            Order::Post(id, headers.map(|headers| Box::new(Post { path, headers, body: message })))
         }
-        (None, Some(count), false) => Order::Read(count),
-        (None, None, true) => Order::Cancel,
+        (Some(id), (None, Some(count), false), _) => Order::Read(id, count),
+        (Some(id), (None, None, true), _) => Order::Cancel(id),
+        (None, (None, None, false), (true, None, None)) => Order::Ping,
+        (None, (None, None, false), (false, Some(mark), None)) => Order::Mark(mark),
+        (None, (None, None, false), (false, None, Some(name))) => Order::Lost(name),
         _ => return Err(Violation::Malformed),
-    };
-    Ok((id, order))
+    })
 }
 
 /// Returns the message with the head of an answer. Unless the answer `is_open`, `body` is all of its body.
@@ -96,6 +111,15 @@ pub(super) fn end(id: u64) -> Vec<u8> {
     format!("{{\"id\":{id},\"open\":false}}\n").into()
 }
 
+/// Returns the message that the client sends back once it has received it.
+pub(super) fn mark(position: u64) -> String {
+    format!("{{\"mark\":{position}}}\n")
+}
+
+/// Notifies the client that the socket takes no further requests.
+pub(super) const CLOSING: &str = "{\"closing\":true}\n";
+pub(super) const LOGGED_OUT: &str = "{\"closing\":true,\"logout\":true}\n";
+
 /// Shows a page that its socket is alive. Pages do not see pings.
 pub(super) const HEARTBEAT: &str = "{}\n";
 
@@ -104,9 +128,10 @@ pub(super) const HEARTBEAT: &str = "{}\n";
 /// # Panics
 /// If the message that is written has another meaning.
 pub fn fuzz(data: &[u8]) {
-    let Ok((id, order)) = parse(Bytes::copy_from_slice(data)) else { return };
+    let Ok(order) = parse(Bytes::copy_from_slice(data)) else { return };
     let (head, body) = match &order {
-        Order::Post(post) => {
+        Order::Post(_, None) => return,
+        Order::Post(id, Some(post)) => {
             assert!(data.ends_with(&post.body) && post.path.path().starts_with('/'));
             // Names that differ only in their case cannot be written again.
             if post.headers.len() > post.headers.keys_len() {
@@ -116,9 +141,12 @@ pub fn fuzz(data: &[u8]) {
             let headers = BTreeMap::from_iter(post.headers.iter().map(|(name, value)| (name.as_str(), text(value))));
             (json!({ "id": id, "path": post.path.to_string(), "headers": headers }), &post.body[..])
         }
-        Order::Read(count) => (json!({ "id": id, "read": count }), &[][..]),
-        Order::Cancel => (json!({ "id": id, "cancel": true }), &[][..]),
+        Order::Read(id, count) => (json!({ "id": id, "read": count }), &[][..]),
+        Order::Cancel(id) => (json!({ "id": id, "cancel": true }), &[][..]),
+        Order::Ping => (json!({ "ping": true }), &[][..]),
+        Order::Mark(mark) => (json!({ "mark": mark }), &[][..]),
+        Order::Lost(name) => (json!({ "lost": name }), &[][..]),
     };
     let again = parse([head.to_string().as_bytes(), b"\n", body].concat().into());
-    assert!(again == Ok((id, order)) || again == Err(Violation::LongHead), "{again:?}");
+    assert!(again == Ok(order) || again == Err(Violation::LongHead), "{again:?}");
 }

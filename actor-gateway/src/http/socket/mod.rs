@@ -1,9 +1,10 @@
 //! Carries many requests over one WebSocket. Each is answered by the code that answers a `POST`.
 //!
-//! `docs/web.md` describes the messages.
+//! `src/client.md` describes the messages.
 
 mod connection;
 mod exchange;
+mod flow;
 mod message;
 
 use std::sync::Arc;
@@ -26,7 +27,8 @@ use crate::{
     server::{client::forget_cookies, shared::Shared},
 };
 
-const PROTOCOL: &str = "gateway.v1";
+/// The second version adds pings, marks, answers in parts, and a notice before the socket is closed.
+const PROTOCOLS: [&str; 2] = ["gateway.v2", "gateway.v1"];
 
 /// Returns `true` if the request is for the socket. No method has a path of one segment.
 pub(crate) fn is_asked(shared: &Shared, request: &Request<Body>) -> bool {
@@ -38,7 +40,7 @@ pub(crate) fn is_asked(shared: &Shared, request: &Request<Body>) -> bool {
 /// This needs no token, because browsers cannot send one here. Each message has its own.
 pub(crate) fn accept(
     shared: Arc<Shared>,
-    client: Client,
+    mut client: Client,
     mut request: Request<Body>,
 ) -> Result<Response<Body>, Failure> {
     let (upgrade, headers) = (request.extensions_mut().remove::<OnUpgrade>(), request.headers());
@@ -56,20 +58,24 @@ pub(crate) fn accept(
     answer.insert(header::CONNECTION, HeaderValue::from_static("upgrade"));
     answer.insert(header::UPGRADE, HeaderValue::from_static("websocket"));
     answer.extend(derive_accept_key(key.as_bytes()).try_into().map(|key| (header::SEC_WEBSOCKET_ACCEPT, key)));
-    if lists(headers, header::SEC_WEBSOCKET_PROTOCOL, PROTOCOL) {
-        answer.insert(header::SEC_WEBSOCKET_PROTOCOL, HeaderValue::from_static(PROTOCOL));
-    }
+    let protocol = PROTOCOLS.into_iter().find(|name| lists(headers, header::SEC_WEBSOCKET_PROTOCOL, name));
+    answer.extend(protocol.map(|name| (header::SEC_WEBSOCKET_PROTOCOL, HeaderValue::from_static(name))));
 
     // A page can keep its cookies out of a request, but not out of a handshake.
     if query::value(request.uri().query(), "cookies").is_some_and(|cookies| cookies == "omit") {
         forget_cookies(&mut request);
     }
+    let has_credentials =
+        [header::COOKIE, header::AUTHORIZATION].iter().any(|name| request.headers().contains_key(name));
+    let listed = shared.leases.sockets.list(query::value(request.uri().query(), "name").as_deref(), has_credentials);
+    let (fate, counted) = (listed.fate(), shared.counters.count_socket());
+    client.socket = Some(Arc::new(listed));
     let handshake = Handshake::new(shared, client, request.into_parts().0);
     tokio::spawn(async move {
         if let Ok(stream) = upgrade.await {
-            connection::serve(TokioIo::new(stream), handshake).await;
+            connection::serve(TokioIo::new(stream), handshake, protocol == Some(PROTOCOLS[0]), fate).await;
         }
-        drop(permit);
+        drop((permit, counted));
     });
     Ok(response)
 }

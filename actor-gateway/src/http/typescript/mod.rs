@@ -1,4 +1,4 @@
-//! Generates a client in TypeScript: `runtime.ts`, followed by the exposed methods and their types.
+//! Generates a client in TypeScript: the files of its runtime, followed by the exposed methods and their types.
 
 mod types;
 
@@ -12,16 +12,29 @@ use crate::http::{
     openapi,
 };
 
-/// Its types stand only in paragraphs of their own, behind `declare`, and between `const name` and ` = `. So they can be
-/// removed without a compiler.
-const RUNTIME: &str = include_str!("runtime.ts");
+/// The files of the runtime, each behind those that it imports. Their types stand only in paragraphs of their own, behind
+/// `declare`, between `const name` and ` = `, and in the head of `GatewayError`. So they can be removed without a compiler.
+const RUNTIME: [&str; 7] = [
+    include_str!("base.ts"),
+    include_str!("attempt.ts"),
+    include_str!("socket.ts"),
+    include_str!("fetching.ts"),
+    include_str!("connection.ts"),
+    include_str!("calls.ts"),
+    include_str!("runtime.ts"),
+];
+
+/// A type of the application gets a number if it has one of these names, which the runtime may use. Programs import types
+/// by their names, so the list cannot change. Further types of the runtime have names that begin with `$`.
+const RESERVED: &str = "A ANSWER AbortController AbortSignal Api Array AsyncGenerator Attempt BODY Bearer BigInt CallOptions \
+    Callable ClientOptions ClientState DIAL Date E E0 EntityTurns Error FIRST GatewayError GatewayLink GatewayPost \
+    GatewayStream HTTP Headers Infinity JSON K MARK MAX MS Map Math MethodKind MethodOrder NaN Number Object OpenSocket \
+    PARTS POST Promise R REDIAL RangeError ReadableStream Record RegExp Response SILENCE SOCKET Sent ServiceTable \
+    SocketHead String StringMap T TextDecoder TextEncoder UNREPORTED URL Uint32Array Watchable WeakMap WebSocket";
 
 /// Returns the client for these methods, which are in the order of their actors' names.
 pub(crate) fn client(listed: &[Listed]) -> String {
-    // A type of the application must not hide one that the runtime uses.
-    let code = RUNTIME.lines().filter(|line| !line.trim_start().starts_with('/'));
-    let words = code.flat_map(|line| line.split(|letter: char| !letter.is_ascii_alphanumeric()));
-    let taken: Map<_, _> = words.map(|word| (word.into(), Value::Null)).collect();
+    let taken: Map<_, _> = RESERVED.split(' ').map(|word| (word.into(), Value::Null)).collect();
     let mut components = Components::new(Style::default(), taken);
     let mut api = String::new();
     for methods in actors(listed) {
@@ -42,7 +55,7 @@ pub(crate) fn client(listed: &[Listed]) -> String {
 pub(crate) fn without_types(listed: &[Listed]) -> String {
     let is_type =
         |line: &str| ["type ", "export type ", "export interface "].iter().any(|start| line.starts_with(start));
-    let runtime = runtime();
+    let runtime = runtime().replace("class GatewayError<E = unknown>", "class GatewayError");
     let code = runtime.split_inclusive("\n\n").filter(|paragraph| !paragraph.lines().any(is_type)).flat_map(str::lines);
     let code =
         code.filter(|line| !line.trim_start().starts_with("declare ") && !line.starts_with("  /**")).map(|line| {
@@ -55,9 +68,13 @@ pub(crate) fn without_types(listed: &[Listed]) -> String {
     format!("{}const services = {};\n", code.collect::<String>(), table(listed))
 }
 
-/// Returns the runtime without what stands in for the generated part.
+/// Returns the runtime as one file, without what stands in for the generated part.
 fn runtime() -> String {
-    RUNTIME.lines().take_while(|line| *line != "export interface Api {}").flat_map(|line| [line, "\n"]).collect()
+    let lines = RUNTIME.iter().flat_map(|file| file.lines()).take_while(|line| *line != "export interface Api {}");
+    let mut lines: Vec<_> =
+        lines.filter(|line| !line.starts_with("import ") && !line.starts_with("export {")).collect();
+    lines.dedup_by(|line, before| line.is_empty() && before.is_empty());
+    lines.join("\n") + "\n"
 }
 
 fn actors(listed: &[Listed]) -> impl Iterator<Item = &[Listed]> {
@@ -101,16 +118,15 @@ fn member(method: &Listed, components: &mut Components) -> String {
     let endpoint: &Endpoint = &method.endpoint;
     let arguments = type_of(&components.request(endpoint));
     let value = type_of(&components.value(endpoint));
+    let error = endpoint.has_error.then(|| type_of(&components.error(endpoint)));
+    let own = error.as_ref().map(|error| format!(", {error}")).unwrap_or_default();
     let ty = match kind(method) {
-        "follow" | "stream" => format!("Callable<{arguments}, AsyncGenerator<{value}, void>>"),
-        "read" => format!("Watchable<{arguments}, {value}>"),
-        _ => format!("Callable<{arguments}, Promise<{value}>>"),
+        "follow" | "stream" => format!("Callable<{arguments}, AsyncGenerator<{value}, void>{own}>"),
+        "read" => format!("Watchable<{arguments}, {value}{own}>"),
+        _ => format!("Callable<{arguments}, Promise<{value}>{own}>"),
     };
     let mut docs = endpoint.info.docs().trim().to_owned();
-    if endpoint.has_error {
-        let error = type_of(&components.error(endpoint));
-        docs += &format!("\n@throws A `GatewayError` whose `error` is `{error}`.");
-    }
+    docs.extend(error.map(|error| format!("\n@throws A `GatewayError` whose `error` is `{error}`: see `isErrorOf`.")));
     format!("{}    {}: {ty};\n", comment(docs.trim()), property(endpoint.info.method()))
 }
 

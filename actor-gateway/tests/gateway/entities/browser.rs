@@ -187,6 +187,12 @@ impl Browser {
         result["result"]["value"].clone()
     }
 
+    pub(super) async fn save_picture(&mut self, page: &Value, name: &str) {
+        let picture = self.ask(Some(page), "Page.captureScreenshot", json!({})).await;
+        let picture = STANDARD.decode(picture["data"].as_str().unwrap()).unwrap();
+        std::fs::write(packages("live-chat").join(name), picture).unwrap();
+    }
+
     pub(super) async fn close(mut self) {
         self.ask(None, "Browser.close", json!({})).await;
         soon(self.process.wait()).await.unwrap();
@@ -258,9 +264,7 @@ async fn two_pages_see_every_line_once_and_in_order_while_processes_are_killed()
         chat.say(page, text).await;
         chat.agree().await;
     }
-    let picture = chat.browser.ask(Some(&chat.pages[1]), "Page.captureScreenshot", json!({})).await;
-    std::fs::write(packages("live-chat").join("page.png"), STANDARD.decode(picture["data"].as_str().unwrap()).unwrap())
-        .unwrap();
+    chat.browser.save_picture(&chat.pages[1], "page.png").await;
     let listen = "window.heard = []; new EventSource('/api/rooms/lobby/follow?access_token=ben').onmessage = (event) => heard.push(JSON.parse(event.data)[1].text); 0";
     chat.browser.run(&chat.pages[1], listen).await;
 

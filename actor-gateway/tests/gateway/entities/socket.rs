@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use tokio::net::TcpStream;
 use tokio_tungstenite::{
     WebSocketStream, client_async,
-    tungstenite::{Error, Message, client::IntoClientRequest as _},
+    tungstenite::{Error, Message, client::IntoClientRequest as _, protocol::CloseFrame},
 };
 
 use super::{
@@ -17,11 +17,14 @@ use super::{
 };
 use crate::web::Web;
 
-struct Socket(WebSocketStream<TcpStream>);
+/// The header with which a socket speaks the second version of the protocol.
+pub(super) const PACED: (&str, &str) = ("sec-websocket-protocol", "gateway.v2");
+
+pub(super) struct Socket(WebSocketStream<TcpStream>);
 
 impl Socket {
     /// Fails with the status of the answer.
-    async fn open(web: Web, path: &str, headers: &[(&'static str, &str)]) -> Result<Self, u16> {
+    pub(super) async fn open(web: Web, path: &str, headers: &[(&'static str, &str)]) -> Result<Self, u16> {
         let mut request = format!("ws://gateway{path}").into_client_request().unwrap();
         request.headers_mut().extend(
             headers
@@ -35,12 +38,12 @@ impl Socket {
         }
     }
 
-    async fn send(&mut self, head: Value, body: &str) {
+    pub(super) async fn send(&mut self, head: Value, body: &str) {
         self.0.send(Message::text(format!("{head}\n{body}"))).await.unwrap();
     }
 
     /// Returns the next message about a request, or the code with which the socket is closed.
-    async fn next(&mut self) -> Result<(Value, String), u16> {
+    pub(super) async fn next(&mut self) -> Result<(Value, String), u16> {
         loop {
             match soon(self.0.next()).await.unwrap().unwrap() {
                 Message::Text(text) if text != "{}\n" => {
@@ -53,14 +56,14 @@ impl Socket {
         }
     }
 
-    async fn call(&mut self, path: &str, headers: Value, body: &str) -> (Value, String) {
+    pub(super) async fn call(&mut self, path: &str, headers: Value, body: &str) -> (Value, String) {
         self.send(json!({ "id": 99, "path": path, "headers": headers }), body).await;
         let (mut head, body) = self.next().await.unwrap();
         assert_eq!(head["id"], 99, "{body}");
         (head["status"].take(), body)
     }
 
-    async fn subscribe(&mut self, id: u64, path: &str, user: &str) {
+    pub(super) async fn subscribe(&mut self, id: u64, path: &str, user: &str) {
         let headers = json!({ "authorization": format!("Bearer {user}"), "accept": "text/event-stream" });
         self.send(json!({ "id": id, "path": path, "headers": headers }), "").await;
         let (head, _) = self.next().await.unwrap();
@@ -122,6 +125,31 @@ async fn a_stream_waits_for_its_reader_and_ends_with_its_user_or_the_gateway() {
     soon(handle.stop()).await;
     assert!(socket.next().await.unwrap().1.contains(r#""status":503"#));
     assert_eq!((socket.next().await.unwrap().0, socket.next().await), (json!({ "id": 3, "open": false }), Err(1001)));
+}
+
+#[tokio::test]
+async fn a_close_and_a_ping_are_answered() {
+    let node = &nodes(false).await[0];
+    let mut socket = Socket::open(Web::of(gateway(node)).await, "/socket", &[PACED]).await.unwrap();
+    socket.send(json!({ "ping": true }), "").await;
+    for _greeting_and_answer in 0..2 {
+        assert_eq!(soon(socket.0.next()).await.unwrap().unwrap(), Message::text("{}\n"));
+    }
+    socket.subscribe(1, "/teams/a/follow", "anna").await;
+    socket.0.close(Some(CloseFrame { code: 4000.into(), reason: "done".into() })).await.unwrap();
+    assert_eq!(socket.next().await, Err(4000));
+}
+
+#[tokio::test]
+async fn a_header_is_trimmed_and_a_bad_one_fails_only_its_request() {
+    let node = &nodes(false).await[0];
+    let mut socket = Socket::open(Web::of(gateway(node)).await, "/socket", &[]).await.unwrap();
+    for headers in [json!({ "authorization": "Bearer an\nna" }), json!({ "a b": "c" })] {
+        assert_eq!(socket.call("/teams/a/last", headers, "").await.0, 400);
+    }
+    for token in ["Bearer anna\n", " Bearer anna\r\n"] {
+        assert_eq!(socket.call("/teams/a/last", json!({ "authorization": token }), "").await.1, r#"" for anna""#);
+    }
 }
 
 #[tokio::test]

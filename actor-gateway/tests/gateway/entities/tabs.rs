@@ -17,6 +17,7 @@ use super::{
     ask,
     browser::{Browser, chat, until},
     soon, team,
+    typescript::proxy,
 };
 use crate::web::Web;
 
@@ -104,13 +105,46 @@ async fn ten_tabs_of_the_chat_change_rooms_and_talk_behind_nginx() {
     browser.close().await;
 }
 
+/// The screenshot is `target/tmp/live-chat/phone.png`.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs Chromium and nginx: see .ci/servers"]
+async fn the_chat_fits_a_phone_and_survives_a_silent_socket_behind_a_port_mapping() {
+    let node = Node::builder().entities::<chat::Room>(MemoryStore::new()).start().await.unwrap();
+    let nginx = Nginx::start(serve(chat::routes(&node).unwrap()).await, directives_of_the_manual()).await;
+    let ([front, control], mut browser) = (proxy(nginx.address).await, Browser::start());
+    let page = browser.open(format!("http://{front}/?user=anna-with-a-long-name-24")).await;
+    let phone = json!({ "width": 320, "height": 600, "deviceScaleFactor": 1, "mobile": true });
+    browser.ask(Some(&page), "Emulation.setDeviceMetricsOverride", phone).await;
+
+    ask(Web(control), hyper::Request::get("/proxy/silence"), "").await;
+    let lines = ["Is anyone there?".to_owned(), "w".repeat(80)];
+    for line in &lines {
+        browser
+            .run(&page, &format!("document.forms[0].text.value = '{line}'; document.forms[0].requestSubmit()"))
+            .await;
+    }
+    until(async || {
+        browser.texts(&page, "#lines p, #unsent li").await == lines
+            && browser.texts(&page, "#unsent li").await.is_empty()
+    })
+    .await;
+    assert_eq!(browser.texts(&page, "#error, #offline:not([hidden])").await, [""]);
+    // No call has needed a request of its own.
+    let fetched = "performance.getEntriesByType('resource').filter(({ name }) => name.endsWith('/say')).length";
+    assert_eq!(browser.run(&page, fetched).await, 0);
+    let right = "Math.max(...[...document.querySelectorAll('body *')].map((one) => one.getBoundingClientRect().right))";
+    assert_eq!(browser.run(&page, right).await, 320);
+    browser.save_picture(&page, "phone.png").await;
+    browser.close().await;
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs Chromium and nginx: see .ci/servers"]
 async fn a_page_has_a_hundred_subscriptions_and_its_cookies_and_does_without_a_socket() {
     let node = &team::nodes(false).await[0];
     let routes = Router::new().route("/", get(Html("<ul id=present><li>ready</ul>")));
     let server = serve(routes.nest_service("/api", team::gateway(node).into_service().unwrap())).await;
-    let without_upgrade = Nginx::start(server, "proxy_set_header Host $host:$server_port;").await;
+    let without_upgrade = Nginx::start(server, "proxy_set_header Host $http_host;").await;
     let mut browser = Browser::start();
     let subscribe = |count: usize| {
         format!(

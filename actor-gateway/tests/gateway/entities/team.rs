@@ -149,6 +149,7 @@ pub(super) fn gateway(node: &Node) -> Gateway {
     Gateway::new(node).expose_entities::<Team>("teams").admit(async |request: &mut Admission| {
         let user = request.token().or(request.cookie("user")).ok_or(Denied::Unauthenticated)?.to_owned();
         count(format!("asked again {user}"), request.is_repeated().into());
+        count(format!("admitted {user}"), 1);
         match &*user {
             _ if count(format!("logout {user}"), 0) > 0 => return Err(Denied::Forbidden),
             "eager" => {

@@ -25,8 +25,10 @@ use crate::{
 /// Compiles files in `folder` with the strictest options.
 pub(super) async fn compile(folder: &Path, files: &[&str]) {
     std::fs::write(folder.join("package.json"), r#"{ "type": "module" }"#).unwrap();
-    let tsc =
-        "--yes --package typescript@5 tsc --strict --noUnusedLocals --skipLibCheck --target es2022 --module nodenext";
+    let tsc = "--yes --package typescript@5 tsc --strict --noUnusedLocals --noUnusedParameters --noUncheckedIndexedAccess \
+               --exactOptionalPropertyTypes --noPropertyAccessFromIndexSignature --noImplicitReturns --noImplicitOverride \
+               --noFallthroughCasesInSwitch --verbatimModuleSyntax --isolatedModules --erasableSyntaxOnly --declaration \
+               --skipLibCheck --target es2022 --module nodenext";
     let compiled = run(folder, "npx", &tsc.split(' ').chain(files.iter().copied()).collect::<Vec<_>>()).await;
     assert!(compiled.is_ok(), "{}", compiled.unwrap_err());
 }
@@ -77,16 +79,36 @@ async fn the_client_keeps_its_order_and_goes_on_or_reports_with_a_socket_and_wit
     }
 }
 
-/// Starts a proxy, and a server that switches it `off` and `on`, has it `cut` its connections, and returns their count.
-async fn proxy(gateway: SocketAddr) -> [SocketAddr; 2] {
+#[tokio::test]
+#[ignore = "needs Node.js: see .ci/servers"]
+async fn the_client_survives_a_simulation_of_cuts_silences_refusals_and_logins() {
+    let (node, folder) = (&team::nodes(false).await[0], packages("gateway-simulation"));
+    let web = Web::of(team::gateway(node).expose_actor("team", &node.spawn(team::Team::default()))).await;
+    let client = ask(web, Request::get("/client.js"), "").await.1;
+    for (name, text) in [
+        ("package.json", r#"{ "type": "module" }"#),
+        ("client.js", &client),
+        ("main.mjs", include_str!("../../clients/simulation/main.mjs")),
+        ("world.mjs", include_str!("../../clients/simulation/world.mjs")),
+        ("gateway.mjs", include_str!("../../clients/simulation/gateway.mjs")),
+    ] {
+        std::fs::write(folder.join(name), text).unwrap();
+    }
+    let printed = run(&folder, "node", &["main.mjs"]).await.unwrap_or_else(|failure| failure);
+    assert!(printed == "all as expected\n", "{printed}");
+}
+
+/// Starts a proxy, and a server that switches it `off` and `on`, has it `cut` or `silence` its connections, and returns their
+/// count.
+pub(super) async fn proxy(gateway: SocketAddr) -> [SocketAddr; 2] {
     let [front, control] =
         [TcpListener::bind("127.0.0.1:0").await.unwrap(), TcpListener::bind("127.0.0.1:0").await.unwrap()];
     let addresses = [&front, &control].map(|listener| listener.local_addr().unwrap());
-    let (is_on, count) = (watch::Sender::new(true), Arc::new(AtomicUsize::new(0)));
-    let (switch, counted) = (is_on.clone(), count.clone());
+    let (orders, count) = (watch::Sender::new(String::new()), Arc::new(AtomicUsize::new(0)));
+    let (switch, counted) = (orders.clone(), count.clone());
     let order = move |extract::Path(order): extract::Path<String>| {
         if order != "count" {
-            switch.send_replace(order != "off");
+            switch.send_replace(order);
         }
         std::future::ready(counted.load(Ordering::Relaxed).to_string())
     };
@@ -95,13 +117,16 @@ async fn proxy(gateway: SocketAddr) -> [SocketAddr; 2] {
     );
     tokio::spawn(async move {
         while let Ok((mut client, _)) = front.accept().await {
-            let (mut is_on, mut server) = (is_on.subscribe(), TcpStream::connect(gateway).await.unwrap());
+            let (mut orders, mut server) = (orders.subscribe(), TcpStream::connect(gateway).await.unwrap());
             count.fetch_add(1, Ordering::Relaxed);
-            if *is_on.borrow() {
+            if *orders.borrow_and_update() != "off" {
                 tokio::spawn(async move {
                     tokio::select! {
-                        _ = is_on.changed() => {}
-                        _ = tokio::io::copy_bidirectional(&mut client, &mut server) => {}
+                        _ = orders.changed() => {}
+                        _ = tokio::io::copy_bidirectional(&mut client, &mut server) => return,
+                    }
+                    if *orders.borrow() == "silence" {
+                        std::future::pending::<()>().await;
                     }
                 });
             }

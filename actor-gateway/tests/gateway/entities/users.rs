@@ -146,7 +146,7 @@ async fn only_pages_of_known_sites_bring_cookies_and_no_error_is_cached() {
         assert_eq!(ask(web, form(origin), "").await.1, r#"" for anna""#);
     }
     let behind_proxy = Web::of(gateway(node)).await.send(form("http://gateway:81"), "").await;
-    assert!(behind_proxy.json()["code"] == "foreign-origin" && behind_proxy.text().contains("$host:$server_port"));
+    assert!(behind_proxy.json()["code"] == "foreign-origin" && behind_proxy.text().contains("Host $http_host"));
 }
 
 #[tokio::test]

@@ -1,0 +1,149 @@
+// A browser, a network and a model of the gateway, in virtual time. A seed decides all that is random.
+
+import { Gateway } from "./gateway.mjs";
+
+export class World {
+  now = 0;
+  #timers = [];
+  /** What becomes of new connections, and of new handshakes alone: `"work"`, `"refuse"` or `"hang"`. */
+  connections = "work";
+  handshakes = "work";
+  /** The hosts that answer nothing. */
+  hung = new Set();
+  latency = 20;
+  bytesPerMs = Infinity;
+  cookie = "anna";
+  /** The number of handshakes and of requests that the page has begun. */
+  dials = 0;
+  fetches = 0;
+  pipes = new Set();
+  gateway = new Gateway(this);
+  clock = { now: () => this.now, after: (time, run) => this.after(time, run) };
+  #downlinkFreeAt = 0;
+  /** Requests that hold one of the browser's six connections, followed by those that wait for one. */
+  #requests = [];
+
+  constructor(seed) {
+    this.random = () => {
+      seed = (seed + 0x9e3779b9) | 0;
+      const mixed = Math.imul(seed ^ (seed >>> 16), 0x21f0aaad);
+      return ((Math.imul(mixed ^ (mixed >>> 15), 0x735a2d97) >>> 0) + 0.5) / 2 ** 32;
+    };
+    Math.random = this.random;
+    const world = this;
+    Object.assign(globalThis, {
+      document: { baseURI: "http://a/" },
+      location: { origin: "http://a" },
+      fetch: (url, init) => this.#fetch(url, init),
+      WebSocket: function (url, protocols) {
+        return world.#dial(url, protocols);
+      },
+    });
+  }
+
+  after(time, run) {
+    const timer = { at: this.now + time, run };
+    this.#timers.splice(this.#timers.findLastIndex(({ at }) => at <= timer.at) + 1, 0, timer);
+    return () => void (timer.run = undefined);
+  }
+
+  /** Lets time pass, but only until `isDone`. Returns whether that has come true. */
+  async run(time, isDone = () => false) {
+    const end = this.now + time;
+    for (let timer = { run: () => {} }; timer; timer = this.#timers[0]?.at <= end && this.#timers.shift()) {
+      if (!timer.run) continue;
+      this.now = Math.max(this.now, timer.at ?? 0);
+      timer.run();
+      await new Promise(setImmediate);
+      if (isDone()) return true;
+    }
+    this.now = end;
+    return false;
+  }
+
+  /** Time passes, and no timer runs. */
+  sleep(time) {
+    this.silence();
+    this.now += time;
+  }
+
+  /** The open connections carry nothing from now on, and neither end is notified. */
+  silence() {
+    this.pipes.forEach((pipe) => (pipe.isSilent = true));
+  }
+
+  /** Resets the open connections. The gateway may not notice. */
+  cut(isNoticed = true) {
+    for (const pipe of [...this.pipes]) {
+      pipe.isSilent ||= !isNoticed;
+      pipe.close();
+      pipe.onReset();
+    }
+  }
+
+  /** Opens a connection. `onGone` notifies the gateway of its end, which takes over a minute if it is silent. */
+  #connect(url, state, onReset) {
+    const pipe = { isSilent: state === "hang" || this.hung.has(new URL(url, "http://a").host), isOpen: true, onReset, onGone: () => {} };
+    pipe.up = (run) => void (pipe.isSilent || this.after(this.latency, () => pipe.isSilent || run()));
+    pipe.down = (length, run) => {
+      if (pipe.isSilent || !pipe.isOpen) return;
+      this.#downlinkFreeAt = Math.max(this.now, this.#downlinkFreeAt) + length / this.bytesPerMs;
+      this.after(this.#downlinkFreeAt - this.now + this.latency, () => pipe.isOpen && !pipe.isSilent && run());
+    };
+    pipe.close = () => {
+      pipe.isOpen = false;
+      if (this.pipes.delete(pipe)) this.after(pipe.isSilent ? 75_000 : this.latency, () => pipe.onGone());
+    };
+    this.pipes.add(pipe);
+    if (state !== "refuse") return pipe;
+    pipe.down(0, () => (pipe.close(), onReset()));
+    return { ...pipe, up: () => {} };
+  }
+
+  #dial(url, protocols) {
+    const [socket, { cookie }] = [{}, this];
+    const state = this.connections === "work" ? this.handshakes : this.connections;
+    const pipe = this.#connect(url, state, () => socket.onclose?.());
+    this.dials++;
+    pipe.up(() => {
+      const protocol = protocols.find((name) => this.gateway.protocols.includes(name));
+      pipe.down(0, () => Object.assign(socket, { protocol }).onopen?.());
+      const send = (data) => pipe.down(data.length, () => socket.onmessage?.({ data }));
+      const close = () => pipe.down(0, () => (pipe.close(), socket.onclose?.()));
+      const served = this.gateway.accept({ name: new URL(url).searchParams.get("name"), protocol, cookie, send, close });
+      pipe.onGone = served.drop;
+      socket.send = (data) => pipe.up(() => served.receive(data));
+    });
+    return Object.assign(socket, { close: pipe.close });
+  }
+
+  #fetch(url, { body, headers, signal }) {
+    this.fetches++;
+    return new Promise((resolve, reject) => {
+      const [chunks, request] = [[], { wake: () => {}, cookie: this.cookie }];
+      const release = () => {
+        request.pipe?.close();
+        this.#requests = this.#requests.filter((other) => other !== request);
+        this.#requests.slice(0, 6).forEach((other) => other.pipe ?? other.begin());
+      };
+      const put = (chunk) => (chunks.push(chunk), request.wake());
+      const fail = () => (release(), reject(new TypeError("failed to fetch")), put(new TypeError("network error")));
+      const read = async () => {
+        while (chunks.length === 0) await new Promise((wake) => (request.wake = wake));
+        const value = chunks.shift();
+        if (value instanceof Error) throw value;
+        return { value };
+      };
+      request.begin = () => {
+        const pipe = (request.pipe = this.#connect(url, this.connections, fail));
+        const head = (status, fields) => pipe.down(0, () => resolve({ status, headers: new Map(Object.entries(fields)), body: { getReader: () => ({ read }) } }));
+        const part = (text) => pipe.down(text.length, () => put(new TextEncoder().encode(text)));
+        const end = () => pipe.down(0, () => (release(), put(undefined)));
+        const path = new URL(url, "http://a").pathname;
+        pipe.up(() => (pipe.onGone = this.gateway.serve({ path, body, headers, cookie: request.cookie }, { head, part, end })));
+      };
+      signal.addEventListener("abort", fail);
+      if (this.#requests.push(request) <= 6) request.begin();
+    });
+  }
+}
