@@ -6,6 +6,8 @@
 #![allow(missing_docs, reason = "the names say what is checked")]
 
 pub mod cluster;
+#[cfg(feature = "0.1.2")]
+pub mod ledgers;
 pub mod placement;
 #[cfg(feature = "0.1.1")]
 pub mod rooms;

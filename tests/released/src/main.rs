@@ -48,6 +48,13 @@ async fn main() -> Result<(), Box<dyn Error>> {
             let _nodes = rooms::stored::write(store::open(store).await).await;
             std::process::exit(0);
         }
+        #[cfg(feature = "0.1.2")]
+        ["write-ledgers", store] => {
+            let address = store.to_owned();
+            tokio::task::spawn_blocking(move || released::ledgers::write_ahead(&address)).await?;
+            let _node = released::ledgers::write(store::open(store).await).await;
+            std::process::exit(0);
+        }
         #[cfg(feature = "0.1.1")]
         ["host-rooms"] => {
             let node = rooms::remote::host().await;

@@ -133,3 +133,31 @@ mod v0_1_1_transport_nats {
 mod v0_1_1_transport_security {
     include!("v0_1_1/transport_security.in");
 }
+
+mod v0_1_2_actor_core {
+    include!("v0_1_2/actor_core.in");
+}
+
+mod v0_1_2_actor_entity {
+    include!("v0_1_2/actor_entity.in");
+}
+
+mod v0_1_2_actor_gateway {
+    include!("v0_1_2/actor_gateway.in");
+}
+
+mod v0_1_2_actor_session {
+    include!("v0_1_2/actor_session.in");
+}
+
+mod v0_1_2_actor_testkit {
+    include!("v0_1_2/actor_testkit.in");
+}
+
+mod v0_1_2_actor_transport {
+    include!("v0_1_2/actor_transport.in");
+}
+
+mod v0_1_2_distributed_actor {
+    include!("v0_1_2/distributed_actor.in");
+}

@@ -21,9 +21,9 @@ use crate::{
 };
 
 /// What is due after this time falls due when the writer has ended.
-const SOON: Duration = Duration::from_secs(5);
+pub(crate) const SOON: Duration = Duration::from_secs(5);
 /// No test runs after this time.
-const CENTURY: Duration = Duration::from_secs(100 * 365 * 24 * 60 * 60);
+pub(crate) const CENTURY: Duration = Duration::from_secs(100 * 365 * 24 * 60 * 60);
 const FURNISHED: &str = "a/b c%2F' 名前";
 
 fn builder(store: &Store) -> NodeBuilder {

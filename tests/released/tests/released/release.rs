@@ -30,6 +30,11 @@ impl Release {
         self != Self::first()
     }
 
+    /// Returns `true` if the program of this release has the module `ledgers`.
+    pub(crate) fn has_ledgers(self) -> bool {
+        !["0.1.0", "0.1.1"].contains(&self.0)
+    }
+
     /// Returns this release and today's build, in both orders.
     pub(crate) fn pairs(self) -> [[Build; 2]; 2] {
         [[Build::Released(self), Build::Today], [Build::Today, Build::Released(self)]]

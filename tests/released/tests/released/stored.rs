@@ -3,7 +3,7 @@
 use std::{fmt::Write as _, fs, io::Write as _, path::Path};
 
 use distributed_actor::FileStore;
-use released::{rooms, store, stored};
+use released::{ledgers, rooms, store, stored};
 use serde_json::{Value, json};
 use tokio::process::Command;
 
@@ -113,13 +113,19 @@ async fn write(release: Release, address: &str) {
     if release.has_rooms() {
         Build::Released(release).start(&["write-rooms", address]).finish().await;
     }
+    if release.has_ledgers() {
+        Build::Released(release).start(&["write-ledgers", address]).finish().await;
+    }
 }
 
 async fn read(release: Release, address: &str) {
     let store = store::open(address).await;
     stored::read(store.clone(), 0).await;
     if release.has_rooms() {
-        rooms::stored::read(store).await;
+        rooms::stored::read(store.clone()).await;
+    }
+    if release.has_ledgers() {
+        ledgers::read(store).await;
     }
 }
 
