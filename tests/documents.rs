@@ -1,46 +1,24 @@
-//! Runs the programs of the manual as doc tests, with all features. `.ci/pages` compiles each of them with only the
-//! features that its page names.
+//! Runs the manual's programs that need only the core, as doc tests. `optional/documents.rs` has the others.
 
 #![cfg(doctest)]
 
-/// Runs the Rust blocks of each page. `.ci/documents` fails if a page with a Rust block is missing here.
-macro_rules! pages {
-    ($($name:ident: $path:literal;)*) => {$(
-        #[doc = include_str!($path)]
-        mod $name {}
-    )*};
-}
+include!("support/pages.rs");
 
 pages! {
     readme: "../README.md";
     actors: "../docs/actors.md";
     calls: "../docs/calls.md";
-    clusters: "../docs/clusters.md";
-    deployment: "../docs/deployment.md";
-    entities: "../docs/entities.md";
-    gateway: "../docs/gateway.md";
-    grpc: "../docs/grpc.md";
+    coming_from: "../docs/coming-from.md";
     the_macro: "../docs/macro.md";
-    observability: "../docs/observability.md";
-    processes: "../docs/processes.md";
     protocols: "../docs/protocols.md";
-    recipes: "../docs/recipes.md";
     start: "../docs/start.md";
-    stored_state: "../docs/stored-state.md";
-    stores: "../docs/stores.md";
     streams: "../docs/streams.md";
-    supervision: "../docs/supervision.md";
-    testing: "../docs/testing.md";
-    transports: "../docs/transports.md";
-    web: "../docs/web.md";
     writing_a_transport: "../docs/writing-a-transport.md";
     writing_an_actor_system: "../docs/writing-an-actor-system.md";
     testkit: "../actor-testkit/README.md";
 }
 
 /// Examples of items in crates that the facade depends on. They cannot run there.
-#[doc = include_str!("../actor-gateway/src/example.md")]
-#[doc = include_str!("../actor-gateway/src/outgoing/service.md")]
 #[doc = include_str!("../actor-core/src/examples/group.md")]
 #[doc = include_str!("../actor-core/src/examples/dispatcher.md")]
 #[doc = include_str!("../actor-core/src/examples/tasks.md")]
@@ -62,6 +40,12 @@ pages! {
 #[doc = include_str!("../actor-core/src/examples/fail.md")]
 #[doc = include_str!("../actor-core/src/examples/after.md")]
 #[doc = include_str!("../actor-core/src/examples/every.md")]
+#[doc = include_str!("../actor-core/src/examples/attach.md")]
+#[doc = include_str!("../actor-core/src/examples/pipe.md")]
+#[doc = include_str!("../actor-core/src/examples/call_every.md")]
+#[doc = include_str!("../actor-core/src/examples/kill.md")]
+#[doc = include_str!("../actor-transport/src/examples/spawn_pool.md")]
+#[doc = include_str!("../actor-transport/src/examples/reserve.md")]
 #[doc = include_str!("../actor-core/src/examples/monitor.md")]
 #[doc = include_str!("../actor-core/src/examples/link.md")]
 #[doc = include_str!("../actor-core/src/examples/options.md")]
@@ -70,6 +54,8 @@ pages! {
 #[doc = include_str!("../actor-transport/src/examples/retain.md")]
 #[doc = include_str!("../actor-transport/src/examples/resolve.md")]
 #[doc = include_str!("../actor-transport/src/examples/connect.md")]
+#[doc = include_str!("../actor-transport/src/examples/connect_over.md")]
+#[doc = include_str!("../actor-transport/src/examples/service.md")]
 #[doc = include_str!("../actor-transport/src/examples/snapshot.md")]
 #[doc = include_str!("../actor-transport/src/examples/builder.md")]
 #[doc = include_str!("../actor-transport/src/examples/limits.md")]
@@ -87,20 +73,11 @@ pages! {
 #[doc = include_str!("../actor-core/src/examples/timer.md")]
 #[doc = include_str!("../actor-core/src/examples/delegated.md")]
 #[doc = include_str!("../actor-core/src/examples/metadata.md")]
-#[doc = include_str!("../actor-core/src/examples/remind.md")]
 #[doc = include_str!("../actor-core/src/examples/transform.md")]
-#[doc = include_str!("../actor-core/src/examples/exactly_once.md")]
 #[doc = include_str!("../actor-transport/src/examples/register.md")]
 #[doc = include_str!("../actor-transport/src/examples/spawn_with.md")]
 #[doc = include_str!("../actor-transport/src/examples/try_spawn.md")]
 #[doc = include_str!("../actor-transport/src/examples/shutdown.md")]
 #[doc = include_str!("../actor-transport/src/examples/spawn_on.md")]
-#[doc = include_str!("../actor-transport/src/examples/spawn_where.md")]
-#[doc = include_str!("../actor-transport/src/examples/join.md")]
-#[doc = include_str!("../actor-transport/src/examples/events.md")]
 #[doc = include_str!("../actor-transport/src/examples/address.md")]
-#[doc = include_str!("../actor-transport/src/examples/entity.md")]
-#[doc = include_str!("../actor-transport/src/examples/entity_keys.md")]
-#[doc = include_str!("../actor-transport/src/examples/test_context.md")]
-#[doc = include_str!("../actor-gateway/src/access.md")]
 struct Items;

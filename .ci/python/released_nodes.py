@@ -72,7 +72,7 @@ def main() -> None:
         (workspace / name(release)).mkdir(exist_ok=True)
         (workspace / name(release) / "Cargo.toml").write_text(manifest(release, releases))
     members = "".join(f'"{name(release)}", ' for release in releases)
-    root = Path("Cargo.toml").read_text().replace("members = [", f"members = [{members}", 1)
+    root = Path("Cargo.toml").read_text().replace("\nmembers = [", f"\nmembers = [{members}", 1)
     # Only simulations need optimized crates.
     (workspace / "Cargo.toml").write_text(re.sub(r"(?m)^actor-\w+\.opt-level = .*\n", "", root))
     (workspace / "Cargo.lock").write_text(lock_file(releases))

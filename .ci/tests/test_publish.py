@@ -67,13 +67,14 @@ class Publishing(unittest.TestCase):
         self.assertEqual(self.publish().returncode, 0)
         order = list(self.registry.crates)
         self.assertGreaterEqual(len(order), 19)
-        chain = ["actor-macros", "actor-core", "actor-transport", "actor-cluster", "distributed-actor"]
+        self.assertEqual([name for name in order if not name.startswith("distributed-actor")], [])
+        chain = [f"distributed-actor{end}" for end in ["-macros", "-core", "-transport", "-cluster", ""]]
         self.assertEqual([name for name in order if name in chain], chain)
 
     def test_nothing_is_uploaded_if_a_name_is_taken(self):
-        self.registry.crates["actor-gateway"] = "https://example.org/other"
-        self.assertIn("these names belong to other projects: actor-gateway", self.publish().stderr)
-        self.assertEqual(list(self.registry.crates), ["actor-gateway"])
+        self.registry.crates["distributed-actor-gateway"] = "https://example.org/other"
+        self.assertIn("these names belong to other projects: distributed-actor-gateway", self.publish().stderr)
+        self.assertEqual(list(self.registry.crates), ["distributed-actor-gateway"])
 
 
 if __name__ == "__main__":

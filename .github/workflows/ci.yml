@@ -27,29 +27,27 @@ jobs:
         env:
           CHROMIUM: google-chrome
 
-  newest-dependencies:
-    runs-on: ubuntu-latest
-    timeout-minutes: 30
-    steps:
-      - uses: actions/checkout@v4
-      - run: .ci/run newest
-
-  features:
-    # Each feature alone, and the facade without any.
+  by-name:
+    # What does not fit into the gate's hour.
+    strategy:
+      fail-fast: false
+      matrix:
+        step: [benches, features, fuzz, imitated, imitated_workspace, loom, minimal, newest, oldest, package, pages, systems]
     runs-on: ubuntu-latest
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v4
-      - run: .ci/run features
+      - run: git config --global --add safe.directory "$PWD" && sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" .ci/run ${{ matrix.step }}
 
   other-systems:
     strategy:
       matrix:
         os: [macos-latest, windows-latest]
     runs-on: ${{ matrix.os }}
-    timeout-minutes: 45
+    timeout-minutes: 60
     steps:
       - uses: actions/checkout@v4
+      - run: cargo test --no-fail-fast
       - run: cargo test --workspace --no-fail-fast
 
   dependencies:

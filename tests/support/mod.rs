@@ -21,6 +21,9 @@ pub const TRANSPORTS: [&str; 2] = ["tcp://127.0.0.1:0", "mem://?"];
 /// Longer than anything here takes, shorter than a test's patience.
 pub const LONG: Duration = Duration::from_secs(20);
 
+/// Longer than Windows takes to refuse a connection (2 s), and shorter than the time limit of a dial.
+pub const REFUSAL_TIME_MAX: Duration = Duration::from_secs(4);
+
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 #[error("missing {missing}")]
 pub struct Refused {

@@ -92,29 +92,24 @@ async fn a_recorded_connection_over_tls_is_refused() {
     let address = format!("tls://{}", between.local_addr().unwrap());
     let target = server.address().rest().to_owned();
     let recording = tokio::spawn(async move {
-        let mut recorded = Vec::new();
-        // The first connection only asks for the node's id.
-        for _ in 0..2 {
-            let (mut one, _) = between.accept().await.unwrap();
-            let mut other = TcpStream::connect(&target).await.unwrap();
-            let mut bytes = Vec::new();
-            let ((mut from, mut back), (mut answers, mut to)) = (one.split(), other.split());
-            let record = async {
-                let mut buffer = [0; 4096];
-                while let Ok(length @ 1..) = from.read(&mut buffer).await {
-                    bytes.extend_from_slice(&buffer[..length]);
-                    to.write_all(&buffer[..length]).await.unwrap();
-                }
-                let _ = to.shutdown().await;
-            };
-            let answer = async {
-                let _ = tokio::io::copy(&mut answers, &mut back).await;
-                let _ = back.shutdown().await;
-            };
-            tokio::join!(record, answer);
-            recorded.push(bytes);
-        }
-        recorded
+        let (mut one, _) = between.accept().await.unwrap();
+        let mut other = TcpStream::connect(&target).await.unwrap();
+        let mut bytes = Vec::new();
+        let ((mut from, mut back), (mut answers, mut to)) = (one.split(), other.split());
+        let record = async {
+            let mut buffer = [0; 4096];
+            while let Ok(length @ 1..) = from.read(&mut buffer).await {
+                bytes.extend_from_slice(&buffer[..length]);
+                to.write_all(&buffer[..length]).await.unwrap();
+            }
+            let _ = to.shutdown().await;
+        };
+        let answer = async {
+            let _ = tokio::io::copy(&mut answers, &mut back).await;
+            let _ = back.shutdown().await;
+        };
+        tokio::join!(record, answer);
+        bytes
     });
     let client = builder(ca.tls("client").unwrap()).start().await.unwrap();
     let vault = client.lookup::<Vault>(&address, "vault").await.unwrap();
@@ -123,14 +118,12 @@ async fn a_recorded_connection_over_tls_is_refused() {
     drop((vault, client));
     let recorded = recording.await.unwrap();
     assert!(heard.lock().unwrap().is_empty());
-    for bytes in recorded {
-        assert!(bytes.len() > 500);
-        let mut replay = TcpStream::connect(server.address().rest()).await.unwrap();
-        replay.write_all(&bytes).await.unwrap();
-        let reason = next(&heard).await;
-        assert!(matches!(reason, RefusedReason::Broken(_) | RefusedReason::Certificate(_)), "{reason:?}");
-        assert!(server.peers().iter().all(|peer| !peer.connected));
-    }
+    assert!(recorded.len() > 500);
+    let mut replay = TcpStream::connect(server.address().rest()).await.unwrap();
+    replay.write_all(&recorded).await.unwrap();
+    let reason = next(&heard).await;
+    assert!(matches!(reason, RefusedReason::Broken(_) | RefusedReason::Certificate(_)), "{reason:?}");
+    assert!(server.peers().iter().all(|peer| !peer.connected));
 }
 
 #[tokio::test]

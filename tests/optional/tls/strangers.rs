@@ -53,6 +53,7 @@ async fn silent_connections_do_not_keep_others_out() {
 
 /// Many more slow handshakes than are allowed at a time, from a few addresses, displace only each other.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs more loopback addresses than 127.0.0.1")]
 async fn slow_handshakes_of_several_addresses_do_not_hold_up_other_addresses() {
     let ca = DevelopmentCa::new().unwrap();
     let tls = |name: &str| TlsTransport::new(ca.tls(name).unwrap());

@@ -1,5 +1,6 @@
 //! Unix domain sockets.
 
 mod conformance;
+mod nodes;
 mod preference;
 mod sockets;

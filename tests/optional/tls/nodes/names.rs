@@ -79,8 +79,7 @@ async fn a_server_that_presents_itself_as_another_node_is_refused() {
     let client = builder(ca.tls("client").unwrap()).start().await.unwrap();
     let found = client.lookup::<Vault>(&address, "vault").await;
     assert!(matches!(found, Err(SystemError::Unauthorized { .. })), "{found:?}");
-    // The first connection asks for the node's id, the second carries the goodbye.
-    let told = [told.recv().await.unwrap(), told.recv().await.unwrap()].concat();
+    let told = told.recv().await.unwrap();
     assert!(told.contains("the certificate is for another name"), "{told}");
     mallory.abort();
 }

@@ -10,6 +10,7 @@ use tokio::{
     time::{Instant, sleep},
 };
 use transport_nats::NatsTransport;
+use transport_security::{Tls, Trust};
 
 use super::{
     nodes::{LONG, Store, address, client, serve},
@@ -140,4 +141,25 @@ async fn no_call_fails_while_a_server_retires_behind_a_load_balancer() {
     // The servers have found each other.
     find(&far, address(&second, "node0")).await;
     call_through_retirement(&find(&near, at).await, &mut first).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs a NATS server: see .ci/servers"]
+async fn a_server_that_is_announced_by_its_ip_is_checked_by_the_name_of_the_first() {
+    let (issued, folder) =
+        (rcgen::generate_simple_self_signed(["localhost".into()]).unwrap(), tempfile::tempdir().unwrap());
+    let (certificate, key) = (folder.path().join("server.pem"), folder.path().join("server.key"));
+    std::fs::write(&certificate, issued.cert.pem()).unwrap();
+    std::fs::write(&key, issued.signing_key.serialize_pem()).unwrap();
+    let [mut first, second, _third] =
+        Server::cluster(&format!("tls {{ cert_file: {certificate:?}, key_file: {key:?} }}"));
+    let tls = Tls::client(Trust::from_pem(issued.cert.pem()).unwrap()).unwrap();
+    let builder = || Node::builder().transport(NatsTransport::new().server_tls(tls.clone()));
+    let by_name = |server: &Server| address(server, "node0").replace("127.0.0.1", "localhost");
+    // An IP address that the user names has to be in the certificate.
+    builder().listen(address(&first, "node0")).start().await.unwrap_err();
+    let node = builder().listen(by_name(&first)).start().await.unwrap();
+    node.register("store", &node.spawn(Store)).unwrap();
+    first.stop();
+    find(&builder().start().await.unwrap(), by_name(&second)).await;
 }

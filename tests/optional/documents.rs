@@ -1,0 +1,39 @@
+//! Runs the manual's programs that need optional parts, as doc tests with all features. `.ci/pages` compiles each of them
+//! with only the features that its page names.
+
+#![cfg(doctest)]
+
+include!("../support/pages.rs");
+
+pages! {
+    clusters: "../../docs/clusters.md";
+    deployment: "../../docs/deployment.md";
+    entities: "../../docs/entities.md";
+    gateway: "../../docs/gateway.md";
+    grpc: "../../docs/grpc.md";
+    observability: "../../docs/observability.md";
+    processes: "../../docs/processes.md";
+    recipes: "../../docs/recipes.md";
+    stored_state: "../../docs/stored-state.md";
+    stores: "../../docs/stores.md";
+    supervision: "../../docs/supervision.md";
+    testing: "../../docs/testing.md";
+    transports: "../../docs/transports.md";
+    web: "../../docs/web.md";
+}
+
+/// Examples of items in crates that the facade depends on. They cannot run there.
+#[doc = include_str!("../../actor-gateway/src/example.md")]
+#[doc = include_str!("../../actor-gateway/src/outgoing/service.md")]
+#[doc = include_str!("../../actor-core/src/examples/remind.md")]
+#[doc = include_str!("../../actor-core/src/examples/exactly_once.md")]
+#[doc = include_str!("../../actor-transport/src/examples/spawn_where.md")]
+#[doc = include_str!("../../actor-transport/src/examples/join.md")]
+#[doc = include_str!("../../actor-transport/src/examples/events.md")]
+#[doc = include_str!("../../actor-transport/src/examples/entity.md")]
+#[doc = include_str!("../../actor-transport/src/examples/entity_keys.md")]
+#[doc = include_str!("../../actor-transport/src/examples/test_context.md")]
+#[doc = include_str!("../../actor-gateway/src/access.md")]
+#[doc = include_str!("../../actor-testkit/src/examples/cluster.md")]
+#[doc = include_str!("../../actor-testkit/src/examples/freeze.md")]
+struct Items;
