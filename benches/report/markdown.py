@@ -1,49 +1,59 @@
 """Figures as Markdown."""
 
-import statistics
 import textwrap
+from dataclasses import replace
 
-from .tables import BY_HAND, OURS, TABLES, Data, Excerpt, Failure, Row, Table
-
-RATIO = "ratio within a round"
+from .tables import BY_HAND, NO_WINNER, OURS, TABLES, Data, Excerpt, Failure, Row, Table
 
 
 def table(table: Table, data: Data) -> str:
-    """Returns a table with a column for each contender. The best figure of a row is bold."""
+    """Returns a table with a column for each contender."""
     found = dict.fromkeys(column for row in table.rows for column in data.figures[row.id])
+    if not found:
+        return f"This table has no recorded figures. `benches/figures measure {table.name}` measures them."
     columns = sorted(found, key=lambda column: (column != OURS, column not in BY_HAND))
-    columns += [RATIO] if table.ratio_to else []
-    lines = []
-    for row in table.rows:
-        medians = data.medians(row)
-        cells = {column: digits(figure) for column, figure in medians.items()}
-        if table.ratio_to:
-            pairs = zip(data.figures[row.id][OURS], data.figures[row.id][table.ratio_to], strict=True)
-            cells[RATIO] = digits(statistics.median(ours / theirs for ours, theirs in pairs))
-        elif len(cells) > 1:
-            best = cells[row.best(medians)]
-            cells = {column: f"**{cell}**" if cell == best else cell for column, cell in cells.items()}
-        lines.append((row, [cells.get(column, "") for column in columns]))
+    lines = [(row, cells(row, data, columns)) for row in table.rows]
     return f"{grid(table.row_is, columns, lines)}\n\n{paragraph(f'{origin(data)} Versions: ' + ', '.join(data.versions) + '.')}"
 
 
+def cells(row: Row, data: Data, columns: list[str]) -> list[str]:
+    """Returns the figures of these columns, with their ratios in brackets. The best figure is bold."""
+    medians, ratios = data.medians(row), data.ratios(row)
+    texts = {column: digits(medians[column]) for column in columns if column in medians}
+    if winner := data.winner(row, list(texts)):
+        texts[winner] = f"**{texts[winner]}**"
+    return [texts.get(column, "") + (f" ({digits(ratios[column])})" if column in ratios else "") for column in columns]
+
+
 def excerpt(excerpt: Excerpt) -> str:
-    """Returns a table that compares with the best peer of each row."""
-    lines, origins = [], []
+    """Returns a table that compares with the best peer of each row, and a paragraph on the rows that peers win."""
+    lines, origins, compared = [], [], 0
+    wins: dict[str, list[str]] = {}
     for source in (TABLES[name] for name in excerpt.tables):
         data = Data.load(source)
         for row in source.rows:
-            if not (peers := data.peers(row)):
+            if row.id in NO_WINNER or not (peers := data.peers(row)):
                 continue
-            peer = row.best(peers)
-            pair = {OURS: data.medians(row)[OURS], peer: peers[peer]}
-            if row.id in excerpt.rows or row.best(pair) == peer:
-                cells = [f"**{digits(pair[name])}**" if name == row.best(pair) else digits(pair[name]) for name in pair]
-                lines.append((row, [*cells, peer]))
-                origins.append(origin(data))
+            compared += 1
+            peer = data.winner(row, list(peers)) or row.best(peers)
+            origins.append(origin(data))
+            if data.winner(row, [OURS, peer]) == peer:
+                wins.setdefault(peer, []).append(row.title)
+            if row.id in excerpt.rows:
+                lines.append((replace(row, title=excerpt.rows[row.id]), [*cells(row, data, [OURS, peer]), peer]))
     if unknown := set(excerpt.rows) - {row.id for row, _ in lines}:
         raise Failure(f"tables.toml: an excerpt names rows that no peer has: {', '.join(sorted(unknown))}")
-    return f"{grid(excerpt.row_is, [OURS, 'best peer', 'which peer'], lines)}\n\n{paragraph(' '.join(dict.fromkeys(origins)))}"
+    shown = grid(excerpt.row_is, [OURS, "best peer", "which peer"], lines)
+    return "\n\n".join([shown, paragraph(" ".join(dict.fromkeys(origins))), wins_of_peers(wins, compared)])
+
+
+def wins_of_peers(wins: dict[str, list[str]], compared: int) -> str:
+    count = sum(map(len, wins.values()))
+    sentences = [f"Peers win {count} of the {compared} benchmarks of calls and messages."]
+    for peer, titles in wins.items():
+        *others, last = (f'"{title}"' for title in titles)
+        sentences.append(f"**{peer}** wins {', '.join(others)}{' and ' if others else ''}{last}.")
+    return paragraph(" ".join(sentences))
 
 
 def grid(row_is: str, columns: list[str], lines: list[tuple[Row, list[str]]]) -> str:

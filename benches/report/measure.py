@@ -53,7 +53,7 @@ def parse(table: Table, line: str) -> tuple[str, str, float]:
 
 
 def shell(command: str, **variables: str) -> str:
-    environment = os.environ | {"CARGO_TARGET_DIR": str(TARGET)} | variables
+    environment = os.environ | {"CARGO_TARGET_DIR": str(TARGET), "CARGO_INCREMENTAL": "0"} | variables
     done = subprocess.run(
         ["bash", "-eo", "pipefail", "-c", command], cwd=ROOT, env=environment, stdout=subprocess.PIPE, text=True
     )

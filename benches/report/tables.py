@@ -41,7 +41,6 @@ class Table:
     rounds: int
     rows: list[Row]
     build: str = ""
-    ratio_to: str = ""
     tools: list[str] = field(default_factory=list)
 
     @property
@@ -58,11 +57,12 @@ class Table:
 
 @dataclass(frozen=True)
 class Excerpt:
-    """Some rows of other tables, and all of their rows that a peer wins."""
+    """Some rows of other tables, followed by the names of all their rows that a peer wins."""
 
     row_is: str
     tables: list[str]
-    rows: list[str]
+    # The title of each row, by its id.
+    rows: dict[str, str]
 
 
 @dataclass(frozen=True)
@@ -92,6 +92,24 @@ class Data:
     def medians(self, row: Row) -> dict[str, float]:
         return {column: statistics.median(values) for column, values in self.figures[row.id].items()}
 
+    def ratios(self, row: Row) -> dict[str, float]:
+        """Returns for each other column the median of the rounds' ratios: our figure, divided by that column's."""
+        columns = self.figures[row.id]
+        return {
+            column: statistics.median(ours / theirs for ours, theirs in zip(columns[OURS], values, strict=True))
+            for column, values in columns.items()
+            if OURS in columns and column != OURS and all(values)
+        }
+
+    def winner(self, row: Row, columns: list[str]) -> str | None:
+        """Returns the best of these columns, by the ratios within rounds if there are any."""
+        if len(columns) < 2 or row.id in NO_WINNER:
+            return None
+        ratios = self.ratios(row) | {OURS: 1.0}
+        if all(ratios.get(column) for column in columns):
+            return row.best({column: 1 / ratios[column] for column in columns})
+        return row.best({column: self.medians(row)[column] for column in columns})
+
     def peers(self, row: Row) -> dict[str, float]:
         """Returns the medians of the other frameworks."""
         return {column: figure for column, figure in self.medians(row).items() if column not in [OURS, *BY_HAND]}
@@ -104,5 +122,6 @@ def read_table(name: str, fields: dict[str, Any]) -> Table:
 
 DEFINITIONS = tomllib.loads((ROOT / "benches/tables.toml").read_text())
 BY_HAND: list[str] = DEFINITIONS["by_hand"]
+NO_WINNER: list[str] = DEFINITIONS["no_winner"]
 TABLES = {name: read_table(name, fields) for name, fields in DEFINITIONS["tables"].items()}
 EXCERPTS = {name: Excerpt(**fields) for name, fields in DEFINITIONS["excerpts"].items()}

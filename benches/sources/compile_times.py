@@ -1,4 +1,4 @@
-"""Compiles a crate of 30 services with 8 methods each, with distributed-actor and with tarpc.
+"""Compiles a crate of 30 services with 8 methods each, with distributed-actor and with a peer.
 
 compile_times.py ROW..
 
@@ -12,23 +12,29 @@ import subprocess
 import sys
 from pathlib import Path
 
-from cold_builds import PEERS, PROGRAMS, cargo
+from cold_builds import PEERS, PROGRAMS, TOKIO, cargo
 
 SERVICES = int(os.environ.get("SERVICES", "30"))
 METHODS = 8
-# For each column, the file in `peers/services` that defines a service.
-DEFINITIONS = {"distributed-actor": "ours", "tarpc": "tarpc"}
+OURS = PROGRAMS["distributed-actor"][1]
+# The prefix of the rows, the column, the file in `peers/services` that defines a service, and its dependencies.
+CRATES = [
+    ("compile", "distributed-actor", "ours", OURS),
+    ("compile", "tarpc", "tarpc", PROGRAMS["tarpc"][1]),
+    ("compile-local", "distributed-actor", "local", OURS),
+    ("compile-local", "kameo", "kameo", TOKIO + 'kameo = "0.22"'),
+]
 SERDE = 'serde = { version = "1", features = ["derive"] }'
 
 
-def create(folder: Path, column: str) -> None:
+def create(folder: Path, definition: str, dependencies: str) -> None:
     """Writes the package, with cargo's default profiles."""
     (folder / "src").mkdir(parents=True, exist_ok=True)
     head = '[workspace]\n[package]\nname = "services"\nedition = "2024"\n'
-    (folder / "Cargo.toml").write_text(f"{head}[dependencies]\n{SERDE}\n{PROGRAMS[column][1]}\n")
+    (folder / "Cargo.toml").write_text(f"{head}[dependencies]\n{SERDE}\n{dependencies}\n")
     shutil.copy(PEERS / "Cargo.lock", folder)
     shutil.copy(PEERS / "services/types.rs", folder / "src")
-    shutil.copy(PEERS / f"services/{DEFINITIONS[column]}.rs", folder / "src/service.rs")
+    shutil.copy(PEERS / f"services/{definition}.rs", folder / "src/service.rs")
 
 
 def processor_seconds() -> float:
@@ -66,15 +72,15 @@ def stripped_megabytes(program: Path) -> float:
 
 def main() -> None:
     rows = set(sys.argv[1:])
-    for column, name in DEFINITIONS.items():
-        folder = Path(os.environ["CARGO_TARGET_DIR"]) / "services" / name
-        create(folder, column)
-        if rows & {"compile-debug", "compile-functions"}:
+    for prefix, column, definition, dependencies in CRATES:
+        folder = Path(os.environ["CARGO_TARGET_DIR"]) / "services" / definition
+        create(folder, definition, dependencies)
+        if rows & {f"{prefix}-debug", f"{prefix}-functions"}:
             seconds, program = build(folder, "dev")
-            print(f"compile-debug\t{column}\t{seconds}\ncompile-functions\t{column}\t{functions(program)}")
-        if rows & {"compile-release", "compile-size"}:
+            print(f"{prefix}-debug\t{column}\t{seconds}\n{prefix}-functions\t{column}\t{functions(program)}")
+        if rows & {f"{prefix}-release", f"{prefix}-size"}:
             seconds, program = build(folder, "release")
-            print(f"compile-release\t{column}\t{seconds}\ncompile-size\t{column}\t{stripped_megabytes(program)}")
+            print(f"{prefix}-release\t{column}\t{seconds}\n{prefix}-size\t{column}\t{stripped_megabytes(program)}")
 
 
 if __name__ == "__main__":

@@ -62,7 +62,20 @@ class Figures(unittest.TestCase):
         self.figures("check", fails_with="the table new")
         self.figures("measure", "new")
         text = (self.root / "docs/benchmarks.md").read_text()
-        self.assertIn("| work (ns; less is better) | distributed-actor | other |\n|---|---:|---:|\n| A | 10.6 | **7** |", text)
+        self.assertIn(
+            "| work (ns; less is better) | distributed-actor | other |\n|---|---:|---:|\n| A | 10.6 | **7** (1.51) |", text
+        )
+
+    def test_the_ratios_within_rounds_decide_which_figure_is_best(self):
+        self.add_table(r"a=(1 20 30) b=(2 40 3); printf 'new-a\tdistributed-actor\t%s\nnew-a\tx\t%s\n' ${a[ROUND]} ${b[ROUND]}")
+        self.figures("measure", "new")
+        self.assertIn("| A | **20** | 3 (0.500) |", (self.root / "docs/benchmarks.md").read_text())
+
+    def test_a_row_whose_winner_depends_on_the_machine_has_none(self):
+        self.add_table(r"printf 'new-a\tdistributed-actor\t1\nnew-a\tx\t2\n'")
+        self.replace("benches/tables.toml", "no_winner = [", 'no_winner = ["new-a", ')
+        self.figures("measure", "new")
+        self.assertIn("| A | 1 | 2 (0.500) |", (self.root / "docs/benchmarks.md").read_text())
 
     def test_a_failed_measurement_writes_no_figures(self):
         self.add_table("RUN")
@@ -73,13 +86,15 @@ class Figures(unittest.TestCase):
             self.assertFalse((self.root / "benches/data/new.json").exists())
             previous = run
 
-    def test_the_readme_shows_a_row_that_a_peer_wins(self):
+    def test_the_readme_names_a_row_that_a_peer_wins(self):
         file = self.root / "benches/data/savina.json"
         data = json.loads(file.read_text())
-        data["figures"]["savina-barber"]["kameo"] = [0.000123] * 3
+        row = data["figures"]["savina-barber"]
+        row["kameo"] = [0.000123] * len(row["kameo"])
         file.write_text(json.dumps(data))
         self.figures("write")
-        self.assertRegex((self.root / "README.md").read_text(), r"Sleeping barber.* \*\*0.000123\*\* \| kameo")
+        text = " ".join((self.root / "README.md").read_text().split())
+        self.assertRegex(text, r'\*\*kameo\*\* wins [^*]*"Sleeping barber: 50,000 actors queue for one"')
 
     def test_the_speed_check_fails_from_five_percent(self):
         file = self.root / "benches/data/instructions.json"

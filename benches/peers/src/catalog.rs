@@ -2,11 +2,11 @@
 
 use crate::{
     row::{self, Row},
-    waiting,
+    values, waiting,
 };
 
 pub(crate) fn all() -> impl Iterator<Item = &'static Row> {
-    let rows = row::CALLS.iter().chain(waiting::ROWS);
+    let rows = row::CALLS.iter().chain(values::ROWS).chain(waiting::ROWS);
     #[cfg(feature = "actors")]
     let rows = rows.chain(crate::savina::ROWS);
     #[cfg(feature = "processes")]

@@ -8,10 +8,12 @@ use crate::{
     local, process, remote,
     row::{Figures, Work},
     subject::{Actor, Remote, Serve, Service},
+    values::{self, Carrier},
     waiting::{self, Callee},
 };
 
 pub(crate) const OURS: &str = "distributed-actor";
+pub(crate) const VOLO_POOLED: &str = "volo-thrift, pooled";
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Kind {
@@ -36,6 +38,7 @@ pub(crate) struct Contender {
     over_alone: Option<&'static str>,
     in_flight_max: usize,
     waiting: Option<(Measure, Serve)>,
+    values: Option<(Measure, Serve)>,
     #[cfg(feature = "streams")]
     streams: Option<(Measure, Serve)>,
     #[cfg(feature = "actors")]
@@ -59,6 +62,7 @@ impl Contender {
             over_alone: None,
             in_flight_max: usize::MAX,
             waiting: None,
+            values: None,
             #[cfg(feature = "streams")]
             streams: None,
             #[cfg(feature = "actors")]
@@ -88,6 +92,12 @@ impl Contender {
     /// Serves methods that wait.
     pub(crate) fn waiting<C: Callee>(mut self) -> Self {
         self.waiting = Some((|work, time| Box::pin(waiting::measure::<C>(work, time)), || Box::pin(C::serve())));
+        self
+    }
+
+    /// Serves methods that return records and other values.
+    pub(crate) fn values<C: Carrier>(mut self) -> Self {
+        self.values = Some((|work, time| Box::pin(values::measure::<C>(work, time)), || Box::pin(C::serve())));
         self
     }
 
@@ -145,6 +155,10 @@ impl Contender {
             Work::Calls(calls) => calls,
             Work::Echo(_) => 16,
             Work::Beside => 2,
+            Work::Values(_) => return self.values.map(|(measure, _)| measure),
+            // These rows have the peers of the other values, and for large messages the fastest one.
+            Work::Waiting("values-small" | "values-waits") if self.values.is_none() => return None,
+            Work::Waiting("values-1m") if self.values.is_none() && self.name != VOLO_POOLED => return None,
             Work::Waiting(id) => {
                 let is_able = self.kind == Kind::Ours || !waiting::OURS_ALONE.contains(&id);
                 return self.waiting.filter(|_| is_able).map(|(measure, _)| measure);
@@ -180,6 +194,9 @@ impl Contender {
         }
         if over.as_ref().is_some_and(|over| over == process::WAITING) {
             return self.waiting.map(|(_, serve)| serve);
+        }
+        if over.as_ref().is_some_and(|over| over == process::VALUES) {
+            return self.values.map(|(_, serve)| serve);
         }
         let serves_over = over.is_some();
         let serving = if serves_over { self.over } else { self.remote };

@@ -24,6 +24,7 @@ mod slow;
 #[cfg(feature = "streams")]
 mod streams;
 mod subject;
+mod values;
 mod waiting;
 
 use std::{process::ExitCode, time::Duration};

@@ -29,10 +29,10 @@ use crate::processes;
 #[cfg(feature = "actors")]
 use crate::savina::{self, peers};
 #[cfg(feature = "rpc")]
-use crate::waiting::Volo;
+use crate::{contender::VOLO_POOLED, waiting::Volo};
 use crate::{
     contender::{Contender, Kind, OURS},
-    waiting,
+    values, waiting,
 };
 
 /// Returns all contenders.
@@ -40,6 +40,7 @@ pub(crate) fn all() -> Vec<Contender> {
     let ours = Contender::new(Kind::Ours, OURS)
         .actor::<distributed_actor::Near>()
         .remote::<distributed_actor::Far>()
+        .values::<values::Ours>()
         .waiting::<waiting::Ours>();
     #[cfg(feature = "transports")]
     let ours = ours.over::<over::Over>();
@@ -78,10 +79,13 @@ pub(crate) fn all() -> Vec<Contender> {
     all.push(Contender::new(Kind::Peer, "Erlang").processes(processes::erlang));
     #[cfg(feature = "rpc")]
     all.extend([
-        Contender::new(Kind::Peer, "tarpc").remote::<tarpc::Far>().waiting::<waiting::Tarpc>(),
+        Contender::new(Kind::Peer, "tarpc")
+            .remote::<tarpc::Far>()
+            .values::<values::Tarpc>()
+            .waiting::<waiting::Tarpc>(),
         Contender::new(Kind::Peer, "tonic").remote::<tonic::Far>().waiting::<waiting::Tonic>(),
         Contender::new(Kind::Peer, "volo-thrift, multiplexed").remote::<Volo<true>>().waiting::<Volo<true>>(),
-        Contender::new(Kind::Peer, "volo-thrift, pooled").remote::<Volo<false>>().waiting::<Volo<false>>(),
+        Contender::new(Kind::Peer, VOLO_POOLED).remote::<Volo<false>>().waiting::<Volo<false>>(),
     ]);
     #[cfg(feature = "peers")]
     all.push(Contender::new(Kind::Peer, "ractor_cluster").remote::<ractor_cluster::Far>());

@@ -17,6 +17,7 @@ mod fibonacci;
 mod logistic;
 pub(crate) mod peers;
 mod ping_pong;
+mod pipeline;
 mod queens;
 mod requests;
 mod ring;
@@ -78,6 +79,7 @@ benchmarks! {
     chameneos_async,
     dictionary_async,
     big_calls,
+    pipeline,
 }
 
 const fn row(id: &'static str) -> Row {

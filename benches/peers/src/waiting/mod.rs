@@ -38,11 +38,15 @@ pub(crate) const ROWS: &[Row] = &[
     row("connections-64", Work::Waiting("connections-64")),
     row("idle-memory", Work::Waiting("idle")),
     row("idle-cpu", Work::Waiting("idle")),
+    row("values-small", Work::Waiting("values-small")),
+    row("values-waits", Work::Waiting("values-waits")),
+    row("values-1m", Work::Waiting("values-1m")),
 ];
 
 /// The work that peers are not measured at: all their methods are `async fn`, and they do not notice dead clients.
 pub(crate) const OURS_ALONE: &[&str] = &["async-64", "async-1024", "idle"];
 
+const LARGE: usize = 1 << 20;
 const SERVICE_CALLERS: u32 = 2000;
 /// The time between two calls of one of these callers.
 const SERVICE_PERIOD: Duration = Duration::from_millis(100);
@@ -53,9 +57,16 @@ pub(crate) async fn measure<C: Callee>(work: Work, time: Duration) -> Figures {
     let server = Server::start(Some(WAITING));
     let connect = async |callees| C::connect(server.address().to_owned(), callees).await;
     let figures = match work {
-        Work::Waiting("async-64") => rate(&server, vec![connect(1).await.remove(0); 64], Kind::Async, time).await,
+        Work::Waiting(id @ "values-1m") => {
+            let echo = Echo { callee: connect(1).await.remove(0), kind: Kind::Async, body: vec![7; LARGE].into() };
+            let done = load::run(16, 1, time, &echo).await;
+            return vec![(id, done.calls * LARGE as f64 / done.seconds / 1e9)];
+        }
+        Work::Waiting("async-64" | "values-small") => {
+            rate(&server, vec![connect(1).await.remove(0); 64], Kind::Async, time).await
+        }
         Work::Waiting("async-1024") => rate(&server, vec![connect(1).await.remove(0); 1024], Kind::Async, time).await,
-        Work::Waiting("waits-64") => rate(&server, connect(CALLERS).await, Kind::Waits, time).await,
+        Work::Waiting("waits-64" | "values-waits") => rate(&server, connect(CALLERS).await, Kind::Waits, time).await,
         Work::Waiting("waits-1024") => rate(&server, connect(CALLERS_MAX).await, Kind::Waits, time).await,
         Work::Waiting("connections-64") => {
             let mut callees = Vec::new();
