@@ -3,6 +3,9 @@
 /// The most credit that is collected before it is returned. On a long path, the sender misses it for a round trip.
 const BATCH_MAX: u64 = 1024 * 1024;
 
+/// The further credit for requests, and for replies, that a sender may use on a long path.
+pub(crate) const RESERVE: u64 = 16 * 1024 * 1024;
+
 /// Credit for sending.
 #[derive(Debug, Default)]
 pub(crate) struct CreditOut {
@@ -10,6 +13,8 @@ pub(crate) struct CreditOut {
     /// What the receiver may raise the credit to.
     most: u64,
     available: u64,
+    /// The part of the credit that is meant for long paths, and that this path does not need.
+    withheld: u64,
 }
 
 impl CreditOut {
@@ -19,7 +24,20 @@ impl CreditOut {
 
     /// Creates credit that the receiver may raise to `factor` times the window.
     pub(crate) fn growing(window: u64, factor: u64) -> Self {
-        Self { window, most: window.saturating_mul(factor), available: window }
+        Self { window, most: window.saturating_mul(factor), available: window, withheld: 0 }
+    }
+
+    /// Creates credit with a reserve, which only [`cover`](Self::cover) releases.
+    pub(crate) fn with_reserve(window: u64, reserve: u64) -> Self {
+        let most = window.saturating_add(reserve);
+        Self { window, most, available: most, withheld: reserve }
+    }
+
+    /// Releases as much of the reserve as it takes to have `bytes` in flight, and withholds the rest.
+    pub(crate) fn cover(&mut self, bytes: u64) {
+        // Some free credit stays, so that small messages do not wait for a slow actor that holds the reserve.
+        let spare = self.available.saturating_sub(BATCH_MAX).max(self.withheld);
+        self.withheld = self.most.saturating_sub(bytes.max(self.window)).min(spare);
     }
 
     /// Returns the cost of a message of this length. It is never more than the whole window.
@@ -28,20 +46,23 @@ impl CreditOut {
         length.min(self.window)
     }
 
+    #[inline]
     pub(crate) fn available(&self) -> u64 {
-        self.available
+        self.available.saturating_sub(self.withheld)
     }
 
     #[inline]
     pub(crate) fn has(&self, cost: u64) -> bool {
-        cost <= self.available
+        cost <= self.available()
     }
 
     /// Takes `cost`. Returns `false` if there is not enough credit.
     #[inline]
     pub(crate) fn take(&mut self, cost: u64) -> bool {
-        let Some(left) = self.available.checked_sub(cost) else { return false };
-        self.available = left;
+        if !self.has(cost) {
+            return false;
+        }
+        self.available = self.available.saturating_sub(cost);
         true
     }
 
@@ -57,6 +78,8 @@ impl CreditOut {
 #[derive(Debug, Default)]
 pub(crate) struct CreditIn {
     window: u64,
+    /// What the sender may take beyond the window, to fill a long path.
+    reserve: u64,
     /// Credit for messages that have arrived and are not consumed.
     held: u64,
     /// Credit for consumed messages that was not returned to the sender yet.
@@ -69,7 +92,11 @@ impl CreditIn {
     /// They are small enough that the credit held back never blocks that message.
     pub(crate) fn new(window: u64, largest: u64) -> Self {
         let threshold = (window / 4).min(window.saturating_sub(largest)).clamp(1, BATCH_MAX);
-        Self { window, held: 0, consumed: 0, threshold }
+        Self { window, reserve: 0, held: 0, consumed: 0, threshold }
+    }
+
+    pub(crate) fn with_reserve(self, reserve: u64) -> Self {
+        Self { reserve, ..self }
     }
 
     #[inline]
@@ -81,7 +108,7 @@ impl CreditIn {
     #[inline]
     pub(crate) fn begin(&mut self, cost: u64) -> bool {
         let held = self.held.saturating_add(cost);
-        if held.saturating_add(self.consumed) > self.window {
+        if held.saturating_add(self.consumed) > self.window.saturating_add(self.reserve) {
             return false;
         }
         self.held = held;
@@ -121,11 +148,47 @@ impl CreditIn {
     /// Ends the credit when the connection has ended. Only `held` is still in use, and nothing is returned any more.
     #[inline]
     pub(crate) fn end(&mut self, held: u64) {
-        *self = Self { window: self.window, held: self.held.min(held), consumed: 0, threshold: u64::MAX };
+        *self = Self { held: self.held.min(held), consumed: 0, threshold: u64::MAX, ..*self };
     }
 
     #[inline]
     pub(crate) fn held(&self) -> u64 {
         self.held
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const MIB: u64 = 1 << 20;
+
+    #[test]
+    fn the_reserve_is_released_as_far_as_the_path_needs_it() {
+        let mut credit = CreditOut::with_reserve(8 * MIB, RESERVE);
+        assert_eq!(credit.available(), 8 * MIB);
+        for (needed, available) in [(3, 8), (10, 10), (99, 24), (0, 8)] {
+            credit.cover(needed * MIB);
+            assert_eq!(credit.available(), available * MIB);
+        }
+        assert!(!credit.give(1));
+    }
+
+    #[test]
+    fn a_reserve_that_is_in_use_is_withheld_only_when_it_returns() {
+        let mut credit = CreditOut::with_reserve(8 * MIB, RESERVE);
+        credit.cover(24 * MIB);
+        assert!(credit.take(20 * MIB));
+        credit.cover(0);
+        assert_eq!(credit.available(), BATCH_MAX);
+        assert!(credit.give(20 * MIB));
+        credit.cover(0);
+        assert_eq!(credit.available(), 8 * MIB);
+    }
+
+    #[test]
+    fn a_receiver_accepts_its_window_and_the_reserve_and_no_more() {
+        let mut credit = CreditIn::new(8 * MIB, 4 * MIB).with_reserve(RESERVE);
+        assert!(credit.begin(24 * MIB) && !credit.begin(1));
     }
 }

@@ -79,6 +79,8 @@ impl HelloConfig {
 
 /// The bits of [`HelloConfig::features`].
 pub mod feature {
+    use super::Limits;
+
     /// The node reads values that are written with names.
     pub const NAMED: u64 = 1;
     /// The names of entities follow the values of a message.
@@ -95,8 +97,17 @@ pub mod feature {
     pub const CREDENTIALS: u64 = 1 << 7;
     /// The node reads packed values, which have each name once.
     pub const PACKED: u64 = 1 << 8;
-    /// The features that a node announces.
-    pub const ALL: u64 = NAMED | ENTITY_NAMES | REMINDERS | JSON | PAUSE | BYTE_LISTS | CREDENTIALS | PACKED;
+    /// The node accepts a reserve of credit beyond its inbound bytes, with which its peer fills a long path.
+    pub(crate) const RESERVE: u64 = 1 << 9;
+    /// The features that a node with the default limits announces.
+    pub const ALL: u64 = NAMED | ENTITY_NAMES | REMINDERS | JSON | PAUSE | BYTE_LISTS | CREDENTIALS | PACKED | RESERVE;
+
+    /// Returns the features of a node with these limits. A limit on inbound bytes that the program has set has no reserve.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn of(limits: &Limits) -> u64 {
+        if limits.inbound_bytes_max == Limits::default().inbound_bytes_max { ALL } else { ALL & !RESERVE }
+    }
 }
 
 /// A range of protocol versions, inclusive.

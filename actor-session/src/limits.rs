@@ -46,8 +46,9 @@ pub struct Limits {
     /// bytes. One half is for calls and casts, the other for replies. *Announced.* Default: 16 MiB; at least twice
     /// `message_length_max`.
     ///
-    /// Each half also limits what one round trip carries. To fill a long link with large calls, set this on both nodes to
-    /// three times the bytes that you keep in flight, and raise `inbound_bytes_per_node_max` by the same factor.
+    /// Each half also limits what one round trip carries. Unless you change this limit on either node, each half grows to
+    /// at most 24 MiB on a link that carries several mebibytes in a round trip. To fill an even longer link, set the limit
+    /// on both nodes to three times the bytes that you keep in flight, and raise `inbound_bytes_per_node_max` with it.
     pub inbound_bytes_max: u64,
     /// Maximum memory for data received from peers, on all connections together, in bytes. Default: 256 MiB.
     ///

@@ -149,6 +149,11 @@ impl WindowOut {
         self.long_round_trip().is_some()
     }
 
+    /// Returns the credit that keeps a long path full. It exceeds the window, because credit returns for whole messages.
+    pub(crate) fn credit_needed(&self) -> u64 {
+        if self.is_long() { self.length.saturating_add(self.length / 2) } else { 0 }
+    }
+
     #[inline]
     fn long_round_trip(&self) -> Option<Duration> {
         self.round_trip.map(|(time, _)| time).filter(|time| *time >= LONG)

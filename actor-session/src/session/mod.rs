@@ -29,7 +29,7 @@ use crate::{
     byte_stream::ByteStreams,
     close::{CloseReason, Goodbye},
     counted::{ByteCount, Counted},
-    credit::{CreditIn, CreditOut},
+    credit::{CreditIn, CreditOut, RESERVE},
     event::{CallKey, Delivery, Event},
     flights::Flights,
     frame::{CHAIN_LENGTH_MAX, FRAME_OVERHEAD_MAX},
@@ -257,20 +257,21 @@ impl Session {
         }
         let limits = *agreed.limits();
         let window = limits.inbound_bytes_max / 2;
+        let reserve = if agreed.features() & feature::RESERVE == 0 { 0 } else { RESERVE };
         let largest = limits.message_length_max.saturating_add(CHAIN_LENGTH_MAX as u64);
         self.framing = Framing { checksum, length_max: limits.chunk_length_max.saturating_add(FRAME_OVERHEAD_MAX) };
         self.wire.attach(bulk_streams, checksum, limits.methods_max);
         self.lanes = Lanes::with_streams(bulk_streams);
-        self.window_out = WindowOut::new(limits.chunk_length_max, limits.inbound_bytes_max);
+        self.window_out = WindowOut::new(limits.chunk_length_max, limits.inbound_bytes_max.saturating_add(reserve));
         self.window_in = WindowIn::new(limits.chunk_length_max);
         self.keepalive = Some(Keepalive::new(now));
         self.hearsay = Some(Rate::new(now));
         self.flights = Flights::new(limits.calls_in_flight_max);
         self.inbound = Inbound::new(limits.calls_in_flight_max);
-        self.requests_out = CreditOut::new(window);
-        self.replies_out = CreditOut::new(window);
-        self.requests_in = CreditIn::new(window, largest);
-        self.replies_in = CreditIn::new(window, largest);
+        self.requests_out = CreditOut::with_reserve(window, reserve);
+        self.replies_out = CreditOut::with_reserve(window, reserve);
+        self.requests_in = CreditIn::new(window, largest).with_reserve(reserve);
+        self.replies_in = CreditIn::new(window, largest).with_reserve(reserve);
         self.casts_out = CreditOut::new(limits.casts_in_flight_max.into());
         self.casts_in = CreditIn::new(limits.casts_in_flight_max.into(), 1);
         let credit = Load { casts: limits.casts_in_flight_max.into(), bytes: window };

@@ -248,6 +248,8 @@ impl Session {
             return self.anomaly("an empty report of arrival");
         }
         let mut was_sent = self.window_out.arrive(now, bytes);
+        self.requests_out.cover(self.window_out.credit_needed());
+        self.replies_out.cover(self.window_out.credit_needed());
         match stream.checked_sub(1) {
             None => was_sent &= self.wire.bulk.is_empty(),
             Some(stream) => was_sent &= self.bulk_arrived(stream as usize, bytes),

@@ -9,8 +9,8 @@ use std::{
 use actor_wire::EncodeBuffer;
 use bytes::{Bytes, BytesMut};
 
-use super::pair::{agree, outgoing};
-use crate::{CallKey, Event, OutgoingCall, OutgoingItems, Reply, Session, limits::Limits};
+use super::pair::{agree_with, outgoing};
+use crate::{CallKey, Event, OutgoingCall, OutgoingItems, Reply, Session, feature, limits::Limits};
 
 /// The length of the large calls. It is a little more than 1 MiB, as with a real argument of that size.
 const LARGE: usize = (1 << 20) + 3;
@@ -79,8 +79,12 @@ struct Side {
 
 impl Run {
     pub(super) fn new(limits: &Limits, line: Line, loads: [Load; 2]) -> Self {
+        Self::with_features([feature::of(limits); 2], limits, line, loads)
+    }
+
+    pub(super) fn with_features(features: [u64; 2], limits: &Limits, line: Line, loads: [Load; 2]) -> Self {
         let now = Instant::now();
-        let sides = <[_; 2]>::from(agree(limits, limits)).map(|agreed| {
+        let sides = <[_; 2]>::from(agree_with(features.map(|features| (limits, features)))).map(|agreed| {
             let mut session = Session::new(limits.clone());
             session.attach(now, agreed, false);
             let (input, coming, calls, paused) = Default::default();

@@ -3,17 +3,17 @@
 use std::time::Duration;
 
 use super::line::{Figures, Line, Load, Run};
-use crate::limits::Limits;
+use crate::{feature, limits::Limits};
 
 const SECOND: Duration = Duration::from_secs(1);
 const ROUND_TRIP: Duration = Duration::from_millis(200);
 const FAST: Line = Line { round_trip: ROUND_TRIP, megabits: 8000, jitter: 20 };
 const SLOW: Line = Line { megabits: 20, ..FAST };
+const CALLS: [Load; 2] = [Load::Calls, Load::Nothing];
 const STREAM: Load = Load::Stream(64 * 1024);
 
 /// Returns the figures of the third second. Small calls are checked from the first one on.
-fn after_two_seconds(limits: &Limits, loads: [Load; 2]) -> Figures {
-    let mut run = Run::new(limits, FAST, loads);
+fn after_two_seconds(mut run: Run) -> Figures {
     run.warm_up();
     let [first, then] = [2 * SECOND, SECOND].map(|time| run.run(time));
     assert!(first.wait_max.max(then.wait_max) < ROUND_TRIP * 3 / 2, "{first:?} {then:?}");
@@ -21,22 +21,36 @@ fn after_two_seconds(limits: &Limits, loads: [Load; 2]) -> Figures {
 }
 
 #[test]
-fn calls_with_enough_credit_fill_a_long_link_within_two_seconds() {
-    let limits = Limits { inbound_bytes_max: 48 << 20, ..Limits::default() };
-    let figures = after_two_seconds(&limits, [Load::Calls, Load::Nothing]);
-    assert!(figures.rates[0] >= 64, "{figures:?}");
+fn calls_fill_a_long_link_within_two_seconds() {
+    for limits in [Limits::default(), Limits { inbound_bytes_max: 48 << 20, ..Limits::default() }] {
+        let figures = after_two_seconds(Run::new(&limits, FAST, CALLS));
+        assert!(figures.rates[0] >= 64, "{figures:?}");
+    }
+}
+
+#[test]
+fn calls_in_both_directions_do_not_slow_each_other() {
+    let figures = after_two_seconds(Run::new(&Limits::default(), FAST, [Load::Calls; 2]));
+    assert!(figures.rates.iter().all(|rate| *rate >= 64), "{figures:?}");
 }
 
 /// Seven of the calls have credit, which allows 33 MB/s with this jitter.
 #[test]
-fn calls_use_all_of_their_credit_and_small_ones_pass_the_rest() {
-    let figures = after_two_seconds(&Limits::default(), [Load::Calls, Load::Nothing]);
-    assert!(figures.rates[0] >= 30, "{figures:?}");
+fn without_a_reserve_calls_use_all_of_their_credit_and_small_ones_pass_the_rest() {
+    let (default, old) = (Limits::default(), feature::ALL & !feature::RESERVE);
+    for run in [
+        Run::new(&Limits { inbound_bytes_max: 15 << 20, ..default.clone() }, FAST, CALLS),
+        Run::with_features([old, feature::ALL], &default, FAST, CALLS),
+        Run::with_features([feature::ALL, old], &default, FAST, CALLS),
+    ] {
+        let figures = after_two_seconds(run);
+        assert!((30..40).contains(&figures.rates[0]), "{figures:?}");
+    }
 }
 
 #[test]
 fn a_stream_fills_a_long_link_within_two_seconds() {
-    let figures = after_two_seconds(&Limits::default(), [STREAM, Load::Nothing]);
+    let figures = after_two_seconds(Run::new(&Limits::default(), FAST, [STREAM, Load::Nothing]));
     assert!(figures.rates[0] >= 64, "{figures:?}");
 }
 

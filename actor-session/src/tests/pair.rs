@@ -28,8 +28,14 @@ pub(super) fn node(bits: u128) -> NodeId {
 
 /// Returns the results of a handshake between a dialer and an acceptor with these limits.
 pub(super) fn agree(dialer: &Limits, acceptor: &Limits) -> (Agreed, Agreed) {
-    let mut a = Handshake::dial(HelloConfig::new(node(1), dialer.clone()));
-    let mut b = Handshake::listen(HelloConfig::new(node(2), acceptor.clone()));
+    agree_with([(dialer, 0), (acceptor, 0)])
+}
+
+/// Acts like [`agree`], for a dialer and an acceptor with these limits and features.
+pub(super) fn agree_with([dialer, acceptor]: [(&Limits, u64); 2]) -> (Agreed, Agreed) {
+    let hello =
+        |id, (limits, features): (&Limits, _)| HelloConfig { features, ..HelloConfig::new(node(id), limits.clone()) };
+    let (mut a, mut b) = (Handshake::dial(hello(1, dialer)), Handshake::listen(hello(2, acceptor)));
     let mut wire = BytesMut::from(&a.transmit().unwrap()[..]);
     assert!(matches!(b.receive(&mut wire), Ok(Some(Progress::Offered(_)))));
     let theirs = b.accept().unwrap();

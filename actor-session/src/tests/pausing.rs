@@ -5,10 +5,8 @@ use std::{collections::VecDeque, time::Duration};
 use bytes::BytesMut;
 use proptest::prelude::*;
 
-use super::pair::{Pair, node};
-use crate::{
-    CloseReason, Event, FrameError, Handshake, HelloConfig, InboundCastKey, Progress, feature, limits::Limits,
-};
+use super::pair::{Pair, agree_with};
+use crate::{CloseReason, Event, FrameError, InboundCastKey, feature, limits::Limits};
 
 const CASTS: u32 = 4;
 
@@ -21,15 +19,7 @@ fn pair(features: [u64; 2]) -> Pair {
         inbound_bytes_max: 64 * 1024,
         ..Limits::default()
     };
-    let hello = |side: usize| HelloConfig {
-        features: features[side],
-        ..HelloConfig::new(node(side as u128 + 1), limits.clone())
-    };
-    let (mut dialer, mut acceptor) = (Handshake::dial(hello(0)), Handshake::listen(hello(1)));
-    acceptor.receive(&mut BytesMut::from(&dialer.transmit().unwrap()[..])).unwrap();
-    let theirs = acceptor.accept().unwrap();
-    let accepted = dialer.receive(&mut BytesMut::from(&acceptor.transmit().unwrap()[..]));
-    let Ok(Some(Progress::Accepted(ours))) = accepted else { panic!("not accepted") };
+    let (ours, theirs) = agree_with(features.map(|features| (&limits, features)));
     let mut pair = Pair::unattached(limits.clone(), limits);
     pair.client.session.attach(pair.now, ours, false);
     pair.server.session.attach(pair.now, theirs, false);

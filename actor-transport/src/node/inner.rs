@@ -137,7 +137,7 @@ impl Inner {
         hello.name.clone_from(&self.name);
         hello.addresses = self.addresses.iter().map(Address::to_string).collect();
         hello.cluster.clone_from(&self.connector.cluster_name);
-        hello.features = feature::ALL;
+        hello.features = feature::of(&self.limits);
         hello.expected = expected;
         hello.sessions = sessions;
         hello
