@@ -214,7 +214,7 @@ impl<'de> NamedReader<'de> {
     }
 
     /// Reads a `u64`, if that comes next and has no fault.
-    #[inline]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     pub(in crate::codec) fn unsigned(&mut self) -> Option<u64> {
         let mut after = Reader::new(self.plain().strip_prefix(&[tag::U64])?);
         let number = after.varint_u64().ok()?;
@@ -521,6 +521,9 @@ impl<'de> Source<'de> for NamedReader<'de> {
             }
             Want::Identifier if self.name_at != self.reader.left() => {
                 (self.is_typed, self.is_flattened) = (false, true);
+                if let Some(text) = self.short_text() {
+                    return Ok(Token::Text(text));
+                }
                 Meaning::Text
             }
             Want::Identifier if self.name.is_some() => {
