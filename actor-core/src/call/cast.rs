@@ -90,7 +90,8 @@ impl<'a, M: Method<A>, A: ?Sized + Callable> Call<'a, M, A> {
     ///
     /// # Errors
     /// [`SystemError::Overloaded`] if the actor's mailbox is full. Inside a method of an actor, messages are accepted
-    /// beyond that: see [`Cast`].
+    /// beyond that: see [`Cast`]. So are all messages to a supervised actor, an entity, or an actor with a dispatcher or
+    /// `local_only`, unless that has an [`Overflow`](crate::Overflow) policy.
     ///
     #[doc = include_str!("../examples/send.md")]
     #[inline]
