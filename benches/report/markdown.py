@@ -36,10 +36,10 @@ def excerpt(excerpt: Excerpt) -> str:
                 continue
             compared += 1
             peer = data.winner(row, list(peers)) or row.best(peers)
-            origins.append(origin(data))
             if data.winner(row, [OURS, peer]) == peer:
                 wins.setdefault(peer, []).append(row.title)
             if row.id in excerpt.rows:
+                origins.append(origin(data))
                 lines.append((replace(row, title=excerpt.rows[row.id]), [*cells(row, data, [OURS, peer]), peer]))
     if unknown := set(excerpt.rows) - {row.id for row, _ in lines}:
         raise Failure(f"tables.toml: an excerpt names rows that no peer has: {', '.join(sorted(unknown))}")
