@@ -102,7 +102,7 @@ pub mod feature {
     /// The features that a node with the default limits announces.
     pub const ALL: u64 = NAMED | ENTITY_NAMES | REMINDERS | JSON | PAUSE | BYTE_LISTS | CREDENTIALS | PACKED | RESERVE;
 
-    /// Returns the features of a node with these limits. A limit on inbound bytes that the program has set has no reserve.
+    /// Returns the features of a node with these limits. Only the default limit on inbound bytes has a reserve.
     #[doc(hidden)]
     #[must_use]
     pub fn of(limits: &Limits) -> u64 {

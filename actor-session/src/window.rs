@@ -132,7 +132,7 @@ impl WindowOut {
     #[inline]
     pub(crate) fn is_open(&self) -> bool {
         // Send no more than the minimum while a short round trip is measured. With the whole window in flight, a round
-        // trip of 20 us was measured as 400 us.
+        // trip of 20 us can look like 400 us.
         let length = match (self.measured, self.shared) {
             (Some(_), _) if !self.is_long() => self.bounds.least,
             (_, Some(_)) if self.round_trip.is_some_and(|(time, _)| time < NEAR) => self.bounds.least / SHARED_NEAR,

@@ -238,7 +238,7 @@ async fn only_a_reference_on_the_actors_own_node_reaches_a_local_method() {
     assert_eq!(remote.kept().await.unwrap(), [1, 2]);
 }
 
-/// The same actor in a program in which the method is distributed.
+/// A version of the actor in which the method is distributed.
 #[distributed_actor(name = "vault")]
 trait Forged {
     fn tokens(&self);

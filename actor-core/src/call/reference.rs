@@ -97,7 +97,7 @@ impl<A: ?Sized + Callable> ActorRef<A> {
     /// - Calls within one node are not checked, and `stop`, links and live values carry no credential.
     /// - A node of version 0.1.2 or earlier, or an actor system other than `Node`, gets the calls without it.
     /// - It has to fit into 8 KiB together with the call's metadata. Otherwise the call fails with `Unencodable`.
-    /// - Whoever can read the connection can read it, and so can the nodes that relay a connection.
+    /// - It is readable on a connection without encryption, and on the nodes that relay a connection.
     ///
     /// This is no method, so that it cannot hide one of the actor.
     #[must_use]

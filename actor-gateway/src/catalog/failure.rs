@@ -18,7 +18,7 @@ use crate::{
     http::json::{Layout, Style},
 };
 
-/// The codes of requests that are refused for who has sent them, or for a limit. The metrics count them.
+/// The codes of requests that are refused because of their sender or a limit. The metrics count them.
 pub(crate) const REFUSALS: [&str; 6] = [
     "unauthenticated",
     "permission-denied",

@@ -9,7 +9,7 @@ const SHARES_PER_LIMIT: u64 = 32;
 /// A lower limit than this is worth a warning.
 const LIMIT_MIN: u64 = 4096;
 
-/// Who asks for one more file. Each keeps more files free than the next one, which thus has room when it has none.
+/// The part that needs a file. Each keeps more files free than the next one, which thus has room when it has none.
 #[derive(Debug, Clone, Copy)]
 pub enum FileUser {
     /// A client of a gateway.

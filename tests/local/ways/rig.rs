@@ -56,7 +56,7 @@ impl Rig {
         self.log.note("stop");
     }
 
-    /// Notes `number` after so many seconds, and returns who has run it. Panics for 13.
+    /// Notes `number` after so many seconds, and returns which actor has run it. Panics for 13.
     #[distributed]
     pub(super) async fn takes(&mut self, #[ctx] ctx: &Context<Self>, number: u32, seconds: u32) -> ActorId {
         assert_ne!(number, 13, "expected");

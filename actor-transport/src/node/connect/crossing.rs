@@ -1,6 +1,6 @@
 //! Keeps a hello that expects no particular node from crossing a dial of the node that it reaches.
 //!
-//! If two nodes dial each other, the connection of the smaller id survives. A node that does not know whom it dials cannot
+//! If two nodes dial each other, the connection of the smaller id survives. A node that dials an unknown peer cannot
 //! apply that rule to an incoming connection. So it decides on those that would lose only when it has its answer.
 
 use std::time::{Duration, Instant};
