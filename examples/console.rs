@@ -15,6 +15,7 @@ use serde::{Deserialize, Serialize};
 use tokio::time::sleep;
 
 const NODES: [&str; 4] = ["north", "east", "south", "west"];
+const HOUR: Duration = Duration::from_secs(3600);
 
 struct Prices;
 
@@ -75,7 +76,7 @@ impl Warehouse {
     /// Takes an hour. Other calls wait until it has ended.
     #[distributed(cancellable)]
     async fn count_shelves(&mut self) {
-        sleep(Duration::from_secs(3600)).await;
+        sleep(HOUR).await;
     }
 
     #[distributed]
@@ -92,7 +93,7 @@ struct Clerk {
 impl Clerk {
     #[distributed(cancellable)]
     async fn restock(&mut self, item: u64) -> Result<u64, String> {
-        self.warehouse.level(item).await.map_err(text)
+        self.warehouse.level(item).timeout(HOUR).await.map_err(text)
     }
 }
 
@@ -150,12 +151,7 @@ impl Shop {
         warehouse.count_shelves().send()?;
         office.register("warehouse", &warehouse)?;
         let clerk = nodes[1].spawn(Clerk { warehouse: nodes[1].lookup(office.address(), "warehouse").await? });
-        tokio::spawn(async move {
-            loop {
-                let _ = clerk.restock(7).await;
-                sleep(Duration::from_millis(100)).await;
-            }
-        });
+        tokio::spawn(async move { clerk.restock(7).timeout(HOUR).await });
 
         for node in &nodes {
             let till = Till {

@@ -6,7 +6,6 @@ use std::{net::SocketAddr, path::PathBuf, process::Stdio, time::Duration};
 
 use actor_console::Console;
 use distributed_actor::{ActorRef, Node, distributed_actor, health::ProblemKind};
-use serde_json::Value;
 use tokio::{
     io::{AsyncBufReadExt, BufReader},
     process::{Child, Command},
@@ -96,13 +95,13 @@ async fn start_shop() -> (Child, SocketAddr) {
     (shop, address)
 }
 
-/// Waits until a method runs for long and an actor has crashed.
+/// Waits until the warehouse and its clerk are stuck, and an actor has crashed.
 async fn something_has_happened(console: SocketAddr) {
     loop {
         let report = get(console, "/api/cluster").await.json();
         let nodes = report["nodes"].as_array().unwrap();
-        let some = |list: &str| nodes.iter().any(|node| node["snapshot"][list] != Value::Array(Vec::new()));
-        if some("stuck") && some("exits") {
+        let count = |list: &str| nodes.iter().filter_map(|node| node["snapshot"][list].as_array()).flatten().count();
+        if count("stuck") >= 2 && count("exits") > 0 {
             return;
         }
         sleep(Duration::from_millis(100)).await;
