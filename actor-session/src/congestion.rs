@@ -1,6 +1,9 @@
 //! Decides from the delay of reports how far the sender may go beyond the rate that a long path has shown.
 //!
 //! A report travels as the reply to a small call does, so its delay is what such a call would take.
+//!
+//! Jitter and the peer's chunks delay reports, too. A smaller window does not help against those, and only lowers the rate.
+//! So a sender whose rate has fallen makes a *probe*: it keeps a larger window for as long as its rate then grows.
 
 use std::time::{Duration, Instant};
 
@@ -19,6 +22,14 @@ const ROOM: f64 = 0.8;
 const SLOPE: f64 = 1.5;
 const ROOM_MIN: f64 = 0.2;
 const ROOM_MAX: f64 = 0.5;
+/// A probe begins when the rate has fallen to this part of its peak.
+const FALLEN: f64 = 0.5;
+/// The window during a probe. Should the queue be the sender's own, a small call still takes less than two round trips.
+const PROBE_WINDOW: f64 = 1.7;
+/// A probe ends when the rate has not grown by this factor in so many rounds. The smallest window cannot lower the
+/// rate any further, so with it the next probe begins after as many rounds.
+const GROWTH: f64 = 1.1;
+const PROBE_ROUNDS: u8 = 3;
 
 /// Factors by which the sender goes beyond the measured rate.
 #[derive(Debug, Clone, Copy)]
@@ -38,6 +49,11 @@ pub(crate) struct Congestion {
     queued_since: Option<Instant>,
     /// What the path carried in a round trip when it was last full, unless it has carried twice as much since.
     full_at: Option<u64>,
+    /// The rate that later ones are compared with, in bytes per second.
+    peak: f64,
+    is_probing: bool,
+    /// The rounds since the latest probe has begun, raised the rate or ended.
+    rounds: u8,
 }
 
 impl Congestion {
@@ -54,6 +70,19 @@ impl Congestion {
         self.full_at.take_if(|full| carried / 2 > *full);
     }
 
+    /// Ends a round in which the window was full. `is_least` is `true` if the window cannot shrink any further.
+    pub(crate) fn end_round(&mut self, rate: f64, is_least: bool) {
+        self.rounds = self.rounds.saturating_add(1);
+        let is_due = self.rounds >= PROBE_ROUNDS;
+        let probes =
+            if self.is_probing { rate > self.peak * GROWTH } else { rate < self.peak * FALLEN || is_least && is_due };
+        if probes || self.is_probing && is_due {
+            (self.is_probing, self.peak, self.rounds) = (probes, rate, 0);
+        } else if !self.is_probing {
+            self.peak = self.peak.max(rate);
+        }
+    }
+
     /// Returns `true` if the latest report has waited in a queue.
     pub(crate) fn is_queued(&self) -> bool {
         self.queue > QUEUE_FULL
@@ -66,6 +95,7 @@ impl Congestion {
         }
         let room = (ROOM - SLOPE * self.queue).clamp(ROOM_MIN, ROOM_MAX);
         let window = 1.0 + room * round_trip.max(UNIT_MIN).div_duration_f64(round_trip);
-        Gains { window: window.min(START.window), pace: PACE }
+        let least = if self.is_probing { PROBE_WINDOW } else { 1.0 };
+        Gains { window: window.clamp(least, START.window), pace: PACE }
     }
 }

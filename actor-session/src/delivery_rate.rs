@@ -71,7 +71,12 @@ impl DeliveryRate {
 
     /// Returns the number of bytes that the path carries in this time.
     pub(crate) fn carried_in(&self, time: Duration) -> u64 {
+        (self.per_second() * time.as_secs_f64()) as u64
+    }
+
+    /// Returns the rate in bytes per second.
+    pub(crate) fn per_second(&self) -> f64 {
         let [previous, current] = self.highest;
-        (previous.max(current) * time.as_secs_f64()) as u64
+        previous.max(current)
     }
 }

@@ -76,6 +76,8 @@ pub(crate) struct WindowOut {
     /// The largest window: what the receiver has room for.
     most: u64,
     length: u64,
+    /// The window that a long path needs, which may be less than the minimum.
+    needed: u64,
     /// Bytes that the path carries in [`PATIENCE`], up to [`ALONE`] times the minimum.
     in_patience: u64,
     /// Total bytes sent. `arrived` counts those that the receiver has reported.
@@ -131,16 +133,21 @@ impl WindowOut {
     /// Returns `true` if another chunk may be sent.
     #[inline]
     pub(crate) fn is_open(&self) -> bool {
+        !self.drains && self.on_its_way() < self.allowed() && self.paced_until().is_none()
+    }
+
+    /// Returns the number of bytes that may be in flight at present.
+    #[inline]
+    fn allowed(&self) -> u64 {
         // Send no more than the minimum while a short round trip is measured. With the whole window in flight, a round
         // trip of 20 us can look like 400 us.
-        let length = match (self.measured, self.shared) {
+        match (self.measured, self.shared) {
             (Some(_), _) if !self.is_long() => self.bounds.least,
             (_, Some(_)) if self.round_trip.is_some_and(|(time, _)| time < NEAR) => self.bounds.least / SHARED_NEAR,
-            (_, Some(_)) if self.length <= self.bounds.least => self.bounds.least / SHARED,
+            (_, Some(_)) if self.length <= self.bounds.least => self.needed.max(self.bounds.least / SHARED),
             (_, Some(_)) => self.length,
             (_, None) => self.length.max(self.in_patience).min(self.most),
-        };
-        !self.drains && self.on_its_way() < length && self.paced_until().is_none()
+        }
     }
 
     /// Returns `true` if the path is known to be [long](LONG).
@@ -231,7 +238,8 @@ impl WindowOut {
             let part = length as f64 / (self.length as f64 * self.congestion.gains(round_trip).pace);
             self.pacer.send(now, round_trip.mul_f64(part.min(1.0)), round_trip.mul_f64(BURST));
         }
-        let is_full = self.on_its_way() >= self.length || self.paced_until().is_some();
+        let length = if self.is_long() { self.allowed() } else { self.length };
+        let is_full = self.on_its_way() >= length || self.paced_until().is_some();
         self.round.get_or_insert(Round { ends: self.sent, was_full: false }).was_full |= is_full;
     }
 
@@ -274,11 +282,16 @@ impl WindowOut {
             self.congestion.report(now, delay, round_trip, self.rate.carried_in(round_trip));
             gain = self.congestion.gains(round_trip).window;
         }
-        self.length = self.rate.carried_in(round_trip.mul_f64(gain)).clamp(self.bounds.least, self.most);
+        let needed = self.rate.carried_in(round_trip.mul_f64(gain));
+        self.needed = if self.is_long() { needed } else { 0 };
+        self.length = needed.clamp(self.bounds.least, self.most);
         self.in_patience = self.rate.carried_in(PATIENCE).min(self.bounds.least.saturating_mul(ALONE));
     }
 
     fn end_round(&mut self, now: Instant, round: &Round) {
+        if round.was_full && self.is_long() {
+            self.congestion.end_round(self.rate.per_second(), self.length <= self.bounds.least);
+        }
         // A lower rate says nothing about the path if the sender had little to send, or if nothing has queued.
         if round.was_full && (self.congestion.is_queued() || !self.is_long()) {
             self.rate.age();

@@ -74,7 +74,8 @@ fn a_slow_link_is_filled_in_both_directions_with_short_queues() {
         let start = run.run(3 * SECOND);
         assert!(start.wait_max <= ROUND_TRIP * 5 / 2, "{loads:?}: {start:?}");
         let figures = run.run(20 * SECOND);
-        assert!(figures.wait_max <= ROUND_TRIP * 9 / 4, "{loads:?}: {figures:?}");
+        let with_jitter = ROUND_TRIP * (100 + SLOW.jitter) / 100;
+        assert!(figures.wait_max <= 2 * with_jitter, "{loads:?}: {figures:?}");
         assert!(figures.wait_mean <= ROUND_TRIP * 7 / 4, "{loads:?}: {figures:?}");
     }
 }
@@ -98,6 +99,30 @@ fn jitter_of_some_milliseconds_is_not_taken_for_a_queue() {
     run.run(2 * SECOND);
     let figures = run.run(2 * SECOND);
     assert!(figures.rates[0] >= 20, "of 25 MB/s: {figures:?}");
+}
+
+#[test]
+fn of_two_opposite_streams_none_starves_on_a_link_with_jitter() {
+    for jitter in [20, 50] {
+        let line = Line { round_trip: Duration::from_millis(60), megabits: 400, jitter };
+        let mut run = Run::new(&Limits::default(), line, [STREAM; 2]);
+        run.warm_up();
+        run.run(4 * SECOND);
+        let figures = run.run(4 * SECOND);
+        assert!(figures.rates.iter().all(|rate| *rate >= 25), "of 50 MB/s, with {jitter} %: {figures:?}");
+        assert!(figures.wait_mean <= 2 * line.round_trip, "with {jitter} %: {figures:?}");
+    }
+}
+
+/// Small calls halve the smallest window, which would then carry half of 1.25 MB/s.
+#[test]
+fn small_calls_do_not_keep_a_stream_from_filling_a_slow_link() {
+    let line = Line { round_trip: Duration::from_millis(100), megabits: 10, jitter: 20 };
+    let mut run = Run::new(&Limits::default(), line, [STREAM, Load::Nothing]);
+    run.warm_up();
+    run.run(2 * SECOND);
+    let figures = run.run(5 * SECOND);
+    assert!(figures.rates[0] == 1 && figures.wait_mean <= 2 * line.round_trip, "{figures:?}");
 }
 
 /// The smallest window takes a second to cross this link.
