@@ -8,6 +8,7 @@ use super::{
         Announced, Greeting, HELLO_LENGTH_MAX, HelloConfig, MAGIC, PeerHello, Reject, VERSIONS, VersionRange, in_words,
         write_challenge, write_hello, write_proof, write_reject,
     },
+    loopback::LoopbackPorts,
     secret::{PROOF_LENGTH, Role},
     wire::{Malformed, Reader},
 };
@@ -23,6 +24,7 @@ const PREFIX_LENGTH: usize = 10;
 #[derive(Debug)]
 pub struct Handshake {
     own: HelloConfig,
+    loopback: Option<LoopbackPorts>,
     state: HandshakeState,
     transmit: Option<Bytes>,
 }
@@ -67,14 +69,17 @@ pub struct Agreed {
     features: u64,
     limits: Announced,
     shares_secret: bool,
+    /// `true` if the nodes hold the two ends of one loopback connection.
+    pub(crate) is_loopback: bool,
 }
 
 impl Agreed {
-    fn new(own: &HelloConfig, peer: PeerHello, version: u16) -> Self {
+    fn new(own: &HelloConfig, loopback: Option<LoopbackPorts>, peer: PeerHello, version: u16) -> Self {
         let limits = Announced::of(&own.limits).agree(peer.announced);
         // A handshake with a secret gets this far only if the peer has proved it.
         let shares_secret = own.secret.is_some();
-        Self { version, features: own.features & peer.features, limits, peer, shares_secret }
+        let is_loopback = loopback.is_some_and(|ports| peer.loopback == Some(ports.mirrored()));
+        Self { version, features: own.features & peer.features, limits, peer, shares_secret, is_loopback }
     }
 
     /// Returns the peer's hello.
@@ -185,15 +190,29 @@ impl Handshake {
     /// Creates the handshake of the node that connects. Its hello is ready to be sent.
     #[must_use]
     pub fn dial(own: HelloConfig) -> Self {
-        let transmit: Bytes = write_hello(&own).into();
+        Self::dial_over(own, None)
+    }
+
+    /// Acts like [`dial`](Self::dial). Over a loopback connection, it offers to leave out the checksums of frames.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn dial_over(own: HelloConfig, loopback: Option<LoopbackPorts>) -> Self {
+        let transmit: Bytes = write_hello(&own, loopback).into();
         let hello = transmit.slice(PREFIX_LENGTH.min(transmit.len())..);
-        Self { own, state: HandshakeState::Dialing { hello, proved: false }, transmit: Some(transmit) }
+        Self { own, loopback, state: HandshakeState::Dialing { hello, proved: false }, transmit: Some(transmit) }
     }
 
     /// Creates the handshake of the node that accepts a connection.
     #[must_use]
     pub fn listen(own: HelloConfig) -> Self {
-        Self { own, state: HandshakeState::Listening, transmit: None }
+        Self::listen_over(own, None)
+    }
+
+    /// Acts like [`listen`](Self::listen). Over a loopback connection, it agrees to leave out the checksums of frames.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn listen_over(own: HelloConfig, loopback: Option<LoopbackPorts>) -> Self {
+        Self { own, loopback, state: HandshakeState::Listening, transmit: None }
     }
 
     /// Takes the peer's hello from the front of `input` once it is complete.
@@ -223,9 +242,10 @@ impl Handshake {
             return Err(HandshakeError::OutOfOrder);
         };
         let answer = HelloConfig { expected: None, secret: None, ..self.own.clone() };
-        self.transmit = Some(write_hello(&answer).into());
         let version = peer.versions.newest_in_common(VERSIONS).ok_or(HandshakeError::OutOfOrder)?;
-        Ok(Agreed::new(&self.own, *peer, version))
+        let agreed = Agreed::new(&self.own, self.loopback, *peer, version);
+        self.transmit = Some(write_hello(&answer, self.loopback.filter(|_| agreed.is_loopback)).into());
+        Ok(agreed)
     }
 
     /// Rejects the connection. An acceptor can do this at any time before it accepts. Send what
@@ -283,7 +303,7 @@ impl Handshake {
                 self.check(true, &hello)?;
                 let peer = hello.versions;
                 let version = peer.newest_in_common(VERSIONS).ok_or(HandshakeError::VersionUnsupported { peer })?;
-                Ok(Some(Progress::Accepted(Agreed::new(&self.own, hello, version))))
+                Ok(Some(Progress::Accepted(Agreed::new(&self.own, self.loopback, hello, version))))
             }
             Greeting::Unknown(peer) => Err(HandshakeError::VersionUnsupported { peer }),
             Greeting::Challenge { .. } | Greeting::Proof(_) => Err(HandshakeError::Malformed { field: "kind" }),

@@ -6,6 +6,7 @@ use crate::{
     close::clip,
     frame::{clip_addresses, put_addresses, put_node, read_addresses, read_node},
     limits::Limits,
+    loopback::LoopbackPorts,
     secret::{PROOF_LENGTH, Secret},
     wire::{Malformed, Put, Reader},
 };
@@ -30,6 +31,7 @@ const EXTENSION_CLUSTER: u64 = 1;
 const EXTENSION_EXPECTED: u64 = 2;
 const EXTENSION_SESSIONS: u64 = 3;
 const EXTENSION_NONCE: u64 = 4;
+const EXTENSION_LOOPBACK: u64 = 5;
 const TEXT_LENGTH_MAX: usize = 256;
 /// Longest addresses in total, in bytes. Sixteen addresses of maximum length would not leave room for the other fields.
 const ADDRESSES_LENGTH_MAX: usize = 2048;
@@ -152,6 +154,7 @@ pub struct PeerHello {
     pub nonce: Option<[u8; 32]>,
     /// The limits that the peer announced.
     pub announced: Announced,
+    pub(crate) loopback: Option<LoopbackPorts>,
 }
 
 /// The limits that a node announces to its peer.
@@ -428,6 +431,7 @@ fn read_hello(reader: &mut Reader<'_>) -> Result<Greeting, Malformed> {
         sessions: 0,
         nonce: None,
         announced: Announced::read(reader)?,
+        loopback: None,
     };
     if hello.addresses.iter().map(String::len).sum::<usize>() > ADDRESSES_LENGTH_MAX {
         return Err(Malformed("length of addresses"));
@@ -445,7 +449,8 @@ fn read_hello(reader: &mut Reader<'_>) -> Result<Greeting, Malformed> {
             EXTENSION_EXPECTED if hello.expected.is_none() => hello.expected = Some(read_node(&mut value)?),
             EXTENSION_SESSIONS if sessions.is_none() => sessions = Some(value.u64("sessions")?),
             EXTENSION_NONCE if hello.nonce.is_none() => hello.nonce = Some(value.array("nonce")?),
-            EXTENSION_CLUSTER | EXTENSION_EXPECTED | EXTENSION_SESSIONS | EXTENSION_NONCE => {
+            EXTENSION_LOOPBACK if hello.loopback.is_none() => hello.loopback = Some(LoopbackPorts::read(&mut value)?),
+            EXTENSION_CLUSTER | EXTENSION_EXPECTED | EXTENSION_SESSIONS | EXTENSION_NONCE | EXTENSION_LOOPBACK => {
                 return Err(Malformed("repeated extension"));
             }
             _ => continue,
@@ -457,7 +462,7 @@ fn read_hello(reader: &mut Reader<'_>) -> Result<Greeting, Malformed> {
 }
 
 /// Encodes the hello of a node, ready to be sent.
-pub(crate) fn write_hello(config: &HelloConfig) -> Vec<u8> {
+pub(crate) fn write_hello(config: &HelloConfig, loopback: Option<LoopbackPorts>) -> Vec<u8> {
     let mut body = vec![HELLO];
     body.put(&VERSIONS.least.to_le_bytes());
     body.put(&VERSIONS.most.to_le_bytes());
@@ -486,6 +491,10 @@ pub(crate) fn write_hello(config: &HelloConfig) -> Vec<u8> {
     if let Some(secret) = &config.secret {
         body.put_varint(EXTENSION_NONCE);
         body.put_bytes(secret.nonce());
+    }
+    if let Some(ports) = loopback {
+        body.put_varint(EXTENSION_LOOPBACK);
+        ports.put(&mut body);
     }
     enclose(&body)
 }

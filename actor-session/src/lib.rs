@@ -37,6 +37,7 @@ mod keepalive;
 mod lanes;
 pub mod limits;
 mod links;
+mod loopback;
 #[doc(hidden)]
 pub mod message_buffer;
 mod methods;
@@ -58,6 +59,7 @@ mod wire;
 pub use self::{
     byte_stream::ByteStreamId,
     chain::{begin_chain, split_chain},
+    loopback::LoopbackPorts,
 };
 pub use self::{
     close::{CloseReason, Fault, Goodbye},

@@ -21,6 +21,7 @@ mod keeping;
 mod leaving;
 mod limits;
 mod metadata;
+mod paths;
 mod processes;
 mod references;
 mod relay;

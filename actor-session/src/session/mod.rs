@@ -256,6 +256,7 @@ impl Session {
             return;
         }
         let limits = *agreed.limits();
+        let checksum = checksum && !agreed.is_loopback;
         let window = limits.inbound_bytes_max / 2;
         let reserve = if agreed.features() & feature::RESERVE == 0 { 0 } else { RESERVE };
         let largest = limits.message_length_max.saturating_add(CHAIN_LENGTH_MAX as u64);

@@ -259,7 +259,7 @@ fn addresses_are_bounded_one_by_one_and_together() {
 #[test]
 fn an_extension_stands_once_also_with_a_value_of_zero() {
     let body = body_of(&hello(config(1)));
-    for (extension, length) in [(1, 32), (2, 16), (3, 8)] {
+    for (extension, length) in [(1, 32), (2, 16), (3, 8), (5, 4)] {
         let mut value = vec![extension, length];
         value.resize(2 + usize::from(length), 0);
         let twice = [&body[..], &value, &value].concat();

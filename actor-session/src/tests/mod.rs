@@ -21,6 +21,7 @@ mod incomplete;
 mod items;
 mod lanes;
 mod long_links;
+mod loopback;
 mod names;
 mod passing;
 mod pausing;

@@ -1,6 +1,7 @@
 //! The connection of all built-in transports: two halves, which a handshake may have to produce first.
 
 use actor_core::{BoxFuture, PeerProcess};
+use actor_session::LoopbackPorts;
 use async_trait::async_trait;
 use tokio::io::{AsyncRead, AsyncWrite};
 
@@ -46,11 +47,14 @@ pub struct Carries {
     pub has_costly_writes: bool,
     /// The process at the other end of a Unix socket.
     pub process: Option<PeerProcess>,
+    /// If the peer confirms these ports in the handshake, frames have no checksum after all.
+    pub loopback: Option<LoopbackPorts>,
 }
 
 impl Carries {
     /// One stream, on which no bit can change.
-    pub const INTACT: Self = Self { checksum: false, bulk_streams: 0, has_costly_writes: false, process: None };
+    pub const INTACT: Self =
+        Self { checksum: false, bulk_streams: 0, has_costly_writes: false, process: None, loopback: None };
 
     pub(crate) fn of(connection: &dyn Connection) -> Self {
         Self {
@@ -58,6 +62,7 @@ impl Carries {
             bulk_streams: connection.bulk_streams().min(BULK_STREAMS_MAX),
             has_costly_writes: connection.has_costly_writes(),
             process: connection.process(),
+            loopback: connection.loopback(),
         }
     }
 
@@ -125,6 +130,10 @@ impl Connection for StagedConnection {
 
     fn process(&self) -> Option<PeerProcess> {
         self.carries.process
+    }
+
+    fn loopback(&self) -> Option<LoopbackPorts> {
+        self.carries.loopback
     }
 
     fn split(self: Box<Self>) -> Halves {

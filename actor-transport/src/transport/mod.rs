@@ -226,6 +226,12 @@ pub trait Connection: Send + 'static {
         None
     }
 
+    /// Returns the ports of a TCP connection between two loopback addresses.
+    #[doc(hidden)]
+    fn loopback(&self) -> Option<actor_session::LoopbackPorts> {
+        None
+    }
+
     /// Splits the connection into its two halves, for two tasks.
     fn split(self: Box<Self>) -> (Box<dyn Receiver>, Box<dyn Sender>);
 }

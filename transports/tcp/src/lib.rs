@@ -3,19 +3,19 @@
 //! Meant for use within one machine. A node refuses to listen on addresses other than loopback, unless it is built with
 //! `danger_allow_plaintext()`.
 
-use std::{
-    io,
-    net::{IpAddr, SocketAddr},
-};
+use std::{io, net::SocketAddr};
 
 use actor_transport::{
-    __private::BoundSocket, Address, Connection, DialTarget, Listener, Transport, TransportError, connect_to_any,
-    stream_connection,
+    __private::{BoundSocket, Carries, Proven, stream_halves},
+    Address, Connection, DialTarget, Listener, Transport, TransportError, connect_to_any,
+    protocol::LoopbackPorts,
 };
 use async_trait::async_trait;
 use tokio::net::{TcpListener, TcpStream, lookup_host};
 
 /// A transport over TCP, without Nagle's delay.
+///
+/// Each frame has a checksum, unless the two nodes are connected over a loopback address with no proxy between them.
 #[derive(Debug, Clone, Copy, Default)]
 #[non_exhaustive]
 pub struct TcpTransport;
@@ -55,7 +55,7 @@ impl Transport for TcpTransport {
 
     async fn connect_to(&self, _: &Address, target: &DialTarget) -> Result<Box<dyn Connection>, TransportError> {
         let stream = TcpStream::connect(target.socket()).await?;
-        let remote = stream.peer_addr()?.ip();
+        let remote = stream.peer_addr()?;
         connection(stream, remote)
     }
 
@@ -84,7 +84,7 @@ impl Listener for Accepting {
             match self.listener.accept().await {
                 // If the client has already reset the connection, go on with the next one.
                 Ok((stream, remote)) => {
-                    if let Ok(connection) = connection(stream, remote.ip()) {
+                    if let Ok(connection) = connection(stream, remote) {
                         return Ok(connection);
                     }
                 }
@@ -101,8 +101,11 @@ fn concerns_one_connection(error: &io::Error) -> bool {
     matches!(error.kind(), ConnectionAborted | ConnectionRefused | ConnectionReset | Interrupted)
 }
 
-fn connection(stream: TcpStream, remote: IpAddr) -> Result<Box<dyn Connection>, TransportError> {
+fn connection(stream: TcpStream, remote: SocketAddr) -> Result<Box<dyn Connection>, TransportError> {
     stream.set_nodelay(true)?;
+    let carries =
+        Carries { checksum: true, loopback: LoopbackPorts::of(stream.local_addr()?, remote), ..Carries::INTACT };
     let (reader, writer) = stream.into_split();
-    Ok(stream_connection(reader, writer, remote.to_string(), false))
+    let halves = stream_halves(reader, writer, TransportError::Io);
+    Ok(carries.established(remote.ip().to_string(), halves, Proven::default()))
 }

@@ -188,7 +188,7 @@ async fn shake_hands(
     let (mut receiver, mut sender) = connection.split();
     let mut own = HelloConfig { secret, ..inner.hello(None, 0) };
     retain_meaningful(&mut own.addresses, &inbound.remote, &proof);
-    let mut handshake = Handshake::listen(own);
+    let mut handshake = Handshake::listen_over(own, carries.loopback);
     let mut input = BytesMut::new();
     let mut hello = loop {
         match handshake.receive(&mut input) {

@@ -535,7 +535,7 @@ async fn shake_hands(
     let expected = expected.or((open_hello.is_none() && can_dial_again).then_some(NO_NODE));
     let mut own = HelloConfig { secret, ..inner.hello(expected, sessions) };
     retain_meaningful(&mut own.addresses, &remote, &proof);
-    let mut handshake = Handshake::dial(own);
+    let mut handshake = Handshake::dial_over(own, carries.loopback);
     let mut rest = BytesMut::new();
     loop {
         // Look for an answer even if sending failed: an acceptor that refuses this node may say why without reading.
