@@ -158,7 +158,9 @@ impl Contender {
             Work::Values(_) => return self.values.map(|(measure, _)| measure),
             // These rows have the peers of the other values, and for large messages the fastest one.
             Work::Waiting("values-small" | "values-waits") if self.values.is_none() => return None,
-            Work::Waiting("values-1m") if self.values.is_none() && self.name != VOLO_POOLED => return None,
+            Work::Waiting("values-1m" | "values-1m-checked") if self.values.is_none() && self.name != VOLO_POOLED => {
+                return None;
+            }
             Work::Waiting(id) => {
                 let is_able = self.kind == Kind::Ours || !waiting::OURS_ALONE.contains(&id);
                 return self.waiting.filter(|_| is_able).map(|(measure, _)| measure);

@@ -20,6 +20,10 @@ pub(crate) trait Callee: Clone + Send + Sync + 'static {
     fn serve() -> impl Future<Output = (String, Kept)> + Send;
     /// Returns so many callees (actors, where there are any) behind one new connection.
     fn connect(address: String, callees: usize) -> impl Future<Output = Vec<Self>> + Send;
+    /// Returns one callee, over a connection that has the checks of one between two machines.
+    fn connect_checked(address: String) -> impl Future<Output = Self> + Send {
+        async { Self::connect(address, 1).await.remove(0) }
+    }
     fn echo(&self, kind: Kind, body: Bytes) -> impl Future<Output = Bytes> + Send;
     /// Waits for [`TIMER`], and sends the order back. Returns the id of what came back.
     fn store(&self, order: Order) -> impl Future<Output = u64> + Send;

@@ -41,6 +41,7 @@ pub(crate) const ROWS: &[Row] = &[
     row("values-small", Work::Waiting("values-small")),
     row("values-waits", Work::Waiting("values-waits")),
     row("values-1m", Work::Waiting("values-1m")),
+    row("values-1m-checked", Work::Waiting("values-1m-checked")),
 ];
 
 /// The work that peers are not measured at: all their methods are `async fn`, and they do not notice dead clients.
@@ -57,10 +58,9 @@ pub(crate) async fn measure<C: Callee>(work: Work, time: Duration) -> Figures {
     let server = Server::start(Some(WAITING));
     let connect = async |callees| C::connect(server.address().to_owned(), callees).await;
     let figures = match work {
-        Work::Waiting(id @ "values-1m") => {
-            let echo = Echo { callee: connect(1).await.remove(0), kind: Kind::Async, body: vec![7; LARGE].into() };
-            let done = load::run(16, 1, time, &echo).await;
-            return vec![(id, done.calls * LARGE as f64 / done.seconds / 1e9)];
+        Work::Waiting("values-1m") => gigabytes(connect(1).await.remove(0), time).await,
+        Work::Waiting("values-1m-checked") => {
+            gigabytes(C::connect_checked(server.address().to_owned()).await, time).await
         }
         Work::Waiting("async-64" | "values-small") => {
             rate(&server, vec![connect(1).await.remove(0); 64], Kind::Async, time).await
@@ -83,6 +83,12 @@ pub(crate) async fn measure<C: Callee>(work: Work, time: Duration) -> Figures {
         _ => idle::<C>(&server).await,
     };
     ROWS.iter().filter(|row| row.work == work).map(|row| row.id).zip(figures).collect()
+}
+
+/// Keeps 16 large calls in flight. Returns the gigabytes of arguments per second.
+async fn gigabytes(callee: impl Callee, time: Duration) -> Vec<f64> {
+    let done = load::run(16, 1, time, &Echo { callee, kind: Kind::Async, body: vec![7; LARGE].into() }).await;
+    vec![done.calls * LARGE as f64 / done.seconds / 1e9]
 }
 
 /// Has one task call each callee. Returns the thousands of calls per second, and the server's microseconds for one.

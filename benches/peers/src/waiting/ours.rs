@@ -1,7 +1,8 @@
 //! This project, with a node's defaults. Only the limits on connections are raised.
 
 use bytes::Bytes;
-use distributed_actor::{ActorRef, Limits, Node, distributed_actor};
+use distributed_actor::{ActorRef, Limits, Node, distributed_actor, transport::stream_connection};
+use tokio::net::TcpStream;
 
 use super::callee::{CALLERS_MAX, Callee, Kind, Order, TIMER};
 use crate::subject::Kept;
@@ -65,6 +66,16 @@ impl Callee for Ours {
             all.push(Self { desk, orders: orders.clone() });
         }
         all
+    }
+
+    /// A node cannot see where a given stream leads, so it keeps the checksums.
+    async fn connect_checked(address: String) -> Self {
+        let socket = TcpStream::connect(address.trim_start_matches("tcp://")).await.unwrap();
+        socket.set_nodelay(true).unwrap();
+        let (node, (reader, writer)) = (Node::builder().start().await.unwrap(), socket.into_split());
+        let server = node.connect_over(stream_connection(reader, writer, address, false)).await.unwrap();
+        let desk = node.lookup(&server, "desk-0").await.unwrap();
+        Self { desk, orders: node.lookup(&server, "orders").await.unwrap() }
     }
 
     async fn echo(&self, kind: Kind, body: Bytes) -> Bytes {
