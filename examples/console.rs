@@ -151,7 +151,13 @@ impl Shop {
         warehouse.count_shelves().send()?;
         office.register("warehouse", &warehouse)?;
         let clerk = nodes[1].spawn(Clerk { warehouse: nodes[1].lookup(office.address(), "warehouse").await? });
-        tokio::spawn(async move { clerk.restock(7).timeout(HOUR).await });
+        tokio::spawn(async move {
+            for item in 0.. {
+                let clerk = clerk.clone();
+                tokio::spawn(async move { clerk.restock(item).timeout(HOUR).await });
+                sleep(Duration::from_secs(2)).await;
+            }
+        });
 
         for node in &nodes {
             let till = Till {
