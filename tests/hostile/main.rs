@@ -3,6 +3,8 @@
 
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test that cannot go on has failed")]
 
+#[path = "../support/besiege.rs"]
+mod besiege;
 #[path = "../support/isolated.rs"]
 mod isolated;
 #[path = "../support/mod.rs"]

@@ -2,6 +2,8 @@
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a test that cannot go on has failed")]
 
+#[path = "../support/block_on.rs"]
+mod block_on;
 #[path = "../support/isolated.rs"]
 mod isolated;
 

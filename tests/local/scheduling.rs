@@ -3,18 +3,18 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test that cannot go on has failed")]
 
 use std::{
-    pin::pin,
     sync::{
         Arc, Mutex,
         atomic::{AtomicBool, AtomicU32, Ordering},
     },
-    task::{Context as TaskContext, Poll, Wake, Waker},
-    thread::{self, Thread},
+    thread,
     time::{Duration, Instant},
 };
 
 use distributed_actor::{ActorRef, Context, Dispatcher, Node, Overflow, SpawnOptions, distributed_actor};
 use futures::{FutureExt, future::join_all};
+
+use crate::block_on::block_on;
 
 #[derive(Clone, Default)]
 struct Worker {
@@ -312,24 +312,6 @@ async fn the_first_call_of_a_new_actor_runs_at_once_where_the_method_was_short_i
         }
     };
     tokio::time::timeout(Duration::from_secs(20), tokio::spawn(ran_at_once)).await.unwrap().unwrap();
-}
-
-/// Runs a future on this thread, which need not know of any runtime.
-pub(crate) fn block_on<T>(future: impl Future<Output = T>) -> T {
-    struct Unpark(Thread);
-    impl Wake for Unpark {
-        fn wake(self: Arc<Self>) {
-            self.0.unpark();
-        }
-    }
-    let waker = Waker::from(Arc::new(Unpark(thread::current())));
-    let mut future = pin!(future);
-    loop {
-        match future.as_mut().poll(&mut TaskContext::from_waker(&waker)) {
-            Poll::Ready(output) => return output,
-            Poll::Pending => thread::park(),
-        }
-    }
 }
 
 /// Sends each message back, forever.

@@ -4,6 +4,8 @@
 
 #[path = "../support/isolated.rs"]
 mod isolated;
+#[path = "../support/other_process.rs"]
+mod other_process;
 #[path = "../support/mod.rs"]
 mod support;
 

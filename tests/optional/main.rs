@@ -1,15 +1,38 @@
-//! The optional transports, each with the conformance suite and tests of its own, and the testkit with optional parts.
+//! The optional transports, each with the conformance suite and tests of its own, and the cases in which the core or
+//! the testkit meets an optional part.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a test that cannot go on has failed")]
 
+#[path = "../support/besiege.rs"]
+mod besiege;
+#[path = "../support/block_on.rs"]
+mod block_on;
+#[path = "../support/isolated.rs"]
+mod isolated;
+#[path = "../support/other_process.rs"]
+mod other_process;
+#[path = "../support/mod.rs"]
+mod support;
+
 mod contract_protobuf;
 mod frozen_owner;
+mod handshakes;
+mod macro_errors;
 mod nats;
 mod peer;
+mod processes;
 mod quic;
+mod slow_parts;
 mod tls;
 mod together;
+mod types;
 #[cfg(unix)]
 mod unix;
+mod ways;
 mod websocket;
 mod zoo;
+
+// Where the files of `tests/types` look for them.
+use types::{by_hand, random, sending::send};
+
+actor_testkit::count_heap!();

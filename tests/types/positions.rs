@@ -1,4 +1,4 @@
-//! Values as arguments, results, errors, items of streams, arguments of constructors and messages of processes.
+//! Values as arguments, results, errors, items of streams and arguments of constructors.
 
 use std::time::Duration;
 
@@ -123,35 +123,6 @@ async fn items_arrive_until_one_is_refused() {
         assert_eq!(items.next().await, Some(Ok(value)));
     }
     assert!(matches!(items.next().await, Some(Err(SystemError::Unencodable { .. }))));
-}
-
-#[cfg(feature = "optional")]
-#[tokio::test(start_paused = true)]
-async fn messages_of_processes_arrive_or_are_refused() {
-    use distributed_actor::process::{mailbox, spawn};
-    use serde_json::Value;
-    use tokio::sync::mpsc;
-
-    mailbox! {
-        static SPECIMENS: Specimen;
-        static INBOXES: Value;
-    }
-
-    let (_network, [here, there]) = two_nodes().await;
-    let (arrived, mut arrivals) = mpsc::unbounded_channel();
-    let process = spawn(&there, move |mut me| async move {
-        arrived.send(Specimen::Json(me.next(INBOXES).await)).unwrap();
-        while arrived.send(me.next(SPECIMENS).await).is_ok() {}
-    });
-    let pid = ActorRef::resolve(&here, *process.id()).unwrap();
-    INBOXES.cast(&pid, json!({ "a": [1] })).await.unwrap();
-    assert_eq!(arrivals.recv().await, Some(Specimen::Json(json!({ "a": [1] }))));
-    for value in specimens(3, 400) {
-        match SPECIMENS.cast(&pid, value.clone()).await {
-            Ok(()) => assert_eq!(arrivals.recv().await, Some(value)),
-            Err(error) => assert!(!value.survives_a_reference_format(), "{value:?}: {error}"),
-        }
-    }
 }
 
 #[tokio::test(start_paused = true)]

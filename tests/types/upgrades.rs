@@ -1,8 +1,6 @@
 //! Two versions of a program whose values need names.
 
 use std::collections::BTreeMap;
-#[cfg(feature = "optional")]
-use std::time::Duration;
 
 use actor_testkit::Network;
 use distributed_actor::{ActorRef, Streaming, distributed_actor};
@@ -62,13 +60,6 @@ pub(crate) mod v1 {
         #[distributed]
         pub(super) fn bill(&self, invoice: Invoice) -> Invoice {
             invoice
-        }
-
-        #[cfg(feature = "optional")]
-        #[distributed]
-        pub(super) fn book_later(&mut self, #[ctx] ctx: &distributed_actor::Context<Self>) {
-            let years = [(Year(2024), Totals { paid: 90, owed: 10 })].into();
-            ctx.post(ctx.entity::<Shop>("far").book(years)).after(Duration::from_secs(60));
         }
 
         #[distributed]
@@ -183,17 +174,4 @@ fn parts_of_unknown_structure_are_not_misread_and_their_panics_do_not_reach_the_
             assert_eq!(from_new.bill(invoice.clone()).await, Ok(invoice));
         });
     });
-}
-
-#[cfg(feature = "optional")]
-#[tokio::test(start_paused = true)]
-async fn a_stored_post_with_a_part_of_unknown_structure_is_not_misread() {
-    let store = distributed_actor::MemoryStore::default();
-    let old = distributed_actor::Node::builder().entities::<v1::Shop>(store.clone()).start().await.unwrap();
-    old.entity::<v1::Shop>("near").book_later().await.unwrap();
-    old.shutdown().await;
-    let new = distributed_actor::Node::builder().entities::<v2::Shop>(store).start().await.unwrap();
-    tokio::time::sleep(Duration::from_secs(600)).await;
-    let booked = new.entity::<v2::Shop>("far").book(BTreeMap::new()).await;
-    assert_eq!(booked, Ok(Some([(Year(2024), v2::Totals { paid: 90, owed: 10 })].into())));
 }

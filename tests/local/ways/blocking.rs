@@ -9,64 +9,18 @@ use std::{
 };
 
 use actor_testkit::in_own_process;
-use distributed_actor::{ActorRef, Dispatcher, Node, Publisher, SpawnOptions, snapshot::SnapshotRequest};
+use distributed_actor::{Dispatcher, Node, Publisher, SpawnOptions, snapshot::SnapshotRequest};
 use futures::StreamExt;
 use tokio::{
-    runtime::{Builder, Handle},
+    runtime::Builder,
     task::{block_in_place, yield_now},
 };
 
 use super::{
     probe::{Probe, Script},
-    way::{Age, Caller, KINDS, Kind, LONG, Route, Scene, Stage, Way, in_all_ways},
+    scenarios::{blocks_on_calls, sends_and_blocks},
+    way::{Age, Caller, KINDS, Kind, LONG, Route, Stage, Way},
 };
-use crate::scheduling::block_on;
-
-/// The method sends a message, and then blocks until a third party has called that message's receiver.
-fn sends_and_blocks(scene: &Scene<'_>, awaits_first: bool, is_in_place: bool, is_cast: bool) -> String {
-    let progress = scene.stage.node.spawn(Probe::default());
-    let (receiver, (tell, has_sent), (release, released)) = (progress.clone(), mpsc::channel(), mpsc::channel());
-    let job = Script::of(async move {
-        if awaits_first {
-            yield_now().await;
-        }
-        receiver.plain(Script::default()).send().unwrap();
-        tell.send(()).unwrap();
-        let block = move || released.recv().unwrap();
-        if is_in_place { block_in_place(block) } else { block() }
-    });
-    let third_party = thread::spawn(move || {
-        has_sent.recv_timeout(LONG).unwrap();
-        let called = block_on(progress.plain(Script::default()).timeout(LONG / 4));
-        release.send(()).unwrap();
-        called
-    });
-    if is_cast {
-        scene.as_caller(scene.callee.cast(job));
-    } else {
-        assert_eq!(scene.call(job), "");
-    }
-    third_party.join().unwrap().map_or_else(|error| error.to_string(), |_| "served".into())
-}
-
-#[test]
-fn the_receiver_of_a_message_goes_on_while_its_sender_blocks() {
-    in_all_ways(KINDS, &[Caller::Worker, Caller::PlainThread], "served", |scene| {
-        sends_and_blocks(scene, false, false, scene.way.caller == Caller::PlainThread)
-    });
-}
-
-#[test]
-fn it_goes_on_while_the_sender_blocks_after_an_await() {
-    in_all_ways(&[Kind::Async], &[Caller::Worker], "served", |scene| sends_and_blocks(scene, true, false, false));
-}
-
-#[test]
-fn it_goes_on_while_the_sender_blocks_in_place() {
-    in_all_ways(KINDS, &[Caller::Main], "served", |scene| {
-        sends_and_blocks(scene, scene.way.kind == Kind::Async, true, false)
-    });
-}
 
 #[test]
 fn a_subscriber_gets_an_item_while_its_publisher_blocks() {
@@ -105,22 +59,6 @@ fn publishes_and_blocks() {
             assert_eq!(scene.call(publishes), "Ok(Some(Ok(7)))", "{:?}", scene.way);
         }
     }
-}
-
-/// Returns a script that waits for calls of another actor without an await.
-fn blocks_on_calls(other: ActorRef<Probe>) -> Script {
-    Script::new(async move {
-        let call = || other.waits(Script::of(yield_now())).timeout(LONG / 4);
-        let called = block_in_place(|| (0..3).try_for_each(|_| Handle::current().block_on(call()).map(drop)));
-        called.map(|()| "served".into()).map_err(|error| error.to_string())
-    })
-}
-
-#[test]
-fn a_method_can_block_on_a_call_of_another_actor() {
-    in_all_ways(KINDS, &[Caller::Worker, Caller::Main], "served", |scene| {
-        scene.call(blocks_on_calls(scene.stage.node.spawn(Probe::default())))
-    });
 }
 
 #[test]

@@ -14,40 +14,10 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use super::{
-    probe::{Hooked, Log, Loose, Probe, Script, Scripted},
-    way::{CALLERS, Kind, Route, Scene, in_all_ways},
-};
+use super::probe::{Hooked, Log, Loose, Probe, Script, Scripted};
 use crate::isolated::isolated_in_virtual_time;
 
 const SECOND: Duration = Duration::from_secs(1);
-
-/// Drops a call whose method waits. The method goes on after `pause`, unless it was cancelled.
-fn gives_up(scene: &Scene<'_>, pause: Duration) -> String {
-    let (log, (tell, begun)) = (Log::default(), oneshot::channel());
-    let sold = log.clone();
-    let call = scene.callee.call(Script::of(async move {
-        tell.send(()).unwrap();
-        sleep(pause).await;
-        sold.note("sold");
-    }));
-    scene.as_caller(futures::future::select(call, begun).map(drop));
-    scene.call(Script::new(async move { Ok(format!("{:?}", log.entries())) }))
-}
-
-#[test]
-fn a_complete_method_is_never_cut_short() {
-    in_all_ways(&[Kind::Complete], CALLERS, r#"["sold"]"#, |scene| gives_up(scene, Duration::from_millis(10)));
-}
-
-#[test]
-fn a_cancellable_method_is_cut_short_unless_it_changes_an_entity() {
-    in_all_ways(&[Kind::Cancellable], CALLERS, "[]", |scene| match scene.way.route {
-        Route::Entity if gives_up(scene, Duration::from_millis(10)) == r#"["sold"]"# => "[]".into(),
-        Route::Entity => "half a change was saved".into(),
-        _ => gives_up(scene, 3600 * SECOND),
-    });
-}
 
 fn buys(log: &Log) -> Script {
     let log = log.clone();

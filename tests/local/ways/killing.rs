@@ -10,28 +10,10 @@ use tokio::{sync::oneshot, time::sleep};
 use super::{
     probe::{Log, Script, Scripted},
     rig::{Rig, SECOND, Shared, hangs, node, stopped},
-    way::{Caller, Kind, in_all_ways},
 };
 
 fn exit(how: &Terminated) -> Exit {
     ExitReason::from(how).exit()
-}
-
-#[test]
-fn a_kill_ends_a_method_that_hangs() {
-    let expected = format!("{:?}", (stopped::<(), ()>(Outcome::Unknown), Ok::<(), ()>(())));
-    in_all_ways(&[Kind::Async, Kind::Complete], &[Caller::Worker, Caller::PlainThread], &expected, |scene| {
-        let ((tell, begun), probe) = (oneshot::channel(), scene.callee.probe.clone());
-        let call = scene.callee.call(Script::of(async move {
-            tell.send(()).unwrap();
-            std::future::pending::<()>().await;
-        }));
-        let kill = async move {
-            begun.await.unwrap();
-            ActorRef::kill(&probe).await
-        };
-        format!("{:?}", scene.as_caller(join(call, kill)))
-    });
 }
 
 #[tokio::test(start_paused = true)]

@@ -8,7 +8,7 @@ use tokio::time::{Instant, sleep};
 
 use super::{
     probe::{Begin, Hooked, Log, Probe, Script, Scripted},
-    way::{Age, Caller, Kind, Route, Stage, Way},
+    scenarios::{numbers, slowly},
 };
 
 const MILLI: Duration = Duration::from_millis(1);
@@ -16,38 +16,6 @@ const SECOND: Duration = Duration::from_secs(1);
 
 async fn node() -> Node {
     Node::builder().start().await.unwrap()
-}
-
-/// Returns a script that notes `entry` after a moment.
-fn slowly(log: &Log, entry: impl ToString) -> Script {
-    let (log, entry) = (log.clone(), entry.to_string());
-    Script::of(async move {
-        sleep(MILLI).await;
-        log.note(entry);
-    })
-}
-
-fn numbers(count: u32) -> Vec<String> {
-    (0..count).map(|number| number.to_string()).collect()
-}
-
-#[test]
-fn a_shutdown_runs_all_accepted_messages() {
-    for route in Route::all().filter(|route| !route.is_remote()) {
-        for (age, caller) in [(Age::New, Caller::Main), (Age::Warm, Caller::Worker), (Age::Busy, Caller::PlainThread)] {
-            let (stage, log) = (Stage::new(2, route), Log::default());
-            let scene = stage.scene(Way { kind: Kind::Async, age, route, caller });
-            let casts = Vec::from_iter((0..20).map(|number| scene.callee.cast(slowly(&log, number))));
-            let node = stage.node.clone();
-            scene.as_caller(async move {
-                for cast in casts {
-                    cast.await;
-                }
-                node.shutdown().await;
-            });
-            assert_eq!(log.entries(), numbers(20), "{:?}", scene.way);
-        }
-    }
 }
 
 /// Returns a script that sends itself on, from each of `probes` to the next.

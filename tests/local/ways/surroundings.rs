@@ -1,64 +1,20 @@
-//! The caller's surroundings do not reach into the actor, except for its span.
+//! The caller's surroundings do not reach into the actor.
 
-use std::{
-    hint::black_box,
-    sync::{
-        atomic::{AtomicU32, Ordering::SeqCst},
-        mpsc,
-    },
-    time::Duration,
-};
+use std::time::Duration;
 
-use actor_testkit::in_own_process;
 use distributed_actor::{Dispatcher, Node, SpawnOptions};
-use futures::{FutureExt, future::join_all};
+use futures::FutureExt;
 use tokio::{
     runtime::{Builder, Handle},
-    sync::Mutex,
     task::{self, coop::consume_budget},
     time::sleep,
-};
-use tracing::{Instrument, Level, Span, Subscriber, info_span, level_filters::LevelFilter, span};
-use tracing_subscriber::{
-    Layer, Registry,
-    filter::Targets,
-    layer::{Context, SubscriberExt},
-    registry::LookupSpan,
 };
 
 use super::{
     probe::{Log, Probe, Script},
-    way::{Age, CALLERS, Caller, KINDS, Kind, LONG, Route, STACK, Scene, Stage, Way, in_all_ways},
+    scenarios::{deep, takes_locks},
+    way::{Age, Caller, KINDS, LONG, Route, STACK, Stage, Way},
 };
-
-/// Uses about this much of the stack, and calls `then` there.
-#[inline(never)]
-fn deep<T>(bytes: usize, then: impl FnOnce() -> T) -> T {
-    let buffer = [0_u8; 64 << 10];
-    let result = if bytes > buffer.len() { deep(bytes - buffer.len(), then) } else { then() };
-    black_box(&buffer);
-    result
-}
-
-#[test]
-fn a_method_has_the_runtime_and_the_stack_of_its_program() {
-    in_all_ways(KINDS, CALLERS, "its task has run on the node's runtime", |scene| {
-        let (tell, told) = mpsc::channel();
-        let seen = scene.call(Script::of(async move {
-            task::block_in_place(|| deep(4 << 20, || ()));
-            tokio::spawn(async move {
-                sleep(Duration::from_millis(1)).await;
-                tell.send(Handle::current().id()).unwrap();
-            });
-        }));
-        match told.recv_timeout(LONG) {
-            Ok(id) if id == scene.stage.runtime.handle().id() => {
-                format!("{seen}its task has run on the node's runtime")
-            }
-            other => format!("{seen}: {other:?}"),
-        }
-    });
-}
 
 #[test]
 fn a_warm_method_does_not_run_in_a_runtime_that_its_caller_has_entered() {
@@ -110,57 +66,6 @@ fn a_caller_that_has_used_up_its_stack_does_not_run_the_method() {
         let called = scene.as_caller(std::future::poll_fn(move |cx| deep(STACK * 3 / 4, || call.poll_unpin(cx))));
         assert_eq!(called, Ok(String::new()));
     }
-}
-
-#[test]
-fn a_cast_returns_before_its_method_runs() {
-    in_all_ways(KINDS, CALLERS, "Ok(Ok(()))", |scene| {
-        let ((release, released), (tell, told)) = (mpsc::channel(), mpsc::channel());
-        let cast = scene.callee.cast(Script::of(async move { tell.send(released.recv_timeout(LONG)).unwrap() }));
-        scene.as_caller(cast);
-        let _ = release.send(());
-        format!("{:?}", told.recv_timeout(2 * LONG))
-    });
-}
-
-#[test]
-fn a_method_that_sleeps_does_not_need_the_runtime_of_its_sender() {
-    in_all_ways(&[Kind::Async], CALLERS, "slept", |scene| {
-        let log = Log::default();
-        let slept = log.clone();
-        scene.as_caller(scene.callee.cast(Script::of(async move {
-            sleep(Duration::from_millis(1)).await;
-            slept.note("slept");
-        })));
-        scene.call(Script::new(async move { Ok(log.entries().concat()) }))
-    });
-}
-
-/// Counts how often it gets a free lock. A `fn` has to get it at once.
-fn takes_locks() -> Script {
-    Script::new(async {
-        let count = Mutex::new(0);
-        for _ in 0..100 {
-            *count.lock().await += 1;
-        }
-        Ok(count.into_inner().to_string())
-    })
-}
-
-#[test]
-fn no_method_fails_or_starves_because_its_caller_or_other_methods_have_spent_the_budget() {
-    in_all_ways(KINDS, &[Caller::Worker, Caller::Main], "100", |scene| {
-        let callee = scene.callee.clone();
-        let mut seen = scene.as_caller(async move {
-            task::yield_now().await;
-            for _ in 0..125 {
-                consume_budget().await;
-            }
-            join_all((0..10).map(|_| callee.call(takes_locks()))).await
-        });
-        seen.dedup();
-        seen.into_iter().map(|seen| seen.unwrap()).collect()
-    });
 }
 
 #[tokio::test(start_paused = true)]
@@ -264,83 +169,4 @@ fn a_warm_method_does_run_on_the_task_of_a_worker() {
         };
         scene.as_caller(async { tokio::time::timeout(LONG, runs_here).await }).unwrap();
     }
-}
-
-/// Counts the values that are recorded in the spans of requests.
-struct Marks;
-
-static MARKS: AtomicU32 = AtomicU32::new(0);
-
-impl<S: Subscriber + for<'a> LookupSpan<'a>> Layer<S> for Marks {
-    fn on_record(&self, id: &span::Id, _: &span::Record<'_>, context: Context<'_, S>) {
-        MARKS.fetch_add((context.span(id).unwrap().name() == "request").into(), SeqCst);
-    }
-}
-
-/// Returns the names of the current span and its parents, the outermost first.
-fn current_spans() -> String {
-    let names = Span::current().with_subscriber(|(id, subscriber)| {
-        let span = subscriber.downcast_ref::<Registry>().unwrap().span(id).unwrap();
-        span.scope().from_root().map(|span| span.name()).collect::<Vec<_>>().join(" ")
-    });
-    names.unwrap_or_default()
-}
-
-/// Returns the spans in which a call that fails and a message have run.
-fn spans_of_methods(scene: &Scene<'_>, of_remote: &str) -> String {
-    // A span ends at its process. Only its trace context goes on.
-    if scene.way.route.is_remote() {
-        return of_remote.into();
-    }
-    let (log, callee, awaits) = (Log::default(), scene.callee.clone(), scene.way.kind == Kind::Async);
-    let fails = |log: Log| {
-        Script::new(async move {
-            log.note(current_spans());
-            if awaits {
-                task::yield_now().await;
-                log.note(current_spans());
-            }
-            Err("handled by the caller".into())
-        })
-    };
-    let (called, sent) = (fails(log.clone()), fails(log.clone()));
-    let request = async move {
-        callee.call(called).await.unwrap_err();
-        callee.cast(sent).await;
-        callee.call(Script::default()).await.unwrap();
-    };
-    scene.as_caller(request.instrument(info_span!("request", otel.status_code = tracing::field::Empty)));
-    let mut seen = log.entries();
-    seen.dedup();
-    seen.join(", ")
-}
-
-fn subscribe(filter: Targets) {
-    tracing::subscriber::set_global_default(Registry::default().with(Marks).with(filter)).unwrap();
-}
-
-#[test]
-fn the_span_of_the_caller_is_the_parent() {
-    in_own_process(|| {
-        subscribe(Targets::new().with_default(Level::INFO));
-        in_all_ways(KINDS, CALLERS, "request", |scene| spans_of_methods(scene, "request"));
-    });
-}
-
-#[test]
-fn the_span_of_a_call_stands_between_its_caller_and_its_method() {
-    in_own_process(|| {
-        subscribe(Targets::new().with_default(Level::INFO).with_target("distributed_actor", Level::DEBUG));
-        in_all_ways(KINDS, CALLERS, "request actor_call", |scene| spans_of_methods(scene, "request actor_call"));
-        assert_eq!(MARKS.load(SeqCst), 0);
-    });
-}
-
-#[test]
-fn an_error_does_not_mark_the_span_of_the_caller() {
-    in_own_process(|| {
-        subscribe(Targets::new().with_target("local", Level::DEBUG).with_target("distributed_actor", LevelFilter::OFF));
-        in_all_ways(KINDS, &[Caller::Worker], "request", |scene| spans_of_methods(scene, "request"));
-        assert_eq!(MARKS.load(SeqCst), 0);
-    });
 }

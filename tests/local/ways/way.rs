@@ -2,15 +2,18 @@
 
 use std::{thread, time::Duration};
 
-use distributed_actor::{ActorRef, CallError, Dispatcher, Node, SpawnOptions};
+use distributed_actor::{ActorRef, CallError, Node};
 use futures::{FutureExt, future::BoxFuture};
 use tokio::{
     runtime::{Builder, Runtime},
     task::LocalSet,
 };
 
-use super::probe::{Probe, Script, Scripted};
-use crate::scheduling::block_on;
+use super::{
+    probe::{Probe, Script, Scripted},
+    routes::{self, ROUTES},
+};
+use crate::block_on::block_on;
 
 /// The longest wait for what has to happen.
 pub(super) const LONG: Duration = Duration::from_secs(20);
@@ -35,6 +38,7 @@ pub(super) enum Age {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq)]
+#[allow(dead_code, reason = "each test program has some of the routes")]
 pub(super) enum Route {
     Local,
     Remote,
@@ -53,21 +57,6 @@ pub(super) enum Route {
 }
 
 impl Route {
-    /// Returns the routes whose features are enabled.
-    pub(super) fn all() -> impl Iterator<Item = Self> {
-        let core = [
-            Self::Local,
-            Self::Remote,
-            Self::Protocol,
-            Self::LocalMethod,
-            Self::Dispatcher,
-            Self::BlockingDispatcher,
-            Self::Pool,
-            Self::Reserved,
-        ];
-        core.into_iter().chain([Self::Member, Self::Entity].into_iter().filter(|_| cfg!(feature = "optional")))
-    }
-
     pub(super) fn is_remote(self) -> bool {
         matches!(self, Self::Remote | Self::Member)
     }
@@ -119,7 +108,7 @@ pub(super) fn in_all_ways(kinds: &[Kind], callers: &[Caller], expected: &str, sc
         wrong
     };
     let wrong: Vec<_> = thread::scope(|scope| {
-        let threads = Vec::from_iter(Route::all().map(|route| scope.spawn(move || by(route))));
+        let threads = Vec::from_iter(ROUTES.into_iter().map(|route| scope.spawn(move || by(route))));
         threads.into_iter().flat_map(|ran| ran.join().unwrap()).collect()
     });
     assert!(wrong.is_empty(), "expected {expected}, but: {wrong:#?}");
@@ -140,13 +129,7 @@ impl Stage {
         let [runtime, of_client] = [workers, 1].map(|workers| {
             Builder::new_multi_thread().worker_threads(workers).thread_stack_size(STACK).enable_all().build().unwrap()
         });
-        let builder = Node::builder().listen("mem://?").call_timeout(LONG);
-        let builder = match route {
-            Route::Member => builder.join(None::<&str>),
-            #[cfg(feature = "optional")]
-            Route::Entity => builder.entities::<Probe>(distributed_actor::MemoryStore::new()),
-            _ => builder,
-        };
+        let builder = routes::builder(route).listen("mem://?").call_timeout(LONG);
         let node = runtime.block_on(builder.start()).unwrap();
         let client = of_client.block_on(Node::builder().call_timeout(LONG).start()).unwrap();
         client.introduce(node.id(), node.addresses());
@@ -155,26 +138,7 @@ impl Stage {
 
     pub(super) fn scene(&self, way: Way) -> Scene<'_> {
         let _runtime = self.runtime.enter();
-        let on = |dispatcher| self.node.spawn_with(Probe::default(), SpawnOptions::new().dispatcher(&dispatcher));
-        let near = match way.route {
-            Route::Dispatcher => on(Dispatcher::new()),
-            Route::BlockingDispatcher => on(Dispatcher::blocking().unwrap()),
-            #[cfg(feature = "optional")]
-            Route::Entity => {
-                use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
-                static KEYS: AtomicU32 = AtomicU32::new(0);
-                self.node.entity(KEYS.fetch_add(1, Relaxed).to_string())
-            }
-            Route::Pool => self.node.spawn_pool(1, Probe::default),
-            Route::Reserved => {
-                let (probe, reserved) = self.node.reserve::<Probe>();
-                probe.whole(Script::default()).send().unwrap();
-                reserved.spawn(Probe::default());
-                probe
-            }
-            _ => self.node.spawn(Probe::default()),
-        };
-        let near = Callee { probe: near, kind: way.kind, route: way.route };
+        let near = Callee { probe: routes::spawn(&self.node, way.route), kind: way.kind, route: way.route };
         let callee = match way.route {
             Route::Remote | Route::Member => {
                 Callee { probe: self.client.resolve(near.probe.id()).unwrap(), ..near.clone() }

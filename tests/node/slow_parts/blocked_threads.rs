@@ -1,75 +1,16 @@
 //! A method that has proved short, and then blocks its thread.
 
-use std::{fmt::Debug, pin::pin, time::Duration};
+use std::time::Duration;
 
 use bytes::Bytes;
-use distributed_actor::{Limits, Node, NodeBuilder, SystemError};
-use futures::{FutureExt, future::join_all};
-use tokio::{
-    runtime::{Builder, Runtime},
-    time::sleep,
+use distributed_actor::SystemError;
+use futures::future::join_all;
+
+use super::{
+    part::{CONSTRUCTOR, Part, Placed, eventually, place},
+    scene::{Scene, prove_short},
 };
-
-use super::part::{CONSTRUCTOR, Latch, Part, Placed, TCP, eventually, place};
 use crate::support::{LONG, system};
-
-const SILENCE: Duration = Duration::from_millis(1500);
-
-/// A server with a runtime of its own, which nothing but its client wakes.
-struct Scene {
-    server: Node,
-    client: Node,
-    slow: Placed,
-    other: Placed,
-    runtime: Option<Runtime>,
-}
-
-impl Scene {
-    async fn new(configure: fn(NodeBuilder) -> NodeBuilder) -> Self {
-        let mut limits = Limits::default();
-        (limits.ping_interval, limits.silence_max) = (SILENCE / 10, SILENCE);
-        let runtime = Builder::new_multi_thread().worker_threads(4).enable_all().build().unwrap();
-        let builder = Node::builder().listen(TCP).limits(limits.clone());
-        let server = runtime.spawn(configure(builder).start()).await.unwrap().unwrap();
-        let client = Node::builder().limits(limits).start().await.unwrap();
-        let (slow, other) = (place(&server, &client), place(&server, &client));
-        slow.remote.work(false).await.unwrap();
-        prove_short(&slow.shared.latch, || slow.local.work(false)).await;
-        Self { server, client, slow, other, runtime: Some(runtime) }
-    }
-
-    /// Checks that another actor answers while the latch blocks, and that the connection outlasts the limit for silence.
-    async fn others_go_on(&self, latch: &Latch) {
-        let mut lost = pin!(self.client.watch_node(self.server.id()));
-        eventually(|| latch.blocks()).await;
-        for pause in [Duration::ZERO, SILENCE + SILENCE / 5] {
-            sleep(pause).await;
-            self.other.remote.work(false).await.unwrap();
-            self.other.remote.nap().await.unwrap();
-        }
-        assert!(latch.blocks());
-        assert_eq!((&mut lost).now_or_never(), None);
-        latch.open();
-    }
-}
-
-/// Calls a method until it runs on the task that has the call. On a machine where it never does, it is simply queued.
-///
-/// Local calls do this best: without optimization, sending the reply takes longer than a short method may.
-async fn prove_short<F: Future<Output = Result<T, E>>, T, E: Debug>(latch: &Latch, call: impl Fn() -> F) {
-    for round in 0..2000 {
-        call().await.unwrap();
-        if round > 50 && latch.is_passed_inline() {
-            break;
-        }
-    }
-}
-
-impl Drop for Scene {
-    fn drop(&mut self) {
-        self.runtime.take().unwrap().shutdown_background();
-    }
-}
 
 #[tokio::test]
 async fn a_call_that_blocks_holds_up_only_its_actor_whose_calls_keep_their_order() {
@@ -143,20 +84,6 @@ async fn a_method_that_blocks_its_callers_task_holds_up_no_connection() {
     eventually(|| listener.shared.lines() == [7]).await;
     scene.others_go_on(&scene.slow.shared.latch).await;
     caller.await.unwrap().unwrap();
-}
-
-#[cfg(feature = "optional")]
-#[tokio::test]
-async fn a_member_of_a_cluster_loses_only_one_of_its_own_threads_to_methods_that_block() {
-    let scene = Scene::new(|builder| builder.join(None::<&str>)).await;
-    let second = place(&scene.server, &scene.client);
-    prove_short(&second.shared.latch, || second.local.work(false)).await;
-    for part in [&scene.slow, &second] {
-        part.remote.work(true).send().unwrap();
-        eventually(|| part.shared.latch.blocks()).await;
-    }
-    scene.others_go_on(&scene.slow.shared.latch).await;
-    second.shared.latch.open();
 }
 
 #[tokio::test]

@@ -4,10 +4,7 @@ mod blocked_threads;
 mod departed_clients;
 mod other_threads;
 mod part;
-#[cfg(all(feature = "optional", target_os = "linux"))]
-mod paused_processes;
-#[cfg(feature = "optional")]
-mod restarts;
+mod scene;
 mod slow_callee;
 mod slow_shutdown;
 mod stuck_actors;

@@ -9,7 +9,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use distributed_actor::{ActorId, ActorRef, Context, Group, Node, Streaming, Terminated, distributed_actor};
+use distributed_actor::{ActorId, ActorRef, Context, Group, Limits, Node, Streaming, Terminated, distributed_actor};
 use tokio::{sync::Semaphore, task, time::sleep};
 
 use crate::support::LONG;
@@ -240,4 +240,11 @@ pub(super) async fn eventually(mut done: impl FnMut() -> bool) {
         assert!(Instant::now() < end, "it did not come to pass");
         sleep(Duration::from_millis(2)).await;
     }
+}
+
+/// Returns limits with which a shutdown soon stops waiting for calls.
+pub(super) fn impatient() -> Limits {
+    let mut limits = Limits::default();
+    limits.drain_time_max = Duration::from_millis(100);
+    limits
 }

@@ -4,4 +4,5 @@ mod browser;
 mod certificates;
 mod conformance;
 mod conformance_secure;
+mod siege;
 mod strangers;
