@@ -133,9 +133,9 @@ fn five_percent_packet_loss_causes_no_false_deaths() {
 /// The shapes are two halves, a bridge and a ring.
 #[test]
 fn after_a_partition_of_any_shape_all_see_all_again() {
-    let seeds = actor_testkit::seeds(100).end;
+    let seeds = actor_testkit::seeds(100);
     let mut longest = Duration::ZERO;
-    for seed in 0..seeds {
+    for seed in seeds.clone() {
         let mut simulation = cluster(seed, 5);
         for one in 0..5_usize {
             for other in 0..5 {
@@ -156,7 +156,7 @@ fn after_a_partition_of_any_shape_all_see_all_again() {
         let again = again.unwrap_or_else(|| panic!("seed {seed}: not again"));
         longest = longest.max(again);
     }
-    println!("figure: {seeds} partitions of 5: all see all again within {longest:?}");
+    println!("figure: seeds {seeds:?}, partitions of 5: all see all again within {longest:?}");
     assert!(longest < seconds(10), "{longest:?}");
 }
 

@@ -40,9 +40,9 @@ fn together(shape: u64, one: usize, other: usize) -> bool {
 /// call runs twice, and every call that got a reply has run. `SEEDS` makes the test longer.
 #[tokio::test(start_paused = true)]
 async fn partitions_of_any_shape_heal_and_nothing_runs_twice() {
-    let seeds = actor_testkit::seeds(12).end;
+    let seeds = actor_testkit::seeds(12);
     let (mut longest_call, mut longest_view) = (Duration::ZERO, Duration::ZERO);
-    for seed in 0..seeds {
+    for seed in seeds.clone() {
         let network = Network::seeded(seed);
         network.latency(Duration::from_millis(1));
         network.jitter(Duration::from_millis(3));
@@ -104,7 +104,7 @@ async fn partitions_of_any_shape_heal_and_nothing_runs_twice() {
         }
     }
     println!(
-        "figure: {seeds} partitions of 5 nodes: first call within {longest_call:?}, views within {longest_view:?}"
+        "figure: seeds {seeds:?}, partitions of 5 nodes: first call within {longest_call:?}, views within {longest_view:?}"
     );
     assert!(longest_call < Duration::from_secs(2), "{longest_call:?}");
 }

@@ -1,5 +1,5 @@
 //! Purses pay each other while members fail, the store fails, and clocks are a day apart. Or while queues are full, members
-//! are upgraded, and stores are restored. `ENTITY_SEEDS` sets the number of runs, and `ENTITY_FIRST_SEED` the first one.
+//! are upgraded, and stores are restored. `ENTITY_SEEDS` sets the number of runs, and `FIRST_SEED` the first one.
 
 use std::{sync::atomic::Ordering, time::Duration};
 
@@ -34,12 +34,16 @@ fn every_post_runs_despite_full_queues_upgrades_and_restores() {
 }
 
 pub(crate) fn for_seeds(count: u64, run: impl AsyncFn(u64)) {
-    let number = |name, default| std::env::var(name).map_or(default, |text| text.parse().unwrap());
-    let first: u64 = number("ENTITY_FIRST_SEED", 0);
-    for seed in first..first + number("ENTITY_SEEDS", count) {
+    for seed in seeds(count) {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().start_paused(true).build().unwrap();
         runtime.block_on(run(seed));
     }
+}
+
+/// Returns `count` seeds, unless `ENTITY_SEEDS` asks for another number.
+pub(crate) fn seeds(count: u64) -> std::ops::Range<u64> {
+    let first = actor_testkit::seeds(count).start;
+    first..first + std::env::var("ENTITY_SEEDS").map_or(count, |text| text.parse().unwrap())
 }
 
 async fn run(seed: u64) {

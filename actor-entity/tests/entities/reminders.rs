@@ -217,8 +217,7 @@ async fn reminders_are_called_whichever_member_cannot_read_them() {
 async fn reminders_take_effect_once_whatever_happens_to_the_members() {
     const ENTITIES: u32 = 10;
     const REMINDERS: u32 = 25;
-    let seeds = std::env::var("ENTITY_SEEDS").ok().and_then(|text| text.parse().ok()).unwrap_or(4);
-    for seed in 0..seeds {
+    for seed in crate::post_simulation::seeds(4) {
         let (network, store) = (Network::seeded(seed), Shaky::new(seed));
         network.latency(Duration::from_millis(1));
         let mut nodes = Vec::new();

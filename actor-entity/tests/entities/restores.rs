@@ -122,10 +122,7 @@ async fn a_folder_opens_again_after_a_node_that_was_shut_down_at_once() {
 
 #[test]
 fn tables_logs_and_cursors_stay_right_through_restores_upgrades_and_crashes() {
-    for seed in 0..std::env::var("ENTITY_SEEDS").map_or(4, |text| text.parse().unwrap()) {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().start_paused(true).build().unwrap();
-        runtime.block_on(simulate(seed));
-    }
+    crate::post_simulation::for_seeds(4, simulate);
 }
 
 const MEMBERS: usize = 2;

@@ -29,8 +29,7 @@ const FIRST_QUIET_KEY: usize = 2;
 
 /// Returns the seeds of the runs with faults, or of those without, which are a third of all.
 fn seeds(has_faults: bool) -> impl Iterator<Item = u64> {
-    let count: u64 = std::env::var("ENTITY_SEEDS").map_or(6, |text| text.parse().unwrap());
-    (0..count).filter(move |seed| (seed % 3 != 2) == has_faults)
+    crate::post_simulation::seeds(6).filter(move |seed| (seed % 3 != 2) == has_faults)
 }
 
 #[tokio::test(start_paused = true)]

@@ -11,16 +11,17 @@ use actor_testkit::{Scenario, in_own_process, seeds};
 /// To run more scenarios: `cargo run --release -p actor-testkit --example scenarios -- --seeds 20000`.
 #[test]
 fn the_invariants_hold_in_random_scenarios() {
-    in_own_process(|| run_scenarios(seeds(1000).end));
+    in_own_process(|| run_scenarios(seeds(1000)));
 }
 
-fn run_scenarios(count: u64) {
+fn run_scenarios(seeds: std::ops::Range<u64>) {
+    let count = seeds.end - seeds.start;
     let files = open_files();
-    let (next, troubled) = (AtomicU64::new(0), AtomicU64::new(0));
+    let (next, troubled) = (AtomicU64::new(seeds.start), AtomicU64::new(0));
     let run = || {
         loop {
             let seed = next.fetch_add(1, Ordering::Relaxed);
-            if seed >= count {
+            if seed >= seeds.end {
                 return;
             }
             match Scenario::seeded(seed).run() {

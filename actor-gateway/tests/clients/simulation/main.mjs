@@ -421,5 +421,5 @@ for (const [cases, socket] of /^\d+$/.test(SEEDS) ? [] : [[either, true], [eithe
     await check(`${name} (socket: ${socket})`, () => test(world, new Page(world, { socket }), { socket }));
   }
 }
-for (const seed of /^\d+$/.test(SEEDS) ? [+SEEDS] : Array(SEEDS === "all" ? 2000 : 100).keys()) await check(`seed ${seed}`, () => survives(seed));
+for (const seed of /^\d+$/.test(SEEDS) ? [+SEEDS] : Array.from({ length: SEEDS === "all" ? 2000 : 100 }, (_, index) => +(process.env.FIRST_SEED ?? 0) + index)) await check(`seed ${seed}`, () => survives(seed));
 if (!process.exitCode) console.log("all as expected");
