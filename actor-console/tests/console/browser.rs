@@ -1,23 +1,22 @@
 //! Opens the page in Chromium. `.ci/servers` runs these tests.
 //!
-//! The screenshots are in `target/console`. With `UPDATE_SCREENSHOT=1`, the one in `docs` is replaced.
+//! The screenshots are in `target/console`.
 
-use std::{net::SocketAddr, path::PathBuf, process::Stdio, time::Duration};
+use std::{path::PathBuf, process::Stdio, time::Duration};
 
 use actor_console::Console;
 use distributed_actor::{ActorRef, Node, distributed_actor, health::ProblemKind};
 use tokio::{
-    io::{AsyncBufReadExt, BufReader},
-    process::{Child, Command},
+    process::Command,
     time::{sleep, timeout},
 };
 
 use crate::{
-    common::get,
     shop::{Order, Switched, kinds, member, until},
+    snapshot,
 };
 
-/// Each view, and some of the text that it shows about the shop of `examples/console.rs`.
+/// Each view, and some of the text that it shows about the shop in `snapshot.json`.
 const VIEWS: [(&str, &[&str]); 8] = [
     ("overview", &["All 4 nodes are up", "Warehouse is stuck", "Busiest methods"]),
     ("methods", &["charge", "confirm", "99% within"]),
@@ -31,28 +30,12 @@ const VIEWS: [(&str, &[&str]); 8] = [
 
 /// Opens an address, and returns the page's elements once it has been open for some seconds of its own time.
 async fn open(url: &str, picture: &str, dark: bool) -> String {
-    // Longer for the documents, so that the charts have something to show.
-    open_for(if updates_screenshot() { 240_000 } else { 7000 }, url, picture, dark).await
-}
-
-/// Opens the graph of calls for longer and longer, until it has rates. They need two reports, which takes real time.
-async fn open_with_rates(url: &str) -> String {
-    for milliseconds in [30_000, 120_000, 480_000, 1_920_000] {
-        let page = open_for(milliseconds, url, "calls.png", false).await;
-        if page.contains("<text class=\"rate") {
-            return page;
-        }
-    }
-    panic!("the graph shows no rates");
-}
-
-async fn open_for(milliseconds: u32, url: &str, picture: &str, dark: bool) -> String {
     let folder = workspace().join("target/console");
     std::fs::create_dir_all(&folder).unwrap();
     let profile = tempfile::tempdir().unwrap();
     let mut browser = Command::new(std::env::var("CHROMIUM").unwrap_or_else(|_| "chromium".into()));
     browser.args(["--headless=new", "--no-sandbox", "--disable-gpu", "--hide-scrollbars", "--window-size=1360,760"]);
-    browser.arg(format!("--virtual-time-budget={milliseconds}")).arg("--dump-dom");
+    browser.arg("--virtual-time-budget=7000").arg("--dump-dom");
     browser.arg(format!("--user-data-dir={}", profile.path().display()));
     browser.arg(format!("--screenshot={}", folder.join(picture).display()));
     if dark {
@@ -63,56 +46,14 @@ async fn open_for(milliseconds: u32, url: &str, picture: &str, dark: bool) -> St
     String::from_utf8(output.stdout).unwrap()
 }
 
-fn updates_screenshot() -> bool {
-    std::env::var_os("UPDATE_SCREENSHOT").is_some()
-}
-
 fn workspace() -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("..")
-}
-
-/// Starts `examples/console.rs`, and returns the address of its console. The example ends when its input does.
-async fn start_shop() -> (Child, SocketAddr) {
-    // With these options, cargo uses what it has built for the tests.
-    let build = ["build", "--quiet", "--profile", "test", "--workspace", "--example", "console"];
-    let mut cargo = Command::new(env!("CARGO"));
-    // Build scripts watch these variables, and would run again.
-    let is_of_package = |name: &str| name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_");
-    for (name, _) in std::env::vars().filter(|(name, _)| is_of_package(name)) {
-        cargo.env_remove(name);
-    }
-    assert!(cargo.args(build).current_dir(workspace()).status().await.unwrap().success());
-    let mut shop = Command::new(std::env::current_exe().unwrap().with_file_name("../examples/console"));
-    shop.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::piped());
-    let mut shop = shop.kill_on_drop(true).spawn().unwrap();
-    let mut lines = BufReader::new(shop.stderr.take().unwrap()).lines();
-    let address = loop {
-        let line = lines.next_line().await.unwrap().expect("the example prints its address");
-        if let Some((_, url)) = line.split_once("http://") {
-            break url.split('/').next().unwrap().parse().unwrap();
-        }
-    };
-    (shop, address)
-}
-
-/// Waits until the warehouse and its clerk are stuck, and an actor has crashed.
-async fn something_has_happened(console: SocketAddr) {
-    loop {
-        let report = get(console, "/api/cluster").await.json();
-        let nodes = report["nodes"].as_array().unwrap();
-        let count = |list: &str| nodes.iter().filter_map(|node| node["snapshot"][list].as_array()).flatten().count();
-        if count("stuck") >= 2 && count("exits") > 0 {
-            return;
-        }
-        sleep(Duration::from_millis(100)).await;
-    }
 }
 
 #[tokio::test]
 #[ignore = "needs Chromium: see `.ci/servers`"]
 async fn each_view_shows_a_cluster_whose_actors_crash_and_block() {
-    let (_shop, address) = timeout(Duration::from_secs(300), start_shop()).await.expect("the example starts");
-    timeout(Duration::from_secs(60), something_has_happened(address)).await.expect("the mailer crashes");
+    let address = snapshot::serve().await;
     for (view, expected) in VIEWS {
         let url = format!("http://{address}/#/{view}");
         let page = open(&url, &format!("{view}.png"), false).await;
@@ -120,12 +61,9 @@ async fn each_view_shows_a_cluster_whose_actors_crash_and_block() {
             assert!(page.contains(text), "{view} does not show {text:?}: {page}");
         }
         if view == "calls" {
-            assert_labels_are_apart(&open_with_rates(&url).await);
+            assert_labels_are_apart(&page);
         }
         open(&url, &format!("{view}-dark.png"), true).await;
-    }
-    if updates_screenshot() {
-        std::fs::copy(workspace().join("target/console/overview.png"), workspace().join("docs/console.png")).unwrap();
     }
 }
 

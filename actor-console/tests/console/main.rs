@@ -11,6 +11,7 @@ mod health;
 mod prometheus;
 mod server;
 mod shop;
+mod snapshot;
 mod stored;
 mod telemetry;
 #[cfg(feature = "terminal")]
