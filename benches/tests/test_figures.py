@@ -96,18 +96,32 @@ class Figures(unittest.TestCase):
         text = " ".join((self.root / "README.md").read_text().split())
         self.assertRegex(text, r'\*\*kameo\*\* wins [^*]*"Sleeping barber: 50,000 actors queue for one"')
 
-    def test_the_speed_check_fails_from_five_percent(self):
+    def speed(self, count, recorded, released, fails_with=None):
         file = self.root / "benches/data/instructions.json"
         data = json.loads(file.read_text())
+        data["figures"]["count-local"]["distributed-actor"] = [recorded]
+        file.write_text(json.dumps(data))
+        (self.root / "benches/released.toml").write_text(f'version = "1.0.0"\n[counts]\n{released}')
+        (self.root / "benches/sources/count_instructions.py").write_text(f"print('count-local\\tdistributed-actor\\t{count}')")
+        self.figures("speed", "count-local", fails_with=fails_with)
+
+    def count_without_building(self):
         self.replace("benches/tables.toml", 'build = "cargo build --quiet --profile counted', 'build = ":')
         self.replace("benches/tables.toml", '"getconf GNU_LIBC_VERSION", "valgrind --version | tr - \' \'"', "")
-        data["figures"]["count-local"]["distributed-actor"] = [1000]
-        file.write_text(json.dumps(data))
-        for count, error in [(500, None), (1049, None), (1050, "count-local: at least 5% more")]:
-            (self.root / "benches/sources/count_instructions.py").write_text(
-                f"print('count-local\\tdistributed-actor\\t{count}')"
-            )
-            self.figures("speed", "count-local", fails_with=error)
+
+    def test_the_speed_check_fails_from_five_percent(self):
+        self.count_without_building()
+        for count, error in [(500, None), (1049, None), (1050, "count-local: at least 5% more instructions than at")]:
+            self.speed(count, 1000, "count-local = 2000", fails_with=error)
+
+    def test_new_records_do_not_hide_a_rise_since_the_release(self):
+        self.count_without_building()
+        self.speed(1049, 1049, "count-local = 1000")
+        self.speed(1050, 1050, "count-local = 1000", fails_with="than in release 1.0.0")
+        self.speed(1050, 1050, 'count-local = { count = 1000, reason = " " }', fails_with="than in release")
+        self.speed(1050, 1050, 'count-local = { count = 1000, reason = "a check" }')
+        self.speed(1200, 1050, 'count-local = { count = 1000, reason = "a check" }', fails_with="than at commit")
+        self.speed(1000, 1000, "", fails_with="lacks count-local")
 
 
 if __name__ == "__main__":
