@@ -19,25 +19,9 @@ jobs:
     timeout-minutes: 90
     steps:
       - uses: actions/checkout@v4
-        with:
-          fetch-depth: 0 # the releases are built from the history
       - run: rustup toolchain install stable --profile minimal --component clippy,rustfmt && rustup default stable
-      # As root, which installs the servers and makes network namespaces.
+      # As root, which installs what the gate needs.
       - run: git config --global --add safe.directory "$PWD" && sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" .ci/run
-        env:
-          CHROMIUM: google-chrome
-
-  by-name:
-    # What does not fit into the gate's hour.
-    strategy:
-      fail-fast: false
-      matrix:
-        step: [benches, features, fuzz, imitated, imitated_workspace, loom, minimal, newest, oldest, package, pages, systems]
-    runs-on: ubuntu-latest
-    timeout-minutes: 60
-    steps:
-      - uses: actions/checkout@v4
-      - run: git config --global --add safe.directory "$PWD" && sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" .ci/run ${{ matrix.step }}
 
   other-systems:
     strategy:
