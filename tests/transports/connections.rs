@@ -9,7 +9,7 @@ use std::{
     task::{Context, Poll},
 };
 
-use actor_testkit::{CapturedLog, in_own_process};
+use actor_testkit::{CapturedLog, in_own_process, poll_then_drop};
 use async_trait::async_trait;
 use bytes::{Bytes, BytesMut};
 use distributed_actor::{

@@ -8,11 +8,7 @@ use std::{
 
 use actor_testkit::Network;
 use distributed_actor::{ActorRef, CallError, Node, NodeBuilder, SystemError};
-use futures::FutureExt;
-use tokio::{
-    sync::oneshot,
-    time::{sleep, timeout},
-};
+use tokio::time::{sleep, timeout};
 
 use super::probe::{Hooked, Log, Loose, Probe, Script, Scripted};
 use crate::isolated::isolated_in_virtual_time;

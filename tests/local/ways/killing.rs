@@ -4,8 +4,7 @@ use actor_testkit::Network;
 use distributed_actor::{
     ActorRef, Exit, ExitReason, Outcome, SpawnOptions, SystemError, Terminated, system::RestartableActor,
 };
-use futures::future::join;
-use tokio::{sync::oneshot, time::sleep};
+use tokio::time::sleep;
 
 use super::{
     probe::{Log, Script, Scripted},

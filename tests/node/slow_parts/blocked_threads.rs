@@ -5,6 +5,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use distributed_actor::SystemError;
 use futures::future::join_all;
+use tokio::time::sleep;
 
 use super::{
     part::{CONSTRUCTOR, Part, Placed, eventually, place},
