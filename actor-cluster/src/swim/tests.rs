@@ -26,7 +26,7 @@ fn cluster(seed: u64, size: usize) -> Simulation {
 fn a_silence_of_three_seconds_is_not_shown() {
     for seed in actor_testkit::seeds(50) {
         let mut simulation = cluster(seed, 2 + seed as usize % 8);
-        simulation.run(Duration::from_millis(seed * 37));
+        simulation.run(Duration::from_millis(seed % 50 * 37));
         simulation.freeze(1, seconds(3));
         let others: Vec<_> = simulation.numbers().into_iter().filter(|number| *number != 1).collect();
         let shown = simulation.run_until(seconds(20), |simulation| {

@@ -348,7 +348,7 @@ async fn a_member_that_has_just_started_does_not_take_a_name_from_its_holder() {
         }
         let holder = nodes[0].spawn(Listener::default());
         let claim = Registry::of(&nodes[0]).unwrap().claim("king", &holder).unwrap();
-        sleep(Duration::from_millis(700 + seed * 300)).await;
+        sleep(Duration::from_millis(700 + seed % 40 * 300)).await;
         let late = network.node_with(|builder| builder.join(contacts)).await;
         let registry = Registry::of(&late).unwrap();
         let rival = late.spawn(Listener::default());

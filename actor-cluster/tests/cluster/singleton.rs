@@ -166,7 +166,7 @@ async fn members_that_cannot_reach_each_other_never_run_two_singletons_at_once()
         for (one, other) in pairs {
             network.partition(&nodes[rest[*one]], &nodes[rest[*other]]);
         }
-        sleep(Duration::from_millis(seed * 100)).await;
+        sleep(Duration::from_millis(seed % 9 * 100)).await;
         network.crash(&nodes[host]);
         sleep(Duration::from_secs(30)).await;
         network.heal();

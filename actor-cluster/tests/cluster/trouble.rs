@@ -242,7 +242,7 @@ async fn a_partition_at_any_moment_of_a_claim_leaves_one_holder() {
         sleep(Duration::from_millis(seed % 10)).await;
         network.partition(&nodes[0], &nodes[1]);
         network.partition(&nodes[0], &nodes[2]);
-        sleep(Duration::from_secs(seed)).await;
+        sleep(Duration::from_secs(seed % 30)).await;
         network.heal();
         let mut held = Vec::new();
         for claim in claims {

@@ -54,7 +54,7 @@ async fn run(seed: u64) {
     let idle = Duration::from_millis([50, 500, 60_000][random.below(3)]);
     let lines: Vec<_> = (0..MEMBERS).map(|_| store.other_line()).collect();
     let member = |one: usize| {
-        let purses = lines[one].entities::<Purse>().idle(idle).clock_ahead(DAY * ((seed as u32 + one as u32) % 3));
+        let purses = lines[one].entities::<Purse>().idle(idle).clock_ahead(DAY * ((seed % 3 + one as u64) as u32 % 3));
         move |builder: NodeBuilder| builder.join(["sim://node0", "sim://node1"]).entities(purses)
     };
     let mut nodes = Vec::new();
