@@ -13,7 +13,7 @@ STEPS = """
 release=(one two three)
 title+=([one]=One [two]=Two [three]=Three)
 one() { echo one >> target/ran; }
-two() { [[ ! -e target/broken ]]; echo two >> target/ran; }
+two() { choose_seed; [[ ! -e target/broken ]]; echo two >> target/ran; }
 three() { echo three >> target/ran; }
 """
 
@@ -46,8 +46,10 @@ class Release(unittest.TestCase):
         (self.root / "target/broken").touch()
         self.assertEqual(self.release(), (1, ["one", "three"]))
         self.assertRegex(self.printed, r"two +FAILED")
+        seed = re.search(r"FIRST_SEED=\d+ ", self.printed)[0]
         (self.root / "target/broken").unlink()
         self.assertEqual(self.release(), (0, ["two"]))
+        self.assertIn(seed, self.printed)
 
     def test_another_commit_or_a_changed_file_repeats_all_steps(self):
         self.release()
@@ -55,15 +57,15 @@ class Release(unittest.TestCase):
         self.assertEqual(self.release(), (0, ["one", "two", "three"]))
         (self.root / "new").touch()
         for _ in range(2):
-            self.assertEqual(self.release(), (0, ["one", "two", "three"]))
+            self.assertEqual(self.release(), (1, ["one", "two", "three"]))
 
     def test_going_on_at_a_step_lists_the_earlier_ones_with_their_commits(self):
         self.assertEqual(self.release("three"), (1, ["three"]))
         self.release()
         first = self.git("rev-parse", "--short", "HEAD")
         self.git("commit", "--allow-empty", "--message=Next")
-        self.assertEqual(self.release("two"), (0, ["two", "three"]))
-        self.assertRegex(self.printed, rf"one +passed +{first} +\d+ s")
+        self.assertEqual(self.release("two"), (1, ["two", "three"]))
+        self.assertRegex(self.printed, rf"one +stale +{first} +\d+ s")
 
     def test_each_step_is_in_the_gate_or_in_the_release_check(self):
         text = (CI / "gate").read_text() + (CI / "release").read_text()

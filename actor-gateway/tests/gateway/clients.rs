@@ -129,16 +129,11 @@ pub(crate) fn packages(name: &str) -> PathBuf {
 
 /// Returns Python with the packages for gRPC.
 pub(crate) async fn python() -> PathBuf {
-    static INSTALLED: tokio::sync::OnceCell<()> = tokio::sync::OnceCell::const_new();
     let folder = packages("gateway-python");
-    let python = folder.join("bin/python");
-    let install = async || {
-        run(&folder, "python3", &["-m", "venv", "."]).await.unwrap();
-        let arguments = ["-m", "pip", "install", "-q", "grpcio-reflection", "grpcio-status", "grpcio-tools"];
-        run(&folder, &python, &arguments).await.unwrap();
-    };
-    INSTALLED.get_or_init(install).await;
-    python
+    // Tests in other processes use the same folder.
+    let install = "python3 -m venv . && bin/python -m pip install -q grpcio-reflection grpcio-status grpcio-tools";
+    run(&folder, "flock", &[".", "sh", "-c", install]).await.unwrap();
+    folder.join("bin/python")
 }
 
 #[tokio::test(flavor = "multi_thread")]
