@@ -39,7 +39,7 @@ pub use self::{
     cell::any_local::execute_distributed_target,
     durable::{
         entity_context::{EntitySystem, Posting},
-        exactly_once::ExactlyOnce,
+        exactly_once::{ExactlyOnce, calendar_distance},
         pending_change::PendingChange,
         post::{Effects, Post, PostAddress, Signature, StoredValues},
         presence::Presence,

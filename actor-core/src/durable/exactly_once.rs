@@ -7,7 +7,7 @@ use std::{
     pin::Pin,
     sync::Arc,
     task::{Context as TaskContext, Poll},
-    time::Duration,
+    time::{Duration, SystemTime},
 };
 
 use actor_wire::now;
@@ -19,7 +19,7 @@ use super::fingerprint::{fingerprint, of_other_versions, stable_hash};
 use crate::{
     ActorSystem, Arguments, BoxFuture, Call, CallError, CallResult, Callable, CodecError, DecodeContext, FailureOf,
     InvocationDecoder, Method, MethodInfo, NameTable, Never, OnceId, OnceKey, OnceReply, Outcome, Pauses, RemoteCall,
-    Repeat, Reply, RequirementOf, SpawnSystem, SystemError, SystemFailure, Target,
+    Repeat, Reply, RequirementOf, SpawnSystem, SystemError, SystemFailure, Target, calendar_time,
     call::{
         self, CallOptions,
         any_call::{AnyCall, MethodFacts, TypedCall},
@@ -65,7 +65,8 @@ impl<'a, M: Method<A>, A: ?Sized + Callable> Call<'a, M, A> {
     /// For other actors, the call is repeated only if it was not executed.
     ///
     /// If the entity's store fails until the deadline, the call fails with [`SystemError::Storage`]. A call that may
-    /// have run is repeated for at most an hour, because an entity does not keep results forever.
+    /// have run is repeated for at most an hour, because an entity does not keep results forever. It then fails with the
+    /// outcome `Unknown`. The time counts in which the machine sleeps, or by which its clock is set.
     ///
     /// If the method returns a [`Delegated`](crate::Delegated) reply that fails, its changes stay, and the call fails
     /// without being repeated.
@@ -256,9 +257,14 @@ async fn repeat_untyped<S: ActorSystem>(
     let (mut pending, mut pauses) = (UnansweredCall::new(system, id, given), Pauses::OF_CALLS);
     #[cfg(feature = "keys")]
     let mut fingerprints = None;
-    let (mut may_have_run, mut of_store) = (false, None);
+    // `first_run` is when the first attempt began that may have run.
+    let (mut first_run, mut of_store) = (None, None);
     loop {
-        let begun = now();
+        let (begun, on_calendar) = (now(), calendar_time());
+        // The clock of deadlines stands still while the machine sleeps.
+        if first_run.is_some_and(|first| calendar_distance(first, on_calendar) > REPEAT_TIME_MAX) {
+            return Err(SystemError::Deadline { after: REPEAT_TIME_MAX, outcome: Outcome::Unknown }.into());
+        }
         let ended = if callee.local().is_some() {
             call_here(repeated, method, system, pending.id(), opened.clone()).await
         } else {
@@ -275,10 +281,10 @@ async fn repeat_untyped<S: ActorSystem>(
             poll_fn(|cx| reply.as_mut().poll_result(cx, call.result())).await
         };
         let Err(error) = ended else { return Ok(()) };
-        may_have_run |= error.outcome() != Outcome::NotExecuted;
-        if may_have_run {
-            deadline = deadline.min(begun + REPEAT_TIME_MAX);
+        if first_run.is_none() && error.outcome() != Outcome::NotExecuted {
+            (first_run, deadline) = (Some(on_calendar), deadline.min(begun + REPEAT_TIME_MAX));
         }
+        let may_have_run = first_run.is_some();
         let known = (&error as &dyn Any).downcast_ref::<SystemError>();
         // Another version of the program may have made the same call.
         #[cfg(feature = "keys")]
@@ -313,6 +319,13 @@ async fn repeat_untyped<S: ActorSystem>(
         }
         system.sleep_until(now() + pauses.take()).await;
     }
+}
+
+/// Returns the time between two readings of the calendar. A clock that was set back may hide a sleep, so that counts, too.
+#[doc(hidden)]
+#[must_use]
+pub fn calendar_distance(one: SystemTime, other: SystemTime) -> Duration {
+    other.duration_since(one).unwrap_or_else(|back| back.duration())
 }
 
 /// Returns the id of a call that its caller identifies itself.

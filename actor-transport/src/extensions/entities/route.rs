@@ -3,9 +3,13 @@
 use std::{
     sync::{Arc, Mutex, atomic::Ordering},
     task::{Context, Poll, Waker},
+    time::Duration,
 };
 
-use actor_core::{ActorId, AnyLocal, BoxFuture, IncomingCall, MethodInfo, NodeId, Outcome, RemoteCall, SystemError};
+use actor_core::{
+    ActorId, AnyLocal, BoxFuture, IncomingCall, MethodInfo, NodeId, Outcome, RemoteCall, SystemError,
+    calendar_distance, calendar_time,
+};
 use actor_entity::EntityId;
 use actor_wire::{lock, now};
 use tokio::sync::oneshot;
@@ -33,6 +37,10 @@ use crate::{
         system::NodeHandler,
     },
 };
+
+/// How long an attempt of a call that takes effect once may wait for its entity. Its caller then has to check again that
+/// the entity still remembers the earlier attempts. It does so for two hours, and the caller repeats for one.
+const ATTEMPT_WAIT_MAX: Duration = Duration::from_secs(30 * 60);
 
 impl Whereabouts {
     /// Records that a node has sent a reference to the entity.
@@ -260,7 +268,15 @@ async fn send_to_entity(
     let (node, id, sent) = (Node::without_guard(inner.clone()), route.id.clone(), options.clone());
     let bytes = recorded.length();
     let copy = move || RoutedCall { target, method, arguments: recorded.copy(), options: sent.clone() };
-    let send = Box::new(move |to| send(node.clone(), &id, to, copy()));
+    // On the calendar, because the machine may sleep meanwhile.
+    let begun = options.once.map(|_| calendar_time());
+    let send = Box::new(move |to| -> Sending {
+        if begun.is_some_and(|begun| calendar_distance(begun, calendar_time()) > ATTEMPT_WAIT_MAX) {
+            let what = format!("the call has waited too long until {id} was found").into();
+            return Box::pin(std::future::ready(Err(SystemError::Overloaded { what })));
+        }
+        send(node.clone(), &id, to, copy())
+    });
     EntityRequest { inner, route, is_one_way, bytes, send }.reach(&options).await
 }
 
