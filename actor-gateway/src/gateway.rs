@@ -99,6 +99,8 @@ impl Gateway {
 
     /// Exposes an actor under this name by a reference to it. The actor may live on any node, or be an entity.
     ///
+    /// The calls of all clients carry the reference's [credential](ActorRef::with_credential).
+    ///
     /// All actors whose names are not listed become unreachable, as with [`expose`](Self::expose).
     #[must_use]
     pub fn expose_actor<A: MethodList<System = Node> + ?Sized>(
@@ -107,7 +109,7 @@ impl Gateway {
         actor: &ActorRef<A>,
     ) -> Self {
         // The reference must not keep the gateway's node open.
-        let actor = if actor.is_local() { actor.clone() } else { ActorRef::remote(&self.node, *actor.id()) };
+        let actor = if actor.is_local() { actor.clone() } else { ActorRef::with_system(actor, &self.node) };
         self.expose_found(name, move || Some(actor.clone()))
     }
 
@@ -439,6 +441,10 @@ impl Gateway {
     ///
     /// That server handles connections and TLS. Its own web pages may call. Clients have their addresses if axum adds
     /// `ConnectInfo<SocketAddr>`. Most gRPC clients take no prefix, so mount it as the fallback for them.
+    ///
+    /// If the process is short of open files, the gateway refuses new sockets and subscriptions with 503, and closes each
+    /// connection of HTTP/1.1 after its answer. Only the server can limit connections that send the gateway no request,
+    /// and those of HTTP/2.
     ///
     /// # Errors
     /// Those of [`serve`](Self::serve), for an address that other machines can reach.

@@ -17,8 +17,9 @@ use super::{
     spans,
 };
 use crate::{
-    ActorRef, ActorSystem, BoxFuture, Call, CallError, Callable, DecodeContext, DecoderOf, ErrorType, HandlerOf, IdOf,
-    IncomingCall, Method, MethodInfo, MethodTypes, Permit, RemoteCall, Reply, ResultHandler, SystemError,
+    ActorRef, ActorSystem, BoxFuture, Call, CallError, Callable, Credential, DecodeContext, DecoderOf, ErrorType,
+    HandlerOf, IdOf, IncomingCall, Method, MethodInfo, MethodTypes, Permit, RemoteCall, Reply, ResultHandler,
+    SystemError,
     system::{
         instance::{Instance, info_of},
         method::types_of,
@@ -101,6 +102,13 @@ impl<S: ActorSystem> AnyRef<S> {
         self.0.id()
     }
 
+    /// Returns the reference's credential, for a caller that passes calls on in encoded form.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn credential(&self) -> Option<&Credential> {
+        self.0.credential()
+    }
+
     /// Returns the methods that can be called, and the types of their arguments and results.
     #[must_use]
     pub fn methods(&self) -> Vec<(&'static MethodInfo, MethodTypes)> {
@@ -141,6 +149,7 @@ impl<S: ActorSystem> fmt::Debug for AnyRef<S> {
 /// An `ActorRef` without its type.
 trait AnyTarget<S: ActorSystem>: Send + Sync {
     fn id(&self) -> &S::ActorId;
+    fn credential(&self) -> Option<&Credential>;
     fn methods(&self) -> Vec<(&'static MethodInfo, MethodTypes)>;
     fn decode_error(&self, method: &MethodInfo, body: Bytes, context: &DecodeContext) -> Option<AnyError>;
     fn call(
@@ -155,6 +164,10 @@ trait AnyTarget<S: ActorSystem>: Send + Sync {
 impl<A: MethodList + ?Sized> AnyTarget<A::System> for ActorRef<A> {
     fn id(&self) -> &IdOf<A> {
         self.id()
+    }
+
+    fn credential(&self) -> Option<&Credential> {
+        self.target().credential()
     }
 
     fn methods(&self) -> Vec<(&'static MethodInfo, MethodTypes)> {

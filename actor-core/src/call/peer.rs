@@ -86,15 +86,16 @@ impl Peer {
     }
 
     /// Returns the IP address that the node has connected from. `None` for a transport without such addresses, and for a
-    /// relayed connection.
+    /// relayed connection. In a call through a gateway, this is the client's address, if the gateway knows it.
     #[must_use]
     pub fn ip(&self) -> Option<IpAddr> {
-        let address = self.address();
+        let address = self.address().trim_start_matches("http://");
         address
             .parse()
             .or_else(|_| address.parse().map(|socket: SocketAddr| socket.ip()))
             .ok()
             .map(|ip| ip.to_canonical())
+            .filter(|ip| !ip.is_unspecified())
     }
 
     /// Returns the id of the user that runs the node, if it has connected over a Unix socket.

@@ -105,6 +105,13 @@ impl<A: ?Sized + Callable> ActorRef<A> {
         Self::from_target(this.target().clone().with_credential(Some(Credential::new(credential.as_ref()))))
     }
 
+    /// Returns the same reference, whose remote calls go through `system`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_system(this: &Self, system: &A::System) -> Self {
+        Self::from_target(this.target().with_system(system.clone()))
+    }
+
     /// Returns a reference that does not keep the actor alive.
     ///
     #[doc = include_str!("../examples/downgrade.md")]

@@ -46,6 +46,13 @@ impl<A: ?Sized + Callable> Target<A> {
         Self(TargetPlace::Remote(Arc::new(RemoteTarget { id, system, hold, home, credential })))
     }
 
+    /// Returns the target with another handle of a system. One that is always local stays as it is.
+    pub(crate) fn with_system(&self, system: A::System) -> Self {
+        let TargetPlace::Remote(remote) = &self.0 else { return self.clone() };
+        let (id, home, credential) = (remote.id.clone(), remote.home.clone(), remote.credential.clone());
+        Self(TargetPlace::Remote(Arc::new(RemoteTarget { hold: system.hold(&id), id, system, home, credential })))
+    }
+
     pub(crate) fn credential(&self) -> Option<&Credential> {
         self.callee().credential
     }

@@ -81,7 +81,8 @@ fn pass_on(
     let mut arguments = NodeEncoder { is_json: true, ..NodeEncoder::default() };
     arguments.body.put_bytes(body);
     let (actor, judge) = (actor.clone(), handler.judge.as_deref().cloned());
-    let sending = call.pass_on(&node.clone(), (&target, method, types), |options| {
+    let sending = call.pass_on(&node.clone(), (&target, method, types), |mut options| {
+        options.credential = actor.credential().cloned();
         Box::pin(async move {
             let (deadline, is_plain) = (options.deadline, node.is_plain_and_remote(&target));
             let call = RoutedCall { target, method, arguments, options };
