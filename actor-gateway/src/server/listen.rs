@@ -76,12 +76,6 @@ pub(crate) async fn serve(listener: TcpListener, tls: Tls, shared: Arc<Shared>, 
                         drop(permit);
                     });
                     if is_turned_away {
-                        if let Some(line) = failure_lines.admit("open files") {
-                            tracing::warn!(
-                                skipped = line.skipped,
-                                "refusing clients for lack of open files; raise `ulimit -n`"
-                            );
-                        }
                         limit_refusals(&mut refusals, task).await;
                     }
                 }

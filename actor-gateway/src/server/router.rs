@@ -2,7 +2,7 @@
 
 use std::{convert::Infallible, sync::Arc};
 
-use actor_core::{BoxFuture, SystemError};
+use actor_core::SystemError;
 use axum::{
     body::{Body, HttpBody as _},
     http::{HeaderName, HeaderValue, Method as Verb, Request, Response, StatusCode, header},
@@ -30,10 +30,6 @@ pub(crate) struct Router {
 }
 
 impl Router {
-    pub(crate) fn answer_boxed(self, request: Request<Body>) -> BoxFuture<'static, Result<Response<Body>, Infallible>> {
-        Box::pin(self.answer(request))
-    }
-
     pub(crate) async fn answer(self, request: Request<Body>) -> Result<Response<Body>, Infallible> {
         let is_head = *request.method() == Verb::HEAD;
         // Rare and large futures are boxed, because hyper moves the future of each request several times.
@@ -104,6 +100,9 @@ impl Router {
     async fn route(self, request: Request<Body>) -> Response<Body> {
         let Self { shared, client, is_turned_away } = self;
         if is_turned_away {
+            if let Some(line) = shared.refusal_lines.admit("open files") {
+                tracing::warn!(skipped = line.skipped, "refusing clients for lack of open files; raise `ulimit -n`");
+            }
             let what = "the gateway's process is short of open files".into();
             let failure = Failure::from(SystemError::Overloaded { what }).with_http(StatusCode::SERVICE_UNAVAILABLE);
             shared.note(&failure);

@@ -9,12 +9,14 @@ use std::{
 };
 
 use actor_core::BoxFuture;
+use actor_transport::__private::{FileUser, warn_of_few_files};
 use axum::{
     BoxError,
     body::{Body, Bytes, HttpBody},
     extract::ConnectInfo,
-    http::{Request, Response},
+    http::{HeaderMap, HeaderValue, Request, Response, Version, header},
 };
+use futures_util::TryFutureExt as _;
 
 use crate::server::{client::Client, router::Router, shared::Shared};
 
@@ -24,6 +26,7 @@ pub struct GatewayService(Arc<Shared>);
 
 impl GatewayService {
     pub(crate) fn new(shared: Arc<Shared>) -> Self {
+        warn_of_few_files();
         let (node, mut stop, watched) = (shared.node.clone(), shared.stop.subscribe(), Arc::downgrade(&shared));
         tokio::spawn(async move {
             tokio::select! {
@@ -60,10 +63,24 @@ impl<B: HttpBody<Data = Bytes, Error: Into<BoxError>> + Send + 'static> tower::S
     fn call(&mut self, request: Request<B>) -> Self::Future {
         let address = request.extensions().get::<ConnectInfo<SocketAddr>>();
         let address = address.map_or((Ipv4Addr::UNSPECIFIED, 0).into(), |address| address.0);
-        let router =
-            Router { shared: self.0.clone(), client: Client::new(self.0.node.id(), address), is_turned_away: false };
-        router.answer_boxed(request.map(Body::new))
+        // The connection may be an old one. So a call is served while other nodes have room, but gives its file back.
+        let is_short = !FileUser::Client.has_room_later();
+        let is_turned_away = is_short && (would_stay(request.headers()) || !FileUser::Peer.has_room_later());
+        let closes = is_short && request.version() < Version::HTTP_2;
+        let router = Router { shared: self.0.clone(), client: Client::new(self.0.node.id(), address), is_turned_away };
+        Box::pin(router.answer(request.map(Body::new)).map_ok(move |mut response| {
+            if closes {
+                response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
+            }
+            response
+        }))
     }
+}
+
+/// Returns `true` if a request asks for a socket or a subscription.
+fn would_stay(headers: &HeaderMap) -> bool {
+    let accept = headers.get(header::ACCEPT).and_then(|accept| accept.to_str().ok()).unwrap_or_default();
+    headers.contains_key(header::SEC_WEBSOCKET_KEY) || accept.contains("text/event-stream")
 }
 
 impl fmt::Debug for GatewayService {

@@ -2,7 +2,7 @@
 
 use std::{any::Any, sync::Arc, time::Duration};
 
-use actor_core::{ActorSystem as _, SystemError};
+use actor_core::{ActorSystem as _, LogLimit, SystemError};
 use actor_transport::{__private::ErrorJudge, snapshot::GatewayCounters};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tonic::Code;
@@ -33,6 +33,7 @@ pub(crate) struct Shared {
     pub(crate) user_calls: Arc<UserCalls>,
     /// What the console and the metrics show.
     pub(crate) counters: Arc<GatewayCounters>,
+    pub(crate) refusal_lines: LogLimit,
     sockets: Arc<Semaphore>,
     requests: Arc<Semaphore>,
     streams: Arc<Semaphore>,
@@ -59,6 +60,7 @@ impl Shared {
             leases,
             user_calls,
             counters,
+            refusal_lines: LogLimit::default(),
             sockets,
             requests,
             streams,

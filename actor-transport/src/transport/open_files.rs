@@ -24,9 +24,21 @@ impl FileUser {
     /// Returns `true` if the process has enough files left to keep a connection that was just accepted.
     #[must_use]
     pub fn has_room(self) -> bool {
+        self.is_below_reserve(lowest_free)
+    }
+
+    /// Returns `true` if the process has enough files left to keep a connection that other code has accepted earlier.
+    ///
+    /// Files may have been closed since, so a low number that is free says little about those above it.
+    #[must_use]
+    pub fn has_room_later(self) -> bool {
+        self.is_below_reserve(|| count_open().or_else(lowest_free))
+    }
+
+    fn is_below_reserve(self, in_use: fn() -> Option<u64>) -> bool {
         let Some(limit) = limit() else { return true };
         let reserve = (limit / SHARES_PER_LIMIT).min(SHARE_MAX) * self as u64;
-        lowest_free().is_none_or(|number| number < limit - reserve)
+        in_use().is_none_or(|count| count < limit - reserve)
     }
 }
 
@@ -38,6 +50,12 @@ pub fn warn_of_few_files() {
             tracing::warn!(limit, "the limit of open files allows few connections; raise it with `ulimit -n`");
         });
     }
+}
+
+/// Returns the number of open files. Linux reports it as the size of this folder, from version 6.2 on.
+fn count_open() -> Option<u64> {
+    let folder = cfg!(target_os = "linux").then(|| std::fs::metadata("/proc/self/fd").ok())??;
+    Some(folder.len()).filter(|count| *count > 0)
 }
 
 #[cfg(unix)]
