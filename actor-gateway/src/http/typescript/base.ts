@@ -7,7 +7,7 @@ export interface ClientOptions {
   headers?: Record<string, string>;
   /** `"include"` sends cookies to a gateway of another origin. */
   credentials?: "omit" | "same-origin" | "include";
-  /** For how long a call is repeated, in milliseconds. The default is 30,000. It may be `Infinity`, but an entity remembers a call only for a day. */
+  /** For how long a call is repeated, in milliseconds. The default is 30,000. It may be `Infinity`, but a call that may have run is repeated for at most 90 minutes. */
   retryMs?: number;
   /** Called when the gateway has answered, and whenever it is lost or found again. */
   onConnection?: (isOnline: boolean) => void;
@@ -22,7 +22,7 @@ export interface ClientOptions {
 export interface CallOptions<E = unknown> {
   /** Cancels a call, or ends a stream. */
   signal?: AbortSignal;
-  /** A key of your own, with which the call takes effect once even after the page was loaded again. */
+  /** A key of your own, with which the call takes effect once even after the page was loaded again. An entity remembers it for a day. */
   idempotencyKey?: string;
   /** Gets the errors after which a subscription goes on. Without it, the errors of a live method are thrown. */
   onError?: (error: GatewayError<E>) => void;

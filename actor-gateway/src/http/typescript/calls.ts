@@ -1,5 +1,5 @@
 import { take, takeText, withdraw, type $attempt, type $head, type $request } from "./attempt.js";
-import { GatewayError, failure, noAnswer, parse, print, type CallOptions, type StringMap } from "./base.js";
+import { GatewayError, failure, noAnswer, parse, print, type $clock, type CallOptions, type StringMap } from "./base.js";
 import { begin, renew, setOnline, usesCookies, type $connection } from "./connection.js";
 import { turnFrom } from "./fetching.js";
 
@@ -25,6 +25,17 @@ type $asking = { request: $request; signal: AbortSignal | undefined; attempt?: $
 const RETRY_MS = 30_000;
 // A call that leaves within this time is made by whoever is logged in then.
 const PROMPT_MS = 1000;
+// A call that may have run is not sent again after this time. An entity remembers its number for two hours, or its key
+// for a day.
+const NUMBER_AGE_MAX_MS = 90 * 60_000;
+const KEY_AGE_MAX_MS = 23 * 3_600_000;
+
+// Returns a function that returns the time since now. The clock may stand still while the device sleeps, and the calendar
+// does not. A calendar that was set back may hide a sleep, so that counts, too.
+const stopwatch: (clock: $clock) => () => number = (clock) => {
+  const [onClock, onCalendar] = [clock.now(), Date.now()];
+  return () => Math.max(clock.now() - onClock, Math.abs(Date.now() - onCalendar));
+};
 
 // Returns the seconds that a `Retry-After` stands for.
 const seconds: (after: unknown) => { retryAfter?: number } = (after) => {
@@ -167,7 +178,13 @@ const call: (client: ClientState, path: string, kind: MethodKind, order: MethodO
     // `renewedAfter` is the number of failures before the last renewal of the token.
     let [bearer, renewedAfter, mayHaveRun] = [await firstToken, -Infinity, false];
     let all = withToken(client, own, bearer);
+    // `age` counts from the first copy that may have run.
+    const sent: { age?: () => number } = {};
     const headers: $request["headers"] = (since) => {
+      sent.age ??= stopwatch(clock);
+      if (kind === "once" && sent.age() > (idempotencyKey === undefined ? NUMBER_AGE_MAX_MS : KEY_AGE_MAX_MS)) {
+        return failure(0, { code: "too-old", message: "the call may have run, and its entity may have forgotten it since" });
+      }
       const isPrompt = !mayHaveRun && !isQueued && clock.now() < madeAt + PROMPT_MS;
       const [hasLoggedIn, isRenewed] = [author.logins !== client.logins, renewedAfter >= 0];
       const mayDiffer = kind !== "read" && (hasLoggedIn || (bearer === undefined ? !isPrompt : isRenewed));
@@ -191,7 +208,8 @@ const call: (client: ClientState, path: string, kind: MethodKind, order: MethodO
         const [{ attempt }, error] = [asking, asFailure(client, asking.attempt, thrown)];
         mayHaveRun ||= error.outcome !== "not-executed" || attempt?.wasResent === true;
         if (mayHaveRun && error.outcome === "not-executed") error.outcome = "unknown";
-        if (mayHaveRun && kind === "call") throw error;
+        if (error.code === "too-old" || (mayHaveRun && kind === "call")) throw error;
+        if (!mayHaveRun) delete sent.age;
         // The token may have expired while the call waited.
         const mayRenew = error.status === 401 && !("error" in error) && !isFirst && failures > renewedAfter + 1;
         const fresh = mayRenew ? await tokenOf(client).catch(() => bearer) : bearer;

@@ -32,6 +32,8 @@ type $connection = $route & {
   timeouts: number;
   // When something has last shown that the gateway is out of reach.
   lostAt: number;
+  // When a request was last found stuck.
+  stuckAt: number;
   // When the gateway has last closed a socket for a logout.
   loggedOutAt: number;
   // Former sockets that still finish requests. Their subscriptions are cancelled at `until`.
@@ -56,6 +58,9 @@ const QUICK_REDIAL_MS = 2000;
 const REDIAL_MS = 30_000;
 // A request that has waited this long may be queued behind the six connections of the browser.
 const STUCK_MS = 1000;
+const CONNECTIONS_MAX = 6;
+// While a handshake waits for a connection, a subscription keeps one for at most this long.
+const TURN_MS = 100;
 // Subscriptions overlap with their successors for this long, so that their user stays present.
 const OVERLAP_MS = 3000;
 // A socket whose gateway fails requests is kept this long before the next gateway is tried.
@@ -67,10 +72,10 @@ const SETTLE_MS = 5000;
 
 // The connections that are in use. A page in the back/forward cache has to let go of them.
 const busy: Map<$connection, unknown> = new Map();
-const page = { isHidden: false };
-const onPage: (event: string, act: (connection: $connection) => void, isHidden?: boolean) => void = (event, act, isHidden) =>
+const page = { isCached: false };
+const onPage: (event: string, act: (connection: $connection) => void, isCached?: boolean) => void = (event, act, isCached) =>
   host.addEventListener?.(event, () => {
-    page.isHidden = isHidden ?? page.isHidden;
+    page.isCached = isCached ?? page.isCached;
     for (const connection of busy.keys()) {
       act(connection);
       poke(connection);
@@ -78,6 +83,7 @@ const onPage: (event: string, act: (connection: $connection) => void, isHidden?:
   });
 onPage("pagehide", (connection) => hangUp(connection), true);
 onPage("pageshow", () => {}, false);
+onPage("visibilitychange", () => {});
 onPage("offline", (connection) => connection.phase.socket?.close());
 onPage("online", (connection) => dialSoon(connection));
 
@@ -86,6 +92,7 @@ const newConnection: (urls: string[], options: ClientOptions) => $connection = (
   ...{ at: 0, attempts: new Map(), hasReached: false, waiting: [], usedAt: 0, failures: 0, failedAt: 0, timeouts: 0, lostAt: 0, retired: new Map(), lost: [] },
   phase: { name: "idle" },
   loggedOutAt: -Infinity,
+  stuckAt: -Infinity,
   usesSocket: (options.socket ?? !options.fetch) && host.WebSocket !== undefined,
   isPoked: false,
   cancelTimer: () => {},
@@ -174,7 +181,7 @@ const advance: (connection: $connection) => void = (connection) => {
   };
   connection.isPoked = false;
   connection.cancelTimer();
-  if (page.isHidden) return;
+  if (page.isCached) return;
   // A socket that is not used must not keep a script from ending.
   const hasSockets = connection.phase.socket || connection.phase.dial || retired.size > 0;
   if (attempts.size === 0 && (!hasSockets || due(connection.usedAt + (host.document ? SILENCE_MS : 500)))) {
@@ -186,7 +193,7 @@ const advance: (connection: $connection) => void = (connection) => {
   }
   for (let before; before !== connection.phase; connection.phase = nextPhase(connection, due)) before = connection.phase;
   retired.forEach((_, socket) => watchRetired(connection, socket, due));
-  dispatch(connection);
+  dispatch(connection, makeRoom(connection, due));
   if (wakeAt < Infinity) connection.cancelTimer = clock.after(Math.ceil(wakeAt - now), () => poke(connection));
 };
 
@@ -250,16 +257,17 @@ const nextPhase: (connection: $connection, due: $due) => $phase = (connection, d
   }
 };
 
-const dispatch: (connection: $connection) => void = (connection) => {
+const dispatch: (connection: $connection, holdsSubscriptions: boolean) => void = (connection, holdsSubscriptions) => {
   const { phase, waiting } = connection;
   connection.waiting = [];
   for (const attempt of waiting.filter(({ stage }) => stage === "waiting")) {
-    if (attempt.needsFetch || phase.name === "fetching") sendByFetch(connection, attempt);
+    if (holdsSubscriptions && attempt.request.safety === "resumes") connection.waiting.push(attempt);
+    else if (attempt.needsFetch || phase.name === "fetching") sendByFetch(connection, attempt);
     else if (phase.name === "open") sendOnSocket(phase.socket, attempt);
     else connection.waiting.push(attempt);
   }
   // The new requests may get stuck.
-  if (phase.name === "fetching" && waiting.length > 0) poke(connection);
+  if (phase.name === "fetching" && waiting.length > connection.waiting.length) poke(connection);
 };
 
 const usesCookies: (connection: $connection) => boolean = ({ options }) => host.document !== undefined && options.token === undefined;
@@ -286,10 +294,36 @@ const hasFailed: (connection: $connection, dial: $socket, due: $due) => boolean 
   return true;
 };
 
+// In Firefox, a handshake needs one of the six connections, which all tabs share and subscriptions never give back. So
+// while one takes long, each subscription lets go of its connection once, and lines up behind it. If requests are stuck,
+// other handshakes and requests may be ahead. Subscriptions then wait until the handshake is over, and this returns `true`.
+const makeRoom: (connection: $connection, due: $due) => boolean = (connection, due) => {
+  const { phase: { name, dial }, attempts, clock } = connection;
+  if (name !== "fetching" || !dial || !due(dial.dialedAt + STUCK_MS)) return false;
+  const fetched = Array.from(attempts.keys()).filter(({ carrier }) => carrier === "fetch");
+  const subscriptions = fetched.filter(({ request }) => request.safety === "resumes");
+  const holders = subscriptions.filter(({ stage }) => stage === "answered");
+  // HTTP/2 has no such limit.
+  if (holders.length > CONNECTIONS_MAX) return false;
+  const isCrowded = wasStuck(connection, due);
+  holders.filter(({ since }) => isCrowded || since < dial.dialedAt + STUCK_MS).forEach(withdraw);
+  // An overdue request may hang on a dead connection. While the gateway is out of reach, its next copy replaces it.
+  const mayHang = connection.isOnline && fetched.length >= CONNECTIONS_MAX;
+  subscriptions.filter(({ stage, wasResent }) => mayHang && stage === "sent" && wasResent).forEach(withdraw);
+  due(clock.now() + TURN_MS);
+  return isCrowded;
+};
+
 const mayRedial: (connection: $connection, due: $due) => boolean = (connection, due) => {
   const { failures, failedAt, isOnline } = connection;
-  const isUrgent = failures < QUICK_DIALS_MAX || (isOnline && isStuck(connection, due));
+  const isUrgent = (wasStuck(connection, due) && isOnline) || failures < QUICK_DIALS_MAX;
   return due(failedAt + (isUrgent ? Math.min(200 * 2 ** failures, QUICK_REDIAL_MS) : REDIAL_MS));
+};
+
+// Returns `true` if a request has been stuck since the last handshake that has failed began.
+const wasStuck: (connection: $connection, due: $due) => boolean = (connection, due) => {
+  if (isStuck(connection, due)) connection.stuckAt = connection.clock.now();
+  return connection.stuckAt > connection.failedAt;
 };
 
 const isStuck: (connection: $connection, due: $due) => boolean = ({ attempts }, due) =>
@@ -315,9 +349,11 @@ const adopt: (connection: $connection, socket: $socket) => $phase = (connection,
   return { name: "open", socket };
 };
 
-// Pings a socket that is quiet. Only what arrives shows that it works.
-const isSilent: (connection: $connection, socket: $socket, due: $due) => boolean = ({ clock }, socket, due) => {
-  if (socket.pingedAt === undefined && due(socket.heardAt + (socket.answersPings ? QUIET_MS : SILENCE_MS))) {
+// Pings a socket that is quiet. Only what arrives shows that it works. To save the battery, a hidden tab relies on the
+// gateway's heartbeats, unless it waits for an answer.
+const isSilent: (connection: $connection, socket: $socket, due: $due) => boolean = ({ clock, attempts }, socket, due) => {
+  const isResting = host.document?.visibilityState === "hidden" && Array.from(attempts.keys()).every(({ stage }) => stage === "answered");
+  if (socket.pingedAt === undefined && due(socket.heardAt + (socket.answersPings && !isResting ? QUIET_MS : SILENCE_MS))) {
     socket.pingedAt = clock.now();
     if (socket.answersPings) socket.tell({ ping: true });
   }

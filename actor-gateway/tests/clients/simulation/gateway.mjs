@@ -53,8 +53,11 @@ export class Gateway {
     const fields = { "gateway-user": tag };
     if (!headers.accept.startsWith("text/")) {
       const id = `${user} ${headers["idempotency-key"] ?? this.#results.size}`;
-      if (method === "say" && !this.#results.has(id)) this.#results.set(id, this.say(key, JSON.parse(body).text, user));
-      return this.world.after(this.methodMs, () => answer(200, this.#results.get(id) ?? user, fields));
+      // An entity remembers a number for two hours, and a key for a day.
+      const [now, hours] = [this.world.now + this.world.missed, headers["idempotency-oldest"] ? 2 : 24];
+      const isNew = method === "say" && !(this.#results.get(id)?.until > now);
+      if (isNew) this.#results.set(id, { count: this.say(key, JSON.parse(body).text, user), until: now + hours * 3_600_000 });
+      return this.world.after(this.methodMs, () => answer(200, this.#results.get(id)?.count ?? user, fields));
     }
     if ([...this.streams].filter((stream) => stream.user === user).length >= this.streamsPerUserMax) return refuse(429, "too-many-streams");
 
@@ -80,6 +83,7 @@ export class Gateway {
   accept({ name, protocol, cookie, send, close }) {
     const [open, isPaced] = [new Map(), protocol === "gateway.v2"];
     const tell = (head, body = "") => send(`${JSON.stringify(head)}\n${body}`);
+    const beat = () => this.world.after(15_000, () => this.sockets.has(socket) && (tell({}), beat()));
     const drop = () => (this.sockets.delete(socket), open.forEach(({ cancel }) => cancel()), close());
     const beginClosing = (logout) => {
       socket.isClosing = true;
@@ -112,6 +116,7 @@ export class Gateway {
     const socket = { name, drop, beginClosing, receive };
     this.sockets.add(socket);
     if (isPaced) tell({});
+    beat();
     return socket;
   }
 }

@@ -3,6 +3,7 @@
 // `SEEDS` is `all`, for many seeds, or one seed to repeat.
 
 import { deepStrictEqual as same, ok } from "node:assert";
+import { setMaxListeners } from "node:events";
 import { World } from "./world.mjs";
 
 const listeners = {};
@@ -10,6 +11,7 @@ globalThis.addEventListener = (event, listener) => (listeners[event] = listener)
 let { connect, isErrorOf, reconnect } = await import("./client.js");
 
 const RECOVERY_MS = 5000;
+const HOUR_MS = 3_600_000;
 
 /** A page that notes all that its client returns. */
 class Page {
@@ -33,9 +35,9 @@ class Page {
     return Array.from({ length: count }, (_, key) => this.read(this.api.teams(`${key}`).last.live({}, options)));
   }
 
-  say(text, actor = this.api.teams("0")) {
+  say(text, actor = this.api.teams("0"), options = {}) {
     const call = { text, isOver: false };
-    actor.say({ text }).then((result) => Object.assign(call, { result }), (error) => Object.assign(call, { error })).then(() => (call.isOver = true));
+    actor.say({ text }, options).then((result) => Object.assign(call, { result }), (error) => Object.assign(call, { error })).then(() => (call.isOver = true));
     return call;
   }
 
@@ -83,6 +85,44 @@ const either = {
     world.cut();
     ok(await world.run(RECOVERY_MS, () => call.result));
     same(said(world), ["anna: before the lid closed"]);
+  },
+
+  async a_call_is_not_repeated_when_its_entity_may_have_forgotten_it(world, _, options) {
+    // The hours of sleep, those by which the calendar is set meanwhile, and whether the call has a key of its own.
+    const remembered = [[1.4, 0], [0, -1], [0, 1], [20, 0, true]];
+    for (const row of [...remembered, [3, 0], [30, 0], [3, -24], [3, 24], [25, 0, true]]) {
+      for (const [standsStill, isCut, retryMs] of [[true, true], [true, false], [false, true], [false, false], [true, true, Infinity]]) {
+        const [[hours, setBy, hasKey], key] = [row, [...row, standsStill, isCut, retryMs].join("_")];
+        const page = new Page(world, { ...options, retryMs });
+        const call = page.say("once", page.api.teams(key), hasKey && { idempotencyKey: key });
+        await world.run(1000, () => said(world, key).length > 0);
+        const queued = page.say("queued", page.api.teams(key));
+        world.sleep(hours * HOUR_MS, standsStill);
+        world.calendarError += setBy * HOUR_MS;
+        if (isCut) world.cut();
+        ok(await world.run(RECOVERY_MS, () => queued.isOver), key);
+        same(said(world, key).filter((line) => line === "anna: once").length, 1, key);
+        if (!remembered.includes(row)) same(call.error?.outcome, "unknown", key);
+        else if (standsStill || isCut) same(call.result, 1, key);
+        if (standsStill) same(queued.result, 2, key);
+      }
+    }
+  },
+
+  async only_a_call_that_may_have_run_grows_too_old(world, _, options) {
+    const [page, { admit }] = [new Page(world, { ...options, retryMs: Infinity }), world.gateway];
+    const ran = page.say("ran");
+    await world.run(1000, () => said(world).length > 0);
+    world.gateway.admit = () => 503;
+    world.cut();
+    await world.run(1000);
+    const refused = page.say("refused", page.api.teams("1"));
+    // The page's clock runs, and its calendar is set back by as much.
+    world.sleep(3 * HOUR_MS);
+    world.calendarError -= 3 * HOUR_MS;
+    world.gateway.admit = admit;
+    await world.run(RECOVERY_MS);
+    same([outcome(ran), said(world), refused.result], [["too-old", "unknown"], ["anna: ran"], 1]);
   },
 
   async outages_of_any_length_end_within_five_seconds(world, page, { socket }) {
@@ -252,10 +292,79 @@ const withSocket = {
         world.cut();
         await world.run(time);
         world.handshakes = "work";
+        const began = world.now;
         await page.recovers(watched);
+        // The values take turns at the connections, and so may be there before the socket.
+        if (world.isFirefox) await world.run(began + RECOVERY_MS - world.now);
         same(world.pipes.size, 1);
       }
     }
+  },
+
+  async pages_get_their_sockets_back_however_they_share_the_connections(world) {
+    for (const [count, values] of [[1, 6], [1, 20], [3, 2], [2, 8], [10, 2]]) {
+      for (const [what, state, time] of [["handshakes", "refuse", 4000], ["handshakes", "refuse", 60_000], ["handshakes", "hang", 20_000], ["connections", "hang", 180_000]]) {
+        const [stop, pages] = [new AbortController(), Array.from({ length: count }, () => new Page(world))];
+        setMaxListeners(0, stop.signal);
+        const watched = pages.map((page) => page.watch(values, { signal: stop.signal }));
+        await world.run(2000);
+        world[what] = state;
+        world.cut();
+        await world.run(time);
+        world[what] = "work";
+        const call = pages[0].say("after");
+        // A page that holds connections may try a handshake only every 30 s, and others then take its place.
+        const hasRecovered = await world.run(count === 1 ? RECOVERY_MS : count * 12_000, () => call.result && world.gateway.sockets.size === count);
+        ok(hasRecovered, `${count} pages with ${values} values, after ${what} ${state}`);
+        for (const seen of watched) await pages[0].recovers(seen);
+        stop.abort();
+        await world.run(80_000);
+      }
+    }
+  },
+
+  async requests_that_hang_do_not_keep_a_handshake_out(world, page) {
+    const watched = page.watch(8);
+    await world.run(1000);
+    world.handshakes = "refuse";
+    world.cut();
+    await world.run(1000, () => world.fetches > 0);
+    world.silence();
+    await world.run(1000);
+    world.handshakes = "work";
+    await page.recovers(watched);
+  },
+
+  async handshakes_that_always_hang_do_not_hold_up_live_values(world, page) {
+    world.handshakes = "hang";
+    const watched = page.watch(3);
+    await world.run(4000);
+    for (let round = 0; round < 150; round++) {
+      await world.run(400);
+      const began = world.now;
+      await page.recovers(watched);
+      ok(world.now < began + 200);
+    }
+  },
+
+  async a_hidden_tab_pings_only_while_it_waits_for_an_answer(world, page) {
+    const show = (visibilityState) => (Object.assign(document, { visibilityState }), listeners.visibilitychange?.());
+    const watched = page.watch(2);
+    await world.run(1000);
+    show("hidden");
+    await world.run(300_000);
+    same([world.pings, world.dials], [0, 1]);
+    world.silence();
+    const call = page.say("from the background");
+    ok(await world.run(RECOVERY_MS, () => call.result));
+    // The gateway's heartbeats are missed.
+    world.silence();
+    await world.run(35_000);
+    await page.recovers(watched);
+    world.silence();
+    await world.run(3000);
+    show("visible");
+    await page.recovers(watched);
   },
 
   async a_proxy_without_sockets_gets_few_handshakes(world, page) {
@@ -340,7 +449,7 @@ async function survives(seed) {
   const world = new World(seed);
   const [{ gateway, random }, pick] = [world, (...all) => all[Math.floor(world.random() * all.length)]];
   const [socket, hasToken, { admit }] = [random() < 0.75, random() < 0.5, gateway];
-  world.latency = pick(1, 20, 100);
+  Object.assign(world, { latency: pick(1, 20, 100), isFirefox: seed % 2 === 1 });
   const page = new Page(world, { socket, retryMs: pick(30_000, Infinity), token: hasToken ? () => world.cookie : undefined });
   const [watched, followed, calls] = [page.watch(socket ? pick(1, 8) : 2), page.read(page.api.teams("log").follow()), []];
   const say = () => {
@@ -356,7 +465,7 @@ async function survives(seed) {
   const failures = [
     () => world.cut(random() < 0.5),
     () => world.silence(),
-    () => world.sleep(pick(1000, 600_000)),
+    () => world.sleep(pick(1000, 600_000, 3 * HOUR_MS), random() < 0.5),
     () => (world.connections = pick("hang", "refuse", "work")),
     () => (world.handshakes = pick("refuse", "work")),
     () => (gateway.admit = pick(admit, () => 429, () => 503)),
@@ -413,12 +522,12 @@ async function check(name, test) {
 }
 
 const { SEEDS } = process.env;
-for (const [cases, socket] of /^\d+$/.test(SEEDS) ? [] : [[either, true], [either, false], [withSocket, true]]) {
+for (const [cases, socket, isFirefox = false] of /^\d+$/.test(SEEDS) ? [] : [[either, true], [either, false], [withSocket, true], [either, true, true], [withSocket, true, true]]) {
   for (const [name, test] of Object.entries(cases)) {
     // The events of a page must not reach the clients of earlier cases.
-    ({ connect, isErrorOf, reconnect } = await import(`./client.js?${name}${socket}`));
-    const world = new World(1);
-    await check(`${name} (socket: ${socket})`, () => test(world, new Page(world, { socket }), { socket }));
+    ({ connect, isErrorOf, reconnect } = await import(`./client.js?${name}${socket}${isFirefox}`));
+    const world = Object.assign(new World(1), { isFirefox });
+    await check(`${name} (socket: ${socket}, Firefox: ${isFirefox})`, () => test(world, new Page(world, { socket }), { socket }));
   }
 }
 for (const seed of /^\d+$/.test(SEEDS) ? [+SEEDS] : Array.from({ length: SEEDS === "all" ? 2000 : 100 }, (_, index) => +(process.env.FIRST_SEED ?? 0) + index)) await check(`seed ${seed}`, () => survives(seed));

@@ -4,6 +4,11 @@ import { Gateway } from "./gateway.mjs";
 
 export class World {
   now = 0;
+  /** The time in which the page's clock has stood still, and by how much the user has set its calendar forward. */
+  missed = 0;
+  calendarError = 0;
+  /** Firefox makes one handshake at a time, which needs one of its six connections until the socket is open. */
+  isFirefox = false;
   #timers = [];
   /** What becomes of new connections, and of new handshakes alone: `"work"`, `"refuse"` or `"hang"`. */
   connections = "work";
@@ -13,15 +18,17 @@ export class World {
   latency = 20;
   bytesPerMs = Infinity;
   cookie = "anna";
-  /** The number of handshakes and of requests that the page has begun. */
+  /** The number of handshakes, requests and pings that the page has begun. */
   dials = 0;
   fetches = 0;
+  pings = 0;
   pipes = new Set();
   gateway = new Gateway(this);
   clock = { now: () => this.now, after: (time, run) => this.after(time, run) };
   #downlinkFreeAt = 0;
   /** Requests that hold one of the browser's six connections, followed by those that wait for one. */
   #requests = [];
+  #handshakes = [];
 
   constructor(seed) {
     this.random = () => {
@@ -30,9 +37,10 @@ export class World {
       return ((Math.imul(mixed ^ (mixed >>> 15), 0x735a2d97) >>> 0) + 0.5) / 2 ** 32;
     };
     Math.random = this.random;
+    Date.now = () => 1.8e12 + this.now + this.missed + this.calendarError;
     const world = this;
     Object.assign(globalThis, {
-      document: { baseURI: "http://a/" },
+      document: { baseURI: "http://a/", visibilityState: "visible" },
       location: { origin: "http://a" },
       fetch: (url, init) => this.#fetch(url, init),
       WebSocket: function (url, protocols) {
@@ -61,10 +69,10 @@ export class World {
     return false;
   }
 
-  /** Time passes, and no timer runs. */
-  sleep(time) {
+  /** Time passes, and no timer runs. On most systems, the page's clock stands still. */
+  sleep(time, standsStill = false) {
     this.silence();
-    this.now += time;
+    this[standsStill ? "missed" : "now"] += time;
   }
 
   /** The open connections carry nothing from now on, and neither end is notified. */
@@ -100,32 +108,44 @@ export class World {
     return { ...pipe, up: () => {} };
   }
 
+  /** Takes a request or a handshake out of the queues, and begins those that have a connection now. */
+  #release(done) {
+    [this.#requests, this.#handshakes] = [this.#requests, this.#handshakes].map((queue) => queue.filter((other) => other !== done));
+    this.#requests.push(...this.#handshakes.slice(0, 1).filter((next) => !this.#requests.includes(next)));
+    this.#requests.slice(0, 6).forEach((other) => other.pipe ?? other.begin());
+  }
+
   #dial(url, protocols) {
-    const [socket, { cookie }] = [{}, this];
-    const state = this.connections === "work" ? this.handshakes : this.connections;
-    const pipe = this.#connect(url, state, () => socket.onclose?.());
+    const socket = {};
+    const release = () => this.#release(handshake);
+    const handshake = { begin: () => (handshake.pipe = this.#shakeHands(url, protocols, socket, release)) };
     this.dials++;
+    if (this.isFirefox) this.#handshakes.push(handshake);
+    else handshake.begin();
+    this.#release();
+    return Object.assign(socket, { close: () => (handshake.pipe?.close(), release()) });
+  }
+
+  #shakeHands(url, protocols, socket, release) {
+    const [{ cookie }, state] = [this, this.connections === "work" ? this.handshakes : this.connections];
+    const pipe = this.#connect(url, state, () => (release(), socket.onclose?.()));
     pipe.up(() => {
       const protocol = protocols.find((name) => this.gateway.protocols.includes(name));
-      pipe.down(0, () => Object.assign(socket, { protocol }).onopen?.());
+      pipe.down(0, () => (release(), Object.assign(socket, { protocol }).onopen?.()));
       const send = (data) => pipe.down(data.length, () => socket.onmessage?.({ data }));
       const close = () => pipe.down(0, () => (pipe.close(), socket.onclose?.()));
       const served = this.gateway.accept({ name: new URL(url).searchParams.get("name"), protocol, cookie, send, close });
       pipe.onGone = served.drop;
-      socket.send = (data) => pipe.up(() => served.receive(data));
+      socket.send = (data) => ((this.pings += data.startsWith('{"ping"')), pipe.up(() => served.receive(data)));
     });
-    return Object.assign(socket, { close: pipe.close });
+    return pipe;
   }
 
   #fetch(url, { body, headers, signal }) {
     this.fetches++;
     return new Promise((resolve, reject) => {
       const [chunks, request] = [[], { wake: () => {}, cookie: this.cookie }];
-      const release = () => {
-        request.pipe?.close();
-        this.#requests = this.#requests.filter((other) => other !== request);
-        this.#requests.slice(0, 6).forEach((other) => other.pipe ?? other.begin());
-      };
+      const release = () => (request.pipe?.close(), this.#release(request));
       const put = (chunk) => (chunks.push(chunk), request.wake());
       const fail = () => (release(), reject(new TypeError("failed to fetch")), put(new TypeError("network error")));
       const read = async () => {
