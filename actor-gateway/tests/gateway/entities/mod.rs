@@ -3,10 +3,15 @@
 mod admission;
 mod browser;
 mod by_key;
+#[cfg(target_os = "linux")]
+mod firefox;
 mod follow;
 mod hidden_types;
 mod live;
+mod references;
 mod retries;
+#[cfg(target_os = "linux")]
+mod sleep;
 mod socket;
 mod socket_flow;
 mod socket_users;
@@ -193,6 +198,19 @@ async fn ask(web: Web, request: Builder, body: &str) -> (u16, String) {
 
 async fn soon<T>(future: impl Future<Output = T>) -> T {
     tokio::time::timeout(Duration::from_secs(60), future).await.unwrap()
+}
+
+/// Runs the current test again, in a process that `wrapper` starts. Only that process runs `test`.
+#[cfg(target_os = "linux")]
+fn behind(wrapper: &mut std::process::Command, test: impl FnOnce()) {
+    let name = std::thread::current().name().unwrap().to_owned();
+    if std::env::var("WRAPPED_TEST").is_ok_and(|wrapped| wrapped == name) {
+        return test();
+    }
+    wrapper.arg(std::env::current_exe().unwrap()).args([&name, "--exact", "--include-ignored"]);
+    let output = wrapper.env("WRAPPED_TEST", &name).output().unwrap();
+    let [printed, errors] = [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));
+    assert!(output.status.success() && printed.contains(" 1 passed"), "{printed}{errors}");
 }
 
 /// Server-sent events.

@@ -21,7 +21,7 @@ use super::{
 };
 use crate::web::Web;
 
-async fn serve(routes: Router) -> SocketAddr {
+pub(super) async fn serve(routes: Router) -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     tokio::spawn(axum::serve(listener, routes).into_future());
@@ -37,11 +37,15 @@ struct Nginx {
 
 impl Nginx {
     async fn start(server: SocketAddr, directives: &str) -> Self {
+        Self::with_upstream("", &format!("proxy_pass http://{server}; {directives}")).await
+    }
+
+    async fn with_upstream(upstream: &str, location: &str) -> Self {
         let (folder, address) =
             (tempfile::tempdir().unwrap(), TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap());
         let settings = format!(
             "daemon off; master_process off; pid pid; events {{}}
-             http {{ access_log off; server {{ listen {address}; location / {{ proxy_pass http://{server}; {directives} }} }} }}"
+             http {{ access_log off; {upstream} server {{ listen {address}; location / {{ {location} }} }} }}"
         );
         std::fs::write(folder.path().join("nginx.conf"), settings).unwrap();
         let mut command = Command::new("nginx");
@@ -56,6 +60,30 @@ impl Nginx {
 fn directives_of_the_manual() -> &'static str {
     let (_, rest) = include_str!("../../../../docs/web.md").split_once("proxy_pass http://127.0.0.1:8080;").unwrap();
     rest.split_once('}').unwrap().0
+}
+
+#[tokio::test]
+#[ignore = "needs nginx: see .ci/servers"]
+async fn nginx_uses_a_gateway_again_as_soon_as_it_has_restarted() {
+    let node = &team::nodes(false).await[0];
+    let start = async |address: SocketAddr| team::gateway(node).serve(address).await.unwrap();
+    let any = SocketAddr::from(([127, 0, 0, 1], 0));
+    let mut gateways = vec![start(any).await, start(any).await];
+    let (_, rest) = include_str!("../../../../docs/web.md").split_once("upstream gateways {").unwrap();
+    let servers = rest.split_once('}').unwrap().0;
+    let servers = servers.replace("10.0.0.1:8080", &gateways[0].address().to_string());
+    let servers = servers.replace("10.0.0.2:8080", &gateways[1].address().to_string());
+    let location = format!("proxy_pass http://gateways; {}", directives_of_the_manual());
+    let nginx = Nginx::with_upstream(&format!("upstream gateways {{ {servers} }}"), &location).await;
+    for _ in 0..2 {
+        let stopping = gateways.remove(0);
+        let address = stopping.address();
+        stopping.stop().await;
+        for _ in 0..4 {
+            assert_eq!(ask(Web(nginx.address), super::post("/teams/a/last", "anna"), "").await.0, 200);
+        }
+        gateways.push(start(address).await);
+    }
 }
 
 /// Runs the body of an async function in a page, and returns its result.
