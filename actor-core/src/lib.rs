@@ -90,6 +90,7 @@ pub use self::{
         peer::PeerProcess,
         wire_form::{ChainContent, Refusal, StoreNews},
     },
+    cell::mailbox::KEPT_LENGTH_MAX,
     lifecycle::{
         draining::{Drain, stop_parents_first},
         reserved::reserve,

@@ -8,6 +8,7 @@ use std::{
     task::{Poll, Waker},
 };
 
+use actor_core::KEPT_LENGTH_MAX;
 use actor_wire::{lock, wake};
 
 use crate::letter::Letter;
@@ -72,6 +73,8 @@ impl Inbox {
         let _replaced;
         let mut arrived = lock(&self.arrived);
         if arrived.letters.is_empty() {
+            arrived.letters.shrink_to(KEPT_LENGTH_MAX);
+            letters.shrink_to(KEPT_LENGTH_MAX);
             if let Some(receiver) = receiver
                 && !arrived.receiver.as_ref().is_some_and(|known| known.will_wake(receiver))
             {

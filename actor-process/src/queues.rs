@@ -2,13 +2,12 @@
 
 use std::collections::VecDeque;
 
+use actor_core::KEPT_LENGTH_MAX;
+
 use crate::{
     letter::Letter,
     mailbox::{Body, Key, Mailbox},
 };
-
-/// An empty queue with more room than this gives it back.
-const SPARE_MAX: usize = 1024;
 
 /// The messages that were received and not taken yet.
 ///
@@ -91,7 +90,7 @@ impl Queues {
             let place = messages.binary_search_by_key(&number, |message| message.number).ok()?;
             messages.remove(place)?
         };
-        if messages.is_empty() && messages.capacity() > SPARE_MAX {
+        if messages.is_empty() && messages.capacity() > KEPT_LENGTH_MAX {
             *messages = VecDeque::new();
         }
         Some((*body.downcast().ok()?, length))

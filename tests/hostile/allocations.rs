@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use actor_testkit::Heap;
-use distributed_actor::{Node, SpawnOptions, distributed_actor};
+use distributed_actor::{ActorRef, Node, Publisher, SpawnOptions, distributed_actor};
+use futures::{FutureExt, future::join_all};
+use tokio::time::sleep;
 
 use crate::isolated::isolated_in_virtual_time;
 
@@ -31,7 +33,7 @@ impl Counter {
 
     #[distributed]
     async fn sleeps(&mut self, n: u64) -> u64 {
-        tokio::time::sleep(Duration::from_millis(1)).await;
+        sleep(Duration::from_millis(1)).await;
         n
     }
 }
@@ -43,6 +45,11 @@ impl Reader {
     #[distributed]
     async fn stay(&self) {
         std::future::pending().await
+    }
+
+    #[distributed]
+    async fn sleeps(&self) {
+        sleep(Duration::from_secs(1)).await;
     }
 
     #[distributed]
@@ -108,5 +115,65 @@ fn an_idle_actor_does_not_keep_the_memory_of_a_burst() {
             let kept = Heap::now().bytes.saturating_sub(before);
             assert!(kept < 200 << 10, "{kept} bytes");
         }
+    });
+}
+
+/// Returns the bytes that each of the `idle` keeps after a `burst`. The first one fills what they all share.
+async fn kept_by_each<T>(mut idle: Vec<T>, burst: impl AsyncFn(&mut T)) -> usize {
+    let mut before = None;
+    for one in &mut idle {
+        burst(one).await;
+        sleep(Duration::from_secs(2)).await;
+        before.get_or_insert(Heap::now().bytes);
+    }
+    Heap::now().bytes.saturating_sub(before.unwrap()) / (idle.len() - 1)
+}
+
+#[test]
+fn no_idle_queue_keeps_the_memory_of_a_thousand_messages() {
+    fn many<T>(make: impl Fn() -> T) -> Vec<T> {
+        (0..21).map(|_| make()).collect()
+    }
+    isolated_in_virtual_time(async {
+        let server = Node::builder().listen("mem://?").start().await.unwrap();
+        let client = Node::builder().start().await.unwrap();
+        let messages = async |actor: &mut ActorRef<Counter>| {
+            join_all((0..1000).map(|number| actor.plain(number).cast())).await.into_iter().for_each(Result::unwrap);
+            actor.plain(0).await.unwrap();
+        };
+        let calls = async |actor: &mut ActorRef<Counter>| {
+            assert!(
+                join_all((0..1000).map(|number| actor.sleeps(number).into_future())).await.iter().all(Result::is_ok)
+            );
+        };
+        let sent = async |actor: &mut ActorRef<Counter>| {
+            (0..1000).for_each(|number| actor.plain(number).send().unwrap());
+        };
+        let interleaved = async |actor: &mut ActorRef<Reader>| {
+            (0..1000).for_each(|_| actor.sleeps().send().unwrap());
+        };
+        let service = || {
+            let actor = server.spawn(Counter);
+            server.register(&actor.id().to_string(), &actor).unwrap();
+            client.service::<Counter>(server.address(), &actor.id().to_string()).unwrap()
+        };
+        let subscription = || {
+            let publisher = Publisher::<u64>::new();
+            (publisher.subscribe(), publisher)
+        };
+        let published = kept_by_each(many(subscription), async |(items, publisher)| {
+            (0..1000).for_each(|number| _ = publisher.publish(number));
+            assert_eq!(std::iter::from_fn(|| tokio::task::unconstrained(items.next()).now_or_never()).count(), 1000);
+        });
+        let kept = [
+            ("messages", kept_by_each(many(|| server.spawn(Counter)), sent).await),
+            ("calls", kept_by_each(many(|| server.spawn(Counter)), calls).await),
+            ("reentrant", kept_by_each(many(|| server.spawn(Reader)), interleaved).await),
+            ("pool", kept_by_each(many(|| server.spawn_pool(2, || Counter)), sent).await),
+            ("service, messages", kept_by_each(many(service), messages).await),
+            ("service, calls", kept_by_each(many(service), calls).await),
+            ("subscriber", published.await),
+        ];
+        assert!(kept.iter().all(|(_, bytes)| *bytes < 8 << 10), "{kept:#?}");
     });
 }

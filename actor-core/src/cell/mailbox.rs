@@ -70,8 +70,10 @@ pub(crate) struct Mailbox<S, J> {
     estimates: Estimates,
 }
 
-/// An empty queue keeps the memory for at most this many jobs.
-pub(crate) const KEPT_LENGTH_MAX: usize = 2048;
+/// An empty queue keeps the memory for at most this many jobs. A longer burst pays for growing it again, but its many
+/// jobs share that cost.
+#[doc(hidden)]
+pub const KEPT_LENGTH_MAX: usize = 64;
 
 /// The smallest and the largest number of messages that are taken out together.
 const MORE_MIN: usize = if cfg!(loom) { 1 } else { 4 };

@@ -50,7 +50,7 @@ async fn growth(count: usize, load: impl AsyncFn(usize)) -> usize {
     load_all(0..count / 8).await;
     let before = resident();
     load_all(count / 8..count).await;
-    (resident() - before) / (count - count / 8)
+    resident().saturating_sub(before) / (count - count / 8)
 }
 
 fn runtime() -> tokio::runtime::Runtime {
@@ -80,6 +80,22 @@ fn a_loaded_entity_takes_little_memory_and_keeps_its_state_once() {
             assert!(small <= 1100, "{small} bytes");
             assert!(spread <= 1440, "{spread} bytes");
             assert!(large < 4 * 4096 / 2, "{large} bytes: the state is kept twice");
+        });
+    });
+}
+
+#[test]
+fn an_idle_entity_does_not_keep_the_memory_of_a_burst() {
+    in_own_process(|| {
+        runtime().block_on(async {
+            let node = Node::builder().entities::<Account>(Forgetful).start().await.unwrap();
+            let kept = growth(120, async |key| {
+                let account = node.entity::<Account>(key.to_string());
+                (0..1000).for_each(|_| account.deposit(1).send().unwrap());
+                assert_eq!(account.deposit(1).await, Ok(1001));
+            });
+            let kept = kept.await;
+            assert!(kept < 8 << 10, "{kept} bytes");
         });
     });
 }

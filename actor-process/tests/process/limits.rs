@@ -1,5 +1,6 @@
 use std::time::Duration;
 
+use actor_testkit::{Heap, alone_in_virtual_time, in_own_process};
 use distributed_actor::{
     Overflow, SpawnOptions, SystemError, Terminated,
     process::{Handle, Mailbox, Process},
@@ -98,4 +99,27 @@ async fn many_sends_in_a_row_succeed_while_there_is_room() {
         (0..300).filter(|n| numbers.send(&me.pid(), *n).is_err()).count()
     });
     assert_eq!(failed.await, 0);
+}
+
+#[test]
+fn an_idle_process_does_not_keep_the_memory_of_a_burst() {
+    in_own_process(|| {
+        alone_in_virtual_time(async {
+            let (node, numbers, mut processes) = (node().await, Mailbox::<u32>::local(), Vec::new());
+            let before = Heap::now().bytes;
+            for _ in 0..40 {
+                let (process, begin, mut forwarded) = forwarder(numbers);
+                let pid = node.spawn(process.queue(1000));
+                (0..1000).for_each(|number| numbers.send(&pid, number).unwrap());
+                tokio::time::sleep(Duration::from_secs(1)).await;
+                begin.send(()).unwrap();
+                for number in 0..1000 {
+                    assert_eq!(forwarded.recv().await, Some(number));
+                }
+                processes.push((pid, forwarded));
+            }
+            let kept = (Heap::now().bytes - before) / processes.len();
+            assert!(kept < 16 << 10, "{kept} bytes");
+        });
+    });
 }

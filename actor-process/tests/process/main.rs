@@ -10,6 +10,8 @@ mod talk;
 use distributed_actor::{Node, process::Mailbox};
 use tokio::sync::oneshot;
 
+actor_testkit::count_heap!();
+
 async fn node() -> Node {
     Node::builder().start().await.unwrap()
 }

@@ -7,6 +7,7 @@ use std::{
     time::Instant,
 };
 
+use super::KEPT_LENGTH_MAX;
 use crate::{CallScope, MethodInfo, call::enqueue::Stop, scheduler::estimate::RunMode};
 
 /// The properties of a job that matter to the mailbox.
@@ -77,7 +78,11 @@ impl LongRuns {
 
     pub(super) fn remove(&mut self, number: u64) -> Option<LongRun> {
         let place = self.runs.iter().position(|(known, _)| *known == number)?;
-        Some(self.runs.swap_remove(place).1)
+        let (_, run) = self.runs.swap_remove(place);
+        if self.runs.is_empty() && self.runs.capacity() > KEPT_LENGTH_MAX {
+            self.runs = Vec::new();
+        }
+        Some(run)
     }
 
     pub(super) fn is_empty(&self) -> bool {

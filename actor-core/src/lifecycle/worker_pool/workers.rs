@@ -14,7 +14,7 @@ use super::{
     turn::Turn,
 };
 use crate::{
-    ActorSystem, BoxFuture, Dispatcher, Exit, ExitReason, Terminated, WeakAnyLocal,
+    ActorSystem, BoxFuture, Dispatcher, Exit, ExitReason, KEPT_LENGTH_MAX, Terminated, WeakAnyLocal,
     call::{
         enqueue::{EnqueueMode, Stop, WhenFull},
         frame::as_method,
@@ -231,6 +231,7 @@ impl<S: ActorSystem> Workers<S> {
             return Poll::Pending;
         }
         roster.serving = None;
+        roster.marks.shrink_to(KEPT_LENGTH_MAX);
         Poll::Ready(())
     }
 

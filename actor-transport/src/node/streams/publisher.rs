@@ -8,7 +8,7 @@ use std::{
     task::{Context, Poll, Waker, ready},
 };
 
-use actor_core::{Outcome, PendingChange, SystemError, push_and_tidy, release_woken_task};
+use actor_core::{KEPT_LENGTH_MAX, Outcome, PendingChange, SystemError, push_and_tidy, release_woken_task};
 use actor_wire::{lock, wake};
 use futures_core::Stream;
 
@@ -209,6 +209,7 @@ impl<T> Stream for Subscription<T> {
         let stopped = SystemError::ActorStopped { outcome: Outcome::Unknown };
         let error = match &queue.end {
             None => {
+                queue.items.shrink_to(KEPT_LENGTH_MAX);
                 queue.waker = Some(cx.waker().clone());
                 return Poll::Pending;
             }
