@@ -170,8 +170,9 @@ impl<A: DistributedActor> Context<A> {
     /// Results are removed in groups, so one may stay up to ten minutes longer. The host loads the entity for that,
     /// which runs its `#[on_start]`.
     ///
-    /// Backups keep what they have. A `FileStore` erases deleted entities from its files within another hour. It erases
-    /// the earlier rows of a living entity, with their results, only when it compacts the files.
+    /// Backups keep what they have. A `FileStore` erases deleted entities, with their posts and results, from its files
+    /// within another hour. It erases the earlier rows of a living entity, with their results, only when it compacts
+    /// the files.
     ///
     /// # Panics
     /// If the actor is not an entity.

@@ -44,6 +44,8 @@ pub(crate) struct OpenLedger {
     edits: Vec<Edit>,
     /// About how many entries these remove.
     removed: usize,
+    /// `true` if the entity was deleted since the last commit.
+    was_deleted: bool,
     /// Rises with each change.
     revision: u64,
     /// The latest revisions that a commit has taken, and that is durable.
@@ -130,6 +132,7 @@ impl OpenLedger {
             rules,
             edits,
             removed: 0,
+            was_deleted: false,
             revision: 0,
             taken: 0,
             saved: 0,
@@ -234,6 +237,7 @@ impl OpenLedger {
     pub(crate) fn delete(&mut self, id: &EntityId) {
         self.revision += 1;
         self.removed += self.entry_count();
+        self.was_deleted = true;
         let clear = self.ledger.delete(id, self.revision);
         let clear = clear.or((!self.edits.is_empty()).then_some(Edit::Clear));
         (self.state, self.edits, self.table_entries) = (None, clear.into_iter().collect(), None);
@@ -375,6 +379,11 @@ impl OpenLedger {
         self.ledger.marks.tend(self.state.is_some(), self.taken_at);
         let (state, Rules { lifetime, may_be_long, .. }) = (self.state.as_ref(), self.rules);
         let (mut edits, before) = (std::mem::take(&mut self.edits), self.ledger.stored_entries());
+        // If a new state follows an expired one in the same commit, only this shows the store that it has data to erase.
+        let hides_deletion = std::mem::take(&mut self.was_deleted) && state.is_some();
+        if hides_deletion && self.rules.has_entry_store && edits.first() != Some(&Edit::Clear) {
+            edits.insert(0, Edit::Clear);
+        }
         let record = self.ledger.write(state, lifetime, may_be_long, &mut edits);
         let removed = std::mem::take(&mut self.removed) + if self.ledger.is_long() { 0 } else { before };
         Some(Write {

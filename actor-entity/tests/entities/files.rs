@@ -3,7 +3,7 @@
 mod backup;
 mod damage;
 mod entries;
-mod erasure;
+pub(crate) mod erasure;
 #[cfg(unix)]
 mod full_disk;
 mod migration;

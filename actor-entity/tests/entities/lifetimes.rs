@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use distributed_actor::{
-    Context, MemoryStore, Node, NodeId, distributed_actor,
+    Context, FileStore, MemoryStore, Node, NodeId, distributed_actor,
     entities::{Change, Claim, Claimed, Entities, EntityId, Record, StateStore},
 };
 use futures::future::join_all;
@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use tokio::time::sleep;
 
 use crate::{
+    files::erasure::check_erased,
     post_simulation::{Random, for_seeds},
     posts::settled,
     purses::{Faults, Purse, purse, purses, read},
@@ -23,7 +24,7 @@ const HOUR: Duration = Duration::from_secs(60 * 60);
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// Returns the rows of entities, each with all its bytes. Call it while no node runs.
-async fn contents(store: &MemoryStore) -> Vec<(Change, Vec<u8>)> {
+async fn contents(store: &impl StateStore) -> Vec<(Change, Vec<u8>)> {
     let mut rows = Vec::new();
     for id in store.inventory().unwrap().rows(None).await.unwrap() {
         let claim = Claim { id: id.clone(), replaces: None };
@@ -59,40 +60,70 @@ async fn keys(node: &Node, kind: &str) -> Vec<String> {
 
 #[test]
 fn nothing_is_left_of_what_has_ended_whatever_has_happened_before() {
-    for_seeds(6, async |seed| {
-        let (memory, mut random) = (MemoryStore::new(), Random(seed));
-        let store = Shaky::over(memory.clone());
-        let hosted = |lifetime| Entities::<Purse>::new(store.clone()).expire_after(lifetime).idle(MINUTE / 6);
-        for round in 0..4 {
-            let node = purses(hosted([HOUR, 365 * DAY][random.below(2)])).await;
-            for step in 0..12 {
-                let (one, other) = (purse(&node, &random.below(5).to_string()), random.below(5).to_string());
-                let (count, text) = ([1, 40][random.below(2)], format!("secret {round} {step}"));
-                match random.below(7) {
-                    0 => one.pay(other, count).await.unwrap(),
-                    1 => one.close(Some(other)).exactly_once().await.unwrap(),
-                    2 => one.end_after(MINUTE).await.unwrap(),
-                    3 => one.donate(other, MINUTE).await.unwrap(),
-                    4 => drop(one.note(text).exactly_once().await.unwrap()),
-                    5 => _ = node.delete_entity::<Purse>(other).await.unwrap(),
-                    _ => drop(
-                        join_all(
-                            (0..count).map(|key| one.note(text.clone()).exactly_once().key(format!("{text} {key}"))),
-                        )
-                        .await,
-                    ),
-                }
-                sleep(Duration::from_millis([0, 3, 20_000][random.below(3)])).await;
-            }
-            if random.below(2) == 0 { node.close() } else { node.shutdown().await }
-        }
-        // The posts end, then the states, and a day later the counts of their posts.
-        for pause in [MINUTE, DAY + MINUTE, DAY + MINUTE] {
-            run_after(pause, hosted(HOUR), 5 * MINUTE).await;
-        }
-        assert_eq!(contents(&memory).await, [], "seed {seed}");
-        assert_eq!(memory.due(u64::MAX, 1).await, Ok(vec![]), "seed {seed}");
+    for_seeds(6, async |seed| live_and_end(seed, MemoryStore::new(), async |_| ()).await);
+}
+
+/// The store's own methods show only current rows, so this reads the files. It also looks while rows remain, because
+/// the removal of a row erases all that came before.
+#[test]
+fn nothing_is_left_in_the_files_of_what_has_ended() {
+    for_seeds(3, async |seed| {
+        let folder = tempfile::tempdir().unwrap();
+        let store = FileStore::open(folder.path()).unwrap().compact_every(Duration::from_millis(1));
+        // Without it, outdated data is most of the log, and cleaning removes what erasing has missed.
+        let (id, owner) = (EntityId::new("distributed-actor", "ballast"), NodeId::from_bits(7));
+        let claimed = store.claim(owner, vec![Claim { id: id.clone(), replaces: None }]).await.unwrap();
+        let Claimed::Won { epoch, .. } = claimed[0] else { panic!("it is held") };
+        let record = Record { bytes: vec![0; 1 << 19].into(), version: 0, remind_at: None };
+        store.save(vec![Change { id, epoch, record }]).await.unwrap();
+        live_and_end(seed, store.clone(), async |texts| check_erased(&store, folder.path(), texts).await).await;
     });
+}
+
+/// Lets purses live and end at random. `check` gets texts that only deleted purses have had, while no node runs.
+async fn live_and_end(seed: u64, kept: impl StateStore + Clone, check: impl AsyncFn(&[String])) {
+    let (store, mut random) = (Shaky::over(kept.clone()), Random(seed));
+    let hosted = |lifetime| Entities::<Purse>::new(store.clone()).expire_after(lifetime).idle(MINUTE / 6);
+    let mut goodbyes = Vec::new();
+    for round in 0..4 {
+        let node = purses(hosted([HOUR, 365 * DAY][random.below(2)])).await;
+        for step in 0..12 {
+            let (one, other) = (purse(&node, &random.below(5).to_string()), random.below(5).to_string());
+            let (count, text) = ([1, 40][random.below(2)], format!("secret {round} {step}"));
+            match random.below(9) {
+                0 => one.pay(other, count).await.unwrap(),
+                1 => one.close(Some(other)).exactly_once().await.unwrap(),
+                2 => one.end_after(MINUTE).await.unwrap(),
+                3 => one.donate(other, MINUTE).await.unwrap(),
+                4 => drop(one.note(text).exactly_once().await.unwrap()),
+                5 => _ = node.delete_entity::<Purse>(other).await.unwrap(),
+                6 | 7 => {
+                    let (goodbye, delay) = (format!("goodbye {round} {step}."), MINUTE * random.below(2) as u32);
+                    one.leave(other, goodbye.repeat(3 * count as usize), delay).await.unwrap();
+                    goodbyes.push(goodbye);
+                }
+                _ => drop(
+                    join_all((0..count).map(|key| one.note(text.clone()).exactly_once().key(format!("{text} {key}"))))
+                        .await,
+                ),
+            }
+            sleep(Duration::from_millis([0, 3, 20_000][random.below(3)])).await;
+        }
+        if random.below(2) == 0 {
+            node.close()
+        } else {
+            node.shutdown().await
+        }
+        check(&goodbyes).await;
+    }
+    // The posts end, then the states, and a day later the counts of their posts.
+    for pause in [MINUTE, DAY + MINUTE, DAY + MINUTE] {
+        run_after(pause, hosted(HOUR), 5 * MINUTE).await;
+        check(&goodbyes).await;
+    }
+    check(&["secret".into()]).await;
+    assert_eq!(contents(&kept).await, [], "seed {seed}");
+    assert_eq!(kept.due(u64::MAX, 1).await, Ok(vec![]), "seed {seed}");
 }
 
 #[derive(Default, Serialize, Deserialize)]

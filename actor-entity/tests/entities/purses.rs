@@ -176,6 +176,13 @@ impl Purse {
         ctx.delete();
     }
 
+    /// Posts a text that its receiver does not keep, and ends.
+    #[distributed]
+    pub(crate) fn leave(&mut self, #[ctx] ctx: &Context<Self>, to: String, goodbye: String, delay: Duration) {
+        ctx.post(ctx.entity::<Purse>(to).echo(goodbye, 0)).after(delay);
+        ctx.delete();
+    }
+
     #[distributed]
     pub(crate) fn end_after(&mut self, #[ctx] ctx: &Context<Self>, time: Duration) {
         ctx.expire_after(time);

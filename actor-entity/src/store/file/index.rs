@@ -13,7 +13,7 @@ use super::{
     erasure::Deletions,
 };
 use crate::{
-    DuePage, EntityId, Epoch, KeyRange, VacantPage,
+    DuePage, Edit, EntityId, Epoch, KeyRange, VacantPage,
     store::{INVENTORY_PAGE_MAX, edit::remove_range, encoded::NEVER, key_range::least},
 };
 
@@ -45,6 +45,8 @@ pub(super) struct Slot {
     pub(super) holder: Holder,
     pub(super) place: Place,
     pub(super) content: RecordKind,
+    /// `true` if the record may have posts or results of a deleted entity, which must be erased when it is replaced.
+    has_remains: bool,
     /// [`NEVER`] for none, which takes less memory than an `Option`.
     remind_at: u64,
 }
@@ -152,6 +154,10 @@ impl Index {
             for (key, _) in kind.entries.get(&key).into_iter().flat_map(|all| all.range::<[u8], _>(range)) {
                 self.deletions.add_entry(entry.id, key, position);
             }
+            // Only `Edit::Clear` reaches behind all keys. It ends an entity, even if its row has a new state at once.
+            if to.len() > Edit::KEY_LENGTH_MAX {
+                self.deletions.add_row(entry.id, position);
+            }
         }
         let mut added = 0;
         let (freed, deletes) = kind.apply(entry, key, || {
@@ -230,15 +236,20 @@ impl Index {
 }
 
 impl KindIndex {
-    /// Returns the length of what the entry has outdated, and whether it has deleted an entity.
+    /// Returns the length of what the entry has outdated, and whether that has data of a deleted entity.
     fn apply(&mut self, entry: LogEntry<'_>, key: Key, place: impl FnOnce() -> Place) -> (u64, bool) {
         let (first, second) = entry.parts().unwrap_or_default();
         match entry.action {
             Action::Replace => {
                 let (content, remind_at) = (entry.content(), entry.remind_at().unwrap_or(NEVER));
-                let old = self.rows.insert(key, Slot { holder: entry.holder, place: place(), content, remind_at });
+                let new = Slot { holder: entry.holder, place: place(), content, has_remains: false, remind_at };
+                let (index, old) = self.rows.insert_full(key, new);
                 self.move_reminder(entry.id, old.map_or(NEVER, |old| old.remind_at), remind_at);
-                let deletes = content != RecordKind::State && old.is_some_and(|old| old.content == RecordKind::State);
+                let had_remains = old.is_some_and(|old| old.has_remains);
+                // A new entity under the same key takes the remains over. Until they end, its row has a time.
+                self.rows[index].has_remains = content == RecordKind::Rest || (had_remains && remind_at != NEVER);
+                let had_state = old.is_some_and(|old| old.content == RecordKind::State);
+                let deletes = had_remains || (had_state && content != RecordKind::State);
                 (length_of(old.map(|old| old.place)), deletes)
             }
             Action::Hand => {

@@ -1,25 +1,102 @@
-//! What it costs to take deleted data off the disk.
+//! Deleted data leaves the disk, and what that costs.
 
-use std::{path::Path, time::Duration};
+use std::{
+    path::Path,
+    thread::sleep,
+    time::{Duration, Instant},
+};
 
 use distributed_actor::{
     FileStore,
     entities::{Edit, Record, StateStore},
 };
-use tokio::time::{sleep, timeout};
+use tokio::task::spawn_blocking;
 
 use super::{
     entries::{contains, edit, entries, put},
     rows::{files, get, id, save, segments, set, state, take},
 };
+use crate::{
+    posts::settled,
+    purses::{purse, purses},
+};
 
+/// Waits in real time, in which the store erases. Virtual time stands still meanwhile.
 async fn until_erased(folder: &Path, texts: &[&str]) {
-    let gone = async {
-        while texts.iter().any(|text| contains(folder, text)) {
-            sleep(Duration::from_millis(20)).await;
+    let (folder, mut left) = (folder.to_owned(), Vec::from_iter(texts.iter().map(|text| text.to_string())));
+    let waiting = spawn_blocking(move || {
+        let end = Instant::now() + Duration::from_secs(60);
+        while !left.is_empty() && Instant::now() < end {
+            sleep(Duration::from_millis(20));
+            left.retain(|text| contains(&folder, text));
+        }
+        left
+    });
+    assert_eq!(waiting.await.unwrap(), [""; 0], "these stay in the files");
+}
+
+/// Checks that each of the texts leaves the files by itself, unless a current row or entry has it.
+pub(crate) async fn check_erased(store: &FileStore, folder: &Path, texts: &[String]) {
+    let current = tempfile::tempdir().unwrap();
+    store.backup(current.path()).await.unwrap();
+    FileStore::open(current.path()).unwrap().compact().await.unwrap();
+    let ended: Vec<_> = texts.iter().map(String::as_str).filter(|text| !contains(current.path(), text)).collect();
+    until_erased(folder, &ended).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_goodbye_of_a_deleted_entity_leaves_the_files_although_its_row_stays() {
+    const MINUTE: Duration = Duration::from_secs(60);
+    // A long post makes a long ledger.
+    for (length, delay, returns) in [(0, 0, false), (0, 1, false), (2000, 1, false), (0, 1, true), (2000, 1, true)] {
+        let folder = tempfile::tempdir().unwrap();
+        let store = FileStore::open(folder.path()).unwrap().compact_every(Duration::from_millis(1));
+        // Outdated data is otherwise most of the log, and is cleaned away.
+        set(&store, "ballast", state(0, 100_000)).await;
+        let node = purses(store.clone()).await;
+        let anna = purse(&node, "anna");
+        // The row of an entity that has received a post stays for a day.
+        purse(&node, "ben").tell("anna".into(), "Elm Street".into()).await.unwrap();
+        settled(&store).await;
+        anna.note("Ash Road".into()).await.unwrap();
+        anna.leave("ben".into(), format!("Oak Lane{}", " ".repeat(length)), MINUTE * delay).await.unwrap();
+        until_erased(folder.path(), &["Ash Road"]).await;
+        for _ in 0..if returns { 2 } else { 0 } {
+            anna.add(1).await.unwrap();
+        }
+        tokio::time::sleep(2 * MINUTE).await;
+        until_erased(folder.path(), &["Oak Lane"]).await;
+        assert_eq!(anna.add(0).await, Ok(if returns { 2 } else { 0 }));
+        node.shutdown().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_expired_state_leaves_the_files_although_a_call_replaces_it_at_once() {
+    let folder = tempfile::tempdir().unwrap();
+    let store = FileStore::open(folder.path()).unwrap().compact_every(Duration::from_millis(1));
+    set(&store, "ballast", state(0, 100_000)).await;
+    let node = purses(store.clone()).await;
+    purse(&node, "anna").note("Oak Lane".into()).await.unwrap();
+    purse(&node, "anna").end_after(Duration::from_secs(20)).await.unwrap();
+    node.shutdown().await;
+    let node = purses(store.clone()).await;
+    let (anna, ben) = (purse(&node, "anna"), purse(&node, "ben"));
+    ben.add(1).await.unwrap();
+    tokio::time::advance(Duration::from_secs(21)).await;
+    // While the store is busy with other changes, the expiry and the new state meet in one commit.
+    let other_changes = async {
+        loop {
+            let _ = ben.add(1).send();
+            tokio::task::yield_now().await;
         }
     };
-    timeout(Duration::from_secs(60), gone).await.unwrap();
+    tokio::select! {
+        biased;
+        is_new = async { tokio::join!(anna.is_new(), anna.add(1)).0 } => assert_eq!(is_new, Ok(true)),
+        _ = other_changes => {}
+    }
+    until_erased(folder.path(), &["Oak Lane"]).await;
 }
 
 #[tokio::test]
