@@ -47,14 +47,14 @@ spec:
             - { name: ORDERS_CLUSTER_NAME, value: orders }
             # The wildcard in the certificate covers this name, and the program lets only such names join. It needs no entry in DNS.
             - { name: ORDERS_NAME, value: $(POD_NAME).orders.internal }
-            # These addresses suit pods with IPv4 and with IPv6.
-            - { name: ORDERS_LISTEN, value: "tls://[::]:5301" }
+            # These addresses suit pods with IPv4 and with IPv6. `[::]` would fail on a kernel without IPv6.
+            - { name: ORDERS_LISTEN, value: "tls://[$(POD_IP)]:5301" }
             - { name: ORDERS_ADVERTISE, value: "tls://[$(POD_IP)]:5301" }
             - { name: ORDERS_DISCOVER, value: "tls://orders-nodes:5301" }
             - { name: ORDERS_TLS_CERT, value: /run/tls/tls.crt }
             - { name: ORDERS_TLS_KEY, value: /run/tls/tls.key }
             - { name: ORDERS_TLS_CA, value: /run/tls/ca.crt }
-            - { name: GATEWAY_ADDRESS, value: "[::]:8080" }
+            - { name: GATEWAY_ADDRESS, value: "$(POD_IP):8080" }
             - name: DATABASE_PASSWORD
               valueFrom: { secretKeyRef: { name: orders, key: database-password } }
             - name: DATABASE_URL

@@ -1,8 +1,13 @@
 """Does for the manifests what Kubernetes and cert-manager do, with processes on the hosts that `.ci/hosts` has made."""
 
+import ctypes
+import errno
 import os
+import platform
 import re
 import shlex
+import socket
+import struct
 import subprocess
 from pathlib import Path
 
@@ -18,6 +23,23 @@ def run(*command, **options):
 
 def address_of(host):
     return f"10.77.0.{host + 1}"
+
+
+def without_ipv6():
+    """Makes IPv6 sockets fail in this process and its children, as on a kernel without IPv6. Needs root."""
+    load, jump_if_equal, answer, fail, allow = 0x20, 0x15, 0x06, 0x0005_0000, 0x7FFF_0000
+    call, first_argument = 0, 16
+    steps = [
+        (load, 0, 0, call),
+        (jump_if_equal, 0, 3, {"x86_64": 41, "aarch64": 198}[platform.machine()]),  # `socket`
+        (load, 0, 0, first_argument),
+        (jump_if_equal, 0, 1, socket.AF_INET6),
+        (answer, 0, 0, fail | errno.EAFNOSUPPORT),
+        (answer, 0, 0, allow),
+    ]
+    code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *step) for step in steps))
+    set_seccomp, as_filter = 22, ctypes.c_ulong(2)
+    assert ctypes.CDLL(None).prctl(set_seccomp, as_filter, struct.pack("HP", len(steps), ctypes.addressof(code))) == 0
 
 
 class Kubernetes:
@@ -89,7 +111,7 @@ class Kubernetes:
             variables[variable["name"]] = value
         return variables
 
-    def start(self, template, name, host, command, user):
+    def start(self, template, name, host, command, user, has_ipv6=True):
         """Starts a pod, in which `command` stands for the image."""
         spec = template["spec"]
         [container] = spec["containers"]
@@ -116,6 +138,7 @@ class Kubernetes:
                 cwd="/",
                 stdout=log,
                 stderr=log,
+                preexec_fn=None if has_ipv6 else without_ipv6,
             )
         return pod
 

@@ -105,11 +105,11 @@ class Deployment(unittest.TestCase):
     def query(self, text):
         return run("psql", f"postgres://orders:{PASSWORD}@orders-database/postgres", "-Atc", text).strip()
 
-    def start_node(self):
+    def start_node(self, has_ipv6=True):
         host = min(NODE_HOSTS - {pod.host for pod in self.cluster.pods})
         template, name = self.spec["template"], f"orders-{len(self.nodes)}"
         user = template["spec"]["securityContext"]["runAsUser"]
-        self.nodes.append(self.cluster.start(template, name, host, [self.program], user))
+        self.nodes.append(self.cluster.start(template, name, host, [self.program], user, has_ipv6))
         return self.nodes[-1]
 
     def when_ready(self, pod):
@@ -129,6 +129,11 @@ class Deployment(unittest.TestCase):
         pod.process.terminate()
         self.assertEqual(pod.process.wait(grace - pause), 0, pod.log.read_text())
         self.cluster.remove(pod)
+
+    def test_pods_serve_on_a_kernel_without_ipv6(self):
+        one, other = [self.when_ready(self.start_node(has_ipv6=False)) for _ in range(2)]
+        self.assertEqual(request(one, "/orders/add", {"order": "7", "item": "tea"}), (200, "1"))
+        self.assertEqual(request(other, "/orders/items", {"order": "7"}), (200, '["tea"]'))
 
     def test_a_rolling_restart_under_load_fails_no_call_and_logs_no_warning(self):
         old = [self.start_node() for _ in range(self.spec["replicas"])]

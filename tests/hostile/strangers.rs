@@ -74,7 +74,10 @@ fn connections_that_are_reset_immediately_do_not_delay_other_peers() {
 #[cfg_attr(not(target_os = "linux"), ignore = "needs more loopback addresses than 127.0.0.1")]
 fn silent_connections_of_one_address_do_not_keep_other_addresses_out() {
     isolated(async {
-        let scene = Scene::begin().await;
+        let mut limits = Limits::default();
+        // The default limit does not apply to this machine.
+        limits.connections_per_address_max = 60;
+        let scene = Scene::with(limits).await;
         let mut silent = Vec::new();
         for _ in 0..600 {
             silent.push(scene.connect_from(2).await.unwrap());
@@ -99,7 +102,7 @@ fn twenty_thousand_connections_leave_nothing_behind() {
         let mut limits = Limits::default();
         // Each has two sockets in this process, and a process may have 1,024 by default.
         limits.connections_per_listener_max = 300;
-        limits.connections_per_address_max = 64;
+        limits.connections_per_address_max = 60;
         let scene = Scene::with(limits).await;
         let mut held: Vec<TcpStream> = Vec::new();
         for number in 0..20_000_u32 {

@@ -147,3 +147,19 @@ async fn clients_behind_a_trusted_proxy_do_not_share_the_limit_of_one_address() 
     }
     assert_eq!(others.len(), 64);
 }
+
+#[tokio::test(start_paused = true)]
+async fn clients_from_any_loopback_address_are_not_one_stranger_unless_a_limit_is_set() {
+    let mut limits = Limits::default();
+    for (limit, accepted) in [(limits.connections_per_address_max, 66), (2, 2)] {
+        limits.connections_per_address_max = limit;
+        for remote in ["127.0.0.1", "127.0.0.6", "127.255.1.1", "::ffff:127.0.0.6", "::1"] {
+            let (lines, mut clients) = (Lines::default(), Vec::new());
+            let _server = lines.serve(|builder| builder.limits(limits.clone())).await;
+            for _ in 0..66 {
+                clients.extend(lines.lets_in(remote.parse::<IpAddr>().unwrap()).await);
+            }
+            assert_eq!(clients.len(), accepted, "{remote}");
+        }
+    }
+}

@@ -3,7 +3,7 @@
 use std::{
     collections::HashMap,
     future::poll_fn,
-    net::{IpAddr, Ipv4Addr, Ipv6Addr},
+    net::IpAddr,
     pin::pin,
     sync::{Arc, Mutex, OnceLock},
     time::Duration,
@@ -264,6 +264,8 @@ struct Open {
     per_network_max: usize,
     /// The addresses to which `per_network_max` does not apply.
     unlimited: Vec<IpAddr>,
+    /// `true` if it does not apply to loopback addresses either. A sidecar proxy may connect from any of them.
+    spares_loopback: bool,
     state: Mutex<(usize, HashMap<String, usize>)>,
 }
 
@@ -283,19 +285,14 @@ enum Full {
 
 impl Open {
     fn new(inner: &Inner, address: &Address) -> Self {
-        let (mut per_network_max, mut unlimited) =
-            (inner.limits.connections_per_address_max, inner.connector.trusted_proxies.clone());
+        let limit = inner.limits.connections_per_address_max;
         // The clients on this machine are not one stranger, unless the user has set a limit.
-        if per_network_max == Limits::default().connections_per_address_max {
-            unlimited.extend([IpAddr::from(Ipv4Addr::LOCALHOST), Ipv6Addr::LOCALHOST.into()]);
-            if inner.is_local(address) {
-                per_network_max = usize::MAX;
-            }
-        }
+        let is_default = limit == Limits::default().connections_per_address_max;
         Self {
             in_all_max: inner.limits.connections_per_listener_max,
-            per_network_max,
-            unlimited,
+            per_network_max: if is_default && inner.is_local(address) { usize::MAX } else { limit },
+            unlimited: inner.connector.trusted_proxies.clone(),
+            spares_loopback: is_default,
             state: Mutex::default(),
         }
     }
@@ -314,7 +311,9 @@ impl Open {
 
     fn admit(self: &Arc<Self>, remote: &str) -> Result<ConnectionSlot, Full> {
         let network = network_of(remote);
-        let is_unlimited = remote.parse().is_ok_and(|remote: IpAddr| self.unlimited.contains(&remote.to_canonical()));
+        let ip = remote.parse().map(|ip: IpAddr| ip.to_canonical());
+        let is_unlimited =
+            ip.is_ok_and(|ip| self.unlimited.contains(&ip) || (self.spares_loopback && ip.is_loopback()));
         let mut state = lock(&self.state);
         let (in_all, by_network) = &mut *state;
         let here = by_network.get(&network).copied().unwrap_or(0);
