@@ -6,13 +6,14 @@ use std::{
     time::Duration,
 };
 
+use actor_core::Postcard;
 use actor_testkit::{
     RawPeer,
-    protocol::{Frame, HelloConfig, feature},
+    protocol::{CallId, Frame, HelloConfig, feature},
 };
 use distributed_actor::{
-    ActorRef, Context, Limits, MemoryTransport, Node, NodeBuilder, NodeId, Outcome, Streaming, SystemError, Transport,
-    distributed_actor,
+    ActorId, ActorRef, Context, Limits, MemoryTransport, Node, NodeBuilder, NodeId, Outcome, SpawnOptions, Streaming,
+    SystemError, Transport, distributed_actor, system::MethodInfo,
 };
 use tokio::time::{sleep, timeout};
 
@@ -182,7 +183,7 @@ async fn a_peer_of_an_earlier_release_gets_the_calls_without_their_credential() 
         let mut hello = HelloConfig::new(NodeId::from_bits(7), Limits::default());
         hello.features = features;
         peer.dial(hello).await.unwrap();
-        let shop = ActorRef::<Shop>::remote(&node, distributed_actor::ActorId::new(NodeId::from_bits(7), 1));
+        let shop = ActorRef::<Shop>::remote(&node, ActorId::new(NodeId::from_bits(7), 1));
         let shop = ActorRef::with_credential(&shop, "secret");
         shop.user().send().unwrap();
         let _ = timeout(Duration::from_millis(10), shop.user()).await;
@@ -195,5 +196,96 @@ async fn a_peer_of_an_earlier_release_gets_the_calls_without_their_credential() 
         }
         let expected = if features == feature::ALL { &b"\0\x06\0secret\0"[..] } else { b"\0" };
         assert_eq!(chains, [expected; 2]);
+    }
+}
+
+/// Another version of the shop.
+mod later {
+    use super::*;
+
+    pub(super) struct Shop;
+
+    #[distributed_actor(name = "node::credentials::Shop")]
+    impl Shop {
+        #[distributed]
+        pub(super) fn user(&self, _id: u64) -> bool {
+            true
+        }
+
+        #[distributed]
+        pub(super) fn count(&self, _items: Streaming<String>) {}
+
+        #[distributed]
+        pub(super) fn ip(&self, #[ctx] _ctx: &Context<Self>, _prefers_v6: Option<bool>) -> Option<IpAddr> {
+            None
+        }
+
+        #[distributed]
+        pub(super) fn close(&self) {}
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_refused_caller_learns_nothing_of_methods_signatures_or_actors() {
+    let (builder, asked) = guarded();
+    let server = serve(builder, "mem://?").await;
+    let (client, shop) = client_of(&server).await;
+    let closed = server.spawn_with(Shop, SpawnOptions::new().local_only());
+    let later = |id| ActorRef::<later::Shop>::remote(&client, id);
+    let (shop, closed, missing) = (later(*shop.id()), later(*closed.id()), later(ActorId::new(server.id(), 77)));
+    let service = client.service::<later::Shop>(server.address(), "shop").unwrap();
+    let refusal =
+        |method| SystemError::Unauthorized { why: format!("node::credentials::Shop::{method}: log in first").into() };
+    for shop in [&shop, &closed, &missing, &service] {
+        assert_eq!(system(shop.user(1).await), refusal("user"));
+        assert_eq!(system(shop.count(Streaming::from_iter([])).await), refusal("count"));
+        assert_eq!(system(shop.ip(None).await), refusal("ip"));
+        assert_eq!(system(shop.close().await), refusal("close"));
+    }
+
+    let [shop, closed, missing] = [shop, closed, missing].map(|shop| ActorRef::with_credential(&shop, "token of me"));
+    asked.lock().unwrap().clear();
+    assert!(matches!(system(shop.user(1).await), SystemError::SignatureMismatch { .. }));
+    assert!(matches!(system(shop.close().await), SystemError::UnknownMethod { .. }));
+    assert_refused(system(closed.ip(None).await), "closed to other nodes");
+    assert!(matches!(system(missing.ip(None).await), SystemError::UnknownActor { .. }));
+    let methods: Vec<_> = asked.lock().unwrap().iter().map(|(method, ..)| *method).collect();
+    assert_eq!(methods, ["user", "close", "ip", "ip"], "the hook is asked once for each call");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_refused_peer_gets_no_schema_and_the_same_answer_for_what_does_not_exist() {
+    let hooks = [(guarded().0, ": log in first"), (Node::builder().authorize(|_, _| false), "")];
+    for (builder, reason) in hooks {
+        let memory = MemoryTransport::new();
+        let server = builder.transport(memory.clone()).listen("mem://node").start().await.unwrap();
+        let shop = server.spawn(Shop);
+        let mut peer = RawPeer::connect(&memory as &dyn Transport, server.address()).await.unwrap();
+        peer.dial(HelloConfig::new(NodeId::from_bits(7), Limits::default())).await.unwrap();
+        let (user, worker) = ("node::credentials::Shop::user", "node::remote_spawn::worker::PingWorker::create");
+        assert!([user, worker].iter().all(|name| MethodInfo::find(name).is_some()));
+        // The name, the name whose hash is sent, and the structure.
+        let methods = [(user, user, 0), (user, user, 7), ("a::b", user, 7), ("a::c", "a::c", 7), (worker, worker, 7)];
+        let mut slot = 0;
+        for (index, (name, hashed, structure)) in (0..).zip(methods) {
+            let hash = MethodInfo::hash_of(hashed);
+            peer.send(&Frame::DefineMethod { index, hash, name, signature: "another", structure }).await.unwrap();
+            for instance in [shop.id().instance(), 77, 0] {
+                let request = RawPeer::request(&ActorId::new(server.id(), instance), index, &[]);
+                peer.send(&Frame::Cast { slot, request: request.clone() }).await.unwrap();
+                peer.send(&Frame::Call { id: CallId { slot, generation: 0 }, request }).await.unwrap();
+                slot += 1;
+                loop {
+                    match timeout(LONG, peer.receive()).await.unwrap().unwrap().unwrap().frame().unwrap() {
+                        Frame::Error { error, .. } => {
+                            let refusal = SystemError::Unauthorized { why: format!("{name}{reason}").into() };
+                            assert_eq!(Postcard::read_own::<SystemError>(error).unwrap(), refusal);
+                            break;
+                        }
+                        frame => assert!(!matches!(frame, Frame::Schema { .. } | Frame::Reply { .. }), "{frame:?}"),
+                    }
+                }
+            }
+        }
     }
 }

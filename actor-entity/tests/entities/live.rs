@@ -287,3 +287,29 @@ async fn a_peer_watches_only_with_a_method_that_it_may_call() {
     assert_eq!(tally(&host).seen_by().await, Ok((None, Vec::new())));
     assert_eq!(next(&mut tally(&client).count().live().await.unwrap()).await, 0);
 }
+
+/// A later version of a tally.
+#[derive(Default, Serialize, Deserialize)]
+struct LaterTally;
+
+#[distributed_actor(name = "Tally")]
+impl LaterTally {
+    #[distributed]
+    fn average(&self) -> u64 {
+        0
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_refused_peer_does_not_learn_which_methods_an_entity_has() {
+    let network = Network::seeded(7);
+    let host = network.node_with(|node| node.admit(|_| Err("no")).entities::<Tally>(ShakyStore::steady())).await;
+    let client = network.node().await;
+    client.connect(host.address()).await.unwrap();
+    let (tally, later) = (client.entity::<Tally>("a"), client.entity::<LaterTally>("a"));
+    let refused = tally.count().live().await.unwrap_err();
+    assert!(matches!(refused, SystemError::Unauthorized { .. }), "{refused:?}");
+    assert_eq!(later.average().live().await.unwrap_err(), refused);
+    let refused = later.average().await;
+    assert!(matches!(refused, Err(CallError::System(SystemError::Unauthorized { .. }))), "{refused:?}");
+}

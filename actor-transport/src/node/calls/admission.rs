@@ -2,12 +2,37 @@
 
 use std::{any::Any, fmt};
 
-use actor_core::{CallScope, Credential, IncomingCall, MethodInfo, SystemError, catch_panic};
+use actor_core::{__macro::MethodParts, CallScope, Credential, IncomingCall, MethodInfo, SystemError, catch_panic};
 
 use crate::node::{
     Link,
     connect::identity::{PeerIdentity, PeerValues},
 };
+
+/// The description of a method of which nothing is known.
+pub(super) const BLANK: MethodParts = MethodParts {
+    name: "",
+    module: "",
+    actor: "",
+    method: "",
+    parameters: &[],
+    result: "()",
+    error: None,
+    docs: "",
+    signature: "",
+    is_async: false,
+    uses_context: false,
+    completes: false,
+    is_urgent: false,
+    constructs: false,
+    is_exclusive: false,
+    of_protocol: false,
+    position: 0,
+};
+
+/// What the hooks see of a method and of a constructor that this program does not have.
+pub(crate) static UNKNOWN_METHOD: MethodInfo = MethodInfo::new(BLANK);
+static UNKNOWN_CONSTRUCTOR: MethodInfo = MethodInfo::new(MethodParts { constructs: true, ..BLANK });
 
 /// The hook. Returns the attached values, or the reason for a refusal.
 pub(crate) type Admit = Box<dyn Fn(Admission<'_>) -> Result<PeerValues, String> + Send + Sync>;
@@ -28,7 +53,7 @@ impl<'a> Admission<'a> {
         self.peer
     }
 
-    /// Returns the called method, or the operation of the node.
+    /// Returns the called method, or the operation of the node. A method that this program does not have has empty names.
     #[must_use]
     pub fn method(&self) -> &'a MethodInfo {
         self.method
@@ -84,6 +109,35 @@ fn attach_values(link: &Link, method: &MethodInfo, call: &mut IncomingCall) -> R
         call.parent = call.parent.as_ref().map(|caller| caller.with_peer_values(values));
     }
     Ok(())
+}
+
+/// Checks a call whose actor, method or constructor was not found. A refusal reads as if it had been found.
+#[cold]
+pub(super) fn admit_unknown(
+    link: &Link,
+    name: &str,
+    constructs: bool,
+    call: &mut IncomingCall,
+) -> Result<(), SystemError> {
+    // A hook that allows some methods must see the real one, or its caller would not learn that the actor has moved.
+    // Methods of generic protocols are listed without their generic arguments.
+    let listed = match (name.split_once('<'), name.rsplit_once(">::")) {
+        (Some((protocol, _)), Some((_, method))) => MethodInfo::find(&format!("{protocol}::{method}")),
+        _ => None,
+    };
+    let known = listed.or_else(|| MethodInfo::find(name)).filter(|method| method.constructs() == constructs);
+    let method = known.unwrap_or(if constructs { &UNKNOWN_CONSTRUCTOR } else { &UNKNOWN_METHOD });
+    admit_call(link, method, call).map_err(|refusal| renamed(refusal, method, name))
+}
+
+/// Replaces the name of the method in a refusal, so that the peer does not learn which one the hook has seen.
+pub(crate) fn renamed(refusal: SystemError, method: &MethodInfo, name: &str) -> SystemError {
+    match refusal {
+        SystemError::Unauthorized { why } => {
+            SystemError::Unauthorized { why: why.replacen(method.name(), name, 1).into() }
+        }
+        error => error,
+    }
 }
 
 /// Checks a request that has neither a credential nor metadata.

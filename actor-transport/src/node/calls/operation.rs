@@ -14,7 +14,7 @@ use bytes::Bytes;
 use serde::{Serialize, de::DeserializeOwned};
 
 use super::{
-    admission::admit_request,
+    admission::{BLANK, admit_request},
     reply::NodeReply,
     send::{PendingCast, PendingReply, begin, begin_cast, key_of, outgoing},
 };
@@ -22,6 +22,8 @@ use crate::{node::Link, protocol::ReplyBody};
 
 /// The instance number of the node itself.
 pub(crate) const NODE_INSTANCE: u64 = 0;
+/// What the name of each operation begins with.
+pub(super) const OPERATION_PREFIX: &str = "distributed_actor::Node::";
 
 /// Something that the `authorize` hook allows or refuses.
 pub(crate) struct Permission {
@@ -38,20 +40,8 @@ impl Permission {
             name,
             module: "distributed_actor",
             actor: "Node",
-            method: name.split_at(concat!("distributed_actor", "::Node::").len()).1,
-            parameters: &[],
-            result: "()",
-            error: None,
-            docs: "",
-            signature: "",
-            is_async: false,
-            uses_context: false,
-            completes: false,
-            is_urgent: false,
-            constructs: false,
-            is_exclusive: false,
-            of_protocol: false,
-            position: 0,
+            method: name.split_at(OPERATION_PREFIX.len()).1,
+            ..BLANK
         });
         Self { info, is_public: false }
     }

@@ -14,10 +14,10 @@ use bytes::Bytes;
 use tokio::task::block_in_place;
 
 use super::{
-    admission::admit_call,
+    admission::{admit_call, admit_unknown},
     arguments::NodeDecoder,
     encoded::WrittenArguments,
-    operation::NODE_INSTANCE,
+    operation::{NODE_INSTANCE, OPERATION_PREFIX},
     reply::{NodeReply, Origin},
     serving::{Arrived, LONG_ARGUMENTS, Serving},
 };
@@ -153,27 +153,30 @@ impl ReaderTurn<'_> {
                 if let Some(id) = once.filter(|_| instance != NODE_INSTANCE) {
                     let (reply, once) = reply.recorded(id);
                     incoming.once = Some(once);
-                    return self.run(Arrived { instance, body, reply, incoming, is_json });
+                    return self.run(Arrived { instance, body, reply, incoming, is_json, is_admitted: false });
                 }
                 if is_json {
-                    return self.run(Arrived { instance, body, reply, incoming, is_json });
+                    return self.run(Arrived { instance, body, reply, incoming, is_json, is_admitted: false });
                 }
             }
         }
         match &self.last {
             Some(last) if last.instance == instance && Arc::ptr_eq(&last.method, reply.method()) => {
-                execute(self.link, &mut self.reader, last, body, reply, incoming);
+                match admit_call(self.link, last.info, &mut incoming) {
+                    Ok(()) => execute(self.link, &mut self.reader, last, body, reply, incoming),
+                    Err(refusal) => reply.fail(refusal),
+                }
             }
-            _ => self.run(Arrived { instance, body, reply, incoming, is_json: false }),
+            _ => self.run(Arrived { instance, body, reply, incoming, is_json: false, is_admitted: false }),
         }
     }
 
     /// Finds the actor and the method of a call, and runs it. The call waits if the peer has to send its version of the
     /// method first.
-    fn run(&mut self, call: Arrived) {
+    fn run(&mut self, mut call: Arrived) {
         let last = self.last.take().filter(|last| last.instance == call.instance);
         let Some(reader) = &mut self.reader else { return };
-        match find(self.inner, &mut reader.serving, last, call.instance, call.reply.method()) {
+        match prepare(self.link, &mut reader.serving, last, &mut call) {
             Ok(Some(callee)) if call.is_json => execute_json(self.link, &mut self.reader, &callee, call),
             Ok(Some(callee)) => {
                 execute(self.link, &mut self.reader, &callee, call.body, call.reply, call.incoming);
@@ -211,22 +214,58 @@ enum Runner {
     Service(BeginService),
 }
 
-/// Finds a method, and what runs it. `last` is another method of the same instance. Returns `None` if the peer has to
-/// send its version of the method first.
+/// Finds what a call runs, asks the hooks, and compares the versions of the method. Returns `None` if the peer has to
+/// send its version first.
+///
+/// The hooks' refusal comes before any other error, because those describe this node's actors and methods.
+fn prepare(
+    link: &Link,
+    serving: &mut Serving,
+    last: Option<Callee>,
+    call: &mut Arrived,
+) -> Result<Option<Callee>, SystemError> {
+    let (instance, method) = (call.instance, call.reply.method());
+    let (runner, info, types) = match find(&link.inner, serving, last, instance, method) {
+        Ok(found) => found,
+        Err(error) if call.is_admitted => return Err(error),
+        Err(error) => return Err(refusal_of_unknown(link, call).unwrap_or(error)),
+    };
+    if !call.is_admitted {
+        admit_call(link, info, &mut call.incoming)?;
+        call.is_admitted = true;
+    }
+    let written = serving.compare(method, info, types)?;
+    Ok(written.map(|written| Callee { instance, runner, method: method.clone(), info, types, written }))
+}
+
+/// Returns the error for a call that leads nowhere, if the hooks refuse it.
+#[cold]
+fn refusal_of_unknown(link: &Link, call: &mut Arrived) -> Option<SystemError> {
+    let (name, is_for_node) = (&call.reply.method().name, call.instance == NODE_INSTANCE);
+    let refusal = admit_unknown(link, name, is_for_node, &mut call.incoming).err()?;
+    // A later release recognizes by this error that it has to do without one of its operations.
+    if is_for_node && name.starts_with(OPERATION_PREFIX) {
+        let why = "it has no such operation".into();
+        return Some(SystemError::UnknownConstructor { constructor: name.clone(), node: link.inner.id, why });
+    }
+    Some(refusal)
+}
+
+/// Finds a method, and what runs it. `last` is another method of the same instance.
 fn find(
     inner: &Arc<Inner>,
     serving: &mut Serving,
     last: Option<Callee>,
     instance: u64,
-    method: &Arc<RemoteMethod>,
-) -> Result<Option<Callee>, SystemError> {
+    method: &RemoteMethod,
+) -> Result<(Runner, &'static MethodInfo, MethodTypes), SystemError> {
+    let unknown = || SystemError::UnknownMethod { method: method.name.clone() };
     let actor = match last {
         Some(Callee { runner: Runner::Actor(actor), .. }) => Ok(actor),
         _ => serving.actor(instance),
     };
     let (runner, info, types) = match actor {
         Ok(actor) => {
-            let unknown = || SystemError::UnknownMethod { method: method.name.clone() };
             let (info, types) = actor.method_and_types(method.hash).ok_or_else(unknown)?;
             (Runner::Actor(actor), info, types)
         }
@@ -236,8 +275,7 @@ fn find(
             (Runner::Service(begin), info, types)
         }
     };
-    let written = serving.compare(method, info, types)?;
-    Ok(written.map(|written| Callee { instance, runner, method: method.clone(), info, types, written }))
+    if *info.name() == *method.name { Ok((runner, info, types)) } else { Err(unknown()) }
 }
 
 #[inline(always)]
@@ -247,12 +285,9 @@ fn execute(
     callee: &Callee,
     body: Bytes,
     mut reply: NodeReply,
-    mut incoming: IncomingCall,
+    incoming: IncomingCall,
 ) {
     let Callee { runner, info, written, .. } = callee;
-    if let Err(error) = admit_call(link, info, &mut incoming) {
-        return reply.fail(error);
-    }
     let (key, is_slow) = (reply.key(), callee.is_slow_to_decode(link, body.len()));
     let mut decoder = NodeDecoder::of_peer(body, link.clone());
     let actor = match runner {
@@ -271,10 +306,7 @@ fn execute(
 /// Runs a call whose arguments are the pieces of JSON.
 #[inline(never)]
 fn execute_json(link: &Arc<Link>, reader: &mut Option<Box<ReaderState>>, callee: &Callee, call: Arrived) {
-    let (Arrived { body, mut reply, mut incoming, .. }, info) = (call, callee.info);
-    if let Err(error) = admit_call(link, info, &mut incoming) {
-        return reply.fail(error);
-    }
+    let (Arrived { body, mut reply, incoming, .. }, info) = (call, callee.info);
     // Other versions of a method, services and stored results all need values with their types.
     let open = link.inner.extensions.iter().find_map(|extension| extension.json_calls());
     let (Runner::Actor(actor), None, key @ Some(_), Some(open)) = (&callee.runner, &callee.written, reply.key(), open)

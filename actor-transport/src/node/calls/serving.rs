@@ -61,6 +61,8 @@ pub(crate) struct Arrived {
     pub(crate) incoming: IncomingCall,
     /// `true` if a gateway has passed on the pieces of JSON.
     pub(crate) is_json: bool,
+    /// `true` if the hooks have admitted the call, which has then waited for the peer's version of its method.
+    pub(crate) is_admitted: bool,
 }
 
 /// Maximum number of compared methods that a reader remembers.
@@ -162,7 +164,7 @@ impl Serving {
         }
         self.actors.remove(&instance);
         let actor = self.inner.local(&ActorId::new(self.inner.id, instance)).map_err(|error| match &error {
-            // The hook has not been asked yet whether this peer may know anything of the actor.
+            // A hook that allows one method has not allowed the peer to know why any actor failed.
             SystemError::UnknownActor { actor } if self.inner.authorize.is_none() && self.inner.admit.is_none() => {
                 self.inner.statistics.start_failure(actor).unwrap_or(error)
             }
@@ -205,9 +207,6 @@ impl Serving {
         info: &'static MethodInfo,
         types: MethodTypes,
     ) -> Result<Option<Option<WrittenArguments>>, SystemError> {
-        if *info.name() != *method.name {
-            return Err(SystemError::UnknownMethod { method: method.name.clone() });
-        }
         let Some(written) = self.versions.compare(&self.link, method, info, types).transpose()? else {
             return Ok(None);
         };

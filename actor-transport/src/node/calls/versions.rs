@@ -56,9 +56,6 @@ impl CallerVersions {
             if schema.len() > SCHEMA_LENGTH_MAX || self.length > SCHEMAS_LENGTH_MAX {
                 return Some(Err(bad_arguments(method, "the types are too large to compare")));
             }
-            if let Err(error) = link.may_call(info) {
-                return Some(Err(error));
-            }
             self.asked = Some((method.structure, None));
             link.with(|session| session.schema(now(), method.structure, false, &schema));
             return None;

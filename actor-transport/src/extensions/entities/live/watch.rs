@@ -28,6 +28,7 @@ use crate::{
     node::{
         Inner, Link, Node,
         calls::{
+            admission::{UNKNOWN_METHOD, renamed},
             arguments::{NodeDecoder, NodeEncoder},
             operation::{Handler, NODE_INSTANCE, Permission},
             reply::NodeReply,
@@ -158,10 +159,13 @@ fn serve(link: &Arc<Link>, body: &Bytes) -> Result<Answer, SystemError> {
         decoder.next_argument().map_err(|error| decoder.failure(WATCH.info(), &error))?;
     let id = with_current_kind(&link.inner, EntityId::new(&kind, &key));
     let (entity, notices) = watch(&link.inner, &id, updates)?;
-    let mut allowed = Err(SystemError::UnknownMethod { method: format!("a live method of {id}").into() });
-    for method in methods.iter().take(METHODS_MAX).filter_map(|hash| entity.method(*hash)) {
-        allowed = allowed.or_else(|_| link.may_use(method));
-    }
+    let name = || format!("a live method of {id}");
+    let may_use = |method| link.may_use(method).map_err(|refusal| renamed(refusal, method, &name()));
+    let mut known = methods.iter().take(METHODS_MAX).filter_map(|hash| entity.method(*hash));
+    let allowed = match known.next() {
+        Some(first) => known.fold(may_use(first), |allowed, method| allowed.or_else(|_| may_use(method))),
+        None => may_use(&UNKNOWN_METHOD).and_then(|()| Err(SystemError::UnknownMethod { method: name().into() })),
+    };
     allowed.map(|()| (number(&link.inner, &id, &entity).instance(), notices))
 }
 
