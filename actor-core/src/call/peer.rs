@@ -35,9 +35,9 @@ struct Values {
 #[doc(hidden)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct PeerProcess {
-    /// The id of its user.
-    pub user: u32,
-    /// Its own id, if the system tells that.
+    /// The id of its user, if that is known.
+    pub user: Option<u32>,
+    /// Its own id, if that is known.
     pub id: Option<u32>,
 }
 
@@ -98,13 +98,19 @@ impl Peer {
             .filter(|ip| !ip.is_unspecified())
     }
 
-    /// Returns the id of the user that runs the node, if it has connected over a Unix socket.
+    /// Returns the id of the user as which the node has connected to a Unix socket of this node.
+    ///
+    /// Returns `None` if this node has dialed the connection, because the system then names only the process that has
+    /// created the listener. Also returns `None` if the user has no id in this user namespace.
     #[must_use]
     pub fn user_id(&self) -> Option<u32> {
-        Some(self.facts.process?.user)
+        self.facts.process?.user
     }
 
-    /// Returns the id of the node's process, if it has connected over a Unix socket and the system tells that.
+    /// Returns the id of the process that has connected to a Unix socket of this node.
+    ///
+    /// Returns `None` if this node has dialed the connection, if the process is outside this PID namespace, or if the
+    /// system reports no id.
     #[must_use]
     pub fn process_id(&self) -> Option<u32> {
         self.facts.process?.id

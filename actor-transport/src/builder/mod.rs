@@ -98,7 +98,10 @@ impl NodeBuilder {
     ///
     /// The listener may come from systemd, or have options of your own. It can be one of tokio or of the standard library,
     /// or a plain descriptor. Its address has the scheme `tcp` or `unix`, with the same rules as in
-    /// [`listen`](Self::listen). The node does not remove the file of a Unix socket.
+    /// [`listen`](Self::listen). Any other socket makes [`start`](Self::start) fail.
+    ///
+    /// The node neither changes nor removes the file of a Unix socket. If that file lets all users connect, as with
+    /// systemd's default mode 0666, the node refuses those that `UnixTransport::mode` does not allow.
     ///
     /// ```
     /// # use actor_transport::Node;
@@ -326,6 +329,9 @@ impl NodeBuilder {
     /// error, the call fails with [`SystemError::Unauthorized`] and that text, and its arguments are not decoded. The
     /// hook runs after that of [`authorize`](Self::authorize), on the task that serves the peer, so it must not block.
     /// If it panics, the call is refused.
+    ///
+    /// A refused caller does not learn whether the actor or the method exists, or which signature it has. So both hooks
+    /// also see calls that lead nowhere. A method that this program does not have has empty names.
     ///
     /// It also sees the node's operations in the table of `authorize`, such as `stop` and `export_entity`, and the methods
     /// that peers post to or subscribe to as live values. These have no credential, and get no attached values. So in a

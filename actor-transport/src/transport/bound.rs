@@ -7,6 +7,7 @@ use std::os::{fd::AsFd as AsSocket, unix::net::UnixListener};
 use std::{io, net::TcpListener};
 
 use actor_core::SystemError;
+use socket2::{SockRef, Type};
 
 use super::{Address, TransportError};
 
@@ -39,6 +40,7 @@ impl BoundSocket {
     }
 
     fn duplicate(listener: &impl AsSocket) -> io::Result<(String, Self)> {
+        check_listens(&SockRef::from(listener))?;
         #[cfg(unix)]
         let socket = TcpListener::from(listener.as_fd().try_clone_to_owned()?);
         #[cfg(windows)]
@@ -55,4 +57,20 @@ impl BoundSocket {
         socket.set_nonblocking(true)?;
         Ok((format!("tcp://{}", address?), Self::Tcp(socket)))
     }
+}
+
+/// Fails for a socket that has an address, but could never accept a byte stream.
+fn check_listens(socket: &SockRef<'_>) -> io::Result<()> {
+    if socket.r#type()? != Type::STREAM {
+        return Err(io::Error::other("this socket carries datagrams or packets, and no byte stream"));
+    }
+    if socket.peer_addr().is_ok() {
+        return Err(io::Error::other("this socket is one connection, as systemd passes it with `Accept=yes`"));
+    }
+    // socket2 cannot ask other systems.
+    #[cfg(any(target_os = "linux", target_os = "android", target_os = "freebsd"))]
+    if !socket.is_listener()? {
+        return Err(io::Error::other("this socket does not listen"));
+    }
+    Ok(())
 }

@@ -4,6 +4,7 @@
 //! it, unless [`UnixTransport::mode`] says otherwise. On systems without Unix domain sockets this crate is empty.
 #![cfg(unix)]
 
+mod peers;
 mod transport;
 
 pub use self::transport::UnixTransport;

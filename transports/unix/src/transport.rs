@@ -13,6 +13,8 @@ use actor_transport::{
 use async_trait::async_trait;
 use tokio::net::{UnixListener, UnixStream};
 
+use crate::peers::Peers;
+
 /// A transport over Unix domain sockets.
 #[derive(Debug, Clone, Copy)]
 #[non_exhaustive]
@@ -29,6 +31,9 @@ impl UnixTransport {
 
     /// Sets the permissions of the sockets that the transport listens on, as `chmod` takes them: `0o660` for a group.
     /// Clients need write permission to connect.
+    ///
+    /// The mode also holds for a socket from `listen_on` whose file lets all users connect. The node then checks each
+    /// client's user and primary group against its own, and leaves the file as it is.
     #[must_use]
     pub fn mode(mut self, mode: u32) -> Self {
         self.mode = mode;
@@ -57,12 +62,14 @@ impl Transport for UnixTransport {
     fn listen_on(&self, address: &Address, socket: BoundSocket) -> Result<Box<dyn Listener>, TransportError> {
         let BoundSocket::Unix(listener) = socket else { return Err(socket.refused(address)) };
         let (listener, path) = (UnixListener::from_std(listener)?, absolute(address)?);
-        Ok(Box::new(Accepting { listener, path, address: address.clone(), file: None }))
+        let peers = Peers::of_given(&path, self.mode)?;
+        Ok(Box::new(Accepting { listener, path, address: address.clone(), peers, file: None }))
     }
 
     async fn connect(&self, address: &Address) -> Result<Box<dyn Connection>, TransportError> {
         let path = absolute(address)?;
-        connection(UnixStream::connect(&path).await?, &path)
+        // A client gets the credentials of the process that has created the listener, which need not be the server.
+        Ok(connection(UnixStream::connect(&path).await?, path.display().to_string(), None))
     }
 
     fn is_local(&self) -> bool {
@@ -80,6 +87,7 @@ struct Accepting {
     listener: UnixListener,
     path: PathBuf,
     address: Address,
+    peers: Peers,
     /// Device and inode of the socket file. If they differ, another process has replaced it. `None` if the file is
     /// not this listener's to remove.
     file: Option<(u64, u64)>,
@@ -98,7 +106,7 @@ impl Accepting {
         };
         fs::set_permissions(&path, fs::Permissions::from_mode(mode))?;
         let file = Some(file(&path)?);
-        Ok(Self { listener, path, address, file })
+        Ok(Self { listener, path, address, peers: Peers::new(), file })
     }
 }
 
@@ -125,7 +133,15 @@ impl Listener for Accepting {
 
     async fn accept(&mut self) -> Result<Box<dyn Connection>, TransportError> {
         let (stream, _) = self.listener.accept().await?;
-        connection(stream, &self.path)
+        let peer = stream.peer_cred().ok();
+        let process = self.peers.process(peer);
+        let remote = remote(&self.path, process);
+        if self.peers.admits(peer) {
+            return Ok(connection(stream, remote, Some(process)));
+        }
+        let why = "this user may not connect; allow it with `UnixTransport::mode`";
+        let refusal = io::Error::new(io::ErrorKind::PermissionDenied, why).into();
+        Ok(Carries::INTACT.accepted(remote, Box::pin(std::future::ready(Err(refusal)))))
     }
 }
 
@@ -138,15 +154,19 @@ impl Drop for Accepting {
     }
 }
 
-fn connection(stream: UnixStream, path: &Path) -> Result<Box<dyn Connection>, TransportError> {
-    let peer = stream.peer_cred()?;
-    // Each process has its own address, so that the limit of connections per address applies to each process.
-    let remote = match peer.pid() {
-        Some(process) => format!("{}, process {process} of user {}", path.display(), peer.uid()),
-        None => format!("{}, user {}", path.display(), peer.uid()),
-    };
+/// Gives each process its own address, so that the limit of connections per address applies to each process.
+fn remote(path: &Path, process: PeerProcess) -> String {
+    let path = path.display();
+    match (process.id, process.user) {
+        (Some(id), Some(user)) => format!("{path}, process {id} of user {user}"),
+        (Some(id), None) => format!("{path}, process {id}"),
+        (None, Some(user)) => format!("{path}, user {user}"),
+        (None, None) => path.to_string(),
+    }
+}
+
+fn connection(stream: UnixStream, remote: String, process: Option<PeerProcess>) -> Box<dyn Connection> {
     let (reader, writer) = stream.into_split();
-    let process = Some(PeerProcess { user: peer.uid(), id: peer.pid().and_then(|id| id.try_into().ok()) });
     let halves = stream_halves(reader, writer, TransportError::Io);
-    Ok(Carries { process, ..Carries::INTACT }.established(remote, halves, Proven::default()))
+    Carries { process, ..Carries::INTACT }.established(remote, halves, Proven::default())
 }

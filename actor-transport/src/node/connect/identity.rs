@@ -105,10 +105,11 @@ impl PeerIdentity {
         &self.remote
     }
 
-    /// Returns the id of the user that runs the peer, if it has connected over a Unix socket.
+    /// Returns the id of the user as which the peer has connected to a Unix socket of this node, if that
+    /// [is known](actor_core::Peer::user_id).
     #[must_use]
     pub fn user_id(&self) -> Option<u32> {
-        Some(self.process?.user)
+        self.process?.user
     }
 }
 

@@ -1,0 +1,78 @@
+//! Who has connected to a listener, and whether they may.
+
+use std::{fs, io, os::unix::fs::PermissionsExt, path::Path};
+
+use actor_transport::__private::PeerProcess;
+use tokio::net::{UnixStream, unix::UCred};
+
+/// The permissions with which the group, and all other users, can connect.
+const GROUP_WRITES: u32 = 0o020;
+const OTHERS_WRITE: u32 = 0o002;
+/// What Linux reports by default for a user or a group that has no id in this user namespace.
+const OVERFLOW_ID: u32 = 65534;
+
+/// Identifies the peers of one listener.
+pub(crate) struct Peers {
+    /// The user id that may stand for any user, if there is one.
+    unmapped_user: Option<u32>,
+    /// Set if the socket's file lets in more users than the transport's mode does.
+    only: Option<Owner>,
+}
+
+/// The user that would own the socket's file if the node had created it, and its group if that may connect.
+struct Owner {
+    user: u32,
+    group: Option<u32>,
+}
+
+impl Peers {
+    /// Leaves it to the socket's file who may connect.
+    pub(crate) fn new() -> Self {
+        Self { unmapped_user: unmapped("uid"), only: None }
+    }
+
+    /// Applies `mode` to a socket that exists already, if its file is open to all users or cannot be seen.
+    ///
+    /// Changing the file would not do: it may belong to root, and clients may have connected before.
+    pub(crate) fn of_given(path: &Path, mode: u32) -> io::Result<Self> {
+        let is_restricted = fs::metadata(path).is_ok_and(|file| file.permissions().mode() & OTHERS_WRITE == 0);
+        if is_restricted || mode & OTHERS_WRITE != 0 {
+            return Ok(Self::new());
+        }
+        // The standard library has no other safe way to this process's ids.
+        let (one, _other) = UnixStream::pair()?;
+        let own = one.peer_cred()?;
+        let group = Some(own.gid()).filter(|group| mode & GROUP_WRITES != 0 && Some(*group) != unmapped("gid"));
+        Ok(Self { only: Some(Owner { user: own.uid(), group }), ..Self::new() })
+    }
+
+    /// Returns what is known for sure of the process with these credentials.
+    pub(crate) fn process(&self, peer: Option<UCred>) -> PeerProcess {
+        PeerProcess {
+            user: peer.map(|peer| peer.uid()).filter(|user| Some(*user) != self.unmapped_user),
+            // A process outside this PID namespace is reported as 0.
+            id: peer.and_then(|peer| peer.pid()?.try_into().ok()).filter(|id| *id != 0),
+        }
+    }
+
+    /// Returns `true` if the process with these credentials may connect. Root may, as with any file.
+    pub(crate) fn admits(&self, peer: Option<UCred>) -> bool {
+        self.only.as_ref().is_none_or(|owner| {
+            self.process(peer).user.is_some_and(|user| user == owner.user || user == 0)
+                || peer.is_some_and(|peer| Some(peer.gid()) == owner.group)
+        })
+    }
+}
+
+/// Returns the `uid` or `gid` that Linux reports for all that have none in this user namespace, unless each has one.
+fn unmapped(kind: &str) -> Option<u32> {
+    if !cfg!(any(target_os = "linux", target_os = "android")) {
+        return None;
+    }
+    let read = |path: String| fs::read_to_string(path).unwrap_or_default();
+    // Each line maps a range of ids, and ends with its length.
+    let map = read(format!("/proc/self/{kind}_map"));
+    let mapped: u64 = map.lines().filter_map(|line| line.split_whitespace().last()?.parse::<u64>().ok()).sum();
+    (mapped < u32::MAX.into())
+        .then(|| read(format!("/proc/sys/kernel/overflow{kind}")).trim().parse().unwrap_or(OVERFLOW_ID))
+}
