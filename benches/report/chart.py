@@ -1,40 +1,61 @@
 """Figures as a picture, with a panel of bars for each row."""
 
+from dataclasses import replace
 from html import escape
 
 from .markdown import digits
-from .tables import BY_HAND, OURS, Data, Table
+from .tables import BY_HAND, OURS, TABLES, Data, Excerpt, Failure, Row, Table
 
-WIDTH, LABEL, BAR, LINE, HEAD = 1040, 140, 300, 17, 44
-STYLE = """text { fill: #222 } .title { font-weight: bold } .unit { fill: #666 } .name { text-anchor: end }
-.ours { fill: #d9480f } .hand { fill: #adb5bd } .peer { fill: #4c7fb0 }"""
+LABEL, FIGURE, LINE = 150, 70, 17
+# The picture has a background of its own, because the page's theme need not be that of the reader's system.
+STYLE = """.paper { fill: #f6f8fa } text { fill: #1f2328 } .title { font-weight: bold } .unit { fill: #59636e }
+.name { text-anchor: end } .ours { fill: #d9480f } .hand { fill: #adb5bd } .peer { fill: #4c7fb0 }
+@media (prefers-color-scheme: dark) { .paper { fill: #151b23 } text { fill: #f0f6fc } .unit { fill: #9198a1 } }"""
 LEGEND = "distributed-actor: orange; written by hand, without a framework: grey; other crates: blue"
 
+# A row, and the figure of each of its bars.
+Panel = tuple[Row, dict[str, float]]
 
-def chart(tables: list[Table]) -> str:
-    parts, bottoms = [text(16, 18, "unit", LEGEND)], [HEAD, HEAD]
-    for table in tables:
-        data = Data.load(table)
-        for row in table.rows:
-            side = bottoms.index(min(bottoms))
-            x, y = side * WIDTH // 2 + 16, bottoms[side]
-            parts.append(text(x, y, "title", row.title.replace("`", "")))
-            parts.append(text(x, y + 14, "unit", f"{row.unit}; {row.better} is better"))
-            y += 22
-            medians = data.medians(row)
-            for name, figure in medians.items():
-                kind = "ours" if name == OURS else "hand" if name in BY_HAND else "peer"
-                length = max(1, round(figure / max(medians.values()) * BAR))
-                parts.append(text(x + LABEL - 6, y + 11, "name", name))
-                parts.append(f'<rect x="{x + LABEL}" y="{y}" width="{length}" height="13" class="{kind}"/>')
-                parts.append(text(x + LABEL + length + 5, y + 11, "figure", digits(figure)))
-                y += LINE
-            bottoms[side] = y + 26
-    height = max(bottoms)
-    head = f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {WIDTH} {height}" font-family="sans-serif" font-size="11">'
-    return "\n".join(
-        [head, f"<style>{STYLE}</style>", f'<rect width="{WIDTH}" height="{height}" fill="#fff"/>', *parts, "</svg>\n"]
-    )
+
+def of_tables(tables: list[Table]) -> str:
+    """Returns a picture of all rows and columns."""
+    return picture([(row, Data.load(table).medians(row)) for table in tables for row in table.rows], 1040, LEGEND)
+
+
+def of_excerpt(excerpt: Excerpt) -> str:
+    """Returns a picture of the excerpt's rows, with the frameworks in the order of their figures."""
+    rows = {row.id: (table, row) for table in TABLES.values() for row in table.rows}
+    if unknown := excerpt.chart.keys() - rows.keys():
+        raise Failure(f"tables.toml: the excerpt's chart names rows that no table has: {', '.join(sorted(unknown))}")
+    panels = []
+    for id, title in excerpt.chart.items():
+        table, row = rows[id]
+        figures = [item for item in Data.load(table).medians(row).items() if item[0] not in BY_HAND]
+        figures.sort(key=lambda item: item[1], reverse=row.better == "more")
+        panels.append((replace(row, title=title), dict(figures)))
+    return picture(panels, 760)
+
+
+def picture(panels: list[Panel], width: int, legend: str = "") -> str:
+    parts, bottoms = ([text(16, 18, "unit", legend)], [44, 44]) if legend else ([], [26, 26])
+    for row, figures in panels:
+        side = bottoms.index(min(bottoms))
+        x, y = side * width // 2 + 16, bottoms[side]
+        parts.append(text(x, y, "title", row.title.replace("`", "")))
+        parts.append(text(x, y + 14, "unit", f"{row.unit}; {row.better} is better"))
+        y += 22
+        for name, figure in figures.items():
+            kind = "ours" if name == OURS else "hand" if name in BY_HAND else "peer"
+            length = max(1, round(figure / max(figures.values()) * (width // 2 - LABEL - FIGURE)))
+            parts.append(text(x + LABEL - 6, y + 11, "name", name))
+            parts.append(f'<rect x="{x + LABEL}" y="{y}" width="{length}" height="13" class="{kind}"/>')
+            parts.append(text(x + LABEL + length + 5, y + 11, "figure", digits(figure)))
+            y += LINE
+        bottoms[side] = y + 26
+    height = max(bottoms) - 14
+    head = f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {width} {height}" font-family="sans-serif" font-size="11">'
+    paper = f'<rect width="{width}" height="{height}" rx="8" class="paper"/>'
+    return "\n".join([head, f"<style>{STYLE}</style>", paper, *parts, "</svg>\n"])
 
 
 def text(x: int, y: int, kind: str, content: str) -> str:

@@ -2,10 +2,10 @@
 
 import difflib
 import re
+import statistics
 
-from . import markdown
-from .chart import chart
-from .tables import EXCERPTS, ROOT, TABLES, Data, Failure
+from . import chart, markdown
+from .tables import EXCERPT, ROOT, TABLES, Data, Failure
 
 DOCUMENTS = ["README.md", "docs/benchmarks.md"]
 BLOCK = re.compile(r"<!-- ([\w-]+): begin -->.*?<!-- \1: end -->", re.DOTALL)
@@ -28,13 +28,16 @@ def check() -> None:
     ]
     if differences:
         raise Failure("\n".join([*differences, "the documents differ from the data files: run `benches/figures write`"]))
-    print(f"all {len(TABLES) + len(EXCERPTS)} tables of figures equal their data files")
+    print(f"all {len(TABLES)} tables of figures equal their data files")
 
 
 def generated() -> dict[str, str]:
     """Returns the text that each file should have."""
-    blocks = {name: markdown.table(table, Data.load(table)) for name, table in TABLES.items()}
-    blocks |= {name: markdown.excerpt(excerpt) for name, excerpt in EXCERPTS.items()}
+    data = {name: Data.load(table) for name, table in TABLES.items()}
+    machine = statistics.mode(one.machine for one in data.values())
+    blocks = {name: markdown.table(table, data[name], machine) for name, table in TABLES.items()}
+    blocks["machine"] = markdown.paragraph(f"Unless a table names another machine, it was measured on {machine}.")
+    blocks["summary"] = markdown.summary(EXCERPT)
     files, placed = {}, set()
     for path in DOCUMENTS:
         text = (ROOT / path).read_text()
@@ -47,4 +50,7 @@ def generated() -> dict[str, str]:
         files[path] = BLOCK.sub(lambda old: f"<!-- {old[1]}: begin -->\n\n{blocks[old[1]]}\n\n<!-- {old[1]}: end -->", text)
     if missing := blocks.keys() - placed:
         raise Failure(f"no document has the marks for {', '.join(sorted(missing))}")
-    return files | {"docs/benchmarks.svg": chart([TABLES["local"], TABLES["remote"]])}
+    return files | {
+        "docs/benchmarks.svg": chart.of_tables([TABLES["local"], TABLES["remote"]]),
+        "docs/speed.svg": chart.of_excerpt(EXCERPT),
+    }

@@ -1,59 +1,56 @@
 """Figures as Markdown."""
 
 import textwrap
-from dataclasses import replace
 
-from .tables import BY_HAND, NO_WINNER, OURS, TABLES, Data, Excerpt, Failure, Row, Table
+from .tables import BY_HAND, NO_WINNER, OURS, TABLES, Data, Excerpt, Row, Table
 
 
-def table(table: Table, data: Data) -> str:
-    """Returns a table with a column for each contender."""
+def table(table: Table, data: Data, usual_machine: str = "") -> str:
+    """Returns a table with a column for each contender. It names its machine, unless that is the usual one."""
     found = dict.fromkeys(column for row in table.rows for column in data.figures[row.id])
     if not found:
         return f"This table has no recorded figures. `benches/figures measure {table.name}` measures them."
     columns = sorted(found, key=lambda column: (column != OURS, column not in BY_HAND))
     lines = [(row, cells(row, data, columns)) for row in table.rows]
-    return f"{grid(table.row_is, columns, lines)}\n\n{paragraph(f'{origin(data)} Versions: ' + ', '.join(data.versions) + '.')}"
+    origin_and_versions = f"{origin(data, usual_machine)} Versions: {', '.join(data.versions)}."
+    return f"{grid(table.row_is, columns, lines)}\n\n{paragraph(origin_and_versions)}"
 
 
 def cells(row: Row, data: Data, columns: list[str]) -> list[str]:
-    """Returns the figures of these columns, with their ratios in brackets. The best figure is bold."""
-    medians, ratios = data.medians(row), data.ratios(row)
+    """Returns the figures of these columns, with their ratios in brackets. The best figure and its ties are bold."""
+    medians = data.medians(row)
     texts = {column: digits(medians[column]) for column in columns if column in medians}
-    if winner := data.winner(row, list(texts)):
+    for winner in data.winners(row, list(texts)):
         texts[winner] = f"**{texts[winner]}**"
-    return [texts.get(column, "") + (f" ({digits(ratios[column])})" if column in ratios else "") for column in columns]
+    for column, ratio in data.ratios(row).items():
+        texts[column] += f" ({digits(ratio)}{', tie' if row.is_tie(ratio, 1) else ''})"
+    return [texts.get(column, "") for column in columns]
 
 
-def excerpt(excerpt: Excerpt) -> str:
-    """Returns a table that compares with the best peer of each row, and a paragraph on the rows that peers win."""
-    lines, origins, compared = [], [], 0
-    wins: dict[str, list[str]] = {}
+def summary(excerpt: Excerpt) -> str:
+    """Counts the wins, ties and losses against the best peer of each row, and says where peers win."""
+    topics = {id: topic for topic, ids in excerpt.topics.items() for id in ids}
+    wins, ties, losses = 0, 0, 0
+    peers_by_topic: dict[str, set[str]] = {}
     for source in (TABLES[name] for name in excerpt.tables):
         data = Data.load(source)
         for row in source.rows:
             if row.id in NO_WINNER or not (peers := data.peers(row)):
                 continue
-            compared += 1
-            peer = data.winner(row, list(peers)) or row.best(peers)
-            if data.winner(row, [OURS, peer]) == peer:
-                wins.setdefault(peer, []).append(row.title)
-            if row.id in excerpt.rows:
-                origins.append(origin(data))
-                lines.append((replace(row, title=excerpt.rows[row.id]), [*cells(row, data, [OURS, peer]), peer]))
-    if unknown := set(excerpt.rows) - {row.id for row, _ in lines}:
-        raise Failure(f"tables.toml: an excerpt names rows that no peer has: {', '.join(sorted(unknown))}")
-    shown = grid(excerpt.row_is, [OURS, "best peer", "which peer"], lines)
-    return "\n\n".join([shown, paragraph(" ".join(dict.fromkeys(origins))), wins_of_peers(wins, compared)])
-
-
-def wins_of_peers(wins: dict[str, list[str]], compared: int) -> str:
-    count = sum(map(len, wins.values()))
-    sentences = [f"Peers win {count} of the {compared} benchmarks of calls and messages."]
-    for peer, titles in wins.items():
-        *others, last = (f'"{title}"' for title in titles)
-        sentences.append(f"**{peer}** wins {', '.join(others)}{' and ' if others else ''}{last}.")
-    return paragraph(" ".join(sentences))
+            winners = data.winners(row, [OURS, *peers])
+            if winners == [OURS]:
+                wins += 1
+            elif OURS in winners:
+                ties += 1
+            else:
+                losses += 1
+                peers_by_topic.setdefault(topics.get(row.id, f'"{row.title}"'), set()).add(winners[0].split(",")[0])
+    text = f"Against the fastest other library in each of {wins + ties + losses} benchmarks of calls and messages, "
+    text += f"this one wins {wins}, ties {ties} and loses {losses}."
+    if peers_by_topic:
+        *others, last = (f"{topic} ({', '.join(sorted(peers))})" for topic, peers in peers_by_topic.items())
+        text += f" Others are faster with {', '.join(others)}{', and ' if others else ''}{last}."
+    return paragraph(text)
 
 
 def grid(row_is: str, columns: list[str], lines: list[tuple[Row, list[str]]]) -> str:
@@ -68,11 +65,12 @@ def grid(row_is: str, columns: list[str], lines: list[tuple[Row, list[str]]]) ->
     return "\n".join([first, rule, *others])
 
 
-def origin(data: Data) -> str:
+def origin(data: Data, usual_machine: str) -> str:
     rounds = min(len(values) for columns in data.figures.values() for values in columns.values())
     commit, _, changes = data.commit.partition(" ")
     how = "One round" if rounds == 1 else f"Medians of {rounds} rounds"
-    return f"{how} at commit {f'`{commit}` {changes}'.strip()}, on {data.machine}."
+    where = "" if data.machine == usual_machine else f", on {data.machine}"
+    return f"{how} at commit {f'`{commit}` {changes}'.strip()}{where}."
 
 
 def paragraph(text: str) -> str:

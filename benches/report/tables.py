@@ -9,6 +9,8 @@ from typing import Any, Self
 
 ROOT = Path(__file__).resolve().parents[2]
 OURS = "distributed-actor"
+# Even the median of 15 ratios can differ by a sixth between two runs.
+TIE_RATIO_MAX = 7 / 6
 
 
 class Failure(Exception):
@@ -29,6 +31,10 @@ class Row:
     def best(self, figures: dict[str, float]) -> str:
         """Returns the column with the best figure."""
         return (min if self.better == "less" else max)(figures, key=figures.__getitem__)
+
+    def is_tie(self, one: float, other: float) -> bool:
+        """Returns whether another run could put these figures in the other order."""
+        return max(one, other) <= min(one, other) * (1 if self.unit in EXACT_UNITS else TIE_RATIO_MAX)
 
 
 @dataclass(frozen=True)
@@ -57,12 +63,11 @@ class Table:
 
 @dataclass(frozen=True)
 class Excerpt:
-    """Some rows of other tables, followed by the names of all their rows that a peer wins."""
+    """The README's chart and its count of wins. See the end of `tables.toml`."""
 
-    row_is: str
     tables: list[str]
-    # The title of each row, by its id.
-    rows: dict[str, str]
+    chart: dict[str, str]
+    topics: dict[str, list[str]]
 
 
 @dataclass(frozen=True)
@@ -101,14 +106,17 @@ class Data:
             if OURS in columns and column != OURS and all(values)
         }
 
-    def winner(self, row: Row, columns: list[str]) -> str | None:
-        """Returns the best of these columns, by the ratios within rounds if there are any."""
+    def winners(self, row: Row, columns: list[str]) -> list[str]:
+        """Returns the best of these columns and all that tie with it, by the ratios within rounds if there are any."""
         if len(columns) < 2 or row.id in NO_WINNER:
-            return None
+            return []
         ratios = self.ratios(row) | {OURS: 1.0}
         if all(ratios.get(column) for column in columns):
-            return row.best({column: 1 / ratios[column] for column in columns})
-        return row.best({column: self.medians(row)[column] for column in columns})
+            figures = {column: 1 / ratios[column] for column in columns}
+        else:
+            figures = {column: self.medians(row)[column] for column in columns}
+        best = row.best(figures)
+        return [best, *(column for column in columns if column != best and row.is_tie(figures[column], figures[best]))]
 
     def peers(self, row: Row) -> dict[str, float]:
         """Returns the medians of the other frameworks."""
@@ -123,5 +131,6 @@ def read_table(name: str, fields: dict[str, Any]) -> Table:
 DEFINITIONS = tomllib.loads((ROOT / "benches/tables.toml").read_text())
 BY_HAND: list[str] = DEFINITIONS["by_hand"]
 NO_WINNER: list[str] = DEFINITIONS["no_winner"]
+EXACT_UNITS: list[str] = DEFINITIONS["exact_units"]
 TABLES = {name: read_table(name, fields) for name, fields in DEFINITIONS["tables"].items()}
-EXCERPTS = {name: Excerpt(**fields) for name, fields in DEFINITIONS["excerpts"].items()}
+EXCERPT = Excerpt(**DEFINITIONS["excerpt"])

@@ -1,6 +1,7 @@
 """Shows that the checks of `benches/figures` can fail. The tests work on a copy, whose programs only print numbers."""
 
 import json
+import re
 import shutil
 import subprocess
 import tempfile
@@ -22,7 +23,7 @@ class Figures(unittest.TestCase):
         self.root = Path(self.enterContext(tempfile.TemporaryDirectory()))
         shutil.copytree(ROOT / "benches", self.root / "benches", ignore=shutil.ignore_patterns("target", "src"))
         (self.root / "docs").mkdir()
-        for name in ["README.md", "docs/benchmarks.md", "docs/benchmarks.svg"]:
+        for name in ["README.md", "docs/benchmarks.md", "docs/benchmarks.svg", "docs/speed.svg"]:
             shutil.copy(ROOT / name, self.root / name)
         git = ["git", "-c", "user.name=Test", "-c", "user.email=test@example.com", "-c", "commit.gpgsign=false"]
         for arguments in [["init"], ["commit", "--allow-empty", "--message=Begin"]]:
@@ -43,7 +44,8 @@ class Figures(unittest.TestCase):
         self.replace("docs/benchmarks.md", "## Measuring", "<!-- new: begin --><!-- new: end -->\n## Measuring")
 
     def test_an_edited_block_fails_until_it_is_written_again(self):
-        for name, old in [("README.md", "| **"), ("docs/benchmarks.md", "| **"), ("docs/benchmarks.svg", '"figure">')]:
+        charts = [(f"docs/{name}.svg", '"figure">') for name in ["benchmarks", "speed"]]
+        for name, old in [("README.md", "this one wins "), ("docs/benchmarks.md", "| **"), *charts]:
             self.replace(name, old, old + "1")
             self.figures("check", fails_with=name)
             self.figures("write")
@@ -54,8 +56,8 @@ class Figures(unittest.TestCase):
         self.figures("check", fails_with="outside of a generated block")
 
     def test_a_block_without_its_marks_fails(self):
-        self.replace("README.md", "<!-- short: end -->", "")
-        self.figures("check", fails_with="short: begin")
+        self.replace("README.md", "<!-- summary: end -->", "")
+        self.figures("check", fails_with="summary: begin")
 
     def test_a_new_table_shows_the_median_and_the_best(self):
         self.add_table(r"printf 'new-a\tother\t7\nnew-a\tdistributed-actor\t%s.55\n' $((10 ** ROUND))")
@@ -70,6 +72,21 @@ class Figures(unittest.TestCase):
         self.add_table(r"a=(1 20 30) b=(2 40 3); printf 'new-a\tdistributed-actor\t%s\nnew-a\tx\t%s\n' ${a[ROUND]} ${b[ROUND]}")
         self.figures("measure", "new")
         self.assertIn("| A | **20** | 3 (0.500) |", (self.root / "docs/benchmarks.md").read_text())
+
+    def test_figures_within_a_sixth_tie_unless_they_are_exact(self):
+        self.add_table(r"printf 'new-a\tdistributed-actor\t100\nnew-a\tx\t90\nnew-a\ty\t110\nnew-a\tz\t120\n'")
+        self.figures("measure", "new")
+        page = self.root / "docs/benchmarks.md"
+        self.assertIn("| A | **100** | **90** (1.11, tie) | 110 (0.909, tie) | 120 (0.833) |", page.read_text())
+        self.replace("benches/tables.toml", '"new-a", "ns"', '"new-a", "functions"')
+        self.figures("write")
+        self.assertIn("| A | 100 | **90** (1.11) | 110 (0.909) | 120 (0.833) |", page.read_text())
+
+    def test_a_table_from_another_machine_names_it(self):
+        self.replace("benches/data/streams.json", '"machine": "', '"machine": "an abacus and ')
+        self.figures("write")
+        streams = (self.root / "docs/benchmarks.md").read_text().split("<!-- streams: ")[1]
+        self.assertIn("on an abacus", streams)
 
     def test_a_row_whose_winner_depends_on_the_machine_has_none(self):
         self.add_table(r"printf 'new-a\tdistributed-actor\t1\nnew-a\tx\t2\n'")
@@ -86,15 +103,27 @@ class Figures(unittest.TestCase):
             self.assertFalse((self.root / "benches/data/new.json").exists())
             previous = run
 
-    def test_the_readme_names_a_row_that_a_peer_wins(self):
+    def readme_when_kameo_takes(self, factor):
+        """Returns the README's text and counts, if kameo takes this multiple of our time for one row."""
         file = self.root / "benches/data/savina.json"
         data = json.loads(file.read_text())
-        row = data["figures"]["savina-barber"]
-        row["kameo"] = [0.000123] * len(row["kameo"])
+        ours = data["figures"]["savina-barber"]["distributed-actor"]
+        data["figures"]["savina-barber"] = {"distributed-actor": ours, "kameo": [time * factor for time in ours]}
         file.write_text(json.dumps(data))
         self.figures("write")
         text = " ".join((self.root / "README.md").read_text().split())
-        self.assertRegex(text, r'\*\*kameo\*\* wins [^*]*"Sleeping barber: 50,000 actors queue for one"')
+        return text, [int(count) for count in re.findall(r"wins (\d+), ties (\d+) and loses (\d+)", text)[0]]
+
+    def test_the_readme_counts_a_tie_for_neither_side(self):
+        _, (wins, ties, losses) = self.readme_when_kameo_takes(2)
+        for factor in [0.9, 1.1]:
+            self.assertEqual(self.readme_when_kameo_takes(factor)[1], [wins - 1, ties + 1, losses])
+        self.assertEqual(self.readme_when_kameo_takes(0.5)[1], [wins - 1, ties, losses + 1])
+
+    def test_the_readme_names_a_row_that_a_peer_wins(self):
+        self.assertIn('"Sleeping barber: 50,000 actors queue for one" (kameo)', self.readme_when_kameo_takes(0.5)[0])
+        self.replace("benches/tables.toml", "[excerpt.topics]", '[excerpt.topics]\nqueues = ["savina-barber"]')
+        self.assertIn(" queues (kameo)", self.readme_when_kameo_takes(0.5)[0])
 
     def speed(self, count, recorded, released, fails_with=None):
         file = self.root / "benches/data/instructions.json"
