@@ -34,14 +34,18 @@
 //! ```
 //!
 //! The core of this crate is that macro, the runtime that runs the actors, and the transports between nodes.
-//! [Features](#features) add the rest. This page introduces the concepts, one after the other. The repository has a
-//! manual (`docs/`) and more examples.
+//! [Features](#features) add the rest. This page introduces the concepts. **[The manual][manual]** teaches them step by step,
+//! and has [a page for users of actix, kameo and tarpc][coming-from].
+//!
+#![doc = concat!("[manual]: ", env!("CARGO_PKG_REPOSITORY"), "/blob/HEAD/README.md#manual")]
+#![doc = concat!("[coming-from]: ", env!("CARGO_PKG_REPOSITORY"), "/blob/HEAD/docs/coming-from.md")]
 //!
 //! - [Actors](#actors)
 //! - [References](#references)
 //! - [Errors and outcomes](#errors-and-outcomes)
 //! - [Deadlines and one-way messages](#deadlines-and-one-way-messages)
 //! - [Lifecycle](#lifecycle)
+//! - [Inputs and pools](#inputs-and-pools)
 //! - [Several nodes](#several-nodes)
 //! - [Testing](#testing)
 //! - [Clusters](#clusters)
@@ -51,7 +55,12 @@
 //! # Actors
 //!
 //! An actor is a struct whose methods run one at a time, so it needs no locks. Methods may be `fn` or `async fn`, with
-//! `&self` or `&mut self`. Only those under `#[distributed]` can be called through a reference.
+//! `&self` or `&mut self`. Two attributes let others call a method through a reference:
+//!
+//! | attribute | who can call the method | its arguments and result |
+//! |---|---|---|
+//! | `#[distributed]` | any node | need serde's traits |
+//! | `#[local]` | only the actor's own node | may be any `Send` values, such as sockets and channels |
 //!
 //! A [`Node`] runs actors. One that does not listen opens no socket.
 //!
@@ -189,7 +198,12 @@
 //!     #[on_start]
 //!     fn begin(&mut self, #[ctx] ctx: &Context<Self>) {
 //!         ctx.monitor(&self.sensor);
-//!         ctx.every(Duration::from_secs(60), |heater, _ctx| heater.minutes += 1);
+//!         ctx.call_every(Duration::from_secs(60), |me| me.tick());
+//!     }
+//!
+//!     #[local]
+//!     fn tick(&mut self) {
+//!         self.minutes += 1;
 //!     }
 //!
 //!     #[on_terminated]
@@ -205,43 +219,44 @@
 //! }
 //! ```
 //!
-//! # Several nodes
+//! # Inputs and pools
 //!
-//! A node is reached by its address. The scheme selects the transport: `tcp://`, `unix://`, `tls://`, `quic://`,
-//! `ws://`, `wss://`, `nats://` or `mem://`. A node can have several at once, and [your own](transport::Transport).
+//! An *input* calls a method of its actor: [`Context::call_every`] for each tick of a timer, as above, and
+//! [`Context::attach`] for each item of a stream. The call waits for its turn like any other.
 //!
-//! [`Node::service`] and [`Node::lookup`] find an actor that another node has registered.
-//! [`Node::spawn_on`] starts one there:
+//! One actor uses one core at a time. A [pool](Node::spawn_pool) puts several workers behind one reference, and gives each
+//! call to a worker that is free.
 //!
 //! ```
 //! # use distributed_actor::{Node, distributed_actor};
-//! struct Worker {
-//!     factor: u64,
-//! }
+//! struct Checker;
 //!
 //! #[distributed_actor]
-//! impl Worker {
-//!     #[distributed(spawn)]
-//!     fn create(factor: u64) -> Self {
-//!         Worker { factor }
-//!     }
-//!
-//!     #[distributed]
-//!     fn scale(&self, n: u64) -> u64 {
-//!         self.factor * n
+//! impl Checker {
+//!     #[local]
+//!     fn is_prime(&self, n: u64) -> bool {
+//!         n > 1 && (2..=n.isqrt()).all(|divisor| n % divisor != 0)
 //!     }
 //! }
 //!
 //! # #[tokio::main]
 //! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-//! # let server = Node::builder().listen("tcp://127.0.0.1:0").start().await?;
-//! # let client = Node::builder().start().await?;
-//! let server_id = client.connect(server.address()).await?;
-//! let worker = client.spawn_on(server_id, Worker::spawn_create(3)).await?;
-//! assert_eq!(worker.scale(14).await?, 42);
+//! # let node = Node::builder().start().await?;
+//! let checkers = node.spawn_pool(4, || Checker);
+//! let (first, second) = tokio::join!(checkers.is_prime(97), checkers.is_prime(99));
+//! assert_eq!((first?, second?), (true, false));
 //! # Ok(())
 //! # }
 //! ```
+//!
+//! # Several nodes
+//!
+//! A node is reached by its address. The scheme selects the transport: `tcp://`, `unix://`, `tls://`, `quic://`,
+//! `ws://`, `wss://`, `nats://` or `mem://`. A node can have several at once, and [your own](transport::Transport).
+//!
+//! A server [registers](Node::register) an actor under a name, and a client reaches it with [`Node::service`], as in the first
+//! program. That reference outlives restarts of the server. Further references usually arrive as arguments and results. So
+//! do [streams](Streaming), for data that is large or arrives over time.
 //!
 //! Plain TCP is for one machine. Between machines, use certificates: see [`security`].
 //!
@@ -380,39 +395,75 @@ pub use actor_gateway::{Gateway, GrpcService};
 pub use actor_transport::Live;
 pub use actor_transport::{Address, Limits, Node, NodeBuilder, Publisher, SlowSubscriber, Streaming, TestContext};
 
-/// Clusters: the types behind [`Node::cluster`], names, singletons, and the traits for custom discovery and membership.
+/// Clusters, whose nodes find each other and share names.
+///
+/// [`NodeBuilder::join`] makes a node a member, and [`Node::cluster`] lists the others. With the feature `cluster`, the
+/// `Registry` finds actors by name on any member, spreads work over groups, and runs singletons. Implement
+/// [`Discovery`](crate::cluster::Discovery) to find members in your own way.
 pub mod cluster;
-/// A live page for the whole cluster: see [`Console`].
+/// A live web page for the whole cluster.
+///
+/// [`Console::serve`] starts it on any node. It shows problems, calls, failures and stuck actors, and serves metrics for
+/// Prometheus. Use [`Console::builder`] to require a token, or to allow changes.
 #[cfg(feature = "console")]
 pub mod console;
-/// Entities: the stores for [`NodeBuilder::entities`], and the trait for your own.
+/// Entities: actors that are addressed by a key, and whose state is saved.
+///
+/// Give [`NodeBuilder::entities`] a store for each type, and get a reference with [`Node::entity`]. Use a [`MemoryStore`] in
+/// tests, a [`FileStore`] for one node, and PostgreSQL or etcd for a cluster. Implement
+/// [`StateStore`](crate::entities::StateStore) for another database.
 #[cfg(feature = "entities")]
 pub mod entities;
 /// All errors: of calls, of ids, of limits, of transports.
+///
+/// Most programs need only three. A call fails with a [`CallError`], which holds the method's own error or a [`SystemError`].
+/// The latter has an [`Outcome`], which tells whether the method ran.
 pub mod error;
 /// Earlier paths and names of what the modules export.
 mod former;
-/// Gateways: programs in other languages call actors with gRPC, or with HTTP and JSON. [`GrpcService`] is the other way
-/// round.
+/// Calls from other languages, with HTTP and JSON or with gRPC.
+///
+/// A [`Gateway`] serves the actors of a node, and generates their OpenAPI description and TypeScript client. A
+/// [`GrpcService`] lets Rust call a gRPC server like an actor.
+///
+/// The features `gateway` and `console` bring in `serde_json`, whose comparisons make `assert_eq!(numbers, [])` ambiguous.
+/// Write `assert!(numbers.is_empty())`.
 #[cfg(feature = "gateway")]
 pub mod gateway;
 /// What is wrong with a node: see [`Node::health`].
 pub use actor_transport::health;
 /// Processes: async functions with typed mailboxes and selective receive.
+///
+/// Use a process in place of an actor if a conversation has several steps, and other messages must wait.
+/// [`spawn`](crate::process::spawn) starts one, and its [`Handle`](crate::process::Handle) chooses the next message.
 #[cfg(feature = "process")]
 pub mod process;
 /// Certificates, and what a node knows about its peers.
+///
+/// Between machines, load a `Tls` and pass it to the transport for TLS or QUIC. [`NodeBuilder::admit`] then decides which
+/// calls a peer may make. By default, each peer with a certificate may also stop actors:
+/// [`operations_only_for`](crate::security::operations_only_for) restricts that.
 pub mod security;
 #[cfg(feature = "signal")]
 pub mod signal;
 /// What a node reports about itself: see [`Node::snapshot`].
 pub use actor_transport::snapshot;
-/// Supervision trees: supervisors start actors and restart them when they crash.
+/// Supervisors, which start actors and restart them when they crash.
+///
+/// Build a [`Supervisor`](crate::supervision::Supervisor) with a [`Child`](crate::supervision::Child) for each actor. A restart
+/// gives the child a new state, but its references and queued calls survive. Repeated crashes escalate to the parent.
 #[cfg(feature = "supervision")]
 pub mod supervision;
-/// For authors of actor systems: the traits and types that a custom [`ActorSystem`] needs.
+/// The traits and types for an actor system of your own.
+///
+/// Programs that use [`Node`] rarely need them. Implement [`ActorSystem`] if calls must use an existing wire protocol, other
+/// ids or another encoding. For another kind of connection, a [`Transport`] is much less work.
 pub mod system;
 /// The built-in transports, and the traits for your own.
+///
+/// The scheme of an address chooses the transport. Those without certificates need no setup. Pass others to
+/// [`NodeBuilder::transport`]. To use a connection that you have already, wrap it with
+/// [`stream_connection`] for [`Node::connect_over`] or [`Node::accept`].
 pub mod transport;
 
 #[doc(hidden)]

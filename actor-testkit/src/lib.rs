@@ -9,7 +9,8 @@
 //! - To test a store for entities: `store_contract!`, with the feature `stores`.
 //! - To test a program under attack and failure: a [`RawPeer`] that sends hand-made frames, a [`TcpProxy`] that cuts,
 //!   stalls and delays connections, [`poll_then_drop`] to cancel a future at each of its steps, a count of the
-//!   [`Heap`], and the [`Invariants`] that must hold after all of this.
+//!   [`Heap`], and the [`Invariants`] that must hold after all of this. A [`Scenario`] checks them with random callers
+//!   and faults.
 
 #![cfg_attr(docsrs, feature(doc_cfg))]
 

@@ -22,6 +22,9 @@ use crate::NodeId;
 /// never with the outcome [`NotExecuted`](Outcome::NotExecuted), because the method has run. [`flatten`](Self::flatten)
 /// merges the two. An error enum with serde's derives may also hold a `CallError` in one of its variants.
 ///
+/// Such a nested error gets the outcome `Unknown`, or becomes [`SystemError::Opaque`], which keeps only its text. If the
+/// method returns a plain [`SystemError`] instead, that arrives unchanged, so its outcome is about the nested call.
+///
 #[doc = include_str!("examples/call_error.md")]
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CallError<E = Never, F = SystemError> {

@@ -15,9 +15,20 @@ const SOURCES_MAX: usize = 65_536;
 
 /// The text and the causes of an error that cannot be encoded.
 ///
-/// A caller receives it in place of an error type without `Serialize` and `Deserialize`, and inside an `io::Error`, an
-/// `anyhow::Error` or a `Box<dyn Error + Send + Sync>`. Its [`source`](Error::source)s have the texts of the original's.
-/// `{:#}` prints all of them on one line. Of more than 128 causes, it keeps the first ones and the root.
+/// A distributed method or a constructor may return any error that implements `Display`:
+///
+/// | the method's error | `CallError::Actor` holds |
+/// |---|---|
+/// | a type with `Serialize` and `Deserialize` | the same value |
+/// | `io::Error` | an `io::Error` with the same kind, text and causes, but without the code of the operating system |
+/// | `anyhow::Error`, `eyre::Report`, `Box<dyn Error + Send + Sync>` | the same type, with a `TextError` inside |
+/// | any other | a `TextError` |
+///
+/// The error is converted even if the caller is on the same node, so a downcast already fails in your tests. The error of a
+/// method under `#[local]` always arrives as it is.
+///
+/// The [`source`](Error::source)s of a `TextError` have the texts of the original's. `{:#}` prints all of them on one line. Of
+/// more than 128 causes, it keeps the first ones and the root.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "Flat", into = "Flat")]
 pub struct TextError {

@@ -59,6 +59,8 @@ impl<A: ?Sized + Callable> ActorRef<A> {
 
     /// Returns a reference to the actor with this id. Never blocks.
     ///
+    /// The usual ways to get a reference are to receive it in a call, or from `Node::service`.
+    ///
     /// The reference is local if the actor lives on this system, and remote otherwise.
     ///
     /// # Errors

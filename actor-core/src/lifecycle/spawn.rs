@@ -10,12 +10,16 @@ use crate::{
 };
 
 /// Spawns `actor` on `system`. The actor ends when the last reference to it is dropped.
+///
+/// This is for actor systems of your own. The usual way is `Node::spawn`.
 #[must_use = "an actor ends when the last reference to it is dropped"]
 pub fn spawn<A: DistributedActor>(system: &A::System, actor: A) -> ActorRef<A> {
     spawn_with(system, SpawnOptions::new(), |_| actor)
 }
 
 /// Spawns the actor that `init` returns.
+///
+/// This is for actor systems of your own. The usual way is `Node::spawn`.
 ///
 /// `init` receives the context of the future actor. References taken from the context at this point never work, not
 /// even later: take them in a method of the running actor.
@@ -30,6 +34,8 @@ pub fn spawn_with<A: DistributedActor>(
 }
 
 /// Spawns the actor that `init` returns, unless `init` fails. If it fails or panics, the actor's id is given back.
+///
+/// This is for actor systems of your own. The usual way is `Node::spawn`.
 ///
 /// # Errors
 /// Returns the error of `init`.
@@ -104,6 +110,8 @@ impl<A: DistributedActor> UnstartedActor<A> {
 
 impl<A: ?Sized + Callable> Context<A> {
     /// Spawns a child actor, which this actor keeps alive.
+    ///
+    /// For an actor that is independent of this one, use the usual `Node::spawn`: `ctx.system().spawn(actor)`.
     ///
     /// The child ends with its parent at the latest, unless there are other references to it. When the node shuts
     /// down, the child serves its parent's method under `#[on_stop]`, and stops afterwards.

@@ -12,6 +12,9 @@ use crate::{
 impl<A: ?Sized + Callable> Context<A> {
     /// Spawns a task that ends with this actor.
     ///
+    /// The usual way to bring the results of background work to the actor is [`attach`](Self::attach), or
+    /// [`pipe`](Self::pipe) for one result. Use a task for work that does not call the actor.
+    ///
     /// The task also ends when a supervisor replaces the actor's state. It runs concurrently with the actor's methods,
     /// and is dropped at its next await when the actor has ended.
     ///
@@ -39,6 +42,8 @@ impl<A: ?Sized + Callable> Context<A> {
     }
 
     /// Spawns a task for the actor's main work. The actor ends when the work does.
+    ///
+    /// Most actors need none: they wait for calls, and take other input with [`attach`](Self::attach).
     ///
     /// The actor lives at least as long as its main work, even without references. If the work panics, so does the
     /// actor. To end with an error, the work calls [`fail`](Self::fail) on the context that it receives. In all other

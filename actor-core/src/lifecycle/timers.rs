@@ -37,6 +37,8 @@ impl fmt::Debug for Timer {
 impl<A: DistributedActor> Context<A> {
     /// Runs `run` on the actor's state after `delay`, when the actor's turn comes.
     ///
+    /// The usual timer is [`call_after`](Self::call_after). Use this one for a small change that deserves no method.
+    ///
     /// The timer does not keep the actor alive. It ends with the actor, or with its state if that is replaced. It
     /// does not keep an entity loaded either, and ends when that is unloaded.
     ///
@@ -51,6 +53,8 @@ impl<A: DistributedActor> Context<A> {
     }
 
     /// Runs `run` on the actor's state once every `period`. The first run is one period from now.
+    ///
+    /// The usual timer is [`call_every`](Self::call_every). Use this one for a small change that deserves no method.
     ///
     /// If the actor is late, or the work takes longer than a period, the missed runs are skipped: the work is never
     /// queued twice.

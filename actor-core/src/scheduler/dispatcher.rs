@@ -40,6 +40,9 @@ use crate::{
 
 /// A group of actors that never run at the same time. Clones refer to the same dispatcher.
 ///
+/// The usual one is [`thread`](Self::thread), for methods that block. In tests with tokio's paused time, use
+/// [`new`](Self::new).
+///
 /// At most one method of all its actors runs at any moment. While a method awaits, another one can continue. Calls
 /// between its actors run at once, without a hand-over, if the called actor is idle. Calls from outside wait for their
 /// turn on the dispatcher's queue. On a dispatcher made by [`new`](Self::new) they run at once if nothing else runs there

@@ -42,6 +42,12 @@ use crate::{error::ChildError, shared::Shared};
 /// # }
 /// ```
 ///
+/// All members are created in order, then started in order, and only then take calls. So `#[on_start]` may send messages to
+/// earlier members, but must not wait for their replies. When a group ends, its nested groups are stopped first.
+///
+/// After a supervisor has restarted a group, its members are new actors with new references. Find them with
+/// [`Tree::actor_group`](crate::Tree::actor_group).
+///
 /// All clones refer to the same actor group. Dropping them does not stop it. It ends when it is [stopped](Self::stop),
 /// when a member has ended, or with its node.
 #[derive(Clone)]

@@ -277,6 +277,9 @@ impl NodeBuilder {
 
     /// Sets a hook that decides what each peer may do.
     ///
+    /// The usual way to write rules of your own is [`admit`](Self::admit), which also sees a call's credential. Use
+    /// this hook for `operations_only_for`, or to restrict `lookup` and `watch`.
+    ///
     /// The node calls the hook for each call and cast of a peer. If it returns `false`, the call fails with
     /// [`SystemError::Unauthorized`], and its arguments are not decoded. The hook runs on the task that serves the
     /// peer, so it must not block. If it panics, the call is refused.

@@ -89,6 +89,8 @@ impl Node {
 
     /// Spawns an actor with `options` in place of the node's defaults.
     ///
+    /// The usual way is [`spawn`](Self::spawn). Use this for another mailbox, or a dispatcher.
+    ///
     #[cfg_attr(not(doctest), doc = include_str!("../examples/spawn_with.md"))]
     #[must_use = "an actor ends when the last reference to it is dropped; `retain` keeps it without one"]
     pub fn spawn_with<A: DistributedActor<System = Self>>(&self, actor: A, options: SpawnOptions<A>) -> ActorRef<A> {
@@ -96,6 +98,8 @@ impl Node {
     }
 
     /// Spawns the actor that `init` returns, unless `init` fails.
+    ///
+    /// The usual way is to create the value first, and pass it to [`spawn`](Self::spawn).
     ///
     /// `init` receives the context of the new actor. References taken from the context inside `init` do not work. Take
     /// them once the actor runs.
@@ -146,6 +150,9 @@ impl Node {
     }
 
     /// Returns a reference to an actor that does not exist yet, and the [`Reserved`] that spawns it.
+    ///
+    /// The usual way is [`spawn`](Self::spawn). Use this for two actors that need each other's references from the
+    /// start.
     ///
     /// The reference can be used at once. Its calls wait in the mailbox, until their deadlines at the latest.
     ///
@@ -198,8 +205,8 @@ impl Node {
 
     /// Looks up the actor that is registered under `name` on the node at `address`.
     ///
-    /// The reference belongs to that one actor, so its calls fail for good once that node is restarted. For a reference
-    /// that finds the name again, use [`service`](Self::service).
+    /// The reference belongs to that one actor, so its calls fail for good once that node is restarted. The usual way is
+    /// [`service`](Self::service), whose reference finds the name again.
     ///
     /// The lookup times out after the node's default call timeout, 10 s.
     ///
@@ -231,6 +238,8 @@ impl Node {
 
     /// Returns a reference to the actor with this id, local or remote. Never blocks.
     ///
+    /// The usual ways to get a reference are to receive it in a call, or from [`service`](Self::service).
+    ///
     /// # Errors
     /// - [`SystemError::UnknownNode`] if this node knows nothing about the actor's node.
     /// - [`SystemError::UnknownActor`] if the id belongs to this node and no such actor runs here.
@@ -247,6 +256,8 @@ impl Node {
     }
 
     /// Connects to the node at `address` and returns its id. Reuses an existing connection.
+    ///
+    /// Calls connect by themselves, so a client usually needs only [`service`](Self::service).
     ///
     /// If a host name has several IP addresses, the node tries the next one when one fails, or is silent for 250 ms. To
     /// reach a peer that has several addresses, it tries those with `mem` and `unix` first, and the others in the order

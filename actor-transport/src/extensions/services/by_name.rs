@@ -49,6 +49,9 @@ impl Node {
 
     /// Returns the actor that is [registered](Node::register) under `name` on this node, which need not listen.
     ///
+    /// The usual way is to keep the reference that [`spawn`](Self::spawn) returns. For an actor of another node, use
+    /// [`service`](Self::service).
+    ///
     /// # Errors
     /// - [`SystemError::UnknownName`] if no actor has this name.
     /// - [`SystemError::WrongType`] if the actor is not an `A`, or does not implement the protocol `A`.

@@ -29,6 +29,9 @@ use crate::{
 impl Node {
     /// Spawns an actor on a node by calling one of its constructors, which is marked `#[distributed(spawn)]`.
     ///
+    /// The usual way is to call a method there that uses [`spawn`](Self::spawn) and returns the reference. Use this if
+    /// no actor runs on that node yet.
+    ///
     /// The actor lives until it is stopped. An [owned](Spawn::owned) actor also stops when this node ends. A node with
     /// no room for more actors of its peers first stops actors whose peers are gone.
     ///
