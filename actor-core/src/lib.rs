@@ -103,7 +103,10 @@ pub use self::{
         woken_queue::{KeyWaker, WokenQueue},
         yielding::{release_woken_task, wake_yielded_on},
     },
-    system::any_result::{AnyResult, Awaited, AwaitedResult, typed as typed_result},
+    system::{
+        any_result::{AnyResult, Awaited, AwaitedResult, typed as typed_result},
+        instance::find_instance_method,
+    },
     tidy_list::push_and_tidy,
 };
 pub use actor_wire::ConnectionLost;

@@ -289,3 +289,27 @@ async fn a_refused_peer_gets_no_schema_and_the_same_answer_for_what_does_not_exi
         }
     }
 }
+
+#[distributed_actor]
+trait Scale<W> {
+    fn weigh(&self, weight: W) -> W;
+}
+
+#[distributed_actor]
+impl Scale<u8> for Shop {
+    fn weigh(&self, weight: u8) -> u8 {
+        weight
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_hook_that_allows_one_instance_of_a_protocol_does_not_hide_that_an_actor_is_gone() {
+    let builder =
+        Node::builder().authorize(|_, method| method.actor() == "Node" || method.name().ends_with("Scale<u8>::weigh"));
+    let server = serve(builder, "mem://?").await;
+    let (client, shop) = client_of(&server).await;
+    let scale = |id| ActorRef::<dyn Scale<u8>>::remote(&client, id);
+    let (present, missing) = (scale(*shop.id()), scale(ActorId::new(server.id(), 77)));
+    assert_eq!(present.weigh(3).await.unwrap(), 3);
+    assert!(matches!(system(missing.weigh(3).await), SystemError::UnknownActor { .. }));
+}

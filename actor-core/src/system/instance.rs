@@ -46,6 +46,12 @@ pub fn instance<I: 'static>(generic: Methods) -> Methods {
     methods_of(TypeId::of::<I>(), type_name::<I>(), generic)
 }
 
+/// Finds a method by a name with generic arguments, among the instances that the program has used.
+#[must_use]
+pub fn find_instance_method(name: &str) -> Option<&'static MethodInfo> {
+    lock(&INSTANCES).values().flat_map(|methods| methods.iter().copied()).find(|method| method.name() == name)
+}
+
 #[inline(never)]
 fn methods_of(id: TypeId, name: &str, generic: Methods) -> Methods {
     let shared = || {

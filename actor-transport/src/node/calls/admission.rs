@@ -2,7 +2,10 @@
 
 use std::{any::Any, fmt};
 
-use actor_core::{__macro::MethodParts, CallScope, Credential, IncomingCall, MethodInfo, SystemError, catch_panic};
+use actor_core::{
+    __macro::MethodParts, CallScope, Credential, IncomingCall, MethodInfo, SystemError, catch_panic,
+    find_instance_method,
+};
 
 use crate::node::{
     Link,
@@ -120,9 +123,11 @@ pub(super) fn admit_unknown(
     call: &mut IncomingCall,
 ) -> Result<(), SystemError> {
     // A hook that allows some methods must see the real one, or its caller would not learn that the actor has moved.
-    // Methods of generic protocols are listed without their generic arguments.
+    // An instance of a generic protocol that was never used here is listed only without its generic arguments.
     let listed = match (name.split_once('<'), name.rsplit_once(">::")) {
-        (Some((protocol, _)), Some((_, method))) => MethodInfo::find(&format!("{protocol}::{method}")),
+        (Some((protocol, _)), Some((_, method))) => {
+            find_instance_method(name).or_else(|| MethodInfo::find(&format!("{protocol}::{method}")))
+        }
         _ => None,
     };
     let known = listed.or_else(|| MethodInfo::find(name)).filter(|method| method.constructs() == constructs);
