@@ -442,9 +442,9 @@ impl Gateway {
     /// That server handles connections and TLS. Its own web pages may call. Clients have their addresses if axum adds
     /// `ConnectInfo<SocketAddr>`. Most gRPC clients take no prefix, so mount it as the fallback for them.
     ///
-    /// If the process is short of open files, the gateway refuses new sockets and subscriptions with 503, and closes each
-    /// connection of HTTP/1.1 after its answer. Only the server can limit connections that send the gateway no request,
-    /// and those of HTTP/2.
+    /// If the process is short of open files, the gateway closes each connection of HTTP/1.1 after its answer, and refuses
+    /// new sockets and subscriptions on it with 503. When hardly any file is left, it refuses calls there, too. Only the
+    /// server can limit connections that send the gateway no request, and those of HTTP/2.
     ///
     /// # Errors
     /// Those of [`serve`](Self::serve), for an address that other machines can reach.

@@ -64,12 +64,12 @@ impl<B: HttpBody<Data = Bytes, Error: Into<BoxError>> + Send + 'static> tower::S
         let address = request.extensions().get::<ConnectInfo<SocketAddr>>();
         let address = address.map_or((Ipv4Addr::UNSPECIFIED, 0).into(), |address| address.0);
         // The connection may be an old one. So a call is served while other nodes have room, but gives its file back.
-        let is_short = !FileUser::Client.has_room_later();
+        // In HTTP/2, a request takes no file, and its refusal frees none.
+        let is_short = request.version() < Version::HTTP_2 && !FileUser::Client.has_room_later();
         let is_turned_away = is_short && (would_stay(request.headers()) || !FileUser::Peer.has_room_later());
-        let closes = is_short && request.version() < Version::HTTP_2;
         let router = Router { shared: self.0.clone(), client: Client::new(self.0.node.id(), address), is_turned_away };
         Box::pin(router.answer(request.map(Body::new)).map_ok(move |mut response| {
-            if closes {
+            if is_short {
                 response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
             }
             response

@@ -11,7 +11,9 @@ use actor_core::distributed_actor;
 use actor_gateway::Gateway;
 use actor_testkit::in_own_process;
 use actor_transport::Node;
-use hyper::Request;
+use axum::body::Body;
+use hyper::{Request, Version};
+use tower::ServiceExt as _;
 
 use crate::web::Web;
 
@@ -134,4 +136,22 @@ fn a_mounted_gateway_keeps_a_reserve_from_idle_connections() {
 fn a_mounted_gateway_keeps_a_reserve_from_sockets_that_come_together() {
     let is_counted = std::fs::metadata("/proc/self/fd").is_ok_and(|folder| folder.len() > 0);
     a_mounted_gateway_keeps_a_reserve(HANDSHAKE, if is_counted { 1000 } else { 0 });
+}
+
+#[test]
+fn a_mounted_gateway_that_is_short_of_files_still_serves_http2() {
+    in_own_process(|| {
+        limit_files();
+        tokio::runtime::Runtime::new().unwrap().block_on(async {
+            let node = Node::builder().start().await.unwrap();
+            let service = Gateway::new(&node).expose_actor("counter", &node.spawn(Counter(0))).into_service().unwrap();
+            let program = std::env::current_exe().unwrap();
+            let _files: Vec<_> = (0..980).filter_map(|_| File::open(&program).ok()).collect();
+            for (version, status) in [(Version::HTTP_11, 503), (Version::HTTP_2, 200)] {
+                let request = Request::post("/counter/add").version(version).header("host", "gateway");
+                let response = service.clone().oneshot(request.body(Body::empty()).unwrap()).await.unwrap();
+                assert_eq!(response.status().as_u16(), status, "{version:?}");
+            }
+        });
+    });
 }
