@@ -86,7 +86,8 @@ impl Peer {
     }
 
     /// Returns the IP address that the node has connected from. `None` for a transport without such addresses, and for a
-    /// relayed connection. In a call through a gateway, this is the client's address, if the gateway knows it.
+    /// relayed connection. In a call through a gateway of this node, this is the address of the client or of its proxy, if
+    /// the gateway knows it. If the gateway runs on another node, it is that node's address.
     #[must_use]
     pub fn ip(&self) -> Option<IpAddr> {
         let address = self.address().trim_start_matches("http://");

@@ -66,7 +66,7 @@ impl<'a, M: Method<A>, A: ?Sized + Callable> Call<'a, M, A> {
     ///
     /// If the entity's store fails until the deadline, the call fails with [`SystemError::Storage`]. A call that may
     /// have run is repeated for at most an hour, because an entity does not keep results forever. It then fails with the
-    /// outcome `Unknown`. The time counts in which the machine sleeps, or by which its clock is set.
+    /// outcome `Unknown`. That hour includes the time in which the machine sleeps, and any jump of its clock.
     ///
     /// If the method returns a [`Delegated`](crate::Delegated) reply that fails, its changes stay, and the call fails
     /// without being repeated.
