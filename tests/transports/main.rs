@@ -6,3 +6,4 @@ mod connections;
 mod guide;
 mod planted;
 mod tcp;
+mod wakes;

@@ -30,6 +30,7 @@ enum Bug {
     SendSpins,
     SendIsReadyEarly,
     SendHoldsBack,
+    SendSkipsFlush,
     SendReorders,
     SendRepeats,
     SendRefusesEmpty,
@@ -160,7 +161,7 @@ impl Connection for End {
 
     fn split(self: Box<Self>) -> (Box<dyn Receiver>, Box<dyn Sender>) {
         let (bug, (receiver, sender)) = (self.bug, self.connection.split());
-        let sender = BuggySender { bug, sender: Some(sender), first_waker: None };
+        let sender = BuggySender { bug, sender: Some(sender), first_waker: None, buffer: VecDeque::new() };
         (Box::new(BuggyReceiver { bug, receiver, received: 0 }), Box::new(sender))
     }
 }
@@ -192,6 +193,7 @@ struct BuggySender {
     bug: Bug,
     sender: Option<Box<dyn Sender>>,
     first_waker: Option<Waker>,
+    buffer: VecDeque<Bytes>,
 }
 
 impl Sender for BuggySender {
@@ -205,6 +207,8 @@ impl Sender for BuggySender {
                 return Poll::Pending;
             }
             Bug::SendHoldsBack if batch.len() > 1 => drop(batch.pop_back()),
+            Bug::SendSkipsFlush if batch.is_empty() => return Poll::Ready(Ok(())),
+            Bug::SendSkipsFlush => self.buffer.append(batch),
             Bug::SendReorders => batch.make_contiguous().reverse(),
             Bug::SendRepeats if batch.len() > 1 => batch.extend(batch.back().cloned()),
             Bug::SendRefusesEmpty if batch.iter().any(Bytes::is_empty) => {
@@ -212,6 +216,7 @@ impl Sender for BuggySender {
             }
             _ => {}
         }
+        let batch = if self.bug == Bug::SendSkipsFlush { &mut self.buffer } else { batch };
         match (self.bug, self.sender.as_mut().unwrap().poll_send(&mut Context::from_waker(waker), batch)) {
             (Bug::SendIsReadyEarly, Poll::Pending) => Poll::Ready(Ok(())),
             (Bug::SendNeverFails, Poll::Ready(Err(_))) => {
@@ -260,6 +265,7 @@ fn each_planted_bug_fails_a_test_that_names_the_method_and_its_duty() {
         SendSpins, thousands_of_small_pieces_arrive_as_one_stream, "`Sender::poll_send` made no progress for 0.2 s";
         SendIsReadyEarly, a_piece_of_megabytes_arrives_whole, "`Sender::poll_send` returned `Ready`, but left 1 pieces";
         SendHoldsBack, pieces_of_nothing_are_passed_over, "`Sender::poll_send` took 2 bytes, but the peer's `poll_receive` returned only 1";
+        SendSkipsFlush, a_piece_of_megabytes_arrives_whole, "`Sender::poll_send` took 5242880 bytes, but the peer's";
         SendReorders, thousands_of_small_pieces_arrive_as_one_stream, "`Receiver::poll_receive` returned other bytes";
         SendRepeats, pieces_of_nothing_are_passed_over, "`Receiver::poll_receive` returned 1 bytes more than were sent";
         SendRefusesEmpty, pieces_of_nothing_are_passed_over, "`Sender::poll_send` failed with \"write zero\"";

@@ -269,7 +269,7 @@ pub trait Sender: Send + 'static {
     ///
     /// Send and remove everything in the batch, flush, and only then return `Ready`. Pieces may be empty. While the peer
     /// does not read, return `Pending`, and wake the task of the latest poll when there is room again. Meanwhile, the
-    /// caller may add to `batch`.
+    /// caller may add to `batch`. It polls until the result is `Ready`, so go on with the flush even if `batch` is empty.
     ///
     /// # Errors
     /// Fails if the connection is broken.
@@ -291,7 +291,8 @@ pub trait Sender: Send + 'static {
 
     /// Notifies the peer that nothing more will be sent, on any stream.
     ///
-    /// The peer must read all that was sent, and then 0 bytes.
+    /// The peer must read all that was sent, and then 0 bytes. The node polls this until it is `Ready`, for at most
+    /// `Limits::write_stall_max`.
     ///
     /// # Errors
     /// Fails if the connection is broken.

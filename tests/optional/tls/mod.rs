@@ -3,4 +3,5 @@
 mod certificates;
 mod conformance;
 mod nodes;
+mod slow_line;
 mod strangers;

@@ -29,7 +29,10 @@ use crate::{
     Address, Limits,
     node::{
         Inner, Link, NodeStage,
-        link::{reader, writer},
+        link::{
+            guard::{LinkGuard, LinkTask},
+            reader, writer,
+        },
         runtimes::before,
     },
     protocol::{CloseReason, Goodbye, Handshake, HelloConfig, PeerHello, Progress, Reject, survives},
@@ -232,12 +235,14 @@ async fn shake_hands(
     if !link.attach(agreed, proof, inbound.remote.clone(), carries, values) {
         return None;
     }
+    let guard = LinkGuard::new(&link, LinkTask::Acceptor);
     if let Err(error) = send(&mut handshake, &mut *sender).await {
         link.end(&CloseReason::TransportError(error.to_string().into()));
         return None;
     }
     link.set_sender(sender, carries.bulk_streams);
     reader::start(&link, receiver, input, carries);
+    guard.release();
     Some(link)
 }
 

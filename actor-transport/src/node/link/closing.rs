@@ -89,8 +89,11 @@ impl Link {
 
     /// Records that the writer has ended.
     pub(crate) fn writer_ended(&self) {
-        *self.session.outbox() = Outbox::default();
+        let mut outbox = self.session.outbox();
+        *outbox = Outbox::default();
+        // Under the lock, so that no sender is set afterwards.
         self.ended.store(true, Ordering::Release);
+        drop(outbox);
         self.changed.notify_waiters();
     }
 

@@ -7,6 +7,8 @@ use crate::{node::Link, protocol::CloseReason};
 /// A task that a link needs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum LinkTask {
+    /// Answers the peer's hello, when the link is attached already.
+    Acceptor,
     Dialer,
     Reader,
     Writer,
@@ -42,6 +44,8 @@ impl Drop for LinkGuard {
         if is_needed && !self.link.is_closed() {
             let why = if std::thread::panicking() {
                 "one of its tasks has panicked"
+            } else if holder == LinkTask::Acceptor {
+                "its handshake was not completed"
             } else {
                 "the runtime that the node was started on has ended"
             };

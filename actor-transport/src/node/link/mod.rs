@@ -192,7 +192,12 @@ impl Link {
 
     /// Sets the sending half of the connection, and lets the writer use it.
     pub(crate) fn set_sender(&self, sender: Box<dyn Sender>, bulk_streams: usize) {
-        *self.session.outbox() = Outbox::new(sender, bulk_streams);
+        let mut outbox = self.session.outbox();
+        // The link may have ended during the handshake. No task would close the connection then.
+        if !self.ended.load(Ordering::Acquire) {
+            *outbox = Outbox::new(sender, bulk_streams);
+        }
+        drop(outbox);
         self.session.writer.notify_one();
     }
 

@@ -1,8 +1,8 @@
 //! A session that callers, the reader and the writer share, and the rule for which of them sends its data.
 //!
 //! The rule: a task that leaves data in the session sends it itself, or wakes the writer. It does neither while the
-//! reader is busy, because the reader looks for data when it has finished. `tests.rs` checks this with
-//! loom.
+//! reader is busy, because the reader looks for data when it has finished. Only the writer waits for the transport: another
+//! task that finds it pending wakes the writer, which polls it until it is ready. `tests.rs` checks this with loom.
 
 #[cfg(not(loom))]
 use std::sync::{Mutex, MutexGuard, atomic::AtomicUsize};
@@ -249,11 +249,11 @@ impl SharedSession {
     }
 
     fn flush(&self, outbox: &mut Outbox, cx: &mut Context<'_>) -> Flushed {
-        let stalled_before = outbox.len();
         let flushed = outbox.flush(cx, |outbox| self.fill(outbox));
-        if outbox.len() != stalled_before {
+        let stalled_bytes = if matches!(flushed, Flushed::Done) { 0 } else { outbox.len() };
+        if std::mem::replace(&mut outbox.stalled_bytes, stalled_bytes) != stalled_bytes {
             let mut state = self.lock();
-            state.stalled_bytes = outbox.len() as u64;
+            state.stalled_bytes = stalled_bytes as u64;
             self.unlock(state, SentBy::NextOperation);
         }
         flushed
@@ -317,16 +317,28 @@ pub(crate) struct Outbox {
     sender: Option<Box<dyn Sender>>,
     pub(crate) main: VecDeque<Bytes>,
     pub(crate) bulk: Vec<VecDeque<Bytes>>,
-    /// Counts how often the sender has taken data, for each stream.
-    taken: Vec<u64>,
+    /// The progress of each stream.
+    progress: Vec<Progress>,
+    /// `true` if a stream is pending.
+    has_pending: bool,
+    /// The result of [`len`](Self::len) after the last flush.
+    stalled_bytes: usize,
+}
+
+#[derive(Clone, Default)]
+struct Progress {
+    /// Counts how often the sender has taken data.
+    taken: u64,
+    /// `true` if the last poll has returned `Pending`. The sender may then have data to flush, even if the batch is empty.
+    is_pending: bool,
 }
 
 /// The result of a flush.
 pub(crate) enum Flushed {
     /// Everything was sent.
     Done,
-    /// The transport takes no more data of one stream at the moment. `taken` counts how often it has taken data of that
-    /// stream so far, no matter which task sent it.
+    /// The transport cannot take or flush the data of one stream at the moment. `taken` counts how often it has taken
+    /// data of that stream so far, no matter which task sent it.
     Stalled { taken: u64 },
     /// The transport has failed.
     Failed(TransportError),
@@ -334,8 +346,8 @@ pub(crate) enum Flushed {
 
 impl Outbox {
     pub(crate) fn new(sender: Box<dyn Sender>, bulk_streams: usize) -> Self {
-        let (bulk, taken) = (vec![VecDeque::new(); bulk_streams], vec![0; bulk_streams + 1]);
-        Self { sender: Some(sender), main: VecDeque::new(), bulk, taken }
+        let (bulk, progress) = (vec![VecDeque::new(); bulk_streams], vec![Progress::default(); bulk_streams + 1]);
+        Self { sender: Some(sender), bulk, progress, ..Self::default() }
     }
 
     pub(crate) fn has_sender(&self) -> bool {
@@ -354,12 +366,12 @@ impl Outbox {
             if self.main.is_empty() && has_more {
                 has_more = fill(self);
             }
-            let is_empty = self.main.is_empty() && self.bulk.iter().all(VecDeque::is_empty);
-            let Some(sender) = self.sender.as_mut().filter(|_| !is_empty) else { return Flushed::Done };
+            let is_sent = self.main.is_empty() && !self.has_pending && self.bulk.iter().all(VecDeque::is_empty);
+            let Some(sender) = self.sender.as_mut().filter(|_| !is_sent) else { return Flushed::Done };
             let (mut has_sent, mut stalled) = (false, None);
             let batches = iter::once(&mut self.main).chain(&mut self.bulk);
-            for ((stream, batch), taken) in batches.enumerate().zip(&mut self.taken) {
-                if batch.is_empty() {
+            for ((stream, batch), Progress { taken, is_pending }) in batches.enumerate().zip(&mut self.progress) {
+                if batch.is_empty() && !*is_pending {
                     continue;
                 }
                 // The sender takes data from the front, so a change there means progress.
@@ -370,6 +382,7 @@ impl Outbox {
                     Some(bulk) => sender.poll_send_bulk(cx, bulk, batch),
                 };
                 *taken += u64::from(front(batch) != before);
+                *is_pending = polled.is_pending();
                 match polled {
                     Poll::Ready(Ok(())) => has_sent = true,
                     Poll::Ready(Err(error)) => return Flushed::Failed(error),
@@ -377,6 +390,7 @@ impl Outbox {
                     Poll::Pending => stalled = stalled.or(Some((stream, *taken))),
                 }
             }
+            self.has_pending = stalled.is_some();
             // A stalled stream for large messages holds up only itself.
             if let Some((stream, taken)) = stalled
                 && (stream == 0 || !(has_sent && has_more))
@@ -386,9 +400,9 @@ impl Outbox {
         }
     }
 
-    /// Begins to close the connection, and does not wait for the result.
-    pub(crate) fn close(&mut self, cx: &mut Context<'_>) {
-        let _ = self.sender.as_mut().map(|sender| sender.poll_close(cx));
+    /// Closes the connection. If that fails, the peer learns of the end when the sender is dropped.
+    pub(crate) fn poll_close(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+        self.sender.as_mut().map_or(Poll::Ready(()), |sender| sender.poll_close(cx).map(drop))
     }
 }
 

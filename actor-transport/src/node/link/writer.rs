@@ -51,10 +51,11 @@ pub(crate) fn remind(link: &Arc<Link>) {
 
 async fn write(guard: LinkGuard, number: u32) {
     let link = &guard.link;
-    let (mut wake_at, mut is_timer) = (None, false);
+    let (mut wake_at, mut woken_by) = (None, WokenBy::Work);
     // Since when the transport has been stalled, and how often it had taken data by then.
     let mut stalled: Option<(Instant, u64)> = None;
-    loop {
+    let is_flushed = loop {
+        let is_timer = woken_by == WokenBy::Timer;
         // Callers that are ready to run append their calls first, so that one write sends all of them. Without this, a
         // link with 64 calls in flight managed a third of the calls per second.
         let is_complete = link.writer_turns.take_hurry() && !link.session.expects_callers();
@@ -93,11 +94,15 @@ async fn write(guard: LinkGuard, number: u32) {
         // sending when the goodbye was added, it may have missed it.
         let is_closed = link.is_closed();
         let flushed = poll_fn(|cx| Poll::Ready(link.session.poll_flush(cx))).await;
+        // A transport that has taken all bytes shows the progress of its flush only by its wakes.
+        let has_flushed_some = || woken_by == WokenBy::Transport && link.session.outbox().len() == 0;
         match flushed {
             Flushed::Done => stalled = None,
             // A slow transport that takes some bytes now and then is not stalled, even if there are always more. Once
             // the link is closed, progress no longer extends the time.
-            Flushed::Stalled { taken } if stalled.is_none_or(|(_, before)| before != taken && !is_closed) => {
+            Flushed::Stalled { taken }
+                if stalled.is_none_or(|(_, before)| (before != taken || has_flushed_some()) && !is_closed) =>
+            {
                 stalled = Some((now(), taken));
             }
             Flushed::Stalled { .. } => {}
@@ -105,28 +110,29 @@ async fn write(guard: LinkGuard, number: u32) {
                 // The peer may have said goodbye before it closed the connection. Then the reader ends the link.
                 let _ = timeout(READ_TIME, link.closed()).await;
                 link.end(&CloseReason::TransportError(error.to_string().into()));
-                break;
+                break false;
             }
         }
         if is_closed && stalled.is_none() {
-            break;
+            break true;
         }
         let stall_end = stalled.map(|(since, _)| later(since, link.inner.limits.write_stall_max));
         if stall_end.is_some_and(|end| end <= began) {
             link.end(&CloseReason::write_stalled(link.inner.limits.write_stall_max));
-            break;
+            break false;
         }
         wake_at = link.session.plan_turn(stall_end);
         // While the transport is stalled, it also wakes this task when it is ready: the flush above has registered the
         // waker.
-        is_timer = wait(link, wake_at, stalled.is_some()).await;
-    }
-    poll_fn(|cx| {
-        link.session.outbox().close(cx);
-        Poll::Ready(())
-    })
-    .await;
+        woken_by = wait(link, wake_at, stalled.is_some()).await;
+    };
     link.inner.peers.lost(link);
+    // A close may have to send something, as in TLS. A transport that has failed or stalled is polled only once.
+    let closed = poll_fn(|cx| match link.session.outbox().poll_close(cx) {
+        Poll::Pending if is_flushed => Poll::Pending,
+        _ => Poll::Ready(()),
+    });
+    let _ = timeout(link.inner.limits.write_stall_max, closed).await;
     // This also records that the writer has ended.
     drop(guard);
 }
@@ -139,20 +145,27 @@ fn is_depended_on(link: &Link) -> bool {
     is_called_back || link.watches.waiting() > 0 || inner.extensions.iter().any(|extension| extension.depends_on(link))
 }
 
-/// Waits for work, for `wake_at` or, while stalled, for any wake-up. Returns `true` if only the time has come.
-async fn wait(link: &Link, wake_at: Option<Instant>, stalled: bool) -> bool {
+#[derive(Clone, Copy, PartialEq)]
+enum WokenBy {
+    Work,
+    Timer,
+    Transport,
+}
+
+/// Waits for work, for `wake_at` or, while stalled, for any wake-up.
+async fn wait(link: &Link, wake_at: Option<Instant>, stalled: bool) -> WokenBy {
     let mut work = pin!(link.session.writer.notified());
     let mut sleep = pin!(wake_at.map(|at| tokio::time::sleep_until(at.into())));
     let mut polled = false;
     poll_fn(|cx| {
         if work.as_mut().poll(cx).is_ready() {
-            return Poll::Ready(false);
+            return Poll::Ready(WokenBy::Work);
         }
         if sleep.as_mut().as_pin_mut().is_some_and(|sleep| sleep.poll(cx).is_ready()) {
-            return Poll::Ready(true);
+            return Poll::Ready(WokenBy::Timer);
         }
         // If neither work nor time has caused the second poll, the transport is ready again.
-        if stalled && std::mem::replace(&mut polled, true) { Poll::Ready(false) } else { Poll::Pending }
+        if stalled && std::mem::replace(&mut polled, true) { Poll::Ready(WokenBy::Transport) } else { Poll::Pending }
     })
     .await
 }

@@ -1,0 +1,33 @@
+//! Nothing waits for a ping or another timer, whichever poll of a connection returns `Pending`.
+
+mod child;
+mod flushes;
+mod hesitant;
+mod lines;
+mod simulation;
+
+use std::time::Duration;
+
+use distributed_actor::{Limits, distributed_actor};
+
+const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+
+/// Returns limits with which no timer of a connection fires during a test, and so none makes up for a lost wake.
+fn without_timers() -> Limits {
+    let mut limits = Limits::default();
+    (limits.ping_interval, limits.silence_max) = (DAY, DAY * 2);
+    (limits.call_deadline, limits.call_deadline_max) = (DAY, DAY);
+    (limits.write_stall_max, limits.message_stall_max) = (DAY, DAY);
+    (limits.handshake_time_max, limits.dial_time_max) = (DAY, DAY);
+    limits
+}
+
+struct Echo;
+
+#[distributed_actor]
+impl Echo {
+    #[distributed]
+    fn echo(&self, bytes: Vec<u8>) -> Vec<u8> {
+        bytes
+    }
+}
