@@ -97,6 +97,11 @@ impl Network {
         self.lock().jitter = jitter;
     }
 
+    /// Lets any poll of later connections return `Pending` once.
+    pub(crate) fn hesitate(&self) {
+        self.lock().hesitates = true;
+    }
+
     /// Limits the bandwidth from one node to another from now on. `None` removes the limit.
     pub fn bandwidth(&self, from: &Node, to: &Node, bytes_per_second: Option<u64>) {
         self.lock().lines.entry((place(from), place(to))).or_default().bytes_per_second = bytes_per_second;

@@ -3,6 +3,7 @@
 mod cable;
 mod faults;
 mod freezer;
+mod hesitant;
 mod line;
 mod nodes;
 mod random;
@@ -76,6 +77,8 @@ struct NetworkState {
     cut: Vec<(String, String)>,
     latency: Duration,
     jitter: Duration,
+    /// `true` if any poll of a new connection may return `Pending` once.
+    hesitates: bool,
     trace: Trace,
 }
 

@@ -8,7 +8,7 @@ use std::{
 };
 
 use actor_transport::{
-    __private::{Carries, Proven},
+    __private::{Carries, Halves, Proven},
     Address, Connection, Listener, Receiver, Sender, Transport, TransportError,
 };
 use actor_wire::wake;
@@ -19,7 +19,7 @@ use tokio::{
     time::{Instant, Sleep, sleep_until},
 };
 
-use super::{Network, NetworkState, cable::Cable};
+use super::{Network, NetworkState, cable::Cable, hesitant::hesitant};
 
 /// The transport of one node on the network, for addresses `sim://name`.
 pub(super) struct SimulatedTransport {
@@ -65,11 +65,13 @@ impl Transport for SimulatedTransport {
         let listener = state.listeners.get(to).cloned().ok_or_else(refused)?;
         let there = state.cables.add(&self.name, to);
         let back = state.cables.add(to, &self.name);
-        let end = |from: &str, remote: &str, receive: u64, send: u64| {
+        let mut end = |from: &str, remote: &str, receive: u64, send: u64| {
             let receiver = Incoming { network: self.network.clone(), cable: receive, sleep: None };
             let sender = Outgoing { network: self.network.clone(), cable: send, from: from.into(), to: remote.into() };
             let carries = Carries { checksum: true, ..Carries::INTACT };
-            carries.established(remote.to_owned(), (Box::new(receiver), Box::new(sender)), Proven::default())
+            let halves: Halves = (Box::new(receiver), Box::new(sender));
+            let halves = if state.hesitates { hesitant(halves, &mut state.random) } else { halves };
+            carries.established(remote.to_owned(), halves, Proven::default())
         };
         let (mine, theirs) = (end(&self.name, to, back, there), end(to, &self.name, there, back));
         drop(state);

@@ -26,6 +26,8 @@ use crate::{LogLines, Panics, Tally, network::Random};
 /// At the end the network is healed, and the [invariants](crate::Invariants) must hold. A seventh one holds for each shutdown:
 /// a message that was accepted has run, or was reported as a dead letter.
 ///
+/// With an odd seed, the nodes send no pings, and any poll of a connection may return `Pending` once.
+///
 /// ```
 /// use actor_testkit::Scenario;
 ///

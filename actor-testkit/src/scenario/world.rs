@@ -22,6 +22,8 @@ use crate::{Ledger, Network, network::Random};
 const REST: Duration = Duration::from_secs(60);
 /// Timeout of calls after all faults have ended.
 const TIME: Duration = Duration::from_secs(10);
+/// Longer than a scenario.
+const NEVER: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// The shared state of a scenario. Clones share it.
 #[derive(Clone)]
@@ -72,6 +74,12 @@ impl World {
         limits.mailbox_length_max = [2, 16, 1024][random.below(3) as usize];
         limits.message_length_max = 100_000;
         limits.inbound_bytes_max = [200_000, 1_000_000][random.below(2) as usize];
+        // A ping would make up for a lost wake.
+        if self.network.seed() % 2 == 1 {
+            (limits.ping_interval, limits.silence_max) = (NEVER, NEVER * 2);
+            (limits.write_stall_max, limits.message_stall_max) = (NEVER, NEVER);
+            self.network.hesitate();
+        }
         self.network.latency(Duration::from_micros(random.below(50_000)));
         self.network.jitter(Duration::from_micros(random.below(20_000)));
         {
