@@ -27,6 +27,8 @@ pub struct EncodeBuffer {
     chained_length: usize,
     /// The position of the stack at which the latest value was first written in an unexpected way, or 0.
     pub(super) doubted_at: usize,
+    /// `true` if the only doubt about that value is whether its IPv6 socket addresses have scopes.
+    pub(super) doubts_only_scopes: bool,
     /// Other encodings of some values, for a reader that turns out to have an earlier release.
     pub(super) substitutes: Substitutes,
     pub(super) reads: Reads,
@@ -46,6 +48,7 @@ impl EncodeBuffer {
             chained: Vec::new(),
             chained_length: 0,
             doubted_at: 0,
+            doubts_only_scopes: false,
             substitutes: Substitutes::default(),
             reads: Reads::All,
             is_json: false,
@@ -463,6 +466,7 @@ mod tests {
                     chained: Vec::new(),
                     chained_length: 0,
                     doubted_at: 0,
+                    doubts_only_scopes: false,
                     substitutes: Substitutes::default(),
                     reads: Reads::All,
                     is_json: false,

@@ -12,7 +12,7 @@ use serde::{Serialize, de::DeserializeOwned};
 use super::{
     named::{Unwritable, Writer},
     place::Place,
-    postcard::{Deserializer, Fault},
+    postcard::{Deserializer, Fault, Serializer, WrittenKind},
     source::{Source, Type},
 };
 
@@ -93,6 +93,7 @@ impl<T: Serialize + DeserializeOwned> Slot for Option<T> {
 /// A value that is sent.
 pub(super) trait Subject {
     fn write(&self, writer: &mut Writer) -> Result<(), Unwritable>;
+    fn write_compact(&self, serializer: Serializer<'_>) -> WrittenKind;
     /// Calls `read` with room for a copy. Returns `true` if the copy then is the same variant as this value, which tells
     /// variants of an untagged enum apart that are written alike.
     fn is_variant_of_copy(&self, read: UseSlot<'_>) -> bool;
@@ -101,6 +102,10 @@ pub(super) trait Subject {
 impl<T: Serialize + DeserializeOwned> Subject for T {
     fn write(&self, writer: &mut Writer) -> Result<(), Unwritable> {
         self.serialize(writer)
+    }
+
+    fn write_compact(&self, serializer: Serializer<'_>) -> WrittenKind {
+        self.serialize(serializer)
     }
 
     fn is_variant_of_copy(&self, read: UseSlot<'_>) -> bool {

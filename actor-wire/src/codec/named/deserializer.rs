@@ -68,11 +68,8 @@ fn read(
         source.begin_again(&fault, context, size)?;
     }
     source.budget.settle();
-    let has_unchecked = source.json.is_none() && !source.unchecked.is_empty();
-    match &mut source.log {
-        Some(log) => log.names = Some(source.names).filter(|_| source.is_typed),
-        None if has_unchecked => check_names(slot, start.rest(), source.dialect, &source.unchecked)?,
-        None => {}
+    if source.log.is_none() && source.json.is_none() && !source.unchecked.is_empty() {
+        check_names(slot, start.rest(), source.dialect, &source.unchecked)?;
     }
     Ok(source.reader.left())
 }

@@ -15,7 +15,6 @@ mod fault_path;
 mod json_input;
 mod packed;
 mod piece;
-mod proofs;
 mod reader;
 mod renamed;
 mod serializer;
@@ -27,7 +26,6 @@ pub(super) use self::{
     deserializer::deserialize,
     difference::{difference, is_conversion},
     packed::pack,
-    proofs::{Proofs, Proven},
     reader::{JSON_VALUE, Log, NamedReader},
     serializer::{Unwritable, Writer},
     token::{Dialect, MARK, Token},

@@ -31,8 +31,6 @@ pub(in crate::codec) struct Log {
     pub(super) byte_strings: Vec<usize>,
     /// `true` if it has failed because a field is not written.
     pub(in crate::codec) lacks_field: bool,
-    /// The number of fields and variants that it has read, if it has said of each part what it expects.
-    pub(in crate::codec) names: Option<usize>,
 }
 
 pub(in crate::codec) struct NamedReader<'de> {
@@ -56,10 +54,7 @@ pub(in crate::codec) struct NamedReader<'de> {
     pub(super) log: Option<&'de mut Log>,
     /// The type of the value that was entered last.
     entered: &'static str,
-    /// `true` while the type has said of each part what it expects.
-    pub(super) is_typed: bool,
-    /// The number of names of fields and variants that were read, and the number of bytes left where the latest one began.
-    pub(super) names: usize,
+    /// The number of bytes left where the latest name of a field or a variant began.
     name_at: usize,
     /// That name and what follows it, if it is one of the type's own.
     name: Option<(&'de str, Reader<'de>)>,
@@ -113,8 +108,6 @@ impl<'de> NamedReader<'de> {
             json,
             log: None,
             entered: "",
-            is_typed: true,
-            names: 0,
             name_at: usize::MAX,
             name: None,
             is_flattened: false,
@@ -158,11 +151,10 @@ impl<'de> NamedReader<'de> {
     /// Notes that the type asks what comes next, and gets `token`.
     fn note_any(&mut self, left: usize, token: &Token<'de>, ty: Type) {
         self.note_untyped(left);
-        if ty.name != JSON_VALUE || !matches!(self.entered, JSON_VALUE | OPTIONAL_JSON_VALUE) {
-            self.is_typed = false;
-            if self.is_flattened || matches!(token, Token::List | Token::Tuple | Token::Map) {
-                self.note_unchecked(left);
-            }
+        if (self.is_flattened || matches!(token, Token::List | Token::Tuple | Token::Map))
+            && (ty.name != JSON_VALUE || !matches!(self.entered, JSON_VALUE | OPTIONAL_JSON_VALUE))
+        {
+            self.note_unchecked(left);
         }
     }
 
@@ -271,7 +263,6 @@ impl<'de> NamedReader<'de> {
             return Ok(());
         }
         self.note_untyped(self.reader.left());
-        self.is_typed = false;
         skip_value(&mut self.reader)
     }
 
@@ -446,7 +437,7 @@ impl<'de> NamedReader<'de> {
     /// type has none of the names that the writer has for it.
     fn member(&mut self, parts: &mut Parts<'de>) -> Option<Name<'de>> {
         let mut after = self.reader;
-        (parts.value, self.name_at, self.names) = (NOWHERE, after.left(), self.names.saturating_add(1));
+        (parts.value, self.name_at) = (NOWHERE, after.left());
         // The usual name needs no check that it is UTF-8.
         let usual = parts.members.get(parts.position.wrapping_sub(1)).filter(|_| self.json.is_none());
         self.name = usual.and_then(|name| Some((*name, after_text(after, name)?)));
@@ -520,7 +511,7 @@ impl<'de> Source<'de> for NamedReader<'de> {
                 return self.skip().map(|()| Token::Unit);
             }
             Want::Identifier if self.name_at != self.reader.left() => {
-                (self.is_typed, self.is_flattened) = (false, true);
+                self.is_flattened = true;
                 if let Some(text) = self.short_text() {
                     return Ok(Token::Text(text));
                 }
@@ -639,7 +630,6 @@ impl<'de> Source<'de> for NamedReader<'de> {
         let left = std::mem::take(&mut parts.position);
         Ok(self.member(parts).unwrap_or_else(|| {
             self.note_untyped(left);
-            self.is_typed = false;
             Name::Next
         }))
     }

@@ -6,11 +6,10 @@ use serde::{Serialize, ser};
 
 use super::{
     piece::put_length,
-    proofs::{Proven, Trail},
     token::{Dialect, Token, tag},
 };
 use crate::codec::{
-    postcard::{Fault, Reader, address, hash},
+    postcard::{Fault, Reader, hash},
     stack,
 };
 
@@ -41,11 +40,7 @@ pub(in crate::codec) struct Writer {
     pub(in crate::codec) was_asked: Cell<bool>,
     /// `true` if the bytes have a [`tag::BYTE_LIST`].
     pub(super) has_byte_list: bool,
-    /// The number of names of fields and variants that were written.
-    pub(in crate::codec) names: usize,
-    /// Follows the value until nothing is proven of it.
-    pub(in crate::codec) trail: Option<Trail>,
-    /// `true` if the value is deep, or has a text to which serde_json gives a meaning.
+    /// `true` if the value is deep, has names, or has a text to which serde_json gives a meaning.
     is_unusual: bool,
     dialect: Dialect,
     depth: u32,
@@ -68,8 +63,6 @@ impl Writer {
             types: 0,
             was_asked,
             has_byte_list: false,
-            names: 0,
-            trail: None,
             is_unusual: false,
             dialect,
             depth: 0,
@@ -84,27 +77,14 @@ impl Writer {
         key.map_or_else(|| "it".into(), |key| format!("`{key:.64}`"))
     }
 
-    /// Returns what its [trail](Self::trail) has proven of the value.
-    pub(in crate::codec) fn proven(&self) -> Proven {
-        self.trail.as_ref().filter(|_| self.may_be_proven()).map_or(Proven::Nothing, |trail| trail.proven)
-    }
-
     /// Returns `true` if what was written comes back, provided that it is a `serde_json::Value`.
     pub(in crate::codec) fn is_plain_json(&self) -> bool {
-        !self.is_unusual && self.names == 0
-    }
-
-    /// Returns `false` if each value like this one has to be read back, to find its form for release 0.1.1.
-    pub(in crate::codec) fn may_be_proven(&self) -> bool {
-        !self.has_byte_list
+        !self.is_unusual
     }
 
     /// Writes the tag of a value.
     #[inline]
     fn put(&mut self, tag: u8) -> Written {
-        if let Some(trail) = &mut self.trail {
-            trail.value(tag.into());
-        }
         self.bytes.push(tag);
         Ok(())
     }
@@ -146,12 +126,9 @@ impl Writer {
     }
 
     fn string(&mut self, tag: u8, bytes: &[u8]) -> Written {
-        if let Some(trail) = &mut self.trail {
-            trail.value(tag.into());
-        }
         // serde_json takes a map with such a key for one of its own types.
         if bytes.starts_with(b"$serde_json") {
-            (self.trail, self.is_unusual) = (None, true);
+            self.is_unusual = true;
         }
         self.append_string(tag, bytes);
         Ok(())
@@ -168,55 +145,19 @@ impl Writer {
         self.bytes.extend_from_slice(bytes);
     }
 
-    /// Writes the name of a field, or of a variant with content.
-    fn field(&mut self, name: &'static str) {
-        if let Some(trail) = &mut self.trail {
-            trail.field(address(name));
-        }
-        self.name(name);
-    }
-
+    /// Writes the name of a field or a variant.
     #[inline]
     fn name(&mut self, name: &str) {
-        self.names = self.names.saturating_add(1);
+        self.is_unusual = true;
         self.append_string(tag::TEXT, name.as_bytes());
     }
 
-    /// Begins the next field of a tuple.
-    fn next(&mut self) {
-        if let Some(trail) = &mut self.trail {
-            trail.next();
-        }
-    }
-
-    /// Begins a key or a value of a map.
-    fn side(&mut self, is_key: bool) {
-        if let Some(trail) = &mut self.trail {
-            trail.side(is_key);
-        }
-    }
-
     fn note_type(&mut self, name: &'static str) {
-        if let Some(trail) = &mut self.trail {
-            trail.value(address(name));
-        }
         self.types = self.types.wrapping_add(hash(name));
     }
 
-    /// Notes a list or a map whose length is not known at first, which the compact encoding cannot write.
-    fn note_length(&mut self, is_known: bool) {
-        if let Some(trail) = self.trail.as_mut().filter(|_| !is_known) {
-            trail.value(tag::END.into());
-        }
-    }
-
-    /// Begins a value with parts, of the kind that has this tag.
-    fn enter(&mut self, tag: u8) -> Written {
-        match &mut self.trail {
-            Some(trail) if trail.proven == Proven::Nothing => self.trail = None,
-            Some(trail) => trail.enter(tag.into()),
-            None => {}
-        }
+    /// Begins a value with parts.
+    fn enter(&mut self) -> Written {
         self.depth = self.depth.saturating_add(1);
         if self.depth > stack::SHALLOW {
             self.is_unusual = true;
@@ -231,14 +172,11 @@ impl Writer {
     }
 
     fn leave(&mut self) {
-        if let Some(trail) = &mut self.trail {
-            trail.leave();
-        }
         self.depth = self.depth.saturating_sub(1);
     }
 
     fn open(&mut self, tag: u8) -> Result<&mut Self, Unwritable> {
-        self.enter(tag)?;
+        self.enter()?;
         self.bytes.push(tag);
         Ok(self)
     }
@@ -250,8 +188,7 @@ impl Writer {
     }
 
     /// Begins a collection with at least `length` elements of this type. Gateways have a form of their own for bytes.
-    fn open_collection(&mut self, element: &str, (length, most): (usize, Option<usize>)) -> Written {
-        self.note_length(most == Some(length));
+    fn open_collection(&mut self, element: &str, length: usize) -> Written {
         let is_packed = self.dialect == Dialect::Gateway || self.dialect != Dialect::Json && length >= BYTE_LIST_FROM;
         if is_packed && matches!(element, "&u8" | "u8") {
             self.bytes_from = Some(self.bytes.len());
@@ -287,7 +224,7 @@ impl Writer {
     /// Begins a variant with content: a map of one entry.
     fn open_variant(&mut self, name: &'static str, variant: &'static str) -> Result<&mut Self, Unwritable> {
         self.note_type(name);
-        self.open(tag::MAP)?.field(variant);
+        self.open(tag::MAP)?.name(variant);
         Ok(self)
     }
 
@@ -383,7 +320,7 @@ impl ser::Serializer for &mut Writer {
     }
 
     fn serialize_some<T: ?Sized + Serialize>(self, value: &T) -> Written {
-        self.enter(tag::SOME)?;
+        self.enter()?;
         let start = self.bytes.len();
         value.serialize(&mut *self)?;
         self.end_some(start);
@@ -401,16 +338,13 @@ impl ser::Serializer for &mut Writer {
 
     fn serialize_unit_variant(self, name: &'static str, _: u32, variant: &'static str) -> Written {
         self.note_type(name);
-        if let Some(trail) = &mut self.trail {
-            trail.value(address(variant));
-        }
         self.name(variant);
         Ok(())
     }
 
     fn serialize_newtype_struct<T: ?Sized + Serialize>(self, name: &'static str, value: &T) -> Written {
         self.note_type(name);
-        self.enter(tag::UNIT)?;
+        self.enter()?;
         value.serialize(&mut *self)?;
         self.leave();
         Ok(())
@@ -427,14 +361,13 @@ impl ser::Serializer for &mut Writer {
         self.close()
     }
 
-    fn serialize_seq(self, length: Option<usize>) -> Result<Self, Unwritable> {
-        self.note_length(length.is_some());
+    fn serialize_seq(self, _: Option<usize>) -> Result<Self, Unwritable> {
         self.open(tag::LIST)
     }
 
     fn collect_seq<I: IntoIterator<Item: Serialize>>(self, elements: I) -> Written {
         let elements = elements.into_iter();
-        self.open_collection(type_name::<I::Item>(), elements.size_hint())?;
+        self.open_collection(type_name::<I::Item>(), elements.size_hint().0)?;
         // Idempotency keys compare this JSON, and only here can a set be told from a list.
         let is_sorted = self.dialect == Dialect::Gateway && is_hash_set(type_name::<I>());
         let mut starts = Vec::new();
@@ -450,8 +383,7 @@ impl ser::Serializer for &mut Writer {
         self.close_collection()
     }
 
-    fn serialize_map(self, length: Option<usize>) -> Result<Self, Unwritable> {
-        self.note_length(length.is_some());
+    fn serialize_map(self, _: Option<usize>) -> Result<Self, Unwritable> {
         self.open(if self.dialect == Dialect::Gateway { tag::ENTRIES } else { tag::MAP })
     }
 
@@ -496,14 +428,13 @@ impl ser::Serializer for &mut Writer {
 
 /// The content of a variant closes the map around it, too.
 macro_rules! parts {
-    ($($kind:ident $serialize:ident($($name:ident)?) $($begin:ident)?, closes $levels:literal)*) => {$(
+    ($($kind:ident $serialize:ident($($name:ident)?) closes $levels:literal)*) => {$(
         impl ser::$kind for &mut Writer {
             type Ok = ();
             type Error = Unwritable;
 
             fn $serialize<T: ?Sized + Serialize>(&mut self, $($name: &'static str,)? part: &T) -> Written {
-                $(self.field($name);)?
-                $(self.$begin();)?
+                $(self.name($name);)?
                 part.serialize(&mut **self)
             }
 
@@ -515,12 +446,12 @@ macro_rules! parts {
 }
 
 parts! {
-    SerializeSeq serialize_element(), closes 1
-    SerializeTuple serialize_element() next, closes 1
-    SerializeTupleStruct serialize_field() next, closes 1
-    SerializeTupleVariant serialize_field() next, closes 2
-    SerializeStruct serialize_field(name), closes 1
-    SerializeStructVariant serialize_field(name), closes 2
+    SerializeSeq serialize_element() closes 1
+    SerializeTuple serialize_element() closes 1
+    SerializeTupleStruct serialize_field() closes 1
+    SerializeTupleVariant serialize_field() closes 2
+    SerializeStruct serialize_field(name) closes 1
+    SerializeStructVariant serialize_field(name) closes 2
 }
 
 impl ser::SerializeMap for &mut Writer {
@@ -529,13 +460,11 @@ impl ser::SerializeMap for &mut Writer {
 
     fn serialize_key<T: ?Sized + Serialize>(&mut self, key: &T) -> Written {
         let start = self.bytes.len();
-        self.side(true);
         key.serialize(&mut **self)?;
         self.end_key(start)
     }
 
     fn serialize_value<T: ?Sized + Serialize>(&mut self, value: &T) -> Written {
-        self.side(false);
         value.serialize(&mut **self)
     }
 

@@ -2,15 +2,15 @@
 //!
 //! The sender reads each candidate itself, and compares the result with the value. The compact bytes come first, if the
 //! type's schema describes them: without that, another version of the type could misread them. Then come the dialects of
-//! the encoding with names. If none comes back, the value is refused. What earlier values have proven is not checked again.
+//! the encoding with names. If none comes back, the value is refused. Nothing is learned from one value for another.
 
-use std::fmt::Display;
+use std::{fmt::Display, ptr};
 
 use bytes::Bytes;
 
 use super::{
     plan::Plan,
-    serializer::WrittenKind,
+    serializer::{Serializer, WrittenKind, is_as_planned},
     verifier::{Named, Verifier},
 };
 use crate::{
@@ -30,17 +30,18 @@ const PLAIN_LENGTH_MAX: usize = 4 * 1024 * 1024 - 16 * 1024;
 
 /// Replaces what `out` has from `start` on with an encoding in which `value` comes back.
 ///
-/// `first` is the result of writing the compact encoding there.
+/// `first` is the result of writing the compact encoding there, by `plan`.
 #[cold]
 pub(super) fn choose(
     value: &dyn Subject,
     ty: UserType,
     first: WrittenKind,
+    plan: &Plan,
     wants_names: bool,
     out: &mut EncodeBuffer,
     start: usize,
 ) -> Result<(), CodecError> {
-    let confirm = Plan::take_unproven();
+    let was_planned = is_as_planned(&first, plan, out);
     let (written, failure) = (out.split_off(start), first.err().map(CodecError::new));
     if let Some(error) = failure.clone().filter(|_| wants_names) {
         return Err(error);
@@ -48,14 +49,15 @@ pub(super) fn choose(
     Trial::run(|| {
         let check = Verifier::new(value, ty);
         let is_candidate = failure.is_none() && !wants_names && !written.starts_with(&MARK);
+        if is_candidate && (was_planned || fits_completed_plan(value, ty, plan)) && !check.has_scope() {
+            out.put_slice(&written);
+            return Ok(());
+        }
         let compact = is_candidate.then(|| catch_panic(|| check.compact(&written)));
         let comes_back = matches!(compact, Some(Ok(Ok(()))));
-        if comes_back {
-            confirm();
-            if out.reads == Reads::Compact || Plan::schema(ty).describes(&written) {
-                out.put_slice(&written);
-                return Ok(());
-            }
+        if comes_back && (out.reads == Reads::Compact || Plan::schema(ty).describes(&written)) {
+            out.put_slice(&written);
+            return Ok(());
         }
         let named = catch_panic(|| {
             // The reader would take the mark for the beginning of the next value.
@@ -74,10 +76,7 @@ pub(super) fn choose(
             (Ok(Ok(_)), _) if out.reads == Reads::Compact => {
                 return Err(no_names(format_args!("this `{}`", ty.name())));
             }
-            (Ok(Ok(Some(named))), _) => {
-                check.learn(&named, comes_back);
-                put_named(named, comes_back.then(|| written.into()), out);
-            }
+            (Ok(Ok(Some(named))), _) => put_named(named, comes_back.then(|| written.into()), out),
             (_, Some(error)) => return Err(error),
             _ if comes_back => out.put_slice(&written),
             // A panic says nothing about the encoding. The receiver reports it.
@@ -90,6 +89,17 @@ pub(super) fn choose(
         }
         Ok(())
     })
+}
+
+/// Returns `true` if the plan of the type has been completed since `first`, and expects the value. The first value with
+/// references completes it, and must travel like the later ones.
+fn fits_completed_plan(value: &dyn Subject, ty: UserType, first: &Plan) -> bool {
+    let plan = Plan::of(ty);
+    !ptr::eq(plan, first) && {
+        let mut out = EncodeBuffer::new();
+        let written = value.write_compact(Serializer::new(&mut out, plan));
+        is_as_planned(&written, plan, &out)
+    }
 }
 
 /// Appends a `serde_json::Value`, which needs names, and which comes back without a check unless it is unusual. Returns
@@ -108,7 +118,7 @@ pub(super) fn put_json_value(value: &dyn Subject, out: &mut EncodeBuffer) -> boo
 
 /// Appends a value with names, and keeps what readers of earlier releases need in its place.
 fn put_named(named: Named, compact: Option<Bytes>, out: &mut EncodeBuffer) {
-    let Named { bytes: named, with_byte_lists, .. } = named;
+    let Named { bytes: named, with_byte_lists } = named;
     put(Encodings { named, with_byte_lists, compact, streams: Trial::choose_names() }, out);
 }
 

@@ -35,14 +35,14 @@ pub(super) use self::{
     budget::{Budget, Outer},
     deserializer::{Deserializer, deserialize, keep_last},
     fault::Fault,
-    plan::{address, hash},
+    plan::hash,
     reader::Reader,
+    serializer::{Serializer, WrittenKind},
 };
 use self::{
     choice::{choose, put_json_value, write_json},
     deserializer::{deserialize_into, deserialize_many, fill},
     plan::Plan,
-    serializer::{Serializer, WrittenKind},
 };
 use super::{
     Codec, CodecError, DecodeContext, EncodeBuffer,
@@ -73,10 +73,8 @@ use super::{
 ///
 /// # What is refused
 /// To choose the encoding, the sender sometimes decodes its own bytes and compares the result with the value. So
-/// `Serialize` may run several times for one call, and `Deserialize` and `Drop` may run on a copy. Once a value has
-/// passed this check, others with the same fields and variants skip it. That does not apply to tagged, untagged and
-/// flattened types, to `Decimal`, or to a value that is nested more than 128 levels deep. A type whose `Serialize`
-/// writes something else than its `Deserialize` reads is written with names.
+/// `Serialize` may run several times for one call, and `Deserialize` and `Drop` may run on a copy. A type whose
+/// `Serialize` writes something else than its `Deserialize` reads is written with names.
 ///
 /// | refused | example |
 /// |---|---|
@@ -164,8 +162,9 @@ impl Postcard {
         out: &mut EncodeBuffer,
     ) -> Result<(), CodecError> {
         let (ty, start) = (UserType::of::<T>(), out.position());
-        let written = value.serialize(Serializer::new(out, Plan::of(ty)));
-        choose(value, ty, written, true, out, start)
+        let plan = Plan::of(ty);
+        let written = value.serialize(Serializer::new(out, plan));
+        choose(value, ty, written, plan, true, out, start)
     }
 
     /// Takes `count` values that [`encode_named`](Self::encode_named) has written, like [`decode_many`](Self::decode_many).
@@ -260,7 +259,7 @@ fn conclude(
         Ok(kind) if kind == plan.kind && out.doubted_at == 0 && !out.wants_names && !is_marked(out.since(start)) => {
             Ok(())
         }
-        _ => choose(value, ty, written, out.wants_names && !Plan::takes_no_bytes(ty), out, start),
+        _ => choose(value, ty, written, plan, out.wants_names && !Plan::takes_no_bytes(ty), out, start),
     }
 }
 

@@ -3,12 +3,13 @@
 //! The compact encoding has no names, so it is read correctly only if `Serialize` writes what `Deserialize` asks for, in
 //! the same order. The kinds and names that a struct writes add up to a signature. For most types that is a constant to
 //! the compiler, which leaves one comparison for each struct.
+//!
+//! A plan follows from its type alone. Its atomics only save the time of looking a signature or a name up again.
 
 use std::{
     any::TypeId,
     cell::Cell,
     collections::{BTreeMap, HashMap},
-    ptr,
     sync::{
         Mutex,
         atomic::{AtomicU64, Ordering},
@@ -19,8 +20,7 @@ use crate::{
     codec::{
         DecodeContext, Member, Schema, Shape,
         erased::UserType,
-        named::Proofs,
-        schema::{Quirk, trace},
+        schema::{Quirk, trace_for_writing},
         stack::SHALLOW,
         trial::Trial,
     },
@@ -59,13 +59,14 @@ pub(super) struct Plan {
     pub(super) parts: &'static [Plan],
     /// The signature that the fields of a struct or a tuple are known to be read with.
     pub(super) signature: AtomicU64,
-    /// The signatures that they may have, with each alias.
+    /// The signatures that they may have, with each alias. There are none if their visitor is not derived: it may read a
+    /// list of fields in any way, so each value is read back.
     signatures: &'static [u64],
-    /// `true` if they have a visitor that is not derived, which may read fields by their names only.
-    is_by_hand: bool,
-    /// The hash of the name, if this is the content of a variant.
-    variant: AtomicU64,
-    /// The [`address`] of a text with that hash.
+    /// `true` if they have the form of a `SocketAddrV6`, in which serde leaves out the scope.
+    pub(super) is_socket_address: bool,
+    /// The hashes of the names by which the variant is read, if this is the content of one.
+    names: &'static [u64],
+    /// The [`address`] of a text with such a hash.
     variant_address: AtomicU64,
 }
 
@@ -82,7 +83,6 @@ struct TypePlan {
     /// The parts of the structure that hold for every value.
     schema: Schema,
     takes_no_bytes: bool,
-    proofs: Proofs,
     /// `true` if references could be made up, which shows what follows them in tuples.
     had_system: bool,
 }
@@ -92,8 +92,6 @@ static PLANS: Mutex<BTreeMap<TypeId, &'static TypePlan>> = Mutex::new(BTreeMap::
 thread_local! {
     /// Some of them, so that most values need no lock.
     static RECENT: [Cell<Option<(TypeId, &'static TypePlan)>>; 64] = const { [const { Cell::new(None) }; 64] };
-    /// What a plan may learn from the latest value, if that comes back as it was.
-    static UNPROVEN: Cell<Option<(&'static AtomicU64, u64)>> = const { Cell::new(None) };
 }
 
 impl Plan {
@@ -103,8 +101,8 @@ impl Plan {
             parts: &[],
             signature: AtomicU64::new(0),
             signatures: &[],
-            is_by_hand: false,
-            variant: AtomicU64::new(0),
+            is_socket_address: false,
+            names: &[],
             variant_address: AtomicU64::new(0),
         }
     }
@@ -132,25 +130,19 @@ impl Plan {
         &find(ty, None).schema
     }
 
-    /// Returns what is proven of the type's values with names.
-    pub(super) fn proofs(ty: UserType) -> &'static Proofs {
-        &find(ty, None).proofs
-    }
-
     #[cfg_attr(not(debug_assertions), inline(always))]
     pub(super) fn part(&self, position: usize) -> &'static Self {
         self.parts.get(position).unwrap_or(&UNKNOWN)
     }
 
     /// Returns `true` if fields with this signature are read correctly, although it is not the expected one.
-    pub(super) fn accepts(&'static self, signature: u64) -> bool {
+    pub(super) fn accepts(&self, signature: u64) -> bool {
         let is_possible = self.signatures.contains(&signature);
-        if is_possible && self.is_by_hand {
-            UNPROVEN.set(Some((&self.signature, signature)));
-        } else if is_possible {
+        // Each socket address has to come here.
+        if is_possible && !self.is_socket_address {
             self.signature.store(signature, Ordering::Relaxed);
         }
-        is_possible && !self.is_by_hand
+        is_possible
     }
 
     /// Returns `true` if this variant was last written with this very text, which saves hashing it.
@@ -159,25 +151,13 @@ impl Plan {
         self.variant_address.load(Ordering::Relaxed) == address(name)
     }
 
-    /// Returns `true` if this variant has the name. Another name may be an alias, since it is not known which aliases
-    /// belong to which variant.
-    pub(super) fn is_named(&'static self, name: &'static str) -> bool {
-        if ptr::eq(self, &UNKNOWN) {
-            return false;
-        }
-        let is_expected = self.variant.load(Ordering::Relaxed) == hash(name);
+    /// Returns `true` if this variant is read by the name.
+    pub(super) fn is_named(&self, name: &'static str) -> bool {
+        let is_expected = self.names.contains(&hash(name));
         if is_expected {
             self.variant_address.store(address(name), Ordering::Relaxed);
-        } else {
-            UNPROVEN.set(Some((&self.variant, hash(name))));
         }
         is_expected
-    }
-
-    /// Returns a function that accepts what was unexpected last, for when the value has come back as it was.
-    pub(super) fn take_unproven() -> impl FnOnce() {
-        let unproven = UNPROVEN.take();
-        move || unproven.into_iter().for_each(|(expected, found)| expected.store(found, Ordering::Relaxed))
     }
 }
 
@@ -212,7 +192,7 @@ fn find(ty: UserType, with_system: Option<&DecodeContext>) -> &'static TypePlan 
     let known = lock(&PLANS).get(&id).copied().filter(is_enough);
     let known = known.unwrap_or_else(|| {
         let context = with_system.cloned().unwrap_or_else(|| DecodeContext::new(()));
-        let schema = Trial::run(|| context.scope(|| trace(ty, false))).without_tagged_contents();
+        let schema = Trial::run(|| context.scope(|| trace_for_writing(ty))).without_tagged_contents();
         let mut plans = lock(&PLANS);
         // Plans are never freed, so only one of several threads makes one.
         let known = plans.get(&id).copied().filter(is_enough).unwrap_or_else(|| {
@@ -220,7 +200,6 @@ fn find(ty: UserType, with_system: Option<&DecodeContext>) -> &'static TypePlan 
             Box::leak(Box::new(TypePlan {
                 plan,
                 takes_no_bytes: schema.takes_no_bytes(),
-                proofs: Proofs::default(),
                 had_system: with_system.is_some(),
                 schema,
             }))
@@ -240,7 +219,7 @@ fn recent(id: TypeId) -> Option<&'static TypePlan> {
 
 /// Identifies a constant text by its place and its length. Is never 0.
 #[cfg_attr(not(debug_assertions), inline(always))]
-pub(in crate::codec) fn address(name: &'static str) -> u64 {
+fn address(name: &'static str) -> u64 {
     name.as_ptr().addr() as u64 ^ (name.len() as u64).rotate_right(8)
 }
 
@@ -294,14 +273,25 @@ impl Builder<'_> {
         let (parts, signatures) = self.parts.get(&(node, depth)).copied().unwrap_or_else(|| {
             let parts = parts.iter().map(|part| self.plan(*part, inside)).collect::<Vec<_>>().leak();
             if let Shape::Enum(_, variants) = shape {
-                parts.iter_mut().zip(variants).for_each(|(part, variant)| part.variant = hash(variant.name()).into());
+                for (position, (part, variant)) in parts.iter_mut().zip(variants).enumerate() {
+                    let names = self.schema.names_of_variant(node, position).unwrap_or_else(|| vec![variant.name()]);
+                    part.names = names.into_iter().map(hash).collect::<Vec<_>>().leak();
+                }
             }
-            let made = (&*parts, &*signatures(shape, parts).leak());
+            let is_by_hand = self.schema.has(node, Quirk::ByHand);
+            let made = (&*parts, if is_by_hand { &[][..] } else { &*signatures(shape, parts).leak() });
             self.parts.insert((node, depth), made);
             made
         });
-        Plan { parts, signatures, is_by_hand: self.schema.has(node, Quirk::ByHand), ..Plan::leaf(kind) }
+        let is_socket_address = kind == kind::TUPLE && is_socket_address(parts);
+        Plan { parts, signatures, is_socket_address, ..Plan::leaf(kind) }
     }
+}
+
+/// Returns `true` for the fields of an IPv6 address and a port.
+fn is_socket_address(fields: &[Plan]) -> bool {
+    let is_ip = |ip: &Plan| ip.parts.len() == 16 && ip.parts.iter().all(|part| part.kind == kind::U8);
+    matches!(fields, [ip, port] if port.kind == kind::U16 && is_ip(ip))
 }
 
 /// Returns the signatures of a struct or a tuple. Which of the names of a field is written is not known.

@@ -16,7 +16,7 @@ const RESERVED_FROM: usize = 64;
 /// Says why a value cannot be written.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
-pub(super) struct Refusal(Box<CodecError>);
+pub(in crate::codec) struct Refusal(Box<CodecError>);
 
 impl ser::Error for Refusal {
     #[cold]
@@ -25,10 +25,16 @@ impl ser::Error for Refusal {
     }
 }
 
+/// Returns `true` if the latest value of `out` is `written` as its `plan` expects. It may still lose a scope.
+pub(super) fn is_as_planned(written: &WrittenKind, plan: &Plan, out: &EncodeBuffer) -> bool {
+    matches!(written, Ok(kind) if *kind == plan.kind) && (out.doubted_at == 0 || out.doubts_only_scopes)
+}
+
 /// Notes that the value is not written as expected.
 #[cold]
 #[inline(never)]
 fn doubt(out: &mut EncodeBuffer) {
+    out.doubts_only_scopes = false;
     if out.doubted_at == 0 {
         out.doubted_at = stack::position();
     }
@@ -56,16 +62,19 @@ fn check_variant(out: &mut EncodeBuffer, variant: &'static Plan, name: &'static 
 fn doubt_signature(out: &mut EncodeBuffer, plan: &'static Plan, signature: u64) {
     if !plan.accepts(signature) {
         doubt(out);
+    } else if plan.is_socket_address && out.doubted_at == 0 {
+        doubt(out);
+        out.doubts_only_scopes = true;
     }
 }
 
 /// Writes one value, and returns its kind. The value around it checks that.
-pub(super) struct Serializer<'a> {
+pub(in crate::codec) struct Serializer<'a> {
     out: &'a mut EncodeBuffer,
     plan: &'static Plan,
 }
 
-pub(super) type WrittenKind = Result<Kind, Refusal>;
+pub(in crate::codec) type WrittenKind = Result<Kind, Refusal>;
 
 impl<'a> Serializer<'a> {
     /// Returns the serializer for a whole value.
@@ -332,7 +341,7 @@ impl<'a> ser::Serializer for Serializer<'a> {
 }
 
 /// The fields of a struct or a tuple. They follow one another, without names.
-pub(super) struct FieldWriter<'a> {
+pub(in crate::codec) struct FieldWriter<'a> {
     out: &'a mut EncodeBuffer,
     plan: &'static Plan,
     position: usize,
@@ -381,7 +390,7 @@ fields! {
 }
 
 /// The elements of a list, or the keys and values of a map.
-pub(super) struct ElementWriter<'a> {
+pub(in crate::codec) struct ElementWriter<'a> {
     out: &'a mut EncodeBuffer,
     plans: [&'static Plan; 2],
     /// All kinds that were written.

@@ -3,15 +3,12 @@
 use bytes::Bytes;
 
 use super::{DecodeLimits, deserializer::deserialize_into, plan::Plan};
-use crate::{
-    catch_panic,
-    codec::{
-        DecodeContext,
-        erased::{Slot, Subject, UserType},
-        named::{self, Dialect, Log, MARK, Proven, Released, Unwritable, Writer, difference, is_conversion},
-        stack,
-        trial::Trial,
-    },
+use crate::codec::{
+    DecodeContext,
+    erased::{Slot, Subject, UserType},
+    named::{self, Dialect, Log, MARK, Released, Unwritable, Writer, difference, is_conversion},
+    stack,
+    trial::Trial,
 };
 
 /// Follows the compact bytes when they are read, as another value may.
@@ -26,8 +23,6 @@ pub(super) struct Named {
     pub(super) bytes: Bytes,
     /// A shorter form of a long value, for readers that know lists of bytes.
     pub(super) with_byte_lists: Option<Bytes>,
-    /// `true` if all values come back that are written like this one.
-    is_proof: bool,
 }
 
 /// Why an encoding does not carry a value.
@@ -49,20 +44,13 @@ pub(super) struct Verifier<'a> {
     ty: UserType,
     /// The value in the binary dialect, and in the human-readable one if that differs.
     forms: Vec<(Dialect, Result<Writer, Unwritable>)>,
-    /// What need not be checked, because values like this one have come back before.
-    proven: Proven,
     context: DecodeContext,
 }
 
 impl<'a> Verifier<'a> {
     pub(super) fn new(value: &'a dyn Subject, ty: UserType) -> Self {
-        let mut writer = Writer::new(Dialect::Binary);
-        writer.trail = Plan::proofs(ty).check();
-        let binary = value.write(&mut writer).map(|()| writer);
-        let proven = binary.as_ref().map_or(Proven::Nothing, Writer::proven);
-        let has_other_form = !matches!(&binary, Ok(form) if !form.was_asked.get());
-        let mut forms = vec![(Dialect::Binary, binary)];
-        if has_other_form && proven == Proven::Nothing {
+        let mut forms = vec![(Dialect::Binary, write(Dialect::Binary, &|writer| value.write(writer)))];
+        if !matches!(forms.first(), Some((_, Ok(form))) if !form.was_asked.get()) {
             forms.push((Dialect::Readable, write(Dialect::Readable, &|writer| value.write(writer))));
         }
         // How much memory the value may take is up to the receiver.
@@ -73,13 +61,21 @@ impl<'a> Verifier<'a> {
         if system.is_some() {
             Plan::complete(ty, &context);
         }
-        Self { value, ty, forms, proven, context }
+        Self { value, ty, forms, context }
+    }
+
+    /// Returns `true` if the value has the scope of a `SocketAddr`, which serde writes only in the human-readable form.
+    pub(super) fn has_scope(&self) -> bool {
+        self.scopes().is_some()
+    }
+
+    /// Returns the number of scopes in the human-readable form, if the binary one has fewer.
+    fn scopes(&self) -> Option<usize> {
+        let [(_, Ok(binary)), (_, Ok(readable))] = &self.forms[..] else { return None };
+        Some(count_scopes(readable)).filter(|count| *count > 0 && *count > count_scopes(binary))
     }
 
     pub(super) fn compact(&self, written: &[u8]) -> Result<(), String> {
-        if self.proven == Proven::Both {
-            return Ok(());
-        }
         let mut input = Bytes::from([written, &PADDING].concat());
         self.with_copy(&mut |copy| {
             deserialize_into(copy, &mut input, &self.context).map_err(|error| error.to_string())?;
@@ -95,9 +91,6 @@ impl<'a> Verifier<'a> {
     ///
     /// The binary one comes first, because its forms are those of the type's schema, by which gateways read it.
     pub(super) fn named(&self, may_convert: bool) -> Result<Named, String> {
-        if let (Proven::Named | Proven::Both, Some((dialect, Ok(form)))) = (self.proven, self.forms.first()) {
-            return Ok(Named { bytes: marked(*dialect, &form.bytes), with_byte_lists: None, is_proof: true });
-        }
         let (mut why, mut converted) = (String::new(), None);
         for dialect in [Dialect::Binary, Dialect::Readable, Dialect::Json] {
             let loss = match self.in_dialect(dialect) {
@@ -110,16 +103,6 @@ impl<'a> Verifier<'a> {
             }
         }
         converted.filter(|_| may_convert).ok_or(why)
-    }
-
-    /// Saves later values like this one their checks, if `named` proves that they come back.
-    pub(super) fn learn(&self, named: &Named, comes_back_compact: bool) {
-        let proven = if comes_back_compact { Proven::Both } else { Proven::Named };
-        if named.is_proof && proven > self.proven {
-            let mut writer = Writer::new(Dialect::Binary);
-            writer.trail = Some(Plan::proofs(self.ty).learn(proven));
-            let _ = catch_panic(|| self.value.write(&mut writer));
-        }
     }
 
     /// Returns the value in the binary dialect, if its type fails to read that because a field is not written.
@@ -149,6 +132,12 @@ impl<'a> Verifier<'a> {
             if !input.is_empty() {
                 return Err("its `Deserialize` reads less than its `Serialize` writes".into());
             }
+            // The allowances below, for nonces and conversions, would hide this loss.
+            if let Some(sent) = self.scopes()
+                && write(Dialect::Readable, &|writer| copy.write(writer)).is_ok_and(|copy| count_scopes(&copy) < sent)
+            {
+                return Err("a `SocketAddr` loses its scope".into());
+            }
             self.compare(copy, true).inspect_err(|_| {
                 // The dialect of JSON loses information by itself.
                 is_converted = dialect != Dialect::Json
@@ -159,8 +148,7 @@ impl<'a> Verifier<'a> {
             })
         });
         let named = || Named::of(dialect, form, bytes.clone(), &log);
-        let is_proof = dialect == Dialect::Binary && log.names == Some(form.names) && form.may_be_proven();
-        verdict.map(|()| Named { is_proof, ..named() }).map_err(|why| Loss { why, converted: is_converted.then(named) })
+        verdict.map(|()| named()).map_err(|why| Loss { why, converted: is_converted.then(named) })
     }
 
     /// Lets `check` read a copy of the value, and then checks that the copy is the same variant.
@@ -214,16 +202,25 @@ impl Named {
     /// `bytes` is the marked `form`, and `log` says how its type has read it.
     fn of(dialect: Dialect, form: &Writer, bytes: Bytes, log: &Log) -> Self {
         let Some(released) = Released::of(form, log) else {
-            return Self { bytes, with_byte_lists: None, is_proof: false };
+            return Self { bytes, with_byte_lists: None };
         };
         let is_too_long = released.has_grown && released.bytes.len() > RELEASED_LENGTH_MAX;
-        Self { bytes: marked(dialect, &released.bytes), with_byte_lists: is_too_long.then_some(bytes), is_proof: false }
+        Self { bytes: marked(dialect, &released.bytes), with_byte_lists: is_too_long.then_some(bytes) }
     }
 }
 
 fn write(dialect: Dialect, write: &dyn Fn(&mut Writer) -> Result<(), Unwritable>) -> Result<Writer, Unwritable> {
     let mut writer = Writer::new(dialect);
     write(&mut writer).map(|()| writer)
+}
+
+/// Counts the texts that end like `[fe80::1%3]:80`.
+fn count_scopes(form: &Writer) -> usize {
+    let is_scope = |rest: &&[u8]| {
+        let digits = rest.iter().take_while(|byte| byte.is_ascii_digit()).count();
+        digits > 0 && rest.get(digits..).is_some_and(|rest| rest.starts_with(b"]:"))
+    };
+    if form.bytes.contains(&b'%') { form.bytes.split(|byte| *byte == b'%').skip(1).filter(is_scope).count() } else { 0 }
 }
 
 fn marked(dialect: Dialect, value: &[u8]) -> Bytes {

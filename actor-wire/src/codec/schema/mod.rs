@@ -30,5 +30,5 @@ pub(super) use self::{
     follows::FOLLOWS,
     read::read,
     shape::{Finding, Quirk},
-    trace::trace,
+    trace::{trace, trace_for_writing},
 };

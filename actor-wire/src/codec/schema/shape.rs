@@ -258,6 +258,15 @@ impl Schema {
         self.quirks.contains(&(node, quirk))
     }
 
+    /// Returns the names by which a variant is read, if its enum has aliases and it is known where they belong.
+    pub(in crate::codec) fn names_of_variant(&self, node: u32, position: usize) -> Option<Vec<&str>> {
+        let names = self.quirks.iter().filter_map(|(at, quirk)| match quirk {
+            Quirk::Variant(of, name) if (*at, *of) == (node, position) => Some(*name),
+            _ => None,
+        });
+        Some(names.collect::<Vec<_>>()).filter(|names| !names.is_empty())
+    }
+
     pub(in crate::codec) fn finding(&self, node: u32) -> Finding {
         self.findings.get(node as usize).copied().unwrap_or_default()
     }

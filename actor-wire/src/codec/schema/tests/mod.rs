@@ -6,7 +6,7 @@ mod hostile;
 mod methods;
 mod packed;
 mod positions;
-mod proofs;
+mod read_back;
 mod renamed;
 mod traces;
 mod upgrades;

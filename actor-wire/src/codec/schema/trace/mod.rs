@@ -38,16 +38,29 @@ const DEPTH_MAX: usize = 64;
 /// Returns the structure of a type. `with_defaults` also finds out which fields a value can do without, which takes one
 /// more run for each field.
 pub(in crate::codec) fn trace(ty: UserType, with_defaults: bool) -> Schema {
+    trace_with(ty, with_defaults, with_defaults)
+}
+
+/// Returns the structure without defaults, but with the names of the variants that have aliases.
+pub(in crate::codec) fn trace_for_writing(ty: UserType) -> Schema {
+    trace_with(ty, false, true)
+}
+
+fn trace_with(ty: UserType, with_defaults: bool, with_aliases: bool) -> Schema {
     let _quiet = panic_hook::quiet(ty.name());
     let mut tracer = Tracer::new(with_defaults, ty);
     let (mut schema, copies) = tracer.run(ty);
     // An enum with aliases takes a second trace, which finds out their names. So the structure does not depend on that.
-    if with_defaults
+    if with_aliases
         && !tracer.is_json
         && tracer.nodes.iter().any(|node| node.aliases.are_suspected(node.shape.as_ref()))
     {
         let named = Tracer { finds_aliases: true, ..Tracer::new(true, ty) }.run(ty).0;
-        let is_same = |node: u32| named.type_name(node) == schema.type_name(node);
+        // Only a trace with defaults notes the types.
+        let is_same = |node: u32| match with_defaults {
+            true => named.type_name(node) == schema.type_name(node),
+            false => names(named.shape(node)).eq(names(schema.shape(node))),
+        };
         let found = named.quirks.iter().filter(|(node, quirk)| {
             is_same(*node)
                 && matches!((quirk, schema.shape(*node)), (Quirk::Variant(..) | Quirk::OwnName(_), Shape::Enum(..)))
@@ -61,6 +74,10 @@ pub(in crate::codec) fn trace(ty: UserType, with_defaults: bool) -> Schema {
         tracer.note(ty, &schema, &copies, &mut notes);
     }
     Schema { notes: Some(notes), ty: Some(ty), ..schema }
+}
+
+fn names(shape: &Shape) -> impl Iterator<Item = &str> {
+    shape.members().iter().map(Member::name)
 }
 
 /// Returns a hash of the structure of a type with structs that read no names, which are given lists to see their fields.

@@ -1,6 +1,6 @@
-//! What earlier values have proven of a type, and what they have not.
+//! Which values their sender reads back. That depends on no earlier value.
 
-use std::{cell::Cell, collections::BTreeMap};
+use std::{cell::Cell, collections::BTreeMap, net::SocketAddr, time::Duration};
 
 use serde::{Deserialize, Deserializer};
 use serde_json::{Value, json};
@@ -35,16 +35,19 @@ types! {
     enum Width { Short(u32), Long(u64) }
 }
 
-/// Sends a value, and returns `true` if its sender has read it to the end.
+/// Sends a value, and returns `true` if its sender has read it.
 fn is_read_back<T: Serde + PartialEq + std::fmt::Debug>(value: T) -> bool {
-    let (value, before) = ((value, Counted), READS.get());
+    let value = (Counted, value);
+    // Finding out the structure of the type reads it, too.
+    let _ = Postcard::encoder::<(Counted, T)>();
+    let before = READS.get();
     let bytes = encode(&value);
     let is_read_back = READS.get() > before;
     assert_eq!(arrive(bytes, &Ok(None)), Ok(value));
     is_read_back
 }
 
-/// Sends `harmless` until all is learned from it, and then the value that must be refused.
+/// Sends `harmless` a few times, and then the value that must be refused.
 #[track_caller]
 fn assert_still_refused<T: Serde>(harmless: T, changed: T) {
     (0..3).for_each(|_| drop(encode(&harmless)));
@@ -52,23 +55,27 @@ fn assert_still_refused<T: Serde>(harmless: T, changed: T) {
 }
 
 #[test]
-fn json_and_checked_keys_are_read_back_only_until_their_forms_are_known() {
+fn a_value_is_read_back_each_time_unless_its_type_is_known_to_read_it() {
     types! {
-        struct Event { id: u32, payload: Value, #[serde(default, skip_serializing_if = "Option::is_none")] more: Option<Value> }
+        enum Aliased { #[serde(alias = "a", alias = "Z")] First, Second(u8), #[serde(alias = "t")] Third { id: u8 } }
+        enum Open { #[serde(alias = "a")] First, Second(u8), #[serde(other)] Other }
+        enum OneWay { #[serde(rename(serialize = "out", deserialize = "in"))] Only }
     }
-    let event = |id, payload, more| Event { id, payload, more };
-    assert!(is_read_back(event(1, json!({ "a": [1, "b"] }), None)));
-    assert!(!is_read_back(event(900, json!({ "other": ["c", 7, 8], "empty": [] }), None)));
-    assert!(is_read_back(event(1, json!({}), Some(Value::Null))));
-    assert!(!is_read_back(event(2, json!({}), Some(Value::Null))));
+    for _ in 0..3 {
+        assert!(is_read_back(json!({ "a": [1, "b"] })));
+        assert!(is_read_back(BTreeMap::from([(Year(2000), Some(1_u8))])));
+        assert!(is_read_back(OneWay::Only));
+        assert!(is_read_back("[fe80::1%3]:80".parse::<SocketAddr>().unwrap()));
 
-    assert!(is_read_back(BTreeMap::from([(Year(2000), Some(1_u8))])));
-    assert!(!is_read_back(BTreeMap::from([(Year(2024), Some(2_u8)), (Year(2025), Some(3))])));
-    assert!(is_read_back(BTreeMap::from([(Year(2024), None::<u8>)])));
+        assert!(!is_read_back(vec![Aliased::First, Aliased::Second(1), Aliased::Third { id: 2 }]));
+        assert!(!is_read_back(vec![Open::First, Open::Second(1), Open::Other]));
+        assert!(!is_read_back(Duration::new(1, 2)));
+        assert!(!is_read_back(["[::1]:80", "127.0.0.1:80"].map(|text| text.parse::<SocketAddr>().unwrap())));
+    }
 }
 
 #[test]
-fn a_value_that_is_not_read_back_keeps_its_compact_form_for_the_first_release() {
+fn a_value_with_names_keeps_its_compact_form_for_the_first_release() {
     types! {
         struct Basket { #[serde(default, skip_serializing_if = "Option::is_none")] note: Option<u8>, count: u8 }
     }
