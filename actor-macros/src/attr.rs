@@ -11,6 +11,7 @@ use syn::{
 
 use crate::{
     diagnostics::Errors,
+    fragments,
     model::{ActorOptions, Cancellation, Condition, MethodOptions},
 };
 
@@ -43,7 +44,8 @@ pub(crate) fn actor_options(tokens: TokenStream, errors: &mut Errors) -> ActorOp
     let mut options = ActorOptions::default();
     read(tokens, errors, |option, input, errors| {
         if option == SYSTEM {
-            once(&mut options.system, option, value(option, "a type: `system = MySystem`", input)?, errors);
+            let system = value(option, "a type: `system = MySystem`", input)?;
+            once(&mut options.system, option, fragments::kept_whole(system), errors);
         } else if option == CRATE {
             let path = value_with(option, "a path: `crate = ::distributed_actor`", input, Path::parse_mod_style)?;
             once(&mut options.krate, option, path, errors);

@@ -2,7 +2,7 @@
 //!
 //! Any macro may hide an await, so only those of the standard library and of logging count as free of one.
 
-use proc_macro2::{TokenStream, TokenTree};
+use proc_macro2::{Delimiter, TokenStream, TokenTree};
 use quote::ToTokens;
 use syn::{Attribute, ImplItemFn};
 
@@ -23,12 +23,21 @@ pub(crate) fn may_await(function: &ImplItemFn, outer: &[Attribute]) -> bool {
 }
 
 fn has_await(tokens: TokenStream) -> bool {
-    let tokens: Vec<_> = tokens.into_iter().collect();
+    let tokens = flattened(tokens);
     tokens.iter().enumerate().any(|(index, token)| match token {
         TokenTree::Ident(ident) => ident == "await",
         TokenTree::Group(group) => calls_unknown_macro(&tokens[..index]) || has_await(group.stream()),
         TokenTree::Punct(_) | TokenTree::Literal(_) => false,
     })
+}
+
+/// Returns the tokens without the invisible groups of `macro_rules!`, one of which may hold the path of a macro.
+fn flattened(tokens: TokenStream) -> Vec<TokenTree> {
+    let trees = tokens.into_iter().flat_map(|tree| match tree {
+        TokenTree::Group(group) if group.delimiter() == Delimiter::None => flattened(group.stream()),
+        tree => vec![tree],
+    });
+    trees.collect()
 }
 
 /// Returns `true` if a group after these tokens is the input of a macro that may await.

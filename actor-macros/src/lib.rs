@@ -10,6 +10,7 @@ mod check;
 mod conditional;
 mod diagnostics;
 mod expand;
+mod fragments;
 mod hook;
 mod model;
 mod parse;

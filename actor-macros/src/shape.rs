@@ -203,7 +203,9 @@ pub(crate) fn with_impl_traits(signature: &Signature) -> Signature {
     let mut signature = signature.clone();
     for parameter in signature.generics.clone().type_params() {
         let is_about = |predicate: &WherePredicate| match (predicate, &parameter.ident) {
-            (WherePredicate::Type(it), name) => matches!(&it.bounded_ty, Type::Path(ty) if ty.path.is_ident(name)),
+            (WherePredicate::Type(it), name) => {
+                matches!(peeled(&it.bounded_ty), Type::Path(ty) if ty.path.is_ident(name))
+            }
             _ => false,
         };
         let mut bounds: Vec<_> = parameter.bounds.iter().cloned().collect();

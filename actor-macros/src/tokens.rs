@@ -31,6 +31,14 @@ pub(crate) fn peeled(mut ty: &Type) -> &Type {
     ty
 }
 
+/// Does what [`peeled`] does, for a type that is changed.
+pub(crate) fn peeled_mut(ty: &mut Type) -> &mut Type {
+    match ty {
+        Type::Group(TypeGroup { elem, .. }) | Type::Paren(TypeParen { elem, .. }) => peeled_mut(elem),
+        ty => ty,
+    }
+}
+
 /// Returns the last segment of a type that is written as a path.
 pub(crate) fn last_segment(ty: &Type) -> Option<&PathSegment> {
     match peeled(ty) {
@@ -105,7 +113,8 @@ pub(crate) fn without_self(tokens: impl ToTokens, actor: &TokenStream) -> TokenS
                 );
                 out.extend(if path_goes_on { quote!(<#actor>) } else { actor });
             }
-            TokenTree::Group(group) => {
+            // Other groups stay closed, and so keep their fragments whole: see `fragments.rs`.
+            TokenTree::Group(group) if mentions(group.stream(), &[Ident::new("Self", group.span())]) => {
                 let mut replaced = Group::new(group.delimiter(), without_self(group.stream(), actor));
                 replaced.set_span(group.span());
                 out.extend([TokenTree::from(replaced)]);

@@ -20,6 +20,7 @@ mod generic_protocols;
 mod groups;
 mod links;
 mod local_methods;
+mod macro_fragments;
 mod macro_input;
 mod macro_surface;
 mod mailbox;

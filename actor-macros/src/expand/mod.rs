@@ -26,13 +26,13 @@ use proc_macro2::{Span, TokenStream};
 use quote::{ToTokens, quote};
 use syn::{Attribute, Ident, ImplItemFn, Item, ItemImpl, TraitItemFn, visit_mut::VisitMut};
 
-use crate::{attr, conditional, diagnostics::Errors, model::ActorOptions, parse};
+use crate::{attr, conditional, diagnostics::Errors, fragments, model::ActorOptions, parse};
 
 /// Expands `#[distributed_actor(options)] item`.
 pub(crate) fn distributed_actor(written: TokenStream, item: TokenStream) -> TokenStream {
     let mut errors = Errors::default();
     let options = attr::actor_options(written.clone(), &mut errors);
-    let (support, mut parsed) = (common::support(&options), syn::parse2(item.clone()));
+    let (support, mut parsed) = (common::support(&options), fragments::parse_item(item.clone()));
     if let Ok(item) = &mut parsed
         && let Some(both) = conditional::split(item, &quote!(#[#support::distributed_actor(#written)]))
     {

@@ -7,7 +7,7 @@ use proc_macro2::TokenStream;
 use quote::{format_ident, quote, quote_spanned};
 use syn::{
     FnArg, GenericArgument, Generics, ItemTrait, PathArguments, ReturnType, TraitBound, TraitItem, TraitItemFn,
-    TypeImplTrait, TypeParamBound, parse_quote,
+    TypeImplTrait, TypeParamBound, parse_quote, token,
     visit_mut::{self, VisitMut},
 };
 
@@ -17,6 +17,7 @@ use super::{
     generic, instance, method, proxy, reply, table,
 };
 use crate::{
+    fragments,
     model::{Actor, Method},
     tokens,
 };
@@ -233,10 +234,10 @@ fn declare(function: &mut TraitItemFn, uses_context: bool, common: &Common<'_>) 
             }
         }
         if let Some(body) = &mut function.default {
-            *body = parse_quote!({ async move #body });
+            *body = fragments::block(token::Brace::default(), quote!(async move #body));
         }
     } else if let ReturnType::Type(_, ty) = &mut signature.output
-        && let syn::Type::ImplTrait(future) = &mut **ty
+        && let syn::Type::ImplTrait(future) = tokens::peeled_mut(ty)
         && !tokens::mentions(&future.bounds, &[format_ident!("Send")])
     {
         future.bounds.push(parse_quote!(::core::marker::Send));

@@ -144,9 +144,7 @@ fn may_project(common: &Common<'_>, alias: &Type) -> bool {
     let declared = common.generics.type_params().filter(|parameter| argument.path.is_ident(&parameter.ident));
     let predicates = common.generics.where_clause.iter().flat_map(|clause| &clause.predicates);
     let in_where_clause = predicates.filter_map(|predicate| match predicate {
-        WherePredicate::Type(it) if it.bounded_ty.to_token_stream().to_string() == quote!(#argument).to_string() => {
-            Some(&it.bounds)
-        }
+        WherePredicate::Type(it) if tokens::text(&it.bounded_ty) == tokens::text(argument) => Some(&it.bounds),
         _ => None,
     });
     declared.map(|parameter| &parameter.bounds).chain(in_where_clause).flatten().any(|bound| match bound {
