@@ -215,6 +215,26 @@ fn a_socket_address_keeps_its_scope() {
     assert_eq!(send(&(scoped, Lowered("A".into()))), Ok((scoped, Lowered("a".into()))));
 }
 
+/// Hides its text in human-readable formats.
+#[derive(Debug, Clone, PartialEq, Deserialize)]
+#[serde(transparent)]
+struct Secret(String);
+
+impl Serialize for Secret {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let text = if serializer.is_human_readable() { "***" } else { self.0.as_str() };
+        serializer.serialize_str(text)
+    }
+}
+
+#[test]
+fn a_scope_is_not_kept_at_the_cost_of_another_field() {
+    let (scoped, secret) = (address("[fe80::1%3]:80"), Secret("word".into()));
+    assert_arrives((address("[::1]:80"), secret.clone()));
+    assert!(send(&(scoped, secret.clone())).is_err());
+    assert!(send(&(scoped, Lowered("A".into()), secret)).is_err());
+}
+
 #[test]
 fn a_socket_address_without_a_scope_stays_compact() {
     let bytes = [&[1][..], &[0; 15], &[1, 80]].concat();

@@ -144,11 +144,28 @@ impl<'a> Verifier<'a> {
                     && write(dialect, &|writer| copy.write(writer)).is_ok_and(|again| {
                         difference(&form.bytes, &again.bytes).is_some()
                             && is_conversion(&form.bytes, &again.bytes, &log)
-                    });
+                    })
+                    && (!self.has_scope() || self.is_like_binary_copy(copy));
             })
         });
         let named = || Named::of(dialect, form, bytes.clone(), &log);
         verdict.map(|()| named()).map_err(|why| Loss { why, converted: is_converted.then(named) })
+    }
+
+    /// Returns `false` if the binary dialect, which only lacks the scopes, gives another value than `copy`. The
+    /// human-readable form has then lost something, which a conversion beside it must not excuse.
+    fn is_like_binary_copy(&self, copy: &dyn Slot) -> bool {
+        let Some((dialect, Ok(form))) = self.forms.first() else { return true };
+        let (bytes, mut log, mut is_like) = (marked(*dialect, &form.bytes), Log::default(), true);
+        (self.ty.with_slot)(&mut |other| {
+            if named::deserialize(other, &mut bytes.clone(), &self.context, Some(&mut log)).is_ok()
+                && let Ok(ours) = write(*dialect, &|writer| copy.write(writer))
+                && let Ok(theirs) = write(*dialect, &|writer| other.write(writer))
+            {
+                is_like = difference(&ours.bytes, &theirs.bytes).is_none();
+            }
+        });
+        is_like
     }
 
     /// Lets `check` read a copy of the value, and then checks that the copy is the same variant.
