@@ -152,8 +152,8 @@ pub struct Limits {
     /// Maximum time for which a stream may stand still: no item is sent, and none is taken. After that, it ends with
     /// the error `Deadline`. It applies to streams between nodes, in both directions. Default: unlimited.
     pub stream_idle_max: Duration,
-    /// Maximum time for which the transport may accept none of the pending bytes, or its flush may stand still. After
-    /// that, the connection ends. Default: 5 s.
+    /// Maximum time for which the transport may accept none of the pending bytes, or its flush may not wake the node.
+    /// After that, the connection ends. Default: 5 s.
     pub write_stall_max: Duration,
     /// Time that a peer has to reconnect after its connection was lost. Until then, the actors that it holds references
     /// to stay alive. Default: 15 s.

@@ -84,9 +84,12 @@ use super::{
 /// | a value that `deserialize_with` changes, inside a type with `tag`, `untagged` or `flatten` | `""` that is read as `None` |
 /// | a variant of an untagged enum that would be read as an earlier variant | `Long(1)`, if `Short(u32)` is declared first |
 /// | what serde itself does not support with `tag`, `untagged` or `flatten` | a `u128` |
+/// | a `SocketAddr` with a scope, beside a field that its human-readable form changes | a secret that is written as `***` |
 ///
 /// - Two variants of an untagged enum may be written in the same way. The sender notices the mix-up only if the enum is
 ///   the whole value, and not a field of it.
+/// - Only serde's human-readable form has the scope of a `SocketAddr`. If a field beside it cannot be written in that form,
+///   the address arrives without its scope.
 /// - Outside the cases of the table, if `Deserialize` changes a value, the receiver gets the changed value.
 /// - If `Deserialize` rejects an argument, as `try_from` can, the call fails with `BadArguments`. If the sender decodes
 ///   its own bytes, it notices that first, and the call fails with `Unencodable`.
