@@ -10,6 +10,10 @@ fn pointee<'a, T>(_: *const T) -> &'a T {
     loop {}
 }
 
+mod by_hand_v0_1_3 {
+    include!("by_hand/v0_1_3.in");
+}
+
 mod v0_1_0_actor_cluster {
     include!("v0_1_0/actor_cluster.in");
 }
@@ -160,4 +164,36 @@ mod v0_1_2_actor_transport {
 
 mod v0_1_2_distributed_actor {
     include!("v0_1_2/distributed_actor.in");
+}
+
+mod v0_1_3_actor_core {
+    include!("v0_1_3/actor_core.in");
+}
+
+mod v0_1_3_actor_entity {
+    include!("v0_1_3/actor_entity.in");
+}
+
+mod v0_1_3_actor_gateway {
+    include!("v0_1_3/actor_gateway.in");
+}
+
+mod v0_1_3_actor_session {
+    include!("v0_1_3/actor_session.in");
+}
+
+mod v0_1_3_actor_supervision {
+    include!("v0_1_3/actor_supervision.in");
+}
+
+mod v0_1_3_actor_testkit {
+    include!("v0_1_3/actor_testkit.in");
+}
+
+mod v0_1_3_actor_transport {
+    include!("v0_1_3/actor_transport.in");
+}
+
+mod v0_1_3_distributed_actor {
+    include!("v0_1_3/distributed_actor.in");
 }
