@@ -9,8 +9,12 @@ pub mod cluster;
 #[cfg(feature = "0.1.2")]
 pub mod ledgers;
 pub mod placement;
+#[cfg(feature = "0.1.3")]
+pub mod results;
 #[cfg(feature = "0.1.1")]
 pub mod rooms;
+#[cfg(feature = "0.1.3")]
+pub mod services;
 pub mod shop;
 pub mod store;
 pub mod stored;

@@ -5,6 +5,8 @@ use std::{env, error::Error};
 use distributed_actor::Node;
 #[cfg(feature = "0.1.1")]
 use released::rooms;
+#[cfg(feature = "0.1.3")]
+use released::services;
 use released::{cluster, placement, shop, store, stored, wire};
 use tokio::io::{AsyncBufReadExt, BufReader, stdin};
 
@@ -67,6 +69,27 @@ async fn main() -> Result<(), Box<dyn Error>> {
             let (node, address) = rooms::remote::gateway(address).await;
             serve_until_input_ends(&node, &address.to_string()).await?;
         }
+        #[cfg(feature = "0.1.3")]
+        ["write-results", store] => {
+            let address = store.to_owned();
+            tokio::task::spawn_blocking(move || released::results::write_ahead(&address)).await?;
+        }
+        #[cfg(feature = "0.1.3")]
+        ["serve-services", address, name] => {
+            let node = services::serve(address, name).await;
+            serve_until_input_ends(&node, node.address().as_str()).await?;
+        }
+        #[cfg(feature = "0.1.3")]
+        ["visit-services", address] => {
+            let visitor = services::visitor::Visitor::start(address).await;
+            let mut names = BufReader::new(stdin()).lines();
+            while let Some(name) = names.next_line().await? {
+                visitor.visit(&name).await;
+                println!("served");
+            }
+        }
+        #[cfg(feature = "0.1.3")]
+        ["send-samples", address] => services::samples::send(address).await,
         ["placement"] => print!("{}", placement::table().await),
         _ => return Err(format!("unknown role {arguments:?}").into()),
     }

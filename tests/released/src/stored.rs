@@ -170,12 +170,24 @@ pub async fn write(store: Store, large: usize) -> Node {
     node
 }
 
+/// Makes the calls of `withdraw_once` anew, under a clock that is so far ahead that their first results have ended.
+///
+/// Since 0.1.3, a load removes such results two hours after their calls, and a fixture has to last longer.
+#[cfg(feature = "0.1.3")]
+pub(crate) async fn renew_results(store: &Store) {
+    let node = builder().entities(accounts(store)).start().await.unwrap();
+    assert_eq!(node.entity::<Account>("once").deposit(100).await, Ok(500));
+    withdraw_once(&node).await;
+    assert_eq!(node.entity::<Account>("once").deposit(0).await, Ok(400));
+    node.shutdown().await;
+}
+
 /// Checks that a store has all that `write` has written.
 pub async fn read(store: Store, large: usize) {
     let far = far_future().duration_since(UNIX_EPOCH).unwrap().as_millis() as u64;
     for (at, keys) in [(far - 1, &["soon"][..]), (far, &["soon", "later"])] {
         let mut due = store.due(at, 100).await.unwrap();
-        due.retain(|id| !["Room", "Inbox", "Visit", "Payer"].contains(&id.kind()));
+        due.retain(|id| !["Room", "Inbox", "Visit", "Payer", "Till"].contains(&id.kind()));
         assert_eq!(due.iter().map(|id| id.key()).collect::<Vec<_>>(), keys);
     }
 

@@ -45,13 +45,13 @@ impl Peer {
     }
 
     #[distributed]
-    fn note(&mut self, note: u32) -> Vec<u32> {
+    pub(crate) fn note(&mut self, note: u32) -> Vec<u32> {
         self.notes.push(note);
         self.notes.clone()
     }
 
     #[distributed]
-    fn tenant(&self, #[ctx] ctx: &Context<Self>) -> Option<String> {
+    pub(crate) fn tenant(&self, #[ctx] ctx: &Context<Self>) -> Option<String> {
         ctx.metadata("tenant").map(|tenant| tenant.to_string())
     }
 

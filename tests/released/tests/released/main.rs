@@ -8,6 +8,7 @@ mod own_transport;
 mod program;
 mod release;
 mod servers;
+mod services;
 mod stored;
 mod upgrade;
 mod web;

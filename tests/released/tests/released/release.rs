@@ -21,6 +21,10 @@ impl Release {
         Self::all().filter(|release| release.has_rooms())
     }
 
+    pub(crate) fn with_services() -> impl Iterator<Item = Self> {
+        Self::all().filter(|release| release.has_services())
+    }
+
     pub(crate) fn version(self) -> &'static str {
         self.0
     }
@@ -33,6 +37,11 @@ impl Release {
     /// Returns `true` if the program of this release has the module `ledgers`.
     pub(crate) fn has_ledgers(self) -> bool {
         !["0.1.0", "0.1.1"].contains(&self.0)
+    }
+
+    /// Returns `true` if the program of this release has the modules `services` and `results`.
+    pub(crate) fn has_services(self) -> bool {
+        self.has_ledgers() && self.0 != "0.1.2"
     }
 
     /// Returns this release and today's build, in both orders.

@@ -3,7 +3,7 @@
 use std::{fmt::Write as _, fs, io::Write as _, path::Path};
 
 use distributed_actor::FileStore;
-use released::{ledgers, rooms, store, stored};
+use released::{ledgers, results, rooms, store, stored};
 use serde_json::{Value, json};
 use tokio::process::Command;
 
@@ -116,6 +116,9 @@ async fn write(release: Release, address: &str) {
     if release.has_ledgers() {
         Build::Released(release).start(&["write-ledgers", address]).finish().await;
     }
+    if release.has_services() {
+        Build::Released(release).start(&["write-results", address]).finish().await;
+    }
 }
 
 async fn read(release: Release, address: &str) {
@@ -125,7 +128,10 @@ async fn read(release: Release, address: &str) {
         rooms::stored::read(store.clone()).await;
     }
     if release.has_ledgers() {
-        ledgers::read(store).await;
+        ledgers::read(store.clone()).await;
+    }
+    if release.has_services() {
+        results::read(store).await;
     }
 }
 
@@ -149,11 +155,15 @@ fn dump(root: &Path, below: &Path) -> String {
         } else {
             let bytes = fs::read(root.join(&path)).unwrap();
             let used = bytes.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1);
-            let digits: String = bytes[..used].iter().map(|byte| format!("{byte:02x}")).collect();
+            let digits = hex(&bytes[..used]);
             writeln!(text, "{}", format!("{} {} {digits}", path.display(), bytes.len()).trim_end()).unwrap();
         }
     }
     text
+}
+
+pub(crate) fn hex(bytes: &[u8]) -> String {
+    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 fn restore(folder: &Path, dumped: &str) {
