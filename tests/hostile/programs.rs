@@ -121,9 +121,9 @@ fn panics_in_methods_drop_serialize_and_deserialize_stay_with_their_call() {
         }
         client.shutdown().await;
         drop(client);
-        // In each round: two in methods, one in each of four codecs, and one in Drop. The sender of the first
-        // unreadable value reads it back in both encodings. Panics at made-up values do not reach the hook.
-        scene.invariants.expect_panics(ROUNDS * 7 + 2);
+        // In each round: two in methods, one in each of four codecs, and one in Drop. The senders of the two unreadable
+        // values read them back in both encodings. Panics at made-up values do not reach the hook.
+        scene.invariants.expect_panics(ROUNDS * (7 + 4));
         scene.end().await;
     });
 }
