@@ -154,7 +154,7 @@ fn no_idle_queue_keeps_the_memory_of_a_thousand_messages() {
         };
         let service = || {
             let actor = server.spawn(Counter);
-            server.register(&actor.id().to_string(), &actor).unwrap();
+            server.register(actor.id().to_string(), &actor).unwrap();
             client.service::<Counter>(server.address(), &actor.id().to_string()).unwrap()
         };
         let subscription = || {

@@ -272,7 +272,7 @@ async fn a_refused_peer_gets_no_schema_and_the_same_answer_for_what_does_not_exi
             peer.send(&Frame::DefineMethod { index, hash, name, signature: "another", structure }).await.unwrap();
             for instance in [shop.id().instance(), 77, 0] {
                 let request = RawPeer::request(&ActorId::new(server.id(), instance), index, &[]);
-                peer.send(&Frame::Cast { slot, request: request.clone() }).await.unwrap();
+                peer.send(&Frame::Cast { slot, request }).await.unwrap();
                 peer.send(&Frame::Call { id: CallId { slot, generation: 0 }, request }).await.unwrap();
                 slot += 1;
                 loop {
