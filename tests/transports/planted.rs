@@ -314,6 +314,13 @@ fn a_close_that_does_nothing_is_explained_after_two_seconds() {
 
 #[test]
 fn a_test_with_nodes_that_hangs_is_explained_by_the_failure_of_the_transport() {
+    // Under nextest the suite gives no such explanation, so this test starts itself again without it.
+    if std::env::var_os("NEXTEST").is_some() {
+        let mut again = std::process::Command::new(std::env::current_exe().unwrap());
+        let output = again.args([thread::current().name().unwrap(), "--exact"]).env_remove("NEXTEST").output().unwrap();
+        let printed = String::from_utf8_lossy(&output.stdout);
+        return assert!(printed.contains("test result: ok. 1 passed"), "{printed}");
+    }
     let test = cases::calls::a_call_returns_what_the_method_returns;
     let failure = failure(Bug::AcceptLosesWaker, BRIEF, "a call", test).unwrap();
     assert!(failure.starts_with("`Listener::accept` returned `Pending`, and did not wake"), "{failure}");
