@@ -341,7 +341,9 @@ fn a_start_and_a_shutdown_can_be_dropped_at_every_poll() {
             server.register("clerk", &local).unwrap();
             let remote: ActorRef<Clerk> = client.lookup(server.address(), "clerk").await.unwrap();
             let ledger = invariants.ledger();
-            let slow = ledger.call("client to clerk", TIME, async |call| remote.note_slowly(call).timeout(TIME).await);
+            // The call may dial the closed port, which Windows takes 2 s to refuse.
+            let time = 2 * TIME;
+            let slow = ledger.call("client to clerk", time, async |call| remote.note_slowly(call).timeout(time).await);
             let (ended, called) = tokio::join!(poll_then_drop(polls, server.shutdown()), slow);
             if let Err(CallError::System(error)) = &called {
                 let expected =
