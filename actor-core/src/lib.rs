@@ -144,6 +144,7 @@ pub mod __macro {
         Constructor, ConstructorEntry, Context, DeclaredOf, Delegated, DistributedActor, Entry, ExitReason, Forward,
         IdOf, Method, MethodInfo, MethodList, Never, Parameter, Postcard, Proxy, Reply, RequirementOf, Returned, Spawn,
         SystemError, Target, Terminated,
+        cell::Downcast,
         cell::implementation::{
             AnyImplementation, EmptySlot, FilledSlot, ImplSlot, Implementation, RegisteredImplementation,
             implements_protocols,
@@ -157,7 +158,7 @@ pub mod __macro {
             hooks::{ReminderHandler, StartOutcome, TerminationHandler},
         },
         system::{
-            Downcast, FindProtocols, LendOf, Message, Open,
+            FindProtocols, LendOf, Message, Open,
             assertions::{
                 Carried, Check, Checked, CodecOf, ContextParameter, PutDistributedOnTheMethod, ReentrantState,
                 RequirementIn, SharedState, assert_new_name, assert_only_impl, assert_own_impl, assert_state, copied,

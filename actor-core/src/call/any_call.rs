@@ -14,8 +14,8 @@ use super::{
 use crate::{
     ActorSystem, Arguments, CallResult, Callable, FailureOf, InvocationDecoder, Method, MethodInfo, MethodTypes,
     RemoteCall, SystemError,
+    cell::{ActorCell, AnyActor, Enqueued, Job, MethodTable, Refused, ViewOf},
     system::{
-        ActorCell, AnyActor, Enqueued, Job, MethodTable, Refused, ViewOf,
         any_result::{AnyResult, Awaited, ResultSlot},
         encoding::record_arguments,
         instance::{Instance, info_of},

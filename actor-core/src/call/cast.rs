@@ -24,7 +24,8 @@ use crate::{
     ActorSystem, BoxFuture, Call, Callable, DeadLetter, FailureOf, Method, MethodInfo, Outcome, RemoteCall,
     SystemError, Target,
     call::{CallOptions, has_budget, record, refused},
-    system::{ActorCell, Job, Ticket, instance::info_of, local_method::not_encoded, method::types_of, report},
+    cell::{ActorCell, Job, Ticket},
+    system::{instance::info_of, local_method::not_encoded, method::types_of, report},
 };
 
 /// A one-way message: a future that completes when the message is accepted.

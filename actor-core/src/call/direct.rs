@@ -11,9 +11,9 @@ use super::{
 };
 use crate::{
     ActorSystem, CallScope, Callable, Method,
+    cell::{AnyActor, Downcast, ViewOf, access::Access},
     system::{
-        AnyActor, BeginMethod, Downcast, ViewOf,
-        access::Access,
+        BeginMethod,
         any_result::{AnyResult, BegunMethod, ResultSlot},
     },
 };

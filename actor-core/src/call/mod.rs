@@ -63,9 +63,9 @@ use crate::{
         spans::{caller_span, message_has_span},
         trace::{TRACE_STATE, checked_trace_state, trace_state_in},
     },
+    cell::AnyActor,
     scheduler::{inline::note_caller, yielding::may_exceed_budget},
     system::{
-        AnyActor,
         any_result::{Awaited, ResultSlot, untyped},
         encoding::{record_arguments, record_with},
         instance::info_of,

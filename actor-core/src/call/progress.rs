@@ -24,8 +24,8 @@ use super::{
 };
 use crate::{
     ActorSystem, CallSide, ErrorType, MethodInfo, Outcome, RemoteCall, SystemError, SystemFailure,
+    cell::ActorCell,
     system::{
-        ActorCell,
         any_result::{AnyResult, Awaited, AwaitedResult},
         encoding::record_with,
     },

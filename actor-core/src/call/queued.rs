@@ -15,10 +15,8 @@ use super::{
 };
 use crate::{
     ActorSystem, CallError, CancelToken, MethodInfo, Never, Outcome, SystemError,
-    system::{
-        ActorCell, Ticket,
-        any_result::{AnyResult, AwaitedResult},
-    },
+    cell::{ActorCell, Ticket},
+    system::any_result::{AnyResult, AwaitedResult},
 };
 
 /// The caller's side of a call in a mailbox.

@@ -10,11 +10,8 @@ use std::{
 use super::{parts::CallParts, peer_answer::PeerAnswer, reply_cell::ReplyCell, spans::note_thrown};
 use crate::{
     ActorSystem, CallScope, ErrorType, Never, Permit, SystemError,
-    cell::spare,
-    system::{
-        access::Access,
-        any_result::{AnyResult, BegunMethod},
-    },
+    cell::{access::Access, spare},
+    system::any_result::{AnyResult, BegunMethod},
 };
 
 /// The receiver of a method's result.

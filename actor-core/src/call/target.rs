@@ -4,7 +4,8 @@ use std::{fmt, sync::Arc};
 
 use crate::{
     ActorSystem, Callable, Credential, DistributedActor, Hold, IdOf, Local, Presence, Protocol, Target,
-    system::{ActorCell, RemoteTarget, TargetPlace, ViewOf},
+    cell::{ActorCell, ViewOf},
+    system::{RemoteTarget, TargetPlace},
 };
 
 impl<A: ?Sized + Callable> Target<A> {

@@ -6,7 +6,7 @@ use super::{
     enqueue::{EnqueueMode, WhenFull},
     reply_cell::{ReplyCell, Waited},
 };
-use crate::{ActorRef, CallScope, Callable, Local, SystemError, system::Ticket};
+use crate::{ActorRef, CallScope, Callable, Local, SystemError, cell::Ticket};
 
 impl<A: ?Sized + Callable> ActorRef<A> {
     /// Runs a closure on the state of a local actor.

@@ -9,9 +9,9 @@ use std::{
 use actor_wire::{drop_safely, now};
 
 use super::{
+    ActorCell, CellState, Envelope, Job, JobEnd, JobHead, MessageInfo, NextMessage, PendingMethod,
     begin::Ran,
     interleaving::interleave,
-    job::NextMessage,
     mailbox::{Batch, MailboxItem, Next},
     running_job::RunningJob,
 };
@@ -26,7 +26,6 @@ use crate::{
         turns::TURN_MAX,
         yielding::LongMethod,
     },
-    system::{ActorCell, CellState, Envelope, Job, JobEnd, JobHead, MessageInfo, PendingMethod},
 };
 
 /// How many short methods count as one long method.

@@ -1,18 +1,27 @@
-//! The life of a cell: its creation, where its actor runs, and its end.
+//! The cell of an actor in this process: its creation, where its actor runs, and its end.
 
 use std::{
-    sync::{Arc, OnceLock, Weak},
+    ops::Deref,
+    sync::{Arc, MutexGuard, OnceLock, Weak},
     time::Duration,
 };
 
 use actor_wire::drop_safely;
 
-use super::{mailbox::Mailbox, spare};
+use super::{ActorType, CellState, Envelope, Job, OverflowPolicy, StateOwner, mailbox::Mailbox, nothing};
 use crate::{
     ActorSystem, BoxFuture, CallSide, DeadLetter, Dispatcher, ExitReason, MethodInfo, Outcome, SystemError, Terminated,
     WeakAnyLocal,
+    call::{
+        enqueue::Stop,
+        frame::{MethodKind, OpensScope},
+        parts::Purpose,
+        reply_cell::ReplyReceiver,
+        scope::Named,
+    },
     lifecycle::{
-        end_listeners::{Links, end_of_state},
+        end_listeners::{EndListeners, LinkState, Links, end_of_state},
+        ending::Ended,
         hooks,
         link::ActorEnd,
         options::CellOptions,
@@ -24,40 +33,55 @@ use crate::{
         round::{RunOnce, submit},
         turns::UNKNOWN_NANOS,
     },
-    system::{
-        ActorCell, ActorType, AnyActor, CellCore, CellState, Envelope, ListenersOf, RareOptions, SharedContext,
-        StateOwner, report,
-    },
+    system::report,
 };
+
+/// One actor in this process.
+pub(crate) struct ActorCell<S: ActorSystem> {
+    pub(crate) mailbox: Mailbox<Box<CellState<S>>, Envelope<S>>,
+    pub(crate) core: CellCore<S>,
+    pub(crate) actor_type: &'static ActorType<S>,
+    /// Set if the actor has unusual options. Boxed, because that is rare.
+    pub(crate) rare: Option<Box<RareOptions<S>>>,
+    pub(crate) me: Weak<Self>,
+}
+
+impl<S: ActorSystem> Deref for ActorCell<S> {
+    type Target = CellCore<S>;
+
+    #[inline(always)]
+    fn deref(&self) -> &CellCore<S> {
+        &self.core
+    }
+}
+
+/// The part of a cell that announces the actor's end, which may be after the cell is gone.
+#[derive(Clone)]
+pub(crate) struct CellCore<S: ActorSystem> {
+    pub(crate) id: S::ActorId,
+    pub(crate) system: S,
+    /// Created when the first listener for the actor's end appears.
+    pub(crate) listeners: OnceLock<Arc<ListenersOf<S>>>,
+}
+
+pub(crate) type ListenersOf<S> = EndListeners<<S as ActorSystem>::ActorId, WeakAnyLocal<S>>;
+
+/// Options that few actors have.
+pub(crate) struct RareOptions<S: ActorSystem> {
+    /// `None` if jobs wait for room.
+    pub(crate) overflow: Option<OverflowPolicy<S>>,
+    pub(crate) dispatcher: Option<Dispatcher>,
+    pub(crate) estimates: Estimates,
+    pub(crate) is_local_only: bool,
+    pub(crate) owner: Option<Arc<dyn StateOwner<S>>>,
+    /// What [`StateOwner::sees_jobs`] returns.
+    pub(crate) owner_sees_jobs: bool,
+    /// `true` if messages may leave the mailbox out of order, or are looked into. Each then needs a job of its own.
+    pub(crate) boxes_messages: bool,
+}
 
 /// Makes the state of a new cell.
 type FirstState<'a, S> = dyn FnMut(&Weak<ActorCell<S>>) -> Option<Box<CellState<S>>> + 'a;
-
-impl<S: ActorSystem> CellState<S> {
-    pub(crate) fn new(actor: Box<dyn AnyActor<S>>) -> Box<Self> {
-        Box::new(Self { actor, first: None, packed: 0, cell: None })
-    }
-
-    /// Returns what all contexts of the actor share.
-    pub(crate) fn shared(&self) -> &SharedContext<S> {
-        self.actor.shared().get_or_init(Arc::default)
-    }
-
-    /// Returns the exit reason, if the actor ends itself.
-    pub(crate) fn exit_reason(&self) -> Option<ExitReason> {
-        self.actor.shared().get()?.exit_reason()
-    }
-
-    /// Drops the state of an actor that has ended, if there is one.
-    pub(crate) fn end(state: Option<Box<Self>>) {
-        if let Some(mut state) = state {
-            state.actor.clear();
-            drop_safely(state.first.take());
-            state.packed = 0;
-            spare::keep_state(state);
-        }
-    }
-}
 
 impl<S: ActorSystem> CellCore<S> {
     pub(crate) fn new(id: S::ActorId, system: S) -> Self {
@@ -110,6 +134,17 @@ impl<S: ActorSystem> ActorCell<S> {
         self.me.upgrade().expect("a running actor")
     }
 
+    /// Returns what was chosen for `method` if its caller gives up: see [`Settings::completes`](crate::Settings::completes).
+    pub(crate) fn completes_method(&self, method: &MethodInfo) -> Option<bool> {
+        // Half a change of an entity would be saved.
+        if method.completes()
+            || (method.is_exclusive() && self.owner_of_jobs().is_some_and(|owner| owner.presence().is_some()))
+        {
+            return Some(true);
+        }
+        method.is_cancellable().then_some(false).or(self.actor_type.completes).or(self.system.settings().completes)
+    }
+
     pub(crate) fn has_on_stop(&self) -> bool {
         self.actor_type.on_stop.is_some()
     }
@@ -134,6 +169,67 @@ impl<S: ActorSystem> ActorCell<S> {
         match &self.rare {
             Some(rare) if rare.owner_sees_jobs => rare.owner.as_deref(),
             _ => None,
+        }
+    }
+
+    pub(crate) fn weak(&self) -> WeakAnyLocal<S> {
+        WeakAnyLocal(self.me.clone())
+    }
+
+    pub(crate) fn ended(&self) -> Ended {
+        Ended::new(self.listeners().clone())
+    }
+
+    /// Asks the actor to stop, without waiting for its clients.
+    pub(crate) fn stop_itself(&self, stop: Stop) {
+        // The state may be dropped later. A sender has to learn at once that it has lost its node.
+        if self.system.was_dropped() {
+            self.mailbox.close();
+        }
+        match self.mailbox.stop(stop) {
+            // The actor has to run once more to stop in order.
+            Some(state) if self.has_on_stop() && stop < Stop::Now => self.schedule(state, None),
+            Some(state) => self.finish_elsewhere(state, Terminated::Stopped),
+            None => {}
+        }
+    }
+
+    /// Stops the actor in order. The lock makes sure that it has not been restarted meanwhile.
+    pub(crate) fn stop_present_state(&self, locked: MutexGuard<'_, LinkState<S::ActorId, WeakAnyLocal<S>>>) {
+        let Some(state) = self.mailbox.stop(Stop::AfterCurrent) else { return };
+        drop(locked);
+        // Not on this stack, because linked actors may end each other in a long chain.
+        self.schedule(state, None);
+    }
+
+    /// Queues a call of the method under `#[on_terminated]`, for the state with the number `life`.
+    pub(crate) fn tell_of_end(&self, life: u64, who: S::ActorId, how: Terminated) {
+        let listeners = self.listeners().clone();
+        self.notify(Job::unattended(move |actor| {
+            let is_same_state = listeners.link_state().life == life;
+            if is_same_state { actor.on_terminated(who, how) } else { nothing() }
+        }));
+    }
+
+    /// Queues a job that does nothing, behind all others. A pending method is polled again.
+    pub(crate) fn mark(&self, answer: Arc<dyn ReplyReceiver>) {
+        self.notify(Job::empty(answer).meant_as(Purpose::Mark));
+        self.mailbox.wake_running();
+    }
+
+    pub(crate) fn has_ended(&self) -> bool {
+        self.mailbox.has_ended() && !self.may_return()
+    }
+
+    /// Returns `true` if a method runs, or is about to.
+    pub(crate) fn is_busy(&self) -> bool {
+        match self.mailbox.take_unless_needed() {
+            // A caller that comes at this moment waits for the state, as for a short method.
+            Some(state) => {
+                self.give_back(state);
+                false
+            }
+            None => !self.mailbox.has_ended(),
         }
     }
 
@@ -233,6 +329,38 @@ impl<S: ActorSystem> ActorCell<S> {
             }
             _ => self.finish(Some(state), how),
         }
+    }
+
+    /// Ends an idle actor whose last reference was dropped. Its state is dropped at once if `here` is `true` or that is
+    /// no work, else soon.
+    pub(super) fn end_unreferenced(&mut self, here: bool) {
+        let Some(state) = self.mailbox.take_idle_state() else {
+            // An actor that may return has not given its id back yet.
+            if self.may_return() {
+                self.system.resign_id(&self.id);
+            }
+            return;
+        };
+        self.system.resign_id(&self.id);
+        let ending = if self.listeners.get().is_some() { Some(self.core.clone()) } else { None };
+        if self.has_on_stop() {
+            let (system, actor_type) = (self.system.clone(), self.actor_type);
+            let mut final_state = AbandonOnDrop(Some(Box::new(FinalState { state: Some(state), ending })));
+            let stopped = async move {
+                if let Some(FinalState { state: Some(state), .. }) = final_state.0.as_deref_mut() {
+                    hooks::stop(&system, actor_type, state, &|_| false).await;
+                }
+                drop(final_state);
+            };
+            return self.run_task(Box::pin(stopped));
+        }
+        let is_elsewhere = !here && self.is_work_to_drop(&state);
+        if is_elsewhere && ending.is_none() {
+            // A state without a cell ends at its turn. This saves an allocation that another thread would free.
+            return self.run_soon(state);
+        }
+        let final_state = FinalState { state: Some(state), ending };
+        if is_elsewhere { self.run_soon(Box::new(final_state)) } else { drop(final_state) }
     }
 
     /// Reports a failed job that has no caller.
@@ -382,43 +510,39 @@ impl<S: ActorSystem> ActorCell<S> {
     }
 }
 
-impl<S: ActorSystem> Drop for ActorCell<S> {
-    fn drop(&mut self) {
-        self.end_unreferenced(false);
+impl<S: ActorSystem> OpensScope for ActorCell<S> {
+    fn open_call(&self, kind: MethodKind) -> Option<(u64, Arc<dyn Named>)> {
+        let (me, call) = (self.me.upgrade()?, self.system.mint_call_id());
+        match kind {
+            MethodKind::Shared => self.mailbox.begin_shared(Some(call)),
+            MethodKind::Sync | MethodKind::Async => self.mailbox.set_running(call),
+        }
+        Some((call, me))
     }
 }
 
-impl<S: ActorSystem> ActorCell<S> {
-    /// Ends an idle actor whose last reference was dropped. Its state is dropped at once if `here` is `true` or that is
-    /// no work, else soon.
-    pub(super) fn end_unreferenced(&mut self, here: bool) {
-        let Some(state) = self.mailbox.take_idle_state() else {
-            // An actor that may return has not given its id back yet.
-            if self.may_return() {
-                self.system.resign_id(&self.id);
-            }
-            return;
-        };
-        self.system.resign_id(&self.id);
-        let ending = if self.listeners.get().is_some() { Some(self.core.clone()) } else { None };
-        if self.has_on_stop() {
-            let (system, actor_type) = (self.system.clone(), self.actor_type);
-            let mut final_state = AbandonOnDrop(Some(Box::new(FinalState { state: Some(state), ending })));
-            let stopped = async move {
-                if let Some(FinalState { state: Some(state), .. }) = final_state.0.as_deref_mut() {
-                    hooks::stop(&system, actor_type, state, &|_| false).await;
-                }
-                drop(final_state);
-            };
-            return self.run_task(Box::pin(stopped));
-        }
-        let is_elsewhere = !here && self.is_work_to_drop(&state);
-        if is_elsewhere && ending.is_none() {
-            // A state without a cell ends at its turn. This saves an allocation that another thread would free.
-            return self.run_soon(state);
-        }
-        let final_state = FinalState { state: Some(state), ending };
-        if is_elsewhere { self.run_soon(Box::new(final_state)) } else { drop(final_state) }
+impl<S: ActorSystem> Named for ActorCell<S> {
+    fn name(&self) -> String {
+        self.id.to_string()
+    }
+
+    fn run_beside(&self, rest: BoxFuture<'static, ()>) {
+        // A shutdown waits for this, as for the actor's methods.
+        let counted = self.system.settings().pool.as_ref().map(|pool| pool.delegated.join());
+        drop(self.system.execute(Box::pin(async move {
+            rest.await;
+            drop(counted);
+        })));
+    }
+
+    fn report_failure(&self, method: &'static MethodInfo, error: SystemError) {
+        self.dead_letter(Some(method), error);
+    }
+}
+
+impl<S: ActorSystem> Drop for ActorCell<S> {
+    fn drop(&mut self) {
+        self.end_unreferenced(false);
     }
 }
 

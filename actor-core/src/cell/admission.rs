@@ -1,15 +1,19 @@
 //! How calls and messages reach an actor: they run at once on their caller's task, wait in the mailbox, or are refused.
 
-use std::task::Poll;
+use std::{
+    any::Any,
+    task::{Poll, Waker},
+};
 
 use super::{
+    ActorCell, AnyActor, CellState, Envelope, Job, JobEnd, RareOptions, Refused, WorkPart,
     interleaving::PendingSet,
     mailbox::{PackedMessages, Pushed, Sent},
     ready::{start, suspend},
     running_job::RunningJob,
 };
 use crate::{
-    ActorSystem, CallScope, Dispatcher, MethodInfo, SystemError, Terminated,
+    ActorSystem, AnyLocal, CallScope, Dispatcher, MethodInfo, SystemError, Terminated,
     call::{
         any_call::AnyCall,
         direct::{Attempt, Recipient},
@@ -26,13 +30,51 @@ use crate::{
         inline::{has_stack_left, may_run_inline},
         yielding::workers,
     },
-    system::{
-        ActorCell, AnyActor, CellState, Enqueued, Envelope, Job, JobEnd, OverflowAction, RareOptions, Ticket, WorkPart,
-    },
 };
 
 /// How many full mailboxes may redirect one job. Two of them could otherwise redirect it forever.
 const REDIRECTS_MAX: u8 = 8;
+
+/// The result of queueing a job: its ticket if it waits, and `None` if it runs or has run.
+pub(crate) type Enqueued<S> = Result<Option<Ticket<S>>, Refused>;
+
+/// Identifies a waiting job.
+pub(crate) struct Ticket<S: ActorSystem> {
+    pub(crate) number: u64,
+    /// `true` if there was room for it in the mailbox when it was queued.
+    pub(crate) has_room: bool,
+    /// Set if another actor's mailbox took the job.
+    pub(crate) redirected: Option<AnyLocal<S>>,
+}
+
+impl<S: ActorSystem> Ticket<S> {
+    /// Waits until the job has room in the mailbox. `asked` is the actor that it was meant for.
+    pub(crate) fn poll_admitted(&self, asked: &ActorCell<S>, waker: &Waker) -> Poll<()> {
+        self.taker(asked).mailbox.poll_admitted(self.number, waker)
+    }
+
+    /// Removes the job if it has not begun. Returns `false` if it has.
+    pub(crate) fn withdraw(&self, asked: &ActorCell<S>) -> bool {
+        self.taker(asked).mailbox.withdraw(self.number).is_some()
+    }
+
+    fn taker<'a>(&'a self, asked: &'a ActorCell<S>) -> &'a ActorCell<S> {
+        self.redirected.as_ref().map_or(asked, |taker| &*taker.0)
+    }
+}
+
+/// Decides what happens to a job that finds the mailbox full, by its method and its arguments.
+pub(crate) type OverflowPolicy<S> =
+    Box<dyn Fn(Option<&'static MethodInfo>, Option<&mut dyn Any>) -> OverflowAction<S> + Send + Sync>;
+
+/// An [`Overflow`](crate::Overflow) whose functions have decided.
+pub(crate) enum OverflowAction<S: ActorSystem> {
+    Wait,
+    Reject,
+    DropNewest,
+    DropOldest,
+    Redirect(AnyLocal<S>),
+}
 
 /// Methods that run on their caller's task.
 impl<S: ActorSystem> ActorCell<S> {

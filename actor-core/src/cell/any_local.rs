@@ -1,23 +1,12 @@
 //! Actors of any type, as an actor system keeps them in its table.
 
-use std::{
-    fmt,
-    sync::{Arc, MutexGuard},
-};
+use std::{fmt, sync::Arc};
 
 use crate::{
-    ActorState, ActorSystem, AnyLocal, BoxFuture, Callable, CancelToken, IncomingCall, Local, MethodInfo, MethodTypes,
+    ActorState, ActorSystem, AnyLocal, Callable, CancelToken, IncomingCall, Local, MethodInfo, MethodTypes,
     ResultHandler, SystemError, Terminated, WeakAnyLocal,
-    call::{
-        enqueue::Stop,
-        frame::{MethodKind, OpensScope},
-        parts::Purpose,
-        reply_cell::ReplyReceiver,
-        scope::Named,
-    },
-    lifecycle::{end_listeners::LinkState, ending::Ended},
+    call::{enqueue::Stop, scope::Named},
     statistics::look::look,
-    system::{ActorCell, Job, nothing},
 };
 
 impl<S: ActorSystem> AnyLocal<S> {
@@ -202,98 +191,5 @@ pub fn execute_distributed_target<S: ActorSystem>(
             handler.on_failure(SystemError::UnknownMethod { method: method.into() });
             None
         }
-    }
-}
-
-impl<S: ActorSystem> ActorCell<S> {
-    pub(crate) fn weak(&self) -> WeakAnyLocal<S> {
-        WeakAnyLocal(self.me.clone())
-    }
-
-    pub(crate) fn ended(&self) -> Ended {
-        Ended::new(self.listeners().clone())
-    }
-
-    /// Asks the actor to stop, without waiting for its clients.
-    pub(crate) fn stop_itself(&self, stop: Stop) {
-        // The state may be dropped later. A sender has to learn at once that it has lost its node.
-        if self.system.was_dropped() {
-            self.mailbox.close();
-        }
-        match self.mailbox.stop(stop) {
-            // The actor has to run once more to stop in order.
-            Some(state) if self.has_on_stop() && stop < Stop::Now => self.schedule(state, None),
-            Some(state) => self.finish_elsewhere(state, Terminated::Stopped),
-            None => {}
-        }
-    }
-
-    /// Stops the actor in order. The lock makes sure that it has not been restarted meanwhile.
-    pub(crate) fn stop_present_state(&self, locked: MutexGuard<'_, LinkState<S::ActorId, WeakAnyLocal<S>>>) {
-        let Some(state) = self.mailbox.stop(Stop::AfterCurrent) else { return };
-        drop(locked);
-        // Not on this stack, because linked actors may end each other in a long chain.
-        self.schedule(state, None);
-    }
-
-    /// Queues a call of the method under `#[on_terminated]`, for the state with the number `life`.
-    pub(crate) fn tell_of_end(&self, life: u64, who: S::ActorId, how: Terminated) {
-        let listeners = self.listeners().clone();
-        self.notify(Job::unattended(move |actor| {
-            let is_same_state = listeners.link_state().life == life;
-            if is_same_state { actor.on_terminated(who, how) } else { nothing() }
-        }));
-    }
-
-    /// Queues a job that does nothing, behind all others. A pending method is polled again.
-    pub(crate) fn mark(&self, answer: Arc<dyn ReplyReceiver>) {
-        self.notify(Job::empty(answer).meant_as(Purpose::Mark));
-        self.mailbox.wake_running();
-    }
-
-    pub(crate) fn has_ended(&self) -> bool {
-        self.mailbox.has_ended() && !self.may_return()
-    }
-
-    /// Returns `true` if a method runs, or is about to.
-    pub(crate) fn is_busy(&self) -> bool {
-        match self.mailbox.take_unless_needed() {
-            // A caller that comes at this moment waits for the state, as for a short method.
-            Some(state) => {
-                self.give_back(state);
-                false
-            }
-            None => !self.mailbox.has_ended(),
-        }
-    }
-}
-
-impl<S: ActorSystem> OpensScope for ActorCell<S> {
-    fn open_call(&self, kind: MethodKind) -> Option<(u64, Arc<dyn Named>)> {
-        let (me, call) = (self.me.upgrade()?, self.system.mint_call_id());
-        match kind {
-            MethodKind::Shared => self.mailbox.begin_shared(Some(call)),
-            MethodKind::Sync | MethodKind::Async => self.mailbox.set_running(call),
-        }
-        Some((call, me))
-    }
-}
-
-impl<S: ActorSystem> Named for ActorCell<S> {
-    fn name(&self) -> String {
-        self.id.to_string()
-    }
-
-    fn run_beside(&self, rest: BoxFuture<'static, ()>) {
-        // A shutdown waits for this, as for the actor's methods.
-        let counted = self.system.settings().pool.as_ref().map(|pool| pool.delegated.join());
-        drop(self.system.execute(Box::pin(async move {
-            rest.await;
-            drop(counted);
-        })));
-    }
-
-    fn report_failure(&self, method: &'static MethodInfo, error: SystemError) {
-        self.dead_letter(Some(method), error);
     }
 }

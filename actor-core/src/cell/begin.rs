@@ -10,6 +10,8 @@ use std::{
 };
 
 use super::{
+    ActorCell, AnyActor, CellState, JobEnd, PendingMethod,
+    access::{Access, Held, Returning},
     interleaving::PendingSet,
     running_job::{Interruption, PendingJob, RunningJob, note_running},
     spare,
@@ -21,11 +23,7 @@ use crate::{
         result_to::{Delivering, MethodSource},
     },
     scheduler::budget::without_budget,
-    system::{
-        ActorCell, AnyActor, CellState, JobEnd, PendingMethod,
-        access::{Access, Held, Returning},
-        any_result::BegunMethod,
-    },
+    system::any_result::BegunMethod,
 };
 
 /// The state after a job, and how the job has ended. Or, as an error, the method if it is pending after its first poll. It is

@@ -4,6 +4,7 @@ use std::{any::Any, future::poll_fn, marker::PhantomData, pin::Pin, sync::Arc, t
 
 use actor_wire::drop_safely;
 
+use super::{Work, WorkPart, nothing};
 use crate::{
     Arguments, BoxFuture, CallScope, Callable, CancelToken, DeclaredOf, Delegated, Method, MethodInfo, OnceReply,
     Outcome, Reply, SystemError,
@@ -11,7 +12,7 @@ use crate::{
         delegated::ReplySource, enqueue::panicked, frame::Frame, parts::CallParts, reply_cell::ReplyReceiver,
         result_to::Receiver,
     },
-    system::{Work, WorkPart, any_result::ResultSlot, nothing},
+    system::any_result::ResultSlot,
 };
 
 /// The work of a method that delegates its reply.

@@ -4,7 +4,11 @@ use std::{any::Any, fmt, marker::PhantomData, sync::Arc};
 
 use actor_wire::decode_with;
 
-use super::spare;
+use super::{
+    ActorCell, AnyActor, Job, Ticket,
+    access::{Access, Held, TypedActor},
+    spare,
+};
 use crate::{
     ActorSystem, Callable, CancelToken, DecoderOf, DistributedActor, Entry, FailureOf, HandlerOf, IncomingCall, Method,
     MethodInfo, MethodTypes, OnceReply, Permit, ResultHandler, SystemError,
@@ -18,8 +22,7 @@ use crate::{
         result_to::Receiver,
     },
     system::{
-        ActorCell, AnyActor, AnyEntry, Job, Ticket,
-        access::{Access, Held, TypedActor},
+        AnyEntry,
         any_result::{AnyResult, BegunMethod, ResultSlot},
         encoding::record_arguments,
         method::types_of,

@@ -7,13 +7,10 @@ use std::{
     sync::{OnceLock, PoisonError, RwLock},
 };
 
-use super::job::protocol_job;
+use super::{ActorCell, MethodTable, ProtocolView, ViewOf, access::TypedActor, protocol_job};
 use crate::{
     ActorSystem, Callable, DistributedActor, Local, MethodInfo, MethodTypes, Protocol,
-    system::{
-        ActorCell, AnyEntry, FindProtocols, MethodTable, ProtocolView, ViewOf, access::TypedActor,
-        protocol::ProtocolSlot,
-    },
+    system::{AnyEntry, FindProtocols, protocol::ProtocolSlot},
 };
 
 /// The implementation of one protocol by `A`.

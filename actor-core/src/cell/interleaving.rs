@@ -13,6 +13,8 @@ use std::{
 use actor_wire::drop_safely;
 
 use super::{
+    ActorCell, CellState, Envelope, JobEnd,
+    access::{Borrowed, LentState, no_state},
     begin::Ran,
     mailbox::NextShared,
     running_job::{PendingJob, RunningJob},
@@ -20,10 +22,6 @@ use super::{
 use crate::{
     ActorSystem, Measured,
     scheduler::{budget::has_budget_remaining, future_set::FutureSet, pool::note_use},
-    system::{
-        ActorCell, CellState, Envelope, JobEnd,
-        access::{Borrowed, LentState, no_state},
-    },
 };
 
 /// The state of a reentrant actor, and the methods that share it.

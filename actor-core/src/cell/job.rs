@@ -4,7 +4,13 @@ use std::{any::Any, marker::PhantomData, sync::Arc, time::Instant};
 
 use actor_wire::{drop_safely, now_or_never};
 
-use super::{delegating::Delegating, mailbox::MailboxItem, spare};
+use super::{
+    ActorType, AnyActor, AnyWork, Downcast, ViewOf, Work, WorkPart,
+    access::{Access, TypedActor, no_state},
+    delegating::Delegating,
+    mailbox::MailboxItem,
+    nothing, spare,
+};
 use crate::{
     ActorSystem, Arguments, BoxFuture, CallScope, Callable, CancelToken, Context, DistributedActor, Local, Method,
     MethodInfo, Protocol, ProtocolContext, SystemError,
@@ -15,14 +21,26 @@ use crate::{
         result_to::{MethodSource, Receiver},
     },
     system::{
-        ActorType, AnyActor, AnyEntry, AnyWork, Downcast, Envelope, Job, JobHead, Refused, ViewOf, Work, WorkPart,
-        access::{Access, TypedActor, no_state},
+        AnyEntry,
         any_result::{BegunMethod, ResultSlot},
         instance::info_of,
         method::kind_of,
-        nothing,
     },
 };
+
+/// An item in an actor's mailbox.
+pub(crate) enum Envelope<S: ActorSystem> {
+    /// A one-way message without options. Its arguments wait in a queue of the actor's own message type, in the same order.
+    Message(&'static MessageInfo),
+    /// Any other work.
+    Job(Box<Job<S>>),
+}
+
+/// The method that a message calls.
+pub(crate) struct MessageInfo {
+    pub(crate) method: &'static MethodInfo,
+    pub(crate) kind: MethodKind,
+}
 
 impl<S: ActorSystem> Envelope<S> {
     /// Returns the called method, or `None` for work that is not a method call.
@@ -105,6 +123,12 @@ impl<S: ActorSystem> MethodSource<S> for Option<Box<Job<S>>> {
     }
 }
 
+/// Why a job was not accepted, and the receiver of its result.
+pub(crate) struct Refused {
+    pub(crate) error: SystemError,
+    pub(crate) answer: Option<Arc<dyn ReplyReceiver>>,
+}
+
 impl Refused {
     /// Passes the error to the receiver of the result.
     pub(super) fn fail(self) {
@@ -150,6 +174,23 @@ impl<S: ActorSystem> MailboxItem for Envelope<S> {
     fn describe(&self) -> (Option<&'static MethodInfo>, Option<CallScope>) {
         (self.method(), self.parent().cloned())
     }
+}
+
+/// A piece of work that waits for its actor's turn, with the arguments of its call. Always boxed, because it is moved
+/// often.
+pub(crate) struct Job<S: ActorSystem, W: ?Sized = dyn AnyWork<S>> {
+    pub(crate) head: JobHead,
+    pub(crate) system: PhantomData<fn(&S)>,
+    pub(crate) work: W,
+}
+
+/// What the mailbox knows of a job.
+pub(crate) struct JobHead {
+    /// `None` for work that is not a method call.
+    pub(crate) method: Option<&'static MethodInfo>,
+    pub(crate) kind: MethodKind,
+    /// `None` for a one-way message with neither a deadline nor a trace, as most have.
+    pub(crate) call: Option<Box<CallParts>>,
 }
 
 impl JobHead {

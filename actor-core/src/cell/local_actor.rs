@@ -1,31 +1,8 @@
 //! References to actors in this process, whatever their type.
 
-use std::{
-    fmt,
-    sync::Arc,
-    task::{Poll, Waker},
-};
+use std::{fmt, sync::Arc};
 
-use crate::{
-    ActorSystem, AnyLocal, Callable, Local, WeakAnyLocal, WeakLocal,
-    system::{ActorCell, Ticket},
-};
-
-impl<S: ActorSystem> Ticket<S> {
-    /// Waits until the job has room in the mailbox. `asked` is the actor that it was meant for.
-    pub(crate) fn poll_admitted(&self, asked: &ActorCell<S>, waker: &Waker) -> Poll<()> {
-        self.taker(asked).mailbox.poll_admitted(self.number, waker)
-    }
-
-    /// Removes the job if it has not begun. Returns `false` if it has.
-    pub(crate) fn withdraw(&self, asked: &ActorCell<S>) -> bool {
-        self.taker(asked).mailbox.withdraw(self.number).is_some()
-    }
-
-    fn taker<'a>(&'a self, asked: &'a ActorCell<S>) -> &'a ActorCell<S> {
-        self.redirected.as_ref().map_or(asked, |taker| &*taker.0)
-    }
-}
+use crate::{AnyLocal, Callable, Local, WeakAnyLocal, WeakLocal};
 
 impl<A: ?Sized + Callable> Local<A> {
     /// Returns a reference that does not keep the actor alive.

@@ -4,10 +4,11 @@
 //! call runs on the caller's own task. All other work is an *activity*: it waits for the actor's turn in a *round*, a
 //! task that runs ready actors one after the other. Either way, a method begins in `begin.rs`.
 //!
-//! Only `typed_actor.rs` and parts of `job.rs`, `execute.rs` and `implementation.rs` know the actor's type.
+//! Only `typed_actor.rs` and parts of `access.rs`, `work.rs`, `job.rs`, `execute.rs` and `implementation.rs` know the actor's type.
 
+pub(crate) mod access;
 pub(crate) mod activity;
-pub(crate) mod actor_cell;
+mod actor_cell;
 mod admission;
 pub(crate) mod any_local;
 mod begin;
@@ -15,7 +16,7 @@ pub(crate) mod delegating;
 pub(crate) mod execute;
 pub(crate) mod implementation;
 pub(crate) mod interleaving;
-pub(crate) mod job;
+mod job;
 pub(crate) mod local_actor;
 #[cfg(all(test, loom))]
 mod loom_tests;
@@ -23,5 +24,10 @@ pub(crate) mod mailbox;
 pub(crate) mod ready;
 pub(crate) mod running_job;
 pub(crate) mod spare;
+mod state;
 pub(crate) mod sync;
 mod typed_actor;
+mod work;
+
+pub use self::work::Downcast;
+pub(crate) use self::{actor_cell::*, admission::*, job::*, state::*, work::*};

@@ -9,7 +9,7 @@ use std::{
 
 use actor_wire::{drop_safely, now};
 
-use super::activity::TurnEnd;
+use super::{ActorCell, CellState, Envelope, PendingMethod, activity::TurnEnd};
 use crate::{
     ActorSystem, MethodInfo, Terminated,
     call::frame::{as_method, notice_yield},
@@ -21,7 +21,6 @@ use crate::{
         turns::{TURN_MAX, UNKNOWN_NANOS},
         yielding::{LongMethod, workers},
     },
-    system::{ActorCell, CellState, Envelope, PendingMethod},
 };
 
 /// How many polls in a row have to be short before a method that is not known to be so goes on in rounds.

@@ -10,7 +10,7 @@ use std::{
 use actor_wire::now;
 use tracing::Span;
 
-use super::mailbox::LongRun;
+use super::{ActorCell, JobEnd, JobHead, mailbox::LongRun};
 use crate::{
     ActorSystem, CallScope, CancelToken, ErrorType, Measured, MethodInfo, Outcome, SystemError, TraceParent,
     call::{
@@ -24,7 +24,6 @@ use crate::{
     },
     scheduler::estimate::RunMode,
     statistics::{Calling, warnings::Warnings},
-    system::{ActorCell, JobEnd, JobHead},
 };
 
 /// A job that has begun. It has to be [ended](Self::end).
@@ -450,19 +449,6 @@ impl<S: ActorSystem> PendingJob<S> {
 impl<S: ActorSystem> Drop for PendingJob<S> {
     fn drop(&mut self) {
         self.abandon();
-    }
-}
-
-impl<S: ActorSystem> ActorCell<S> {
-    /// Returns what was chosen for `method` if its caller gives up: see [`Settings::completes`](crate::Settings::completes).
-    pub(crate) fn completes_method(&self, method: &MethodInfo) -> Option<bool> {
-        // Half a change of an entity would be saved.
-        if method.completes()
-            || (method.is_exclusive() && self.owner_of_jobs().is_some_and(|owner| owner.presence().is_some()))
-        {
-            return Some(true);
-        }
-        method.is_cancellable().then_some(false).or(self.actor_type.completes).or(self.system.settings().completes)
     }
 }
 

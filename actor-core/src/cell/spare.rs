@@ -16,12 +16,10 @@ use std::{
 
 use actor_wire::lock;
 
+use super::CellState;
 use crate::{
     ActorSystem,
-    system::{
-        CellState,
-        any_result::{BegunMethod, MethodOutput},
-    },
+    system::any_result::{BegunMethod, MethodOutput},
 };
 
 type Spare = Vec<Box<dyn Any + Send>>;

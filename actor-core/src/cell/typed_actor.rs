@@ -10,6 +10,8 @@ use std::{
 use actor_wire::{drop_safely, now_or_never};
 
 use super::{
+    ActorType, AnyActor, CellState, Downcast, Envelope, Job, MessageInfo,
+    access::{Held, Messages, TypedActor, no_state},
     execute::begin_alone,
     implementation::Implementation,
     mailbox::{KEPT_LENGTH_MAX, PackedMessages},
@@ -19,13 +21,7 @@ use crate::{
     ActorSystem, BoxFuture, CallScope, Callable, Context, DistributedActor, ExitReason, IdOf, Local, Method,
     Terminated,
     call::{enqueue::WhenFull, frame::MethodKind, result_to::Receiver},
-    system::{
-        ActorType, AnyActor, CellState, Downcast, Envelope, Job, Message, MessageInfo, MethodKinds, Open,
-        SharedContext,
-        access::{Held, Messages, TypedActor, no_state},
-        any_result::BegunMethod,
-        method::kind_of,
-    },
+    system::{Message, MethodKinds, Open, SharedContext, any_result::BegunMethod, method::kind_of},
 };
 
 impl<A: DistributedActor> TypedActor<A> {

@@ -7,7 +7,8 @@ use actor_wire::{FOR_EVER, drop_safely, lock, now_or_never, system_error};
 use crate::{
     ActorSystem, DeadLetter, MethodInfo, RemoteCall, SystemError,
     call::parts::{CallParts, Opened},
-    system::{ActorCell, Envelope, encoding::record_with, report},
+    cell::{ActorCell, Envelope},
+    system::{encoding::record_with, report},
 };
 
 /// Forwards a one-way message. A call fails with `moved`, and its caller sends it again.

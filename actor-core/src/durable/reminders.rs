@@ -12,8 +12,8 @@ use super::storage::Stored;
 use crate::{
     Context, DistributedActor, Local, Never, ReminderHandler, SystemError,
     call::{parts::Purpose, reply_cell::ReplyCell},
+    cell::{Job, access::TypedActor},
     lifecycle::hooks::named,
-    system::{Job, access::TypedActor},
 };
 
 /// The time of a reminder: a [`SystemTime`], or a [`Duration`] from now.

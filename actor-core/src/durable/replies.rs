@@ -16,8 +16,8 @@ use crate::{
     MethodInfo, MethodTypes, NameTable, Never, OnceReply, PostNumber, Reply, RequirementOf, SystemError,
     call::reply_cell::ReplyCell,
     catch_panic,
+    cell::{Job, access::TypedActor},
     lifecycle::hooks::named,
-    system::{Job, access::TypedActor},
 };
 
 /// A method under `#[on_reply]`.

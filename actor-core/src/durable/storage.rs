@@ -19,7 +19,7 @@ use super::{
 use crate::{
     BoxFuture, DistributedActor, Local, MethodInfo, OnceId, Outcome, PostMark, Presence, SystemError,
     call::{parts::Purpose, reply_cell::ReplyReceiver},
-    system::Envelope,
+    cell::Envelope,
 };
 
 /// Loads and saves the state of one actor. For crates that keep actors in a store.

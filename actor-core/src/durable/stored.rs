@@ -24,18 +24,18 @@ use super::{
 use crate::{
     ActorSystem, BoxFuture, Context, DecodeContext, DistributedActor, Exit, ExitReason, IdOf, Local, MethodInfo, Never,
     OnceId, OnceReply, Outcome, Presence, SpawnOptions, SystemError, WeakLocal,
-    call::frame::as_unloading,
     call::{
         enqueue::Stop,
+        frame::as_unloading,
         parts::Purpose,
         reply_cell::{ReplyCell, ReplyReceiver},
         wire_form::Refusal,
     },
-    lifecycle::hooks,
-    system::{
+    cell::{
         ActorCell, AnyActor, AnyWork, CellCore, CellState, Envelope, Job, JobEnd, JobHead, PendingMethod, StateOwner,
         access::{Access, TypedActor},
     },
+    lifecycle::hooks,
 };
 
 /// Creates an actor whose state is kept in a store. The state is loaded with the first call.

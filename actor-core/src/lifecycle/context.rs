@@ -11,10 +11,8 @@ use actor_wire::lock;
 
 use crate::{
     ActorRef, ActorSystem, AnyLocal, CallScope, Callable, CancelToken, Context, Exit, ExitReason, IdOf, Local,
-    MethodInfo, NodeId, Peer, Target, Termination, TraceParent, WeakLocal,
-    call::enqueue::Stop,
-    push_and_tidy,
-    system::{CellCore, SharedContext},
+    MethodInfo, NodeId, Peer, Target, Termination, TraceParent, WeakLocal, call::enqueue::Stop, cell::CellCore,
+    push_and_tidy, system::SharedContext,
 };
 
 impl<A: ?Sized + Callable> Context<A> {

@@ -12,7 +12,7 @@ use actor_wire::{after, now};
 use crate::{
     ActorRef, ActorSystem, AnyLocal, BoxFuture, Callable, SystemError, Termination,
     call::{cancel::Latch, reply_cell::ReplyReceiver},
-    system::ActorCell,
+    cell::ActorCell,
     yield_now,
 };
 

@@ -16,7 +16,7 @@ use crate::{
     ActorRef, ActorSystem, BoxFuture, Callable, CancelToken, Context, DistributedActor, Exit, ExitReason, WeakLocal,
     call::{deadline::poll_expired, frame::as_method},
     catch_panic,
-    system::{ActorType, CellState, Job, access::TypedActor},
+    cell::{ActorType, CellState, Job, access::TypedActor},
 };
 
 /// The return type of a method under `#[on_start]`: nothing, or a `Result` of nothing.

@@ -32,7 +32,7 @@ use crate::{
         result_to::Receiver,
     },
     catch_panic,
-    system::{ActorCell, Job},
+    cell::{ActorCell, Job},
 };
 
 impl<A: DistributedActor> Context<A> {

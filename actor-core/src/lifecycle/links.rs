@@ -14,7 +14,7 @@ use crate::{
     ActorRef, ActorSystem, AnyLocal, Callable, Context, DistributedActor, Exit, ExitReason, LinkSignal, Terminated,
     TerminationHandler, WeakAnyLocal,
     call::enqueue::Stop,
-    system::{ActorCell, CellCore},
+    cell::{ActorCell, CellCore},
 };
 
 impl<A: ?Sized + Callable> Context<A> {

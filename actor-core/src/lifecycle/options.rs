@@ -4,8 +4,8 @@ use std::{any::Any, fmt, num::NonZeroU32, sync::Arc};
 
 use crate::{
     ActorRef, ActorSystem, Callable, MethodInfo,
+    cell::{OverflowAction, OverflowPolicy},
     scheduler::dispatcher::Dispatcher,
-    system::{OverflowAction, OverflowPolicy},
 };
 
 /// Options for spawning one actor, beside the settings of its system.

@@ -14,7 +14,7 @@ use super::{hooks, options::SpawnOptions};
 use crate::{
     ActorRef, ActorSystem, Callable, CancelToken, Context, DistributedActor, Exit, ExitReason, Local, Terminated,
     WeakLocal,
-    system::{ActorCell, CellCore, access::TypedActor},
+    cell::{ActorCell, CellCore, access::TypedActor},
 };
 
 /// Returns a reference to an actor that does not exist yet, and what spawns it.

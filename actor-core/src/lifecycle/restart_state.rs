@@ -10,7 +10,7 @@ use actor_wire::{lock, wake};
 
 use crate::{
     ActorSystem, ExitReason,
-    system::{ActorCell, CellState, StateOwner},
+    cell::{ActorCell, CellState, StateOwner},
 };
 
 /// Tracks whether an actor has a state, and whether it can get another one.

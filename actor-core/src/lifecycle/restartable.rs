@@ -21,8 +21,8 @@ use crate::{
     ActorRef, ActorSystem, BoxFuture, CallError, Context, DistributedActor, Exit, ExitReason, FailureOf, Local,
     Outcome, Spawn, SpawnSystem, SystemError, Terminated, WeakLocal,
     call::{CallOptions, enqueue::Stop},
+    cell::{ActorCell, Job, access::TypedActor},
     scheduler::dispatcher::Dispatcher,
-    system::{ActorCell, Job, access::TypedActor},
 };
 
 /// An actor that can be restarted with a new state when the old one has ended.

@@ -5,8 +5,8 @@ use std::sync::{Arc, Weak};
 use super::options::SpawnOptions;
 use crate::{
     ActorRef, ActorSystem, Callable, Context, DistributedActor, Local, Never, WeakLocal,
+    cell::{ActorCell, CellCore, StateOwner, access::TypedActor},
     lifecycle::hooks,
-    system::{ActorCell, CellCore, StateOwner, access::TypedActor},
 };
 
 /// Spawns `actor` on `system`. The actor ends when the last reference to it is dropped.

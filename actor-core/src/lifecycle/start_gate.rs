@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::hooks::{run_start, unattended};
-use crate::{DistributedActor, call::cancel::Latch, system::Job};
+use crate::{DistributedActor, call::cancel::Latch, cell::Job};
 
 /// Lets an actor proceed in stages.
 #[derive(Default)]

@@ -6,7 +6,7 @@ use actor_wire::drop_safely;
 
 use super::main_task::MainTask;
 use crate::{
-    ActorSystem, BoxFuture, Callable, CancelToken, Context, call::cancel::CancelOnDrop, catch_panic, system::Job,
+    ActorSystem, BoxFuture, Callable, CancelToken, Context, call::cancel::CancelOnDrop, catch_panic, cell::Job,
 };
 
 impl<A: ?Sized + Callable> Context<A> {

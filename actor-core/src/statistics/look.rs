@@ -4,9 +4,11 @@ use actor_wire::now;
 
 use crate::{
     ActorState, ActorSystem, CallScope, MethodInfo, MethodTypes, RunningCall, WaitingJob,
-    cell::mailbox::{LongRun, Seen},
+    cell::{
+        ActorCell,
+        mailbox::{LongRun, Seen},
+    },
     lifecycle::end_listeners::LinkState,
-    system::ActorCell,
 };
 
 /// Describes an actor, with at most `waiting_max` of the calls that wait for it. Links are listed only if there is room

@@ -2,8 +2,8 @@
 
 use std::any::Any;
 
-use super::{Downcast, entry::MethodKinds};
-use crate::{ActorSystem, Context, Entry, ExitReason, Method, MethodInfo, Target, Terminated};
+use super::entry::MethodKinds;
+use crate::{ActorSystem, Context, Entry, ExitReason, Method, MethodInfo, Target, Terminated, cell::Downcast};
 
 /// An actor that can be called through a reference.
 ///

@@ -2,13 +2,15 @@
 
 use std::{any::Any, marker::PhantomData};
 
-use super::{
-    ActorCell, AnyActor, Job,
-    access::{Access, Lend},
-    any_result::BegunMethod,
-    instance::Instance,
+use super::{any_result::BegunMethod, instance::Instance};
+use crate::{
+    ActorSystem, Callable, CancelToken, IncomingCall, MethodInfo, MethodTypes,
+    call::parts::CallParts,
+    cell::{
+        ActorCell, AnyActor, Job,
+        access::{Access, Lend},
+    },
 };
-use crate::{ActorSystem, Callable, CancelToken, IncomingCall, MethodInfo, MethodTypes, call::parts::CallParts};
 
 /// One entry of a dispatch table.
 pub struct Entry<A: Callable> {
@@ -74,7 +76,7 @@ type Execute<S> = fn(
     IncomingCall,
 ) -> Option<CancelToken>;
 
-/// Records arguments that were [taken](super::AnyWork::take_arguments) out of a job.
+/// Records arguments that were [taken](crate::cell::AnyWork::take_arguments) out of a job.
 type Record<S> = fn(&mut dyn Any, &mut <S as ActorSystem>::Encoder) -> Result<(), <S as ActorSystem>::Error>;
 
 /// Makes the job of a method from the parts of a job for the protocol's trait object.

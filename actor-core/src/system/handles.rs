@@ -7,8 +7,10 @@ use std::{
     sync::{Arc, Mutex, OnceLock, Weak},
 };
 
-use super::{ActorCell, ViewOf};
-use crate::{ActorSystem, CallScope, Callable, CancelToken, ExitReason, Hold, IdOf, Presence};
+use crate::{
+    ActorSystem, CallScope, Callable, CancelToken, ExitReason, Hold, IdOf, Presence,
+    cell::{ActorCell, ViewOf},
+};
 
 /// The context of a running method: its actor, its system and its caller.
 ///

@@ -8,12 +8,11 @@ use crate::{
     Arguments, CallError, CallScope, Callable, Context, Delegated, FailureOf, MethodInfo, MethodTypes, Never, Reply,
     RequirementOf,
     call::frame::MethodKind,
-    system::{
-        AnyActor, LendOf, Message, Open,
+    cell::{
+        AnyActor,
         access::{Lend, LentState, TypedActor, no_state},
-        assertions::ReentrantState,
-        instance::Instance,
     },
+    system::{LendOf, Message, Open, assertions::ReentrantState, instance::Instance},
 };
 
 /// A distributed method of `A`.

@@ -1,11 +1,9 @@
 //! The trait of actor systems. The files beside this one define what it names: actors, their handles, and their methods.
 
-pub(crate) mod access;
 mod actor;
 pub(crate) mod any_result;
 pub(crate) mod assertions;
 pub(crate) mod bare;
-mod cell;
 pub(crate) mod chain;
 pub(crate) mod constructor;
 pub(crate) mod encoding;
@@ -19,13 +17,11 @@ pub(crate) mod method;
 pub(crate) mod packed;
 pub(crate) mod protocol;
 pub(crate) mod settings;
-mod work;
 
 use std::{any::Any, sync::Arc, time::Instant};
 
 use self::any_result::{Awaited, untyped};
-pub use self::{actor::*, entry::*, handles::*, work::Downcast};
-pub(crate) use self::{cell::*, work::*};
+pub use self::{actor::*, entry::*, handles::*};
 use crate::{
     ActorIdentity, BoxFuture, CallError, DeadLetter, InvocationDecoder, InvocationEncoder, LinkSignal, MethodInfo,
     OnceNumbers, RemoteCall, Reply, ResultHandler, Settings, Statistics, SystemError, SystemFailure, Terminated,

@@ -14,12 +14,12 @@ use super::workers::{AnyFactory, Workers, cell_options};
 use crate::{
     ActorSystem, BoxFuture, CallScope, Dispatcher, ExitReason, Terminated,
     call::enqueue::Stop,
-    cell::mailbox::PackedMessages,
-    lifecycle::{restart_state::RestartState, start_gate::StartGate},
-    system::{
-        ActorCell, ActorType, AnyActor, CellState, JobEnd, PendingMethod, SharedContext, StateOwner, access::no_state,
-        nothing,
+    cell::{
+        ActorCell, ActorType, AnyActor, CellState, JobEnd, PendingMethod, StateOwner, access::no_state,
+        mailbox::PackedMessages, nothing,
     },
+    lifecycle::{restart_state::RestartState, start_gate::StartGate},
+    system::SharedContext,
 };
 
 /// The owner of a pool's front.

@@ -4,8 +4,7 @@ use std::sync::Arc;
 
 use crate::{
     ActorSystem,
-    cell::mailbox::MailboxItem,
-    system::{ActorCell, Envelope},
+    cell::{ActorCell, Envelope, mailbox::MailboxItem},
 };
 
 /// What a pool knows of one worker. Jobs that did not come through the pool's queue show only in the worker's mailbox.

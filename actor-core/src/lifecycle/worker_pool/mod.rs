@@ -24,7 +24,7 @@ use super::{
 };
 use crate::{
     ActorRef, ActorSystem, Callable, Context, Dispatcher, DistributedActor, Local, WeakLocal,
-    system::{ActorCell, ActorType, CellCore, CellState, Job, access::TypedActor},
+    cell::{ActorCell, ActorType, CellCore, CellState, Job, access::TypedActor},
 };
 
 /// The number of a pool's workers, and the function that makes them.

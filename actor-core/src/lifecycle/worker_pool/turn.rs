@@ -6,7 +6,7 @@ use super::{load::Hold, workers::Workers};
 use crate::{
     ActorSystem, BoxFuture, SystemError,
     call::{frame::MethodKind, parts::Purpose, reply_cell::ReplyReceiver},
-    system::{AnyActor, AnyWork, Job, JobHead, access::Access, nothing},
+    cell::{AnyActor, AnyWork, Job, JobHead, access::Access, nothing},
 };
 
 /// A job's part in the load of a worker. Dropping this frees the worker, however the job has ended.

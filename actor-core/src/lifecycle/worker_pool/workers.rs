@@ -20,8 +20,8 @@ use crate::{
         frame::as_method,
     },
     catch_panic,
+    cell::{ActorCell, ActorType, CellCore, CellState, Envelope, Job, StateOwner},
     lifecycle::{options::CellOptions, start_gate::StartGate},
-    system::{ActorCell, ActorType, CellCore, CellState, Envelope, Job, StateOwner},
 };
 
 /// The pause before a worker is replaced that has taken no call. Workers that end by themselves would otherwise keep a core

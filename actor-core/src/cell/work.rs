@@ -1,43 +1,9 @@
-//! The items of a mailbox. Their methods are in `cell/job.rs`.
+//! What a job does when it runs, and how it gets at its actor.
 
 use std::any::Any;
 
-use super::{AnyActor, MethodTable, access::Access};
-use crate::{
-    ActorSystem, BoxFuture, Callable, MethodInfo,
-    call::{frame::MethodKind, parts::CallParts},
-};
-
-/// An item in an actor's mailbox.
-pub(crate) enum Envelope<S: ActorSystem> {
-    /// A one-way message without options. Its arguments wait in a queue of the actor's own message type, in the same order.
-    Message(&'static MessageInfo),
-    /// Any other work.
-    Job(Box<Job<S>>),
-}
-
-/// The method that a message calls.
-pub(crate) struct MessageInfo {
-    pub(crate) method: &'static MethodInfo,
-    pub(crate) kind: MethodKind,
-}
-
-/// A piece of work that waits for its actor's turn, with the arguments of its call. Always boxed, because it is moved
-/// often.
-pub(crate) struct Job<S: ActorSystem, W: ?Sized = dyn AnyWork<S>> {
-    pub(crate) head: JobHead,
-    pub(crate) system: std::marker::PhantomData<fn(&S)>,
-    pub(crate) work: W,
-}
-
-/// What the mailbox knows of a job.
-pub(crate) struct JobHead {
-    /// `None` for work that is not a method call.
-    pub(crate) method: Option<&'static MethodInfo>,
-    pub(crate) kind: MethodKind,
-    /// `None` for a one-way message with neither a deadline nor a trace, as most have.
-    pub(crate) call: Option<Box<CallParts>>,
-}
+use super::{AnyActor, Job, JobHead, MethodTable, access::Access};
+use crate::{ActorSystem, BoxFuture, Callable};
 
 /// What a work holds of its call. One function returns both, because each method has a copy of it.
 #[derive(Clone, Copy)]

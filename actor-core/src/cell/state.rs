@@ -1,53 +1,20 @@
-//! The cell of an actor in this process. Its methods are in `cell/`.
+//! The state of an actor, as a cell sees it.
 //!
 //! A cell does not know its actor's type, so its code is compiled once for each system. It reaches the actor through
 //! [`AnyActor`] and [`ActorType`].
 
 use std::{
     any::{Any, TypeId},
-    ops::Deref,
-    sync::{Arc, OnceLock, Weak},
+    sync::{Arc, OnceLock},
 };
 
-use super::{AnyEntry, Envelope, SharedContext, access::Held, any_result::BegunMethod};
+use actor_wire::drop_safely;
+
+use super::{ActorCell, Envelope, access::Held, mailbox::PackedMessages, spare};
 use crate::{
-    ActorSystem, AnyLocal, BoxFuture, CallScope, Dispatcher, ExitReason, MethodInfo, Presence, SystemError, Terminated,
-    WeakAnyLocal,
-    call::reply_cell::ReplyReceiver,
-    cell::mailbox::{Mailbox, PackedMessages},
-    lifecycle::end_listeners::EndListeners,
-    scheduler::estimate::Estimates,
+    ActorSystem, BoxFuture, CallScope, ExitReason, MethodInfo, Presence, Terminated,
+    system::{AnyEntry, SharedContext, any_result::BegunMethod},
 };
-
-/// One actor in this process.
-pub(crate) struct ActorCell<S: ActorSystem> {
-    pub(crate) mailbox: Mailbox<Box<CellState<S>>, Envelope<S>>,
-    pub(crate) core: CellCore<S>,
-    pub(crate) actor_type: &'static ActorType<S>,
-    /// Set if the actor has unusual options. Boxed, because that is rare.
-    pub(crate) rare: Option<Box<RareOptions<S>>>,
-    pub(crate) me: Weak<Self>,
-}
-
-impl<S: ActorSystem> Deref for ActorCell<S> {
-    type Target = CellCore<S>;
-
-    #[inline(always)]
-    fn deref(&self) -> &CellCore<S> {
-        &self.core
-    }
-}
-
-/// The part of a cell that announces the actor's end, which may be after the cell is gone.
-#[derive(Clone)]
-pub(crate) struct CellCore<S: ActorSystem> {
-    pub(crate) id: S::ActorId,
-    pub(crate) system: S,
-    /// Created when the first listener for the actor's end appears.
-    pub(crate) listeners: OnceLock<Arc<ListenersOf<S>>>,
-}
-
-pub(crate) type ListenersOf<S> = EndListeners<<S as ActorSystem>::ActorId, WeakAnyLocal<S>>;
 
 /// The part of an actor that the mailbox guards. Only its holder may run methods.
 pub(crate) struct CellState<S: ActorSystem> {
@@ -58,6 +25,32 @@ pub(crate) struct CellState<S: ActorSystem> {
     pub(crate) packed: usize,
     /// The cell, while the actor waits for its turn. `None` if the state only waits to be dropped.
     pub(crate) cell: Option<Arc<ActorCell<S>>>,
+}
+
+impl<S: ActorSystem> CellState<S> {
+    pub(crate) fn new(actor: Box<dyn AnyActor<S>>) -> Box<Self> {
+        Box::new(Self { actor, first: None, packed: 0, cell: None })
+    }
+
+    /// Returns what all contexts of the actor share.
+    pub(crate) fn shared(&self) -> &SharedContext<S> {
+        self.actor.shared().get_or_init(Arc::default)
+    }
+
+    /// Returns the exit reason, if the actor ends itself.
+    pub(crate) fn exit_reason(&self) -> Option<ExitReason> {
+        self.actor.shared().get()?.exit_reason()
+    }
+
+    /// Drops the state of an actor that has ended, if there is one.
+    pub(crate) fn end(state: Option<Box<Self>>) {
+        if let Some(mut state) = state {
+            state.actor.clear();
+            drop_safely(state.first.take());
+            state.packed = 0;
+            spare::keep_state(state);
+        }
+    }
 }
 
 /// The user's value with its context and its next messages. `TypedActor` implements this.
@@ -102,33 +95,6 @@ pub(crate) type MethodTable<S> = fn(usize) -> Option<&'static AnyEntry<S>>;
 pub(crate) type BeginMessage<S> = fn(Held<S>) -> Option<BegunMethod<S>>;
 
 pub(crate) type StopHook<S> = for<'a> fn(&'a mut dyn AnyActor<S>, &'a ExitReason) -> BoxFuture<'a, ()>;
-
-/// Options that few actors have.
-pub(crate) struct RareOptions<S: ActorSystem> {
-    /// `None` if jobs wait for room.
-    pub(crate) overflow: Option<OverflowPolicy<S>>,
-    pub(crate) dispatcher: Option<Dispatcher>,
-    pub(crate) estimates: Estimates,
-    pub(crate) is_local_only: bool,
-    pub(crate) owner: Option<Arc<dyn StateOwner<S>>>,
-    /// What [`StateOwner::sees_jobs`] returns.
-    pub(crate) owner_sees_jobs: bool,
-    /// `true` if messages may leave the mailbox out of order, or are looked into. Each then needs a job of its own.
-    pub(crate) boxes_messages: bool,
-}
-
-/// Decides what happens to a job that finds the mailbox full, by its method and its arguments.
-pub(crate) type OverflowPolicy<S> =
-    Box<dyn Fn(Option<&'static MethodInfo>, Option<&mut dyn Any>) -> OverflowAction<S> + Send + Sync>;
-
-/// An [`Overflow`](crate::Overflow) whose functions have decided.
-pub(crate) enum OverflowAction<S: ActorSystem> {
-    Wait,
-    Reject,
-    DropNewest,
-    DropOldest,
-    Redirect(AnyLocal<S>),
-}
 
 /// Owns an actor whose state comes and goes, because it is restarted or kept in a store, or whose jobs run elsewhere.
 pub(crate) trait StateOwner<S: ActorSystem>: Any + Send + Sync {
@@ -195,22 +161,4 @@ pub(crate) enum JobEnd {
     Panicked,
     /// The actor was asked to end.
     StoppedNow,
-}
-
-/// The result of queueing a job: its ticket if it waits, and `None` if it runs or has run.
-pub(crate) type Enqueued<S> = Result<Option<Ticket<S>>, Refused>;
-
-/// Identifies a waiting job.
-pub(crate) struct Ticket<S: ActorSystem> {
-    pub(crate) number: u64,
-    /// `true` if there was room for it in the mailbox when it was queued.
-    pub(crate) has_room: bool,
-    /// Set if another actor's mailbox took the job.
-    pub(crate) redirected: Option<AnyLocal<S>>,
-}
-
-/// Why a job was not accepted, and the receiver of its result.
-pub(crate) struct Refused {
-    pub(crate) error: SystemError,
-    pub(crate) answer: Option<Arc<dyn ReplyReceiver>>,
 }
