@@ -15,7 +15,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
 
 use crate::{
     ActorSystem, BoxFuture, Callable, Context, Credential, DecodeContext, DistributedActor, FailureOf, IdOf, Local,
-    Protocol, ProtocolContext, Proxy, Target, Terminated, Trial, WeakLocal, lifecycle::ending::Ended,
+    Protocol, ProtocolContext, Proxy, Target, Terminated, Trial, WeakLocal, lifecycle::end_listeners::Ended,
     system::protocol::SupertraitOf,
 };
 

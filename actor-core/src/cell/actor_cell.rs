@@ -20,8 +20,7 @@ use crate::{
         scope::Named,
     },
     lifecycle::{
-        end_listeners::{EndListeners, LinkState, Links, end_of_state},
-        ending::Ended,
+        end_listeners::{EndListeners, Ended, LinkState, Links, end_of_state},
         hooks,
         link::ActorEnd,
         options::CellOptions,
@@ -61,10 +60,8 @@ pub(crate) struct CellCore<S: ActorSystem> {
     pub(crate) id: S::ActorId,
     pub(crate) system: S,
     /// Created when the first listener for the actor's end appears.
-    pub(crate) listeners: OnceLock<Arc<ListenersOf<S>>>,
+    pub(crate) listeners: OnceLock<Arc<EndListeners<S>>>,
 }
-
-pub(crate) type ListenersOf<S> = EndListeners<<S as ActorSystem>::ActorId, WeakAnyLocal<S>>;
 
 /// Options that few actors have.
 pub(crate) struct RareOptions<S: ActorSystem> {
@@ -88,7 +85,7 @@ impl<S: ActorSystem> CellCore<S> {
         Self { id, system, listeners: OnceLock::new() }
     }
 
-    pub(crate) fn listeners(&self) -> &Arc<ListenersOf<S>> {
+    pub(crate) fn listeners(&self) -> &Arc<EndListeners<S>> {
         self.listeners.get_or_init(Arc::default)
     }
 }
@@ -195,7 +192,7 @@ impl<S: ActorSystem> ActorCell<S> {
     }
 
     /// Stops the actor in order. The lock makes sure that it has not been restarted meanwhile.
-    pub(crate) fn stop_present_state(&self, locked: MutexGuard<'_, LinkState<S::ActorId, WeakAnyLocal<S>>>) {
+    pub(crate) fn stop_present_state(&self, locked: MutexGuard<'_, LinkState<S>>) {
         let Some(state) = self.mailbox.stop(Stop::AfterCurrent) else { return };
         drop(locked);
         // Not on this stack, because linked actors may end each other in a long chain.
@@ -263,12 +260,7 @@ impl<S: ActorSystem> ActorCell<S> {
         self.gone(None, &end, None);
     }
 
-    fn gone(
-        &self,
-        state: Option<Box<CellState<S>>>,
-        end: &ActorEnd,
-        links: Option<Links<S::ActorId, WeakAnyLocal<S>>>,
-    ) {
+    fn gone(&self, state: Option<Box<CellState<S>>>, end: &ActorEnd, links: Option<Links<S>>) {
         self.refuse_waiting();
         self.system.resign_id(&self.id);
         CellState::end(state);

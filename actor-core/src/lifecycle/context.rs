@@ -289,13 +289,12 @@ impl<S: ActorSystem> Default for SharedContext<S> {
 impl<S: ActorSystem> CellCore<S> {
     /// Makes the children in this context known, so that a shutdown finds them while the actor's state is in use.
     pub(crate) fn show_children(&self, context: &Arc<SharedContext<S>>) {
-        self.listeners().link_state().context = Some(Arc::downgrade(context) as _);
+        self.listeners().link_state().context = Arc::downgrade(context);
     }
 
     /// Returns the children of the actor's present state.
     pub(crate) fn children(&self) -> Vec<AnyLocal<S>> {
-        let context = self.listeners.get().and_then(|listeners| listeners.link_state().context.as_ref()?.upgrade());
-        let context = context.as_ref().and_then(|context| context.downcast_ref::<SharedContext<S>>());
+        let context = self.listeners.get().and_then(|listeners| listeners.link_state().context.upgrade());
         context.map(|context| lock(&context.children).clone()).unwrap_or_default()
     }
 }

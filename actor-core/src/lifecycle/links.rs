@@ -2,7 +2,7 @@
 //!
 //! Linked actors exchange [`LinkSignal`]s, within a node and between nodes.
 
-use std::{future::poll_fn, task::Poll};
+use std::{future::poll_fn, mem, task::Poll};
 
 use actor_wire::{after, wake};
 
@@ -89,20 +89,21 @@ impl<S: ActorSystem> CellCore<S> {
         // Other tasks may begin to wait for the end at any time. From here on, they find listeners that know it.
         let listeners = self.listeners();
         self.tell_linked(Some(listeners.end(Some(end))), end);
-        listeners.ending.set(end.how.clone());
+        // Only the first end counts.
+        let _ = listeners.terminated.set(end.how.clone());
     }
 
     /// Notifies the actors that were linked to a state of its end.
-    pub(crate) fn tell_linked(&self, links: Option<Links<S::ActorId, WeakAnyLocal<S>>>, end: &ActorEnd) {
+    pub(crate) fn tell_linked(&self, links: Option<Links<S>>, end: &ActorEnd) {
         let Some(links) = links else { return };
         for (id, entry) in links.entries {
-            entry.cancel();
+            entry.peer.stop_watching();
             self.signal(&id, &entry.peer, None, LinkSignal::Ended(end.reason.clone()));
         }
     }
 
     /// Sends a signal to `peer`, whose id is `to`. `me` is needed for signals that add a link.
-    fn signal(&self, to: &S::ActorId, peer: &Linked<S>, me: Option<WeakAnyLocal<S>>, signal: LinkSignal) {
+    fn signal(&self, to: &S::ActorId, peer: &LinkedActor<S>, me: Option<WeakAnyLocal<S>>, signal: LinkSignal) {
         match peer {
             LinkedActor::Here(local) => {
                 if let Some(local) = local.upgrade() {
@@ -113,8 +114,6 @@ impl<S: ActorSystem> CellCore<S> {
         }
     }
 }
-
-type Linked<S> = LinkedActor<WeakAnyLocal<S>>;
 
 impl<S: ActorSystem> ActorCell<S> {
     /// Asks the actor to stop when its running method has ended, and its clients have.
@@ -142,7 +141,7 @@ impl<S: ActorSystem> ActorCell<S> {
 
     /// Removes the links that this actor has requested.
     fn remove_link(&self, id: &S::ActorId) {
-        if let Some(peer) = self.take_back(id, LinkKind::TO_SERVER) {
+        if let Some(peer) = self.listeners.get().and_then(|listeners| listeners.take_back(id, LinkKind::TO_SERVER)) {
             self.signal(id, &peer, None, LinkSignal::Unlink);
         }
     }
@@ -152,7 +151,7 @@ impl<S: ActorSystem> ActorCell<S> {
         let kind = match signal {
             LinkSignal::Link => LinkKind::LINKED,
             LinkSignal::Depend => LinkKind::TO_CLIENT,
-            LinkSignal::Unlink => return drop(self.take_back(&from, LinkKind::TO_CLIENT)),
+            LinkSignal::Unlink => return drop(self.listeners().take_back(&from, LinkKind::TO_CLIENT)),
             LinkSignal::Ended(reason) => return self.linked_has_ended(&from, &ActorEnd::from(reason)),
         };
         let peer = LinkedActor::new(local);
@@ -162,11 +161,6 @@ impl<S: ActorSystem> ActorCell<S> {
             Ok(Added::Full) => self.signal(&from, &peer, None, LinkSignal::Ended(self.too_many())),
             Err(end) => self.signal(&from, &peer, None, LinkSignal::Ended(end.reason)),
         }
-    }
-
-    /// Removes the link to another actor on this side, and the dependency of the given kind.
-    fn take_back(&self, id: &S::ActorId, dependency: LinkKind) -> Option<Linked<S>> {
-        self.listeners.get()?.take_back(id, LinkKind::LINKED.and(dependency))
     }
 
     fn linked_has_ended(&self, from: &S::ActorId, end: &ActorEnd) {
@@ -183,7 +177,7 @@ impl<S: ActorSystem> ActorCell<S> {
         } else {
             drop(link_state);
         }
-        entry.cancel();
+        entry.peer.stop_watching();
         wake(drained);
         if is_linked && traps {
             self.tell_of_end(life, from.clone(), end.how.clone());
@@ -191,7 +185,7 @@ impl<S: ActorSystem> ActorCell<S> {
     }
 
     /// Waits for the end of an actor on another node. `asked_for_it` is `true` if that actor has requested the link.
-    fn watch_if_elsewhere(&self, id: S::ActorId, peer: Linked<S>, asked_for_it: bool) {
+    fn watch_if_elsewhere(&self, id: S::ActorId, peer: LinkedActor<S>, asked_for_it: bool) {
         let LinkedActor::Elsewhere(token) = peer else { return };
         let (system, me) = (self.system.clone(), self.weak());
         let mut ended = system.remote_terminated(&id);
@@ -216,28 +210,27 @@ impl<S: ActorSystem> ActorCell<S> {
     /// Asks the clients to stop first. Returns `false` if there are none.
     fn waits_for_clients(&self) -> bool {
         let Some(listeners) = self.listeners.get() else { return false };
-        let (clients, life) = {
-            let mut link_state = listeners.link_state();
-            let Some(clients) = link_state.links.clients_to_ask() else { return false };
-            (clients, link_state.life)
-        };
-        // The clients have been asked before.
+        let mut link_state = listeners.link_state();
+        let (clients, life) = (link_state.links.clients(), link_state.life);
         if clients.is_empty() {
+            return false;
+        }
+        if mem::replace(&mut link_state.links.asked_clients, true) {
             return true;
         }
-        let Some(me) = self.weak().upgrade() else { return false };
+        drop(link_state);
+        let Some(me) = self.me.upgrade() else { return false };
         let listeners = listeners.clone();
         let mut expiry = self.system.sleep_until(after(self.system.settings().hook_time_max));
         let stop = async move {
             let drained = poll_fn(|cx| match listeners.poll_drained(life, cx.waker()) {
-                Poll::Pending => expiry.as_mut().poll(cx).map(Some),
+                Poll::Pending => expiry.as_mut().poll(cx),
                 drained => drained,
             });
-            if drained.await.is_some() {
-                let link_state = listeners.link_state();
-                if link_state.life == life {
-                    me.0.stop_present_state(link_state);
-                }
+            drained.await;
+            let link_state = listeners.link_state();
+            if link_state.life == life {
+                me.stop_present_state(link_state);
             }
         };
         if self.system.execute(Box::pin(stop)).is_err() {
@@ -245,11 +238,7 @@ impl<S: ActorSystem> ActorCell<S> {
         }
         for (id, client) in clients {
             match client {
-                LinkedActor::Here(local) => {
-                    if let Some(local) = local.upgrade() {
-                        local.stop();
-                    }
-                }
+                LinkedActor::Here(local) => local.upgrade().iter().for_each(AnyLocal::stop),
                 LinkedActor::Elsewhere(_) => self.system.remote_stop(&id),
             }
         }

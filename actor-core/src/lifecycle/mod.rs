@@ -4,7 +4,6 @@ pub(crate) mod construct;
 pub(crate) mod context;
 pub(crate) mod draining;
 pub(crate) mod end_listeners;
-pub(crate) mod ending;
 pub(crate) mod hooks;
 pub(crate) mod inputs;
 pub(crate) mod kill;

@@ -8,7 +8,6 @@ use crate::{
         ActorCell,
         mailbox::{LongRun, Seen},
     },
-    lifecycle::end_listeners::LinkState,
 };
 
 /// Describes an actor, with at most `waiting_max` of the calls that wait for it. Links are listed only if there is room
@@ -19,7 +18,7 @@ pub(crate) fn look<S: ActorSystem>(cell: &ActorCell<S>, waiting_max: usize) -> A
         add_latest(&mut seen, &cell.methods());
     }
     let links = cell.listeners.get().filter(|_| waiting_max > 0);
-    describe(seen, links.map(|links| LinkState::ids(&links.link_state())).unwrap_or_default())
+    describe(seen, links.map(|links| links.link_state().links.entries.keys().cloned().collect()).unwrap_or_default())
 }
 
 /// Adds the method that began last as the one that runs.
