@@ -24,7 +24,7 @@ use crate::{
         estimate::{Estimate, RunMode, is_sample},
         round::{hand_off_queue, keep_order},
         turns::TURN_MAX,
-        yielding::LongMethod,
+        yielding::begin_long_method,
     },
 };
 
@@ -216,7 +216,7 @@ impl<S: ActorSystem> ActorCell<S> {
     #[inline(never)]
     fn run_apart(self: &Arc<Self>, state: Box<CellState<S>>, first: Envelope<S>, estimate: Estimate) -> Ran<S> {
         let _hand_off = if estimate.may_be_long() { hand_off_queue(&self.system, estimate.nanos > 0) } else { None };
-        let _method = (estimate.mode == RunMode::Schedule).then(LongMethod::begin);
+        let _method = (estimate.mode == RunMode::Schedule).then(begin_long_method);
         match first {
             Envelope::Message(message) => {
                 self.run_message(state, message, self.mode_of(Some(message.method), estimate))

@@ -19,7 +19,7 @@ use crate::{
         pool::{Ready, waited},
         round::{collect, hand_off_queue, keep_order},
         turns::{TURN_MAX, UNKNOWN_NANOS},
-        yielding::{LongMethod, workers},
+        yielding::{begin_long_method, workers},
     },
 };
 
@@ -216,7 +216,7 @@ impl<S: ActorSystem> Suspended<S> {
     fn go_on(&mut self, waker: &Waker) -> u32 {
         let (mut nanos, mut cx) = (0_u32, TaskContext::from_waker(waker));
         loop {
-            let _method = (!self.may_park()).then(LongMethod::begin);
+            let _method = (!self.may_park()).then(begin_long_method);
             let Some(rest) = &mut self.rest else { break };
             let (began, waited_before) = (now(), waited());
             let (polled, has_yielded) = notice_yield(|| rest.as_mut().poll(&mut cx));

@@ -7,7 +7,7 @@ use std::{
     task::{Poll, Waker},
 };
 
-use actor_wire::lock;
+use actor_wire::{OnDrop, lock};
 
 use crate::call::frame::{as_stored_method, in_stored_method, in_unloading};
 
@@ -66,14 +66,8 @@ pub(crate) struct OpenChange(Option<PendingChange>);
 impl OpenChange {
     /// Runs a part of the method.
     pub(crate) fn during<R>(&mut self, run: impl FnOnce() -> R) -> R {
-        struct LeaveChange<'a>(&'a mut Option<PendingChange>);
-        impl Drop for LeaveChange<'_> {
-            fn drop(&mut self) {
-                *self.0 = CURRENT.replace(self.0.take());
-            }
-        }
         self.0 = CURRENT.replace(self.0.take());
-        let _leave = LeaveChange(&mut self.0);
+        let _leave = OnDrop(|| self.0 = CURRENT.replace(self.0.take()));
         as_stored_method(run)
     }
 

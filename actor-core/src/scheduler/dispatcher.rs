@@ -7,9 +7,7 @@
 use std::{
     cell::Cell,
     collections::VecDeque,
-    fmt,
-    future::poll_fn,
-    io,
+    fmt, io,
     mem::ManuallyDrop,
     pin::Pin,
     sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError},
@@ -18,23 +16,19 @@ use std::{
 };
 
 use actor_wire::{OnDrop, lock, now, try_lock, wake};
-use tokio::{runtime::Handle, task::AbortHandle};
+use tokio::{runtime::Handle, sync::oneshot, task::AbortHandle};
 
 use super::{
     abandon::abandon,
     budget::has_budget_remaining,
     future_set::FutureSet,
     inline::begin_to_run,
-    pool::{Executor, Pool, Ready},
+    pool::{Pool, Ready},
     turns::{NEWEST_FIRST, OVERHEAD, ROUND_MAX, STRETCH, STRETCHES_MAX, UNKNOWN_NANOS},
 };
 use crate::{
-    BoxFuture, CancelToken, Never, SystemError,
-    call::{
-        cancel::CancelOnDrop,
-        frame::as_method,
-        reply_cell::{ReplyCell, ReplyReceiver},
-    },
+    ActorSystem, BoxFuture, CancelToken, SystemError,
+    call::{cancel::CancelOnDrop, frame::as_method},
     wake_later,
 };
 
@@ -53,7 +47,7 @@ use crate::{
 ///
 #[doc = include_str!("../examples/dispatcher.md")]
 #[derive(Clone)]
-pub struct Dispatcher(Arc<Held>);
+pub struct Dispatcher(Arc<DispatcherHandle>);
 
 impl Dispatcher {
     /// Creates a dispatcher on the threads of the system that its actors live on. It can move from thread to thread.
@@ -108,7 +102,7 @@ impl Dispatcher {
             strand.drive(&driver);
         })?;
         let guard = close_with(&runtime, &shared);
-        Ok(Self(Arc::new(Held { shared, host: DispatcherHost::Thread(guard) })))
+        Ok(Self(Arc::new(DispatcherHandle { shared, host: DispatcherHost::Thread(guard) })))
     }
 
     /// Creates a dispatcher for methods that block, on the threads that tokio keeps for such work
@@ -125,36 +119,29 @@ impl Dispatcher {
         let runtime = Handle::try_current().map_err(io::Error::other)?;
         let shared = Arc::<DispatcherState>::default();
         let guard = close_with(&runtime, &shared);
-        Ok(Self(Arc::new(Held { shared, host: DispatcherHost::Pool(runtime, guard) })))
+        Ok(Self(Arc::new(DispatcherHandle { shared, host: DispatcherHost::Pool(runtime, guard) })))
     }
 
     /// Runs `future` on this dispatcher, as if it belonged to one of its actors. Cancels it if the returned future is
     /// dropped.
     pub(crate) async fn run<T: Send + 'static>(
         &self,
-        system: &dyn Executor,
-        mut future: BoxFuture<'static, T>,
+        system: &impl ActorSystem,
+        future: BoxFuture<'static, T>,
     ) -> Result<T, SystemError> {
-        let (cell, cancel) = (Arc::new(ReplyCell::<T, Never, SystemError>::new()), CancelToken::new());
-        let (result, given_up) = (cell.clone(), CancelOnDrop(cancel.clone()));
-        let dropped = cell.clone();
-        let unless_filled = OnDrop(move || dropped.fail(SystemError::ShuttingDown));
-        self.execute(
-            system,
-            Box::pin(async move {
-                let _unless_filled = unless_filled;
-                if let Some(output) = cancel.or_cancelled(future.as_mut()).await {
-                    result.fill(Ok(output));
-                }
-            }),
-        );
-        let output = poll_fn(|cx| cell.poll(cx.waker())).await;
-        drop(given_up);
-        output.map_err(SystemError::from)
+        let ((sender, output), cancel) = (oneshot::channel(), CancelToken::new());
+        let _given_up = CancelOnDrop(cancel.clone());
+        let task = async move {
+            if let Some(output) = cancel.or_cancelled(future).await {
+                let _ = sender.send(output);
+            }
+        };
+        self.execute(system, Box::pin(task));
+        output.await.map_err(|_| SystemError::ShuttingDown)
     }
 
     fn at(host: DispatcherHost) -> Self {
-        Self(Arc::new(Held { shared: Arc::default(), host }))
+        Self(Arc::new(DispatcherHandle { shared: Arc::default(), host }))
     }
 
     /// Returns `true` if the current thread is running an actor of this dispatcher.
@@ -165,21 +152,17 @@ impl Dispatcher {
 
     /// Enters the dispatcher on this thread, if none of its actors runs and it is not tied to a thread or runtime.
     pub(crate) fn try_enter(&self) -> Option<Entered<'_>> {
-        if !matches!(self.0.host, DispatcherHost::System) {
-            return None;
-        }
-        let turn = try_lock(&self.0.shared.turn)?;
-        Some(Entered { _current: Current::enter(self.0.shared.address()), _turn: turn })
+        if matches!(self.0.host, DispatcherHost::System) { self.0.shared.try_enter() } else { None }
     }
 
     /// Has the strand poll `task`. The task is dropped if there is no strand to poll it.
-    pub(crate) fn execute(&self, system: &dyn Executor, task: BoxFuture<'static, ()>) {
+    pub(crate) fn execute(&self, system: &impl ActorSystem, task: BoxFuture<'static, ()>) {
         self.add(system, Task::Future(task));
     }
 
     /// Has the strand run `ready`.
     #[inline]
-    pub(crate) fn submit(&self, system: &dyn Executor, ready: Box<dyn Ready>) {
+    pub(crate) fn submit(&self, system: &impl ActorSystem, ready: Box<dyn Ready>) {
         if TAKES_NEXT.get() == self.0.shared.address() {
             TAKES_NEXT.replace(0);
             NEXT.replace(Some(ManuallyDrop::new(ready)));
@@ -188,7 +171,7 @@ impl Dispatcher {
         self.add(system, Task::Ready(ready));
     }
 
-    fn add(&self, system: &dyn Executor, task: Task) {
+    fn add(&self, system: &impl ActorSystem, task: Task) {
         let shared = &self.0.shared;
         let (driver, waker) = {
             let mut inbox = lock(&shared.inbox);
@@ -196,12 +179,12 @@ impl Dispatcher {
             let needs_driver = !inbox.is_driven && !matches!(self.0.host, DispatcherHost::Thread(_));
             inbox.is_driven |= needs_driver;
             let is_brief = matches!(self.0.host, DispatcherHost::Pool(..));
-            let pool = system.pool().filter(|_| matches!(self.0.host, DispatcherHost::System));
+            let pool = system.settings().pool.as_ref().filter(|_| matches!(self.0.host, DispatcherHost::System));
             (needs_driver.then(|| Strand::new(shared.clone(), is_brief, pool.cloned())), inbox.waker.take())
         };
         wake(waker);
         match (&self.0.host, driver) {
-            (DispatcherHost::System, Some(strand)) => system.spawn(Box::pin(strand)),
+            (DispatcherHost::System, Some(strand)) => drop(system.execute(Box::pin(strand))),
             (DispatcherHost::Runtime(runtime), Some(strand)) => drop(runtime.spawn(strand)),
             (DispatcherHost::Pool(runtime, _), Some(strand)) => {
                 let driver = runtime.clone();
@@ -234,7 +217,7 @@ impl fmt::Debug for Dispatcher {
 }
 
 /// Held by handles and actors, but not by the strand.
-struct Held {
+struct DispatcherHandle {
     shared: Arc<DispatcherState>,
     host: DispatcherHost,
 }
@@ -248,7 +231,7 @@ enum DispatcherHost {
     Pool(Handle, AbortHandle),
 }
 
-impl Drop for Held {
+impl Drop for DispatcherHandle {
     fn drop(&mut self) {
         if let DispatcherHost::Thread(guard) | DispatcherHost::Pool(_, guard) = &self.host {
             guard.abort();
@@ -281,8 +264,15 @@ fn close_with(runtime: &Handle, shared: &Arc<DispatcherState>) -> AbortHandle {
 
 /// While this value exists, this thread runs an actor of a dispatcher, and no other thread does.
 pub(crate) struct Entered<'a> {
-    _current: Current,
-    _turn: MutexGuard<'a, ()>,
+    /// What [`CURRENT`] was before.
+    outer: usize,
+    _turn: Option<MutexGuard<'a, ()>>,
+}
+
+impl Drop for Entered<'_> {
+    fn drop(&mut self) {
+        CURRENT.set(self.outer);
+    }
 }
 
 /// Shared by the strand and the threads that give it tasks.
@@ -314,6 +304,12 @@ struct Inbox {
 }
 
 impl DispatcherState {
+    /// Enters the dispatcher on this thread, if none of its actors runs.
+    fn try_enter(&self) -> Option<Entered<'_>> {
+        let turn = try_lock(&self.turn)?;
+        Some(Entered { outer: CURRENT.replace(self.address()), _turn: Some(turn) })
+    }
+
     fn change(&self, change: impl FnOnce(&mut Inbox)) {
         let waker = {
             let mut inbox = lock(&self.inbox);
@@ -429,13 +425,12 @@ impl Future for Strand {
     fn poll(mut self: Pin<&mut Self>, cx: &mut TaskContext<'_>) -> Poll<()> {
         let this = &mut *self;
         let shared = this.shared.clone();
-        let Some(_turn) = try_lock(&shared.turn) else {
+        let Some(_entered) = shared.try_enter() else {
             // Another thread runs a short method, which is about to end. Do not block on it: it may take longer than
             // expected.
             cx.waker().wake_by_ref();
             return Poll::Pending;
         };
-        let _current = Current::enter(shared.address());
         // Messages between its own actors must not wake the strand: it decides below how to go on.
         let _waker = lock(&shared.inbox).waker.take();
         begin_to_run(this.pool.as_deref(), cx.waker());
@@ -471,8 +466,8 @@ impl Drop for Strand {
         }
         // A runtime that has been shut down drops the strand on the thread that tried to spawn it. That thread may hold
         // the turn already.
-        let _turn = (CURRENT.get() != self.shared.address()).then(|| lock(&self.shared.turn));
-        let _current = Current::enter(self.shared.address());
+        let turn = (CURRENT.get() != self.shared.address()).then(|| lock(&self.shared.turn));
+        let _entered = Entered { outer: CURRENT.replace(self.shared.address()), _turn: turn };
         self.activities = FutureSet::new();
         lock(&self.shared.inbox).is_driven = false;
         self.shared.abandon();
@@ -506,21 +501,4 @@ thread_local! {
     static TAKES_NEXT: Cell<usize> = const { Cell::new(0) };
     /// The actor that the strand runs next, without its queue. Empty between turns, so it needs no destructor.
     static NEXT: Cell<Option<ManuallyDrop<Box<dyn Ready>>>> = const { Cell::new(None) };
-}
-
-/// While this value exists, this thread runs an actor of a dispatcher.
-struct Current {
-    outer: usize,
-}
-
-impl Current {
-    fn enter(address: usize) -> Self {
-        Self { outer: CURRENT.replace(address) }
-    }
-}
-
-impl Drop for Current {
-    fn drop(&mut self) {
-        CURRENT.set(self.outer);
-    }
 }

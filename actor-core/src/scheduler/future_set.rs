@@ -9,8 +9,8 @@ use super::woken_queue::{KeyWaker, WokenQueue};
 
 /// A set of members that knows which of them were woken.
 pub(crate) struct FutureSet<T> {
-    places: Vec<FutureSlot<T>>,
-    /// The places without a member.
+    slots: Vec<FutureSlot<T>>,
+    /// The slots without a member.
     free: Vec<usize>,
     queue: Arc<WokenQueue>,
 }
@@ -23,12 +23,12 @@ struct FutureSlot<T> {
 
 impl<T> FutureSet<T> {
     pub(crate) fn new() -> Self {
-        Self { places: Vec::new(), free: Vec::new(), queue: Arc::default() }
+        Self { slots: Vec::new(), free: Vec::new(), queue: Arc::default() }
     }
 
     /// Returns the number of members.
     pub(crate) fn len(&self) -> usize {
-        self.places.len() - self.free.len()
+        self.slots.len() - self.free.len()
     }
 
     /// Has `waker` woken when a member is. Returns how many members were woken already.
@@ -42,37 +42,37 @@ impl<T> FutureSet<T> {
     }
 
     /// Reserves a place for a new member, and returns the waker for it.
-    pub(crate) fn reserve(&mut self) -> (Reserved, Waker) {
+    pub(crate) fn reserve(&mut self) -> (SlotIndex, Waker) {
         let place = self.free.pop().unwrap_or_else(|| {
-            self.places.push(FutureSlot { member: None, waker: self.queue.waker(self.places.len() as u64) });
-            self.places.len() - 1
+            self.slots.push(FutureSlot { member: None, waker: self.queue.waker(self.slots.len() as u64) });
+            self.slots.len() - 1
         });
-        (Reserved(place), Waker::from(self.places[place].waker.clone()))
+        (SlotIndex(place), Waker::from(self.slots[place].waker.clone()))
     }
 
     /// Puts a member in the place that was reserved for it, or frees the place if there is none.
-    pub(crate) fn settle(&mut self, Reserved(place): Reserved, member: Option<T>) {
+    pub(crate) fn settle(&mut self, SlotIndex(place): SlotIndex, member: Option<T>) {
         match member {
-            Some(member) => self.places[place].member = Some(member),
+            Some(member) => self.slots[place].member = Some(member),
             None => self.free.push(place),
         }
     }
 
     /// Takes out the next member that was woken. Give it back with `settle`.
-    pub(crate) fn next_woken(&mut self) -> Option<(T, Reserved, Waker)> {
+    pub(crate) fn next_woken(&mut self) -> Option<(T, SlotIndex, Waker)> {
         loop {
             let place = self.queue.pop()? as usize;
-            let Some(FutureSlot { member, waker }) = self.places.get_mut(place) else { continue };
+            let Some(FutureSlot { member, waker }) = self.slots.get_mut(place) else { continue };
             let waker = waker.for_poll();
             if let Some(member) = member.take() {
-                return Some((member, Reserved(place), waker));
+                return Some((member, SlotIndex(place), waker));
             }
         }
     }
 }
 
 /// The place of a member that is being polled.
-pub(crate) struct Reserved(usize);
+pub(crate) struct SlotIndex(usize);
 
 #[cfg(all(test, not(loom)))]
 mod tests {
@@ -114,7 +114,7 @@ mod tests {
         assert!(futures.next_woken().is_none());
         let (place, _) = futures.reserve();
         futures.settle(place, Some(2));
-        assert_eq!((futures.len(), futures.places.len()), (1, 1));
+        assert_eq!((futures.len(), futures.slots.len()), (1, 1));
         late.wake();
         assert_eq!(futures.next_woken().unwrap().0, 2);
     }

@@ -19,7 +19,6 @@ use actor_wire::lock;
 use tokio::runtime::Id;
 
 use super::{cohort::Cohort, parking::ParkedList, shelf::Shelf};
-use crate::BoxFuture;
 
 /// How long a system's work stays on one thread after two threads have been in each other's way. Actors that keep
 /// calling one actor are faster on one thread.
@@ -58,13 +57,6 @@ pub(crate) trait Ready: Send {
 
     /// Gives the work up, because there is no runtime to run it.
     fn abandon(self: Box<Self>);
-}
-
-/// An actor system, as far as a dispatcher needs it.
-pub(crate) trait Executor: Sync {
-    fn pool(&self) -> Option<&Arc<Pool>>;
-    /// Runs a task. Without a runtime, it is dropped.
-    fn spawn(&self, task: BoxFuture<'static, ()>);
 }
 
 /// Ready work, the oldest first.

@@ -11,7 +11,7 @@ use actor_wire::wake;
 use crate::cell::sync::{AtomicBool, Mutex, Ordering, lock};
 
 /// The keys of the futures that one task has to poll.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct WokenQueue(Mutex<Woken>);
 
 #[derive(Debug, Default)]
@@ -28,12 +28,6 @@ pub struct KeyWaker {
     key: u64,
     is_queued: AtomicBool,
     queue: Arc<WokenQueue>,
-}
-
-impl Default for WokenQueue {
-    fn default() -> Self {
-        Self(Mutex::new(Woken::default()))
-    }
 }
 
 impl WokenQueue {

@@ -12,7 +12,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use actor_wire::{lock, now};
+use actor_wire::{OnDrop, lock, now};
 use tokio::runtime::{Handle, Id, RuntimeFlavor};
 
 /// How long a task may go on making calls after it has used up its budget.
@@ -119,21 +119,10 @@ pub fn wake_yielded_on(runtime: &Handle) {
     threads.iter().for_each(|yielded| yielded.wake_all());
 }
 
-/// While this value exists, this thread runs a method that has not proved short.
-pub(crate) struct LongMethod {
-    outer: bool,
-}
-
-impl LongMethod {
-    pub(crate) fn begin() -> Self {
-        Self { outer: MAY_BE_LONG.replace(true) }
-    }
-}
-
-impl Drop for LongMethod {
-    fn drop(&mut self) {
-        MAY_BE_LONG.set(self.outer);
-    }
+/// Notes that this thread runs a method that has not proved short, until the result is dropped.
+pub(crate) fn begin_long_method() -> OnDrop<impl FnMut()> {
+    let outer = MAY_BE_LONG.replace(true);
+    OnDrop(move || MAY_BE_LONG.set(outer))
 }
 
 /// Lets another thread run the task that was just woken, if this one runs a method that may take long.

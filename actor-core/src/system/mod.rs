@@ -26,7 +26,6 @@ use crate::{
     ActorIdentity, BoxFuture, CallError, DeadLetter, InvocationDecoder, InvocationEncoder, LinkSignal, MethodInfo,
     OnceNumbers, RemoteCall, Reply, ResultHandler, Settings, Statistics, SystemError, SystemFailure, Terminated,
     catch_panic,
-    scheduler::pool::{Executor, Pool},
 };
 
 /// A guard that a reference to a remote actor keeps until its last clone is dropped: see [`ActorSystem::hold`].
@@ -255,16 +254,6 @@ pub trait ActorSystem: Clone + Send + Sync + 'static {
     fn hold(&self, id: &Self::ActorId) -> Option<Hold> {
         let _ = id;
         None
-    }
-}
-
-impl<S: ActorSystem> Executor for S {
-    fn pool(&self) -> Option<&Arc<Pool>> {
-        self.settings().pool.as_ref()
-    }
-
-    fn spawn(&self, task: BoxFuture<'static, ()>) {
-        drop(self.execute(task));
     }
 }
 
