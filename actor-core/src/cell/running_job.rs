@@ -1,13 +1,14 @@
 //! A running job: its frame, its caller, and what can end it early.
 
 use std::{
+    collections::BTreeSet,
     pin::Pin,
-    sync::Arc,
+    sync::{Arc, Mutex},
     task::{Context as TaskContext, Poll},
     time::{Duration, Instant},
 };
 
-use actor_wire::now;
+use actor_wire::{lock, now};
 use tracing::Span;
 
 use super::{ActorCell, JobEnd, JobHead, mailbox::LongRun};
@@ -23,7 +24,7 @@ use crate::{
         trace::spans_are_wanted,
     },
     scheduler::estimate::RunMode,
-    statistics::{Calling, warnings::Warnings},
+    statistics::Calling,
 };
 
 /// A job that has begun. It has to be [ended](Self::end).
@@ -460,8 +461,9 @@ pub(super) fn note_running(system: &impl ActorSystem, method: Option<&'static Me
 
 #[cold]
 fn warn_of_cut(system: &impl ActorSystem, method: &'static MethodInfo) {
-    static WITHOUT_STATISTICS: Warnings = Warnings::new();
-    if system.statistics().map_or(&WITHOUT_STATISTICS, |statistics| &statistics.cut_methods).is_first(method) {
+    static WITHOUT_STATISTICS: Mutex<BTreeSet<u64>> = Mutex::new(BTreeSet::new());
+    let warned = system.statistics().map_or(&WITHOUT_STATISTICS, |statistics| &statistics.cut_methods);
+    if lock(warned).insert(method.hash()) {
         tracing::warn!(
             target: "distributed_actor",
             "`{}` takes `&mut self`, and was cut short at an await because its caller gave up, so its actor may be half \

@@ -1,13 +1,12 @@
 //! Which types of actors call which others.
 
-use std::{cell::Cell, collections::BTreeMap, sync::Mutex};
-
-use actor_wire::{lock, try_lock};
+use std::{cell::Cell, collections::BTreeMap};
 
 use crate::{MethodInfo, NodeId};
 
 thread_local! {
-    static CALLER: Cell<CallOrigin> = const { Cell::new(CallOrigin::Outside) };
+    /// Where a call comes from that this thread makes now. Methods are known only while a tool wants to know them.
+    pub(super) static CALLER: Cell<CallOrigin> = const { Cell::new(CallOrigin::Outside) };
 }
 
 /// The maximum number of pairs of methods that a thread tells apart.
@@ -17,10 +16,7 @@ const CALLS_PER_CHECK: u32 = 256;
 
 /// Counts the calls of one thread by caller and callee.
 #[derive(Default)]
-pub(super) struct Flows(Mutex<FlowCounts>);
-
-#[derive(Default)]
-struct FlowCounts {
+pub(super) struct FlowCounts {
     /// The number of the recording that the counts belong to.
     recording: u64,
     calls: BTreeMap<Pair, FlowTotals>,
@@ -44,52 +40,27 @@ pub struct FlowTotals {
     pub calls: u64,
 }
 
-impl FlowTotals {
-    pub(super) fn first(from: &'static str, to: &'static MethodInfo, node: Option<NodeId>) -> Self {
-        Self { from, to, node, calls: 1 }
-    }
-
-    fn pair(&self) -> Pair {
-        (self.from.as_ptr().addr(), self.to.hash(), self.node)
-    }
-}
-
-impl Flows {
-    /// Counts a call, unless a reader holds the lock. Returns whether it is time to check if flows are still wanted.
-    pub(super) fn try_count(&self, recording: u64, flow: &FlowTotals) -> Option<bool> {
-        Some(try_lock(&self.0)?.count(recording, flow))
-    }
-
-    pub(super) fn count(&self, recording: u64, flow: &FlowTotals) -> bool {
-        lock(&self.0).count(recording, flow)
+impl FlowCounts {
+    /// Counts a call. Returns `true` if it is time to check whether flows are still wanted.
+    pub(super) fn count(&mut self, recording: u64, flow: FlowTotals) -> bool {
+        if self.recording != recording {
+            *self = Self { recording, ..Self::default() };
+        }
+        let pair = (flow.from.as_ptr().addr(), flow.to.hash(), flow.node);
+        if let Some(known) = self.calls.get_mut(&pair) {
+            known.calls += 1;
+        } else if self.calls.len() < FLOWS_MAX {
+            self.calls.insert(pair, flow);
+        }
+        self.unchecked = (self.unchecked + 1) % CALLS_PER_CHECK;
+        self.unchecked == 0
     }
 
     /// Adds the counts of a recording to `sums`.
     pub(super) fn add_to(&self, recording: u64, sums: &mut BTreeMap<Pair, FlowTotals>) {
-        let state = lock(&self.0);
-        for (pair, flow) in state.calls.iter().filter(|_| state.recording == recording) {
+        for (pair, flow) in self.calls.iter().filter(|_| self.recording == recording) {
             sums.entry(*pair).and_modify(|sum| sum.calls += flow.calls).or_insert_with(|| flow.clone());
         }
-    }
-}
-
-impl FlowCounts {
-    fn count(&mut self, recording: u64, flow: &FlowTotals) -> bool {
-        if self.recording != recording {
-            *self = Self { recording, ..Self::default() };
-        }
-        let pair = flow.pair();
-        if let Some(known) = self.calls.get_mut(&pair) {
-            known.calls += 1;
-        } else if self.calls.len() < FLOWS_MAX {
-            self.calls.insert(pair, flow.clone());
-        }
-        self.unchecked += 1;
-        let is_due = self.unchecked >= CALLS_PER_CHECK;
-        if is_due {
-            self.unchecked = 0;
-        }
-        is_due
     }
 }
 
@@ -117,9 +88,4 @@ impl Drop for Calling {
     fn drop(&mut self) {
         CALLER.set(self.0);
     }
-}
-
-/// Returns where a call comes from that this thread makes now. Methods are known only while a tool wants to know them.
-pub(crate) fn caller() -> CallOrigin {
-    CALLER.get()
 }

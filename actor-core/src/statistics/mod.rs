@@ -10,10 +10,9 @@ mod recent;
 mod supervisors;
 mod table;
 mod thread;
-pub(crate) mod warnings;
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     fmt,
     sync::{
         Mutex, OnceLock,
@@ -34,13 +33,13 @@ pub use self::{
 };
 use self::{
     durations::Reported,
-    flows::caller,
+    flows::CALLER,
     recent::Recent,
     table::{MethodCounters, Table},
     thread::THREADS_MAX,
 };
 use crate::{ExitReason, MethodInfo, NodeId, SystemError};
-use actor_wire::{lock, now};
+use actor_wire::{lock, now, try_lock};
 
 /// How long errors of methods are recorded after a tool has asked for them.
 const WATCHED_TIME: Duration = Duration::from_secs(60);
@@ -67,8 +66,8 @@ pub struct Statistics {
     supervisors: Supervisors,
     /// Replies whose callers had given up.
     late_replies: AtomicU64,
-    /// The methods that were cut short without having chosen that.
-    pub(crate) cut_methods: warnings::Warnings,
+    /// The hashes of the methods that were cut short without having chosen that.
+    pub(crate) cut_methods: Mutex<BTreeSet<u64>>,
     begun: Instant,
     /// Milliseconds after `begun` until which errors of methods are recorded.
     watched_until: AtomicU64,
@@ -169,7 +168,7 @@ impl Statistics {
 
     /// Records a failed call or message without counting it.
     pub fn note_failure<I: Shown>(&self, actor: &I, method: &str, one_way: bool, error: &dyn Fn() -> String) {
-        self.failures.push(now(), |at| FailureEvent {
+        self.failures.push(|at| FailureEvent {
             at,
             actor: Box::new(actor.clone()),
             method: method.into(),
@@ -183,12 +182,7 @@ impl Statistics {
         if !reason.is_normal() {
             *lock(&self.failed_actors).entry(actor_type).or_default() += 1;
         }
-        self.exits.push(now(), |at| ExitEvent {
-            at,
-            actor: Box::new(actor.clone()),
-            actor_type,
-            reason: reason.clone(),
-        });
+        self.exits.push(|at| ExitEvent { at, actor: Box::new(actor.clone()), actor_type, reason: reason.clone() });
     }
 
     /// Counts a call or a message from the running method to another one, if a tool wants to know. `node` is `None` for
@@ -216,16 +210,16 @@ impl Statistics {
 
     #[inline(never)]
     fn record_flow(&self, recording: u64, to: &'static MethodInfo, node: Option<NodeId>) {
-        let from = match caller() {
+        let from = match CALLER.get() {
             CallOrigin::Method(method) => method.name(),
             CallOrigin::Outside => "",
             CallOrigin::Peer => return,
         };
-        let flow = FlowTotals::first(from, to, node);
         let own = self.own_table().or_else(|| self.make_own_table());
         // A reader may look at this thread's flows. The call does not wait for it.
-        let is_due = own.and_then(|table| table.flows.try_count(recording, &flow));
-        let is_due = is_due.unwrap_or_else(|| self.shared.flows.count(recording, &flow));
+        let flows = own.and_then(|table| try_lock(&table.flows));
+        let is_due =
+            flows.unwrap_or_else(|| lock(&self.shared.flows)).count(recording, FlowTotals { from, to, node, calls: 1 });
         if is_due && !self.is_watched() {
             self.recording.store(0, Ordering::Relaxed);
         }
@@ -269,7 +263,7 @@ impl Statistics {
     pub fn flows(&self) -> Vec<FlowTotals> {
         let (recording, mut sums) = (self.recording.load(Ordering::Relaxed), BTreeMap::new());
         if recording != 0 {
-            self.all_tables().for_each(|table| table.flows.add_to(recording, &mut sums));
+            self.all_tables().for_each(|table| lock(&table.flows).add_to(recording, &mut sums));
         }
         sums.into_values().collect()
     }
@@ -291,7 +285,7 @@ impl Statistics {
     }
 
     pub(crate) fn start_failed(&self, actor: String, error: SystemError) {
-        self.start_failures.push(now(), |_| (actor, error));
+        self.start_failures.push(|_| (actor, error));
     }
 
     /// Returns the error for a call of this actor, if it is one of the latest that could not start. Callers on other
@@ -319,18 +313,17 @@ impl Statistics {
     }
 
     fn table(&self) -> &Table {
-        self.own_table().or_else(|| self.make_own_table()).unwrap_or(&self.shared)
+        self.make_own_table().unwrap_or(&self.shared)
     }
 
     #[inline]
     fn own_table(&self) -> Option<&Table> {
-        self.tables.get(thread::place())?.get().map(|table| &**table)
+        self.tables.get(thread::number())?.get().map(|table| &**table)
     }
 
     /// Returns the table of this thread, and creates it if necessary. `None` if the thread has to share one.
     fn make_own_table(&self) -> Option<&Table> {
-        let table = self.tables.get(thread::take_place())?.get_or_init(Box::default);
-        Some(table)
+        Some(self.tables.get(thread::take_number())?.get_or_init(Box::default))
     }
 
     /// Notes which method runs, if a tool records the calls between actors. The result has to live until it ends.
@@ -369,7 +362,7 @@ impl Default for Statistics {
             recordings: AtomicU64::new(0),
             supervisors: Supervisors::default(),
             late_replies: AtomicU64::new(0),
-            cut_methods: warnings::Warnings::new(),
+            cut_methods: Mutex::default(),
             begun: now(),
             watched_until: AtomicU64::new(0),
         }

@@ -7,7 +7,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use actor_wire::lock;
+use actor_wire::{lock, now};
 
 use crate::ExitReason;
 
@@ -51,7 +51,8 @@ pub struct FailureEvent {
 pub(super) struct Recent<T>(Mutex<VecDeque<(Instant, T)>>);
 
 impl<T> Recent<T> {
-    pub(super) fn push(&self, now: Instant, make: impl FnOnce(Instant) -> T) {
+    pub(super) fn push(&self, make: impl FnOnce(Instant) -> T) {
+        let now = now();
         let oldest = lock(&self.0).get(EVENTS_MAX - 1).map(|(at, _)| *at);
         if oldest.is_some_and(|at| now.saturating_duration_since(at) < Duration::from_secs(1)) {
             return;

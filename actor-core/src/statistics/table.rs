@@ -3,14 +3,14 @@
 use std::{
     collections::BTreeMap,
     sync::{
-        OnceLock,
+        Mutex, OnceLock,
         atomic::{AtomicU64, Ordering::Relaxed},
     },
 };
 
 use super::{
     errors::Errors,
-    flows::Flows,
+    flows::FlowCounts,
     latency::{CallSide, LATENCY_BUCKETS, Measured, bucket_of},
 };
 use crate::MethodInfo;
@@ -24,7 +24,7 @@ const ENTRIES: usize = 64;
 pub(super) struct Table {
     entries: [MethodCounters; ENTRIES],
     next: OnceLock<Box<Table>>,
-    pub(super) flows: Flows,
+    pub(super) flows: Mutex<FlowCounts>,
     pub(super) errors: Errors,
 }
 
@@ -157,7 +157,7 @@ impl Default for Table {
         Self {
             entries: std::array::from_fn(|_| MethodCounters::default()),
             next: OnceLock::new(),
-            flows: Flows::default(),
+            flows: Mutex::default(),
             errors: Errors::default(),
         }
     }

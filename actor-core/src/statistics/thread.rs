@@ -5,60 +5,52 @@ use std::{cell::Cell, sync::Mutex};
 use actor_wire::lock;
 
 /// The maximum number of threads with counters of their own. Further ones share some.
-pub(super) const THREADS_MAX: usize = 128;
+pub(super) const THREADS_MAX: usize = u128::BITS as usize;
 
 /// The number of a thread that has none.
 const NONE: usize = usize::MAX;
 
 thread_local! {
     /// This thread's number. Without a destructor, reading it takes one instruction.
-    static PLACE: Cell<usize> = const { Cell::new(NONE) };
+    static NUMBER: Cell<usize> = const { Cell::new(NONE) };
     /// Gives the number back when the thread ends.
     static LEASE: Lease = const { Lease };
 }
 
-/// Numbers that threads have given back, and the first one that was never taken.
-struct Places {
-    free: Vec<usize>,
-    next: usize,
-}
-
-static PLACES: Mutex<Places> = Mutex::new(Places { free: Vec::new(), next: 0 });
+/// One bit for each number that a thread has.
+static TAKEN: Mutex<u128> = Mutex::new(0);
 
 struct Lease;
 
 impl Drop for Lease {
     fn drop(&mut self) {
         // Calls that other destructors of this thread make use the shared counters.
-        let place = PLACE.replace(NONE);
-        if place != NONE {
-            lock(&PLACES).free.push(place);
+        let number = NUMBER.replace(NONE);
+        if number != NONE {
+            *lock(&TAKEN) &= !(1 << number);
         }
     }
 }
 
 /// Returns this thread's number, or one that no table has.
 #[inline]
-pub(super) fn place() -> usize {
-    PLACE.get()
+pub(super) fn number() -> usize {
+    NUMBER.get()
 }
 
 /// Returns this thread's number, and takes one if necessary. The lock also shows the counts of the last thread with this
 /// number to this one.
-pub(super) fn take_place() -> usize {
-    let known = PLACE.get();
+pub(super) fn take_number() -> usize {
+    let known = NUMBER.get();
     // Registers the destructor. Fails if the thread is ending.
     if known != NONE || LEASE.try_with(|_| ()).is_err() {
         return known;
     }
-    let mut places = lock(&PLACES);
-    let place = places.free.pop().or_else(|| {
-        let next = places.next;
-        (next < THREADS_MAX).then(|| {
-            places.next += 1;
-            next
-        })
-    });
-    PLACE.set(place.unwrap_or(NONE));
-    PLACE.get()
+    let mut taken = lock(&TAKEN);
+    let free = taken.trailing_ones() as usize;
+    if free < THREADS_MAX {
+        *taken |= 1 << free;
+        NUMBER.set(free);
+    }
+    NUMBER.get()
 }
