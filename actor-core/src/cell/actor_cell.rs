@@ -15,8 +15,6 @@ use crate::{
     call::{
         enqueue::Stop,
         frame::{MethodKind, OpensScope},
-        parts::Purpose,
-        reply_cell::ReplyReceiver,
         scope::Named,
     },
     lifecycle::{
@@ -206,12 +204,6 @@ impl<S: ActorSystem> ActorCell<S> {
             let is_same_state = listeners.link_state().life == life;
             if is_same_state { actor.on_terminated(who, how) } else { nothing() }
         }));
-    }
-
-    /// Queues a job that does nothing, behind all others. A pending method is polled again.
-    pub(crate) fn mark(&self, answer: Arc<dyn ReplyReceiver>) {
-        self.notify(Job::empty(answer).meant_as(Purpose::Mark));
-        self.mailbox.wake_running();
     }
 
     pub(crate) fn has_ended(&self) -> bool {

@@ -23,7 +23,7 @@ use super::{
 };
 use crate::{
     ActorSystem, BoxFuture, Context, DecodeContext, DistributedActor, Exit, ExitReason, IdOf, Local, MethodInfo, Never,
-    OnceId, OnceReply, Outcome, Presence, SpawnOptions, SystemError, WeakLocal,
+    OnceId, OnceReply, Outcome, Presence, SpawnOptions, SystemError,
     call::{
         enqueue::Stop,
         frame::as_unloading,
@@ -270,8 +270,8 @@ async fn load<A: DistributedActor>(mut loading: Loading<A>) {
     loading.has_state = Some(loaded.is_ok());
     match loaded {
         Ok(actor) => {
-            let me = WeakLocal(cell.me.clone(), None);
-            let mut context = Context::of_entity(cell.system.clone(), cell.id.clone(), me);
+            let mut context = Context::of_cell(&cell);
+            context.can_move = true;
             // Calls that were set aside may wait for what the hook does.
             let is_unstarted = A::HAS_ON_START && stored.storage.is_deleted() && !cell.mailbox.has_aside();
             context.is_unstarted = is_unstarted;

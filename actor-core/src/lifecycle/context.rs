@@ -11,8 +11,11 @@ use actor_wire::lock;
 
 use crate::{
     ActorRef, ActorSystem, AnyLocal, CallScope, Callable, CancelToken, Context, Exit, ExitReason, IdOf, Local,
-    MethodInfo, NodeId, Peer, Target, Termination, TraceParent, WeakLocal, call::enqueue::Stop, cell::CellCore,
-    push_and_tidy, system::SharedContext,
+    MethodInfo, NodeId, Peer, Target, Termination, TraceParent, WeakLocal,
+    call::enqueue::Stop,
+    cell::{ActorCell, CellCore},
+    push_and_tidy,
+    system::SharedContext,
 };
 
 impl<A: ?Sized + Callable> Context<A> {
@@ -30,11 +33,9 @@ impl<A: ?Sized + Callable> Context<A> {
         }
     }
 
-    /// Creates the context of an entity.
-    pub(crate) fn of_entity(system: A::System, id: IdOf<A>, me: WeakLocal<A>) -> Self {
-        let mut context = Self::new(system, id, me);
-        context.can_move = true;
-        context
+    /// Creates the context for the next state of a cell.
+    pub(crate) fn of_cell(cell: &ActorCell<A::System>) -> Self {
+        Self::new(cell.system.clone(), cell.id.clone(), WeakLocal(cell.me.clone(), None))
     }
 
     /// Creates the context of one of several interleaved calls, or of the actor's main work. It has its own scope and
@@ -46,21 +47,8 @@ impl<A: ?Sized + Callable> Context<A> {
         context
     }
 
-    fn shared(&self) -> &Arc<SharedContext<A::System>> {
+    pub(super) fn shared(&self) -> &Arc<SharedContext<A::System>> {
         self.shared.get_or_init(Arc::default)
-    }
-
-    pub(crate) fn has_children(&self) -> bool {
-        self.shared.get().is_some_and(|shared| shared.has_children())
-    }
-
-    /// Keeps a child actor alive for as long as this one lives.
-    pub(crate) fn keep_child(&self, child: AnyLocal<A::System>) {
-        if self.shared().keep_child(child)
-            && let Some(me) = self.me.upgrade()
-        {
-            me.0.show_children(self.shared());
-        }
     }
 
     /// Returns the exit reason, if the actor ends itself.
@@ -71,25 +59,16 @@ impl<A: ?Sized + Callable> Context<A> {
     /// Ends the actor for this reason, unless it is already ending for another one. Does not wait for its clients to
     /// stop.
     pub(crate) fn end(&self, reason: ExitReason) {
-        self.note_exit(reason);
+        self.shared().note_exit(reason);
         if let Some(me) = self.me.upgrade() {
             me.0.stop_itself(Stop::AfterCurrent);
         }
-    }
-
-    /// Records the exit reason, unless there already is one.
-    pub(crate) fn note_exit(&self, reason: ExitReason) {
-        self.shared().note_exit(reason);
     }
 
     /// Records that a hook panics. A hook is not called like a method, so `panicked` has no name to report afterwards.
     #[cold]
     pub(crate) fn panics_in(&self, hook: &'static str) {
         *lock(&self.shared().exit) = Some(panicked_in(hook));
-    }
-
-    pub(crate) fn me(&self) -> WeakLocal<A> {
-        self.me.clone()
     }
 
     /// Keeps a token, and cancels it when the actor ends.
@@ -213,7 +192,7 @@ impl<A: ?Sized + Callable> Context<A> {
         if let Some(me) = self.me.upgrade() {
             me.0.stop();
         } else if self.is_detached {
-            self.note_exit(ExitReason::new(Exit::Stopped, "it was stopped"));
+            self.shared().note_exit(ExitReason::new(Exit::Stopped, "it was stopped"));
         }
     }
 
@@ -253,7 +232,7 @@ impl<A: ?Sized + Callable> fmt::Debug for Context<A> {
     }
 }
 
-/// The actor's main work may have another context, and so keep alive what all contexts share.
+/// Tokens end here and not with `SharedContext`, which the context of the actor's main work may keep alive.
 impl<A: ?Sized + Callable> Drop for Context<A> {
     fn drop(&mut self) {
         if self.is_own
@@ -300,8 +279,8 @@ impl<S: ActorSystem> CellCore<S> {
 }
 
 impl<S: ActorSystem> SharedContext<S> {
-    /// Returns `true` if there is no other child.
-    fn keep_child(&self, child: AnyLocal<S>) -> bool {
+    /// Keeps a child actor alive for as long as this one lives. Returns `true` if there is no other child.
+    pub(super) fn keep_child(&self, child: AnyLocal<S>) -> bool {
         let mut children = lock(&self.children);
         push_and_tidy(&mut children, child, |child| !child.0.has_ended());
         children.len() == 1
@@ -336,12 +315,6 @@ impl<S: ActorSystem> SharedContext<S> {
     fn cancel_tokens(&self) {
         let tokens = lock(&self.tokens).take();
         tokens.iter().flatten().for_each(CancelToken::cancel);
-    }
-}
-
-impl<S: ActorSystem> Drop for SharedContext<S> {
-    fn drop(&mut self) {
-        self.cancel_tokens();
     }
 }
 

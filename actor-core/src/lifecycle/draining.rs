@@ -7,12 +7,12 @@ use std::{
     time::Duration,
 };
 
-use actor_wire::{after, now};
+use actor_wire::{OnDrop, after, now};
 
 use crate::{
     ActorRef, ActorSystem, AnyLocal, BoxFuture, Callable, SystemError, Termination,
-    call::{cancel::Latch, reply_cell::ReplyReceiver},
-    cell::ActorCell,
+    call::{cancel::Latch, parts::Purpose, reply_cell::ReplyReceiver},
+    cell::Job,
     yield_now,
 };
 
@@ -41,7 +41,7 @@ impl<A: ?Sized + Callable> ActorRef<A> {
         // Watch first: a watch sent after the request could arrive when the actor is already forgotten.
         let ended = this.terminated();
         match Self::local(this) {
-            Some(local) => local.0.stop_after_queue(),
+            Some(local) => local.erase().stop_after_queue(),
             None => this.system().remote_stop_after_queue(this.id()),
         }
         ended
@@ -51,53 +51,48 @@ impl<A: ?Sized + Callable> ActorRef<A> {
 impl<S: ActorSystem> AnyLocal<S> {
     /// Asks the actor to stop when it has run all calls and messages that it has accepted so far.
     pub fn stop_after_queue(&self) {
-        self.0.stop_after_queue();
-    }
-}
-
-impl<S: ActorSystem> ActorCell<S> {
-    fn stop_after_queue(&self) {
+        let has_clients = || self.0.listeners.get().is_some_and(|it| it.link_state().links.has_clients());
         // An actor that returns runs later calls in its next state, and a server goes on serving its clients.
-        if !self.may_return()
-            && !self.listeners.get().is_some_and(|listeners| listeners.link_state().links.has_clients())
-        {
-            self.mailbox.close();
+        if !self.0.may_return() && !has_clients() {
+            self.0.mailbox.close();
         }
         if !self.has_work() {
             return self.stop();
         }
-        let me = self.weak();
-        self.mark(Arc::new(Mark(Box::new(move || me.upgrade().iter().for_each(AnyLocal::stop)))));
+        let me = self.downgrade();
+        self.mark(move || me.upgrade().iter().for_each(Self::stop));
     }
 
     /// Waits until the calls and messages that the actor has accepted so far have run.
     fn passed(&self) -> Option<Arc<Latch>> {
         let passed = self.has_work().then(Arc::<Latch>::default)?;
         let reached = passed.clone();
-        self.mark(Arc::new(Mark(Box::new(move || reached.set()))));
+        self.mark(move || reached.set());
         Some(passed)
     }
 
     fn has_work(&self) -> bool {
-        self.is_busy() && !self.mailbox.is_stopping() && !self.owner().is_some_and(|owner| owner.is_vacant())
+        self.0.is_busy() && !self.0.mailbox.is_stopping() && !self.0.owner().is_some_and(|owner| owner.is_vacant())
+    }
+
+    /// Calls `reached` when the jobs that wait now have left the mailbox. A pending method is polled again.
+    fn mark(&self, reached: impl FnMut() + Send + Sync + 'static) {
+        self.0.notify(Job::empty(Arc::new(Mark { _reached: OnDrop(reached) })).meant_as(Purpose::Mark));
+        self.0.mailbox.wake_running();
     }
 }
 
-/// A place in a mailbox. Its function is called when no job is left before it.
-struct Mark(Box<dyn Fn() + Send + Sync>);
+/// A place in a mailbox. It is dropped when no job is left before it.
+struct Mark<F: FnMut()> {
+    _reached: OnDrop<F>,
+}
 
-impl ReplyReceiver for Mark {
+impl<F: FnMut() + Send + Sync> ReplyReceiver for Mark<F> {
     fn begin(&self) -> bool {
         false
     }
 
     fn fail(&self, _: SystemError) {}
-}
-
-impl Drop for Mark {
-    fn drop(&mut self) {
-        (self.0)();
-    }
 }
 
 /// Waits for the actors of a system that shuts down.
@@ -123,12 +118,12 @@ impl<S: ActorSystem> Drain<S> {
     pub async fn wait(&mut self, actors: &(dyn Fn() -> Vec<AnyLocal<S>> + Sync)) {
         let Some(pool) = &self.system.settings().pool else { return };
         let plain = || actors().into_iter().filter(|actor| !actor.is_stored());
-        self.kept.extend(plain().filter(|actor| actor.has_on_stop() && actor.0.has_work()));
+        self.kept.extend(plain().filter(|actor| actor.has_on_stop() && actor.has_work()));
         pool.is_draining.store(true, Relaxed);
         let (quick_until, mut was_quiet) = (after(QUICK_TIME), false);
         let passes_max = if self.has_given_up { LATER_PASSES_MAX } else { QUICK_PASSES_MAX };
         for _ in (0..passes_max).take_while(|pass| *pass < PASSES_MAX || now() < quick_until) {
-            let marks: Vec<_> = plain().filter_map(|actor| actor.0.passed()).chain(pool.delegated.close()).collect();
+            let marks: Vec<_> = plain().filter_map(|actor| actor.passed()).chain(pool.delegated.close()).collect();
             // A message may have gone from an actor that was not looked at yet to one that was.
             let is_quiet = marks.is_empty() && pool.is_idle();
             if mem::replace(&mut was_quiet, is_quiet) && is_quiet {
@@ -172,7 +167,7 @@ fn stop_children_later<S: ActorSystem>(parent: &AnyLocal<S>, follows_hook: bool)
     let stop: BoxFuture<'static, ()> = Box::pin(async move {
         if parent.has_on_stop() {
             parent.terminated().await;
-        } else if follows_hook && let Some(passed) = parent.0.passed() {
+        } else if follows_hook && let Some(passed) = parent.passed() {
             passed.wait().await;
         }
         for child in children {

@@ -154,7 +154,7 @@ impl<A: DistributedActor> Context<A> {
     {
         let cancel = CancelToken::new();
         self.keep_token(cancel.clone());
-        let (mut ended, id, me, token) = (other.terminated(), other.id().clone(), self.me(), cancel.clone());
+        let (mut ended, id, me, token) = (other.terminated(), other.id().clone(), self.me.clone(), cancel.clone());
         let state = self.state_mark();
         let told = async move {
             let Some(how) = token.or_cancelled(&mut ended).await else { return };

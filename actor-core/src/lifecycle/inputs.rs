@@ -125,7 +125,11 @@ impl<A: DistributedActor> Context<A> {
     }
 
     fn input(&self) -> Arc<Input<A::System>> {
-        Arc::new(Input { system: self.system().clone(), actor: WeakAnyLocal(self.me().0), state: self.state_mark() })
+        Arc::new(Input {
+            system: self.system().clone(),
+            actor: WeakAnyLocal(self.me.0.clone()),
+            state: self.state_mark(),
+        })
     }
 }
 

@@ -39,7 +39,7 @@ impl<A: ?Sized + Callable> Context<A> {
     /// If the other actor is on another node and calls `link` at the same time, the two may disagree on whether they
     /// are linked. The next `link` or `unlink` settles that.
     pub fn unlink<B: Callable<System = A::System> + ?Sized>(&self, other: &ActorRef<B>) {
-        if let Some(me) = self.me().upgrade() {
+        if let Some(me) = self.me.upgrade() {
             me.0.remove_link(other.id());
         }
     }
@@ -57,7 +57,7 @@ impl<A: ?Sized + Callable> Context<A> {
     }
 
     fn link_to<B: Callable<System = A::System> + ?Sized>(&self, other: &ActorRef<B>, kind: LinkKind) {
-        if let Some(me) = self.me().upgrade() {
+        if let Some(me) = self.me.upgrade() {
             let local = ActorRef::local(other).map(|local| local.erase().downgrade());
             me.0.add_link(other.id().clone(), local, kind);
         }
@@ -70,7 +70,7 @@ impl<A: DistributedActor + TerminationHandler> Context<A> {
     ///
     /// Best called where the actor starts.
     pub fn trap(&self) {
-        if let Some(me) = self.me().upgrade() {
+        if let Some(me) = self.me.upgrade() {
             me.0.listeners().link_state().links.traps = true;
         }
     }

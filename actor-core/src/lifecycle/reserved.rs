@@ -45,8 +45,7 @@ impl<A: DistributedActor> Reserved<A> {
         if cell.mailbox.is_stopping() {
             return cell.finish(None, Terminated::Stopped);
         }
-        let context = Context::new(cell.system.clone(), cell.id.clone(), WeakLocal(cell.me.clone(), None));
-        let state = TypedActor::state(actor, context);
+        let state = TypedActor::state(actor, Context::of_cell(&cell));
         if A::HAS_ON_START { cell.schedule(state, Some(hooks::start::<A>().into())) } else { cell.give_back(state) }
     }
 }

@@ -9,7 +9,8 @@ use std::{
 use actor_wire::{lock, wake};
 
 use crate::{
-    ActorSystem, ExitReason,
+    ActorSystem, ExitReason, Terminated,
+    call::enqueue::Stop,
     cell::{ActorCell, CellState, StateOwner},
 };
 
@@ -46,10 +47,15 @@ impl RestartState {
         lock(&self.vacancy).wants_restart
     }
 
-    /// Rules out any further state. Returns `true` if there is a state now, and `None` if this was called before.
-    pub(super) fn end(&self) -> Option<bool> {
+    /// Ends the actor forever: it gets no other state. Does nothing the second time.
+    pub(super) fn end<S: ActorSystem>(&self, cell: &ActorCell<S>, how: Terminated) {
         let mut vacancy = lock(&self.vacancy);
-        if mem::replace(&mut vacancy.over, true) { None } else { Some(vacancy.vacant.is_none()) }
+        if mem::replace(&mut vacancy.over, true) {
+            return;
+        }
+        let has_state = vacancy.vacant.is_none();
+        drop(vacancy);
+        if has_state { cell.stop_itself(Stop::Now) } else { cell.finish_vacant(how) }
     }
 
     /// Notes that the actor has a new state.

@@ -19,7 +19,7 @@ use super::{
 };
 use crate::{
     ActorRef, ActorSystem, BoxFuture, CallError, Context, DistributedActor, Exit, ExitReason, FailureOf, Local,
-    Outcome, Spawn, SpawnSystem, SystemError, Terminated, WeakLocal,
+    Outcome, Spawn, SpawnSystem, SystemError, Terminated,
     call::{CallOptions, enqueue::Stop},
     cell::{ActorCell, Job, access::TypedActor},
     scheduler::dispatcher::Dispatcher,
@@ -133,8 +133,8 @@ where
     /// # Cancel safety
     /// If the future is dropped before it completes, the actor may stay without a state.
     pub async fn restart<E: Send + 'static>(&mut self, spawn: &Spawn<A, E>) -> Result<(), CallError<E, FailureOf<A>>> {
-        let context = self.next_context().await?;
-        self.restart_by(spawn.construction(&self.cell.system)?, context).await
+        self.until_vacant().await?;
+        self.restart_by(spawn.construction(&self.cell.system)?).await
     }
 
     /// Gives the actor a new state, made by `make`, once the old one has ended. Waits until the new state has started.
@@ -151,22 +151,20 @@ where
         name: &'static str,
         make: BoxFuture<'static, Result<A, E>>,
     ) -> Result<(), CallError<E, FailureOf<A>>> {
-        let context = self.next_context().await?;
-        self.restart_by(of_function(&self.cell.system, name, make)?, context).await
+        self.until_vacant().await?;
+        self.restart_by(of_function(&self.cell.system, name, make)?).await
     }
 
-    /// Waits until the old state has ended, and returns the context of the next one.
-    async fn next_context(&self) -> Result<Context<A>, FailureOf<A>> {
-        self.within_limit(self.vacant()).await.map_err(start_failed)?;
-        let me = WeakLocal(Arc::downgrade(&self.cell), None);
-        Ok(Context::new(self.cell.system.clone(), self.cell.id.clone(), me))
+    /// Waits until the old state has ended.
+    async fn until_vacant(&self) -> Result<ExitReason, FailureOf<A>> {
+        Ok(self.within_limit(self.vacant()).await.map_err(start_failed)?)
     }
 
     async fn restart_by<E: Send + 'static>(
         &mut self,
         construction: Construction<A, E>,
-        context: Context<A>,
     ) -> Result<(), CallError<E, FailureOf<A>>> {
+        let context = Context::of_cell(&self.cell);
         let (actor, context) = construct(&self.cell.system, construction, context, self.cell.dispatcher()).await?;
         self.restart_state.occupy();
         let job = self.start_job().map(Into::into);
@@ -191,7 +189,7 @@ where
     /// Gives a pool new workers once the old ones have ended, and waits until they have started.
     #[doc(hidden)]
     pub async fn restart_pool(&mut self) -> Result<(), FailureOf<A>> {
-        self.within_limit(self.vacant()).await.map_err(start_failed)?;
+        self.until_vacant().await?;
         self.restart_state.occupy();
         worker_pool::restart(&self.cell, self.gate.insert(StartGate::opened()).clone());
         self.until_open().await
@@ -285,7 +283,7 @@ where
 
     /// Ends the actor forever. Waiting calls fail, and watchers of the actor are notified.
     pub fn end(&self, how: Terminated) {
-        self.end_for_ever(how);
+        self.restart_state.end(&self.cell, how);
     }
 
     /// Queues the job that starts the first state, and holds it back.
@@ -304,8 +302,7 @@ where
 
     /// Returns the job that starts a state at once. An actor without an `#[on_start]` method needs none.
     fn start_job(&mut self) -> Option<Box<Job<A::System>>> {
-        self.gate = A::HAS_ON_START.then(Arc::default);
-        self.open();
+        self.gate = A::HAS_ON_START.then(StartGate::opened);
         self.gate.clone().map(StartGate::job::<A>)
     }
 
@@ -347,17 +344,6 @@ where
     }
 }
 
-impl<A: DistributedActor> RestartableActor<A> {
-    /// Ends the actor forever: it gets no other state. Does nothing the second time.
-    fn end_for_ever(&self, how: Terminated) {
-        match self.restart_state.end() {
-            Some(true) => self.cell.stop_itself(Stop::Now),
-            Some(false) => self.cell.finish_vacant(how),
-            None => {}
-        }
-    }
-}
-
 fn of_function<A: DistributedActor, E: Send + 'static>(
     system: &A::System,
     name: &'static str,
@@ -388,7 +374,7 @@ fn start_failed(reason: ExitReason) -> SystemError {
 
 impl<A: DistributedActor> Drop for RestartableActor<A> {
     fn drop(&mut self) {
-        self.end_for_ever(Terminated::Stopped);
+        self.restart_state.end(&self.cell, Terminated::Stopped);
     }
 }
 

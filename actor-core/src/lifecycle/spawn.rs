@@ -91,7 +91,7 @@ impl<A: DistributedActor> UnstartedActor<A> {
         let (system, id) = assigned.0.take().unwrap_or_else(known);
         let starts_itself = A::HAS_ON_START && owner.is_none();
         let core = CellCore::new(id, system);
-        if let Some(shared) = context.shared.get().filter(|_| context.has_children()) {
+        if let Some(shared) = context.shared.get().filter(|shared| shared.has_children()) {
             core.show_children(shared);
         }
         let mut parts = Some((actor, context));
@@ -119,8 +119,11 @@ impl<A: ?Sized + Callable> Context<A> {
     #[doc = include_str!("../examples/child.md")]
     pub fn spawn<B: DistributedActor<System = A::System>>(&self, child: B) -> ActorRef<B> {
         let child = spawn(&self.system, child);
-        if let Some(local) = ActorRef::local(&child) {
-            self.keep_child(local.erase());
+        if let Some(local) = ActorRef::local(&child)
+            && self.shared().keep_child(local.erase())
+            && let Some(me) = self.me.upgrade()
+        {
+            me.0.show_children(self.shared());
         }
         child
     }

@@ -53,7 +53,7 @@ impl<A: ?Sized + Callable> Context<A> {
         A: Sized + 'static,
         F: Future<Output = ()> + Send + 'static,
     {
-        let (me, context, state) = (self.me().upgrade(), self.for_call(None), self.state_mark());
+        let (me, context, state) = (self.me.upgrade(), self.for_call(None), self.state_mark());
         let (token, task) = self.end_with_actor(async move {
             let mut main = Box::pin(async move { main(context).await });
             let ran = poll_fn(|cx| match catch_panic(|| main.as_mut().poll(cx)) {

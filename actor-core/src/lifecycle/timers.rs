@@ -72,7 +72,7 @@ impl<A: DistributedActor> Context<A> {
     ) -> Timer {
         let cancel = CancelToken::new();
         self.keep_token(cancel.clone());
-        let (system, me, token) = (self.system().clone(), self.me(), cancel.clone());
+        let (system, me, token) = (self.system().clone(), self.me.clone(), cancel.clone());
         let state = self.state_mark();
         let run = Arc::new(Mutex::new(move |actor: &mut A, context: &Context<A>| {
             if !state.has_ended() {

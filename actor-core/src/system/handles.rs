@@ -62,7 +62,6 @@ pub(crate) enum TargetPlace<A: ?Sized + Callable> {
 pub(crate) struct RemoteTarget<A: ?Sized + Callable> {
     pub(crate) id: IdOf<A>,
     pub(crate) system: A::System,
-    #[allow(dead_code, reason = "it is there to be dropped")]
     pub(crate) hold: Option<Hold>,
     /// The local handle of an actor that can move, and may run here at times.
     pub(crate) home: Option<(Local<A>, Arc<Presence>)>,

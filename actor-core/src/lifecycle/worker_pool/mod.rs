@@ -100,8 +100,7 @@ impl<A: DistributedActor> AnyFactory<A::System> for Factory<A> {
     }
 
     fn state(&self, cell: &ActorCell<A::System>) -> Box<CellState<A::System>> {
-        let context = Context::new(cell.system.clone(), cell.id.clone(), WeakLocal(cell.me.clone(), None));
-        TypedActor::state((self.0)(), context)
+        TypedActor::state((self.0)(), Context::of_cell(cell))
     }
 
     fn start_job(&self, on_started: OnStarted) -> Box<Job<A::System>> {
