@@ -8,7 +8,7 @@ use std::{
 
 use actor_wire::drop_safely;
 
-use super::{ActorType, CellState, Envelope, Job, OverflowPolicy, StateOwner, mailbox::Mailbox, nothing};
+use super::{ActorType, CellState, Envelope, Job, StateOwner, mailbox::Mailbox, nothing};
 use crate::{
     ActorSystem, BoxFuture, CallSide, DeadLetter, Dispatcher, ExitReason, MethodInfo, Outcome, SystemError, Terminated,
     WeakAnyLocal,
@@ -63,11 +63,8 @@ pub(crate) struct CellCore<S: ActorSystem> {
 
 /// Options that few actors have.
 pub(crate) struct RareOptions<S: ActorSystem> {
-    /// `None` if jobs wait for room.
-    pub(crate) overflow: Option<OverflowPolicy<S>>,
-    pub(crate) dispatcher: Option<Dispatcher>,
+    pub(crate) options: CellOptions<S>,
     pub(crate) estimates: Estimates,
-    pub(crate) is_local_only: bool,
     pub(crate) owner: Option<Arc<dyn StateOwner<S>>>,
     /// What [`StateOwner::sees_jobs`] returns.
     pub(crate) owner_sees_jobs: bool,
@@ -97,23 +94,14 @@ impl<S: ActorSystem> ActorCell<S> {
         owner: Option<Arc<dyn StateOwner<S>>>,
         state: &mut FirstState<'_, S>,
     ) -> Arc<Self> {
-        let CellOptions { mailbox_length_max, overflow, evicts, dispatcher, is_local_only } = options;
+        let CellOptions { mailbox_length_max, overflow, evicts, dispatcher, is_local_only } = &options;
         let owner_sees_jobs = owner.as_ref().is_some_and(|owner| owner.sees_jobs());
-        let boxes_messages = evicts || owner_sees_jobs || actor_type.has_conditions;
-        let is_rare = overflow.is_some() || dispatcher.is_some() || owner.is_some() || is_local_only || boxes_messages;
-        let rare = is_rare.then(|| {
-            let estimates = Estimates::default();
-            Box::new(RareOptions {
-                overflow,
-                dispatcher,
-                estimates,
-                is_local_only,
-                owner,
-                owner_sees_jobs,
-                boxes_messages,
-            })
-        });
+        let boxes_messages = *evicts || owner_sees_jobs || actor_type.has_conditions;
+        let is_rare = overflow.is_some() || dispatcher.is_some() || owner.is_some() || *is_local_only || boxes_messages;
         let capacity = mailbox_length_max.map_or(core.system.settings().mailbox_length_max, Into::into);
+        let rare = is_rare.then(|| {
+            Box::new(RareOptions { options, estimates: Estimates::default(), owner, owner_sees_jobs, boxes_messages })
+        });
         Arc::new_cyclic(|me| {
             let mailbox = match state(me) {
                 Some(state) => Mailbox::new(state, capacity),
@@ -145,7 +133,7 @@ impl<S: ActorSystem> ActorCell<S> {
     }
 
     pub(super) fn is_local_only(&self) -> bool {
-        self.rare.as_ref().is_some_and(|rare| rare.is_local_only)
+        self.rare.as_ref().is_some_and(|rare| rare.options.is_local_only)
     }
 
     /// Returns `true` if messages without options need no job.
@@ -431,7 +419,7 @@ impl<S: ActorSystem> ActorCell<S> {
 /// Where the actor runs, and what is known of its methods.
 impl<S: ActorSystem> ActorCell<S> {
     pub(crate) fn dispatcher(&self) -> Option<&Dispatcher> {
-        self.rare.as_ref()?.dispatcher.as_ref()
+        self.rare.as_ref()?.options.dispatcher.as_ref()
     }
 
     /// Runs a task of the actor, on its dispatcher if it has one. Without a runtime the task is dropped.
@@ -470,7 +458,8 @@ impl<S: ActorSystem> ActorCell<S> {
     pub(super) fn estimates(&self, method: &MethodInfo) -> &Estimates {
         match &self.rare {
             Some(rare)
-                if rare.dispatcher.is_some() || self.owner_of_jobs().is_some_and(|owner| owner.guards(method)) =>
+                if rare.options.dispatcher.is_some()
+                    || self.owner_of_jobs().is_some_and(|owner| owner.guards(method)) =>
             {
                 &rare.estimates
             }

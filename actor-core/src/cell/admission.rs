@@ -6,7 +6,7 @@ use std::{
 };
 
 use super::{
-    ActorCell, AnyActor, CellState, Envelope, Job, JobEnd, RareOptions, Refused, WorkPart,
+    ActorCell, AnyActor, CellState, Envelope, Job, JobEnd, Refused, WorkPart,
     interleaving::PendingSet,
     mailbox::{PackedMessages, Pushed, Sent},
     ready::{start, suspend},
@@ -234,7 +234,7 @@ impl<S: ActorSystem> ActorCell<S> {
         method: &MethodInfo,
         entered: &mut Option<Entered<'a>>,
     ) -> Option<(Box<CellState<S>>, RunMode)> {
-        let RareOptions { dispatcher: Some(dispatcher), estimates, .. } = self.rare.as_deref()? else { return None };
+        let (dispatcher, estimates) = (self.dispatcher()?, &self.rare.as_ref()?.estimates);
         let mode = estimates.judge(method.place(), self.system.settings().inline_time_max);
         if mode == RunMode::Schedule || !may_run_inline(self.system.settings()) {
             return None;
@@ -317,19 +317,14 @@ impl<S: ActorSystem> ActorCell<S> {
     /// Applies the actor's policy to a job that found the mailbox full.
     fn overflowed(&self, mut job: Envelope<S>) -> Enqueued<S> {
         let full = || SystemError::Overloaded { what: format!("the mailbox of actor {} is full", self.id).into() };
-        let action = match (self.rare.as_ref().and_then(|rare| rare.overflow.as_ref()), &mut job) {
+        let action = match (self.rare.as_ref().and_then(|rare| rare.options.overflow.as_ref()), &mut job) {
             // A function that panics has not decided.
             (Some(policy), Envelope::Job(job)) => {
                 catch_panic(|| policy(job.head.method, job.work.part(WorkPart::Arguments))).ok()
             }
             (None, _) if self.owner().is_some_and(|owner| owner.bounds_mailbox()) => None,
             // Actors with an owner, a dispatcher or `local_only` take the job beyond their capacity.
-            (None, _)
-                if self
-                    .rare
-                    .as_ref()
-                    .is_some_and(|rare| rare.owner.is_some() || rare.dispatcher.is_some() || rare.is_local_only) =>
-            {
+            (None, _) if self.owner().is_some() || self.dispatcher().is_some() || self.is_local_only() => {
                 Some(OverflowAction::Wait)
             }
             _ => None,
@@ -389,7 +384,7 @@ impl<S: ActorSystem> ActorCell<S> {
     fn excess(&self, full: WhenFull) -> usize {
         match full {
             WhenFull::Ignore => usize::MAX,
-            _ if self.rare.as_ref().is_some_and(|rare| rare.overflow.is_some()) => 0,
+            _ if self.rare.as_ref().is_some_and(|rare| rare.options.overflow.is_some()) => 0,
             WhenFull::Wait => usize::MAX,
             WhenFull::Fail => 0,
             WhenFull::Exceed => self.system.settings().mailbox_excess_max,

@@ -17,24 +17,10 @@ use crate::{
 
 /// The work of a method that delegates its reply.
 pub(super) struct Delegating<M, Args, To> {
-    args: Option<Args>,
-    receiver: To,
-    waiting: Option<DelegatedCall>,
-    method: PhantomData<fn() -> M>,
-}
-
-impl<M, Args, To> Delegating<M, Args, To> {
-    pub(crate) fn new(args: Args, receiver: To, method: &'static MethodInfo, call: Option<&CallParts>) -> Self {
-        let answer = call.and_then(|call| call.answer.clone());
-        let cancel = call.and_then(|call| call.cancel.clone());
-        let once = call.and_then(|call| call.once.clone());
-        Self {
-            args: Some(args),
-            receiver,
-            waiting: Some(DelegatedCall { method, scope: None, answer, once, cancel, owes_reply: false }),
-            method: PhantomData,
-        }
-    }
+    pub(super) args: Option<Args>,
+    pub(super) receiver: To,
+    pub(super) waiting: Option<DelegatedCall>,
+    pub(super) method: PhantomData<fn() -> M>,
 }
 
 impl<M: Method<A>, A: ?Sized + Callable> Work<A> for Delegating<M, M::Args, Receiver<A::System>> {
@@ -100,7 +86,7 @@ async fn reply_to<M: Method<A>, A: ?Sized + Callable>(
 }
 
 /// A call that waits for its reply without its actor. If this is dropped early, the call fails.
-struct DelegatedCall {
+pub(super) struct DelegatedCall {
     method: &'static MethodInfo,
     scope: Option<CallScope>,
     /// `None` for a one-way message.
@@ -114,6 +100,13 @@ struct DelegatedCall {
 }
 
 impl DelegatedCall {
+    pub(super) fn of(method: &'static MethodInfo, call: Option<&CallParts>) -> Self {
+        let answer = call.and_then(|call| call.answer.clone());
+        let cancel = call.and_then(|call| call.cancel.clone());
+        let once = call.and_then(|call| call.once.clone());
+        Self { method, scope: None, answer, once, cancel, owes_reply: false }
+    }
+
     async fn finish<T>(mut self, mut reply: BoxFuture<'static, Result<T, SystemError>>, done: impl FnOnce(T)) {
         let result = self.wait(reply.as_mut()).await;
         drop_safely(reply);

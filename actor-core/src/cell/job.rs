@@ -7,7 +7,7 @@ use actor_wire::{drop_safely, now_or_never};
 use super::{
     ActorType, AnyActor, AnyWork, Downcast, ViewOf, Work, WorkPart,
     access::{Access, TypedActor, no_state},
-    delegating::Delegating,
+    delegating::{DelegatedCall, Delegating},
     mailbox::MailboxItem,
     nothing, spare,
 };
@@ -217,7 +217,8 @@ impl<S: ActorSystem> Job<S> {
         let method = info_of!(M, A);
         let head = JobHead { method: Some(method), kind: const { kind_of::<M, A>() }, call };
         if const { M::DELEGATES } {
-            let work = Delegating::<M, _, _>::new(args, receiver, method, head.call.as_deref());
+            let waiting = Some(DelegatedCall::of(method, head.call.as_deref()));
+            let work = Delegating::<M, _, _> { args: Some(args), receiver, waiting, method: PhantomData };
             return A::Context::job(view, head, work);
         }
         A::Context::job(view, head, Invocation::<M, _, _> { args: Some(args), receiver, method: PhantomData })
@@ -240,7 +241,7 @@ impl<S: ActorSystem> Job<S> {
     pub(crate) fn unattended(
         begin: impl for<'a> FnOnce(&'a mut dyn AnyActor<S>) -> BoxFuture<'a, ()> + Send + 'static,
     ) -> Box<Self> {
-        Self::begin(begin, Arc::new(IgnoredResult))
+        Self::begin(begin, Arc::new(OnFailure(drop)))
     }
 
     /// Sets what a job is for that is not a method call.
@@ -263,14 +264,17 @@ impl<A: ?Sized + Callable> Local<A> {
     }
 }
 
-struct IgnoredResult;
+/// Stands for the caller of a job that has none. Its function is called if the job fails.
+pub(crate) struct OnFailure<F>(pub(crate) F);
 
-impl ReplyReceiver for IgnoredResult {
+impl<F: Fn(SystemError) + Send + Sync> ReplyReceiver for OnFailure<F> {
     fn begin(&self) -> bool {
         true
     }
 
-    fn fail(&self, _: SystemError) {}
+    fn fail(&self, error: SystemError) {
+        self.0(error);
+    }
 }
 
 impl<S: ActorSystem> AnyWork<S> for () {}

@@ -121,19 +121,19 @@ pub(crate) enum Next<S, J> {
 
 impl<S, J: MailboxItem> Mailbox<S, J> {
     pub(crate) fn new(state: S, capacity: u32) -> Self {
-        Self::of(Slot::new(state), capacity)
+        Self::of(Some(state), capacity)
     }
 
     /// Creates the mailbox of an actor that has no state yet. Jobs wait until the mailbox is [revived](Self::revive).
     pub(crate) fn vacant(capacity: u32) -> Self {
-        let mailbox = Self::of(Slot::empty(), capacity);
+        let mailbox = Self::of(None, capacity);
         mailbox.stop(Stop::AfterCurrent);
         mailbox
     }
 
-    fn of(state: Slot<S>, capacity: u32) -> Self {
+    fn of(state: Option<S>, capacity: u32) -> Self {
         Self {
-            state,
+            state: Slot::new(state),
             attention: AtomicBool::new(false),
             busy: std::sync::atomic::AtomicBool::new(false),
             stopping: std::sync::atomic::AtomicBool::new(false),
@@ -599,18 +599,10 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
             inner.backlog.take()
         };
         let Some(backlog) = backlog else { return Vec::new() };
-        let Backlog { queue, mut aside, sharing, admitted, .. } = *backlog;
+        let Backlog { queue, aside, sharing, admitted, .. } = *backlog;
         admitted.into_values().for_each(Waker::wake);
-        let mut jobs = Vec::new();
-        while let Some(job) = aside.pop_front() {
-            jobs.push(job);
-        }
-        for mut queue in [sharing.map(|sharing| sharing.nested).unwrap_or_default(), queue] {
-            while let Some(waiting) = queue.pop_front() {
-                jobs.push(waiting.job);
-            }
-        }
-        jobs
+        let nested = sharing.map(|sharing| sharing.nested).unwrap_or_default();
+        aside.into_iter().chain(nested.into_iter().chain(queue).map(|waiting| waiting.job)).collect()
     }
 
     /// Takes the state of an idle actor when the mailbox itself is dropped: no other thread can have it then.

@@ -29,12 +29,8 @@ type Exchange<T> = crossbeam_utils::atomic::AtomicCell<Option<T>>;
 type Exchange<T> = Mutex<Option<T>>;
 
 impl<T> Slot<T> {
-    pub(crate) fn new(value: T) -> Self {
-        Self(Exchange::new(Some(value)))
-    }
-
-    pub(crate) fn empty() -> Self {
-        Self(Exchange::new(None))
+    pub(crate) fn new(value: Option<T>) -> Self {
+        Self(Exchange::new(value))
     }
 
     #[inline]

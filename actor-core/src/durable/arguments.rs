@@ -1,13 +1,13 @@
 //! Encodes and decodes arguments without a message: to store them, and to copy them.
 
-use std::marker::PhantomData;
+use std::{fmt::Display, marker::PhantomData};
 
 use bytes::Bytes;
 
 use super::post::Written;
 use crate::{
     Arguments, Codec, CodecError, DecodeContext, EncodeBuffer, EntityNames, InvocationDecoder, InvocationEncoder,
-    NameTable, catch_panic,
+    MethodInfo, NameTable, SystemError, catch_panic,
 };
 
 /// Encodes arguments, followed by the names of their entities.
@@ -31,6 +31,10 @@ pub(super) fn decode<Q: 'static, Args: Arguments<Q>>(
     let mut reader = Reader { bytes, written, position: 0, context: context.clone(), requirement: PhantomData };
     catch_panic(|| NameTable::scope(names.as_ref(), || Args::take(&mut reader)))
         .unwrap_or_else(|_| Err(CodecError::new("a `Deserialize` impl panicked")))
+}
+
+pub(super) fn unencodable(method: &MethodInfo, why: &dyn Display) -> SystemError {
+    SystemError::Unencodable { method: method.name().into(), why: why.to_string().into() }
 }
 
 struct Writer<Q> {

@@ -11,11 +11,12 @@ use std::{
 use bytes::Bytes;
 
 use super::{
-    arguments,
+    arguments::{self, unencodable},
     effects::EntityPart,
     post::{Effects, Post, PostAddress, Signature, StoredValues},
     replies::OnReply,
-    storage::{Storage, Stored},
+    storage::Storage,
+    stored::Stored,
 };
 use crate::{
     ActorRef, ActorSystem, Arguments, Call, Callable, Context, DeclaredOf, DecodeContext, DistributedActor,
@@ -265,11 +266,9 @@ where
     /// The running method fails and changes nothing if the result contains a stream, which cannot be stored.
     pub fn then(self, reply: OnReply<A, R>) -> Self {
         let OnReply { method, types, record, .. } = reply;
+        let why = "the result of a post cannot contain a stream, which ends with its process";
         let storable = |reply: StoredValues| match reply.signature.returns_stream {
-            true => Err(unencodable(
-                method,
-                "the result of a post cannot contain a stream, which ends with its process".into(),
-            )),
+            true => Err(unencodable(method, &why)),
             false => Ok(reply),
         };
         match stored(&self.context.system, method, types, &*record).and_then(storable) {
@@ -329,8 +328,8 @@ fn post_of<M: Method<B>, B: Callable<System: EntitySystem> + ?Sized>(
     check_encodable(info_of!(M, B), "a post is stored with its arguments")?;
     let why =
         "only entities and what `ctx.service(name)` returns can receive a post: other actors end with their process";
-    let to = address_of(call.target).ok_or_else(|| unencodable(info_of!(M, B), why.into()))?;
-    let args = call.args.as_ref().ok_or_else(|| unencodable(info_of!(M, B), "the call has begun already".into()))?;
+    let to = address_of(call.target).ok_or_else(|| unencodable(info_of!(M, B), &why))?;
+    let args = call.args.as_ref().ok_or_else(|| unencodable(info_of!(M, B), &"the call has begun already"))?;
     let call = stored(call.target.system(), info_of!(M, B), types_of::<B, M>(), &|encoder| args.record(encoder))?;
     Ok(Post { to, call, reply: None, at: None, arguments_type: TypeId::of::<M::Args>() })
 }
@@ -352,15 +351,11 @@ fn stored<S: EntitySystem>(
     let mut encoder = system.make_invocation_encoder();
     let (recorded, names) = EntityNames::collect(|| record(&mut encoder));
     let bytes = recorded.map_err(|error| error.to_string().into()).and_then(|()| system.stored_arguments(encoder));
-    let mut bytes = bytes.map_err(|why| unencodable(method, why))?;
+    let mut bytes = bytes.map_err(|why| unencodable(method, &why))?;
     if let Some(table) = names.to_table() {
         bytes = [&bytes[..], table.bytes()].concat().into();
     }
     Ok(StoredValues { signature: Signature::of(method, types, &DecodeContext::new(system.clone())), bytes })
-}
-
-fn unencodable(method: &MethodInfo, why: Box<str>) -> SystemError {
-    SystemError::Unencodable { method: method.name().into(), why }
 }
 
 type Recording<'a, S> = &'a dyn Fn(&mut <S as ActorSystem>::Encoder) -> Result<(), <S as ActorSystem>::Error>;

@@ -95,7 +95,7 @@ impl<'a, M: Method<A>, A: ?Sized + Callable> Call<'a, M, A> {
         Box::pin(repeat(self, Some(by), |target, args| {
             let context = DecodeContext::new(target.system().clone());
             let copy = arguments::encode(args, false).and_then(|bytes| arguments::decode(bytes, None, &context));
-            copy.map_err(|error| unencodable(info_of!(M, A).name(), &error).into())
+            copy.map_err(|error| arguments::unencodable(info_of!(M, A), &error).into())
         }))
     }
 }
@@ -347,15 +347,11 @@ fn given_id<S: ActorSystem>(
         #[cfg(feature = "keys")]
         Repeat::Key(key) => match fingerprint(method, &|is_json| call.encode(is_json)) {
             Ok(fingerprint) => Ok(OnceId::of_key(key, fingerprint)),
-            Err(error) => Err(unencodable(method.name(), &error)),
+            Err(error) => Err(arguments::unencodable(method, &error)),
         },
         #[cfg(not(feature = "keys"))]
         Repeat::Key(_) => refused("idempotency keys need the feature `entities`"),
     }
-}
-
-fn unencodable(method: &str, error: &CodecError) -> SystemError {
-    SystemError::Unencodable { method: method.into(), why: error.to_string().into() }
 }
 
 /// Copies the arguments with the system's codec, because they need not be `Clone`.

@@ -8,7 +8,7 @@ use std::{
 
 use actor_wire::{FOR_EVER, now};
 
-use super::storage::Stored;
+use super::stored::Stored;
 use crate::{
     Context, DistributedActor, Local, Never, ReminderHandler, SystemError,
     call::{parts::Purpose, reply_cell::ReplyCell},

@@ -9,7 +9,7 @@ use super::{
     arguments,
     effects::EntityPart,
     post::{StoredValues, Written},
-    storage::Stored,
+    stored::Stored,
 };
 use crate::{
     ActorSystem, Arguments, BoxFuture, CodecError, Context, DecodeContext, DistributedActor, FailureOf, Local,
@@ -120,12 +120,6 @@ impl<A: DistributedActor> ReplyEntry<A> {
     }
 }
 
-impl<A: DistributedActor> fmt::Debug for ReplyEntry<A> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("ReplyEntry").field(&self.info.name()).finish()
-    }
-}
-
 /// A [`ReplyEntry`] without its type.
 #[doc(hidden)]
 pub type AnyReplyEntry = &'static (dyn Any + Send + Sync);
@@ -169,8 +163,7 @@ impl<A: DistributedActor> Local<A> {
                     if is_next() {
                         named("on_reply", context, async { run(actor, context).await }).await;
                         EntityPart::add_to(context, key, None);
-                        EntityPart::of(context)
-                            .inspect(|part| part.with_effects(|effects| effects.replied = Some(number)));
+                        context.with_effects(|effects| effects.replied = Some(number));
                     }
                     reply_to.fill(Ok(()));
                 })

@@ -2,14 +2,11 @@
 
 use std::{
     fmt,
-    sync::{
-        Arc, Mutex, MutexGuard,
-        atomic::{AtomicBool, Ordering},
-    },
+    sync::Arc,
     time::{Instant, SystemTime},
 };
 
-use actor_wire::{lock, now};
+use actor_wire::now;
 use bytes::Bytes;
 
 use super::{
@@ -18,8 +15,7 @@ use super::{
 };
 use crate::{
     BoxFuture, DistributedActor, Local, MethodInfo, OnceId, Outcome, PostMark, Presence, SystemError,
-    call::{parts::Purpose, reply_cell::ReplyReceiver},
-    cell::Envelope,
+    call::reply_cell::ReplyReceiver,
 };
 
 /// Loads and saves the state of one actor. For crates that keep actors in a store.
@@ -197,49 +193,5 @@ impl Drop for HeldReply {
 impl fmt::Debug for HeldReply {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("HeldReply")
-    }
-}
-
-/// The owner of a stored actor.
-pub(crate) struct Stored<A: DistributedActor> {
-    pub(crate) storage: Arc<dyn Storage<A>>,
-    pub(crate) presence: Arc<Presence>,
-    /// `true` if the running method has set or removed a reminder.
-    pub(super) has_set_reminders: AtomicBool,
-    /// `true` if the state was confirmed for the job that runs next.
-    pub(super) is_confirmed: AtomicBool,
-    /// `true` while the method under `#[on_start]` waits for a call.
-    pub(super) is_unstarted: AtomicBool,
-    pub(super) phase: Mutex<Phase>,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Phase {
-    Unloaded,
-    Loading,
-    Loaded,
-}
-
-impl<A: DistributedActor> Stored<A> {
-    /// Returns `true` if the store has to be asked before this job runs. Jobs that may change the state are confirmed
-    /// after they have run, with their change.
-    pub(crate) fn needs_confirmation(&self, job: &Envelope<A::System>) -> bool {
-        if self.is_confirmed.swap(false, Ordering::Relaxed) {
-            return false;
-        }
-        match (job.method(), job.purpose()) {
-            (Some(method), _) if method.is_exclusive() => self.presence.is_doubted(),
-            (Some(_), _) | (None, Purpose::Timer) => !self.presence.is_fresh(),
-            (None, Purpose::Work | Purpose::Wake | Purpose::Mark) => false,
-        }
-    }
-
-    pub(crate) fn set_reminder(&self, name: &str, at: Option<SystemTime>) {
-        self.storage.set_reminder(name, at);
-        self.has_set_reminders.store(true, Ordering::Relaxed);
-    }
-
-    pub(super) fn phase(&self) -> MutexGuard<'_, Phase> {
-        lock(&self.phase)
     }
 }

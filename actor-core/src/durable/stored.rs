@@ -7,19 +7,20 @@ use std::{
     any::Any,
     future::poll_fn,
     sync::{
-        Arc, Mutex,
+        Arc, Mutex, MutexGuard,
         atomic::{AtomicBool, Ordering},
     },
+    time::SystemTime,
 };
 
-use actor_wire::now;
+use actor_wire::{lock, now};
 
-use super::moved::pass_on;
 use super::{
     effects::EntityPart,
+    moved::pass_on,
     pending_change::OpenChange,
     post::{Signature, StoredValues},
-    storage::{HeldReply, Phase, Storage, Stored},
+    storage::{HeldReply, Storage},
 };
 use crate::{
     ActorSystem, BoxFuture, Context, DecodeContext, DistributedActor, Exit, ExitReason, IdOf, Local, MethodInfo, Never,
@@ -32,7 +33,8 @@ use crate::{
         wire_form::Refusal,
     },
     cell::{
-        ActorCell, AnyActor, AnyWork, CellCore, CellState, Envelope, Job, JobEnd, JobHead, PendingMethod, StateOwner,
+        ActorCell, AnyActor, AnyWork, CellCore, CellState, Envelope, Job, JobEnd, JobHead, OnFailure, PendingMethod,
+        StateOwner,
         access::{Access, TypedActor},
     },
     lifecycle::hooks,
@@ -87,10 +89,52 @@ impl<A: DistributedActor> Local<A> {
     }
 }
 
+/// The owner of a stored actor.
+pub(super) struct Stored<A: DistributedActor> {
+    pub(super) storage: Arc<dyn Storage<A>>,
+    presence: Arc<Presence>,
+    /// `true` if the running method has set or removed a reminder.
+    has_set_reminders: AtomicBool,
+    /// `true` if the state was confirmed for the job that runs next.
+    is_confirmed: AtomicBool,
+    /// `true` while the method under `#[on_start]` waits for a call.
+    is_unstarted: AtomicBool,
+    phase: Mutex<Phase>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Phase {
+    Unloaded,
+    Loading,
+    Loaded,
+}
+
 impl<A: DistributedActor> Stored<A> {
     /// Returns the owner of a stored actor, and `None` for any other.
     pub(super) fn of(cell: &ActorCell<A::System>) -> Option<&Self> {
         (cell.owner()? as &dyn Any).downcast_ref()
+    }
+
+    /// Returns `true` if the store has to be asked before this job runs. Jobs that may change the state are confirmed
+    /// after they have run, with their change.
+    fn needs_confirmation(&self, job: &Envelope<A::System>) -> bool {
+        if self.is_confirmed.swap(false, Ordering::Relaxed) {
+            return false;
+        }
+        match (job.method(), job.purpose()) {
+            (Some(method), _) if method.is_exclusive() => self.presence.is_doubted(),
+            (Some(_), _) | (None, Purpose::Timer) => !self.presence.is_fresh(),
+            (None, Purpose::Work | Purpose::Wake | Purpose::Mark) => false,
+        }
+    }
+
+    pub(super) fn set_reminder(&self, name: &str, at: Option<SystemTime>) {
+        self.storage.set_reminder(name, at);
+        self.has_set_reminders.store(true, Ordering::Relaxed);
+    }
+
+    fn phase(&self) -> MutexGuard<'_, Phase> {
+        lock(&self.phase)
     }
 }
 
@@ -234,7 +278,7 @@ fn saves_after<A: DistributedActor>(
     let user = OnceId::user_in(once.as_ref().and(call.as_ref()).and_then(|call| call.parent.as_ref()));
     let answer = match call.as_ref().and_then(|call| call.answer.clone()) {
         Some(answer) => answer,
-        None => Arc::new(DeadLetterOnFailure { cell: cell.clone(), method }),
+        None => dead_letter_on_failure(cell.clone(), method),
     };
     let work = Saving::<A> { job: Some(job), answer, once, user, cell: cell.clone(), purpose };
     Envelope::Job(Job::new(JobHead { method, kind, call }, work))
@@ -421,18 +465,10 @@ impl<A: DistributedActor> AnyWork<A::System> for Saving<A> {
     }
 }
 
-/// The receiver of a message's result. If the message's change could not be saved, it becomes a dead letter.
-struct DeadLetterOnFailure<S: ActorSystem> {
+/// Returns the receiver of a message's result. If the message's change could not be saved, it becomes a dead letter.
+fn dead_letter_on_failure<S: ActorSystem>(
     cell: Arc<ActorCell<S>>,
     method: Option<&'static MethodInfo>,
-}
-
-impl<S: ActorSystem> ReplyReceiver for DeadLetterOnFailure<S> {
-    fn begin(&self) -> bool {
-        true
-    }
-
-    fn fail(&self, error: SystemError) {
-        self.cell.dead_letter(self.method, error);
-    }
+) -> Arc<dyn ReplyReceiver> {
+    Arc::new(OnFailure(move |error| cell.dead_letter(method, error)))
 }

@@ -89,6 +89,7 @@ impl<A: ?Sized + Callable> SpawnOptions<A> {
 /// The options of a cell, which does not know its actor's type.
 pub(crate) struct CellOptions<S: ActorSystem> {
     pub(crate) mailbox_length_max: Option<NonZeroU32>,
+    /// `None` if jobs wait for room.
     pub(crate) overflow: Option<OverflowPolicy<S>>,
     /// `true` if the policy may remove a job that waits.
     pub(crate) evicts: bool,
