@@ -6,7 +6,6 @@ use crate::{
     ActorState, ActorSystem, AnyLocal, Callable, CancelToken, IncomingCall, Local, MethodInfo, MethodTypes,
     ResultHandler, SystemError, Terminated, WeakAnyLocal,
     call::{enqueue::Stop, scope::Named},
-    statistics::look::look,
 };
 
 impl<S: ActorSystem> AnyLocal<S> {
@@ -49,7 +48,11 @@ impl<S: ActorSystem> AnyLocal<S> {
     /// With `waiting_max` 0, neither these nor the links are listed.
     #[must_use]
     pub fn look(&self, waiting_max: usize) -> ActorState<S::ActorId> {
-        look(&self.0, waiting_max)
+        let mut state = self.0.mailbox.look(waiting_max, &|| self.0.is_busy().then(|| self.0.methods()));
+        if let Some(listeners) = self.0.listeners.get().filter(|_| waiting_max > 0) {
+            state.links = listeners.link_state().links.entries.keys().cloned().collect();
+        }
+        state
     }
 
     /// Returns `true` if calls wait for the actor, or one of its methods waits for something or blocks.

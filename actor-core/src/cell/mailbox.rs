@@ -22,7 +22,6 @@ mod shared;
 use self::backlog::{Backlog, MailboxState, NO_TICKET, QueuedJob, find};
 pub(crate) use self::{
     backlog::{LongRun, MailboxItem, PackedMessages, Pushed},
-    look::Seen,
     shared::NextShared,
 };
 use super::sync::{AtomicBool, Mutex, MutexGuard, Ordering, Slot, lock};

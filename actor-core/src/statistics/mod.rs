@@ -5,7 +5,6 @@ mod durations;
 mod errors;
 mod flows;
 mod latency;
-pub(crate) mod look;
 mod recent;
 mod supervisors;
 mod table;

@@ -2,9 +2,11 @@
 
 use std::{sync::atomic::Ordering::Relaxed, time::Duration};
 
+use actor_wire::now;
+
 use super::backlog::LongRun;
 use crate::{
-    CallScope, MethodInfo,
+    ActorState, CallScope, MethodInfo, MethodTypes, RunningCall, WaitingJob,
     cell::mailbox::{Mailbox, MailboxItem},
     scheduler::coarse_clock,
 };
@@ -12,20 +14,7 @@ use crate::{
 /// A method that has not returned or awaited for this long is timed by the coarse clock.
 const BLOCKED_MIN: Duration = Duration::from_secs(1);
 
-/// What a tool sees of a mailbox.
-pub(crate) struct Seen {
-    pub(crate) queue: usize,
-    pub(crate) capacity: u32,
-    /// The ticket of the oldest job.
-    pub(crate) oldest: Option<u64>,
-    /// The waiting jobs: their methods, and the calls that they descend from.
-    pub(crate) waiting: Vec<(Option<&'static MethodInfo>, Option<CallScope>)>,
-    pub(crate) runs: Vec<LongRun>,
-    /// The lower bits of the hash of the method that began last.
-    pub(crate) latest: u32,
-    /// For how long that method has been running, if that is long.
-    pub(crate) blocked: Option<Duration>,
-}
+type Methods = Vec<(&'static MethodInfo, MethodTypes)>;
 
 impl<S, J: MailboxItem> Mailbox<S, J> {
     /// Records which method begins.
@@ -66,22 +55,34 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
             || inner.backlog.as_ref().is_some_and(|backlog| !backlog.queue.is_empty() || !backlog.runs.is_empty())
     }
 
-    /// Describes the mailbox, with at most `waiting_max` jobs.
-    pub(crate) fn look(&self, waiting_max: usize) -> Seen {
+    /// Describes the mailbox, with at most `waiting_max` jobs. If no method waits for something, the one that began last
+    /// is looked up in `if_busy`, which returns the actor's methods if it runs one.
+    pub(crate) fn look<Id>(&self, waiting_max: usize, if_busy: &dyn Fn() -> Option<Methods>) -> ActorState<Id> {
         let (latest, blocked) = (self.latest.load(Relaxed), self.blocked());
-        let capacity = self.capacity;
-        let mut seen =
-            Seen { queue: 0, capacity, oldest: None, waiting: Vec::new(), runs: Vec::new(), latest, blocked };
+        let (mut queue, mut oldest, mut jobs, mut runs) = (0, None, Vec::new(), Vec::new());
         if let Some(backlog) = &self.lock().backlog {
-            seen.queue = backlog.queue.len() + backlog.aside.len();
-            for place in 0..seen.queue.min(waiting_max) {
-                let queued = backlog.queue.get(place).map(|queued| &queued.job);
-                let job = queued.or_else(|| backlog.aside.get(place - backlog.queue.len()));
-                seen.waiting.extend(job.map(J::describe));
-            }
-            seen.oldest = backlog.queue.front().map(|oldest| oldest.ticket);
-            seen.runs = backlog.runs.to_vec();
+            queue = backlog.queue.len() + backlog.aside.len();
+            oldest = backlog.queue.front().map(|oldest| oldest.ticket);
+            let all = backlog.queue.iter().map(|queued| &queued.job).chain(&backlog.aside);
+            jobs = all.take(waiting_max).map(J::describe).collect();
+            runs = backlog.runs.to_vec();
         }
-        seen
+        if runs.is_empty()
+            && let Some(methods) = if_busy()
+        {
+            let method = methods.iter().map(|(method, _)| *method).find(|method| method.hash() as u32 == latest);
+            runs.push(LongRun { method, since: blocked.and_then(|time| now().checked_sub(time)), parent: None });
+        }
+        // Without the lock, because a system's ids are formatted by user code.
+        let callers = |parent: Option<CallScope>| parent.map(|parent| parent.describe()).unwrap_or_default();
+        let mut running = Vec::new();
+        for LongRun { method, since, parent } in runs {
+            running.extend(method.map(|method| RunningCall { method, since, callers: callers(parent) }));
+        }
+        let mut waiting = Vec::new();
+        for (method, parent) in jobs {
+            waiting.push(WaitingJob { method: method.map_or("", MethodInfo::name), callers: callers(parent) });
+        }
+        ActorState { queue, oldest, mailbox_length_max: self.capacity, running, waiting, links: Vec::new() }
     }
 }
