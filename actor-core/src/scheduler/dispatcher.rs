@@ -10,7 +10,10 @@ use std::{
     fmt, io,
     mem::ManuallyDrop,
     pin::Pin,
-    sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError},
+    sync::{
+        Arc, Mutex, MutexGuard,
+        mpsc::{SyncSender, sync_channel},
+    },
     task::{Context as TaskContext, Poll, Wake, Waker},
     thread,
 };
@@ -212,7 +215,13 @@ impl Eq for Dispatcher {}
 
 impl fmt::Debug for Dispatcher {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("Dispatcher").field(&self.0.host).finish()
+        let host = match self.0.host {
+            DispatcherHost::System => "System",
+            DispatcherHost::Runtime(_) => "Runtime",
+            DispatcherHost::Thread(_) => "Thread",
+            DispatcherHost::Pool(..) => "Pool",
+        };
+        f.debug_tuple("Dispatcher").field(&format_args!("{host}")).finish()
     }
 }
 
@@ -237,17 +246,6 @@ impl Drop for DispatcherHandle {
             guard.abort();
         }
         self.shared.change(|inbox| inbox.is_left = true);
-    }
-}
-
-impl fmt::Debug for DispatcherHost {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::System => "System",
-            Self::Runtime(_) => "Runtime",
-            Self::Thread(_) => "Thread",
-            Self::Pool(..) => "Pool",
-        })
     }
 }
 
@@ -359,10 +357,10 @@ impl Strand {
 
     /// Runs the strand on this thread. Within tokio's `block_on`, methods could not call `blocking_recv` or `block_on`.
     fn drive(mut self, runtime: &Handle) {
-        let (_runtime, alarm) = (runtime.enter(), Arc::<Alarm>::default());
-        let waker = Waker::from(alarm.clone());
+        let (_runtime, (alarm, wakes)) = (runtime.enter(), sync_channel(1));
+        let waker = Waker::from(Arc::new(Alarm(alarm)));
         while Pin::new(&mut self).poll(&mut TaskContext::from_waker(&waker)).is_pending() {
-            alarm.wait();
+            let _ = wakes.recv();
         }
         // The locals of pending methods may need the runtime when they are dropped.
         drop(self);
@@ -474,23 +472,12 @@ impl Drop for Strand {
     }
 }
 
-/// Wakes the thread that drives a strand.
-#[derive(Default)]
-struct Alarm {
-    is_set: Mutex<bool>,
-    changed: Condvar,
-}
-
-impl Alarm {
-    fn wait(&self) {
-        *self.changed.wait_while(lock(&self.is_set), |is_set| !*is_set).unwrap_or_else(PoisonError::into_inner) = false;
-    }
-}
+/// Wakes the thread that drives a strand. The channel holds one wake, which is enough.
+struct Alarm(SyncSender<()>);
 
 impl Wake for Alarm {
     fn wake(self: Arc<Self>) {
-        *lock(&self.is_set) = true;
-        self.changed.notify_one();
+        let _ = self.0.try_send(());
     }
 }
 

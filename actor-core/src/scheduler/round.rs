@@ -27,7 +27,7 @@ use actor_wire::{OnDrop, now};
 use super::{
     abandon::abandon,
     budget::has_budget_remaining,
-    inline::{self, begin_to_run},
+    inline::{begin_to_run, key},
     pool::{Pool, PoolState, Queue, Ready, RoundsLook, join, waited},
     shelf::ThreadQueue,
     turns::{NEWEST_FIRST, OVERHEAD, ROUND_MAX, STRETCH, STRETCHES_MAX, UNKNOWN_NANOS},
@@ -85,7 +85,7 @@ fn submit_here(ready: Box<dyn Ready>) -> Option<Box<dyn Ready>> {
 /// Returns `true` if what is submitted now joins the queue of this thread.
 #[inline]
 pub(crate) fn is_here<S: ActorSystem>(system: &S) -> bool {
-    OF.get() == key(system)
+    OF.get() == key(system.settings())
 }
 
 #[inline(never)]
@@ -147,7 +147,7 @@ fn with_queue(settings: &Settings, pool: &Arc<Pool>, is_round: bool, ready: &mut
     let mut queue = ThreadQueue::new(pool.shelf());
     queue.with(|queue| mem::swap(queue, ready));
     let outer = (
-        OF.replace(inline::key(settings)),
+        OF.replace(key(settings)),
         READY.replace(ManuallyDrop::new(Some(queue))),
         POOL.replace(is_round.then(|| pool.clone())),
     );
@@ -211,18 +211,12 @@ fn free_next_task<S: ActorSystem>(system: &S) {
     drop(system.execute(Box::pin(async {})));
 }
 
-/// Returns a number that identifies the system.
-#[inline]
-fn key<S: ActorSystem>(system: &S) -> usize {
-    inline::key(system.settings())
-}
-
 /// Returns the system's own pool, or else the pool that this thread used last, or a new one.
 fn pool_of<S: ActorSystem>(system: &S) -> Cow<'_, Arc<Pool>> {
     if let Some(pool) = &system.settings().pool {
         return Cow::Borrowed(pool);
     }
-    let key = key(system);
+    let key = key(system.settings());
     // A thread that is ending may have lost this value.
     let last = LAST.try_with(|last| last.borrow().as_ref().filter(|(of, _)| *of == key)?.1.upgrade());
     Cow::Owned(last.ok().flatten().unwrap_or_else(|| {

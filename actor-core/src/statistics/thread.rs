@@ -2,7 +2,7 @@
 
 use std::{cell::Cell, sync::Mutex};
 
-use actor_wire::lock;
+use actor_wire::{OnDrop, lock};
 
 /// The maximum number of threads with counters of their own. Further ones share some.
 pub(super) const THREADS_MAX: usize = u128::BITS as usize;
@@ -14,21 +14,17 @@ thread_local! {
     /// This thread's number. Without a destructor, reading it takes one instruction.
     static NUMBER: Cell<usize> = const { Cell::new(NONE) };
     /// Gives the number back when the thread ends.
-    static LEASE: Lease = const { Lease };
+    static LEASE: OnDrop<fn()> = const { OnDrop(give_back) };
 }
 
 /// One bit for each number that a thread has.
 static TAKEN: Mutex<u128> = Mutex::new(0);
 
-struct Lease;
-
-impl Drop for Lease {
-    fn drop(&mut self) {
-        // Calls that other destructors of this thread make use the shared counters.
-        let number = NUMBER.replace(NONE);
-        if number != NONE {
-            *lock(&TAKEN) &= !(1 << number);
-        }
+fn give_back() {
+    // Calls that other destructors of this thread make use the shared counters.
+    let number = NUMBER.replace(NONE);
+    if number != NONE {
+        *lock(&TAKEN) &= !(1 << number);
     }
 }
 
