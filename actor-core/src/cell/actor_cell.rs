@@ -18,7 +18,7 @@ use crate::{
         scope::Named,
     },
     lifecycle::{
-        end_listeners::{EndListeners, Ended, LinkState, Links, end_of_state},
+        end_listeners::{EndListeners, Ended, LinkState, Links},
         hooks,
         link::ActorEnd,
         options::CellOptions,
@@ -215,7 +215,9 @@ impl<S: ActorSystem> ActorCell<S> {
     pub(crate) fn finish(&self, mut state: Option<Box<CellState<S>>>, how: Terminated) {
         self.mailbox.method_has_ended();
         let own_reason = state.as_ref().and_then(|state| state.exit_reason());
-        let (end, links) = end_of_state(self.listeners.get(), how, own_reason);
+        let links = self.listeners.get().map(|listeners| listeners.end(None));
+        let reason = own_reason.or_else(|| links.as_ref()?.outside_reason());
+        let end = ActorEnd::of(how, reason);
         self.note_end(&end.reason);
         match self.owner() {
             Some(owner) if owner.may_return() => {

@@ -136,12 +136,6 @@ impl<S: ActorSystem> AnyLocal<S> {
     }
 }
 
-impl<S: ActorSystem> Clone for AnyLocal<S> {
-    fn clone(&self) -> Self {
-        Self(self.0.clone())
-    }
-}
-
 impl<S: ActorSystem> fmt::Debug for AnyLocal<S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "AnyLocal({})", self.0.name())
@@ -159,12 +153,6 @@ impl<S: ActorSystem> WeakAnyLocal<S> {
     #[must_use]
     pub fn upgrade(&self) -> Option<AnyLocal<S>> {
         self.0.upgrade().map(AnyLocal)
-    }
-}
-
-impl<S: ActorSystem> Clone for WeakAnyLocal<S> {
-    fn clone(&self) -> Self {
-        Self(self.0.clone())
     }
 }
 

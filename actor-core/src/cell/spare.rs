@@ -14,7 +14,7 @@ use std::{
     },
 };
 
-use actor_wire::lock;
+use actor_wire::{OnDrop, lock};
 
 use super::CellState;
 use crate::{
@@ -41,7 +41,7 @@ thread_local! {
     /// Futures that have ended, and so hold nothing. Each is a `Pin<Box<_>>`. Access is faster without a destructor, so
     /// `FREES_ENDED` frees them.
     static ENDED: [Cell<Ended>; FUTURES] = const { [const { Cell::new(ManuallyDrop::new(None)) }; FUTURES] };
-    static FREES_ENDED: FreesEnded = const { FreesEnded };
+    static FREES_ENDED: OnDrop<fn()> = const { OnDrop(free_ended) };
 }
 static BATCHES: Mutex<Vec<Spare>> = Mutex::new(Vec::new());
 /// A hint that saves looking there.
@@ -125,10 +125,6 @@ fn exchange(key: u64, future: Option<Box<dyn Any>>) -> Option<Box<dyn Any>> {
     ManuallyDrop::into_inner(ENDED.with(|ended| ended[key as usize % FUTURES].replace(ManuallyDrop::new(future))))
 }
 
-struct FreesEnded;
-
-impl Drop for FreesEnded {
-    fn drop(&mut self) {
-        (0..FUTURES as u64).for_each(|key| drop(exchange(key, None)));
-    }
+fn free_ended() {
+    (0..FUTURES as u64).for_each(|key| drop(exchange(key, None)));
 }

@@ -97,20 +97,12 @@ impl<A: DistributedActor> Context<A> {
 }
 
 /// The one system that runs an entity at the moment.
+#[derive(Clone)]
 pub enum Place<S: ActorSystem> {
     /// This one.
     Here(AnyLocal<S>),
     /// Another one, on which the entity has this id.
     There(S::ActorId),
-}
-
-impl<S: ActorSystem> Clone for Place<S> {
-    fn clone(&self) -> Self {
-        match self {
-            Self::Here(entity) => Self::Here(entity.clone()),
-            Self::There(id) => Self::There(id.clone()),
-        }
-    }
 }
 
 impl<S: ActorSystem> fmt::Debug for Place<S> {

@@ -87,21 +87,6 @@ pub(super) enum Added {
     Full,
 }
 
-/// Returns how a state of an actor has ended, and the links that it had. Its own reason goes before one from outside.
-pub(crate) fn end_of_state<S: ActorSystem>(
-    listeners: Option<&Arc<EndListeners<S>>>,
-    how: Terminated,
-    own_reason: Option<ExitReason>,
-) -> (ActorEnd, Option<Links<S>>) {
-    let links = listeners.map(|listeners| listeners.end(None));
-    let reason = own_reason.or_else(|| links.as_ref()?.outside_reason());
-    let how = match (how, &reason) {
-        (Terminated::Stopped, Some(reason)) => Terminated::Failed(Box::new(reason.clone())),
-        (how, _) => how,
-    };
-    (ActorEnd::of(how, reason), links)
-}
-
 impl<S: ActorSystem> EndListeners<S> {
     pub(crate) fn link_state(&self) -> MutexGuard<'_, LinkState<S>> {
         lock(&self.link_state)
@@ -175,7 +160,7 @@ impl<S: ActorSystem> EndListeners<S> {
 
 impl<S: ActorSystem> Links<S> {
     /// Returns the exit reason if something outside the actor has ended it.
-    fn outside_reason(&self) -> Option<ExitReason> {
+    pub(crate) fn outside_reason(&self) -> Option<ExitReason> {
         let killed = || (!self.kills.is_empty()).then(|| ExitReason::new(Exit::Killed, "it was killed"));
         self.asked.clone().or_else(killed)
     }

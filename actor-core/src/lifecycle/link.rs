@@ -60,9 +60,13 @@ pub(crate) struct ActorEnd {
 }
 
 impl ActorEnd {
+    /// Describes an end. A stop that has a reason counts as a failure.
     pub(crate) fn of(how: Terminated, reason: Option<ExitReason>) -> Self {
-        let reason = reason.unwrap_or_else(|| ExitReason::from(&how));
-        Self { how, reason }
+        match (how, reason) {
+            (Terminated::Stopped, Some(reason)) => Self { how: Terminated::Failed(Box::new(reason.clone())), reason },
+            (how, Some(reason)) => Self { how, reason },
+            (how, None) => Self { reason: ExitReason::from(&how), how },
+        }
     }
 }
 

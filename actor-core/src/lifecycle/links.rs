@@ -2,12 +2,13 @@
 //!
 //! Linked actors exchange [`LinkSignal`]s, within a node and between nodes.
 
-use std::{future::poll_fn, mem, task::Poll};
+use std::{future::poll_fn, mem};
 
 use actor_wire::{after, wake};
 
 use super::{
     end_listeners::{Added, LinkedActor, Links},
+    hooks::within_limit,
     link::{ActorEnd, LinkKind},
 };
 use crate::{
@@ -221,13 +222,9 @@ impl<S: ActorSystem> ActorCell<S> {
         drop(link_state);
         let Some(me) = self.me.upgrade() else { return false };
         let listeners = listeners.clone();
-        let mut expiry = self.system.sleep_until(after(self.system.settings().hook_time_max));
         let stop = async move {
-            let drained = poll_fn(|cx| match listeners.poll_drained(life, cx.waker()) {
-                Poll::Pending => expiry.as_mut().poll(cx),
-                drained => drained,
-            });
-            drained.await;
+            let drained = poll_fn(|cx| listeners.poll_drained(life, cx.waker()));
+            within_limit(&me.system, me.system.settings().hook_time_max, drained).await;
             let link_state = listeners.link_state();
             if link_state.life == life {
                 me.stop_present_state(link_state);

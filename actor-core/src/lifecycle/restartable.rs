@@ -53,7 +53,7 @@ where
         spawn: &Spawn<A, E>,
         options: SpawnOptions<A>,
     ) -> Result<Self, CallError<E, FailureOf<A>>> {
-        Self::start_by(system, spawn.construction(system)?, options).await
+        Ok(Self::made_by(system, spawn.construction(system)?, options).await?.started().await?)
     }
 
     /// Starts an actor that `make` creates on this system, and waits until it has started.
@@ -73,15 +73,12 @@ where
         make: BoxFuture<'static, Result<A, E>>,
         options: SpawnOptions<A>,
     ) -> Result<Self, CallError<E, FailureOf<A>>> {
-        Self::start_by(system, of_function(system, name, make)?, options).await
+        Ok(Self::made_by(system, of_function(system, name, make)?, options).await?.started().await?)
     }
 
-    async fn start_by<E: Send + 'static>(
-        system: &A::System,
-        construction: Construction<A, E>,
-        options: SpawnOptions<A>,
-    ) -> Result<Self, CallError<E, FailureOf<A>>> {
-        let mut this = Self::made_by(system, construction, options).await?.starting();
+    /// Starts the first state, and waits until it takes calls.
+    async fn started(self) -> Result<Self, FailureOf<A>> {
+        let mut this = self.starting();
         this.until_open().await?;
         Ok(this)
     }

@@ -163,10 +163,6 @@ impl Wake for Yielded {
     fn wake(self: Arc<Self>) {
         self.wake_all();
     }
-
-    fn wake_by_ref(self: &Arc<Self>) {
-        self.wake_all();
-    }
 }
 
 #[cfg(all(test, not(loom)))]

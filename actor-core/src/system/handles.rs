@@ -75,7 +75,9 @@ pub struct Local<A: ?Sized + Callable>(pub(crate) Arc<ActorCell<A::System>>, pub
 pub struct WeakLocal<A: ?Sized + Callable>(pub(crate) Weak<ActorCell<A::System>>, pub(crate) ViewOf<A>);
 
 /// A reference to an actor of any type on this system. Keeps the actor alive.
+#[derive(Clone)]
 pub struct AnyLocal<S: ActorSystem>(pub(crate) Arc<ActorCell<S>>);
 
 /// A weak reference to an actor of any type on this system. Does not keep the actor alive.
+#[derive(Clone)]
 pub struct WeakAnyLocal<S: ActorSystem>(pub(crate) Weak<ActorCell<S>>);

@@ -149,7 +149,6 @@ pub(crate) const fn kind_of<M: Method<A>, A: ?Sized + Callable>() -> MethodKind 
 
 /// A call at its first poll.
 #[doc(hidden)]
-#[allow(missing_debug_implementations, reason = "it is only passed on")]
 pub struct Unopened<'a, A: ?Sized + Callable, Args> {
     pub(crate) target: &'a crate::Target<A>,
     pub(crate) args: &'a mut Option<Args>,
