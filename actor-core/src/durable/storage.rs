@@ -19,6 +19,7 @@ use crate::{
 };
 
 /// Loads and saves the state of one actor. For crates that keep actors in a store.
+#[allow(unused_variables, reason = "default methods name their parameters for implementers")]
 pub trait Storage<A: DistributedActor>: Send + Sync + 'static {
     /// Returns what says whether the actor runs on this system now. If it does not, its references send their calls
     /// through the system, as to any remote actor.
@@ -61,21 +62,18 @@ pub trait Storage<A: DistributedActor>: Send + Sync + 'static {
     /// program's own calls. `signature` describes the result for other versions of the program.
     #[doc(hidden)]
     fn keep_result_of(&self, user: &str, call: OnceId, result: Bytes, signature: Option<Signature>) {
-        let _ = (user, signature);
         self.keep_result(call, result);
     }
 
     /// Returns a signature that was kept with a result, and whose results have this structure.
     #[doc(hidden)]
     fn signature_of(&self, results: u64) -> Option<Signature> {
-        let _ = results;
         None
     }
 
     /// Returns `false` if no further result of this user can be kept. The call is then refused.
     #[doc(hidden)]
     fn has_room_for(&self, user: &str, call: OnceId) -> bool {
-        let _ = (user, call);
         true
     }
 
@@ -102,7 +100,6 @@ pub trait Storage<A: DistributedActor>: Send + Sync + 'static {
 
     /// Returns `true` if a post may run now: it has not run before, and it is its turn.
     fn admits(&self, post: &PostMark) -> bool {
-        let _ = post;
         false
     }
 }

@@ -74,6 +74,7 @@ pub trait Proxy<A: ?Sized + Callable>: Send + Sync {
     label = "put `#[distributed_actor]` on its impl",
     note = "if the actor is generic, the types in its methods have to meet the system's serialization requirement"
 )]
+#[allow(unused_variables, reason = "default methods name their parameters for implementers")]
 pub trait DistributedActor: Callable<Context = Context<Self>> + Sized + 'static {
     /// The actor's methods, each at its [`position`](MethodInfo::position).
     const METHODS: &'static [Entry<Self>];
@@ -125,7 +126,6 @@ pub trait DistributedActor: Callable<Context = Context<Self>> + Sized + 'static 
         &'a mut self,
         context: &'a Context<Self>,
     ) -> impl Future<Output = Result<(), ExitReason>> + Send + 'a {
-        let _ = context;
         std::future::ready(Ok(()))
     }
 
@@ -136,7 +136,6 @@ pub trait DistributedActor: Callable<Context = Context<Self>> + Sized + 'static 
         context: &'a Context<Self>,
         reason: &'a ExitReason,
     ) -> impl Future<Output = ()> + Send + 'a {
-        let _ = (context, reason);
         std::future::ready(())
     }
 
@@ -148,7 +147,6 @@ pub trait DistributedActor: Callable<Context = Context<Self>> + Sized + 'static 
         who: IdOf<Self>,
         how: Terminated,
     ) -> impl Future<Output = ()> + Send + 'a {
-        let _ = (context, who, how);
         std::future::ready(())
     }
 
@@ -159,7 +157,6 @@ pub trait DistributedActor: Callable<Context = Context<Self>> + Sized + 'static 
         context: &'a Context<Self>,
         name: &'a str,
     ) -> impl Future<Output = ()> + Send + 'a {
-        let _ = (context, name);
         std::future::ready(())
     }
 }

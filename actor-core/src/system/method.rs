@@ -19,6 +19,7 @@ use crate::{
 ///
 /// The actor is a type parameter, not an associated type. The header of the impl then carries the actor's privacy, so
 /// the generated items of a private actor can be public.
+#[allow(unused_variables, reason = "default methods name their parameters for implementers")]
 pub trait Method<A: ?Sized + Callable>: 'static {
     /// The method's arguments, as a tuple.
     type Args: Arguments<RequirementOf<A>>;
@@ -56,7 +57,6 @@ pub trait Method<A: ?Sized + Callable>: 'static {
         context: &'a A::Context,
         args: Self::Args,
     ) -> impl Future<Output = Delegated<DeclaredOf<Self, A>>> + Send + 'a {
-        let _ = (actor, context, args);
         std::future::pending()
     }
 
@@ -67,7 +67,6 @@ pub trait Method<A: ?Sized + Callable>: 'static {
     /// Returns the arguments if it does not.
     #[doc(hidden)]
     fn pack<R>(args: Self::Args, send: impl FnOnce(A::Message) -> R) -> Result<R, Self::Args> {
-        let _ = send;
         Err(args)
     }
 
@@ -78,7 +77,6 @@ pub trait Method<A: ?Sized + Callable>: 'static {
     /// Takes over a call of such a method, so that its stream goes on after a failure.
     #[doc(hidden)]
     fn follow(call: Unopened<'_, A, Self::Args>) -> Resumed<Self, A> {
-        let _ = call;
         None
     }
 
@@ -103,7 +101,6 @@ pub trait Method<A: ?Sized + Callable>: 'static {
         context: &'a A::Context,
         args: Self::Args,
     ) -> impl Future<Output = Returned<Self, A>> + Send + 'a {
-        let _ = (actor, context, args);
         std::future::pending()
     }
 
@@ -114,7 +111,6 @@ pub trait Method<A: ?Sized + Callable>: 'static {
         context: &'a A::Context,
         args: Self::Args,
     ) -> impl Future<Output = Delegated<DeclaredOf<Self, A>>> + Send + 'a {
-        let _ = (actor, context, args);
         std::future::pending()
     }
 }

@@ -44,6 +44,7 @@ pub type Hold = Arc<dyn Any + Send + Sync>;
 /// - [`resolve`](Self::resolve) never blocks.
 ///
 /// The other duties stand at the methods, and at [`ResultHandler`]. `actor_testkit::system_contract!` tests all of them.
+#[allow(unused_variables, reason = "default methods name their parameters for implementers")]
 pub trait ActorSystem: Clone + Send + Sync + 'static {
     /// Identifies an actor across all nodes.
     type ActorId: ActorIdentity;
@@ -94,7 +95,6 @@ pub trait ActorSystem: Clone + Send + Sync + 'static {
     ///
     /// Override this if an invocation is signed as a whole: [`done`](InvocationEncoder::done) then knows them, too.
     fn make_invocation_encoder_for(&self, target: &Self::ActorId, method: &'static MethodInfo) -> Self::Encoder {
-        let _ = (target, method);
         self.make_invocation_encoder()
     }
 
@@ -139,27 +139,21 @@ pub trait ActorSystem: Clone + Send + Sync + 'static {
     ) -> impl Future<Output = Result<(), Self::Error>> + Send;
 
     /// Asks a remote actor to stop. The default does nothing, for systems that do not support this.
-    fn remote_stop(&self, target: &Self::ActorId) {
-        let _ = target;
-    }
+    fn remote_stop(&self, target: &Self::ActorId) {}
 
     /// Asks a remote actor to stop after the calls and messages that were sent to it before. The default does nothing.
-    fn remote_stop_after_queue(&self, target: &Self::ActorId) {
-        let _ = target;
-    }
+    fn remote_stop_after_queue(&self, target: &Self::ActorId) {}
 
     /// Passes a request to [kill](crate::ActorRef::kill) a remote actor to [`AnyLocal::kill`] there, and returns its result.
     ///
     /// Send the request even if the future is never polled. The default fails with
     /// [`UnknownMethod`](SystemError::UnknownMethod).
     fn remote_kill(&self, target: &Self::ActorId) -> BoxFuture<'static, Result<(), Self::Error>> {
-        let _ = target;
         Box::pin(async { Err(SystemError::UnknownMethod { method: "kill".into() }.into()) })
     }
 
     /// Waits for the end of a remote actor. The default returns `NoSuchActor` at once.
     fn remote_terminated(&self, target: &Self::ActorId) -> BoxFuture<'static, Terminated> {
-        let _ = target;
         Box::pin(std::future::ready(Terminated::NoSuchActor))
     }
 
@@ -168,9 +162,7 @@ pub trait ActorSystem: Clone + Send + Sync + 'static {
     /// The remote system passes the signal to [`AnyLocal::link_signal`](crate::AnyLocal::link_signal). Signals must
     /// arrive in the order in which they were sent. A signal that cannot be delivered is lost. The default sends
     /// nothing: links from this system then carry exits in one direction only.
-    fn remote_link(&self, target: &Self::ActorId, from: &Self::ActorId, signal: LinkSignal) {
-        let _ = (target, from, signal);
-    }
+    fn remote_link(&self, target: &Self::ActorId, from: &Self::ActorId, signal: LinkSignal) {}
 
     /// Returns the settings of the local runtime.
     fn settings(&self) -> &Settings {
@@ -214,14 +206,11 @@ pub trait ActorSystem: Clone + Send + Sync + 'static {
     /// Returns `true` if the actor with this id stores the results of calls, so that a call may be repeated even if it has
     /// taken effect. The default returns `false`.
     fn stores_results(&self, id: &Self::ActorId) -> bool {
-        let _ = id;
         false
     }
 
     /// Reports a one-way call that could not be delivered, or failed. The default ignores it.
-    fn dead_letter(&self, letter: DeadLetter) {
-        let _ = letter;
-    }
+    fn dead_letter(&self, letter: DeadLetter) {}
 
     /// Returns the counters of the system's calls and actors. The default has none.
     fn statistics(&self) -> Option<&Statistics> {
@@ -243,16 +232,13 @@ pub trait ActorSystem: Clone + Send + Sync + 'static {
     }
 
     /// Called when a reference to `id` is encoded on this thread, into an invocation or a reply of this system.
-    fn reference_encoded(&self, id: &Self::ActorId) {
-        let _ = id;
-    }
+    fn reference_encoded(&self, id: &Self::ActorId) {}
 
     /// Keeps an actor alive while a reference to it exists on this node.
     ///
     /// Called for each reference to a remote actor that is made here, and for each reference that is decoded. The
     /// reference drops the result with its last clone. The default keeps nothing alive.
     fn hold(&self, id: &Self::ActorId) -> Option<Hold> {
-        let _ = id;
         None
     }
 }
