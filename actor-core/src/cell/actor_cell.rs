@@ -2,13 +2,13 @@
 
 use std::{
     ops::Deref,
-    sync::{Arc, MutexGuard, OnceLock, Weak},
+    sync::{Arc, OnceLock, Weak},
     time::Duration,
 };
 
 use actor_wire::drop_safely;
 
-use super::{ActorType, CellState, Envelope, Job, StateOwner, mailbox::Mailbox, nothing};
+use super::{ActorType, CellState, Envelope, StateOwner, mailbox::Mailbox};
 use crate::{
     ActorSystem, BoxFuture, CallSide, DeadLetter, Dispatcher, ExitReason, MethodInfo, Outcome, SystemError, Terminated,
     WeakAnyLocal,
@@ -18,17 +18,16 @@ use crate::{
         scope::Named,
     },
     lifecycle::{
-        end_listeners::{EndListeners, Ended, LinkState, Links},
+        end_listeners::{EndListeners, Ended, Links},
         hooks,
         link::ActorEnd,
         options::CellOptions,
     },
     scheduler::{
-        abandon::AbandonOnDrop,
+        abandon::DropInLoop,
         estimate::{Estimate, Estimates, nanos_elsewhere, tell_others},
-        pool::Ready,
-        round::{RunOnce, submit},
-        turns::UNKNOWN_NANOS,
+        pool::{Ready, RunOnce},
+        round::submit,
     },
     system::report,
 };
@@ -177,23 +176,6 @@ impl<S: ActorSystem> ActorCell<S> {
         }
     }
 
-    /// Stops the actor in order. The lock makes sure that it has not been restarted meanwhile.
-    pub(crate) fn stop_present_state(&self, locked: MutexGuard<'_, LinkState<S>>) {
-        let Some(state) = self.mailbox.stop(Stop::AfterCurrent) else { return };
-        drop(locked);
-        // Not on this stack, because linked actors may end each other in a long chain.
-        self.schedule(state, None);
-    }
-
-    /// Queues a call of the method under `#[on_terminated]`, for the state with the number `life`.
-    pub(crate) fn tell_of_end(&self, life: u64, who: S::ActorId, how: Terminated) {
-        let listeners = self.listeners().clone();
-        self.notify(Job::unattended(move |actor| {
-            let is_same_state = listeners.link_state().life == life;
-            if is_same_state { actor.on_terminated(who, how) } else { nothing() }
-        }));
-    }
-
     pub(crate) fn has_ended(&self) -> bool {
         self.mailbox.has_ended() && !self.may_return()
     }
@@ -319,9 +301,9 @@ impl<S: ActorSystem> ActorCell<S> {
         let ending = if self.listeners.get().is_some() { Some(self.core.clone()) } else { None };
         if self.has_on_stop() {
             let (system, actor_type) = (self.system.clone(), self.actor_type);
-            let mut final_state = AbandonOnDrop(Some(Box::new(FinalState { state: Some(state), ending })));
+            let mut final_state = DropInLoop(Some(FinalState { state: Some(state), ending }));
             let stopped = async move {
-                if let Some(FinalState { state: Some(state), .. }) = final_state.0.as_deref_mut() {
+                if let Some(FinalState { state: Some(state), .. }) = &mut final_state.0 {
                     hooks::stop(&system, actor_type, state, &|_| false).await;
                 }
                 drop(final_state);
@@ -334,7 +316,7 @@ impl<S: ActorSystem> ActorCell<S> {
             return self.run_soon(state);
         }
         let final_state = FinalState { state: Some(state), ending };
-        if is_elsewhere { self.run_soon(Box::new(final_state)) } else { drop(final_state) }
+        if is_elsewhere { self.run_soon(Box::new(RunOnce(move || drop(final_state)))) } else { drop(final_state) }
     }
 
     /// Reports a failed job that has no caller.
@@ -526,14 +508,6 @@ struct FinalState<S: ActorSystem> {
     state: Option<Box<CellState<S>>>,
     /// Set if the end has listeners.
     ending: Option<CellCore<S>>,
-}
-
-impl<S: ActorSystem> Ready for FinalState<S> {
-    fn run(self: Box<Self>) -> u32 {
-        UNKNOWN_NANOS
-    }
-
-    fn abandon(self: Box<Self>) {}
 }
 
 impl<S: ActorSystem> Drop for FinalState<S> {

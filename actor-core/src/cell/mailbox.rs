@@ -324,8 +324,8 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         let _replaced;
         let mut inner = self.lock();
         let Some(backlog) = &mut inner.backlog else { return Poll::Ready(()) };
-        match backlog.index(ticket) {
-            Some(index) if index >= self.room() => {
+        match find(&backlog.queue, ticket) {
+            Ok(index) if index >= self.room() => {
                 _replaced = backlog.admitted.insert(ticket, waker.clone());
                 Poll::Pending
             }
@@ -340,15 +340,15 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         let (job, admitted, activity) = {
             let mut inner = self.lock();
             let backlog = inner.backlog.as_mut()?;
-            match backlog.index(ticket) {
-                Some(index) => {
+            match find(&backlog.queue, ticket) {
+                Ok(index) => {
                     let waiting = backlog.queue.remove(index)?;
                     _own = backlog.admitted.remove(&ticket);
                     let admitted = if index < self.room() { backlog.admit(self.room()) } else { None };
                     self.update(&mut inner);
                     (waiting.job, admitted, if index == 0 { inner.more_to_share() } else { None })
                 }
-                None => {
+                Err(_) => {
                     let nested = &mut backlog.sharing.as_mut()?.nested;
                     let index = find(nested, ticket).ok()?;
                     (nested.remove(index)?.job, None, None)

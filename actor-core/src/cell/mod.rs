@@ -1,6 +1,6 @@
 //! One actor: its state, its mailbox, and running one job.
 //!
-//! Each actor has a cell, the `ActorCell`, which keeps its state behind a mailbox. An idle actor has no task. A short
+//! Each actor has a cell (`actor_cell.rs`), which keeps its state behind a mailbox. An idle actor has no task. A short
 //! call runs on the caller's own task. All other work is an *activity*: it waits for the actor's turn in a *round*, a
 //! task that runs ready actors one after the other. Either way, a method begins in `begin.rs`.
 //!

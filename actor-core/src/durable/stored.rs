@@ -196,7 +196,15 @@ impl<A: DistributedActor> StateOwner<A::System> for Stored<A> {
             && state.first.as_ref().is_some_and(is_call)
         {
             self.is_unstarted.store(false, Ordering::Relaxed);
-            return Err(Box::pin(start_first::<A>(cell.clone(), state)));
+            let cell = cell.clone();
+            // The method under `#[on_start]` goes before the call.
+            return Err(Box::pin(async move {
+                TypedActor::<A>::of(&mut *state.actor).parts().1.is_unstarted = false;
+                if let Some(call) = state.first.replace(hooks::start::<A>().into()) {
+                    cell.mailbox.put_first(call);
+                }
+                (state, JobEnd::Done)
+            }));
         }
         if state.first.as_ref().is_some_and(|job| self.needs_confirmation(job)) {
             return Err(Box::pin(confirm::<A>(cell.clone(), state)));
@@ -250,18 +258,6 @@ async fn confirm<A: DistributedActor>(
     (state, JobEnd::StoppedNow)
 }
 
-/// Runs the method under `#[on_start]` before `state.first`.
-async fn start_first<A: DistributedActor>(
-    cell: Arc<ActorCell<A::System>>,
-    mut state: Box<CellState<A::System>>,
-) -> (Box<CellState<A::System>>, JobEnd) {
-    TypedActor::<A>::of(&mut *state.actor).parts().1.is_unstarted = false;
-    if let Some(call) = state.first.replace(hooks::start::<A>().into()) {
-        cell.mailbox.put_first(call);
-    }
-    (state, JobEnd::Done)
-}
-
 /// Wraps a job, so that its reply waits until the state is saved.
 fn saves_after<A: DistributedActor>(
     cell: &Arc<ActorCell<A::System>>,
@@ -309,8 +305,7 @@ struct Loading<A: DistributedActor> {
 async fn load<A: DistributedActor>(mut loading: Loading<A>) {
     let cell = loading.cell.clone();
     let Some(stored) = Stored::<A>::of(&cell) else { return };
-    let me = Local(cell.clone(), None);
-    let loaded = stored.storage.load(me).await;
+    let loaded = stored.storage.load(Local(cell.clone(), None)).await;
     loading.has_state = Some(loaded.is_ok());
     match loaded {
         Ok(actor) => {

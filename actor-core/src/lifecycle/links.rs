@@ -2,12 +2,12 @@
 //!
 //! Linked actors exchange [`LinkSignal`]s, within a node and between nodes.
 
-use std::{future::poll_fn, mem};
+use std::{future::poll_fn, mem, sync::MutexGuard};
 
 use actor_wire::{after, wake};
 
 use super::{
-    end_listeners::{Added, LinkedActor, Links},
+    end_listeners::{Added, LinkState, LinkedActor, Links},
     hooks::within_limit,
     link::{ActorEnd, LinkKind},
 };
@@ -15,7 +15,7 @@ use crate::{
     ActorRef, ActorSystem, AnyLocal, Callable, Context, DistributedActor, Exit, ExitReason, LinkSignal, Terminated,
     TerminationHandler, WeakAnyLocal,
     call::enqueue::Stop,
-    cell::{ActorCell, CellCore},
+    cell::{ActorCell, CellCore, Job, nothing},
 };
 
 impl<A: ?Sized + Callable> Context<A> {
@@ -246,6 +246,23 @@ impl<S: ActorSystem> ActorCell<S> {
     pub(super) fn stop_because(&self, reason: ExitReason) {
         self.listeners().link_state().links.asked.get_or_insert(reason);
         self.stop_itself(Stop::AfterCurrent);
+    }
+
+    /// Stops the actor in order. The lock makes sure that it has not been restarted meanwhile.
+    fn stop_present_state(&self, locked: MutexGuard<'_, LinkState<S>>) {
+        let Some(state) = self.mailbox.stop(Stop::AfterCurrent) else { return };
+        drop(locked);
+        // Not on this stack, because linked actors may end each other in a long chain.
+        self.schedule(state, None);
+    }
+
+    /// Queues a call of the method under `#[on_terminated]`, for the state with the number `life`.
+    fn tell_of_end(&self, life: u64, who: S::ActorId, how: Terminated) {
+        let listeners = self.listeners().clone();
+        self.notify(Job::unattended(move |actor| {
+            let is_same_state = listeners.link_state().life == life;
+            if is_same_state { actor.on_terminated(who, how) } else { nothing() }
+        }));
     }
 
     fn has_no_room_for(&self, id: &S::ActorId, kind: LinkKind) {

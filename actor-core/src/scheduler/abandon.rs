@@ -2,7 +2,7 @@
 
 use std::{cell::RefCell, mem::ManuallyDrop};
 
-use super::pool::{Queue, Ready};
+use super::pool::{Queue, Ready, RunOnce};
 use crate::catch_panic;
 
 thread_local! {
@@ -33,13 +33,13 @@ pub(crate) fn abandon(ready: Box<dyn Ready>) {
     }
 }
 
-/// Work that a task holds. Without a runtime, the task is dropped where it is spawned, which may be in the same chain.
-pub(crate) struct AbandonOnDrop<R: Ready + 'static>(pub(crate) Option<Box<R>>);
+/// A value that a task holds, and that is dropped in the loop of [`abandon`]. Without a runtime, the task is dropped where
+/// it is spawned, which may be in such a chain.
+pub(crate) struct DropInLoop<T: Send + 'static>(pub(crate) Option<T>);
 
-impl<R: Ready + 'static> Drop for AbandonOnDrop<R> {
+impl<T: Send + 'static> Drop for DropInLoop<T> {
     fn drop(&mut self) {
-        if let Some(ready) = self.0.take() {
-            abandon(ready);
-        }
+        let value = self.0.take();
+        abandon(Box::new(RunOnce(move || drop(value))));
     }
 }

@@ -18,7 +18,8 @@ use std::{
 use actor_wire::lock;
 use tokio::runtime::Id;
 
-use super::{cohort::Cohort, parking::ParkedList, shelf::Shelf};
+use super::{cohort::Cohort, parking::ParkedList, shelf::Shelf, turns::UNKNOWN_NANOS};
+use crate::catch_panic;
 
 /// How long a system's work stays on one thread after two threads have been in each other's way. Actors that keep
 /// calling one actor are faster on one thread.
@@ -57,6 +58,20 @@ pub(crate) trait Ready: Send {
 
     /// Gives the work up, because there is no runtime to run it.
     fn abandon(self: Box<Self>);
+}
+
+/// A function that runs once, even if there is no runtime.
+pub(crate) struct RunOnce<F>(pub(crate) F);
+
+impl<F: FnOnce() + Send> Ready for RunOnce<F> {
+    fn run(self: Box<Self>) -> u32 {
+        let _ = catch_panic(self.0);
+        UNKNOWN_NANOS
+    }
+
+    fn abandon(self: Box<Self>) {
+        self.run();
+    }
 }
 
 /// Ready work, the oldest first.

@@ -30,10 +30,10 @@ use super::{
     inline::{begin_to_run, key},
     pool::{Pool, PoolState, Queue, Ready, RoundsLook, join, waited},
     shelf::ThreadQueue,
-    turns::{NEWEST_FIRST, OVERHEAD, ROUND_MAX, STRETCH, STRETCHES_MAX, UNKNOWN_NANOS},
+    turns::{NEWEST_FIRST, OVERHEAD, ROUND_MAX, STRETCH, STRETCHES_MAX},
     yielding::{wake_later, wake_yielded, workers},
 };
-use crate::{ActorSystem, Settings, call::frame::as_method, catch_panic};
+use crate::{ActorSystem, Settings, call::frame::as_method};
 
 /// A pause of about 1 us, in turns of a short loop.
 const PAUSE: u32 = 64;
@@ -413,19 +413,5 @@ impl<S: ActorSystem> Drop for Round<S> {
             RoundStage::Over => {}
         }
         ready.into_iter().for_each(abandon);
-    }
-}
-
-/// A function that runs once, even if there is no runtime.
-pub(crate) struct RunOnce<F>(pub(crate) F);
-
-impl<F: FnOnce() + Send> Ready for RunOnce<F> {
-    fn run(self: Box<Self>) -> u32 {
-        let _ = catch_panic(self.0);
-        UNKNOWN_NANOS
-    }
-
-    fn abandon(self: Box<Self>) {
-        self.run();
     }
 }

@@ -299,11 +299,6 @@ impl<J> Backlog<J> {
         self.sharing.as_ref().is_some_and(|sharing| !sharing.nested.is_empty())
     }
 
-    /// Returns the place in the queue of a job that still waits.
-    pub(super) fn index(&self, ticket: u64) -> Option<usize> {
-        find(&self.queue, ticket).ok()
-    }
-
     /// Returns the waker of the job that has room now, after an accepted job has left.
     #[inline]
     pub(super) fn admit(&mut self, room: usize) -> Option<Waker> {
