@@ -4,7 +4,8 @@
 //! call runs on the caller's own task. All other work is an *activity*: it waits for the actor's turn in a *round*, a
 //! task that runs ready actors one after the other. Either way, a method begins in `begin.rs`.
 //!
-//! Only `typed_actor.rs` and parts of `access.rs`, `work.rs`, `job.rs`, `execute.rs` and `implementation.rs` know the actor's type.
+//! Only `typed_actor.rs` and parts of `access.rs`, `work.rs`, `job.rs`, `execute.rs` and `implementation.rs` know the
+//! actor's type.
 
 pub(crate) mod access;
 pub(crate) mod activity;

@@ -17,7 +17,7 @@ use super::arguments;
 #[cfg(feature = "keys")]
 use super::fingerprint::{fingerprint, of_other_versions, stable_hash};
 use crate::{
-    ActorSystem, Arguments, BoxFuture, Call, CallError, CallResult, Callable, CodecError, DecodeContext, FailureOf,
+    ActorSystem, Arguments, BoxFuture, Call, CallError, CallResult, Callable, DecodeContext, FailureOf,
     InvocationDecoder, Method, MethodInfo, NameTable, Never, OnceId, OnceKey, OnceReply, Outcome, Pauses, RemoteCall,
     Repeat, Reply, RequirementOf, SpawnSystem, SystemError, SystemFailure, Target, calendar_time,
     call::{
@@ -197,7 +197,7 @@ trait Repeatable<S: ActorSystem>: Send {
     fn call(&mut self) -> &mut dyn AnyCall<S>;
     /// Encodes the arguments for a fingerprint.
     #[cfg(feature = "keys")]
-    fn encode(&self, is_json: bool) -> Result<Bytes, CodecError>;
+    fn encode(&self, is_json: bool) -> Result<Bytes, crate::CodecError>;
     /// Queues the method with a copy of the arguments. Its result is recorded in `once`.
     fn enqueue_copy(&self, once: Arc<OnceReply>, parts: Box<CallParts>) -> Result<(), S::Error>;
 }
@@ -214,8 +214,8 @@ impl<M: Method<A>, A: ?Sized + Callable> Repeatable<A::System> for Repeated<'_, 
     }
 
     #[cfg(feature = "keys")]
-    fn encode(&self, is_json: bool) -> Result<Bytes, CodecError> {
-        let Some(args) = &self.call.args else { return Err(CodecError::new("the call has ended")) };
+    fn encode(&self, is_json: bool) -> Result<Bytes, crate::CodecError> {
+        let Some(args) = &self.call.args else { return Err(crate::CodecError::new("the call has ended")) };
         arguments::encode(args, is_json)
     }
 
