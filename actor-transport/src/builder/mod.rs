@@ -10,7 +10,7 @@ pub(crate) mod test_post;
 
 use std::{collections::HashMap, fmt, net::IpAddr, sync::Arc, time::Duration};
 
-use actor_core::{BoxFuture, DeadLetter, MethodInfo, NodeId, Settings, SystemError, TracePropagator};
+use actor_core::{BoxFuture, DeadLetter, MethodInfo, NodeId, SystemError, TracePropagator};
 
 #[cfg(feature = "entities")]
 use crate::extensions::entities::types::EntityTypes;
@@ -18,13 +18,10 @@ use crate::{
     Address, IntoAddress, Limits, Transport,
     extensions::cluster::{Discovery, Membership, discovery::Contained, join::Joining},
     node::{
-        Node, OnDeadLetter,
-        calls::admission::{Admission, Admit},
-        calls::error_policy::ErrorPolicy,
-        connect::{
-            identity::{Authorize, PeerIdentity},
-            refused::{OnRefused, RefusedConnection},
-        },
+        Node,
+        calls::{admission::Admission, error_policy::ErrorPolicy},
+        connect::{identity::PeerIdentity, refused::RefusedConnection},
+        inner::NodeOptions,
         runtimes::WrapTask,
     },
     transport::bound::BoundSocket,
@@ -36,7 +33,7 @@ use crate::{
 #[derive(Default)]
 pub struct NodeBuilder {
     pub(crate) id: Option<NodeId>,
-    pub(crate) name: String,
+    pub(crate) node: NodeOptions,
     pub(crate) listen: Vec<Result<Address, SystemError>>,
     /// The sockets for those of `listen` that are bound already.
     pub(crate) sockets: HashMap<Address, BoundSocket>,
@@ -44,18 +41,7 @@ pub struct NodeBuilder {
     /// The environment variables that addresses come from, for errors.
     pub(crate) sources: Vec<(Address, String)>,
     pub(crate) transports: Vec<Arc<dyn Transport>>,
-    pub(crate) limits: Limits,
-    pub(crate) errors: ErrorPolicy,
-    pub(crate) on_dead_letter: Option<OnDeadLetter>,
-    pub(crate) on_refused: Option<OnRefused>,
-    pub(crate) settings: Settings,
-    pub(crate) send_panic_text: bool,
     pub(crate) plaintext: bool,
-    pub(crate) trusted_proxies: Vec<IpAddr>,
-    pub(crate) authorize: Option<Authorize>,
-    pub(crate) admit: Option<Admit>,
-    pub(crate) shared_secret: Option<[u8; 32]>,
-    pub(crate) cluster_name: Option<String>,
     pub(crate) joining: Joining,
     pub(crate) wrap_task: Option<WrapTask>,
     #[cfg(feature = "entities")]
@@ -80,7 +66,7 @@ impl NodeBuilder {
     /// with a wildcard. The default is the first of them.
     #[must_use]
     pub fn name(mut self, name: impl Into<String>) -> Self {
-        self.name = name.into();
+        self.node.name = name.into();
         self
     }
 
@@ -162,7 +148,7 @@ impl NodeBuilder {
     #[cfg_attr(not(doctest), doc = include_str!("../examples/limits.md"))]
     #[must_use]
     pub fn limits(mut self, limits: Limits) -> Self {
-        self.limits = limits;
+        self.node.limits = limits;
         self
     }
 
@@ -177,14 +163,14 @@ impl NodeBuilder {
     /// ```
     #[must_use]
     pub fn trusted_proxy(mut self, address: impl Into<IpAddr>) -> Self {
-        self.trusted_proxies.push(address.into().to_canonical());
+        self.node.connector.trusted_proxies.push(address.into().to_canonical());
         self
     }
 
     /// Sets the timeout of calls that do not set their own. The default is 10 s.
     #[must_use]
     pub fn call_timeout(mut self, timeout: Duration) -> Self {
-        self.limits.call_deadline = timeout;
+        self.node.limits.call_deadline = timeout;
         self
     }
 
@@ -192,7 +178,7 @@ impl NodeBuilder {
     /// sent with them.
     #[must_use]
     pub fn errors(mut self, policy: ErrorPolicy) -> Self {
-        self.errors = policy;
+        self.node.errors = policy;
         self
     }
 
@@ -201,7 +187,7 @@ impl NodeBuilder {
     /// The hook runs on the node's own tasks, so it must not block. If it panics, nothing else is affected.
     #[must_use]
     pub fn on_dead_letter(mut self, hook: impl Fn(&DeadLetter) + Send + Sync + 'static) -> Self {
-        self.on_dead_letter = Some(Box::new(hook));
+        self.node.on_dead_letter = Some(Box::new(hook));
         self
     }
 
@@ -215,7 +201,7 @@ impl NodeBuilder {
     /// affected.
     #[must_use]
     pub fn on_refused(mut self, hook: impl Fn(&RefusedConnection) + Send + Sync + 'static) -> Self {
-        self.on_refused = Some(Box::new(hook));
+        self.node.connector.on_refused = Some(Box::new(hook));
         self
     }
 
@@ -224,7 +210,7 @@ impl NodeBuilder {
     /// The spans of a request are then in one trace, on whichever nodes they are.
     #[must_use]
     pub fn propagate_traces(mut self, propagator: impl TracePropagator) -> Self {
-        self.settings = self.settings.propagate_traces(propagator);
+        self.node.settings = self.node.settings.propagate_traces(propagator);
         self
     }
 
@@ -234,7 +220,7 @@ impl NodeBuilder {
     /// method, and callers on this node do not.
     #[must_use]
     pub fn complete(mut self) -> Self {
-        self.settings.completes = Some(true);
+        self.node.settings.completes = Some(true);
         self
     }
 
@@ -243,7 +229,7 @@ impl NodeBuilder {
     /// A method or actor that is marked `complete` keeps its own choice.
     #[must_use]
     pub fn cancellable(mut self) -> Self {
-        self.settings.completes = Some(false);
+        self.node.settings.completes = Some(false);
         self
     }
 
@@ -253,7 +239,7 @@ impl NodeBuilder {
     /// values, or blocks its caller's task.
     #[must_use]
     pub fn run_on_callers(mut self, is_allowed: bool) -> Self {
-        self.settings.run_on_callers = is_allowed;
+        self.node.settings.run_on_callers = is_allowed;
         self
     }
 
@@ -263,7 +249,7 @@ impl NodeBuilder {
     /// replaces the earlier one.
     #[must_use]
     pub fn provide<T: Send + Sync + 'static>(mut self, value: T) -> Self {
-        self.settings = self.settings.provide(value);
+        self.node.settings = self.node.settings.provide(value);
         self
     }
 
@@ -271,7 +257,7 @@ impl NodeBuilder {
     /// secrets.
     #[must_use]
     pub fn send_panic_text(mut self, send: bool) -> Self {
-        self.send_panic_text = send;
+        self.node.settings.send_panic_text = send;
         self
     }
 
@@ -321,7 +307,7 @@ impl NodeBuilder {
     /// ```
     #[must_use]
     pub fn authorize(mut self, hook: impl Fn(&PeerIdentity, &MethodInfo) -> bool + Send + Sync + 'static) -> Self {
-        self.authorize = Some(Box::new(hook));
+        self.node.authorize = Some(Box::new(hook));
         self
     }
 
@@ -359,7 +345,7 @@ impl NodeBuilder {
         mut self,
         hook: impl Fn(Admission<'_>) -> Result<Admission<'_>, E> + Send + Sync + 'static,
     ) -> Self {
-        self.admit = Some(Box::new(move |call| hook(call).map(|call| call.values).map_err(|why| why.to_string())));
+        self.node.admit = Some(Box::new(move |call| hook(call).map(|call| call.values).map_err(|why| why.to_string())));
         self
     }
 
@@ -375,7 +361,7 @@ impl NodeBuilder {
     #[cfg(feature = "proofs")]
     #[must_use]
     pub fn shared_secret(mut self, secret: [u8; 32]) -> Self {
-        self.shared_secret = Some(secret);
+        self.node.connector.shared_secret = Some(secret);
         self
     }
 
@@ -396,7 +382,7 @@ impl NodeBuilder {
     /// cluster.
     #[must_use]
     pub fn cluster_name(mut self, name: impl Into<String>) -> Self {
-        self.cluster_name = Some(name.into());
+        self.node.connector.cluster_name = Some(name.into());
         self
     }
 
@@ -486,6 +472,9 @@ impl NodeBuilder {
 
 impl fmt::Debug for NodeBuilder {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("NodeBuilder").field("name", &self.name).field("listen", &self.listen).finish_non_exhaustive()
+        f.debug_struct("NodeBuilder")
+            .field("name", &self.node.name)
+            .field("listen", &self.listen)
+            .finish_non_exhaustive()
     }
 }

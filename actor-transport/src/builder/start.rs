@@ -2,11 +2,11 @@
 
 use std::{mem, ops::RangeInclusive, sync::Arc};
 
-use actor_core::{BoxFuture, NodeId, SystemError};
+use actor_core::{BoxFuture, Settings, SystemError};
 
 use super::NodeBuilder;
 use crate::{
-    Address,
+    Address, Limits,
     extensions::{
         cluster::{join::Joined, state::ClusterState},
         foreign::table::ForeignActors,
@@ -19,9 +19,8 @@ use crate::{
     node::{
         Inner, Node,
         actors::SharedActors,
-        connect::{accept, announced::Advertised, connector::Connector, identity::mint_id, transports::Transports},
-        extension::Extensions,
-        inner::NodeParts,
+        connect::{accept, announced::Advertised, identity::mint_id, transports::Transports},
+        extension::{Extension, Extensions},
         own_runtime::OwnRuntime,
         runtimes::Runtimes,
     },
@@ -59,9 +58,11 @@ impl NodeBuilder {
     }
 
     async fn begin(mut self) -> Result<Node, SystemError> {
-        self.limits.validate().map_err(|error| SystemError::BadLimits { why: error.to_string().into() })?;
+        self.node.limits.validate().map_err(|error| SystemError::BadLimits { why: error.to_string().into() })?;
         let transports = Transports::new(mem::take(&mut self.transports));
-        if let Some(name) = self.cluster_name.as_ref().filter(|name| !CLUSTER_NAME_LENGTHS.contains(&name.len())) {
+        if let Some(name) =
+            self.node.connector.cluster_name.as_ref().filter(|name| !CLUSTER_NAME_LENGTHS.contains(&name.len()))
+        {
             let (length, most) = (name.len(), CLUSTER_NAME_LENGTHS.end());
             let why = format!("the cluster's name has {length} bytes, but must have 1 to {most}");
             return Err(SystemError::BadLimits { why: why.into() });
@@ -69,8 +70,8 @@ impl NodeBuilder {
         let listen = mem::take(&mut self.listen).into_iter().collect::<Result<Vec<_>, _>>()?;
         let advertised =
             Advertised::new(mem::take(&mut self.advertise).into_iter().collect::<Result<_, _>>()?, &listen)?;
-        let (name, proven) = transports.name_in_certificates(mem::take(&mut self.name), advertised.addresses())?;
-        self.name = name;
+        let (name, proven) = transports.name_in_certificates(mem::take(&mut self.node.name), advertised.addresses())?;
+        self.node.name = name;
         let joined = mem::take(&mut self.joining).prepare(!listen.is_empty())?;
         if let Some(joined) = &joined {
             joined.check_contacts(&transports)?;
@@ -106,13 +107,17 @@ impl NodeBuilder {
         let addresses =
             advertised.announced(&listeners.iter().map(|listener| listener.address()).collect::<Vec<_>>())?;
         transports.warn_of_uncertified_hosts(&addresses);
-        #[cfg(feature = "entities")]
-        let entity_types = mem::take(&mut self.entity_types);
-        let inner = self.build(id, addresses, transports, own_runtime, joined.as_ref());
+        let (mut node, mut runtimes) = (self.node, Runtimes::new(own_runtime));
+        runtimes.wrap_task = self.wrap_task;
+        node.settings = within_limits(node.settings.on_one_runtime(), &node.limits);
+        let membership = joined.as_ref().map(|joined| joined.membership.clone());
+        let cluster = ClusterState::new(id, node.name.clone(), addresses.clone(), joined);
+        (node.connector.transports, node.connector.service_names) = (transports, cluster.service_names());
+        let inner = Inner::new(id, addresses, node, runtimes, extensions(cluster));
         crate::node::watchdog::watch(&inner);
         #[cfg(feature = "entities")]
-        entity_types.start(&inner)?;
-        inner.extensions.iter().for_each(|extension| extension.started(&inner));
+        self.entity_types.start(&inner)?;
+        ClusterState::of(&inner).start(&inner, membership);
         for listener in listeners {
             accept::listen(&inner, listener);
         }
@@ -123,49 +128,37 @@ impl NodeBuilder {
         }
         Ok(Node::guarded(inner))
     }
+}
 
-    fn build(
-        self,
-        id: NodeId,
-        addresses: Vec<Address>,
-        transports: Transports,
-        own_runtime: Option<OwnRuntime>,
-        joined: Option<&Joined>,
-    ) -> Arc<Inner> {
-        // Their hooks are called in this order.
-        let extensions = Extensions::new(vec![
-            Arc::new(SharedActors),
-            Arc::new(ClusterState::new(id, self.name.clone(), addresses.clone(), joined)),
-            #[cfg(feature = "entities")]
-            Arc::new(crate::extensions::entities::table::Entities::default()),
-            #[cfg(feature = "entities")]
-            Arc::new(crate::extensions::entities::live::feed::Feeds::default()),
-            #[cfg(feature = "entities")]
-            Arc::new(crate::extensions::entities::live::shared::Queries::default()),
-            Arc::new(ForeignActors::default()),
-            Arc::new(Services::default()),
-            Arc::new(JsonCalls),
-            Arc::new(Spawning::default()),
-            Arc::new(Tunnels::default()),
-            Arc::new(Inspection::new()),
-        ]);
-        let mut connector = Connector::new(id, transports);
-        (connector.trusted_proxies, connector.on_refused) = (self.trusted_proxies, self.on_refused);
-        (connector.shared_secret, connector.cluster_name) = (self.shared_secret, self.cluster_name);
-        let mut settings = self.settings.on_one_runtime();
-        settings.call_timeout = self.limits.call_deadline;
-        settings.call_timeout_max = self.limits.call_deadline_max;
-        settings.chain_length_max = self.limits.call_chain_length_max;
-        settings.mailbox_length_max = self.limits.mailbox_length_max;
-        settings.links_max = self.limits.links_per_actor_max;
-        settings.hook_time_max = self.limits.hook_time_max;
-        settings.send_panic_text = self.send_panic_text;
-        let mut runtimes = Runtimes::new(own_runtime);
-        runtimes.wrap_task = self.wrap_task;
-        let Self { name, limits, errors, authorize, admit, on_dead_letter, .. } = self;
-        let parts = NodeParts { id, name, addresses, limits, settings, errors, authorize, admit, on_dead_letter };
-        Inner::new(parts, runtimes, connector, extensions)
-    }
+/// Returns the extensions of a node. Their hooks are called in this order.
+fn extensions(cluster: ClusterState) -> Extensions {
+    Extensions::new(vec![
+        Arc::new(SharedActors),
+        Arc::new(cluster),
+        #[cfg(feature = "entities")]
+        Arc::new(crate::extensions::entities::table::Entities::default()),
+        #[cfg(feature = "entities")]
+        Arc::new(crate::extensions::entities::live::feed::Feeds::default()),
+        #[cfg(feature = "entities")]
+        Arc::new(crate::extensions::entities::live::shared::Queries::default()),
+        Arc::new(ForeignActors::default()),
+        Arc::new(Services::default()),
+        Arc::new(JsonCalls),
+        Arc::new(Spawning::default()),
+        Arc::new(Tunnels::default()),
+        Arc::new(Inspection::new()),
+    ])
+}
+
+/// Copies the limits that apply to local actors into their settings.
+fn within_limits(mut settings: Settings, limits: &Limits) -> Settings {
+    settings.call_timeout = limits.call_deadline;
+    settings.call_timeout_max = limits.call_deadline_max;
+    settings.chain_length_max = limits.call_chain_length_max;
+    settings.mailbox_length_max = limits.mailbox_length_max;
+    settings.links_max = limits.links_per_actor_max;
+    settings.hook_time_max = limits.hook_time_max;
+    settings
 }
 
 /// Adds the environment variable that an address comes from to an error about that address.

@@ -92,7 +92,7 @@ impl<A: DistributedActor<System = Node>> TestContext<A> {
     fn make(&self) -> Made<A> {
         let runtime = Builder::new_current_thread().enable_time().build().expect("a runtime without I/O can be built");
         let mut builder = Node::builder();
-        builder.settings = self.settings.clone();
+        builder.node.settings = self.settings.clone();
         let started = {
             let _entered = runtime.enter();
             now_or_never(builder.start())

@@ -16,7 +16,7 @@ use super::{
     calls::{
         arguments::NodeDecoder,
         encoded::WrittenArguments,
-        operation::{Handler, Responder},
+        operation::Handler,
         passing::Passed,
         reply::NodeReply,
         send::{RoutedCall, RoutedReply},
@@ -24,9 +24,7 @@ use super::{
 };
 use crate::{
     Address,
-    health::Problem,
     protocol::{CloseReason, RemoteMethod},
-    snapshot::{Diagnosis, NodeSnapshot, SnapshotRequest},
     transport::Connection,
 };
 
@@ -49,6 +47,8 @@ pub(crate) trait Extension: Any + Send + Sync {
     }
 
     /// Returns the operations that peers can ask the extension for. Called once.
+    ///
+    /// A handler replaces that of an earlier extension for the same operation.
     fn operations(&self) -> Vec<Handler> {
         Vec::new()
     }
@@ -58,17 +58,9 @@ pub(crate) trait Extension: Any + Send + Sync {
         None
     }
 
-    /// Called when the node has started, before it accepts connections.
-    fn started(&self, inner: &Arc<Inner>) {}
-
     /// Makes the connection to `node`, if the address is one for this extension and not for a transport.
     fn dial(&self, inner: &Arc<Inner>, address: &Address, node: NodeId) -> Option<Dialing> {
         None
-    }
-
-    /// Returns domain names that a certificate may have in place of the IP address that is dialed.
-    fn service_names(&self) -> Vec<String> {
-        Vec::new()
     }
 
     /// Called when a link has got its connection.
@@ -82,21 +74,15 @@ pub(crate) trait Extension: Any + Send + Sync {
     /// Called when a link has closed, with or without a connection.
     fn peer_lost(&self, link: &Link, why: &CloseReason) {}
 
-    /// Takes an introduction that is not about a node. Returns `false` for any other.
-    fn takes_introduction(&self, link: &Link, id: NodeId, addresses: &[String]) -> bool {
+    /// Called when a peer introduces `id` with the texts `sent`. Returns `true` if the introduction is not about a node.
+    ///
+    /// Otherwise the node remembers `addresses`, which the extension may correct.
+    fn introduced(&self, link: &Link, id: NodeId, sent: &[String], addresses: &mut Vec<Address>) -> bool {
         false
     }
 
-    /// Corrects and completes the addresses that a peer has given for another node.
-    fn complete_addresses(&self, link: &Link, addresses: &mut Vec<Address>) {}
-
     /// Called for each system message of a peer.
     fn system_message(&self, link: &Link, payload: &Bytes) {}
-
-    /// Answers a peer's look-up of a name that is not that of a registered actor. Returns `reply` for any other name.
-    fn look_up(&self, link: &Arc<Link>, name: &str, reply: Responder<ActorId>) -> Option<Responder<ActorId>> {
-        Some(reply)
-    }
 
     /// Finds the method that a peer calls, for an instance number that no actor has.
     fn service(
@@ -125,15 +111,6 @@ pub(crate) trait Extension: Any + Send + Sync {
     ) -> Result<(), Box<str>> {
         Ok(())
     }
-
-    /// Adds what is wrong.
-    fn problems(&self, inner: &Inner, problems: &mut Vec<Problem>) {}
-
-    /// Adds the extension's part of a snapshot.
-    fn describe(&self, snapshot: &mut NodeSnapshot) {}
-
-    /// Adds the extension's part of a diagnosis.
-    fn diagnose(&self, inner: &Inner, request: &SnapshotRequest, diagnosis: &mut Diagnosis) {}
 
     /// Returns `true` for a request of a peer that is served although the node is shutting down.
     fn serves_while_leaving(&self, inner: &Inner, instance: u64, request: &NodeReply, body: &[u8]) -> bool {
@@ -267,6 +244,6 @@ impl Extensions {
 
     /// Returns the operation that a peer calls by this name.
     pub(crate) fn operation(&self, name: &str) -> Option<&Handler> {
-        self.operations.iter().find(|handler| handler.name == name)
+        self.operations.iter().rfind(|handler| handler.name == name)
     }
 }

@@ -31,22 +31,28 @@ use crate::{
     protocol::{HelloConfig, feature},
 };
 
-/// What the builder decides about a node.
-pub(crate) struct NodeParts {
-    pub(crate) id: NodeId,
+/// What the builder collects for a node.
+#[derive(Default)]
+pub(crate) struct NodeOptions {
     pub(crate) name: String,
-    pub(crate) addresses: Vec<Address>,
     pub(crate) limits: Limits,
     pub(crate) settings: Settings,
     pub(crate) errors: ErrorPolicy,
     pub(crate) authorize: Option<Authorize>,
     pub(crate) admit: Option<Admit>,
     pub(crate) on_dead_letter: Option<OnDeadLetter>,
+    pub(crate) connector: Connector,
 }
 
 impl Inner {
-    pub(crate) fn new(parts: NodeParts, runtimes: Runtimes, connector: Connector, extensions: Extensions) -> Arc<Self> {
-        let NodeParts { id, name, addresses, limits, settings, errors, authorize, admit, on_dead_letter } = parts;
+    pub(crate) fn new(
+        id: NodeId,
+        addresses: Vec<Address>,
+        options: NodeOptions,
+        runtimes: Runtimes,
+        extensions: Extensions,
+    ) -> Arc<Self> {
+        let NodeOptions { name, limits, settings, errors, authorize, admit, on_dead_letter, connector } = options;
         let kept = Arc::new(KeptActors::new());
         Arc::new(Self {
             inbound: Memory::new(limits.inbound_bytes_per_node_max),
@@ -54,6 +60,8 @@ impl Inner {
             id,
             name,
             addresses,
+            #[allow(clippy::expect_used, reason = "the text is an address whatever the id")]
+            nowhere: format!("none://{id}").parse().expect("scheme, separator and rest are there"),
             limits,
             settings,
             errors,

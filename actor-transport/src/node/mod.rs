@@ -77,6 +77,8 @@ pub(crate) struct Inner {
     pub(crate) id: NodeId,
     pub(crate) name: String,
     pub(crate) addresses: Vec<Address>,
+    /// The address of a node that does not listen.
+    nowhere: Address,
     pub(crate) limits: Limits,
     pub(crate) settings: Settings,
     pub(crate) errors: ErrorPolicy,

@@ -107,35 +107,35 @@ impl NodeBuilder {
 
     fn read_settings(&mut self, variables: &Variables) -> Result<(), EnvError> {
         if let Some(name) = variables.text(Variable::Name) {
-            self.name = name.into();
+            self.node.name = name.into();
         }
         if let Some(name) = variables.text(Variable::ClusterName) {
             if name.len() > CLUSTER_NAME_LENGTH_MAX {
                 let why = format!("it is longer than {CLUSTER_NAME_LENGTH_MAX} bytes");
                 return Err(variables.error(Variable::ClusterName, why));
             }
-            self.cluster_name = Some(name.into());
+            self.node.connector.cluster_name = Some(name.into());
         }
         if let Some(labels) = variables.list(Variable::Labels, values::label)? {
             self.joining.labels.extend(labels);
             self.joining.check_labels().map_err(|error| variables.error(Variable::Labels, error))?;
         }
         if let Some(proxies) = variables.list(Variable::TrustedProxies, values::ip_address)? {
-            self.trusted_proxies = proxies;
+            self.node.connector.trusted_proxies = proxies;
         }
         if let Some(plaintext) = variables.one(Variable::DangerAllowPlaintext, values::boolean)? {
             self.plaintext = plaintext;
         }
         if let Some(secret) = variables.one(Variable::SecretFile, values::secret_in_file)? {
-            self.shared_secret = Some(secret);
+            self.node.connector.shared_secret = Some(secret);
         }
         if let Some(time) = variables.one(Variable::CallTimeout, values::duration)? {
-            self.limits.call_deadline = time;
-            self.limits.validate().map_err(|error| variables.error(Variable::CallTimeout, error))?;
+            self.node.limits.call_deadline = time;
+            self.node.limits.validate().map_err(|error| variables.error(Variable::CallTimeout, error))?;
         }
         if let Some(time) = variables.one(Variable::DrainTime, values::duration)? {
-            self.limits.drain_time_max = time;
-            self.limits.validate().map_err(|error| variables.error(Variable::DrainTime, error))?;
+            self.node.limits.drain_time_max = time;
+            self.node.limits.validate().map_err(|error| variables.error(Variable::DrainTime, error))?;
         }
         Ok(())
     }

@@ -9,6 +9,7 @@ use super::view::ClusterView;
 use crate::{
     Address,
     health::{Problem, ProblemKind},
+    node::Inner,
     sort::sort_by_key,
 };
 
@@ -32,16 +33,6 @@ struct Outcomes {
     discoveries: HashMap<usize, Option<Result<Vec<Address>, SystemError>>>,
     /// Why the contact that was tried last has not answered.
     latest_failure: Option<SystemError>,
-}
-
-/// How a node joins, and how far it is.
-pub(crate) struct Joiner<'a> {
-    pub(crate) contacts: &'a [Address],
-    pub(crate) has_discoveries: bool,
-    /// Returns `true` for an address at which the node itself answers.
-    pub(crate) is_own: &'a dyn Fn(&Address) -> bool,
-    pub(crate) view: &'a ClusterView,
-    pub(crate) age: Duration,
 }
 
 /// A problem, and `true` if it has lasted long enough for a warning.
@@ -75,12 +66,18 @@ impl Attempts {
     ///
     /// A contact that is not up yet looks like a wrong one. So a node may be ready alone only if it is meant to be able
     /// to start a cluster: it is one of its own contacts, or there are none.
-    pub(crate) fn findings(&self, joiner: &Joiner<'_>) -> Vec<Finding> {
-        let Joiner { contacts, has_discoveries, is_own, view, age } = *joiner;
+    pub(crate) fn findings(
+        &self,
+        inner: &Inner,
+        contacts: &[Address],
+        has_discoveries: bool,
+        view: &ClusterView,
+        age: Duration,
+    ) -> Vec<Finding> {
         let results = lock(&self.0);
         let discovered = results.discoveries.values().flatten().flatten().flatten();
         let (own, mut others): (Vec<_>, Vec<_>) =
-            contacts.iter().chain(discovered).partition(|address| is_own(address));
+            contacts.iter().chain(discovered).partition(|address| inner.is_at(address));
         sort_by_key(&mut others, |address| address.as_str());
         others.dedup();
 

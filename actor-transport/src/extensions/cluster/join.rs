@@ -1,22 +1,17 @@
 //! Joins and leaves a cluster.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use actor_core::{BoxFuture, NodeId, SystemError};
-use actor_wire::{lock, now};
+use actor_wire::now;
 use bytes::Bytes;
 
 use super::{
-    DefaultMembership, Discovery, Host, Labels, Membership,
-    board::Board,
-    member::Member,
-    member_log::start_log,
-    news::MembershipQueue,
-    state::{ClusterState, RunMembership},
+    DefaultMembership, Discovery, Host, Labels, Membership, board::Board, member_log::start_log, news::MembershipQueue,
+    state::ClusterState,
 };
 use crate::{
     Address,
-    health::{Problem, ProblemKind},
     node::{
         Inner, Link,
         calls::operation::Permission,
@@ -25,7 +20,6 @@ use crate::{
         own_runtime::OwnRuntime,
     },
     protocol::CloseReason,
-    snapshot::{DeadMember, Diagnosis, SnapshotRequest},
 };
 
 /// Maximum length of all labels of a node together, in bytes. Labels are part of messages that must be short.
@@ -49,7 +43,7 @@ pub(crate) struct Joined {
     pub(crate) contacts: Vec<Address>,
     pub(crate) labels: Labels,
     pub(crate) discoveries: Vec<Arc<dyn Discovery>>,
-    membership: Arc<dyn Membership>,
+    pub(crate) membership: Arc<dyn Membership>,
     shares_threads: bool,
 }
 
@@ -107,11 +101,6 @@ impl Joined {
     pub(crate) fn own_runtime(&self) -> Option<OwnRuntime> {
         if self.shares_threads { None } else { OwnRuntime::start() }
     }
-
-    fn run(&self) -> RunMembership {
-        let membership = self.membership.clone();
-        Box::new(move |inner| membership.run(Host::new(inner)))
-    }
 }
 
 /// Refuses an address such as `0.0.0.0`, which stands for all addresses of a machine.
@@ -123,36 +112,24 @@ fn refuse_unspecified(address: &Address, why: &str) -> Result<(), SystemError> {
 }
 
 impl ClusterState {
-    pub(crate) fn new(id: NodeId, name: String, addresses: Vec<Address>, joined: Option<&Joined>) -> Self {
-        let (labels, contacts, discoveries) = joined
-            .map(|joined| (joined.labels.clone(), joined.contacts.clone(), joined.discoveries.clone()))
-            .unwrap_or_default();
+    pub(crate) fn new(id: NodeId, name: String, addresses: Vec<Address>, joined: Option<Joined>) -> Self {
+        let (labels, contacts, discoveries) =
+            joined.map(|joined| (joined.labels, joined.contacts, joined.discoveries)).unwrap_or_default();
         let board = Board::new(id, name, addresses, labels);
-        Self {
-            board,
-            queue: MembershipQueue::default(),
-            contacts,
-            discoveries,
-            begun: now(),
-            membership: Mutex::new(joined.map(|joined| joined.run())),
+        Self { board, queue: MembershipQueue::default(), contacts, discoveries, begun: now() }
+    }
+
+    /// Logs the node's start, and runs its membership if it joins a cluster. Called before it accepts connections.
+    pub(crate) fn start(&self, inner: &Arc<Inner>, membership: Option<Arc<dyn Membership>>) {
+        start_log(inner, membership.is_some());
+        if let Some(membership) = membership {
+            self.queue.open();
+            inner.runtimes.serve(membership.run(Host { inner: inner.clone() }));
         }
     }
 }
 
 impl Extension for ClusterState {
-    fn started(&self, inner: &Arc<Inner>) {
-        let membership = lock(&self.membership).take();
-        start_log(inner, membership.is_some());
-        if let Some(run) = membership {
-            self.queue.open();
-            inner.runtimes.serve(run(inner.clone()));
-        }
-    }
-
-    fn service_names(&self) -> Vec<String> {
-        self.discoveries.iter().filter_map(|discovery| discovery.service_name()).map(Into::into).collect()
-    }
-
     fn peer_connected(&self, link: &Link) {
         self.queue.connection(link.peer(), None);
     }
@@ -170,26 +147,6 @@ impl Extension for ClusterState {
         if GOSSIP.check(link).is_ok() {
             self.queue.message(link.peer(), payload.clone(), &link.inner.limits);
         }
-    }
-
-    fn problems(&self, inner: &Inner, problems: &mut Vec<Problem>) {
-        problems.extend(self.join_findings(inner).into_iter().map(|(problem, _)| problem));
-        for member in self.board.view().others().filter(|member| !member.is_alive()) {
-            let message = format!("member {} is {}", member.title(), member.state());
-            problems.push(Problem::new(ProblemKind::MemberUnreachable, false, message));
-        }
-        for member in self.board.dead() {
-            problems.push(Problem::new(ProblemKind::MemberDead, false, format!("member {} is dead", member.title())));
-        }
-    }
-
-    fn diagnose(&self, _: &Inner, _: &SnapshotRequest, diagnosis: &mut Diagnosis) {
-        let describe = |member: &Member| DeadMember {
-            node: member.id().to_string(),
-            name: member.name().into(),
-            addresses: member.addresses().iter().map(ToString::to_string).collect(),
-        };
-        diagnosis.dead = self.board.dead().iter().map(describe).collect();
     }
 
     fn shut_down(&self, inner: &Arc<Inner>, step: ShutdownStep) -> Option<BoxFuture<'static, ()>> {

@@ -47,14 +47,10 @@ inventory::collect!(DefaultMembership);
 /// It does not keep the node running.
 #[derive(Clone)]
 pub struct Host {
-    inner: Arc<Inner>,
+    pub(super) inner: Arc<Inner>,
 }
 
 impl Host {
-    pub(crate) fn new(inner: Arc<Inner>) -> Self {
-        Self { inner }
-    }
-
     /// Returns this node as a member.
     #[must_use]
     pub fn own(&self) -> &Member {

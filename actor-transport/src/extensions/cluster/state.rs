@@ -1,21 +1,16 @@
 //! What a node keeps for its cluster.
 
 use std::{
-    sync::{Arc, Mutex},
+    sync::Arc,
     time::{Duration, Instant},
 };
 
-use actor_core::BoxFuture;
 use actor_wire::now;
 
-use super::{
-    attempts::{Finding, Joiner},
-    board::Board,
-    discovery::Discovery,
-    news::MembershipQueue,
-};
+use super::{attempts::Finding, board::Board, discovery::Discovery, news::MembershipQueue};
 use crate::{
     Address,
+    health::{Problem, ProblemKind},
     node::{Inner, NodeStage, extension::Extension},
 };
 
@@ -29,11 +24,7 @@ pub(crate) struct ClusterState {
     pub(super) contacts: Vec<Address>,
     pub(super) discoveries: Vec<Arc<dyn Discovery>>,
     pub(super) begun: Instant,
-    /// The membership of a node that joins a cluster, until it is started.
-    pub(super) membership: Mutex<Option<RunMembership>>,
 }
-
-pub(super) type RunMembership = Box<dyn FnOnce(Arc<Inner>) -> BoxFuture<'static, ()> + Send>;
 
 impl ClusterState {
     /// Returns `true` if the node looks for other members.
@@ -42,19 +33,32 @@ impl ClusterState {
         !self.contacts.is_empty() || !self.discoveries.is_empty()
     }
 
+    /// Returns the domain names by which the node discovers members.
+    pub(crate) fn service_names(&self) -> Vec<String> {
+        self.discoveries.iter().filter_map(|discovery| discovery.service_name()).map(Into::into).collect()
+    }
+
+    /// Returns what is wrong with the cluster.
+    pub(crate) fn problems(&self, inner: &Inner) -> Vec<Problem> {
+        let mut problems: Vec<_> = self.join_findings(inner).into_iter().map(|(problem, _)| problem).collect();
+        for member in self.board.view().others().filter(|member| !member.is_alive()) {
+            let message = format!("member {} is {}", member.title(), member.state());
+            problems.push(Problem::new(ProblemKind::MemberUnreachable, false, message));
+        }
+        for member in self.board.dead() {
+            problems.push(Problem::new(ProblemKind::MemberDead, false, format!("member {} is dead", member.title())));
+        }
+        problems
+    }
+
     /// Returns what keeps the node from its cluster.
     pub(super) fn join_findings(&self, inner: &Inner) -> Vec<Finding> {
         let view = self.board.view();
         if view.has_left() {
             return Vec::new();
         }
-        self.board.attempts.findings(&Joiner {
-            contacts: &self.contacts,
-            has_discoveries: !self.discoveries.is_empty(),
-            is_own: &|address| inner.is_at(address),
-            view: &view,
-            age: now().saturating_duration_since(self.begun),
-        })
+        let age = now().saturating_duration_since(self.begun);
+        self.board.attempts.findings(inner, &self.contacts, !self.discoveries.is_empty(), &view, age)
     }
 
     pub(super) async fn leave(&self, inner: &Inner) {

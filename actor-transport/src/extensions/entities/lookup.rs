@@ -6,7 +6,7 @@ use actor_core::{ActorId, AnyLocal, NodeId, StoreNews, SystemError};
 use actor_entity::EntityId;
 
 use super::{
-    names::{entity_named, not_hosted},
+    names::{entity_named, is_name, not_hosted},
     placement::owner_of,
     route::deliver_messages,
     search::ASK_THERE,
@@ -14,7 +14,12 @@ use super::{
     table::{Entities, Introduced},
     types::with_current_kind,
 };
-use crate::node::{Inner, Link, Node, NodeStage, calls::operation::Responder, extension::Extension};
+use crate::node::{
+    Inner, Link, Node, NodeStage,
+    actors::lookup::{Sought, serve},
+    calls::operation::Responder,
+    extension::Extension,
+};
 
 /// How long a look-up waits for an entity to leave. Then it fails with `ShuttingDown`, and the peer asks again.
 const LET_GO_WAIT_MAX: Duration = Duration::from_secs(1);
@@ -31,8 +36,12 @@ pub(crate) fn hear_of_entity(link: &Link, node: NodeId, addresses: &[String]) ->
     true
 }
 
-/// Answers a peer that looks for an entity.
-pub(crate) fn look_up_entity(link: &Arc<Link>, name: &str, reply: Responder<ActorId>) {
+/// Answers a peer that looks for an entity. The node answers for any other name.
+pub(crate) fn look_up_entity(link: &Arc<Link>, sought: Sought, reply: Responder<ActorId>) {
+    let name = &*sought.0;
+    if !is_name(name) {
+        return serve(link, sought, reply);
+    }
     if let Some(news) = StoreNews::from_name(name) {
         return reply.of_type().send(hear_of_store(&link.inner, link.peer(), news));
     }

@@ -29,29 +29,26 @@ use actor_entity::{EntityId, kind_of};
 
 use self::{
     leaving::{await_last_messages, concerns_moving_entity, save_entities},
-    listing::{find_entities, stores},
     lookup::{hear_of_entity, look_up_entity},
-    names::is_name,
     naming::name_entities,
     posts::{LONG_POST, POST, serve_long_posts, serve_posts},
     reminders::{REMIND, remind},
     route::{call_entity, cast_to_entity},
     table::{Entities, table_name},
-    troubles::store_problems,
 };
 use crate::{
-    health::Problem,
+    Address,
     node::{
         Inner, Link, Node,
+        actors::lookup::LOOK_UP,
         calls::{
-            operation::{Handler, Responder},
+            operation::Handler,
             passing::Passed,
             reply::NodeReply,
             send::{RoutedCall, RoutedReply},
         },
         extension::{Extension, Killing, Route, ShutdownStep},
     },
-    snapshot::{Diagnosis, NodeSnapshot, SnapshotRequest},
 };
 
 impl Node {
@@ -84,23 +81,15 @@ impl Node {
 impl Extension for Entities {
     fn operations(&self) -> Vec<Handler> {
         let own = [REMIND.handler(remind), POST.handler(serve_posts), LONG_POST.handler(serve_long_posts)];
-        own.into_iter().chain(requests::handlers()).collect()
+        own.into_iter().chain([LOOK_UP.handler(look_up_entity)]).chain(requests::handlers()).collect()
     }
 
     fn into_route(self: Arc<Self>) -> Option<Arc<dyn Route>> {
         Some(self)
     }
 
-    fn takes_introduction(&self, link: &Link, id: NodeId, addresses: &[String]) -> bool {
-        hear_of_entity(link, id, addresses)
-    }
-
-    fn look_up(&self, link: &Arc<Link>, name: &str, reply: Responder<ActorId>) -> Option<Responder<ActorId>> {
-        if !is_name(name) {
-            return Some(reply);
-        }
-        look_up_entity(link, name, reply);
-        None
+    fn introduced(&self, link: &Link, id: NodeId, sent: &[String], _: &mut Vec<Address>) -> bool {
+        hear_of_entity(link, id, sent)
     }
 
     fn send_references(
@@ -110,19 +99,6 @@ impl Extension for Entities {
         names: &mut EntityNames,
     ) -> Result<(), Box<str>> {
         name_entities(link, references, names)
-    }
-
-    fn problems(&self, inner: &Inner, problems: &mut Vec<Problem>) {
-        problems.extend(store_problems(inner));
-    }
-
-    fn describe(&self, snapshot: &mut NodeSnapshot) {
-        snapshot.entities = self.loaded();
-    }
-
-    fn diagnose(&self, inner: &Inner, request: &SnapshotRequest, diagnosis: &mut Diagnosis) {
-        diagnosis.stores = stores(inner);
-        diagnosis.entities = find_entities(inner, &request.search, request.listed_max());
     }
 
     fn serves_while_leaving(&self, inner: &Inner, instance: u64, request: &NodeReply, body: &[u8]) -> bool {

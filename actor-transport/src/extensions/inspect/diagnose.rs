@@ -8,12 +8,15 @@ use super::{
     health::problems,
     snapshot::{SNAPSHOT, measure_round_trips},
 };
+#[cfg(feature = "entities")]
+use crate::extensions::entities::listing;
 use crate::{
+    extensions::cluster::{Member, state::board},
     node::{
         Inner, Node,
         calls::operation::{Needs, Operation, Permission},
     },
-    snapshot::{Diagnosis, SnapshotRequest},
+    snapshot::{DeadMember, Diagnosis, SnapshotRequest},
 };
 
 /// How often a diagnosis looks for the first round trips of connections, and the pause before each look.
@@ -45,13 +48,19 @@ pub(crate) async fn diagnose(inner: &Inner, request: &SnapshotRequest) -> Diagno
         measure_round_trips(inner);
         first_round_trips(inner).await;
     }
-    let mut diagnosis = Diagnosis {
-        problems: problems(inner),
-        durations: inner.statistics.durations().into_iter().map(Into::into).collect(),
-        ..Diagnosis::default()
+    #[cfg(feature = "entities")]
+    let (stores, entities) =
+        (listing::stores(inner), listing::find_entities(inner, &request.search, request.listed_max()));
+    #[cfg(not(feature = "entities"))]
+    let (stores, entities) = (Vec::new(), Vec::new());
+    let describe = |member: &Member| DeadMember {
+        node: member.id().to_string(),
+        name: member.name().into(),
+        addresses: member.addresses().iter().map(ToString::to_string).collect(),
     };
-    inner.extensions.iter().for_each(|extension| extension.diagnose(inner, request, &mut diagnosis));
-    diagnosis
+    let dead = board(inner).dead().iter().map(describe).collect();
+    let durations = inner.statistics.durations().into_iter().map(Into::into).collect();
+    Diagnosis { problems: problems(inner), dead, stores, entities, durations }
 }
 
 async fn first_round_trips(inner: &Inner) {

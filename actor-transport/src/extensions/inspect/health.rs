@@ -1,8 +1,9 @@
 //! Collects the problems of a node.
 
 use crate::{
+    extensions::cluster::state::ClusterState,
     health::{Problem, ProblemKind},
-    node::{Inner, Node, NodeStage},
+    node::{Inner, Node, NodeStage, extension::Extension},
     sort::sort_by_key,
 };
 
@@ -50,8 +51,9 @@ pub(super) fn problems(inner: &Inner) -> Vec<Problem> {
     if inner.stage() != NodeStage::Running {
         return vec![Problem::new(ProblemKind::ShuttingDown, true, ProblemKind::ShuttingDown.summary())];
     }
-    let mut problems = Vec::new();
-    inner.extensions.iter().for_each(|extension| extension.problems(inner, &mut problems));
+    let mut problems = ClusterState::of(inner).problems(inner);
+    #[cfg(feature = "entities")]
+    problems.extend(crate::extensions::entities::troubles::store_problems(inner));
     sort_by_key(&mut problems, |problem| (!problem.blocks_readiness, problem.kind));
     problems
 }

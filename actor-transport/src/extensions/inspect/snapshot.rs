@@ -109,7 +109,7 @@ fn describe(inner: &Inner, mut found: Found<'_>) -> NodeSnapshot {
     let Found { running, listed, stuck, count, waiting, clock, .. } = found;
     *lock(&Inspection::of(inner).waiting) = waiting;
     let connections = connections(inner);
-    let mut snapshot = NodeSnapshot {
+    NodeSnapshot {
         node: inner.id.to_string(),
         name: inner.name.clone(),
         addresses: inner.addresses.iter().map(ToString::to_string).collect(),
@@ -129,10 +129,11 @@ fn describe(inner: &Inner, mut found: Found<'_>) -> NodeSnapshot {
         exits: exits(inner, &clock),
         failures: failures(inner, &clock, |_| true),
         flows: flows(inner),
+        #[cfg(feature = "entities")]
+        entities: crate::extensions::entities::table::Entities::of(inner).loaded(),
+        #[cfg(not(feature = "entities"))]
         entities: Vec::new(),
-    };
-    inner.extensions.iter().for_each(|extension| extension.describe(&mut snapshot));
-    snapshot
+    }
 }
 
 pub(crate) fn details(inner: &Inner, id: &ActorId) -> Result<ActorDetails, SystemError> {

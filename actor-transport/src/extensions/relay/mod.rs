@@ -37,11 +37,12 @@ impl Extension for Tunnels {
     }
 
     /// If none of the addresses can be dialed, adds the peer itself as a relay.
-    fn complete_addresses(&self, link: &Link, addresses: &mut Vec<Address>) {
+    fn introduced(&self, link: &Link, _: NodeId, _: &[String], addresses: &mut Vec<Address>) -> bool {
         addresses.retain(|address| address.through() != Some(link.inner.id));
         if addresses.iter().all(|address| address.through().is_some()) && !link.is_relayed() {
             addresses.extend(Address::of_relay(link.peer()));
         }
+        false
     }
 
     /// The tunnels that end here carry the node's last messages and its goodbye.

@@ -77,14 +77,10 @@ async fn named_at(
 }
 
 /// Answers a peer's look-up.
-pub(super) fn serve(link: &Arc<Link>, Sought(name, methods): Sought, reply: Responder<ActorId>) {
-    let inner = &link.inner;
-    let Some(reply) = inner.extensions.iter().try_fold(reply, |reply, extension| extension.look_up(link, &name, reply))
-    else {
-        return;
-    };
+pub(crate) fn serve(link: &Arc<Link>, Sought(name, methods): Sought, reply: Responder<ActorId>) {
+    let found = registered(&link.inner, &name, &methods.unwrap_or_default());
     // The peer holds a reference from now on.
-    reply.send(registered(inner, &name, &methods.unwrap_or_default()).and_then(|id| link.lend_own([&id]).map(|()| id)));
+    reply.send(found.and_then(|id| link.lend_own([&id]).map(|()| id)));
 }
 
 /// Returns the actor of this node that has the name, and one of the methods with these hashes unless there are none.

@@ -219,20 +219,18 @@ impl Serving {
 }
 
 /// Learns where a node is that the peer has introduced.
-fn hear_of(link: &Link, node: NodeId, addresses: &[String]) {
+fn hear_of(link: &Link, node: NodeId, sent: &[String]) {
     let inner = &link.inner;
-    if inner.extensions.iter().any(|extension| extension.takes_introduction(link, node, addresses)) || node == inner.id
-    {
-        return;
-    }
-    let mut addresses = addresses.to_vec();
+    let mut addresses = sent.to_vec();
     // A relayed peer may be on this machine, and cannot be a relay in place of these addresses.
     if let Some(peer) = link.identity.get().filter(|peer| !peer.is_relayed()) {
         retain_meaningful(&mut addresses, peer.remote(), peer.proof());
     }
     let mut addresses = addresses.iter().filter_map(|address| address.parse().ok()).collect();
-    inner.extensions.iter().for_each(|extension| extension.complete_addresses(link, &mut addresses));
-    inner.peers.hear(node, addresses);
+    let is_taken = inner.extensions.iter().any(|extension| extension.introduced(link, node, sent, &mut addresses));
+    if !is_taken && node != inner.id {
+        inner.peers.hear(node, addresses);
+    }
 }
 
 /// The longest time in which a reader serves calls, and runs methods itself, before it lets other tasks run and

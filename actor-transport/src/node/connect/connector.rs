@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use actor_core::{LogLimit, NodeId, OneLine, catch_panic};
+use actor_core::{LogLimit, OneLine, catch_panic};
 
 use super::{
     catching_up::CatchingUp,
@@ -13,16 +13,18 @@ use super::{
     resolver::Resolver,
     transports::Transports,
 };
-use crate::{Address, TransportError, protocol::Secret, transport::Connection};
+use crate::{TransportError, protocol::Secret, transport::Connection};
 
+/// The builder sets the fields that are options.
+#[derive(Default)]
 pub(crate) struct Connector {
     pub(crate) transports: Transports,
     pub(crate) known_at: KnownAddresses,
     pub(super) resolver: Resolver,
     pub(super) crossings: Crossings,
     pub(super) catching_up: CatchingUp,
-    /// The address of a node that does not listen.
-    pub(crate) nowhere: Address,
+    /// Domain names that a certificate may have in place of the IP address that is dialed.
+    pub(crate) service_names: Vec<String>,
     pub(crate) trusted_proxies: Vec<IpAddr>,
     pub(crate) shared_secret: Option<[u8; 32]>,
     pub(crate) cluster_name: Option<String>,
@@ -33,25 +35,6 @@ pub(crate) struct Connector {
 }
 
 impl Connector {
-    pub(crate) fn new(id: NodeId, transports: Transports) -> Self {
-        #[allow(clippy::expect_used, reason = "the text is an address whatever the id")]
-        let nowhere = format!("none://{id}").parse().expect("scheme, separator and rest are there");
-        Self {
-            transports,
-            known_at: KnownAddresses::default(),
-            resolver: Resolver::default(),
-            crossings: Crossings::default(),
-            catching_up: CatchingUp::default(),
-            nowhere,
-            trusted_proxies: Vec::new(),
-            shared_secret: None,
-            cluster_name: None,
-            on_refused: None,
-            lines: LogLimit::default(),
-            listening: Listening::default(),
-        }
-    }
-
     /// Returns the node's shared secret for one connection.
     ///
     /// # Errors
@@ -78,7 +61,7 @@ impl Connector {
             None => tracing::debug!(remote = %from, reason = %why, "a connection was refused"),
         }
         if let Some(hook) = self.on_refused.as_ref().filter(|_| !reason.is_usual()) {
-            let _ = catch_panic(|| hook(&RefusedConnection::new(remote.to_owned(), reason)));
+            let _ = catch_panic(|| hook(&RefusedConnection { remote: remote.to_owned(), reason }));
         }
     }
 }

@@ -418,7 +418,7 @@ impl Inner {
         if !address.is_numeric() {
             return None;
         }
-        let services: Vec<_> = self.extensions.iter().flat_map(|extension| extension.service_names()).collect();
+        let services = self.connector.service_names.clone();
         Some(Arc::new(move |name| {
             expected.is_some_and(|node| is_id_for(node, name)) || services.iter().any(|host| covers_host(name, host))
         }))

@@ -12,8 +12,8 @@ use crate::{
 #[derive(Debug, Clone)]
 #[non_exhaustive]
 pub struct RefusedConnection {
-    remote: String,
-    reason: RefusedReason,
+    pub(super) remote: String,
+    pub(super) reason: RefusedReason,
 }
 
 /// The reason why an incoming connection was refused.
@@ -45,10 +45,6 @@ pub enum RefusedReason {
 pub(crate) type OnRefused = Box<dyn Fn(&RefusedConnection) + Send + Sync>;
 
 impl RefusedConnection {
-    pub(crate) fn new(remote: String, reason: RefusedReason) -> Self {
-        Self { remote, reason }
-    }
-
     /// Returns the address that the connection came from. The format depends on the transport.
     #[must_use]
     pub fn remote(&self) -> &str {

@@ -20,6 +20,7 @@ pub struct DefaultTransport(pub fn() -> Arc<dyn Transport>);
 inventory::collect!(DefaultTransport);
 
 /// The transports of a node, by the schemes of their addresses.
+#[derive(Default)]
 pub(crate) struct Transports(HashMap<String, Arc<dyn Transport>>);
 
 impl Transports {
