@@ -169,7 +169,7 @@ impl Route for Entities {
             (inner.clone(), self.id_of(id.node()).ok_or(SystemError::UnknownNode { node: id.node() }));
         Some(Box::pin(async move {
             let entity = entity?;
-            requests::send(&inner, entity.kind(), entity.key(), requests::Kill).await
+            requests::KILL.send(&inner, entity.kind(), entity.key(), ()).await
         }))
     }
 

@@ -19,7 +19,7 @@ use super::{
 use crate::node::{
     Inner, Link, Node, NodeStage,
     actors::signals::STOP,
-    calls::operation::{Handler, Needs, Operation, Permission, Responder},
+    calls::operation::{Handler, Needs, Operation, Permission},
     extension::Extension,
 };
 
@@ -29,110 +29,201 @@ const PAGE_LENGTH_MAX: usize = 1 << 20;
 /// How many nodes are asked, each named by the one before.
 const HOPS_MAX: usize = 4;
 
-// The operations on posts need the permissions of older ones, so that a hook which refuses those by name refuses these.
-static KEYS: Transfer = Operation::new(Permission::new("distributed_actor::Node::entity_keys"), Needs::Own);
-static EXPORT: Transfer = Operation::new(Permission::new("distributed_actor::Node::export_entity"), Needs::Own);
-static IMPORT: Transfer = Operation::new(Permission::new("distributed_actor::Node::import_entity"), Needs::Own);
-static DELETE: Transfer = Operation::new(Permission::new("distributed_actor::Node::delete_entity"), Needs::Own);
-static SENDERS: Transfer =
-    Operation::new(Permission::new("distributed_actor::Node::post_senders"), Needs::Other(&KEYS.permission));
-static POSTS: Transfer =
-    Operation::new(Permission::new("distributed_actor::Node::open_posts"), Needs::Other(&EXPORT.permission));
-static RETRY: Transfer =
-    Operation::new(Permission::new("distributed_actor::Node::retry_posts"), Needs::Other(&IMPORT.permission));
-static DROP: Transfer =
-    Operation::new(Permission::new("distributed_actor::Node::drop_posts"), Needs::Other(&DELETE.permission));
-static KILL: Transfer =
-    Operation::new(Permission::new("distributed_actor::Node::kill_entity"), Needs::Other(&STOP.permission));
+/// Maximum length of most requests, with the kind and the key.
+const SHORT_LENGTH_MAX: usize = 1 << 16;
 
-pub(crate) fn handlers() -> [Handler; 9] {
-    [
-        KEYS.handler(serve::<Keys>),
-        EXPORT.handler(serve::<Export>),
-        IMPORT.handler(serve::<Import>),
-        DELETE.handler(serve::<Delete>),
-        SENDERS.handler(serve::<Senders>),
-        POSTS.handler(serve::<Posts>),
-        RETRY.handler(serve::<RetryPosts>),
-        DROP.handler(serve::<DropPosts>),
-        KILL.handler(serve::<Kill>),
-    ]
+pub(crate) static KEYS: Request<Keys, KeyPage> =
+    Request::new("distributed_actor::Node::entity_keys", Needs::Own, Effect::Lists, |host, _, keys| {
+        Box::pin(keys.read(host))
+    });
+
+pub(crate) static EXPORT: Request<(), Option<String>> =
+    Request::new("distributed_actor::Node::export_entity", Needs::Own, Effect::Repeatable, |host, key, ()| {
+        host.export(key)
+    });
+
+pub(crate) static IMPORT: Request<String, ()> = Request {
+    length_max: transfer::LENGTH_MAX,
+    ..Request::new("distributed_actor::Node::import_entity", Needs::Own, Effect::Changes, |host, key, json| {
+        Box::pin(async move { host.import(key, &json).await })
+    })
+};
+
+pub(crate) static DELETE: Request<(), bool> =
+    Request::new("distributed_actor::Node::delete_entity", Needs::Own, Effect::Changes, |host, key, ()| {
+        host.delete(key)
+    });
+
+// The operations on posts need the permissions of older ones, so that a hook which refuses those by name refuses these.
+
+pub(crate) static SENDERS: Request<(), Vec<String>> =
+    Request::new("distributed_actor::Node::post_senders", KEYS.permission(), Effect::Lists, |host, _, ()| {
+        host.senders()
+    });
+
+pub(crate) static POSTS: Request<(), Vec<OpenPost>> =
+    Request::new("distributed_actor::Node::open_posts", EXPORT.permission(), Effect::Repeatable, |host, key, ()| {
+        host.posts(key)
+    });
+
+pub(crate) static RETRY_POSTS: Request<(), ()> =
+    Request::new("distributed_actor::Node::retry_posts", IMPORT.permission(), Effect::Repeatable, |host, key, ()| {
+        Box::pin(std::future::ready(host.retry_posts(key)))
+    });
+
+pub(crate) static DROP_POSTS: Request<Vec<String>, usize> = Request {
+    length_max: transfer::LENGTH_MAX,
+    ..Request::new("distributed_actor::Node::drop_posts", DELETE.permission(), Effect::Changes, |host, key, ids| {
+        Box::pin(async move { host.drop_posts(key, &ids).await })
+    })
+};
+
+pub(crate) static KILL: Request<(), ()> = Request::new(
+    "distributed_actor::Node::kill_entity",
+    Needs::Other(&STOP.permission),
+    Effect::Changes,
+    |host, key, ()| Box::pin(async move { host.entity(key).ok_or(SystemError::ShuttingDown)?.kill().await }),
+);
+
+pub(crate) fn handlers() -> impl Iterator<Item = Handler> {
+    let on_entities = [KEYS.handler(), EXPORT.handler(), IMPORT.handler(), DELETE.handler(), KILL.handler()];
+    on_entities.into_iter().chain([SENDERS.handler(), POSTS.handler(), RETRY_POSTS.handler(), DROP_POSTS.handler()])
 }
 
-pub(crate) trait Request: Clone + Serialize + DeserializeOwned + Send + Sync + 'static {
-    type Answer: Serialize + DeserializeOwned + Send + 'static;
-    /// `true` if the request changes an entity. Otherwise it can always be repeated.
-    const CHANGES: bool;
-    /// `true` if every host of the kind can serve the request.
-    const IS_FOR_ANY_HOST: bool = false;
-    /// Maximum length of the encoded request, with the kind and the key.
-    const LENGTH_MAX: usize = 1 << 16;
+/// A request for the host of an entity. It carries the kind, the key and `A`, and is answered with `R`.
+pub(crate) struct Request<A, R> {
+    operation: Transfer,
+    effect: Effect,
+    /// Maximum length of the encoded request.
+    length_max: usize,
+    run: Run<A, R>,
+}
 
-    fn operation() -> &'static Transfer;
+/// Runs a request on the host, for the entity with this key.
+type Run<A, R> = for<'a> fn(&'a dyn AnyHost<Node>, &'a str, A) -> BoxFuture<'a, Result<R, SystemError>>;
 
-    fn run<'a>(self, host: &'a dyn AnyHost<Node>, key: &'a str) -> BoxFuture<'a, Result<Self::Answer, SystemError>>;
+#[derive(PartialEq)]
+enum Effect {
+    /// Lists entities. Every host of the kind can serve the request, and it can always be repeated.
+    Lists,
+    /// Needs the entity's own host, and can always be repeated.
+    Repeatable,
+    /// Changes the entity. It is repeated only if it was not executed.
+    Changes,
 }
 
 #[derive(Serialize, Deserialize)]
-pub(crate) enum Served<T> {
+enum Served<T> {
     Here(T),
     /// The bits of the node to ask.
     Elsewhere(u128),
 }
 
-/// Has a request served. Repeats it while the entity moves, for as long as a call may take.
-pub(crate) async fn send<R: Request>(
-    inner: &Arc<Inner>,
-    kind: &str,
-    key: &str,
-    request: R,
-) -> Result<R::Answer, SystemError> {
-    let (id, arguments) = (EntityId::new(kind, key), (kind.to_owned(), key.to_owned(), request));
-    let (end, mut pauses, mut attempts) = (later(now(), inner.settings.call_timeout), Pauses::OF_CALLS, 0);
-    loop {
-        let error = match attempt(inner, &id, &arguments, attempts).await {
-            Ok(answer) => return Ok(answer),
-            Err(error) => error,
-        };
-        attempts += 1;
-        let may_repeat = error.may_have_moved() && (!R::CHANGES || error.outcome() == Outcome::NotExecuted);
-        // A type that no peer knows is more likely misspelled than away.
-        let is_unknown = error == not_hosted(&id) && attempts >= inner.peers.list().len();
-        if !may_repeat || is_unknown || now() >= end || inner.stage() != NodeStage::Running {
-            return Err(error);
-        }
-        inner.runtimes.within(pauses.take(), std::future::pending::<()>()).await;
+impl<A, R> Request<A, R>
+where
+    A: Clone + Serialize + DeserializeOwned + Send + Sync + 'static,
+    R: Serialize + DeserializeOwned + Send + 'static,
+{
+    const fn new(name: &'static str, needs: Needs, effect: Effect, run: Run<A, R>) -> Self {
+        Self { operation: Operation::new(Permission::new(name), needs), effect, length_max: SHORT_LENGTH_MAX, run }
     }
-}
 
-async fn attempt<R: Request>(
-    inner: &Arc<Inner>,
-    id: &EntityId,
-    arguments: &(String, String, R),
-    attempts: usize,
-) -> Result<R::Answer, SystemError> {
-    let mut node = inner.id;
-    for _ in 0..=HOPS_MAX {
-        let served = if node != inner.id {
-            transfer::ask(R::operation(), &inner.link_by_id(node)?, arguments)
-                .await
-                .map_err(|error| explain(error, id, node))?
-        } else if owner_of(inner, id).is_none() && Entities::of(inner).host(id.kind()).is_none() {
-            // Each attempt asks the next peer.
-            let mut peers = inner.peers.list();
-            peers.retain(|peer| peer.id != inner.id);
-            peers.sort_by_key(|peer| (!peer.connected, peer.id));
-            let peer = attempts.checked_rem(peers.len()).ok_or_else(|| not_hosted(id))?;
-            Served::Elsewhere(peers[peer].id.to_bits())
-        } else {
-            run(inner, id, arguments.2.clone(), inner.id).await?
-        };
-        match served {
-            Served::Here(answer) => return Ok(answer),
-            Served::Elsewhere(other) => node = NodeId::from_bits(other),
+    const fn permission(&'static self) -> Needs {
+        Needs::Other(&self.operation.permission)
+    }
+
+    /// Has the request served. Repeats it while the entity moves, for as long as a call may take.
+    pub(crate) async fn send(
+        &'static self,
+        inner: &Arc<Inner>,
+        kind: &str,
+        key: &str,
+        fields: A,
+    ) -> Result<R, SystemError> {
+        let (id, arguments) = (EntityId::new(kind, key), (kind.to_owned(), key.to_owned(), fields));
+        let (end, mut pauses, mut attempts) = (later(now(), inner.settings.call_timeout), Pauses::OF_CALLS, 0);
+        loop {
+            let error = match self.attempt(inner, &id, &arguments, attempts).await {
+                Ok(answer) => return Ok(answer),
+                Err(error) => error,
+            };
+            attempts += 1;
+            let may_repeat =
+                error.may_have_moved() && (self.effect != Effect::Changes || error.outcome() == Outcome::NotExecuted);
+            // A type that no peer knows is more likely misspelled than away.
+            let is_unknown = error == not_hosted(&id) && attempts >= inner.peers.list().len();
+            if !may_repeat || is_unknown || now() >= end || inner.stage() != NodeStage::Running {
+                return Err(error);
+            }
+            inner.runtimes.within(pauses.take(), std::future::pending::<()>()).await;
         }
     }
-    Err(moving(id))
+
+    async fn attempt(
+        &'static self,
+        inner: &Arc<Inner>,
+        id: &EntityId,
+        arguments: &(String, String, A),
+        attempts: usize,
+    ) -> Result<R, SystemError> {
+        let mut node = inner.id;
+        for _ in 0..=HOPS_MAX {
+            let served = if node != inner.id {
+                transfer::ask(&self.operation, &inner.link_by_id(node)?, arguments)
+                    .await
+                    .map_err(|error| explain(error, id, node))?
+            } else if owner_of(inner, id).is_none() && Entities::of(inner).host(id.kind()).is_none() {
+                // Each attempt asks the next peer.
+                let mut peers = inner.peers.list();
+                peers.retain(|peer| peer.id != inner.id);
+                peers.sort_by_key(|peer| (!peer.connected, peer.id));
+                let peer = attempts.checked_rem(peers.len()).ok_or_else(|| not_hosted(id))?;
+                Served::Elsewhere(peers[peer].id.to_bits())
+            } else {
+                self.run_here(inner, id, arguments.2.clone(), inner.id).await?
+            };
+            match served {
+                Served::Here(answer) => return Ok(answer),
+                Served::Elsewhere(other) => node = NodeId::from_bits(other),
+            }
+        }
+        Err(moving(id))
+    }
+
+    fn handler(&'static self) -> Handler {
+        self.operation.handler(move |link, step, reply| reply.later(self.serve(link.clone(), step)))
+    }
+
+    async fn serve(&'static self, link: Arc<Link>, step: (u64, Step)) -> Result<Part, SystemError> {
+        let run = async |(kind, key, fields): (String, String, A)| {
+            let served = self.run_here(&link.inner, &EntityId::new(&kind, &key), fields, link.peer()).await?;
+            if let Served::Elsewhere(other) = served {
+                link.introduce([NodeId::from_bits(other)]);
+            }
+            Ok(served)
+        };
+        transfer::serve(&self.operation, &link, step, self.length_max, run).await
+    }
+
+    async fn run_here(
+        &self,
+        inner: &Inner,
+        id: &EntityId,
+        fields: A,
+        operator: NodeId,
+    ) -> Result<Served<R>, SystemError> {
+        let host = match (Entities::of(inner).host(id.kind()), owner_of(inner, id).unwrap_or(inner.id)) {
+            (Some(host), owner) if owner == inner.id || self.effect == Effect::Lists => host,
+            (_, owner) if owner != inner.id => return Ok(Served::Elsewhere(owner.to_bits())),
+            _ => return Err(not_hosted(id)),
+        };
+        let answer = (self.run)(&*host, id.key(), fields).await?;
+        if self.effect == Effect::Changes {
+            let (operation, entity) = (self.operation.name(), OneLine(id));
+            tracing::info!(operation, %entity, %operator, "an operator has changed an entity");
+        }
+        Ok(Served::Here(answer))
+    }
 }
 
 /// A node of version 0.1.0 takes an operation that it does not know for a constructor.
@@ -142,39 +233,6 @@ fn explain(error: SystemError, id: &EntityId, node: NodeId) -> SystemError {
         "node {node} has no operations on entities, or not this one: it is of an earlier version, or lacks the feature"
     );
     SystemError::Storage { actor: id.to_string().into(), why: why.into(), outcome: Outcome::NotExecuted }
-}
-
-fn serve<R: Request>(link: &Arc<Link>, step: (u64, Step), reply: Responder<Part>) {
-    let link = link.clone();
-    reply.later(async move {
-        let run = async |(kind, key, request): (String, String, R)| {
-            let served = run(&link.inner, &EntityId::new(&kind, &key), request, link.peer()).await?;
-            if let Served::Elsewhere(other) = served {
-                link.introduce([NodeId::from_bits(other)]);
-            }
-            Ok(served)
-        };
-        transfer::serve(R::operation(), &link, step, R::LENGTH_MAX, run).await
-    });
-}
-
-async fn run<R: Request>(
-    inner: &Inner,
-    id: &EntityId,
-    request: R,
-    operator: NodeId,
-) -> Result<Served<R::Answer>, SystemError> {
-    let host = match (Entities::of(inner).host(id.kind()), owner_of(inner, id).unwrap_or(inner.id)) {
-        (Some(host), owner) if owner == inner.id || R::IS_FOR_ANY_HOST => host,
-        (_, owner) if owner != inner.id => return Ok(Served::Elsewhere(owner.to_bits())),
-        _ => return Err(not_hosted(id)),
-    };
-    let answer = request.run(&*host, id.key()).await?;
-    if R::CHANGES {
-        let (operation, entity) = (R::operation().name(), OneLine(id));
-        tracing::info!(operation, %entity, %operator, "an operator has changed an entity");
-    }
-    Ok(Served::Here(answer))
 }
 
 #[derive(Clone, Serialize, Deserialize)]
@@ -190,158 +248,17 @@ pub(crate) struct KeyPage {
     pub(crate) has_more: bool,
 }
 
-impl Request for Keys {
-    type Answer = KeyPage;
-    const CHANGES: bool = false;
-    const IS_FOR_ANY_HOST: bool = true;
-
-    fn operation() -> &'static Transfer {
-        &KEYS
-    }
-
-    fn run<'a>(self, host: &'a dyn AnyHost<Node>, _: &'a str) -> BoxFuture<'a, Result<KeyPage, SystemError>> {
-        Box::pin(async move {
-            let limit = self.limit.clamp(1, PAGE_COUNT_MAX) as usize;
-            let range = KeyRange { kind: host.kind().into(), prefix: self.prefix, after: self.after };
-            let (ids, mut length) = (host.keys(range, limit).await?, 0);
-            let has_room = |id: &&EntityId| {
-                let has_room = length < PAGE_LENGTH_MAX;
-                length += id.key().len();
-                has_room
-            };
-            let keys: Vec<String> = ids.iter().take_while(has_room).map(|id| id.key().into()).collect();
-            Ok(KeyPage { has_more: ids.len() >= limit || keys.len() < ids.len(), keys })
-        })
-    }
-}
-
-#[derive(Clone, Serialize, Deserialize)]
-pub(crate) struct Export;
-
-impl Request for Export {
-    type Answer = Option<String>;
-    const CHANGES: bool = false;
-
-    fn operation() -> &'static Transfer {
-        &EXPORT
-    }
-
-    fn run<'a>(self, host: &'a dyn AnyHost<Node>, key: &'a str) -> BoxFuture<'a, Result<Option<String>, SystemError>> {
-        host.export(key)
-    }
-}
-
-#[derive(Clone, Serialize, Deserialize)]
-pub(crate) struct Import(pub(crate) String);
-
-impl Request for Import {
-    type Answer = ();
-    const LENGTH_MAX: usize = transfer::LENGTH_MAX;
-    const CHANGES: bool = true;
-
-    fn operation() -> &'static Transfer {
-        &IMPORT
-    }
-
-    fn run<'a>(self, host: &'a dyn AnyHost<Node>, key: &'a str) -> BoxFuture<'a, Result<(), SystemError>> {
-        Box::pin(async move { host.import(key, &self.0).await })
-    }
-}
-
-#[derive(Clone, Serialize, Deserialize)]
-pub(crate) struct Delete;
-
-impl Request for Delete {
-    type Answer = bool;
-    const CHANGES: bool = true;
-
-    fn operation() -> &'static Transfer {
-        &DELETE
-    }
-
-    fn run<'a>(self, host: &'a dyn AnyHost<Node>, key: &'a str) -> BoxFuture<'a, Result<bool, SystemError>> {
-        host.delete(key)
-    }
-}
-
-#[derive(Clone, Serialize, Deserialize)]
-pub(crate) struct Senders;
-
-impl Request for Senders {
-    type Answer = Vec<String>;
-    const CHANGES: bool = false;
-    const IS_FOR_ANY_HOST: bool = true;
-
-    fn operation() -> &'static Transfer {
-        &SENDERS
-    }
-
-    fn run<'a>(self, host: &'a dyn AnyHost<Node>, _: &'a str) -> BoxFuture<'a, Result<Vec<String>, SystemError>> {
-        host.senders()
-    }
-}
-
-#[derive(Clone, Serialize, Deserialize)]
-pub(crate) struct Posts;
-
-impl Request for Posts {
-    type Answer = Vec<OpenPost>;
-    const CHANGES: bool = false;
-
-    fn operation() -> &'static Transfer {
-        &POSTS
-    }
-
-    fn run<'a>(self, host: &'a dyn AnyHost<Node>, key: &'a str) -> BoxFuture<'a, Result<Vec<OpenPost>, SystemError>> {
-        host.posts(key)
-    }
-}
-
-#[derive(Clone, Serialize, Deserialize)]
-pub(crate) struct RetryPosts;
-
-impl Request for RetryPosts {
-    type Answer = ();
-    const CHANGES: bool = false;
-
-    fn operation() -> &'static Transfer {
-        &RETRY
-    }
-
-    fn run<'a>(self, host: &'a dyn AnyHost<Node>, key: &'a str) -> BoxFuture<'a, Result<(), SystemError>> {
-        Box::pin(std::future::ready(host.retry_posts(key)))
-    }
-}
-
-#[derive(Clone, Serialize, Deserialize)]
-pub(crate) struct DropPosts(pub(crate) Vec<String>);
-
-impl Request for DropPosts {
-    type Answer = usize;
-    const CHANGES: bool = true;
-    const LENGTH_MAX: usize = transfer::LENGTH_MAX;
-
-    fn operation() -> &'static Transfer {
-        &DROP
-    }
-
-    fn run<'a>(self, host: &'a dyn AnyHost<Node>, key: &'a str) -> BoxFuture<'a, Result<usize, SystemError>> {
-        Box::pin(async move { host.drop_posts(key, &self.0).await })
-    }
-}
-
-#[derive(Clone, Serialize, Deserialize)]
-pub(crate) struct Kill;
-
-impl Request for Kill {
-    type Answer = ();
-    const CHANGES: bool = true;
-
-    fn operation() -> &'static Transfer {
-        &KILL
-    }
-
-    fn run<'a>(self, host: &'a dyn AnyHost<Node>, key: &'a str) -> BoxFuture<'a, Result<(), SystemError>> {
-        Box::pin(async move { host.entity(key).ok_or(SystemError::ShuttingDown)?.kill().await })
+impl Keys {
+    async fn read(self, host: &dyn AnyHost<Node>) -> Result<KeyPage, SystemError> {
+        let limit = self.limit.clamp(1, PAGE_COUNT_MAX) as usize;
+        let range = KeyRange { kind: host.kind().into(), prefix: self.prefix, after: self.after };
+        let (ids, mut length) = (host.keys(range, limit).await?, 0);
+        let has_room = |id: &&EntityId| {
+            let has_room = length < PAGE_LENGTH_MAX;
+            length += id.key().len();
+            has_room
+        };
+        let keys: Vec<String> = ids.iter().take_while(has_room).map(|id| id.key().into()).collect();
+        Ok(KeyPage { has_more: ids.len() >= limit || keys.len() < ids.len(), keys })
     }
 }

@@ -1,18 +1,12 @@
 //! What an operator does with stored entities: list, export, import and delete them, and see to their posts.
 
-use std::{
-    fmt,
-    pin::Pin,
-    sync::Arc,
-    task::{Context, Poll, ready},
-    vec,
-};
+use std::{fmt, sync::Arc};
 
-use actor_core::{BoxFuture, DistributedActor, SystemError};
+use actor_core::{DistributedActor, SystemError};
 use actor_entity::{OpenPost, kind_of};
-use futures_core::Stream;
+use futures_util::{TryStreamExt as _, stream};
 
-use super::requests::{Delete, DropPosts, Export, Import, KeyPage, Keys, Posts, RetryPosts, Senders, send};
+use super::requests::{DELETE, DROP_POSTS, EXPORT, IMPORT, KEYS, KeyPage, Keys, POSTS, RETRY_POSTS, SENDERS};
 use crate::node::{Inner, Node, streams::streaming::Streaming};
 
 /// Pages grow, because some stores go through all rows for each.
@@ -93,8 +87,15 @@ impl StoredEntities {
 
     /// Returns the [`keys`](Self::keys) that follow `after`, to continue an earlier listing.
     pub fn keys_after(&self, prefix: &str, after: Option<&str>) -> Streaming<String> {
-        let request = Keys { prefix: prefix.into(), after: after.map(Into::into), limit: FIRST_PAGE };
-        Streaming::from_results(KeyStream { keys: Vec::new().into_iter(), page: Some(self.clone().page(request)) })
+        let first = Keys { prefix: prefix.into(), after: after.map(Into::into), limit: FIRST_PAGE };
+        let pages = stream::try_unfold((self.clone(), Some(first)), |(entities, request)| async move {
+            let Some(request) = request else { return Ok::<_, SystemError>(None) };
+            let KeyPage { keys, has_more } = KEYS.send(&entities.inner, &entities.kind, "", request.clone()).await?;
+            let (after, limit) = (keys.last().filter(|_| has_more).cloned(), request.limit.saturating_mul(4));
+            let next = after.is_some().then_some(Keys { after, limit, ..request });
+            Ok(Some((stream::iter(keys.into_iter().map(Ok::<_, SystemError>)), (entities, next))))
+        });
+        Streaming::from_results(pages.try_flatten())
     }
 
     /// Returns the version, the state, the reminders and the open posts of an entity as JSON.
@@ -108,7 +109,7 @@ impl StoredEntities {
     /// - [`SystemError::Unencodable`] if the JSON has to cross the network, and has more than 512 MiB.
     /// - [`SystemError::WrongNode`] if no node hosts the type, and [`SystemError::Unauthorized`].
     pub async fn export(&self, key: &str) -> Result<Option<String>, SystemError> {
-        send(&self.inner, &self.kind, key, Export).await
+        EXPORT.send(&self.inner, &self.kind, key, ()).await
     }
 
     /// Replaces the state and the reminders of an entity, even if its state cannot be read. The next call sees the new one.
@@ -134,7 +135,7 @@ impl StoredEntities {
     /// - The entity exists and lacks an open post of the JSON. If that post has run since, remove it from `posts.open`.
     ///   Otherwise delete the entity first.
     pub async fn import(&self, key: &str, json: &str) -> Result<(), SystemError> {
-        send(&self.inner, &self.kind, key, Import(json.into())).await
+        IMPORT.send(&self.inner, &self.kind, key, json.into()).await
     }
 
     /// Deletes an entity as `ctx.delete()` does, even if its state cannot be read. Returns `false` if it had no state.
@@ -144,7 +145,7 @@ impl StoredEntities {
     /// # Errors
     /// As [`export`](Self::export).
     pub async fn delete(&self, key: &str) -> Result<bool, SystemError> {
-        send(&self.inner, &self.kind, key, Delete).await
+        DELETE.send(&self.inner, &self.kind, key, ()).await
     }
 
     /// Returns the keys of the entities that have posts under way, in the order of their bytes.
@@ -155,7 +156,7 @@ impl StoredEntities {
     /// # Errors
     /// As [`export`](Self::export).
     pub async fn senders(&self) -> Result<Vec<String>, SystemError> {
-        send(&self.inner, &self.kind, "", Senders).await
+        SENDERS.send(&self.inner, &self.kind, "", ()).await
     }
 
     /// Returns the open posts of an entity, those to each receiver in order. A loaded entity stays loaded.
@@ -167,7 +168,7 @@ impl StoredEntities {
     /// # Errors
     /// As [`export`](Self::export).
     pub async fn posts(&self, key: &str) -> Result<Vec<OpenPost>, SystemError> {
-        send(&self.inner, &self.kind, key, Posts).await
+        POSTS.send(&self.inner, &self.kind, key, ()).await
     }
 
     /// Tries the failing posts of an entity again within a second, instead of after their pauses.
@@ -177,7 +178,7 @@ impl StoredEntities {
     /// # Errors
     /// As [`export`](Self::export).
     pub async fn retry_posts(&self, key: &str) -> Result<(), SystemError> {
-        send(&self.inner, &self.kind, key, RetryPosts).await
+        RETRY_POSTS.send(&self.inner, &self.kind, key, ()).await
     }
 
     /// Gives up the open posts of an entity that have these [ids](OpenPost::id). Returns how many there were.
@@ -191,46 +192,12 @@ impl StoredEntities {
     /// As [`export`](Self::export).
     pub async fn drop_posts(&self, key: &str, ids: impl IntoIterator<Item: AsRef<str>>) -> Result<usize, SystemError> {
         let ids = ids.into_iter().map(|id| id.as_ref().to_owned()).collect();
-        send(&self.inner, &self.kind, key, DropPosts(ids)).await
-    }
-
-    fn page(self, request: Keys) -> NextPage {
-        Box::pin(async move {
-            let KeyPage { keys, has_more } = send(&self.inner, &self.kind, "", request.clone()).await?;
-            let after = keys.last().filter(|_| has_more).cloned();
-            let next =
-                after.map(|after| Keys { after: Some(after), limit: request.limit.saturating_mul(4), ..request });
-            Ok(KeyStream { keys: keys.into_iter(), page: next.map(|request| self.page(request)) })
-        })
+        DROP_POSTS.send(&self.inner, &self.kind, key, ids).await
     }
 }
 
 impl fmt::Debug for StoredEntities {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("StoredEntities").field("kind", &self.kind).finish_non_exhaustive()
-    }
-}
-
-/// The rest of a page of keys, and the request for the next one.
-struct KeyStream {
-    keys: vec::IntoIter<String>,
-    page: Option<NextPage>,
-}
-
-type NextPage = BoxFuture<'static, Result<KeyStream, SystemError>>;
-
-impl Stream for KeyStream {
-    type Item = Result<String, SystemError>;
-
-    fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
-        loop {
-            if let Some(key) = self.keys.next() {
-                return Poll::Ready(Some(Ok(key)));
-            }
-            let Some(page) = &mut self.page else { return Poll::Ready(None) };
-            let next = ready!(page.as_mut().poll(cx));
-            self.page = None;
-            *self = next?;
-        }
     }
 }

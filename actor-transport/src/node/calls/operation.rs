@@ -139,7 +139,10 @@ impl<A: Payload, R: Payload> Operation<A, R> {
     }
 
     /// Returns what serves this operation. `serve` runs on the reader's task, for requests that are authorized and valid.
-    pub(crate) fn handler(&'static self, serve: fn(&Arc<Link>, A, Responder<R>)) -> Handler {
+    pub(crate) fn handler(
+        &'static self,
+        serve: impl Fn(&Arc<Link>, A, Responder<R>) + Send + Sync + 'static,
+    ) -> Handler {
         let serve = Box::new(move |link: &Arc<Link>, body: &Bytes, reply: NodeReply| match self.read(link, body) {
             Ok(arguments) => serve(link, arguments, Responder(reply, PhantomData)),
             Err(error) => reply.fail(error),
