@@ -17,6 +17,8 @@ mod node;
 pub mod snapshot;
 mod sort;
 mod transport;
+mod waiting;
+mod weak_table;
 
 #[doc(inline)]
 pub use actor_session::{

@@ -4,11 +4,11 @@ use std::{fmt, ops::Deref, sync::OnceLock, time::SystemTime};
 
 use actor_core::{ActorRef, ActorSystem, Context, DistributedActor, ExitReason, Settings};
 use actor_wire::now_or_never;
-use tokio::runtime::{Builder, Runtime};
+use tokio::runtime::Builder;
 
 #[cfg(feature = "entities")]
 use super::test_post::TestPost;
-use crate::node::Node;
+use crate::node::{Node, own_runtime::OwnRuntime};
 
 /// The context of an actor in a unit test. It needs no node, no store and no async runtime.
 ///
@@ -31,11 +31,9 @@ struct Made<A: DistributedActor<System = Node>> {
     /// Keeps the entity's name known.
     _own: Option<ActorRef<A>>,
     _node: Node,
-    _runtime: Idle,
+    /// It never runs. References need a node, and a node needs a runtime.
+    _runtime: OwnRuntime,
 }
-
-/// A runtime that never runs. References need a node, and a node needs a runtime.
-struct Idle(Option<Runtime>);
 
 impl<A: DistributedActor<System = Node>> TestContext<A> {
     /// Creates the context of a new entity with this key.
@@ -107,7 +105,7 @@ impl<A: DistributedActor<System = Node>> TestContext<A> {
             Some(key) => Context::detached(node.clone(), id, key, self.is_new),
             None => Context::detached_actor(node.clone(), id),
         };
-        Made { context, _own: own, _node: node, _runtime: Idle(Some(runtime)) }
+        Made { context, _own: own, _node: node, _runtime: OwnRuntime::of(runtime) }
     }
 }
 
@@ -129,14 +127,5 @@ impl<A: DistributedActor<System = Node>> Deref for TestContext<A> {
 impl<A: DistributedActor<System = Node>> fmt::Debug for TestContext<A> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("TestContext").field("key", &self.key).finish_non_exhaustive()
-    }
-}
-
-impl Drop for Idle {
-    /// A runtime must not wait for its end within an async test.
-    fn drop(&mut self) {
-        if let Some(runtime) = self.0.take() {
-            runtime.shutdown_background();
-        }
     }
 }

@@ -53,7 +53,7 @@ impl Inner {
         extensions: Extensions,
     ) -> Arc<Self> {
         let NodeOptions { name, limits, settings, errors, authorize, admit, on_dead_letter, connector } = options;
-        let kept = Arc::new(KeptActors::new());
+        let kept = Arc::<KeptActors>::default();
         Arc::new(Self {
             inbound: Memory::new(limits.inbound_bytes_per_node_max),
             outbound: Memory::new(limits.outbound_bytes_per_node_max),
@@ -69,10 +69,10 @@ impl Inner {
             admit,
             runtimes,
             connector,
-            peers: Peers::new(),
+            peers: Peers::default(),
             actors: Actors::new(kept.clone()),
             kept,
-            lent: LentActors::new(),
+            lent: LentActors::default(),
             held: Arc::default(),
             state: AtomicU8::new(NodeStage::Running as u8),
             closed: Notify::new(),

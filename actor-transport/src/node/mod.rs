@@ -86,12 +86,12 @@ pub(crate) struct Inner {
     admit: Option<calls::admission::Admit>,
     pub(crate) runtimes: Runtimes,
     pub(crate) connector: Connector,
-    pub(crate) peers: Peers<Link>,
-    pub(crate) actors: Actors<Node>,
+    pub(crate) peers: Peers,
+    pub(crate) actors: Actors,
     /// Actors that are registered or retained.
-    pub(crate) kept: Arc<KeptActors<Node>>,
+    pub(crate) kept: Arc<KeptActors>,
     /// Actors that this node keeps alive for other nodes.
-    pub(crate) lent: LentActors<Node>,
+    pub(crate) lent: LentActors,
     /// Actors that other nodes keep alive for this one.
     held: Arc<HeldActors>,
     /// Memory for data from peers, and for the arguments decoded from it.

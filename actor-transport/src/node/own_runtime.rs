@@ -30,12 +30,16 @@ impl OwnRuntime {
         // The usual limit of blocking threads stays: each name whose server is silent takes one.
         let runtime = Builder::new_multi_thread().worker_threads(WORKERS).thread_name("node").enable_all().build();
         match runtime {
-            Ok(runtime) => Some(Self(Some(runtime))),
+            Ok(runtime) => Some(Self::of(runtime)),
             Err(error) => {
                 tracing::warn!(%error, "no threads for the node's connections: it shares those of its user");
                 None
             }
         }
+    }
+
+    pub(crate) fn of(runtime: Runtime) -> Self {
+        Self(Some(runtime))
     }
 
     pub(crate) fn handle(&self) -> &Handle {
@@ -59,7 +63,8 @@ impl OwnRuntime {
 impl Drop for OwnRuntime {
     fn drop(&mut self) {
         if let Some(runtime) = self.0.take() {
-            // The last reference to a node may be dropped on one of these threads, which cannot wait for itself.
+            // The last reference to a node may be dropped on one of these threads, which cannot wait for itself. Nor
+            // may an async task wait for a runtime.
             runtime.shutdown_background();
         }
     }

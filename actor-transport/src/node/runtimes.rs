@@ -9,7 +9,7 @@ use std::{
 };
 
 use actor_core::{BoxFuture, Outcome, SystemError, later};
-use actor_wire::now;
+use actor_wire::{OnDrop, now};
 use tokio::{
     runtime::{EnterGuard, Handle, RuntimeFlavor},
     task::JoinHandle,
@@ -97,9 +97,9 @@ impl Runtimes {
             return Box::pin(tokio::time::sleep_until(deadline.into()));
         }
         let _runtime = (!is_on_runtime).then(|| self.actors.enter());
-        let (sleep, backstop) = (tokio::time::sleep_until(deadline.into()), self.stalls.backstop(deadline));
+        let (sleep, stalls) = (tokio::time::sleep_until(deadline.into()), self.stalls.clone());
         Box::pin(async move {
-            before(backstop, sleep).await;
+            before(pin!(stalls.backstop(deadline)), sleep).await;
         })
     }
 
@@ -113,12 +113,14 @@ impl Runtimes {
         time: Duration,
         work: BoxFuture<'static, Result<T, SystemError>>,
     ) -> Result<T, SystemError> {
-        let backstop = self.stalls.backstop(later(now(), time));
+        let backstop = pin!(self.stalls.backstop(later(now(), time)));
         let done = if is_current(&self.actors) || is_current(&self.io) {
             before(backstop, work).await
         } else {
-            let mut task = AbortOnDrop(self.actors.spawn(work));
-            before(backstop, &mut task.0).await.map(|joined| match joined.map_err(|error| error.try_into_panic()) {
+            let task = self.actors.spawn(work);
+            let handle = task.abort_handle();
+            let _abort = OnDrop(|| handle.abort());
+            before(backstop, task).await.map(|joined| match joined.map_err(|error| error.try_into_panic()) {
                 Ok(result) => result,
                 Err(Ok(panic)) => std::panic::resume_unwind(panic),
                 Err(Err(_)) => Err(SystemError::Connect {
@@ -153,12 +155,4 @@ pub(crate) async fn before<T>(mut end: impl Future<Output = ()> + Unpin, work: i
         Poll::Pending => Pin::new(&mut end).poll(cx).map(|()| None),
     })
     .await
-}
-
-struct AbortOnDrop<T>(JoinHandle<T>);
-
-impl<T> Drop for AbortOnDrop<T> {
-    fn drop(&mut self) {
-        self.0.abort();
-    }
 }

@@ -16,7 +16,10 @@ use super::{
     Inner, Link, Node, NodeStage, calls::reply::NodeReply, extension::ShutdownStep, link::leaving, runtimes::before,
     streams::remote::has_unfinished_streams, watchdog,
 };
-use crate::protocol::{Goodbye, Session};
+use crate::{
+    protocol::{Goodbye, Session},
+    waiting::HandOver,
+};
 
 /// Pause between checks whether the last accepted call has ended. This is the most by which a shutdown is late.
 const DRAIN_POLL: Duration = Duration::from_millis(5);
@@ -28,50 +31,26 @@ const LAST_MESSAGES_TIME_MIN: Duration = Duration::from_secs(1);
 /// Lets a hook that uses all of its time end by its own limit.
 const HOOK_MARGIN: Duration = Duration::from_millis(100);
 
-/// A shutdown that its caller polls. If the caller drops it, a task finishes it: the shutdown itself drops a task that
-/// belongs to one of the node's actors.
-struct Unfinished {
-    stages: Option<BoxFuture<'static, ()>>,
-    /// The runtime to which the timers of the stages belong.
-    runtime: Handle,
-}
-
-impl Unfinished {
-    async fn finish(mut self) {
-        // If the stages panic, they must not be polled again.
-        poll_fn(|cx| {
-            self.stages =
-                self.stages.take().and_then(|mut stages| stages.as_mut().poll(cx).is_pending().then_some(stages));
-            if self.stages.is_some() { Poll::Pending } else { Poll::Ready(()) }
-        })
-        .await;
-    }
-}
-
-impl Drop for Unfinished {
-    fn drop(&mut self) {
-        if let Some(stages) = self.stages.take() {
-            self.runtime.spawn(stages);
-        }
-    }
-}
-
 impl Inner {
     /// `handle` keeps the node from being closed by the drop of other handles meanwhile.
     pub(crate) async fn shutdown(self: &Arc<Self>, handle: &Node) {
-        self.refuse_new_calls();
+        let (running, draining) = (NodeStage::Running as u8, NodeStage::Draining as u8);
+        let _ = self.state.compare_exchange(running, draining, Ordering::AcqRel, Ordering::Acquire);
         let node = handle.clone();
         let stages = Box::pin(async move { node.inner.shut_down_in_stages().await });
         if self.is_called_by_own_actor() {
             // The shutdown waits for this method, and for its actor's hook.
             return drop(self.runtimes.run(stages));
         }
-        if let Ok(runtime) = Handle::try_current() {
-            return Unfinished { stages: Some(stages), runtime }.finish().await;
+        // If the caller drops the shutdown, a task finishes it, on the runtime to which its timers belong. The shutdown
+        // itself drops a task that belongs to one of the node's actors.
+        let runtime = Handle::try_current().unwrap_or_else(|_| self.runtimes.actors.clone());
+        let stages = HandOver::if_dropped(stages, move |stages| drop(runtime.spawn(stages)));
+        if Handle::try_current().is_ok() {
+            return stages.await;
         }
-        let stages = Unfinished { stages: Some(stages), runtime: self.runtimes.actors.clone() };
         let stages = Box::pin(async move {
-            stages.finish().await;
+            stages.await;
             Ok(())
         });
         let hooks = self.limits.hook_time_max.saturating_mul(2);
@@ -87,11 +66,6 @@ impl Inner {
         let chain = CallScope::current().map(|scope| scope.to_links()).unwrap_or_default();
         // Hooks and plain `fn`s have no chain. They count as the node's own.
         in_method() && (chain.is_empty() || chain.iter().any(|link| link.actor.parse().is_ok_and(is_own)))
-    }
-
-    fn refuse_new_calls(&self) {
-        let (running, draining) = (NodeStage::Running as u8, NodeStage::Draining as u8);
-        let _ = self.state.compare_exchange(running, draining, Ordering::AcqRel, Ordering::Acquire);
     }
 
     /// Each stage has time of its own, so that a slow call takes none from the stages after it.

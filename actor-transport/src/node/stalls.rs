@@ -2,38 +2,25 @@
 
 use std::{
     collections::BTreeMap,
+    future::poll_fn,
     mem,
-    pin::Pin,
     sync::{
-        Arc, Mutex,
-        atomic::{AtomicUsize, Ordering::Relaxed},
+        Mutex,
+        atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed},
     },
     task::{Context, Poll, Waker},
     time::Instant,
 };
 
-use actor_wire::lock;
+use actor_wire::{OnDrop, lock};
 
 #[derive(Default)]
 pub(crate) struct Stalls {
     /// Number of threads that a method has kept since their reader was taken over.
     blocked_readers: AtomicUsize,
-    backstops: Mutex<Backstops>,
-}
-
-#[derive(Default)]
-struct Backstops {
-    /// By deadline and number.
-    waiting: BTreeMap<(Instant, u64), Waker>,
-    last_number: u64,
-}
-
-/// A future that completes after its deadline if the node's runtime is stalled, and never otherwise.
-pub(crate) struct Backstop {
-    stalls: Arc<Stalls>,
-    deadline: Instant,
-    /// Set by the first poll.
-    number: Option<u64>,
+    /// The wakers of backstops, by deadline and number.
+    backstops: Mutex<BTreeMap<(Instant, u64), Waker>>,
+    next_number: AtomicU64,
 }
 
 impl Stalls {
@@ -51,45 +38,27 @@ impl Stalls {
         self.blocked_readers.load(Relaxed) != 0
     }
 
-    pub(crate) fn backstop(self: &Arc<Self>, deadline: Instant) -> Backstop {
-        Backstop { stalls: self.clone(), deadline, number: None }
+    /// Completes after the deadline if the node's runtime is stalled, and never otherwise.
+    pub(crate) async fn backstop(&self, deadline: Instant) {
+        let (key, mut is_listed) = ((deadline, self.next_number.fetch_add(1, Relaxed)), false);
+        // Wakers are dropped after the lock.
+        let _unlist = OnDrop(|| {
+            let _waker = lock(&self.backstops).remove(&key);
+        });
+        let poll = |cx: &mut Context<'_>| {
+            let earlier = lock(&self.backstops).insert(key, cx.waker().clone());
+            if mem::replace(&mut is_listed, true) && earlier.is_none() { Poll::Ready(()) } else { Poll::Pending }
+        };
+        poll_fn(poll).await;
     }
 
     /// Completes the backstops whose deadline has passed.
     pub(crate) fn expire(&self, now: Instant) {
         let expired = {
-            let waiting = &mut lock(&self.backstops).waiting;
+            let waiting = &mut *lock(&self.backstops);
             let later = waiting.split_off(&(now, u64::MAX));
             mem::replace(waiting, later)
         };
         expired.into_values().for_each(Waker::wake);
-    }
-}
-
-impl Future for Backstop {
-    type Output = ();
-
-    fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
-        let Self { stalls, deadline, number } = self.get_mut();
-        // Dropped after the lock.
-        let _replaced;
-        let mut backstops = lock(&stalls.backstops);
-        if number.is_some_and(|number| !backstops.waiting.contains_key(&(*deadline, number))) {
-            return Poll::Ready(());
-        }
-        let number = *number.get_or_insert_with(|| {
-            backstops.last_number += 1;
-            backstops.last_number
-        });
-        _replaced = backstops.waiting.insert((*deadline, number), cx.waker().clone());
-        Poll::Pending
-    }
-}
-
-impl Drop for Backstop {
-    fn drop(&mut self) {
-        let Some(number) = self.number else { return };
-        // Dropped after the lock.
-        let _waker = lock(&self.stalls.backstops).waiting.remove(&(self.deadline, number));
     }
 }

@@ -1,8 +1,8 @@
 //! Connects to a host that has several IP addresses.
 
-use std::{fmt, future::poll_fn, net::SocketAddr, pin::Pin, sync::Arc, task::Poll, time::Duration};
+use std::{fmt, future::poll_fn, net::SocketAddr, sync::Arc, task::Poll, time::Duration};
 
-use tokio::time::{Sleep, sleep};
+use tokio::time::timeout;
 
 /// How long an attempt has to itself before the next address is tried as well (RFC 8305).
 pub(crate) const HEAD_START: Duration = Duration::from_millis(250);
@@ -51,42 +51,22 @@ pub(crate) async fn first_success<T, E, F: Future<Output = Result<T, E>>>(
     attempts: Vec<F>,
     head_start: Duration,
 ) -> Result<T, Vec<E>> {
-    let mut waiting = attempts.into_iter();
-    let (mut running, mut errors) = (Vec::new(), Vec::new());
-    // `None` if the next attempt is due.
-    let mut pause: Option<Pin<Box<Sleep>>> = None;
-    poll_fn(|cx| {
-        loop {
-            let is_due = pause.as_mut().is_none_or(|pause| pause.as_mut().poll(cx).is_ready());
-            let has_started = is_due && waiting.len() > 0;
-            if has_started {
-                running.extend(waiting.next().map(Box::pin));
-                pause = (waiting.len() > 0).then(|| Box::pin(sleep(head_start)));
-            }
-            let (failed, mut success) = (errors.len(), None);
-            running.retain_mut(|attempt| {
-                if success.is_some() {
-                    return false;
-                }
-                let Poll::Ready(result) = attempt.as_mut().poll(cx) else { return true };
-                match result {
-                    Ok(value) => success = Some(value),
-                    Err(error) => errors.push(error),
-                }
-                false
-            });
-            if let Some(value) = success {
-                return Poll::Ready(Ok(value));
-            }
-            if running.is_empty() && waiting.len() == 0 {
-                return Poll::Ready(Err(std::mem::take(&mut errors)));
-            }
-            if errors.len() > failed {
-                pause = None;
-            } else if !has_started || waiting.len() == 0 {
-                return Poll::Pending;
-            }
+    let (mut waiting, mut running, mut errors) = (attempts.into_iter(), Vec::new(), Vec::new());
+    loop {
+        running.extend(waiting.next().map(Box::pin));
+        if running.is_empty() {
+            return Err(errors);
         }
-    })
-    .await
+        let ended = poll_fn(|cx| {
+            let mut polled = running.iter_mut().map(|attempt| attempt.as_mut().poll(cx)).enumerate();
+            let Some((position, ended)) = polled.find(|(_, polled)| polled.is_ready()) else { return Poll::Pending };
+            running.remove(position);
+            ended
+        });
+        match if waiting.len() > 0 { timeout(head_start, ended).await } else { Ok(ended.await) } {
+            Ok(Ok(value)) => return Ok(value),
+            Ok(Err(error)) => errors.push(error),
+            Err(_) => {}
+        }
+    }
 }

@@ -14,7 +14,7 @@ use super::{
 use crate::{
     Address, Limits,
     node::{Inner, extension::Extension},
-    protocol::Goodbye,
+    protocol::{Goodbye, Session},
 };
 
 /// Finds out which nodes belong to a cluster, and reports them to its node.
@@ -162,7 +162,8 @@ impl Host {
     /// run there.
     #[must_use]
     pub fn load(&self) -> u64 {
-        (self.inner.actors.len() + self.inner.peers.calls_in()) as u64
+        let calls: usize = self.inner.peers.links().iter().map(|link| link.session.peek(Session::stats).calls_in).sum();
+        (self.inner.actors.len() + calls) as u64
     }
 
     /// Reports that the other members have been notified of this node's departure.

@@ -10,7 +10,7 @@ use actor_wire::lock;
 use bytes::Bytes;
 use tokio::sync::Notify;
 
-use crate::Limits;
+use crate::{Limits, waiting::wait_for};
 
 /// News for a membership.
 #[derive(Debug)]
@@ -55,8 +55,6 @@ struct QueueState {
     /// The peers in `connections`, in the order of their first news.
     connected: VecDeque<NodeId>,
     wants_to_leave: bool,
-    /// Number of messages dropped for lack of room.
-    dropped: u64,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -83,7 +81,6 @@ impl MembershipQueue {
         }
         let of_peer = state.by_peer.get(&from).copied().unwrap_or(0);
         if of_peer >= limits.system_messages_per_peer_max || state.messages.len() >= limits.system_messages_max {
-            state.dropped += 1;
             return;
         }
         state.by_peer.insert(from, of_peer + 1);
@@ -106,35 +103,22 @@ impl MembershipQueue {
     }
 
     pub(crate) async fn next(&self) -> Option<News> {
-        loop {
-            let arrived = self.arrived.notified();
-            {
-                let mut state = lock(&self.state);
-                if state.stage == QueueStage::Closed {
-                    return None;
-                }
-                if let Some(news) = state.next() {
-                    return Some(news);
-                }
-            }
-            arrived.await;
-        }
+        let take = || {
+            let mut state = lock(&self.state);
+            if state.stage == QueueStage::Closed { Some(None) } else { state.next().map(Some) }
+        };
+        wait_for(&self.arrived, take).await
     }
 
     /// Asks the membership to leave, and waits until it has. The caller limits the time.
     pub(crate) async fn leave(&self) {
-        loop {
-            let left = self.left.notified();
-            {
-                let mut state = lock(&self.state);
-                if state.stage != QueueStage::Read {
-                    return;
-                }
-                state.wants_to_leave = true;
-            }
-            self.arrived.notify_one();
-            left.await;
+        let is_read = |state: &QueueState| state.stage == QueueStage::Read;
+        {
+            let mut state = lock(&self.state);
+            state.wants_to_leave |= is_read(&state);
         }
+        self.arrived.notify_one();
+        wait_for(&self.left, || (!is_read(&lock(&self.state))).then_some(())).await;
     }
 
     pub(crate) fn left(&self) {
@@ -195,7 +179,7 @@ mod tests {
             membership_queue.message(other, Bytes::from_static(b"other"), &limits);
         }
         let mut state = lock(&membership_queue.state);
-        assert_eq!((state.messages.len(), state.dropped), (3, 3));
+        assert_eq!(state.messages.len(), 3);
         assert_eq!((state.by_peer.get(&one), state.by_peer.get(&other)), (Some(&2), Some(&1)));
         while state.next().is_some() {}
         assert!(state.by_peer.is_empty());

@@ -9,22 +9,25 @@ use std::{
     },
 };
 
-use actor_core::{ActorId, ActorSystem, AnyLocal, Permit, SystemError};
+use actor_core::{ActorId, AnyLocal, Permit, SystemError};
 use actor_wire::lock;
 
 use super::table::InstanceHasher;
+use crate::node::Node;
 
 /// How many names keep their numbers although no actor has them, at least.
 const SPARE_NUMBERS: usize = 64;
 
-pub(crate) struct KeptActors<S: ActorSystem> {
-    table: Mutex<KeptTable<S>>,
+#[derive(Default)]
+pub(crate) struct KeptActors {
+    table: Mutex<KeptTable>,
     /// Number of kept actors. Most nodes keep few, and an actor that ends takes no lock if there are none.
     count: AtomicUsize,
 }
 
-struct KeptTable<S: ActorSystem> {
-    actors: HashMap<u64, Kept<S>, BuildHasherDefault<InstanceHasher>>,
+#[derive(Default)]
+struct KeptTable {
+    actors: HashMap<u64, Kept, BuildHasherDefault<InstanceHasher>>,
     /// `None` for a name that is reserved for an actor that is being spawned.
     names: HashMap<String, Option<ActorId>>,
     /// Instance numbers that stand for whichever actor has a name, in both directions.
@@ -34,8 +37,8 @@ struct KeptTable<S: ActorSystem> {
 }
 
 /// An actor, and why it is kept. Dropped without the lock, because this may be the actor's last reference.
-struct Kept<S: ActorSystem> {
-    actor: AnyLocal<S>,
+struct Kept {
+    actor: AnyLocal<Node>,
     /// The names under which it is registered.
     names: Vec<String>,
     is_retained: bool,
@@ -43,20 +46,9 @@ struct Kept<S: ActorSystem> {
     permit: Option<Permit>,
 }
 
-impl<S: ActorSystem> KeptActors<S> {
-    pub(crate) fn new() -> Self {
-        let table = KeptTable {
-            actors: HashMap::default(),
-            names: HashMap::new(),
-            numbers: HashMap::new(),
-            numbered: HashMap::new(),
-            closed: false,
-        };
-        Self { table: Mutex::new(table), count: AtomicUsize::new(0) }
-    }
-
+impl KeptActors {
     /// Keeps an actor, and its permit, until it is released. Returns `false` if the node has ended.
-    pub(crate) fn retain(&self, instance: u64, actor: &AnyLocal<S>, mut permit: Option<Permit>) -> bool {
+    pub(crate) fn retain(&self, instance: u64, actor: &AnyLocal<Node>, mut permit: Option<Permit>) -> bool {
         self.change(|table| {
             if !table.closed {
                 let kept = table.entry(instance, actor);
@@ -75,7 +67,7 @@ impl<S: ActorSystem> KeptActors<S> {
         }));
     }
 
-    pub(crate) fn register(&self, name: &str, id: ActorId, actor: &AnyLocal<S>) -> Result<(), SystemError> {
+    pub(crate) fn register(&self, name: &str, id: ActorId, actor: &AnyLocal<Node>) -> Result<(), SystemError> {
         self.change(|table| {
             if table.names.get(name) != Some(&Some(id)) {
                 table.reserve(name)?;
@@ -91,7 +83,7 @@ impl<S: ActorSystem> KeptActors<S> {
     }
 
     /// Registers the actor for which a name was reserved. Fails if the node was closed in the meantime.
-    pub(crate) fn redeem(&self, name: &str, id: ActorId, actor: &AnyLocal<S>) -> Result<(), SystemError> {
+    pub(crate) fn redeem(&self, name: &str, id: ActorId, actor: &AnyLocal<Node>) -> Result<(), SystemError> {
         let redeemed = self.change(|table| (table.names.get(name) == Some(&None)).then(|| table.name(name, id, actor)));
         redeemed.ok_or(SystemError::ShuttingDown)
     }
@@ -123,7 +115,7 @@ impl<S: ActorSystem> KeptActors<S> {
     }
 
     /// Returns the actor with this name.
-    pub(crate) fn actor(&self, name: &str) -> Option<(ActorId, AnyLocal<S>)> {
+    pub(crate) fn actor(&self, name: &str) -> Option<(ActorId, AnyLocal<Node>)> {
         let table = lock(&self.table);
         let id = (*table.names.get(name)?)?;
         Some((id, table.actors.get(&id.instance())?.actor.clone()))
@@ -155,7 +147,7 @@ impl<S: ActorSystem> KeptActors<S> {
     }
 
     /// Returns the actor that has the name with this number.
-    pub(crate) fn by_name_number(&self, number: u64) -> Option<AnyLocal<S>> {
+    pub(crate) fn by_name_number(&self, number: u64) -> Option<AnyLocal<Node>> {
         let table = lock(&self.table);
         let id = (*table.names.get(table.numbered.get(&number)?)?)?;
         Some(table.actors.get(&id.instance())?.actor.clone())
@@ -193,7 +185,7 @@ impl<S: ActorSystem> KeptActors<S> {
         }));
     }
 
-    fn change<R>(&self, change: impl FnOnce(&mut KeptTable<S>) -> R) -> R {
+    fn change<R>(&self, change: impl FnOnce(&mut KeptTable) -> R) -> R {
         let mut table = lock(&self.table);
         let result = change(&mut table);
         self.count.store(table.actors.len(), Ordering::Release);
@@ -201,8 +193,8 @@ impl<S: ActorSystem> KeptActors<S> {
     }
 }
 
-impl<S: ActorSystem> KeptTable<S> {
-    fn entry(&mut self, instance: u64, actor: &AnyLocal<S>) -> &mut Kept<S> {
+impl KeptTable {
+    fn entry(&mut self, instance: u64, actor: &AnyLocal<Node>) -> &mut Kept {
         let new = || Kept { actor: actor.clone(), names: Vec::new(), is_retained: false, permit: None };
         self.actors.entry(instance).or_insert_with(new)
     }
@@ -218,13 +210,13 @@ impl<S: ActorSystem> KeptTable<S> {
         Ok(())
     }
 
-    fn name(&mut self, name: &str, id: ActorId, actor: &AnyLocal<S>) {
+    fn name(&mut self, name: &str, id: ActorId, actor: &AnyLocal<Node>) {
         self.names.insert(name.into(), Some(id));
         let names = &mut self.entry(id.instance(), actor).names;
         names.insert(names.partition_point(|known| **known < *name), name.into());
     }
 
-    fn remove_without_reason(&mut self, instance: u64) -> Option<Kept<S>> {
+    fn remove_without_reason(&mut self, instance: u64) -> Option<Kept> {
         self.actors.get(&instance).filter(|kept| !kept.is_retained && kept.names.is_empty())?;
         self.actors.remove(&instance)
     }

@@ -12,20 +12,22 @@ use actor_wire::{lock, now};
 use tokio::sync::Notify;
 
 use super::held::{HeldActor, ReferenceCounts};
-use crate::{Limits, sort::sort_by};
+use crate::{Limits, node::Node, sort::sort_by};
 
 /// After this time, a peer is asked whether it still has a reference. It may have discarded the message, for example
 /// with a cancelled call.
 pub(crate) const CHECK_PAUSE: Duration = Duration::from_secs(60);
 
-pub(crate) struct LentActors<S: ActorSystem> {
-    loans: Mutex<Loans<S>>,
+#[derive(Default)]
+pub(crate) struct LentActors {
+    loans: Mutex<Loans>,
     /// Notifies the task that checks loans when none are left.
     emptied: Notify,
 }
 
-struct Loans<S: ActorSystem> {
-    peers: BTreeMap<NodeId, HashMap<ActorId, Loan<S>>>,
+#[derive(Default)]
+struct Loans {
+    peers: BTreeMap<NodeId, HashMap<ActorId, Loan>>,
     /// Number of loans to all peers.
     count: usize,
     is_checking: bool,
@@ -35,9 +37,9 @@ struct Loans<S: ActorSystem> {
 }
 
 /// An actor that is kept alive for one peer.
-struct Loan<S: ActorSystem> {
+struct Loan {
     #[allow(dead_code, reason = "it is there to be dropped")]
-    keep: KeepAlive<S>,
+    keep: KeepAlive<Node>,
     /// References that were sent to the peer, and that it has not released.
     references: u64,
     /// When to ask the peer whether it has them. `None` once it has confirmed.
@@ -55,11 +57,7 @@ pub(crate) enum KeepAlive<S: ActorSystem> {
     Held(Arc<HeldActor>),
 }
 
-impl<S: ActorSystem> LentActors<S> {
-    pub(crate) fn new() -> Self {
-        Self { loans: Mutex::new(Loans::new(false)), emptied: Notify::new() }
-    }
-
+impl LentActors {
     /// Keeps actors alive for a peer, once for each reference that it is sent.
     ///
     /// # Errors
@@ -68,7 +66,7 @@ impl<S: ActorSystem> LentActors<S> {
         &self,
         limits: &Limits,
         peer: NodeId,
-        references: impl Iterator<Item = (ActorId, KeepAlive<S>)>,
+        references: impl Iterator<Item = (ActorId, KeepAlive<Node>)>,
     ) -> Result<(), Box<str>> {
         let mut all = lock(&self.loans);
         if all.closed {
@@ -131,7 +129,7 @@ impl<S: ActorSystem> LentActors<S> {
         gone.unwrap_or_default().into_keys().collect()
     }
 
-    fn note_if_empty(&self, loans: MutexGuard<'_, Loans<S>>) {
+    fn note_if_empty(&self, loans: MutexGuard<'_, Loans>) {
         let is_empty = loans.count == 0 && loans.is_checking;
         drop(loans);
         if is_empty {
@@ -150,7 +148,7 @@ impl<S: ActorSystem> LentActors<S> {
 
     /// Ends all loans, because the node ends.
     pub(crate) fn close(&self) {
-        let gone = mem::replace(&mut *lock(&self.loans), Loans::new(true));
+        let gone = mem::replace(&mut *lock(&self.loans), Loans { closed: true, ..Loans::default() });
         drop(gone);
     }
 
@@ -170,26 +168,15 @@ impl<S: ActorSystem> LentActors<S> {
     /// Returns the actors to ask each peer about, with their numbers of references. Returns `None` if nothing is left
     /// to check.
     pub(crate) fn due(&self) -> Option<Vec<(NodeId, ReferenceCounts)>> {
-        let mut loans = lock(&self.loans);
-        let now = now();
-        let mut is_checked = true;
-        let mut due = Vec::new();
-        for (peer, loans) in &loans.peers {
-            let unchecked = loans.iter().filter_map(|(id, loan)| Some((id, loan, loan.check_at?)));
-            let mut of_peer = Vec::new();
-            for (id, loan, check_at) in unchecked {
-                is_checked = false;
-                if check_at <= now {
-                    of_peer.push((*id, loan.references));
-                }
-            }
-            if !of_peer.is_empty() {
-                sort_by(&mut of_peer, Ord::cmp);
-                due.push((*peer, of_peer));
-            }
-        }
-        loans.is_checking = !is_checked;
-        (!is_checked).then_some(due)
+        let (mut all, now) = (lock(&self.loans), now());
+        all.is_checking = all.peers.values().flat_map(HashMap::values).any(|loan| loan.check_at.is_some());
+        let due = all.peers.iter().filter_map(|(peer, loans)| {
+            let due = loans.iter().filter(|(_, loan)| loan.check_at.is_some_and(|at| at <= now));
+            let mut due: Vec<_> = due.map(|(id, loan)| (*id, loan.references)).collect();
+            sort_by(&mut due, Ord::cmp);
+            (!due.is_empty()).then_some((*peer, due))
+        });
+        all.is_checking.then(|| due.collect())
     }
 
     /// Records which of these actors the peer still has references to.
@@ -222,11 +209,5 @@ impl<S: ActorSystem> LentActors<S> {
     /// Records that a lost peer has come back, or never will.
     pub(crate) fn await_no_more(&self, peer: NodeId) {
         lock(&self.loans).awaited.remove(&peer);
-    }
-}
-
-impl<S: ActorSystem> Loans<S> {
-    fn new(closed: bool) -> Self {
-        Self { peers: BTreeMap::new(), count: 0, is_checking: false, awaited: HashSet::new(), closed }
     }
 }

@@ -11,11 +11,12 @@ use std::{
     thread,
 };
 
-use actor_core::{ActorSystem, AnyLocal, WeakAnyLocal};
+use actor_core::{AnyLocal, WeakAnyLocal};
 use actor_wire::lock;
 use tokio::sync::Notify;
 
 use super::kept::KeptActors;
+use crate::{node::Node, waiting::wait_for};
 
 /// Number of parts of the table. Each has its own lock, which is enough for threads that spawn and look up at the same
 /// time.
@@ -28,8 +29,9 @@ const STEP: usize = 256;
 const ENDED_MAX: usize = 64;
 
 /// Holds a weak reference to every actor that is ready.
-pub(crate) struct Actors<S: ActorSystem> {
-    shards: [Mutex<Part<S>>; SHARDS],
+#[derive(Default)]
+pub(crate) struct Actors {
+    shards: [Mutex<Part>; SHARDS],
     /// The next instance number of each thread, less one. At the end of a block, the thread needs another one.
     next: [ThreadNumber; SHARDS],
     /// The beginning of the next block.
@@ -37,7 +39,7 @@ pub(crate) struct Actors<S: ActorSystem> {
     /// Notified when a part becomes empty, for tasks that wait until no actors are left.
     emptied: Notify,
     /// Knows the numbers that stand for names.
-    kept: Arc<KeptActors<S>>,
+    kept: Arc<KeptActors>,
 }
 
 /// Alone on its cache line, because one thread writes to it.
@@ -47,28 +49,22 @@ struct ThreadNumber(AtomicU64);
 
 /// A part of the table. It shares no cache line with its neighbours, in which other threads work.
 #[repr(align(64))]
-struct Part<S: ActorSystem> {
-    actors: Shard<S>,
+#[derive(Default)]
+struct Part {
+    actors: Shard<Node>,
     /// By type, how many actors were added so far. The latest type comes first.
     started: Vec<(&'static str, u64)>,
     /// The memory of actors that have ended. The next thread that starts an actor frees it. That is mostly the thread
     /// that has allocated it: others wait for each other in the allocator.
-    ended: VecDeque<WeakAnyLocal<S>>,
+    ended: VecDeque<WeakAnyLocal<Node>>,
 }
 
 /// Actors by instance number.
 pub(crate) type Shard<S> = HashMap<u64, WeakAnyLocal<S>, BuildHasherDefault<InstanceHasher>>;
 
-impl<S: ActorSystem> Actors<S> {
-    pub(crate) fn new(kept: Arc<KeptActors<S>>) -> Self {
-        let part = |_| Mutex::new(Part { actors: Shard::default(), started: Vec::new(), ended: VecDeque::new() });
-        Self {
-            shards: std::array::from_fn(part),
-            next: Default::default(),
-            next_block: AtomicU64::new(0),
-            emptied: Notify::new(),
-            kept,
-        }
+impl Actors {
+    pub(crate) fn new(kept: Arc<KeptActors>) -> Self {
+        Self { kept, ..Self::default() }
     }
 
     /// Returns a new instance number. A single thread gets 1, 2, 3 and so on.
@@ -87,12 +83,12 @@ impl<S: ActorSystem> Actors<S> {
     }
 
     /// Adds an actor under one more number.
-    pub(crate) fn insert(&self, instance: u64, actor: WeakAnyLocal<S>) {
+    pub(crate) fn insert(&self, instance: u64, actor: WeakAnyLocal<Node>) {
         self.part(instance).actors.insert(instance, actor);
     }
 
     /// Adds an actor that has just started.
-    pub(crate) fn insert_new(&self, instance: u64, actor: WeakAnyLocal<S>, type_name: &'static str) {
+    pub(crate) fn insert_new(&self, instance: u64, actor: WeakAnyLocal<Node>, type_name: &'static str) {
         let mut part = self.part(instance);
         let _ended = part.ended.pop_front();
         part.actors.insert(instance, actor);
@@ -130,13 +126,13 @@ impl<S: ActorSystem> Actors<S> {
         }
     }
 
-    pub(crate) fn get(&self, instance: u64) -> Option<AnyLocal<S>> {
+    pub(crate) fn get(&self, instance: u64) -> Option<AnyLocal<Node>> {
         let weak = self.part(instance).actors.get(&instance).cloned();
         weak.map_or_else(|| self.kept.by_name_number(instance), |weak| weak.upgrade())
     }
 
     /// Returns the actor, unless it is closed to other nodes.
-    pub(crate) fn open_to_peers(&self, instance: u64) -> Option<AnyLocal<S>> {
+    pub(crate) fn open_to_peers(&self, instance: u64) -> Option<AnyLocal<Node>> {
         self.get(instance).filter(|actor| !actor.is_local_only())
     }
 
@@ -144,7 +140,7 @@ impl<S: ActorSystem> Actors<S> {
         self.shards.iter().map(|part| lock(part).actors.len()).sum()
     }
 
-    pub(crate) fn all(&self) -> Vec<AnyLocal<S>> {
+    pub(crate) fn all(&self) -> Vec<AnyLocal<Node>> {
         let mut all = Vec::new();
         for part in &self.shards {
             let part = lock(part);
@@ -154,21 +150,22 @@ impl<S: ActorSystem> Actors<S> {
     }
 
     /// Goes through all actors in small steps, so that their calls do not wait for it.
-    pub(crate) fn steps(&self) -> Steps<'_, S> {
-        Steps { table: self, part: 0, left: Vec::new() }
+    pub(crate) fn steps(&self) -> impl Iterator<Item = Vec<(u64, WeakAnyLocal<Node>)>> + Send {
+        self.shards.iter().flat_map(|part| {
+            let instances: Vec<_> = lock(part).actors.keys().copied().collect();
+            let steps: Vec<_> = instances.rchunks(STEP).map(<[u64]>::to_vec).collect();
+            steps.into_iter().map(|step| {
+                let part = lock(part);
+                step.into_iter().filter_map(|instance| Some((instance, part.actors.get(&instance)?.clone()))).collect()
+            })
+        })
     }
 
     pub(crate) async fn all_ended(&self) {
-        loop {
-            let emptied = self.emptied.notified();
-            if self.len() == 0 {
-                return;
-            }
-            emptied.await;
-        }
+        wait_for(&self.emptied, || (self.len() == 0).then_some(())).await;
     }
 
-    fn part(&self, instance: u64) -> MutexGuard<'_, Part<S>> {
+    fn part(&self, instance: u64) -> MutexGuard<'_, Part> {
         #[allow(clippy::indexing_slicing, reason = "the remainder is below the number of shards")]
         let part = &self.shards[(block_of(instance) % SHARDS as u64) as usize];
         lock(part)
@@ -190,30 +187,6 @@ fn thread_hash() -> usize {
         HASH.set(Some(hash));
         hash
     })
-}
-
-/// The actors of a table, some at a time.
-pub(crate) struct Steps<'a, S: ActorSystem> {
-    table: &'a Actors<S>,
-    /// The number of parts that were begun.
-    part: usize,
-    /// The actors that are left in the part that was begun last.
-    left: Vec<u64>,
-}
-
-impl<S: ActorSystem> Iterator for Steps<'_, S> {
-    type Item = Vec<(u64, WeakAnyLocal<S>)>;
-
-    fn next(&mut self) -> Option<Self::Item> {
-        while self.left.is_empty() {
-            let part = lock(self.table.shards.get(self.part)?);
-            self.left.extend(part.actors.keys());
-            self.part += 1;
-        }
-        let some = self.left.split_off(self.left.len().saturating_sub(STEP));
-        let part = lock(self.table.shards.get(self.part - 1)?);
-        Some(some.into_iter().filter_map(|instance| Some((instance, part.actors.get(&instance)?.clone()))).collect())
-    }
 }
 
 /// Hashes instance numbers, which count up from one.
@@ -247,17 +220,16 @@ mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
-    use crate::Node;
 
     #[test]
     fn one_thread_numbers_actors_without_a_gap() {
-        let actors = Actors::<Node>::new(Arc::new(KeptActors::new()));
+        let actors = Actors::default();
         assert!((1..=1000).all(|number| actors.mint() == number));
     }
 
     #[test]
     fn threads_never_get_the_same_number() {
-        let actors = Actors::<Node>::new(Arc::new(KeptActors::new()));
+        let actors = Actors::default();
         let numbers = Mutex::new(BTreeSet::new());
         thread::scope(|scope| {
             for _ in 0..2 * SHARDS {

@@ -133,7 +133,8 @@ fn link_for(inner: &Arc<Inner>, hello: &PeerHello) -> Result<Arc<Link>, Reject> 
     if inner.stage() != NodeStage::Running {
         return Err(Reject::ShuttingDown);
     }
-    let accepted = inner.peers.decide(inner.id, hello, |order| Link::new(inner, hello.node, order))?;
+    // If two nodes dial each other at the same time, both choose the same connection (`docs/protocol.md`, section 3).
+    let accepted = inner.peers.take_connection(inner, hello, survives(hello.node, inner.id))?;
     if accepted.is_new {
         writer::start(&accepted.link);
     }

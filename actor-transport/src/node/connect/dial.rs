@@ -293,7 +293,7 @@ impl From<RefusedReason> for Failure {
 impl Inner {
     /// Returns the link to a node. If there is none, creates it and starts to dial.
     pub(crate) fn link_by_id(self: &Arc<Self>, node: NodeId) -> Result<Arc<Link>, SystemError> {
-        let (link, is_new) = self.peers.link(node, |order| Link::new(self, node, order))?;
+        let (link, is_new) = self.peers.link(self, node)?;
         if is_new {
             writer::start(&link);
             start(&link);
@@ -380,7 +380,7 @@ impl Inner {
     fn adopt(self: &Arc<Self>, mut connection: Connected) -> Result<Arc<Link>, Reject> {
         let (hello, _open) = (connection.hello(), connection.open_hello.take());
         // The peer has accepted this connection, and so rejects any other dial of this node.
-        let accepted = self.peers.take_connection(&hello, true, |order| Link::new(self, hello.node, order))?;
+        let accepted = self.peers.take_connection(self, &hello, true)?;
         if accepted.is_new {
             writer::start(&accepted.link);
         }

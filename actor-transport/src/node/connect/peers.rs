@@ -11,8 +11,11 @@ use actor_wire::{lock, now};
 
 use crate::{
     Address,
-    node::link::session_order::{SessionOrder, SessionOrders},
-    protocol::{PeerHello, Reject, SessionStats, survives},
+    node::{
+        Inner, Link,
+        link::session_order::{SessionOrder, SessionOrders},
+    },
+    protocol::{PeerHello, Reject, Session, SessionStats},
 };
 
 /// Maximum number of known nodes. When it is reached, those without a link are forgotten.
@@ -31,20 +34,14 @@ const ADDRESSES_MAX: usize = 16;
 /// Maximum number of addresses for which a node remembers who answered.
 const KNOWN_MAX: usize = 4096;
 
-/// What the table asks of a link.
-pub(crate) trait PeerLink {
-    fn peer(&self) -> NodeId;
-    fn is_attached(&self) -> bool;
-    fn is_closed(&self) -> bool;
-    fn stats(&self) -> SessionStats;
+#[derive(Default)]
+pub(crate) struct Peers {
+    table: Mutex<PeerTable>,
 }
 
-pub(crate) struct Peers<L> {
-    table: Mutex<PeerTable<L>>,
-}
-
-struct PeerTable<L> {
-    peers: BTreeMap<NodeId, KnownNode<L>>,
+#[derive(Default)]
+struct PeerTable {
+    peers: BTreeMap<NodeId, KnownNode>,
     orders: SessionOrders,
     /// Number of peers known only by hearsay.
     hearsay: usize,
@@ -53,11 +50,12 @@ struct PeerTable<L> {
     closed: bool,
 }
 
-struct KnownNode<L> {
+#[derive(Default)]
+struct KnownNode {
     addresses: Vec<Address>,
     /// The addresses that the peer, the membership or the user has called the peer's own. Others may be shared.
     announced: Vec<Address>,
-    link: Option<Arc<L>>,
+    link: Option<Arc<Link>>,
     /// `true` if this node has a reason of its own to know the peer. Otherwise, the peer is hearsay.
     is_wanted: bool,
     /// `true` if the user or the membership has named the peer. It is then remembered after it has departed.
@@ -85,8 +83,9 @@ struct KnownNode<L> {
 }
 
 /// How long it takes to learn that a peer's addresses have no listener.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 enum RefusalSpeed {
+    #[default]
     Fast,
     /// Too long for calls to wait, as on Windows.
     Slow,
@@ -95,9 +94,10 @@ enum RefusalSpeed {
 }
 
 /// The state of the dial for a link that is not attached.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 enum Dial {
     /// The dialer pauses, or waits for the peer to connect. Any connection from the peer is accepted.
+    #[default]
     Waiting,
     /// A connection is being made. If the peer dials at the same time, one of the two connections survives.
     UnderWay,
@@ -119,11 +119,11 @@ pub(crate) enum Ownership {
 }
 
 /// The link for a connection that was accepted.
-pub(crate) struct AcceptedLink<L> {
-    pub(crate) link: Arc<L>,
+pub(crate) struct AcceptedLink {
+    pub(crate) link: Arc<Link>,
     pub(crate) is_new: bool,
     /// The link that it replaces.
-    pub(crate) superseded: Option<Arc<L>>,
+    pub(crate) superseded: Option<Arc<Link>>,
 }
 
 /// Information about a known node.
@@ -141,24 +141,9 @@ pub struct PeerInfo {
     pub session: Option<SessionStats>,
 }
 
-impl<L: PeerLink> Peers<L> {
-    pub(crate) fn new() -> Self {
-        let table = PeerTable {
-            peers: BTreeMap::new(),
-            orders: SessionOrders::default(),
-            hearsay: 0,
-            forget_next: None,
-            closed: false,
-        };
-        Self { table: Mutex::new(table) }
-    }
-
-    /// Returns the link to a node, and `true` if it was created by `open` just now.
-    pub(crate) fn link(
-        &self,
-        node: NodeId,
-        open: impl FnOnce(SessionOrder) -> Arc<L>,
-    ) -> Result<(Arc<L>, bool), SystemError> {
+impl Peers {
+    /// Returns the link to a node, and `true` if it was created just now.
+    pub(crate) fn link(&self, inner: &Arc<Inner>, node: NodeId) -> Result<(Arc<Link>, bool), SystemError> {
         let mut table = lock(&self.table);
         if table.closed {
             return Err(SystemError::ShuttingDown);
@@ -180,33 +165,20 @@ impl<L: PeerLink> Peers<L> {
         {
             return Err(error.clone());
         }
-        let link = open(orders.next(node));
+        let link = Link::new(inner, node, SessionOrder::next(orders, node));
         peer.link = Some(link.clone());
         peer.dial = Dial::Waiting;
         Ok((link, true))
-    }
-
-    /// Decides whether a connection dialed by `hello.node` becomes the link to that node. `own` is this node's id.
-    ///
-    /// If two nodes dial each other at the same time, one connection survives. Both nodes choose the same one
-    /// (`docs/protocol.md`, section 3).
-    pub(crate) fn decide(
-        &self,
-        own: NodeId,
-        hello: &PeerHello,
-        open: impl FnOnce(SessionOrder) -> Arc<L>,
-    ) -> Result<AcceptedLink<L>, Reject> {
-        self.take_connection(hello, survives(hello.node, own), open)
     }
 
     /// Makes a connection the link to its node, unless there is another one. `wins` says whether it goes before a dial of
     /// this node that is under way.
     pub(crate) fn take_connection(
         &self,
+        inner: &Arc<Inner>,
         hello: &PeerHello,
         wins: bool,
-        open: impl FnOnce(SessionOrder) -> Arc<L>,
-    ) -> Result<AcceptedLink<L>, Reject> {
+    ) -> Result<AcceptedLink, Reject> {
         let mut table = lock(&self.table);
         if table.closed {
             return Err(Reject::ShuttingDown);
@@ -236,7 +208,7 @@ impl<L: PeerLink> Peers<L> {
             None => None,
         };
         let is_new = known.is_none();
-        let link = known.unwrap_or_else(|| open(orders.next(hello.node)));
+        let link = known.unwrap_or_else(|| Link::new(inner, hello.node, SessionOrder::next(orders, hello.node)));
         peer.link = Some(link.clone());
         peer.dial = Dial::Accepted;
         peer.began(hello);
@@ -250,18 +222,18 @@ impl<L: PeerLink> Peers<L> {
 
     /// Records that a connection is about to be made for this link. Returns the number of sessions so far, or `None` if
     /// the peer's connection was accepted, so that no dial is needed.
-    pub(crate) fn begin_dial(&self, link: &Arc<L>) -> Option<u64> {
+    pub(crate) fn begin_dial(&self, link: &Arc<Link>) -> Option<u64> {
         self.set_dial(link, Dial::UnderWay)
     }
 
     /// Records that no connection is being made for this link at the moment.
-    pub(crate) fn pause_dial(&self, link: &Arc<L>) {
+    pub(crate) fn pause_dial(&self, link: &Arc<Link>) {
         self.set_dial(link, Dial::Waiting);
     }
 
     /// Gives up the attempt to connect this link, so that the next call starts a new one. Returns `false` if the peer's
     /// connection was accepted in the meantime.
-    pub(crate) fn give_up(&self, link: &Arc<L>) -> bool {
+    pub(crate) fn give_up(&self, link: &Arc<Link>) -> bool {
         let gives_up = self.set_dial(link, Dial::Waiting).is_some();
         if gives_up {
             self.lost(link);
@@ -269,7 +241,7 @@ impl<L: PeerLink> Peers<L> {
         gives_up
     }
 
-    fn set_dial(&self, link: &Arc<L>, dial: Dial) -> Option<u64> {
+    fn set_dial(&self, link: &Arc<Link>, dial: Dial) -> Option<u64> {
         match lock(&self.table).peers.get_mut(&link.peer()) {
             Some(peer)
                 if peer.dial != Dial::Accepted && peer.link.as_ref().is_some_and(|known| Arc::ptr_eq(known, link)) =>
@@ -300,7 +272,7 @@ impl<L: PeerLink> Peers<L> {
     }
 
     /// Removes a link that has failed or was lost.
-    pub(crate) fn lost(&self, link: &Arc<L>) {
+    pub(crate) fn lost(&self, link: &Arc<Link>) {
         let mut table = lock(&self.table);
         let Some(peer) = table.peers.get_mut(&link.peer()) else { return };
         if !peer.link.as_ref().is_some_and(|known| Arc::ptr_eq(known, link)) {
@@ -334,10 +306,7 @@ impl<L: PeerLink> Peers<L> {
         }
         let referenced = referenced();
         let mut table = lock(&self.table);
-        table.peers.retain(|node, peer| {
-            peer.forget_at.is_none_or(|at| at > now) || peer.link.is_some() || referenced.contains(node)
-        });
-        table.hearsay = table.peers.values().filter(|peer| !peer.is_wanted).count();
+        table.retain(|node, peer| peer.forget_at.is_none_or(|at| at > now) || referenced.contains(node));
         table.forget_next = table.peers.values().filter_map(|peer| peer.forget_at).min();
     }
 
@@ -379,8 +348,7 @@ impl<L: PeerLink> Peers<L> {
 
     /// Returns `true` if a node with this address is connected or being dialed, or is a member, which may be at any time.
     pub(crate) fn may_have_link_at(&self, address: &Address) -> bool {
-        let is_there =
-            |peer: &KnownNode<L>| (peer.link.is_some() || peer.is_member) && peer.addresses.contains(address);
+        let is_there = |peer: &KnownNode| (peer.link.is_some() || peer.is_member) && peer.addresses.contains(address);
         lock(&self.table).peers.values().any(is_there)
     }
 
@@ -453,40 +421,34 @@ impl<L: PeerLink> Peers<L> {
                 id: *id,
                 addresses: peer.addresses.clone(),
                 connected: peer.link.as_ref().is_some_and(|link| link.is_attached()),
-                session: peer.link.as_ref().map(|link| link.stats()),
+                session: peer.link.as_ref().map(|link| link.session.peek(Session::stats)),
             })
             .collect()
     }
 
-    /// Returns the number of calls from all peers that are queued or running on this node.
-    pub(crate) fn calls_in(&self) -> usize {
-        self.links().iter().map(|link| link.stats().calls_in).sum()
-    }
-
-    pub(crate) fn links(&self) -> Vec<Arc<L>> {
+    pub(crate) fn links(&self) -> Vec<Arc<Link>> {
         lock(&self.table).peers.values().filter_map(|peer| peer.link.clone()).collect()
     }
 
-    pub(crate) fn attached(&self, node: NodeId) -> Option<Arc<L>> {
+    pub(crate) fn attached(&self, node: NodeId) -> Option<Arc<Link>> {
         lock(&self.table).peers.get(&node)?.link.clone().filter(|link| link.is_attached())
     }
 
     /// Prevents new links, and returns the existing ones.
-    pub(crate) fn close(&self) -> Vec<Arc<L>> {
+    pub(crate) fn close(&self) -> Vec<Arc<Link>> {
         let mut table = lock(&self.table);
         table.closed = true;
         table.peers.values_mut().filter_map(|peer| peer.link.take()).collect()
     }
 }
 
-impl<L> PeerTable<L> {
+impl PeerTable {
     /// Returns the entry of a node that is known by hearsay, and adds it if necessary.
-    fn heard_of(&mut self, node: NodeId) -> &mut KnownNode<L> {
+    fn heard_of(&mut self, node: NodeId) -> &mut KnownNode {
         if !self.peers.contains_key(&node) {
             self.make_room();
             if self.hearsay >= HEARSAY_MAX {
-                self.peers.retain(|_, peer| peer.is_wanted || peer.link.is_some());
-                self.hearsay = self.peers.values().filter(|peer| !peer.is_wanted).count();
+                self.retain(|_, peer| peer.is_wanted);
             }
             self.hearsay += 1;
         }
@@ -494,7 +456,7 @@ impl<L> PeerTable<L> {
     }
 
     /// Returns the entry of a node that this one has its own reason to know, and adds it if necessary.
-    fn wanted(&mut self, node: NodeId) -> &mut KnownNode<L> {
+    fn wanted(&mut self, node: NodeId) -> &mut KnownNode {
         if !self.peers.contains_key(&node) {
             self.make_room();
             self.hearsay += 1;
@@ -506,7 +468,7 @@ impl<L> PeerTable<L> {
         peer
     }
 
-    fn named(&mut self, node: NodeId) -> &mut KnownNode<L> {
+    fn named(&mut self, node: NodeId) -> &mut KnownNode {
         let peer = self.wanted(node);
         (peer.is_named, peer.forget_at) = (true, None);
         peer
@@ -514,36 +476,18 @@ impl<L> PeerTable<L> {
 
     fn make_room(&mut self) {
         if self.peers.len() >= PEERS_MAX {
-            self.peers.retain(|_, peer| peer.link.is_some());
-            self.hearsay = self.peers.values().filter(|peer| !peer.is_wanted).count();
+            self.retain(|_, _| false);
         }
+    }
+
+    /// Forgets the nodes that have no link, except for those to `keep`.
+    fn retain(&mut self, keep: impl Fn(&NodeId, &KnownNode) -> bool) {
+        self.peers.retain(|node, peer| peer.link.is_some() || keep(node, peer));
+        self.hearsay = self.peers.values().filter(|peer| !peer.is_wanted).count();
     }
 }
 
-impl<L> Default for KnownNode<L> {
-    fn default() -> Self {
-        Self {
-            addresses: Vec::new(),
-            announced: Vec::new(),
-            link: None,
-            is_wanted: false,
-            is_named: false,
-            is_client: false,
-            forget_at: None,
-            is_member: false,
-            replaced_by: None,
-            sessions: 0,
-            failures: 0,
-            retry_at: None,
-            gone: None,
-            refusal: RefusalSpeed::Fast,
-            is_server: false,
-            dial: Dial::Waiting,
-        }
-    }
-}
-
-impl<L> KnownNode<L> {
+impl KnownNode {
     fn began(&mut self, hello: &PeerHello) {
         self.sessions = self.sessions.max(hello.sessions).saturating_add(1);
         self.forget_at = None;
@@ -637,46 +581,27 @@ mod tests {
 
     use super::*;
     use crate::{
-        Limits,
-        protocol::{Handshake, HelloConfig, Progress, Session},
+        Limits, Node,
+        protocol::{Handshake, HelloConfig, Progress},
     };
 
     const OWN: NodeId = NodeId::from_bits(1);
     const PEER: NodeId = NodeId::from_bits(2);
 
-    /// A link whose connection is not attached yet.
-    struct Unattached;
-
-    impl PeerLink for Unattached {
-        fn peer(&self) -> NodeId {
-            PEER
-        }
-
-        fn is_attached(&self) -> bool {
-            false
-        }
-
-        fn is_closed(&self) -> bool {
-            false
-        }
-
-        fn stats(&self) -> SessionStats {
-            Session::new(Limits::default()).stats()
-        }
-    }
-
-    #[test]
-    fn two_connections_that_arrive_at_once_never_get_the_same_link() {
+    #[tokio::test]
+    async fn two_connections_that_arrive_at_once_never_get_the_same_link() {
         let config = |node| HelloConfig::new(node, Limits::default());
         let mut wire = BytesMut::from(&Handshake::dial(config(PEER)).transmit().unwrap()[..]);
         let Ok(Some(Progress::Offered(mut hello))) = Handshake::listen(config(OWN)).receive(&mut wire) else {
             panic!("a hello is offered")
         };
-        let peers = Peers::new();
-        let first = peers.decide(OWN, &hello, |_| Arc::new(Unattached)).unwrap();
-        assert!(matches!(peers.decide(OWN, &hello, |_| Arc::new(Unattached)), Err(Reject::Duplicate)));
+        let node = Node::builder().id(OWN).start().await.unwrap();
+        let take = |hello: &PeerHello| node.inner.peers.take_connection(&node.inner, hello, false);
+        let first = take(&hello).unwrap();
+        assert!(matches!(take(&hello), Err(Reject::Duplicate)));
+
         (hello.expected, hello.sessions) = (Some(OWN), 1);
-        let second = peers.decide(OWN, &hello, |_| Arc::new(Unattached)).unwrap();
+        let second = take(&hello).unwrap();
         assert!(second.is_new && Arc::ptr_eq(&second.superseded.unwrap(), &first.link));
     }
 }

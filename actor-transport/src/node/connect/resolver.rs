@@ -5,17 +5,15 @@
 
 use std::{
     collections::HashMap,
-    future::poll_fn,
     net::SocketAddr,
     sync::{Arc, Mutex},
-    task::Poll,
     time::{Duration, Instant},
 };
 
 use actor_core::BoxFuture;
 use actor_wire::{lock, now, now_or_never};
 
-use crate::{Address, Transport, TransportError};
+use crate::{Address, Transport, TransportError, waiting::HandOver};
 
 /// A look-up that has begun this long ago is not taken up again.
 const AGE_MAX: Duration = Duration::from_secs(60);
@@ -28,14 +26,6 @@ type BegunLookUp = (Instant, BoxFuture<'static, Sockets>);
 /// The look-ups that their dials have given up.
 #[derive(Default)]
 pub(crate) struct Resolver(Mutex<HashMap<Address, Vec<BegunLookUp>>>);
-
-/// A look-up that goes back to the resolver if it is dropped before its end.
-struct Resolving<'a> {
-    resolver: &'a Resolver,
-    address: &'a Address,
-    begun: Instant,
-    answer: Option<BoxFuture<'static, Sockets>>,
-}
 
 impl Resolver {
     pub(crate) async fn sockets_of(&self, transport: &Arc<dyn Transport>, address: &Address) -> Sockets {
@@ -50,27 +40,17 @@ impl Resolver {
             let (transport, address) = (transport.clone(), address.clone());
             (now(), Box::pin(async move { transport.sockets_of(&address).await }))
         });
-        let mut resolving = Resolving { resolver: self, address, begun, answer: Some(answer) };
-        poll_fn(|cx| {
-            // Taken out, so that a look-up which has ended or panicked is not kept.
-            let Some(mut next) = resolving.answer.take() else { return Poll::Pending };
-            let polled = next.as_mut().poll(cx);
-            resolving.answer = polled.is_pending().then_some(next);
-            polled
-        })
-        .await
+        HandOver::if_dropped(answer, |answer| self.keep(address, (begun, answer))).await
     }
-}
 
-impl Drop for Resolving<'_> {
-    fn drop(&mut self) {
-        let Some(answer) = self.answer.take() else { return };
-        let mut unfinished = lock(&self.resolver.0);
+    /// Keeps a look-up that its dial has given up.
+    fn keep(&self, address: &Address, look_up: BegunLookUp) {
+        let mut unfinished = lock(&self.0);
         unfinished.retain(|_, answers| {
             answers.retain(|(begun, _)| is_recent(*begun));
             !answers.is_empty()
         });
-        unfinished.entry(self.address.clone()).or_default().push((self.begun, answer));
+        unfinished.entry(address.clone()).or_default().push(look_up);
     }
 }
 

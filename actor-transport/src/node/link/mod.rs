@@ -35,15 +35,13 @@ use super::{
     Inner, Link,
     actors::watches::Watches,
     calls::callee_versions::CalleeVersions,
-    connect::{
-        identity::{PeerIdentity, PeerValues},
-        peers::PeerLink,
-    },
+    connect::identity::{PeerIdentity, PeerValues},
 };
 use crate::{
     Proof,
-    protocol::{Agreed, InboundKey, Session, SessionStats, message_buffer::KeepsBuffers},
+    protocol::{Agreed, InboundKey, Session, message_buffer::KeepsBuffers},
     transport::{Sender, connection::Carries},
+    waiting::wait_for,
 };
 
 impl Link {
@@ -212,13 +210,7 @@ impl Link {
     }
 
     async fn until(&self, is_so: fn(&Self) -> bool) {
-        loop {
-            let changed = self.changed.notified();
-            if is_so(self) {
-                return;
-            }
-            changed.await;
-        }
+        wait_for(&self.changed, || is_so(self).then_some(())).await;
     }
 
     /// Records an incoming call that is not answered yet. `token` cancels it.
@@ -322,23 +314,5 @@ impl Link {
     /// Returns the features that both nodes have, once there is a connection.
     pub(crate) fn features(&self) -> Option<u64> {
         self.session.peek(Session::features)
-    }
-}
-
-impl PeerLink for Link {
-    fn peer(&self) -> NodeId {
-        self.peer
-    }
-
-    fn is_attached(&self) -> bool {
-        Self::is_attached(self)
-    }
-
-    fn is_closed(&self) -> bool {
-        Self::is_closed(self)
-    }
-
-    fn stats(&self) -> SessionStats {
-        self.session.peek(|session| session.stats())
     }
 }

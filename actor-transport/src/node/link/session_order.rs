@@ -1,16 +1,14 @@
 //! Keeps calls in order when a peer reconnects.
 
-use std::{
-    collections::HashMap,
-    pin::pin,
-    sync::{
-        Arc, Weak,
-        atomic::{AtomicU64, AtomicUsize, Ordering::SeqCst},
-    },
+use std::sync::{
+    Arc,
+    atomic::{AtomicU64, AtomicUsize, Ordering::SeqCst},
 };
 
 use actor_core::NodeId;
 use tokio::sync::Notify;
+
+use crate::{waiting::wait_for, weak_table::WeakTable};
 
 /// A session's position among the sessions with the same peer, from oldest to newest.
 ///
@@ -25,7 +23,7 @@ pub(crate) struct SessionOrder {
 
 /// The state that all sessions with one peer share.
 #[derive(Debug, Default)]
-struct Order {
+pub(crate) struct Order {
     next: AtomicU64,
     /// The number of the newest session that has begun.
     newest: AtomicU64,
@@ -41,46 +39,23 @@ pub(crate) struct ServingRound<'a> {
 }
 
 /// The session orders of all peers that have links.
-#[derive(Debug, Default)]
-pub(crate) struct SessionOrders {
-    orders: HashMap<NodeId, Weak<Order>>,
-    /// When there are this many entries, unused ones are removed.
-    tidy_at: usize,
-}
-
-impl SessionOrders {
-    /// Returns the position after all earlier sessions with the peer.
-    pub(crate) fn next(&mut self, peer: NodeId) -> SessionOrder {
-        let known = self.orders.get(&peer).and_then(Weak::upgrade);
-        let order = known.unwrap_or_else(|| {
-            if self.orders.len() >= self.tidy_at {
-                self.orders.retain(|_, order| order.strong_count() > 0);
-                self.tidy_at = 2 * self.orders.len() + 16;
-            }
-            let order = Arc::<Order>::default();
-            self.orders.insert(peer, Arc::downgrade(&order));
-            order
-        });
-        let number = order.next.fetch_add(1, SeqCst) + 1;
-        SessionOrder { order, number }
-    }
-}
+pub(crate) type SessionOrders = WeakTable<NodeId, Order>;
 
 impl SessionOrder {
+    /// Returns the position after all earlier sessions with the peer.
+    pub(crate) fn next(orders: &SessionOrders, peer: NodeId) -> Self {
+        let order = orders.get_or_add(peer, |_| true, Order::default);
+        let number = order.next.fetch_add(1, SeqCst) + 1;
+        Self { order, number }
+    }
+
     /// Stops older sessions from serving anything new, and waits until they have finished what they are serving.
     ///
     /// If the future is dropped while it waits, the older sessions stay stopped.
     pub(crate) async fn comes(&self) {
         self.order.newest.fetch_max(self.number, SeqCst);
-        loop {
-            let mut over = pin!(self.order.over.notified());
-            over.as_mut().enable();
-            // A round that begins from now on sees that there is a newer session.
-            if self.order.rounds.load(SeqCst) == 0 {
-                return;
-            }
-            over.await;
-        }
+        // A round that begins from now on sees that there is a newer session.
+        wait_for(&self.order.over, || (self.order.rounds.load(SeqCst) == 0).then_some(())).await;
     }
 
     pub(crate) fn begin(&self) -> ServingRound<'_> {
@@ -124,8 +99,12 @@ mod tests {
 
     #[tokio::test]
     async fn a_new_session_waits_until_nothing_of_the_old_one_is_served_and_then_nothing_more_is() {
-        let mut orders = SessionOrders::default();
-        let (old, new, other) = (orders.next(peer(1)), orders.next(peer(1)), orders.next(peer(2)));
+        let orders = SessionOrders::default();
+        let (old, new, other) = (
+            SessionOrder::next(&orders, peer(1)),
+            SessionOrder::next(&orders, peer(1)),
+            SessionOrder::next(&orders, peer(2)),
+        );
         old.comes().await;
         let round = old.begin();
         assert!(round.is_last());
@@ -142,23 +121,12 @@ mod tests {
         assert!(!old.begin().is_last());
     }
 
-    #[test]
-    fn peers_without_links_are_not_remembered() {
-        let mut orders = SessionOrders::default();
-        let retained = orders.next(peer(1));
-        for number in 2..1000 {
-            orders.next(peer(number));
-        }
-        assert!(orders.orders.len() < 40, "{}", orders.orders.len());
-        assert_eq!(orders.next(peer(1)).number, retained.number + 1);
-    }
-
     /// However the threads interleave, the new session's calls run after those of the old one.
     #[test]
     fn of_two_sessions_on_two_threads_the_old_one_is_served_first() {
         for _ in 0..2000 {
-            let mut orders = SessionOrders::default();
-            let (old, new) = (orders.next(peer(1)), orders.next(peer(1)));
+            let orders = SessionOrders::default();
+            let (old, new) = (SessionOrder::next(&orders, peer(1)), SessionOrder::next(&orders, peer(1)));
             let served = std::sync::Mutex::new(Vec::new());
             std::thread::scope(|scope| {
                 scope.spawn(|| {

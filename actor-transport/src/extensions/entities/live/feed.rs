@@ -19,10 +19,7 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use super::{
-    watch::{Notice, Opening, Update, handlers, open},
-    weak_table::WeakTable,
-};
+use super::watch::{Notice, Opening, Update, handlers, open};
 use crate::{
     Streaming,
     extensions::{
@@ -33,6 +30,7 @@ use crate::{
         },
     },
     node::{Inner, Node, calls::operation::Handler, extension::Extension, runtimes::before},
+    weak_table::WeakTable,
 };
 
 /// The metadata that says who is present.

@@ -10,4 +10,3 @@ mod follow;
 pub(crate) mod shared;
 pub(crate) mod values;
 pub(crate) mod watch;
-pub(crate) mod weak_table;

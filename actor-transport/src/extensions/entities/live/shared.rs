@@ -12,9 +12,11 @@ use tokio::{
 use super::{
     audience::{Audience, Seat},
     feed::{Feed, Visit, is_transient},
+};
+use crate::{
+    node::{Node, extension::Extension, runtimes::before},
     weak_table::WeakTable,
 };
-use crate::node::{Node, extension::Extension, runtimes::before};
 
 /// What a subscriber asks for.
 #[derive(Debug)]

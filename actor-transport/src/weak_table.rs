@@ -32,3 +32,19 @@ impl<K, V: ?Sized> Default for WeakTable<K, V> {
         Self(Mutex::default())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn values_that_are_not_in_use_are_not_remembered() {
+        let table = WeakTable::default();
+        let retained = table.get_or_add(1, |_| true, || ());
+        for key in 2..1000 {
+            table.get_or_add(key, |_| true, || ());
+        }
+        assert!(lock(&table.0).len() < 40, "{}", lock(&table.0).len());
+        assert!(Arc::ptr_eq(&table.get_or_add(1, |_| true, || ()), &retained));
+    }
+}
