@@ -2,17 +2,18 @@
 
 use std::{
     collections::VecDeque,
-    sync::Arc,
+    pin::Pin,
+    sync::{Arc, OnceLock},
     task::{Context, Poll, ready},
 };
 
 use actor_core::{NodeId, SystemError};
 use bytes::{Bytes, BytesMut};
-use tokio::sync::mpsc;
+use tokio::{sync::mpsc, task::JoinHandle};
 
 use super::{
     packet::{Hops, Packet, TunnelNumber, send_packet},
-    tunnels::{IncomingPacket, TunnelEnd, Tunnels},
+    tunnels::{IncomingPacket, PACKETS_MAX, TunnelEnd, Tunnels},
 };
 use crate::{
     Proof,
@@ -20,6 +21,7 @@ use crate::{
     transport::{
         Connection, Receiver, Sender, TransportError,
         connection::{Carries, Proven},
+        messages::next_message,
     },
 };
 
@@ -38,6 +40,8 @@ struct TunnelSender {
     /// The nodes from this one to the other end.
     route: Vec<NodeId>,
     end: Arc<TunnelEnd>,
+    /// For each packet that may be in flight, the task that waits for its answer.
+    in_flight: Vec<JoinHandle<()>>,
 }
 
 /// Creates this node's end of a tunnel.
@@ -50,14 +54,15 @@ pub(super) fn open(
     number: TunnelNumber,
 ) -> Result<Box<dyn Connection>, SystemError> {
     let to = route.last().copied().unwrap_or(link.inner.id);
-    let end = Arc::new(TunnelEnd::new(to, link.peer(), number));
+    let end = Arc::new(TunnelEnd { to, relay: link.peer(), number, failure: OnceLock::new() });
     let incoming = Tunnels::of(&link.inner).open(&end, link.inner.limits.connections_per_listener_max)?;
     let has_certificates = link.identity.get().is_some_and(|relay| *relay.proof() != Proof::None);
     let proven = Proven { proof: Proof::Relayed { node: to, has_certificates }, channel_binding: None };
     let remote = format!("relay {}", link.peer());
     let receiver = TunnelReceiver { link: link.clone(), end: end.clone(), incoming };
+    let sender = TunnelSender { link, route, end, in_flight: Vec::new() };
     // Each connection on the route protects the data, by itself or with checksums.
-    Ok(Carries::INTACT.established(remote, (Box::new(receiver), Box::new(TunnelSender { link, route, end })), proven))
+    Ok(Carries::INTACT.established(remote, (Box::new(receiver), Box::new(sender)), proven))
 }
 
 impl Receiver for TunnelReceiver {
@@ -68,7 +73,7 @@ impl Receiver for TunnelReceiver {
                 reply.send(Ok(Hops(None)));
                 Poll::Ready(Ok(bytes.len()))
             }
-            None => Poll::Ready(self.end.failure().map_or(Ok(0), |why| Err(TransportError::Other(why.clone())))),
+            None => Poll::Ready(self.end.failure.get().map_or(Ok(0), |why| Err(TransportError::Other(why.clone())))),
         }
     }
 }
@@ -80,38 +85,42 @@ impl Drop for TunnelReceiver {
 }
 
 impl TunnelSender {
-    fn send(&self, bytes: Bytes) {
-        self.end.sent();
+    fn send(&mut self, bytes: Bytes) {
         let packet = Packet::Data { route: self.route.clone(), tunnel: self.end.number };
         let (inner, end) = (self.link.inner.clone(), self.end.clone());
         let answer = send_packet(&self.link, packet, bytes);
-        self.link.inner.runtimes.serve(Box::pin(async move {
+        self.in_flight.push(self.link.inner.runtimes.serve(Box::pin(async move {
             if let Err(error) = answer.await {
                 Tunnels::of(&inner).fail(&end, format!("node {}, which relays to it, says: {error}", end.relay));
             }
-            end.answered();
-        }));
+        })));
     }
 }
 
 impl Sender for TunnelSender {
     fn poll_send(&mut self, cx: &mut Context<'_>, batch: &mut VecDeque<Bytes>) -> Poll<Result<(), TransportError>> {
         loop {
-            if let Some(why) = self.end.failure() {
+            if let Some(why) = self.end.failure.get() {
                 return Poll::Ready(Err(TransportError::Other(why.clone())));
             }
             if batch.is_empty() {
                 return Poll::Ready(Ok(()));
             }
-            if !self.end.has_room(cx) {
+            if self.in_flight.len() < PACKETS_MAX {
+                if let Some(packet) = next_packet(batch) {
+                    self.send(packet);
+                }
+                continue;
+            }
+            self.in_flight.retain_mut(|answer| Pin::new(answer).poll(cx).is_pending());
+            if self.in_flight.len() >= PACKETS_MAX {
                 return Poll::Pending;
             }
-            self.send(packet_of(batch));
         }
     }
 
     fn poll_close(&mut self, _: &mut Context<'_>) -> Poll<Result<(), TransportError>> {
-        if self.end.failure().is_none() {
+        if self.end.failure.get().is_none() {
             self.send(Bytes::new());
         }
         Poll::Ready(Ok(()))
@@ -119,21 +128,13 @@ impl Sender for TunnelSender {
 }
 
 /// Takes as much from the front of `batch` as fits into a packet.
-fn packet_of(batch: &mut VecDeque<Bytes>) -> Bytes {
-    let mut packet = BytesMut::new();
-    while let Some(mut front) = batch.pop_front() {
-        let room = PACKET_LENGTH - packet.len();
-        let part = front.split_to(room.min(front.len()));
-        if !front.is_empty() {
-            batch.push_front(front);
-        }
-        if packet.is_empty() && (part.len() == PACKET_LENGTH || batch.is_empty()) {
-            return part;
-        }
-        packet.extend_from_slice(&part);
-        if packet.len() == PACKET_LENGTH {
-            break;
-        }
+fn next_packet(batch: &mut VecDeque<Bytes>) -> Option<Bytes> {
+    let first = next_message(batch, PACKET_LENGTH)?;
+    if first.len() == PACKET_LENGTH || batch.is_empty() {
+        return Some(first);
     }
-    packet.freeze()
+    // The next piece does not fit, so its beginning fills the packet.
+    let mut packet = BytesMut::from(first);
+    packet.extend_from_slice(&next_message(batch, PACKET_LENGTH - packet.len()).unwrap_or_default());
+    Some(packet.freeze())
 }

@@ -2,15 +2,11 @@
 
 use std::{
     collections::HashMap,
-    sync::{
-        Arc, Mutex, OnceLock,
-        atomic::{AtomicUsize, Ordering},
-    },
-    task::{Context, Waker},
+    sync::{Arc, Mutex, OnceLock},
 };
 
 use actor_core::{NodeId, SystemError};
-use actor_wire::{lock, wake};
+use actor_wire::lock;
 use bytes::Bytes;
 use tokio::sync::mpsc;
 
@@ -18,7 +14,7 @@ use super::packet::{Hops, TunnelNumber};
 use crate::node::calls::operation::Responder;
 
 /// Maximum number of packets from one end that the other end has not taken yet.
-const PACKETS_MAX: usize = 8;
+pub(super) const PACKETS_MAX: usize = 8;
 
 /// The tunnels that end at this node, by the node at the other end.
 #[derive(Default)]
@@ -39,11 +35,8 @@ pub(super) struct TunnelEnd {
     /// The first node on the way there.
     pub(super) relay: NodeId,
     pub(super) number: TunnelNumber,
-    /// Number of packets that were not answered yet.
-    in_flight: AtomicUsize,
-    /// Wakes the sender when a packet is answered.
-    sender: Mutex<Option<Waker>>,
-    failed: OnceLock<String>,
+    /// Why the tunnel has failed.
+    pub(super) failure: OnceLock<String>,
 }
 
 impl Tunnels {
@@ -87,53 +80,13 @@ impl Tunnels {
     }
 
     pub(super) fn fail(&self, end: &TunnelEnd, why: String) {
-        let _ = end.failed.set(why);
+        let _ = end.failure.set(why);
         self.remove(end);
-        end.wake_sender();
     }
 
     /// Removes a tunnel. This also ends the receiver's stream, because nothing more can arrive.
     pub(super) fn remove(&self, end: &TunnelEnd) {
         let removed = lock(&self.0).remove(&(end.to, end.number));
         drop(removed);
-    }
-}
-
-impl TunnelEnd {
-    pub(super) fn new(to: NodeId, relay: NodeId, number: TunnelNumber) -> Self {
-        let (in_flight, sender, failed) = (AtomicUsize::new(0), Mutex::default(), OnceLock::new());
-        Self { to, relay, number, in_flight, sender, failed }
-    }
-
-    /// Returns why the tunnel has failed, if it has.
-    pub(super) fn failure(&self) -> Option<&String> {
-        self.failed.get()
-    }
-
-    /// Returns `true` if another packet may be sent. Otherwise, the sender is woken when one is answered.
-    pub(super) fn has_room(&self, cx: &mut Context<'_>) -> bool {
-        let has_room = || self.in_flight.load(Ordering::Acquire) < PACKETS_MAX;
-        if has_room() {
-            return true;
-        }
-        *lock(&self.sender) = Some(cx.waker().clone());
-        // A packet may have been answered just before the waker was stored.
-        has_room()
-    }
-
-    /// Counts a packet that is being sent.
-    pub(super) fn sent(&self) {
-        self.in_flight.fetch_add(1, Ordering::AcqRel);
-    }
-
-    /// Records that a packet was answered.
-    pub(super) fn answered(&self) {
-        self.in_flight.fetch_sub(1, Ordering::AcqRel);
-        self.wake_sender();
-    }
-
-    fn wake_sender(&self) {
-        let waker = lock(&self.sender).take();
-        wake(waker);
     }
 }
