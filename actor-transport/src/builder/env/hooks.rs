@@ -34,23 +34,18 @@ pub struct TlsFiles {
 
 /// The part of [`TlsFiles`] that cannot be used, with the reason.
 #[derive(Debug, thiserror::Error)]
+#[error("{0}")]
 pub enum TlsFilesError {
     /// The certificate chain.
-    #[error("{0}")]
     Certificate(String),
     /// The private key.
-    #[error("{0}")]
     Key(String),
     /// The certificate and the key together.
-    #[error("{0}")]
     Pair(String),
     /// The trusted authorities.
-    #[error("{0}")]
     Authorities(String),
     /// The revocation lists.
-    #[error("{0}")]
     Revocations(String),
     /// The SPIFFE IDs.
-    #[error("{0}")]
     SpiffeIds(String),
 }

@@ -64,10 +64,14 @@ impl ClusterEvents {
     /// # Cancel safety
     /// No event is lost if the future is dropped.
     pub async fn next(&mut self) -> Option<ClusterEvent> {
-        poll_fn(|cx| self.poll_event(cx)).await
+        poll_fn(|cx| Pin::new(&mut *self).poll_next(cx)).await
     }
+}
 
-    fn poll_event(&mut self, cx: &mut Context<'_>) -> Poll<Option<ClusterEvent>> {
+impl Stream for ClusterEvents {
+    type Item = ClusterEvent;
+
+    fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<ClusterEvent>> {
         loop {
             if let Some(event) = self.events.pop_front() {
                 return Poll::Ready(Some(event));
@@ -83,14 +87,6 @@ impl ClusterEvents {
                 return Poll::Ready(None);
             }
         }
-    }
-}
-
-impl Stream for ClusterEvents {
-    type Item = ClusterEvent;
-
-    fn poll_next(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<ClusterEvent>> {
-        self.get_mut().poll_event(cx)
     }
 }
 

@@ -59,7 +59,9 @@ impl Node {
     #[cfg_attr(not(doctest), doc = include_str!("../../examples/snapshot.md"))]
     #[must_use]
     pub fn snapshot(&self, request: &SnapshotRequest) -> NodeSnapshot {
-        snapshot(&self.inner, request)
+        let mut census = Census::new(&self.inner, request);
+        self.inner.actors.steps().flatten().for_each(|(instance, actor)| census.look(instance, &actor));
+        describe(&self.inner, census)
     }
 
     /// Returns the state of another node, or of this one.
@@ -88,25 +90,19 @@ impl Node {
     }
 }
 
-fn snapshot(inner: &Inner, request: &SnapshotRequest) -> NodeSnapshot {
-    let mut found = Found::new(inner, request);
-    inner.actors.steps().for_each(|actors| found.look_at(&actors));
-    describe(inner, found)
-}
-
 /// Takes a snapshot, and lets other tasks run meanwhile.
 pub(crate) async fn snapshot_in_steps(inner: &Inner, request: &SnapshotRequest) -> NodeSnapshot {
-    let mut found = Found::new(inner, request);
+    let mut census = Census::new(inner, request);
     for actors in inner.actors.steps() {
-        found.look_at(&actors);
+        actors.iter().for_each(|(instance, actor)| census.look(*instance, actor));
         yield_now().await;
     }
-    describe(inner, found)
+    describe(inner, census)
 }
 
-fn describe(inner: &Inner, mut found: Found<'_>) -> NodeSnapshot {
-    found.add_latest();
-    let Found { running, listed, stuck, count, waiting, clock, .. } = found;
+fn describe(inner: &Inner, mut census: Census<'_>) -> NodeSnapshot {
+    census.add_latest();
+    let Census { running, listed, stuck, waiting, clock, .. } = census;
     *lock(&Inspection::of(inner).waiting) = waiting;
     let connections = connections(inner);
     NodeSnapshot {
@@ -116,7 +112,7 @@ fn describe(inner: &Inner, mut found: Found<'_>) -> NodeSnapshot {
         cluster: inner.connector.cluster_name.clone().unwrap_or_default(),
         taken_at: clock.unix,
         uptime_seconds: clock.now.saturating_duration_since(Inspection::of(inner).begun).as_secs_f64(),
-        actors: count,
+        actors: running.values().sum(),
         dead_letters: inner.dead_letter_count(),
         late_replies: inner.statistics.late_replies(),
         streams: connections.iter().map(|connection| connection.streams).sum(),
@@ -263,7 +259,7 @@ pub(crate) fn measure_round_trips(inner: &Inner) {
 type Names = HashMap<u64, Vec<String>>;
 
 /// What was found so far among the node's actors.
-struct Found<'a> {
+struct Census<'a> {
     node: NodeId,
     request: &'a SnapshotRequest,
     names: Names,
@@ -274,12 +270,11 @@ struct Found<'a> {
     latest: (&'static str, u64),
     listed: Vec<ActorSummary>,
     stuck: Vec<ActorSummary>,
-    count: u64,
     waited: HashMap<u64, (u64, Instant)>,
     waiting: HashMap<u64, (u64, Instant)>,
 }
 
-impl<'a> Found<'a> {
+impl<'a> Census<'a> {
     /// Begins a snapshot. Notes that a tool is watching, if it is.
     fn new(inner: &Inner, request: &'a SnapshotRequest) -> Self {
         if request.record {
@@ -295,20 +290,14 @@ impl<'a> Found<'a> {
             latest: ("", 0),
             listed: Vec::new(),
             stuck: Vec::new(),
-            count: 0,
             waited: std::mem::take(&mut *lock(&Inspection::of(inner).waiting)),
             waiting: HashMap::new(),
         }
     }
 
-    fn look_at(&mut self, actors: &[(u64, WeakAnyLocal<Node>)]) {
-        actors.iter().for_each(|(instance, actor)| self.look(ActorId::new(self.node, *instance), actor));
-    }
-
-    fn look(&mut self, id: ActorId, actor: &WeakAnyLocal<Node>) {
+    fn look(&mut self, instance: u64, actor: &WeakAnyLocal<Node>) {
         let Some(actor) = actor.upgrade() else { return };
-        self.count += 1;
-        let name = actor.type_name();
+        let (id, name) = (ActorId::new(self.node, instance), actor.type_name());
         if !std::ptr::eq(self.latest.0, name) {
             self.add_latest();
             self.latest = (name, 0);

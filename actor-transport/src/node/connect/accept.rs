@@ -60,7 +60,7 @@ pub(crate) fn listen(inner: &Arc<Inner>, listener: Box<dyn Listener>) {
 async fn accept(inner: Arc<Inner>, mut listener: Box<dyn Listener>) {
     let turns = Turns::new(inner.limits.handshakes_pending_max);
     let refusals = Arc::new(Semaphore::new(REFUSALS_MAX));
-    let open = Arc::new(Open::new(&inner, &listener.address()));
+    let open = Arc::new(OpenConnections::new(&inner, &listener.address()));
     let (mut pauses, opens_files) = (PAUSES, listener.opens_files());
     loop {
         match listener.accept().await {
@@ -145,10 +145,8 @@ fn link_for(inner: &Arc<Inner>, hello: &PeerHello) -> Result<Arc<Link>, Reject> 
 }
 
 /// Tells the peer that there is no room for its connection.
-async fn turn_away(inner: Arc<Inner>, connection: Box<dyn Connection>, permit: OwnedSemaphorePermit) {
-    let inbound = InboundConnection::new(&inner, &*connection);
-    greet(&inbound, connection, false).await;
-    drop(permit);
+async fn turn_away(inner: Arc<Inner>, connection: Box<dyn Connection>, _permit: OwnedSemaphorePermit) {
+    greet(&InboundConnection::new(&inner, &*connection), connection, false).await;
 }
 
 /// Performs the handshake within its time limit.
@@ -265,7 +263,7 @@ async fn part(mut handshake: Handshake, mut receiver: Box<dyn Receiver>, mut sen
 }
 
 /// Counts the open connections, in total and by remote network.
-struct Open {
+struct OpenConnections {
     in_all_max: usize,
     per_network_max: usize,
     /// The addresses to which `per_network_max` does not apply.
@@ -277,19 +275,11 @@ struct Open {
 
 /// A slot for one connection, freed on drop.
 struct ConnectionSlot {
-    open: Arc<Open>,
+    open: Arc<OpenConnections>,
     network: String,
 }
 
-/// The limit that a connection would exceed.
-enum Full {
-    /// The listener has its maximum number of connections.
-    Listener,
-    /// The remote network has its maximum number of connections.
-    Network,
-}
-
-impl Open {
+impl OpenConnections {
     fn new(inner: &Inner, address: &Address) -> Self {
         let limit = inner.limits.connections_per_address_max;
         // The clients on this machine are not one stranger, unless the user has set a limit.
@@ -306,39 +296,31 @@ impl Open {
     /// Returns a slot for a connection. If the listener is full, connections that have not finished their handshakes
     /// make way.
     async fn make_room(self: &Arc<Self>, remote: &str, site: &str, turns: &Turns) -> Option<ConnectionSlot> {
-        loop {
-            match self.admit(remote) {
-                Ok(slot) => return Some(slot),
-                Err(Full::Network) => return None,
-                Err(Full::Listener) => turns.displace(site)?.gone().await,
-            }
-        }
-    }
-
-    fn admit(self: &Arc<Self>, remote: &str) -> Result<ConnectionSlot, Full> {
         let network = network_of(remote);
         let ip = remote.parse().map(|ip: IpAddr| ip.to_canonical());
         let is_unlimited =
             ip.is_ok_and(|ip| self.unlimited.contains(&ip) || (self.spares_loopback && ip.is_loopback()));
-        let mut state = lock(&self.state);
-        let (in_all, by_network) = &mut *state;
-        let here = by_network.get(&network).copied().unwrap_or(0);
-        if here >= self.per_network_max && !is_unlimited {
-            return Err(Full::Network);
+        loop {
+            {
+                let (in_all, by_network) = &mut *lock(&self.state);
+                let here = by_network.get(&network).copied().unwrap_or(0);
+                if here >= self.per_network_max && !is_unlimited {
+                    return None;
+                }
+                if *in_all < self.in_all_max {
+                    *in_all += 1;
+                    by_network.insert(network.clone(), here + 1);
+                    return Some(ConnectionSlot { open: self.clone(), network });
+                }
+            }
+            turns.displace(site)?.await;
         }
-        if *in_all >= self.in_all_max {
-            return Err(Full::Listener);
-        }
-        *in_all += 1;
-        by_network.insert(network.clone(), here + 1);
-        Ok(ConnectionSlot { open: self.clone(), network })
     }
 }
 
 impl Drop for ConnectionSlot {
     fn drop(&mut self) {
-        let mut state = lock(&self.open.state);
-        let (in_all, by_network) = &mut *state;
+        let (in_all, by_network) = &mut *lock(&self.open.state);
         *in_all -= 1;
         if let Some(here) = by_network.get_mut(&self.network) {
             *here -= 1;

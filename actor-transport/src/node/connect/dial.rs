@@ -27,6 +27,7 @@ use crate::{
     protocol::{
         Agreed, CloseReason, Goodbye, Handshake, HandshakeError, HelloConfig, PeerHello, Progress, Reject, Session,
     },
+    sort::sort_by_key,
     transport::{
         Connection, DialTarget, Receiver, Sender, TransportError,
         connection::Carries,
@@ -48,15 +49,7 @@ const ANSWERS_AT_ANY_ADDRESS: usize = 8;
 /// Maximum number of connections through a load balancer in one dial.
 const BALANCED_ATTEMPTS_MAX: usize = 64;
 
-/// Starts a task that dials the peer of a link without a connection.
-fn start(link: &Arc<Link>) {
-    let guard = LinkGuard::new(link, LinkTask::Dialer);
-    link.inner.runtimes.serve(Box::pin(async move {
-        dial(&guard.link).await;
-        guard.release();
-    }));
-}
-
+/// Dials the peer of a link without a connection.
 async fn dial(link: &Arc<Link>) {
     let (inner, node) = (&link.inner, link.peer());
     if let Some(retry_at) = inner.peers.retry_at(node)
@@ -77,13 +70,15 @@ async fn dial(link: &Arc<Link>) {
 
 async fn try_addresses(link: &Arc<Link>) {
     let (inner, node, begun) = (&link.inner, link.peer(), now());
-    let mut tried = String::new();
+    let mut tried = Vec::new();
     let mut last = String::new();
     let mut replaced = None;
     let mut refused = false;
     // Stays `true` if no address has a listener.
     let mut is_gone = true;
-    let mut addresses = inner.by_preference(inner.peers.addresses(node));
+    let mut addresses = inner.peers.addresses(node);
+    // Addresses that do not leave the machine come first.
+    sort_by_key(&mut addresses, |address| !inner.is_local(address));
     if addresses.iter().any(|address| !address.is_unspecified()) {
         addresses.retain(|address| !(address.is_unspecified() && inner.addresses.contains(address)));
     }
@@ -126,7 +121,7 @@ async fn try_addresses(link: &Arc<Link>) {
             }
             Err(Failure::Address(why) | Failure::Gone(why) | Failure::Other(why)) => last = why,
         }
-        tried = if tried.is_empty() { address.to_string() } else { format!("{tried}, {address}") };
+        tried.push(address.to_string());
     }
     if !inner.peers.give_up(link) {
         return;
@@ -135,7 +130,7 @@ async fn try_addresses(link: &Arc<Link>) {
         inner.peers.replaced(node, new);
         return link.fail(SystemError::NodeReplaced { old: node, new });
     }
-    let error = not_connected(&tried, refused, last);
+    let error = not_connected(&tried.join(", "), refused, last);
     inner.peers.failed(node, is_gone.then(|| error.clone()), now().saturating_duration_since(begun), |failures| {
         backoff(inner, failures)
     });
@@ -296,7 +291,11 @@ impl Inner {
         let (link, is_new) = self.peers.link(self, node)?;
         if is_new {
             writer::start(&link);
-            start(&link);
+            let guard = LinkGuard::new(&link, LinkTask::Dialer);
+            self.runtimes.serve(Box::pin(async move {
+                dial(&guard.link).await;
+                guard.release();
+            }));
         }
         Ok(link)
     }
@@ -386,12 +385,6 @@ impl Inner {
         }
         connection.begin(&accepted.link);
         Ok(accepted.link)
-    }
-
-    /// Puts addresses that do not leave the machine first. Otherwise the order stays.
-    fn by_preference(&self, addresses: Vec<Address>) -> Vec<Address> {
-        let (local, others): (Vec<_>, Vec<_>) = addresses.into_iter().partition(|address| self.is_local(address));
-        [local, others].concat()
     }
 
     pub(super) fn is_local(&self, address: &Address) -> bool {

@@ -72,8 +72,8 @@ impl Turns {
     /// Gives up a connection that has not finished its handshake, to make room for one from `remote`.
     ///
     /// This is the oldest connection of the address with the most of them, unless `remote` itself has as many. The
-    /// returned [`Displaced`] reports when it is gone.
-    pub(crate) fn displace(&self, remote: &str) -> Option<Displaced> {
+    /// returned future waits until its task has dropped the turn.
+    pub(crate) fn displace(&self, remote: &str) -> Option<impl Future<Output = ()> + use<>> {
         let mut state = lock(&self.state);
         let here = state.addresses.get(remote).map_or(0, Visitors::len);
         let larger = state.addresses.values_mut().filter(|visitors| visitors.len() > here);
@@ -87,17 +87,7 @@ impl Turns {
         } else {
             state.waiting -= 1;
         }
-        Some(Displaced(stage))
-    }
-}
-
-/// A connection that was given up.
-pub(crate) struct Displaced(watch::Sender<TurnStage>);
-
-impl Displaced {
-    /// Waits until the connection's task has dropped its turn.
-    pub(crate) async fn gone(self) {
-        self.0.closed().await;
+        Some(async move { stage.closed().await })
     }
 }
 
@@ -257,8 +247,8 @@ mod tests {
             [TurnStage::Has, TurnStage::Lost, TurnStage::Has, TurnStage::Waits]
         );
         drop(first);
-        displaced.gone().await;
-        turns.displace("new").unwrap();
+        displaced.await;
+        drop(turns.displace("new").unwrap());
         assert_eq!([&one, &second, &third].map(stage), [TurnStage::Has, TurnStage::Lost, TurnStage::Has]);
         drop((one, second, third));
         let state = lock(&turns.state);

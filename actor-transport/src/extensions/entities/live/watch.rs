@@ -58,7 +58,7 @@ struct Request {
 }
 
 /// The entity's number on its node, and the notices.
-type Answer<N = Notice> = (u64, Streaming<N>);
+type Opened<N = Notice> = (u64, Streaming<N>);
 
 /// A notice without its readers.
 type ShortNotice = (Progress, u64);
@@ -124,10 +124,10 @@ async fn ask<N: Serialize + DeserializeOwned + Send + 'static>(
     (host, operation): (ActorId, &'static Permission),
     request: Request,
     call: RemoteCall,
-) -> Result<Answer<N>, SystemError> {
+) -> Result<Opened<N>, SystemError> {
     let mut arguments = NodeEncoder::default();
     arguments.record_argument(&request)?;
-    let answer = node.remote_call::<As<Answer<N>, false>>(&host, operation.info(), arguments, call).await;
+    let answer = node.remote_call::<As<Opened<N>, false>>(&host, operation.info(), arguments, call).await;
     answer.map_err(|error| match error.into() {
         // So a node of an earlier version refuses an operation that it does not have.
         SystemError::UnknownConstructor { .. } => SystemError::UnknownMethod { method: WATCH.info().name().into() },
@@ -143,7 +143,7 @@ pub(crate) fn handlers() -> Vec<Handler> {
     let short = |link: &Arc<Link>, body: &Bytes, reply: NodeReply| match serve(link, body) {
         Ok((number, notices)) => {
             let notices = Streaming::endless(notices.map_ok(|notice| (notice.progress, notice.checked)));
-            reply.on_return::<Answer<ShortNotice>>(&(number, notices));
+            reply.on_return::<Opened<ShortNotice>>(&(number, notices));
         }
         Err(error) => reply.fail(error),
     };
@@ -153,7 +153,7 @@ pub(crate) fn handlers() -> Vec<Handler> {
     ]
 }
 
-fn serve(link: &Arc<Link>, body: &Bytes) -> Result<Answer, SystemError> {
+fn serve(link: &Arc<Link>, body: &Bytes) -> Result<Opened, SystemError> {
     let mut decoder = NodeDecoder::of_peer(body.clone(), link.clone());
     let Request { kind, key, methods, updates } =
         decoder.next_argument().map_err(|error| decoder.failure(WATCH.info(), &error))?;
