@@ -72,11 +72,8 @@ impl NodeBuilder {
             Advertised::new(mem::take(&mut self.advertise).into_iter().collect::<Result<_, _>>()?, &listen)?;
         let (name, proven) = transports.name_in_certificates(mem::take(&mut self.node.name), advertised.addresses())?;
         self.node.name = name;
-        let joined = mem::take(&mut self.joining).prepare(!listen.is_empty())?;
-        if let Some(joined) = &joined {
-            joined.check_contacts(&transports)?;
-        }
-        let own_runtime = joined.as_ref().and_then(Joined::own_runtime);
+        let joined = mem::take(&mut self.joining).prepare(!listen.is_empty(), &transports)?;
+        let own_runtime = joined.as_ref().filter(|joined| !joined.shares_threads).and_then(|_| OwnRuntime::start());
         let mut listeners = Vec::new();
         for address in &listen {
             if joined.is_some() && !advertised.replaces(address, &listen) {

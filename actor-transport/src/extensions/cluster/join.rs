@@ -17,7 +17,6 @@ use crate::{
         calls::operation::Permission,
         connect::transports::Transports,
         extension::{Extension, ShutdownStep},
-        own_runtime::OwnRuntime,
     },
     protocol::CloseReason,
 };
@@ -44,12 +43,12 @@ pub(crate) struct Joined {
     pub(crate) labels: Labels,
     pub(crate) discoveries: Vec<Arc<dyn Discovery>>,
     pub(crate) membership: Arc<dyn Membership>,
-    shares_threads: bool,
+    pub(crate) shares_threads: bool,
 }
 
 impl Joining {
     /// Checks the settings. Returns `None` if the node joins no cluster.
-    pub(crate) fn prepare(mut self, listens: bool) -> Result<Option<Joined>, SystemError> {
+    pub(crate) fn prepare(mut self, listens: bool, transports: &Transports) -> Result<Option<Joined>, SystemError> {
         let Some(contacts) = self.contacts.take() else { return Ok(None) };
         self.check_labels()?;
         let contacts = contacts.into_iter().collect::<Result<Vec<_>, _>>()?;
@@ -62,6 +61,11 @@ impl Joining {
         membership.check()?;
         if !listens {
             return Err(refused("a member of a cluster needs an address for the others: call `listen`, too"));
+        }
+        // Addresses found by a discovery are not checked: they are meant for other nodes, too, and are simply tried.
+        for contact in &contacts {
+            transports.serving(contact)?;
+            refuse_unspecified(contact, "no node can be reached at this address; use one on which a member listens")?;
         }
         let (labels, discoveries, shares_threads) = (self.labels, self.discoveries, self.shares_threads);
         Ok(Some(Joined { contacts, labels, discoveries, membership, shares_threads }))
@@ -86,20 +90,6 @@ impl Joined {
             address,
             "other members cannot connect to this address; listen on one of this machine's own addresses, or `advertise` one",
         )
-    }
-
-    /// Checks that the contacts are addresses at which a node could answer. Addresses found by a discovery are not
-    /// checked: they are meant for other nodes, too, and are simply tried.
-    pub(crate) fn check_contacts(&self, transports: &Transports) -> Result<(), SystemError> {
-        for contact in &self.contacts {
-            transports.serving(contact)?;
-            refuse_unspecified(contact, "no node can be reached at this address; use one on which a member listens")?;
-        }
-        Ok(())
-    }
-
-    pub(crate) fn own_runtime(&self) -> Option<OwnRuntime> {
-        if self.shares_threads { None } else { OwnRuntime::start() }
     }
 }
 
@@ -200,7 +190,7 @@ mod tests {
             super::Joined::check_listen(&somewhere.parse().unwrap()).unwrap();
         }
         let builder = Node::builder().membership(Idle).join(none).label("long", "l".repeat(2000));
-        let error = super::Joining::prepare(builder.joining, true).map(drop).unwrap_err();
+        let error = builder.joining.prepare(true, &Default::default()).map(drop).unwrap_err();
         assert!(matches!(error, SystemError::BadLimits { .. }), "{error}");
     }
 }

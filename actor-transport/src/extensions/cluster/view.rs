@@ -132,13 +132,7 @@ impl Deref for Named<'_> {
 
 impl fmt::Display for ClusterView {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (position, member) in self.members().iter().enumerate() {
-            if position > 0 {
-                f.write_str(", ")?;
-            }
-            write!(f, "{member}")?;
-        }
-        Ok(())
+        f.write_str(&self.members().iter().map(Member::to_string).collect::<Vec<_>>().join(", "))
     }
 }
 

@@ -218,8 +218,7 @@ async fn shake_hands(
         inner.connector.crossings.admit_larger().await;
     }
     // `link_for` takes effect at once, so it comes last.
-    let decision = allowed.and_then(|()| link_for(inner, &hello));
-    let link = match decision {
+    let link = match allowed.and_then(|()| link_for(inner, &hello)) {
         Ok(link) => link,
         Err(reject) => {
             handshake.reject(&reject);

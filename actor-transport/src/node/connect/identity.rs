@@ -147,18 +147,13 @@ pub(crate) fn mint_id(proven: &str) -> Result<NodeId, SystemError> {
 }
 
 #[cfg(feature = "proofs")]
-fn commit(bits: [u8; 16], name: &str) -> NodeId {
+fn commit(mut bits: [u8; 16], name: &str) -> NodeId {
     use sha2::{Digest, Sha256};
 
-    let [a, b, c, d, e, f, g, h, ..] = bits;
-    let random = [a, b, c, d, e, f, g, h];
-    let mut hash = Sha256::new();
-    hash.update(b"distributed-actor, node id");
-    hash.update(random);
-    hash.update(name.as_bytes());
-    let hash: [u8; 32] = hash.finalize().into();
-    let [i, j, k, l, m, n, o, p, ..] = hash;
-    NodeId::from_bits(u128::from_be_bytes([a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p]))
+    let (random, proof) = bits.split_at_mut(8);
+    let hash = Sha256::new().chain_update(b"distributed-actor, node id").chain_update(random).chain_update(name);
+    proof.copy_from_slice(&hash.finalize()[..8]);
+    NodeId::from_bits(u128::from_be_bytes(bits))
 }
 
 #[cfg(feature = "proofs")]

@@ -124,22 +124,20 @@ impl Feed {
 
     /// Counts one reason more, or one less, for which a user is present.
     pub(super) fn count(&self, user: &Arc<str>, more: isize) {
-        self.wishes.send_modify(|wishes| wishes.count(user, more));
+        self.wishes.send_modify(|wishes| {
+            let before = wishes.users.remove(user).unwrap_or_default();
+            let after = before.saturating_add_signed(more);
+            if after > 0 {
+                wishes.users.insert(user.clone(), after);
+            }
+            if before == 0 || after == 0 {
+                wishes.unsent.insert(user.clone());
+            }
+        });
     }
 }
 
 impl Wishes {
-    fn count(&mut self, user: &Arc<str>, more: isize) {
-        let before = self.users.remove(user).unwrap_or_default();
-        let after = before.saturating_add_signed(more);
-        if after > 0 {
-            self.users.insert(user.clone(), after);
-        }
-        if before == 0 || after == 0 {
-            self.unsent.insert(user.clone());
-        }
-    }
-
     /// A check is asked for behind the users who have come before it.
     fn take_update(&mut self, sent_check: u64) -> Update {
         let users: Vec<_> = self.unsent.iter().take(USERS_TOGETHER).cloned().collect();

@@ -1,6 +1,6 @@
 //! One evaluation of a live method for all equal subscriptions of a node.
 
-use std::{any::Any, fmt, pin::pin, sync::Arc, time::Duration};
+use std::{any::Any, pin::pin, sync::Arc, time::Duration};
 
 use actor_core::{ActorId, BoxFuture, MethodInfo, Pauses, Place, SystemError};
 use bytes::Bytes;
@@ -49,12 +49,6 @@ pub struct LiveValue {
     pub is_error: bool,
     /// What else they need.
     pub attached: Box<dyn Any + Send + Sync>,
-}
-
-impl fmt::Debug for LiveValue {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("LiveValue").field(&self.bytes).finish()
-    }
 }
 
 /// Calls a live method at one place.
@@ -154,12 +148,6 @@ impl LiveSubscription {
                 return Ok(next);
             }
         }
-    }
-}
-
-impl fmt::Debug for LiveSubscription {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("LiveSubscription").field("last", &self.last).finish_non_exhaustive()
     }
 }
 
