@@ -11,9 +11,10 @@ use crate::{
     extensions::entities::{
         names::{FORMAT_LABEL, POOLED, PRIVATE, label},
         owners::Owners,
+        table::HostedType,
         types::EntityType,
     },
-    node::Node,
+    node::{Inner, Node},
 };
 
 impl NodeBuilder {
@@ -59,16 +60,12 @@ impl NodeBuilder {
         if let Some(kind) = former_kind {
             self = self.label(label(kind), store);
         }
-        self.entity_types.0.push(EntityType {
-            former_kind,
-            ty: TypeId::of::<A>(),
-            is_reentrant: A::IS_REENTRANT,
-            is_shared,
-            host: Box::new(move |inner| {
-                let node = Node::without_guard(inner.clone());
-                Host::<A>::erased(&node, inner.id, options, Arc::new(Owners(inner.clone())))
-            }),
+        let host = Box::new(move |inner: &Arc<Inner>| {
+            let node = Node::without_guard(inner.clone());
+            let host = Host::<A>::erased(&node, inner.id, options, Arc::new(Owners(inner.clone())));
+            HostedType { ty: TypeId::of::<A>(), is_shared, former_kind, host }
         });
+        self.entity_types.0.push(EntityType { former_kind, is_reentrant: A::IS_REENTRANT, host });
         self.label(label(kind_of::<A>()), store).label(FORMAT_LABEL.0, FORMAT_LABEL.1)
     }
 }

@@ -77,14 +77,11 @@ impl Board {
         let excess = departed.len().saturating_sub(DEPARTED_MAX);
         departed.drain(..excess);
         let view = ClusterView::new(self.own.id(), members, departed);
-        sender.send_if_modified(|posted| {
-            let is_new = *posted != view;
-            if is_new {
-                lock(&self.missing).update(posted, &view, now());
-                *posted = view;
-            }
-            is_new
-        });
+        let posted = self.view();
+        if posted != view {
+            lock(&self.missing).update(&posted, &view, now());
+            sender.send_replace(view);
+        }
     }
 
     /// Posts the last view: the node is no longer a member.

@@ -83,12 +83,10 @@ impl MemberLog {
 
     fn log_what_is_due(&mut self) {
         let (now, view) = (now(), board(&self.inner).view());
-        let due: Vec<_> = self.doubtful.iter().filter(|(_, (_, at))| *at <= now).map(|(id, _)| *id).collect();
-        for id in due {
-            if let Some((member, _)) = self.doubtful.remove(&id) {
-                let is_gone = matches!(member.state(), MemberState::Dead | MemberState::Replaced);
-                self.log(view.departure_of(id).filter(|_| is_gone).unwrap_or(&member));
-            }
+        let due: Vec<_> = self.doubtful.extract_if(|_, (_, at)| *at <= now).collect();
+        for (id, (member, _)) in due {
+            let is_gone = matches!(member.state(), MemberState::Dead | MemberState::Replaced);
+            self.log(view.departure_of(id).filter(|_| is_gone).unwrap_or(&member));
         }
         for (problem, _) in
             ClusterState::of(&self.inner).join_findings(&self.inner).into_iter().filter(|(_, is_due)| *is_due)

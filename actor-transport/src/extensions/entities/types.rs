@@ -1,9 +1,9 @@
 //! The types of entities that a node hosts.
 
-use std::{any::TypeId, sync::Arc};
+use std::sync::Arc;
 
 use actor_core::{DistributedActor, SystemError};
-use actor_entity::{AnyHost, EntityId, former_kind_of};
+use actor_entity::{EntityId, former_kind_of};
 
 use super::{
     names::refused,
@@ -12,7 +12,7 @@ use super::{
 };
 use crate::{
     extensions::cluster::{Member, state::board},
-    node::{Inner, Node, extension::Extension},
+    node::{Inner, extension::Extension},
 };
 
 /// The types of entities that a builder has collected.
@@ -20,14 +20,12 @@ use crate::{
 pub(crate) struct EntityTypes(pub(crate) Vec<EntityType>);
 
 pub(crate) struct EntityType {
-    pub(crate) ty: TypeId,
     pub(crate) former_kind: Option<&'static str>,
     pub(crate) is_reentrant: bool,
-    pub(crate) is_shared: bool,
     pub(crate) host: MakeHost,
 }
 
-type MakeHost = Box<dyn FnOnce(&Arc<Inner>) -> Arc<dyn AnyHost<Node>> + Send>;
+type MakeHost = Box<dyn FnOnce(&Arc<Inner>) -> HostedType + Send>;
 
 impl EntityTypes {
     /// Returns the kind that version 0.1.0 gives `A`, unless a type that was added earlier has it. That version hosts
@@ -42,9 +40,9 @@ impl EntityTypes {
     /// If two types have the same name, or a type cannot be an entity.
     pub(crate) fn start(self, inner: &Arc<Inner>) -> Result<(), SystemError> {
         let mut hosts = Vec::<HostedType>::new();
-        for EntityType { ty, former_kind, is_reentrant, is_shared, host } in self.0 {
-            let host = host(inner);
-            let kind = host.kind();
+        for EntityType { former_kind, is_reentrant, host } in self.0 {
+            let hosted = host(inner);
+            let kind = hosted.host.kind();
             if is_reentrant {
                 return Err(refused(
                     kind,
@@ -58,7 +56,7 @@ impl EntityTypes {
                 let why = "two types have this name; give one another by `#[distributed_actor(name = \"..\")]`";
                 return Err(refused(kind, why));
             }
-            hosts.push(HostedType { ty, is_shared, former_kind, host });
+            hosts.push(hosted);
         }
         if !hosts.is_empty() {
             Entities::of(inner).host_types(hosts);

@@ -2,16 +2,14 @@
 
 use std::sync::Arc;
 
-use actor_core::{
-    ActorId, AnyLocal, BoxFuture, CodecError, EncodeBuffer, MethodInfo, Postcard, RemoteCall, SystemError,
-};
+use actor_core::{ActorId, BoxFuture, CodecError, EncodeBuffer, MethodInfo, Postcard, RemoteCall, SystemError};
 use bytes::Bytes;
 
 use super::held::HeldActor;
 use crate::{
     Address,
     node::{
-        Inner, Link, Node,
+        Inner, Link,
         calls::operation::{Needs, Operation, Payload, Permission, Responder},
     },
 };
@@ -85,13 +83,11 @@ pub(crate) fn serve(link: &Arc<Link>, Sought(name, methods): Sought, reply: Resp
 
 /// Returns the actor of this node that has the name, and one of the methods with these hashes unless there are none.
 pub(crate) fn registered(inner: &Inner, name: &str, methods: &[u64]) -> Result<ActorId, SystemError> {
-    match inner.kept.actor(name) {
-        Some((id, actor)) if has_any(&actor, methods) => Ok(id),
-        Some((id, _)) => {
-            Err(SystemError::WrongType { actor: id.to_string().into(), expected: "type that was looked up".into() })
-        }
-        None => Err(SystemError::UnknownName { name: name.into() }),
+    let (id, actor) = inner.kept.actor(name).ok_or_else(|| SystemError::UnknownName { name: name.into() })?;
+    if methods.is_empty() || methods.iter().take(METHODS_MAX).any(|hash| actor.method_and_types(*hash).is_some()) {
+        return Ok(id);
     }
+    Err(SystemError::WrongType { actor: id.to_string().into(), expected: "type that was looked up".into() })
 }
 
 /// Returns the hashes by which an actor with these methods is recognized.
@@ -105,9 +101,4 @@ pub(crate) fn naming_type(error: SystemError, type_name: &str) -> SystemError {
         SystemError::WrongType { actor, .. } => SystemError::WrongType { actor, expected: type_name.into() },
         error => error,
     }
-}
-
-/// Returns `true` if the actor has one of the methods with these hashes, or there are none.
-fn has_any(actor: &AnyLocal<Node>, methods: &[u64]) -> bool {
-    methods.is_empty() || methods.iter().take(METHODS_MAX).any(|hash| actor.method_and_types(*hash).is_some())
 }

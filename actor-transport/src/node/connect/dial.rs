@@ -11,7 +11,7 @@ use super::{
     announced::retain_meaningful,
     crossing::OpenHello,
     identity::{check, is_id_for},
-    peers::Ownership,
+    peers::{Dial, Ownership},
     refused::RefusedReason,
 };
 use crate::{
@@ -85,7 +85,7 @@ async fn try_addresses(link: &Arc<Link>) {
     for address in addresses {
         let until = later(now(), inner.limits.handshake_time_max);
         let attempt = loop {
-            let attempt = match inner.peers.begin_dial(link) {
+            let attempt = match inner.peers.set_dial(link, Dial::UnderWay) {
                 Some(sessions) => before(pin!(link.settled()), reach(inner, &address, node, sessions)).await,
                 // This node has accepted the peer's connection.
                 None => Some(Err(Failure::Duplicate)),
@@ -95,7 +95,7 @@ async fn try_addresses(link: &Arc<Link>) {
                 break attempt;
             }
             // The peer prefers its own dial. That connection arrives soon, unless it fails.
-            inner.peers.pause_dial(link);
+            inner.peers.set_dial(link, Dial::Waiting);
             if timeout(DUPLICATE_WAIT.min(inner.limits.handshake_time_max), link.settled()).await.is_ok() {
                 return;
             }
@@ -392,7 +392,9 @@ impl Inner {
 
     /// Returns `true` if `node` must have ended, given that `new` answers at `address`.
     fn proves_replacement(&self, address: &Address, node: NodeId, new: NodeId) -> bool {
-        if self.connector.known_at.is_shared(address) || self.is_of_another_machine(address, node) {
+        // A node with other addresses may be on another machine, where a local address leads to a different node.
+        let is_elsewhere = || !self.peers.addresses(node).iter().all(|address| self.is_local(address));
+        if self.connector.known_at.is_shared(address) || (self.is_local(address) && is_elsewhere()) {
             return false;
         }
         // The node may be on another machine, behind a proxy on this one.
@@ -414,12 +416,6 @@ impl Inner {
         Some(Arc::new(move |name| {
             expected.is_some_and(|node| is_id_for(node, name)) || services.iter().any(|host| covers_host(name, host))
         }))
-    }
-
-    /// Returns `true` if `node` may use this address only locally on another machine. On this machine, the address then
-    /// leads to a different node.
-    fn is_of_another_machine(&self, address: &Address, node: NodeId) -> bool {
-        self.is_local(address) && !self.peers.addresses(node).iter().all(|address| self.is_local(address))
     }
 
     /// Returns `true` if this node itself answers at `address`.

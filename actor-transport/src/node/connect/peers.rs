@@ -95,7 +95,7 @@ enum RefusalSpeed {
 
 /// The state of the dial for a link that is not attached.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-enum Dial {
+pub(super) enum Dial {
     /// The dialer pauses, or waits for the peer to connect. Any connection from the peer is accepted.
     #[default]
     Waiting,
@@ -220,17 +220,6 @@ impl Peers {
         lock(&self.table).wanted(hello.node).began(hello);
     }
 
-    /// Records that a connection is about to be made for this link. Returns the number of sessions so far, or `None` if
-    /// the peer's connection was accepted, so that no dial is needed.
-    pub(crate) fn begin_dial(&self, link: &Arc<Link>) -> Option<u64> {
-        self.set_dial(link, Dial::UnderWay)
-    }
-
-    /// Records that no connection is being made for this link at the moment.
-    pub(crate) fn pause_dial(&self, link: &Arc<Link>) {
-        self.set_dial(link, Dial::Waiting);
-    }
-
     /// Gives up the attempt to connect this link, so that the next call starts a new one. Returns `false` if the peer's
     /// connection was accepted in the meantime.
     pub(crate) fn give_up(&self, link: &Arc<Link>) -> bool {
@@ -241,7 +230,9 @@ impl Peers {
         gives_up
     }
 
-    fn set_dial(&self, link: &Arc<Link>, dial: Dial) -> Option<u64> {
+    /// Records whether a connection is being made for this link. Returns the number of sessions so far, or `None` if the
+    /// peer's connection was accepted, so that no dial is needed.
+    pub(super) fn set_dial(&self, link: &Arc<Link>, dial: Dial) -> Option<u64> {
         match lock(&self.table).peers.get_mut(&link.peer()) {
             Some(peer)
                 if peer.dial != Dial::Accepted && peer.link.as_ref().is_some_and(|known| Arc::ptr_eq(known, link)) =>

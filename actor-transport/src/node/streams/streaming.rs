@@ -155,7 +155,7 @@ impl<T> Streaming<T> {
         if let Some(item) = self.items.get_mut().unwrap_or_else(|poisoned| poisoned.into_inner()).take_arrived() {
             return Some(Ok(item));
         }
-        poll_fn(|cx| self.poll_item(cx)).await
+        poll_fn(|cx| Pin::new(&mut *self).poll_next(cx)).await
     }
 
     /// Returns the stream of the items that `decode` reads.
@@ -165,10 +165,6 @@ impl<T> Streaming<T> {
 
     fn of(items: Items<T>) -> Self {
         Self { items: Mutex::new(items) }
-    }
-
-    fn poll_item(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<T, SystemError>>> {
-        self.items.get_mut().unwrap_or_else(|poisoned| poisoned.into_inner()).poll_next(cx)
     }
 }
 
@@ -217,7 +213,7 @@ impl<T> Stream for Streaming<T> {
     type Item = Result<T, SystemError>;
 
     fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
-        self.poll_item(cx)
+        self.items.get_mut().unwrap_or_else(|poisoned| poisoned.into_inner()).poll_next(cx)
     }
 }
 
